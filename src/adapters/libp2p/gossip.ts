@@ -58,6 +58,9 @@ export function createGossipService(): (components: GossipSubComponents) => Goss
     Dlazy: 2,
     gossipFactor: 0.05,
     heartbeatInterval: upkeepMs,
+    // IDONTWANT saves bandwidth on large messages. For each of these small ones it would wake up
+    // several peers, mostly to cancel a copy that they never meant to send.
+    idontwantMinDataSize: Infinity,
     // Each tag would be a write to the peer store, and libp2p's redialling is not used.
     tagMeshPeers: false,
     allowPublishToZeroTopicPeers: true,
@@ -131,6 +134,11 @@ export class Gossip {
       })
       service.subscribe(GOSSIP_TOPICS[topic])
     }
+  }
+
+  /** The peers that get a message directly from `publish`. */
+  subscribers(topic: GossipTopic): string[] {
+    return this.#parts.service?.getSubscribers(GOSSIP_TOPICS[topic]).map(String) ?? []
   }
 
   /** Resolves when the message is on its way to the subscribers, if there are any. */

@@ -235,6 +235,11 @@ export class Mesh implements PeerStreams {
     await this.#gossip.publish(topic, bytes)
   }
 
+  /** The peers that get a message directly from `publish`. */
+  subscribers(topic: GossipTopic): string[] {
+    return this.#gossip.subscribers(topic)
+  }
+
   onGossip(topic: GossipTopic, handler: GossipHandler): void {
     this.#gossip.handlers.set(topic, handler)
   }

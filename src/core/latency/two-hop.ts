@@ -121,11 +121,6 @@ export class TwoHopRoutes {
     return this.#vectors.size
   }
 
-  /** Number of members to which this one reports a usable path; 0 without a report. */
-  reachOf(peerId: string): number {
-    return this.#vectors.get(peerId)?.costsMs.size ?? 0
-  }
-
   // --- inputs
 
   /** A member's report of its own paths, which replaces its last one. */

@@ -10,6 +10,7 @@ import type {
   MemberRecord,
   MembershipEffect,
 } from '../../core/membership/types.ts'
+import type { GossipVerdict } from '../../adapters/libp2p/gossip.ts'
 import type { Mesh } from '../../adapters/libp2p/mesh.ts'
 import type { Coordinate } from '../../core/coordinates/coordinate.ts'
 import type { Datagrams } from '../../ports/datagrams.ts'
@@ -23,6 +24,7 @@ import {
 import type { Listeners } from '../listeners.ts'
 import { MachineTimer } from '../machine-timer.ts'
 import { discreetPacket, discreetUpdates } from './discretion.ts'
+import { countRecipients, relayVerdict } from './relaying.ts'
 import { permittedUpdates } from './removals.ts'
 import { SyncDriver, type SyncDriverParts } from './sync.ts'
 
@@ -55,6 +57,7 @@ export interface MembershipDriverParts extends Omit<SyncDriverParts, 'perform'> 
     Mesh,
     | 'setMembers'
     | 'publish'
+    | 'subscribers'
     | 'request'
     | 'onRequest'
     | 'onConnection'
@@ -173,7 +176,7 @@ export class MembershipDriver {
   }
 
   /** Validates gossip on the members topic. Only accepted messages are passed on. */
-  handleAnnouncement(from: string, bytes: Uint8Array): 'accept' | 'ignore' | 'reject' {
+  handleAnnouncement(from: string, bytes: Uint8Array): GossipVerdict {
     const decoded = decodeAnnouncement(bytes, this.#parts.verifier)
     if (!decoded.ok) {
       this.#counters.announcementsMalformed++
@@ -184,7 +187,7 @@ export class MembershipDriver {
       this.#counters.updatesUnverified += decoded.unverified
       return 'ignore'
     }
-    const { updates, atWallMs } = decoded.value
+    const { updates, atWallMs, recipients } = decoded.value
     const aheadMs = atWallMs - this.#parts.clock.wallMs()
     if (Math.abs(aheadMs) > announcementAgeMsMax) {
       this.#counters.announcementsStale++
@@ -202,7 +205,7 @@ export class MembershipDriver {
     this.#counters.announcementsReceived++
     const permitted = permittedUpdates(updates, from, this.#parts.mayRemove)
     this.#perform(this.#membership.handleUpdates(this.#nowMs, { from, updates: permitted }))
-    return 'accept'
+    return relayVerdict(this.#membership, from, recipients)
   }
 
   #warnOfClock(from: string, aheadMs: number): void {
@@ -309,8 +312,9 @@ export class MembershipDriver {
     if (this.#isStopped || updates.length === 0) return
     const { mesh, clock, log } = this.#parts
     this.#counters.announcementsSent++
+    const recipients = countRecipients(this.#membership, mesh.subscribers('members'))
     mesh
-      .publish('members', encodeAnnouncement({ updates, atWallMs: clock.wallMs() }))
+      .publish('members', encodeAnnouncement({ updates, atWallMs: clock.wallMs(), recipients }))
       .catch((error: unknown) => {
         log.debug({ err: error }, 'announcement not published; piggyback carries it')
       })

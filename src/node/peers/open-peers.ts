@@ -14,6 +14,7 @@ import { decodeLoadSnapshot, encodeLoadSnapshot } from '../../wire/membership/lo
 import { type Closers, openPlane, type Stoppable } from '../closers.ts'
 import type { Engines } from '../engines/open-engines.ts'
 import type { MembershipPlane } from '../membership/open-membership.ts'
+import { countRecipients, relayVerdict } from '../membership/relaying.ts'
 import { MemberViews } from '../observe/member-views.ts'
 import { overloadConsequence } from '../queries/overload-consequence.ts'
 import { CopiesDriver } from './copies.ts'
@@ -269,7 +270,9 @@ function openLoad(
 ): LoadDriver {
   const { mesh, members } = membership
   const publish = (snapshot: LoadSnapshot): void => {
-    const bytes = encodeLoadSnapshot(snapshot, twoHop.vector(), copies.reports)
+    // A connection stays open for a while after its path has broken.
+    const recipients = countRecipients(members, twoHop.reachable(mesh.subscribers('load')))
+    const bytes = encodeLoadSnapshot(snapshot, twoHop.vector(), copies.reports, recipients)
     mesh.publish('load', bytes).catch((error: unknown) => {
       log.debug({ err: error }, 'load snapshot not published; datagrams carry its digest')
     })
@@ -326,9 +329,7 @@ function followMembers(
     if (loads.handleSnapshot(clock.nowMs(), decoded.value, epochOf(from)))
       copies.handleReports(from, decoded.value.copies ?? [])
     twoHop.handleVector(from, decoded.value.paths)
-    // The author sends to all its peers. If it has just lost one, that member misses its load until
-    // the author reports its paths again.
-    return twoHop.reachesAll(from) ? 'keep' : 'accept'
+    return relayVerdict(members, from, decoded.value.recipients)
   })
   listeners.add({
     handleEvent: ({ type, record }) => {

@@ -67,20 +67,23 @@ export class TwoHopDriver {
     return this.#routes.routeTo(peerId)
   }
 
-  /** Whether the peer had a direct path to as many members as are alive, by its last report. */
-  reachesAll(peerId: string): boolean {
-    return this.#routes.reachOf(peerId) >= this.#parts.membership.members.aliveCount
-  }
-
   /** Whether a query can go there directly, as far as is known now. */
   isReachable(peerId: string): boolean {
-    const member = this.#parts.membership.members.member(peerId)
-    return member !== undefined && this.#isOpen(member) && !this.#isBroken(peerId, this.#unheard())
+    return this.reachable([peerId]).length > 0
+  }
+
+  /** Returns those of the peers to which a query can go directly. */
+  reachable(peerIds: readonly string[]): string[] {
+    const unheard = this.#unheard()
+    return peerIds.filter((peerId) => {
+      const member = this.#parts.membership.members.member(peerId)
+      return member !== undefined && this.#isOpen(member) && !this.#isBroken(peerId, unheard)
+    })
   }
 
   /**
    * Latencies to send with this node's load snapshot. Empty between intervals: a vector is several
-   * times the size of the rest, and every node passes it on.
+   * times the size of the rest.
    */
   vector(): PathLatency[] {
     if (this.#nowMs - this.#sentAtMs < this.#parts.vectorIntervalMs) return []

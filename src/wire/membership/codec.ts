@@ -53,6 +53,8 @@ export interface Announcement {
    * too far in the future.
    */
   readonly atWallMs: number
+  /** Living members to which the author sends it directly; absent if the author does not say. */
+  readonly recipients?: number
 }
 
 /** @throws RangeError when a number is out of range, which only a bug can cause */
@@ -106,6 +108,7 @@ export function encodeAnnouncement(announcement: Announcement): Uint8Array {
   const bytes = wire.Announcement.encode({
     updates: announcement.updates.map(updateToWire),
     sentWallMs: count(Math.round(announcement.atWallMs)),
+    recipients: announcement.recipients ?? 0,
   })
   if (bytes.length > announcementBytesMax)
     throw new RangeError('an announcement of more than 64 KiB')
@@ -123,8 +126,10 @@ export function decodeAnnouncement(
   if (!message.ok) return message
   const updates = updatesFromWire(message.value.updates, verifier)
   if (!updates.ok) return updates
-  if (!isCount(message.value.sentWallMs)) return refuse('the time of sending is out of range')
-  return { ...updates, value: { updates: updates.value, atWallMs: message.value.sentWallMs } }
+  const { sentWallMs: atWallMs, recipients } = message.value
+  if (!isCount(atWallMs)) return refuse('the time of sending is out of range')
+  const value = { updates: updates.value, atWallMs, ...(recipients === 0 ? {} : { recipients }) }
+  return { ...updates, value }
 }
 
 /** The exact number of bytes that an update adds to a packet or an announcement. */

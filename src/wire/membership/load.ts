@@ -34,6 +34,8 @@ export interface LoadReport extends LoadSnapshot {
   readonly paths: readonly PathLatency[]
   /** Tables of its databases whose engine runs. */
   readonly copies?: readonly CopyReport[]
+  /** Living members to which the author sends it directly; absent if the author does not say. */
+  readonly recipients?: number
 }
 
 /** @throws RangeError when a figure is out of range, which only a bug can cause */
@@ -41,6 +43,7 @@ export function encodeLoadSnapshot(
   snapshot: LoadSnapshot,
   paths: readonly PathLatency[] = [],
   copies: readonly CopyReport[] = [],
+  recipients = 0,
 ): Uint8Array {
   const rounded = {
     ...snapshot,
@@ -68,6 +71,7 @@ export function encodeLoadSnapshot(
     moreServiceCodes: serviceCodes.slice(firstDatabases),
     paths: encodePaths(paths),
     copies: copiesToWire(copies, readyDatabases),
+    recipients,
   })
 }
 
@@ -93,6 +97,7 @@ export function decodeLoadSnapshot(bytes: Uint8Array): Decoded<LoadReport> {
     moreLagsMs,
     moreServiceCodes,
     copies: copyTables,
+    recipients,
     ...figures
   } = message.value
   const names = [...readyDatabases, ...moreReadyDatabases]
@@ -120,7 +125,7 @@ export function decodeLoadSnapshot(bytes: Uint8Array): Decoded<LoadReport> {
   if (copies === null) return refuse('a copy is of no database of the snapshot')
   const paths = decodePaths(vector, peerId)
   if (!paths.ok) return paths
-  const report = { ...snapshot, paths: paths.value }
+  const report = { ...snapshot, paths: paths.value, ...(recipients === 0 ? {} : { recipients }) }
   return { ok: true, value: copies.length === 0 ? report : { ...report, copies } }
 }
 

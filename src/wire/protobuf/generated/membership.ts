@@ -1457,6 +1457,7 @@ export namespace Packet {
 export interface Announcement {
   updates: Update[]
   sentWallMs: number
+  recipients: number
 }
 
 export namespace Announcement {
@@ -1481,13 +1482,19 @@ export namespace Announcement {
           w.uint64Number(obj.sentWallMs)
         }
 
+        if ((obj.recipients != null && obj.recipients !== 0)) {
+          w.uint32(24)
+          w.uint32(obj.recipients)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
       }, (reader, length, opts = {}) => {
         const obj: any = {
           updates: [],
-          sentWallMs: 0
+          sentWallMs: 0,
+          recipients: 0
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -1508,6 +1515,10 @@ export namespace Announcement {
             }
             case 2: {
               obj.sentWallMs = reader.uint64Number()
+              break
+            }
+            case 3: {
+              obj.recipients = reader.uint32()
               break
             }
             default: {
@@ -1553,6 +1564,7 @@ export interface LoadSnapshot {
   moreLagsMs: number[]
   moreServiceCodes: Uint8Array<ArrayBuffer>
   copies: CopyTables[]
+  recipients: number
 }
 
 export namespace LoadSnapshot {
@@ -1670,6 +1682,11 @@ export namespace LoadSnapshot {
           }
         }
 
+        if ((obj.recipients != null && obj.recipients !== 0)) {
+          w.uint32(160)
+          w.uint32(obj.recipients)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -1693,7 +1710,8 @@ export namespace LoadSnapshot {
           moreReadyDatabases: [],
           moreLagsMs: [],
           moreServiceCodes: new Uint8Array(0),
-          copies: []
+          copies: [],
+          recipients: 0
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -1798,6 +1816,10 @@ export namespace LoadSnapshot {
               obj.copies.push(CopyTables.codec().decode(reader, reader.uint32(), {
                 limits: opts.limits?.copies$
               } as object))
+              break
+            }
+            case 20: {
+              obj.recipients = reader.uint32()
               break
             }
             default: {

@@ -10,7 +10,7 @@ import {
   type MembershipDriverParts,
   type MemberListener,
 } from '../../../../src/node/membership/driver.ts'
-import { encodeAnnouncement } from '../../../../src/wire/membership/codec.ts'
+import { decodeAnnouncement, encodeAnnouncement } from '../../../../src/wire/membership/codec.ts'
 import {
   createRecordVerifier,
   type RecordSigner,
@@ -23,6 +23,7 @@ import { silentLog } from '../../../support/log.ts'
 class Node {
   readonly events: MemberEvent[] = []
   readonly published: Uint8Array[] = []
+  subscribers: string[] = []
   readonly wanted: string[][] = []
   readonly driver: MembershipDriver
   readonly membership: Membership
@@ -73,6 +74,7 @@ class Node {
           this.published.push(bytes)
           return Promise.resolve()
         },
+        subscribers: () => this.subscribers,
         request: async (peerId, _protocol, bytes) => {
           const peer = world.nodes.find(({ record }) => record.peerId === peerId)
           if (peer === undefined) throw new Error('unreachable')
@@ -233,6 +235,41 @@ describe('an announcement', () => {
     const [a] = await pair()
     expect(a.driver.handleAnnouncement(peerIdOf(2), announce([record(2)]))).toBe('accept')
     expect(a.states()).toContain('c alive')
+  })
+
+  it('is relayed only if its author has not sent it to every living member', async () => {
+    const [a, b] = await pair()
+    const verdictWith = (recipients: number) =>
+      a.driver.handleAnnouncement(
+        b.record.peerId,
+        encodeAnnouncement({ updates: [record(2)], atWallMs: world.clock.wallMs(), recipients }),
+      )
+    expect([0, 1, 2].map(verdictWith)).toEqual(['accept', 'accept', 'keep'])
+  })
+
+  it.each([
+    [1, 'accept'],
+    [2, 'keep'],
+  ])('of a farewell that %i of 2 members got has the verdict %s', async (recipients, verdict) => {
+    const [a, b] = await pair()
+    a.driver.handleAnnouncement(peerIdOf(2), announce([record(2)]))
+    const leave = (signers[1] as RecordSigner).signLeave(b.record.incarnation)
+    const farewell = encodeAnnouncement({
+      updates: [{ kind: 'left', leave }],
+      atWallMs: world.clock.wallMs(),
+      recipients,
+    })
+    expect(a.driver.handleAnnouncement(b.record.peerId, farewell)).toBe(verdict)
+    expect(a.states()).toEqual(['b left', 'c alive'])
+  })
+
+  it('counts the living members among the subscribers as its recipients', async () => {
+    const [a, b] = await pair()
+    a.subscribers = [b.record.peerId, peerIdOf(2)]
+    a.driver.updateSelf({ rack: 'r2' })
+    expect(decodeAnnouncement(a.published.at(-1)!, createRecordVerifier())).toMatchObject({
+      value: { recipients: 1 },
+    })
   })
 
   it('of a stranger about others is ignored', async () => {

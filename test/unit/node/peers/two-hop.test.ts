@@ -160,22 +160,6 @@ describe('the two-hop driver', () => {
     expect(setUp({}).driver.isReachable('stranger')).toBe(false)
   })
 
-  it('knows which peers reach every living member', () => {
-    const { driver } = setUp({
-      a: { rttMs: 1 },
-      b: { rttMs: 1 },
-      gone: { rttMs: 1, state: 'failed' },
-    })
-    expect(driver.reachesAll('a')).toBe(false)
-    driver.handleVector('a', [{ peerId: 'self', rttMs: 1, lossRatio: 0 }])
-    expect(driver.reachesAll('a')).toBe(false)
-    driver.handleVector('a', [
-      { peerId: 'self', rttMs: 1, lossRatio: 0 },
-      { peerId: 'b', rttMs: 1, lossRatio: 0 },
-    ])
-    expect(driver.reachesAll('a')).toBe(true)
-  })
-
   it('reports working paths to admitted members', () => {
     const { driver, clock } = setUp({
       far: { rttMs: 9 },

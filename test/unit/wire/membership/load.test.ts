@@ -26,6 +26,13 @@ beforeAll(async () => {
 })
 
 describe('load snapshots', () => {
+  it('carries the number of its recipients', () => {
+    expect(decodeLoadSnapshot(encodeLoadSnapshot(snapshot, [], [], 29))).toEqual({
+      ok: true,
+      value: { ...snapshot, paths: [], recipients: 29 },
+    })
+  })
+
   it('survive encoding and decoding', () => {
     expect(decodeLoadSnapshot(encodeLoadSnapshot(snapshot))).toEqual({
       ok: true,
