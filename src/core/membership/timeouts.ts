@@ -20,17 +20,18 @@ export class Timeouts {
     deadlines.set('reconnect', nowMs + random() * options.reconnectIntervalMs)
   }
 
-  /** Sets the next gossip tick if there is news and someone to tell. */
+  /**
+   * Sets the next gossip tick if there is news and someone to tell. In a small mesh the source of
+   * the news tells everybody and ticks only repair losses, so the first one waits half an interval,
+   * as it does on average in memberlist.
+   */
   setGossip(nowMs: number): void {
     const { shared, outbox } = this.#parts
     const { phase, table, deadlines, options } = shared
-    if (
-      (phase === 'alive' || phase === 'left') &&
-      outbox.queue.size > 0 &&
-      table.active.size > 0 &&
-      deadlines.atMs('gossip') === undefined
-    )
-      deadlines.set('gossip', Math.max(nowMs, this.#lastGossipMs + options.gossipIntervalMs))
+    if (phase !== 'alive' && phase !== 'left') return
+    if (!outbox.hasNews || table.active.size === 0 || deadlines.atMs('gossip') !== undefined) return
+    const firstMs = nowMs + (outbox.tellsAllAtOnce ? options.gossipIntervalMs / 2 : 0)
+    deadlines.set('gossip', Math.max(firstMs, this.#lastGossipMs + options.gossipIntervalMs))
   }
 
   handleDue(nowMs: number): void {
@@ -92,6 +93,7 @@ export class Timeouts {
     const { shared, outbox } = this.#parts
     const { table, random, options, counters } = shared
     this.#lastGossipMs = nowMs
+    outbox.announceFollowUps()
     for (const { peerId } of table.active.sample(random, options.gossipFanout)) {
       if (outbox.queue.size === 0) break
       counters.gossipPacketsSent++

@@ -11,7 +11,8 @@
  *
  * Extension: news goes out on gossipsub at once as well. A verdict, a farewell or a newcomer that
  * this node is the first to meet also goes to up to `MEMBERS_TOLD_AT_ONCE_MAX` members by datagram:
- * in a small mesh that is everybody, one hop away, where gossipsub takes three.
+ * in a small mesh that is everybody. There gossipsub only makes up for lost datagrams, so it
+ * follows with the next gossip tick, when members have dealt with the news.
  */
 import type { Coordinate } from '../../coordinates/coordinate.ts'
 import type { MemberEntry } from '../members/member-table.ts'
@@ -39,11 +40,24 @@ export class Outbox {
   coordinate: Coordinate | null = null
   readonly #shared: SharedState
   readonly #roomBytes: number
+  /** News that all members got by datagram, and that the next gossip tick publishes. */
+  readonly #followUps: Update[] = []
 
   /** `packetBudgetBytes`: what one datagram carries beside header and seal. */
   constructor(shared: SharedState, packetBudgetBytes: number) {
     this.#shared = shared
     this.#roomBytes = packetBudgetBytes - PACKET_OVERHEAD_BYTES
+  }
+
+  /** True if the mesh is so small that urgent news goes to all members by datagram. */
+  get tellsAllAtOnce(): boolean {
+    const { features, table } = this.#shared
+    return features.observers && table.active.size <= MEMBERS_TOLD_AT_ONCE_MAX
+  }
+
+  /** True if a gossip tick has something to send. */
+  get hasNews(): boolean {
+    return this.queue.size > 0 || this.#followUps.length > 0
   }
 
   /** Queues news for the packets to come. */
@@ -60,14 +74,19 @@ export class Outbox {
 
   /** Publishes news over gossipsub and, at once, by datagrams of its own. */
   announceUrgently(update: Update): void {
-    this.announce(update)
     const { features, table, random, counters } = this.#shared
-    if (!features.observers) return
-    const readers = table.active.sample(random, MEMBERS_TOLD_AT_ONCE_MAX)
-    if (updateBytes(update) > this.#roomBytes) return
+    const isSent = features.observers && updateBytes(update) <= this.#roomBytes
+    const readers = isSent ? table.active.sample(random, MEMBERS_TOLD_AT_ONCE_MAX) : []
+    if (readers.length > 0 && this.tellsAllAtOnce) this.#followUps.push(update)
+    else this.announce(update)
     counters.updatesSent += readers.length
     const packet = { probe: null, updates: [update], load: null, reports: [], coordinate: null }
     for (const { peerId } of readers) this.#shared.emit({ kind: 'send', to: peerId, packet })
+  }
+
+  /** Publishes the urgent news that has gone out by datagram only. */
+  announceFollowUps(): void {
+    for (const update of this.#followUps.splice(0)) this.announce(update)
   }
 
   send(to: string, probe: Probe | null, reports: readonly Report[] = []): void {

@@ -81,12 +81,24 @@ describe('life', () => {
     expect(offeredBy(machine)[0]?.signed.record.name).toBe('new')
   })
 
+  it.each([
+    { members: 32, atOnce: false, firstTickMs: 60_100 },
+    { members: 33, atOnce: true, firstTickMs: 60_000 },
+  ])('publishes urgent news at once among $members members: $atOnce', (mesh) => {
+    const machine = createAlive(Array.from({ length: mesh.members }, (_, index) => `m${index}`))
+    const effects = machine.leave(60_000)
+    expect(sendsIn(effects)).toHaveLength(32)
+    expect(effects.some(({ kind }) => kind === 'announce')).toBe(mesh.atOnce)
+    expect(machine.nextDeadlineMs()).toBe(mesh.firstTickMs)
+    const tick = machine.handleTimeout(mesh.firstTickMs)
+    expect(tick.some(({ kind }) => kind === 'announce')).toBe(!mesh.atOnce)
+  })
+
   it('a leaving node spreads its signed farewell, answers pings, and reports when it is done', () => {
     const machine = createAlive(MEMBERS)
     machine.handlePacket(1, 'a', packet(null, [claim('suspect', 'b', 1)]))
-    const [announced, ...told] = machine.leave(10)
+    const told = machine.leave(10)
     const farewell = [{ kind: 'left', leave: { peerId: 'self', incarnation: 100 } }]
-    expect(announced).toMatchObject({ kind: 'announce', updates: farewell })
     expect(told).toMatchObject(
       told.map(() => ({ kind: 'send', packet: { probe: null, updates: farewell } })),
     )
@@ -108,7 +120,8 @@ describe('life', () => {
       { to: 'a', packet: { probe: { kind: 'ack', sequence: 3 }, updates: [{ kind: 'left' }] } },
     ])
     expect(answer).toHaveLength(1)
-    const rest = advance(machine, 60_000)
+    const [announced, ...rest] = advance(machine, 60_000)
+    expect(announced?.effect).toMatchObject({ kind: 'announce', updates: farewell })
     expect(rest.every(({ effect }) => effect.kind === 'send' && effect.packet.probe === null)).toBe(
       true,
     )

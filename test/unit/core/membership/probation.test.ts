@@ -222,8 +222,8 @@ describe('removal by an operator', () => {
   it('removes a failed member everywhere', () => {
     const machine = createAlive(MEMBERS)
     failed(machine)
-    const effects = machine.removeMember(10, 'b')
-    expect(effects).toContainEqual({
+    machine.removeMember(10, 'b')
+    expect(advance(machine, 110).map(({ effect }) => effect)).toContainEqual({
       kind: 'announce',
       updates: [claim('removed', 'b', 1, 'self')],
     })
