@@ -16,6 +16,7 @@ import type { EncrypterFactory } from './handshake/encrypter-factory.ts'
 import type { Gate } from './handshake/gate.ts'
 import { type MeshLimits, STREAM_OPTIONS } from './limits.ts'
 import type { MeshOptions } from './mesh-options.ts'
+import { silentLogger } from './silent-logger.ts'
 import { joinWrites } from './transport/joined-writes.ts'
 import { PendingShare } from './transport/pending-share.ts'
 import { thinWindowUpdates } from './transport/thin-window-updates.ts'
@@ -107,6 +108,7 @@ export async function createNetwork(
       // Keeps the order in which the member gives its addresses. The default prefers public ones.
       addressSorter: () => 0,
     },
+    ...(process.env['DEBUG'] === undefined ? { logger: silentLogger } : {}),
     ...(options.metrics === undefined ? {} : { metrics: options.metrics }),
     services: {
       identify: identify({ timeout: limits.openTimeoutMs, maxObservedAddresses: 1 }),
