@@ -238,6 +238,7 @@ function startPings(peerIds, { observers, latencies, service }) {
     latencies,
     clock: systemClock,
     log,
+    isConnected: () => true,
     ping: (peerId) => mesh.ping(peerId),
     onRtt: (peerId, rttMs, source) => {
       service.handleRtt(peerId, rttMs, source)

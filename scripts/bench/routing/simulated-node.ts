@@ -104,6 +104,7 @@ export class SimulatedNode {
     this.#latencyDriver = new LatencyDriver({
       ...common,
       latencies: this.#latencies,
+      isConnected: () => true,
       ping: (to) => surroundings.ping(this, to),
       onRtt: () => undefined,
       onLost: () => undefined,

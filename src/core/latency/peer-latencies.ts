@@ -86,8 +86,8 @@ export class PeerLatencies {
 
   // --- commands
 
-  /** Pings the peer soon. A known peer keeps its window. */
-  addPeer(nowMs: number, peerId: string): LatencyEffect[] {
+  /** Pings the peer soon, or soon after `waitMs`. A known peer keeps its window. */
+  addPeer(nowMs: number, peerId: string, waitMs = 0): LatencyEffect[] {
     let peer = this.#peers.get(peerId)
     if (peer === undefined) {
       if (this.#peers.size >= this.#options.peersMax) return []
@@ -95,7 +95,10 @@ export class PeerLatencies {
       this.#peers.set(peerId, peer)
     }
     if (peer.phase === 'resting')
-      this.#bringForward(peerId, nowMs + this.#random() * this.#options.firstPingDelayMsMax)
+      this.#bringForward(
+        peerId,
+        nowMs + waitMs + this.#random() * this.#options.firstPingDelayMsMax,
+      )
     return this.#startDue(nowMs)
   }
 

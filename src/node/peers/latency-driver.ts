@@ -5,8 +5,12 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import { MachineTimer } from '../machine-timer.ts'
 
+/** Time within which the mesh dials a new member (redial.ts). */
+const connectionWaitMs = 3_000
+
 export interface LatencyDriverParts {
   readonly latencies: PeerLatencies
+  readonly isConnected: (peerId: string) => boolean
   /** Returns the round trip; rejects when no answer came in time. */
   readonly ping: (peerId: string) => Promise<number>
   /** Called after `latencies` has the outcome, for peers that are measured or not. */
@@ -28,8 +32,14 @@ export class LatencyDriver {
     })
   }
 
+  /**
+   * Starts to measure a new member. A ping dials if it must, and both sides would do so at the same
+   * moment, so the first one waits for the connection that the mesh is about to open.
+   */
   addPeer(peerId: string): void {
-    this.#perform(this.#parts.latencies.addPeer(this.#parts.clock.nowMs(), peerId))
+    const { latencies, clock, isConnected } = this.#parts
+    const waitMs = isConnected(peerId) ? 0 : connectionWaitMs
+    this.#perform(latencies.addPeer(clock.nowMs(), peerId, waitMs))
   }
 
   removePeer(peerId: string): void {

@@ -160,6 +160,7 @@ function openPaths(needs: PeersNeeds, closers: Closers): Paths {
     latencies,
     clock,
     log,
+    isConnected: (peerId) => membership.mesh.connectedPeers().includes(peerId),
     ping: pingOf(needs),
     onRtt: (peerId, rttMs, source) => {
       latencyService.handleRtt(peerId, rttMs, source)
@@ -322,6 +323,11 @@ function followMembers(
     loads.handleDigest(clock.nowMs(), peerId, digest, epochOf(peerId))
   }
   connections.onPeerLoad(handleLoad)
+  mesh.onConnection(({ peerId, kind }) => {
+    const state = members.stateOf(peerId)
+    if (kind === 'opened' && (state === 'alive' || state === 'suspect'))
+      latencyDriver.addPeer(peerId)
+  })
   mesh.onGossip('load', (from, bytes) => {
     const decoded = decodeLoadSnapshot(bytes)
     if (!decoded.ok || decoded.value.peerId !== from) return 'reject'

@@ -115,8 +115,10 @@ export class Redial {
     const spreadMs =
       members <= dialledAtOnceMax
         ? 0
-        : this.#init.random() * Math.min(firstDialSpreadMsMax, firstDialSpreadMsPerMember * members)
-    this.#schedule(target, this.#firstDelayMs(peer.peerId) + spreadMs)
+        : Math.min(firstDialSpreadMsMax, firstDialSpreadMsPerMember * members)
+    const firstMs = this.#firstDelayMs(peer.peerId)
+    // The side that waits begins after the other side's whole spread.
+    this.#schedule(target, firstMs + spreadMs * ((firstMs > 0 ? 1 : 0) + this.#init.random()))
   }
 
   #update(target: Target, peer: PeerAddresses): void {

@@ -45,6 +45,7 @@ function setUp(ping: (peerId: string) => Promise<number>) {
     latencies,
     clock,
     log: createRecordingLog(),
+    isConnected: () => true,
     ping,
     onRtt: service.handleRtt,
     onLost: service.handleLost,

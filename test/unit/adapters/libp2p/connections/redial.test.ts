@@ -84,6 +84,15 @@ describe('redial', () => {
     expect(new Set(dials.slice(0, members.length).map(({ atMs }) => atMs)).size).toBeGreaterThan(8)
   })
 
+  it('leaves the whole spread to members with a smaller PeerId', async () => {
+    const { clock, dials, redial } = setUp({ self: 'z' })
+    redial.setMembers(Array.from({ length: 40 }, (_, index) => peer(`b${index}`)))
+    await clock.pass(40 * 25)
+    expect(dials).toEqual([])
+    await clock.pass(2_000)
+    expect(new Set(dials.map(({ peerId }) => peerId)).size).toBe(40)
+  })
+
   it('pauses while connected, and starts again when the connection ends', async () => {
     const { clock, connected, dials, redial, onDial } = setUp()
     onDial(async (peerId) => {
