@@ -2,6 +2,7 @@
 // node that does not vote. It compares idle nodes before and after the group is founded, and then
 // measures 1,000 lease renewals a second.
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { copyFile, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
@@ -57,7 +58,11 @@ async function found(dataDir, voters) {
 
 async function measureIdle() {
   const mesh = await BenchMesh.create()
+  const raw = spawn(process.execPath, [new URL('raw-heartbeats.mjs', import.meta.url).pathname], {
+    stdio: ['pipe', 'pipe', 'inherit'],
+  })
   try {
+    await once(raw.stdout, 'data', { signal: AbortSignal.timeout(60_000) })
     const first = await mesh.start('idle1', [], { hasCopy: false })
     const names = ['idle2', 'idle3', 'idle4', 'idle5', 'idle6']
     const nodes = [first]
@@ -69,7 +74,7 @@ async function measureIdle() {
     const before = await measureCpu(pids)
     await found(first.dataDir, 5)
     await sleep(settleSeconds * 1_000)
-    const after = await measureCpu(pids)
+    const [rawCpu, ...after] = await measureCpu([raw.pid, ...pids])
     const { voters } = await statusOf(first.dataDir)
     const added = (chosen) => {
       const values = nodes.flatMap(({ name }, at) =>
@@ -78,11 +83,13 @@ async function measureIdle() {
       return values.reduce((sum, value) => sum + value, 0) / values.length
     }
     return {
+      raw: rawCpu,
       leader: added((voter) => voter?.isLeader === true),
       voters: added((voter) => voter?.isLeader === false),
       others: added((voter) => voter === undefined),
     }
   } finally {
+    raw.stdin.end()
     await mesh.stop()
   }
 }
@@ -144,9 +151,10 @@ async function measureRenewals() {
 
 const rows = []
 if (flags.only !== 'renewals') {
-  const { leader, voters, others } = await measureIdle()
+  const { leader, raw, voters, others } = await measureIdle()
   rows.push(
     ['CPU of the leader, nothing to agree', leader, '%', 0.5],
+    ['CPU of the same heartbeats over raw TLS', raw, '%', null],
     ['CPU of another voter', voters, '%', null],
     ['CPU of a node that does not vote', others, '%', 0.1],
   )
