@@ -315,6 +315,7 @@ const idle: Experiment = async (fleet, { seconds }) => {
       name: `${name}: resident memory`,
       value: mean(after.map(({ rssBytes }) => rssBytes)) / 1e6,
       unit: 'MB',
+      asked: 130,
     },
   ]
 }

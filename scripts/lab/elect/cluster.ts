@@ -49,6 +49,13 @@ export class Cluster {
     return Math.floor(this.network.size / 2) + 1
   }
 
+  /** Number of processes that have ended although the lab did not kill them. */
+  get ended(): number {
+    return [...this.#running.values()].filter(
+      ({ exitCode, signalCode }) => exitCode !== null || signalCode !== null,
+    ).length
+  }
+
   /** @throws LabError when the processes do not agree on a leader in time */
   async startAll(): Promise<void> {
     for (let host = 0; host < this.network.size; host++) this.start(host, true)

@@ -112,8 +112,14 @@ const load: ElectExperiment = async (cluster, { seconds, progress }) => {
     await delay(seconds * 1_000)
     const leaders = new Set(cluster.namingsSince(sinceMs).map(({ leader }) => leader))
     progress(`${seconds} s of load: ${leaders.size} new leaders`)
-    const name = `leaders elected in ${seconds} s of full CPU load and slow disks`
-    return [{ name, value: leaders.size, unit: 'count', asked: 0 }]
+    const name = `${seconds} s of full CPU load and slow disks`
+    const uses = cluster.lines.filter(({ text }) => text.startsWith('{"holding"')).length
+    return [
+      { name: `${name}: leaders elected`, value: leaders.size, unit: 'count', asked: 0 },
+      // A group whose processes have ended elects nobody either.
+      { name: `${name}: processes that ended`, value: cluster.ended, unit: 'count', asked: 0 },
+      { name: `${name}: uses of a lease`, value: uses, unit: 'count', asked: null },
+    ]
   } finally {
     stopHogs()
     process.removeListener('exit', stopHogs)
