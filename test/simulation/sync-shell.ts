@@ -56,6 +56,7 @@ export class SyncShell {
       this.#in.intervalMs ??
         nextSyncMs(pausedMs, node.machine.countOf('alive') + node.machine.countOf('suspect') + 1),
     )
+    if (this.#in.intervalMs === null && !node.machine.takeSyncTurn(this.#in.queue.nowMs)) return
     const partner = this.#randomAliveMember(node)
     if (partner !== null) this.start(node, partner)
   }

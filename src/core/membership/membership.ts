@@ -199,6 +199,11 @@ export class Membership {
     return []
   }
 
+  /** Call it at each interval of push-pull exchanges. Returns false if this one is skipped. */
+  takeSyncTurn(nowMs: number): boolean {
+    return this.#parts.pushPull.takeTurn(nowMs)
+  }
+
   /** Sets the load that the next packets report. */
   setLoad(load: LoadDigest): MembershipEffect[] {
     this.#parts.outbox.load = load

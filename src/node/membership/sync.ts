@@ -44,7 +44,13 @@ export const SYNCS_WAITING_MAX = 64
 export interface SyncDriverParts {
   readonly membership: Pick<
     Membership,
-    'handleSync' | 'syncRequest' | 'syncAnswer' | 'syncNext' | 'members' | 'countOf'
+    | 'handleSync'
+    | 'syncRequest'
+    | 'syncAnswer'
+    | 'syncNext'
+    | 'takeSyncTurn'
+    | 'members'
+    | 'countOf'
   >
   readonly mesh: Pick<Mesh, 'request' | 'onRequest'>
   /** This node accuses no peer that it refuses itself. */
@@ -229,10 +235,11 @@ export class SyncDriver {
     const { membership, clock, random } = this.#parts
     this.#timer?.cancel()
     this.#timer = clock.setTimer(afterMs * (0.75 + 0.5 * random()), () => {
-      const alive = membership.members().filter(({ state }) => state === 'alive')
-      const chosen = alive[randomInteger(random, alive.length)]
       const members = membership.countOf('alive') + membership.countOf('suspect') + 1
       this.#arm(nextSyncMs(afterMs, members))
+      if (!membership.takeSyncTurn(clock.nowMs())) return
+      const alive = membership.members().filter(({ state }) => state === 'alive')
+      const chosen = alive[randomInteger(random, alive.length)]
       if (chosen !== undefined) void this.sync(chosen.signed.record.peerId)
     })
   }

@@ -53,6 +53,8 @@ export const FRUITLESS_MAX = 1024
 /** Time between two exchanges of one node, in meshes of up to SYNC_SCALE_FROM members. */
 export const SYNC_INTERVAL_MS = 5_000
 export const SYNC_SCALE_FROM = 32
+/** Least time between two exchanges of a node whose table has not changed for that long. */
+export const SYNC_CALM_MS = 30_000
 
 /**
  * Grows by SYNC_INTERVAL_MS with each doubling above SYNC_SCALE_FROM members (memberlist's
@@ -108,6 +110,7 @@ export class PushPull {
   readonly #fruitless = new RecentMap<string, Fruitless>(FRUITLESS_MAX)
   #digest: Digest = { count: 0, first: 0, second: 0 }
   #digestVersion = -1
+  #lastTurn = { version: -1, changedMs: -Infinity, takenMs: -Infinity }
 
   constructor(shared: SharedState) {
     this.#shared = shared
@@ -125,6 +128,20 @@ export class PushPull {
       this.#digestVersion = version
     }
     return this.#digest
+  }
+
+  /**
+   * Returns whether this node uses its turn for a periodic exchange. Extension: in a calm mesh it
+   * skips most. A member that has missed a change is still found soon, because the members that
+   * know of it use every turn.
+   */
+  takeTurn(nowMs: number): boolean {
+    const { version } = this.#shared
+    const last = this.#lastTurn
+    const changedMs = version === last.version ? last.changedMs : nowMs
+    const isTaken = nowMs - changedMs < SYNC_CALM_MS || nowMs - last.takenMs >= SYNC_CALM_MS
+    this.#lastTurn = { version, changedMs, takenMs: isTaken ? nowMs : last.takenMs }
+    return isTaken
   }
 
   /** The first request of an exchange. `salt`: 32 random bits, new for each exchange. */

@@ -2,7 +2,7 @@
 import { beforeEach, describe, expect, it } from 'vitest'
 import { Membership } from '../../../../src/core/membership/membership.ts'
 import type { Update } from '../../../../src/core/membership/types.ts'
-import { SYNC_INTERVAL_MS } from '../../../../src/core/membership/gossip/push-pull.ts'
+import { SYNC_CALM_MS, SYNC_INTERVAL_MS } from '../../../../src/core/membership/gossip/push-pull.ts'
 import { parseMembershipOptions } from '../../../../src/core/membership/options.ts'
 import { createRandom } from '../../../../src/core/time/random.ts'
 import {
@@ -297,15 +297,25 @@ describe('periodic table syncs', () => {
     a.asked.length = 0
     const startMs = clock.nowMs()
     a.driver.startAsking()
-    const times = await run(a, 60_000)
+    const times = await run(a, SYNC_CALM_MS)
     expect((times[0] ?? 0) - startMs).toBeGreaterThanOrEqual(0.75 * SECOND_SYNC_MS)
     expect((times[0] ?? 0) - startMs).toBeLessThanOrEqual(1.25 * SECOND_SYNC_MS + 50)
     for (const [index, atMs] of times.slice(1).entries()) {
       expect(atMs - (times[index] ?? 0)).toBeGreaterThanOrEqual(0.75 * SYNC_INTERVAL_MS - 50)
       expect(atMs - (times[index] ?? 0)).toBeLessThanOrEqual(1.25 * SYNC_INTERVAL_MS + 50)
     }
-    expect(times.length).toBeGreaterThan(9)
-    expect(new Set(a.asked.map(({ peerId }) => peerId)).size).toBe(3)
+    expect(times.length).toBeGreaterThan(4)
+    expect(new Set(a.asked.map(({ peerId }) => peerId)).size).toBeGreaterThan(1)
+  })
+
+  it('become rare while the table stays the same, and frequent after a change', async () => {
+    const [a] = (await mesh(4)) as [Node]
+    a.driver.startAsking()
+    await run(a, 2 * SYNC_CALM_MS)
+    const calm = await run(a, 3 * SYNC_CALM_MS)
+    expect([2, 3]).toContain(calm.length)
+    a.membership.updateSelf(clock.nowMs(), { rack: 'r2' })
+    expect((await run(a, SYNC_CALM_MS)).length).toBeGreaterThan(4)
   })
 
   it('continue soon when a response was incomplete', async () => {
