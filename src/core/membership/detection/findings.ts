@@ -19,7 +19,8 @@ interface Accusation {
   /** Start of the probe behind it. */
   readonly startedMs: number
   readonly reason: string
-  readonly announces: boolean
+  /** How the suspicion is published; null if others do that. */
+  readonly announces: 'at-once' | 'soon' | null
 }
 
 interface FindingsParts {
@@ -44,13 +45,15 @@ export class Findings {
       evidence: evidence ?? 'probe',
       startedMs,
       reason: unreachableReason({ evidence, ackTimeoutMs, helpers: helpers.length, nacks }),
-      announces: true,
+      announces: 'at-once',
     })
   }
 
   /** This node, as an observer, finds a member dead. */
   handleFound(nowMs: number, finding: Finding): void {
-    const { subject, evidence, startedMs, announces } = finding
+    const { subject, evidence, startedMs } = finding
+    // The other observers get a report, and their verdict usually follows within milliseconds.
+    const announces = finding.announces ? 'soon' : null
     const reason = `${EVIDENCE_REASONS[evidence]}, and it does not answer pings`
     this.#accuse(nowMs, subject, { evidence, startedMs, reason, announces })
     if (subject.suspicion === null) return
@@ -126,7 +129,8 @@ export class Findings {
     })
     const update = this.#claim(target, evidence)
     this.#parts.outbox.enqueue(update)
-    if (announces) this.#parts.outbox.announce(update)
+    if (announces === 'at-once') this.#parts.outbox.announce(update)
+    if (announces === 'soon') this.#parts.outbox.announceSoon(update)
   }
 
   #confirm(nowMs: number, target: MemberEntry, evidence: Evidence, startedMs: number): void {

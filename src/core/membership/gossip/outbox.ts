@@ -40,8 +40,8 @@ export class Outbox {
   coordinate: Coordinate | null = null
   readonly #shared: SharedState
   readonly #roomBytes: number
-  /** News that all members got by datagram, and that the next gossip tick publishes. */
-  readonly #followUps: Update[] = []
+  /** The latest news by subject that the next gossip tick publishes. */
+  readonly #followUps = new Map<string, Update>()
 
   /** `packetBudgetBytes`: what one datagram carries beside header and seal. */
   constructor(shared: SharedState, packetBudgetBytes: number) {
@@ -57,7 +57,7 @@ export class Outbox {
 
   /** True if a gossip tick has something to send. */
   get hasNews(): boolean {
-    return this.queue.size > 0 || this.#followUps.length > 0
+    return this.queue.size > 0 || this.#followUps.size > 0
   }
 
   /** Queues news for the packets to come. */
@@ -72,21 +72,31 @@ export class Outbox {
     this.#shared.emit({ kind: 'announce', updates: [update] })
   }
 
+  /**
+   * Publishes news that those who need it at once get by datagram. In a small mesh it waits for the
+   * next gossip tick, and later news of its subject replaces it.
+   */
+  announceSoon(update: Update): void {
+    if (this.tellsAllAtOnce && this.#shared.table.active.size > 0)
+      this.#followUps.set(updateSubject(update), update)
+    else this.announce(update)
+  }
+
   /** Publishes news over gossipsub and, at once, by datagrams of its own. */
   announceUrgently(update: Update): void {
     const { features, table, random, counters } = this.#shared
-    const isSent = features.observers && updateBytes(update) <= this.#roomBytes
-    const readers = isSent ? table.active.sample(random, MEMBERS_TOLD_AT_ONCE_MAX) : []
-    if (readers.length > 0 && this.tellsAllAtOnce) this.#followUps.push(update)
-    else this.announce(update)
+    if (!features.observers || updateBytes(update) > this.#roomBytes) return this.announce(update)
+    this.announceSoon(update)
+    const readers = table.active.sample(random, MEMBERS_TOLD_AT_ONCE_MAX)
     counters.updatesSent += readers.length
     const packet = { probe: null, updates: [update], load: null, reports: [], coordinate: null }
     for (const { peerId } of readers) this.#shared.emit({ kind: 'send', to: peerId, packet })
   }
 
-  /** Publishes the urgent news that has gone out by datagram only. */
+  /** Publishes the news that waits for a gossip tick. */
   announceFollowUps(): void {
-    for (const update of this.#followUps.splice(0)) this.announce(update)
+    for (const update of this.#followUps.values()) this.announce(update)
+    this.#followUps.clear()
   }
 
   send(to: string, probe: Probe | null, reports: readonly Report[] = []): void {

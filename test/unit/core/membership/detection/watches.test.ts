@@ -441,3 +441,31 @@ describe('a watch', () => {
     expect(large.machine.counters.watches).toBeGreaterThan(3)
   })
 })
+
+describe('an observer in a small mesh that finds a member dead', () => {
+  function findDead(): () => string[] {
+    bench = new Bench(['a', 'b', 'c'])
+    bench.answers.set('b', () => 'silence')
+    bench.port = 'refused'
+    bench.closed()
+    while (bench.machine.stateOf('b') === 'alive') bench.runUntil(bench.nowMs + 10)
+    return () =>
+      bench.effects.flatMap(({ effect }) =>
+        effect.kind === 'announce' ? effect.updates.map(({ kind }) => kind) : [],
+      )
+  }
+
+  it('publishes the suspicion with the next gossip tick', () => {
+    const published = findDead()
+    expect(published()).toEqual([])
+    bench.runUntil(bench.nowMs + 100)
+    expect(published()).toEqual(['suspect'])
+  })
+
+  it('publishes only the verdict if the others agree before that tick', () => {
+    const published = findDead()
+    for (const observer of ['a', 'c']) bench.report(observer, 'dead')
+    bench.runUntil(bench.nowMs + 1_000)
+    expect(published()).toEqual(['failed'])
+  })
+})
