@@ -47,8 +47,12 @@ export function nextVoterStep(
   const present = new Set(
     voters.filter(({ state }) => state === 'present').map(({ peerId }) => peerId),
   )
-  const count = COUNTS.find((some) => some <= members.length) ?? 1
-  const wanted = chooseVoters(count, members, present)
+  const able = members.filter(({ isSteady, peerId }) => isSteady || present.has(peerId))
+  // Members that are down keep a group from shrinking, but do not make it grow: it would stop at an
+  // even size, which needs one more voter for a quorum and survives no more failures.
+  const size = Math.max(able.length, Math.min(voters.length, members.length))
+  const count = COUNTS.find((some) => some <= size) ?? 1
+  const wanted = chooseVoters(count, able, present)
   if (voters.length <= count) {
     // Add before removing, so that the group never has too few voters.
     const missing = wanted.find((peerId) => !present.has(peerId))
@@ -59,13 +63,13 @@ export function nextVoterStep(
   return leaving === undefined ? null : { kind: 'remove', voterId: leaving.id }
 }
 
-/** Returns the PeerIds of the best members and present voters, best first. */
+/** Returns the PeerIds of the best members, best first. */
 function chooseVoters(
   count: number,
   members: readonly VoterCandidate[],
   present: ReadonlySet<string>,
 ): string[] {
-  const rest = members.filter(({ isSteady, peerId }) => isSteady || present.has(peerId))
+  const rest = [...members]
   const chosen: VoterCandidate[] = []
   while (chosen.length < count) {
     const [best] = rest.toSorted((one, other) => compare(one, other, chosen, present))

@@ -86,3 +86,21 @@ it('the group keeps its voters although others would do as well', () => {
   const members = ['a', 'b', 'c', 'd'].map((peerId) => member(peerId))
   expect(nextVoterStep([voter('b'), voter('c'), voter('d')], members)).toBeNull()
 })
+
+it.each([
+  { up: 2, voters: 1 },
+  { up: 3, voters: 3 },
+  { up: 4, voters: 3 },
+])('a group that recovers with $up of 5 members has $voters voters', ({ up, voters }) => {
+  const members = Array.from({ length: 5 }, (_, at) =>
+    member(`n${at}`, 'one', { isSteady: at < up }),
+  )
+  expect(settle([voter('n0')], members).voters).toHaveLength(voters)
+})
+
+it('a replaced voter is removed although another member is down, too', () => {
+  const down = ['c', 'e'].map((peerId) => member(peerId, 'one', { isSteady: false }))
+  const members = [member('a'), member('b'), member('d'), ...down]
+  const voters = [voter('a'), voter('b'), voter('c', 'absent')]
+  expect(settle(voters, members).voters).toEqual(['a', 'b', 'd'])
+})
