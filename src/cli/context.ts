@@ -70,6 +70,8 @@ export interface CliContext {
     readonly isTerminal: boolean
     /** Reads to the end. */
     read(signal: AbortSignal): Promise<string>
+    /** Reads to the end, without decoding. */
+    bytes(signal: AbortSignal): Promise<Buffer>
     chunks(): AsyncIterable<string>
   }
   readonly env: Readonly<Record<string, string | undefined>>
@@ -115,7 +117,8 @@ export function processContext(argv: readonly string[]): CliContext {
     stderr: textOutput(process.stderr, { argv, isResult: false }),
     stdin: {
       isTerminal: stdin.isTTY,
-      read: (signal) => readAll(addAbortSignal(signal, stdin)),
+      read: async (signal) => (await readAll(addAbortSignal(signal, stdin))).toString('utf8'),
+      bytes: (signal) => readAll(addAbortSignal(signal, stdin)),
       chunks: () => stdin.setEncoding('utf8') as AsyncIterable<string>,
     },
     env,
@@ -223,14 +226,14 @@ async function writeAll(stream: NodeJS.WriteStream, data: string | Uint8Array): 
   for (let written = 0; written < bytes.length;) written += writeSync(fd, bytes, written)
 }
 
-async function readAll(stream: NodeJS.ReadStream): Promise<string> {
+async function readAll(stream: NodeJS.ReadStream): Promise<Buffer> {
   const chunks: Buffer[] = []
   let bytes = 0
   for await (const chunk of stream) {
     bytes += (chunk as Buffer).length
     if (bytes > sqlBytesMax)
-      throw new MeshError('ERR_QUERY_TOO_LARGE', 'the SQL on stdin is longer than 64 MiB')
+      throw new MeshError('ERR_QUERY_TOO_LARGE', 'the input on stdin is longer than 64 MiB')
     chunks.push(chunk as Buffer)
   }
-  return Buffer.concat(chunks).toString('utf8')
+  return Buffer.concat(chunks)
 }

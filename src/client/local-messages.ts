@@ -230,14 +230,15 @@ export class LocalMessages implements ClientMessages {
   }
 
   async #deliver(head: Delivery, bytes: Uint8Array, writer: FrameWriter): Promise<void> {
-    const { id, type, from, priority, form } = head
+    const { id, type, from, priority, form, isRequest = false } = head
     const aborter = new AbortController()
     this.#deliveries.set(id, aborter)
     try {
       const handler = this.#handlers.get(type)
       if (handler === undefined) throw new Error(`the program ended its handler of ${type}`)
       const body = decodeBody({ form, body: bytes })
-      const message: ReceivedMessage = { type, body, from, priority, signal: aborter.signal }
+      const { signal } = aborter
+      const message: ReceivedMessage = { type, body, from, priority, isRequest, signal }
       const answer = encodeBody(await handler(message))
       writer.push(encodeLocalFrame({ id, call: 'answer', form: answer.form }, answer.body))
     } catch (error) {

@@ -30,6 +30,8 @@ export interface ReceivedMessage<Body = unknown> {
   readonly body: Body
   readonly from: { readonly peerId: string; readonly name: string }
   readonly priority: Priority
+  /** True if the sender waits for a reply. */
+  readonly isRequest?: boolean
   /** Aborts when the sender stops waiting: it gave up, cancelled, or its node is gone. */
   readonly signal: AbortSignal
 }

@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import type { ReceivedMessage } from '../../client/message-types.ts'
@@ -10,15 +11,15 @@ process.on('exit', () => running.forEach(end))
 
 /**
  * Runs a command for a message, with its body as stdin, and returns what it printed. The command
- * ends when the sender has stopped waiting, and with this process.
+ * ends with this process. That of a request also ends when nobody waits for the reply any more.
  * @throws Error when it cannot be started, fails or prints too much
  */
 export async function answerOfCommand(
   [program = '', ...args]: readonly string[],
-  { type, from, body, signal }: ReceivedMessage,
+  { type, from, body, isRequest, signal }: ReceivedMessage,
   textOf: (body: unknown) => string,
   env: Readonly<Record<string, string | undefined>>,
-): Promise<string> {
+): Promise<string | Uint8Array> {
   const child = spawn(program, args, {
     stdio: ['pipe', 'pipe', 'inherit'],
     env: { ...env, REEDBASE_MESSAGE_TYPE: type, REEDBASE_MESSAGE_FROM: from.name },
@@ -26,8 +27,10 @@ export async function answerOfCommand(
   })
   running.add(child)
   const onAbort = (): void => end(child)
-  if (signal.aborted) onAbort()
-  else signal.addEventListener('abort', onAbort, { once: true })
+  if (isRequest === true) {
+    if (signal.aborted) onAbort()
+    else signal.addEventListener('abort', onAbort, { once: true })
+  }
   const ended = (once(child, 'close') as Promise<[number | null, string | null]>).finally(() =>
     running.delete(child),
   )
@@ -45,7 +48,8 @@ export async function answerOfCommand(
   if (bytes > BODY_BYTES_MAX)
     throw new Error(`${program} printed more than ${BODY_BYTES_MAX} bytes`)
   if (code !== 0) throw new Error(`${program} ended with ${code ?? endedBy}`)
-  return Buffer.concat(output).toString('utf8').replace(/\n$/, '')
+  const printed = Buffer.concat(output)
+  return isUtf8(printed) ? printed.toString('utf8').replace(/\n$/, '') : printed
 }
 
 function end(child: ChildProcess): void {

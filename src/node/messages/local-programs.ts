@@ -138,12 +138,12 @@ class LocalProgram {
 
   /** Delivers a message to the program, and settles once the program has answered. */
   async #deliver(message: ReceivedMessage): Promise<unknown> {
-    const { type, from, priority, signal } = message
+    const { type, from, priority, isRequest = false, signal } = message
     const { form, body } = encodeBody(message.body)
     const id = ++this.#lastDelivery
     const answer = Promise.withResolvers<unknown>()
     this.#deliveries.set(id, answer)
-    this.#send({ id, result: 'delivery', type, form, priority, from }, body)
+    this.#send({ id, result: 'delivery', type, form, priority, from, isRequest }, body)
     signal.addEventListener('abort', () => this.#send({ id, result: 'withdrawn' }), { once: true })
     try {
       return await answer.promise

@@ -35,6 +35,10 @@ export class Received implements ReceivedMessage {
     return priorityOf(this.#message.line)
   }
 
+  get isRequest(): boolean {
+    return this.#message.kind !== 'send'
+  }
+
   get signal(): AbortSignal {
     if (this.#aborter === null) {
       const aborter = new AbortController()

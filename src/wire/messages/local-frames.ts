@@ -58,6 +58,7 @@ export type NodeHead = { readonly id: number } & (
       readonly form: number
       readonly priority: Priority
       readonly from: { readonly peerId: string; readonly name: string }
+      readonly isRequest?: boolean
     }
   /** The sender of a delivery has stopped waiting. */
   | { readonly result: 'withdrawn' }

@@ -10,9 +10,16 @@ beforeEach(async () => {
 })
 afterEach(() => rm(folder, { recursive: true }))
 
-function run(script: string, signal = new AbortController().signal): Promise<string> {
+function run(script: string, signal = new AbortController().signal, isRequest = true) {
   const from = { peerId: 'a', name: 'db1' }
-  const message = { type: 'job', body: 'text', from, priority: 'normal', signal } as const
+  const message = {
+    type: 'job',
+    body: 'text',
+    from,
+    priority: 'normal',
+    isRequest,
+    signal,
+  } as const
   return answerOfCommand(['sh', '-c', script], message, String, process.env)
 }
 
@@ -24,7 +31,15 @@ it('gives a command the message, and returns what it prints', async () => {
   await expect(run('yes')).rejects.toThrow('printed more than')
 })
 
-it('ends all processes of a command whose sender has stopped waiting', async () => {
+it('returns output that is not UTF-8 as bytes', async () => {
+  expect([...(await run("printf '\\377a\\n'"))]).toEqual([0xff, 0x61, 0x0a])
+})
+
+it('lets the command of a message without a reply outlast its sender', async () => {
+  expect(await run('sleep 0.1; echo done', AbortSignal.abort(), false)).toBe('done')
+})
+
+it('ends all processes of a request whose sender has stopped waiting', async () => {
   const aborter = new AbortController()
   const file = join(folder, 'started')
   // The second process holds the output open, for which the answer waits.

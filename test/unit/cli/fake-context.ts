@@ -33,7 +33,7 @@ export interface FakeOptions {
   readonly terminal?: boolean
   readonly columns?: number
   readonly color?: boolean
-  readonly stdin?: string
+  readonly stdin?: string | Buffer
   readonly env?: Record<string, string>
   /** stdout's reader goes away after this many writes. */
   readonly closesAfterWrites?: number
@@ -113,9 +113,10 @@ export class FakeProcess {
       cwd: cwd ?? '/srv',
       stdin: {
         isTerminal: terminal === true && stdin === undefined,
-        read: () => Promise.resolve(stdin ?? ''),
+        read: () => Promise.resolve(String(stdin ?? '')),
+        bytes: () => Promise.resolve(Buffer.from(stdin ?? '')),
         chunks: async function* () {
-          yield await Promise.resolve(stdin ?? '')
+          yield await Promise.resolve(String(stdin ?? ''))
         },
       },
       wallMs: () => Date.UTC(2026, 0, 1, 12, 0, 10),

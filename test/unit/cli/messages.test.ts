@@ -48,6 +48,38 @@ function fakeMessages(changes: Partial<ClientMessages> = {}) {
 }
 
 describe('rdb message', () => {
+  it('sends stdin that is not UTF-8 as bytes', async () => {
+    const { messages, calls } = fakeMessages()
+    const stdin = Buffer.from([0xff, 0xfe, 0, 0x61])
+    await new FakeProcess({ messages, stdin }).run(
+      'message:send',
+      'two',
+      'job',
+      '-',
+      '--data-dir',
+      'd',
+    )
+    expect(calls).toEqual([['two', 'job', stdin, 'normal']])
+  })
+
+  it.each([
+    ['{"id": 12345678901234567890}', 2],
+    ['[1e999]', 2],
+    ['[9007199254740992, 0.10, 1e30, "12345678901234567890"]', 0],
+  ])('refuses JSON only if a number would change: %s', async (body, code) => {
+    const { messages, calls } = fakeMessages()
+    const result = await new FakeProcess({ messages }).run(
+      'message:send',
+      'two',
+      'job',
+      body,
+      '--data-dir',
+      'd',
+    )
+    expect([result.code, calls.length]).toEqual([code, code === 0 ? 1 : 0])
+    expect(result.stderr.includes('--text')).toBe(code !== 0)
+  })
+
   it('sends texts, JSON and stdin', async () => {
     const { messages, calls } = fakeMessages()
     const rdb = async (...args: string[]) =>

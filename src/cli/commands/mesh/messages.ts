@@ -7,6 +7,7 @@ import { MeshError } from '../../../errors.ts'
 import { nodeCommand, type NodeFlags } from '../../command.ts'
 import { type CliContext, Exit, type TextOutput } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
+import { readBody } from '../../message-body.ts'
 import { answerOfCommand } from '../../node-process/message-command.ts'
 import type { LocalNode } from '../../node-process/local-node.ts'
 import { formatDuration } from '../../output/format.ts'
@@ -19,7 +20,7 @@ interface SendFlags extends NodeFlags {
 }
 
 const bodyNotes =
-  'A JSON object or list is sent as JSON, and every other body as text; --text sends all bodies as text. Messages are kept in memory only.'
+  'A JSON object or list is sent as JSON, unless --text is given. Other bodies are sent as text, or as bytes if they are not UTF-8. Messages are kept in memory only.'
 
 function addSendOptions(command: Command): Command {
   return command
@@ -137,7 +138,7 @@ export function configureListen(command: Command, context: CliContext): void {
     .option('--json', 'print each message as one line of JSON')
   nodeCommand(command, context, {
     notes: `Prints each message that reaches the local node. A printed message counts as handled. The command continues when the node restarts.
-With a command, each message runs it: the body is its stdin, and REEDBASE_MESSAGE_TYPE and REEDBASE_MESSAGE_FROM are in its environment. Its stdout is the reply of a request, and an exit code other than 0 tells the sender that it failed.`,
+With a command, each message runs it: the body is its stdin, and REEDBASE_MESSAGE_TYPE and REEDBASE_MESSAGE_FROM are in its environment. Its stdout is the reply of a request, and an exit code other than 0 tells the sender that it failed. The command of a request gets SIGTERM when its sender stops waiting; that of other messages runs to its end.`,
     examples: [
       'rdb message:listen news',
       'rdb message:listen job.run --count 1 --json',
@@ -182,21 +183,6 @@ async function withClient<T>(
     return await work(client)
   } finally {
     await client.close()
-  }
-}
-
-async function readBody(
-  given: string | undefined,
-  { text: isText }: SendFlags,
-  { stdin }: CliContext,
-  signal: AbortSignal,
-): Promise<unknown> {
-  const body = given === '-' ? await stdin.read(signal) : given
-  if (body === undefined || isText === true || !/^\s*[[{]/.test(body)) return body
-  try {
-    return JSON.parse(body) as unknown
-  } catch {
-    return body
   }
 }
 
