@@ -14,6 +14,7 @@ import type { Belonging } from './group/belonging.ts'
 import type { MeshGroup } from './group/mesh-group.ts'
 import type { LeasesOfCommands } from './held-for-command.ts'
 import type { Leases } from './leases.ts'
+import { rivalsOf } from './rivals.ts'
 
 export interface CoordinationControlParts {
   readonly agreement: Pick<Agreement, 'hearOfGroup'>
@@ -51,8 +52,11 @@ async function answerOnce(
     case 'coordination-recover':
       await parts.group.belonging.recover()
       return groupView(parts)
-    case 'coordination-status':
-      return groupView(parts)
+    case 'coordination-status': {
+      const { members, nameOf } = parts.membership
+      const rivals = rivalsOf(members).map(({ peerId }) => nameOf(peerId))
+      return { ...groupView(parts), ...(rivals.length === 0 ? {} : { rivals }) }
+    }
     case 'leases':
       return await parts.leases.list()
     case 'lease-release':
@@ -66,11 +70,7 @@ function refuseSecondGroup({
   members,
   nameOf,
 }: Pick<CoordinationControlParts['membership'], 'members' | 'nameOf'>): void {
-  const other = members
-    .members()
-    .filter(({ state }) => state === 'alive' || state === 'suspect')
-    .map(({ signed }) => signed.record)
-    .find(({ coordination }) => coordination !== undefined)
+  const [other] = rivalsOf(members)
   if (other === undefined) return
   const { peerId, coordination } = other
   throw coordination === 'etcd'

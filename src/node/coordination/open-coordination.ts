@@ -20,6 +20,7 @@ import { markOf } from './group/foreign-groups.ts'
 import { retire, RETIRE_MS } from './group/retirement.ts'
 import { LeasesOfCommands } from './held-for-command.ts'
 import { Leases } from './leases.ts'
+import { rivalsOf } from './rivals.ts'
 
 /**
  * Type of the message that asks the leader whether the sender may stop. The answer comes when it
@@ -40,6 +41,8 @@ export interface CoordinationPlane extends Stoppable {
   readonly group: MeshGroup
   /** The connection to etcd; null unless it is configured. */
   readonly etcd: EtcdCoordination | null
+  /** Returns the PeerIds of the members that agree through another group or etcd. */
+  rivals(): ReadonlySet<string>
   /** Starts to answer peers, and continues with the group of the last run. */
   start(): Promise<void>
   /** Ensures that the group can continue without this node, which is about to stop. */
@@ -88,6 +91,7 @@ export async function openCoordination(needs: CoordinationNeeds): Promise<Coordi
       forCommands,
       group,
       etcd,
+      rivals: () => new Set(rivalsOf(membership.members).map(({ peerId }) => peerId)),
       start: async () => {
         if (etcd === null) await group.start()
       },

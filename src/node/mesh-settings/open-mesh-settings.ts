@@ -43,7 +43,8 @@ interface MeshSettingsNeeds
     readonly access: Pick<MembershipPlane['access'], 'isAllowed'>
     readonly permissions: Pick<MembershipPlane['permissions'], 'allows'>
   }
-  readonly coordination: SourceParts['coordination'] & { readonly agreement: Coordination }
+  readonly coordination: SourceParts['coordination'] &
+    Pick<SettingsServiceParts, 'rivals'> & { readonly agreement: Coordination }
   readonly reloading: Pick<Reloading, 'changeSettings' | 'settingStates'>
 }
 
@@ -99,10 +100,11 @@ export async function openMeshSettings(needs: MeshSettingsNeeds): Promise<MeshSe
     const nodeName = (): string => nameOf(self.peerId)
     const signer = createSettingSigner(identity)
     const { checkDatabase } = needs
+    const { rivals } = needs.coordination
     const shared = { agreement, follower, signer, reports, checkDatabase, clock, log }
     return {
       databases,
-      service: new SettingsService({ ...shared, states, nodeName }),
+      service: new SettingsService({ ...shared, states, nodeName, rivals }),
       start: async () => {
         await reports.start()
         await serve(presentSettings(known.records), START_WAIT_MS)

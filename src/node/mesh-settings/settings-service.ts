@@ -49,6 +49,8 @@ export interface SettingsServiceParts {
   /** Returns the states of the settings that do not apply at this node as agreed. */
   readonly states: () => ReadonlyMap<string, SettingState>
   readonly nodeName: () => string
+  /** Returns the PeerIds of the members that agree through another group or etcd. */
+  readonly rivals: () => ReadonlySet<string>
   /** @throws MeshError ERR_DATABASE_UNKNOWN if no member serves the database */
   readonly checkDatabase: (name: string) => void
   readonly clock: Clock
@@ -248,6 +250,7 @@ export class SettingsService {
 
   #view(records: SettingRecords, members: readonly MemberReport[]): MeshSettingsView {
     const { follower, states, nodeName, signer } = this.#parts
+    const rivals = this.#parts.rivals()
     const own: MemberReport = {
       peerId: signer.peerId,
       name: nodeName(),
@@ -273,7 +276,9 @@ export class SettingsService {
                 changedBy: by,
                 changedAt: node,
                 exceptions: [own, ...members].flatMap((report) =>
-                  exceptionAt(report, key, version),
+                  rivals.has(report.peerId)
+                    ? rivalException(report)
+                    : exceptionAt(report, key, version),
                 ),
               },
         ),
@@ -307,6 +312,14 @@ function exceptionAt(
         },
       ]
     : [{ ...at, ...state }]
+}
+
+/** The versions of another group say nothing about the settings of this one. */
+function rivalException({ peerId, name: node, version }: MemberReport): SettingExceptionView[] {
+  if (version === null) return []
+  const reason = 'takes its settings from another coordination group, or from etcd'
+  const nextStep = 'Keep one group, as the guide to coordination says under "When voters fail".'
+  return [{ peerId, node, kind: 'failed', reason, nextStep }]
 }
 
 function isRemoved({ value, peerId }: SettingRecord): boolean {

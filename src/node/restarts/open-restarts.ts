@@ -28,7 +28,7 @@ interface RestartsNeeds extends NodeContext {
   readonly engines: Engines
   readonly membership: MembershipPlane
   readonly peers: Pick<Peers, 'returning'>
-  readonly coordination: Pick<CoordinationPlane, 'agreement' | 'leases'>
+  readonly coordination: Pick<CoordinationPlane, 'agreement' | 'leases' | 'rivals'>
   /** Null when the node runs inside another program. */
   readonly origin: { readonly restarter: Restarter } | null
 }
@@ -79,6 +79,7 @@ export async function openRestarts(needs: RestartsNeeds): Promise<RestartsPlane>
       key: signingKeyOf(needs.identity),
       plan,
       members: () => membersOf(needs, plan),
+      rivals: needs.coordination.rivals,
       ask: (peerId, question) => peers.ask(peerId, question),
       clock,
     })

@@ -35,6 +35,8 @@ export interface RollingRestartsParts {
   readonly plan: Pick<AgreedPlan, 'plan' | 'read' | 'change'>
   /** Returns this node and all members that have not left. */
   readonly members: () => readonly RestartMember[]
+  /** Returns the PeerIds of the members that agree through another group or etcd. */
+  readonly rivals: () => ReadonlySet<string>
   readonly ask: (peerId: string, question: RestartQuestion) => Promise<NodeReport>
   readonly clock: Clock
 }
@@ -135,8 +137,11 @@ export class RollingRestarts {
   /** @throws MeshError ERR_CANNOT_RESTART with the reason of each node that cannot restart */
   async #checkAll(nodes: readonly RestartMember[], question: RestartQuestion): Promise<void> {
     const { ask } = this.#parts
+    const rivals = this.#parts.rivals()
     const findings = await askMembers(nodes, async ({ peerId, name, state }) => {
       if (state === 'failed') return { name, problem: 'it is down' }
+      if (rivals.has(peerId))
+        return { name, problem: 'it agrees through another coordination group, or through etcd' }
       return await ask(peerId, question).then(
         ({ problem }) => ({ name, problem }),
         () => ({ name, problem: 'it does not answer, or runs an older version' }),

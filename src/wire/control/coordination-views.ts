@@ -73,4 +73,6 @@ export interface GroupView {
   readonly voters: readonly GroupVoterView[]
   /** Voters that may still fail before the group stops; negative when it has lost its quorum. */
   readonly spareVoters: number
+  /** Names of the members that agree through another group or etcd; absent without any. */
+  readonly rivals?: readonly string[]
 }

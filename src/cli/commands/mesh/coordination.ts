@@ -4,7 +4,7 @@ import { MeshError } from '../../../errors.ts'
 import type { EtcdView, GroupView } from '../../../wire/control/coordination-views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
-import { counted, formatAddress } from '../../output/format.ts'
+import { counted, formatAddress, listed } from '../../output/format.ts'
 import { drawTable } from '../../output/table.ts'
 
 export function configureCoordinationInit(command: Command, context: CliContext): void {
@@ -27,7 +27,7 @@ export function configureCoordinationStatus(command: Command, context: CliContex
     text: (view) =>
       'etcd' in view
         ? `The nodes agree through etcd at ${view.etcd.server}, which ${view.etcd.problem === null ? 'answers' : `fails: ${view.etcd.problem}`}.\n`
-        : `${votersTable(view, context)}${problemsText(view)}${survivalText(view)}\n`,
+        : `${votersTable(view, context)}${problemsText(view)}${rivalsText(view)}${survivalText(view)}\n`,
     exitCode: (view) =>
       ('etcd' in view ? view.etcd.problem !== null : view.leader === null || view.spareVoters < 0)
         ? 3
@@ -101,6 +101,12 @@ function problemsText({ voters }: GroupView): string {
       problem === undefined ? [] : [`${name} cannot vote, because its disk fails: ${problem}\n`],
     )
     .join('')
+}
+
+function rivalsText({ rivals }: GroupView): string {
+  return rivals === undefined
+    ? ''
+    : `Another group, or etcd, gives out leases and settings on ${listed(rivals, 8)}. Keep one, as the guide to coordination says under "When voters fail".\n`
 }
 
 function survivalText({ voters, spareVoters, leader }: GroupView): string {

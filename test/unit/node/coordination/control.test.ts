@@ -54,7 +54,10 @@ describe('founding a coordination group', () => {
       etcd: null,
       agreement: { hearOfGroup: () => Promise.resolve() },
       group: { found, belonging },
-      membership: { members: { members: () => [other] }, nameOf: (peerId: string) => peerId },
+      membership: {
+        members: { self: { record: {} }, members: () => [other] },
+        nameOf: (peerId: string) => peerId,
+      },
     } as unknown as CoordinationControlParts
     const init = () =>
       answerCoordination(parts, { method: 'coordination-init' }, new AbortController().signal)

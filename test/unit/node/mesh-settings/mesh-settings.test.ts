@@ -32,6 +32,21 @@ describe('a setting of the whole mesh', () => {
     ])
   })
 
+  it('does not count as applied at a member of another group', async () => {
+    const one = await mesh.start('one')
+    for (const value of ['81', '82']) await one.set('cpuThreshold', value)
+    mesh.foundAnother('second')
+    const two = await mesh.start('two')
+    expect((await two.set('memoryThreshold', '70')).settings[0]?.exceptions).toMatchObject([
+      {
+        node: 'one',
+        kind: 'failed',
+        reason: expect.stringContaining('another coordination group'),
+      },
+    ])
+    expect(one.options.memoryThresholdPercent).toBe(90)
+  })
+
   it('yields to the options of a node itself, which it names', async () => {
     const one = await mesh.start('one')
     const two = await mesh.start('two', { cpuThreshold: 60, alerts: { rules: { cpu: 91 } } })

@@ -28,6 +28,7 @@ export interface SettingsNode {
   readonly peerId: string
   readonly plane: MeshSettingsPlane
   readonly log: RecordingLog
+  readonly group: KnownGroup | null
   options: NodeOptions
   /** Databases opened for the mesh, with their paths. */
   readonly served: Map<string, string>
@@ -94,7 +95,14 @@ export class SettingsMesh {
         if (![...nodes.values()].some((node) => node.served.has(database)))
           throw new MeshError('ERR_DATABASE_UNKNOWN', `no node serves ${database}`)
       },
-      coordination: { agreement: coordination.join(peerId), group: { belonging: { group } } },
+      coordination: {
+        agreement: coordination.join(peerId),
+        group: { belonging: { group } },
+        rivals: () =>
+          new Set(
+            [...nodes.values()].filter((node) => node.group !== group).map((node) => node.peerId),
+          ),
+      },
       engines: { engines: served },
       routing: { ownOf: () => ({ thresholds: {}, strategy: null }), share: () => undefined },
       registry: {
@@ -136,6 +144,7 @@ export class SettingsMesh {
       peerId,
       plane,
       log,
+      group,
       options,
       served,
       handler: (from, bytes) => handler(from, bytes),

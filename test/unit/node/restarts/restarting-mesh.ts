@@ -29,6 +29,8 @@ function peerIdOf(publicKey: KeyObject): string {
 type Answer = (from: string, bytes: Uint8Array) => Promise<Uint8Array> | Uint8Array
 
 export class RestartingMesh {
+  /** PeerIds of the nodes that agree through another group. */
+  readonly rivals = new Set<string>()
   readonly clock = new VirtualClock()
   readonly agreement = new MemoryCoordination(this.clock)
   readonly nodes: RestartingNode[] = []
@@ -157,6 +159,7 @@ export class RestartingNode {
       self: { peerId, name },
       key: this.#key,
       plan,
+      rivals: () => this.#mesh.rivals,
       members: () =>
         this.#mesh.nodes.map((node) => ({
           peerId: node.peerId,

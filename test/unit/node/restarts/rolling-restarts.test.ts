@@ -115,6 +115,7 @@ describe('two operators at the same time', () => {
 
 describe('nodes that cannot restart', () => {
   it.each([
+    ['another coordination group', (): void => void mesh.rivals.add(mesh.node('b').peerId)],
     ['runs inside a program', (): void => void (mesh.node('b').restarter = null)],
     [
       'does not let that node restart it',

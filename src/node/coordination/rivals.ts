@@ -1,0 +1,13 @@
+/** Finds members that agree through another coordination group than this node, or through etcd. */
+import type { Membership } from '../../core/membership/membership.ts'
+import type { MemberRecord } from '../../core/membership/types.ts'
+
+/** Returns the living ones. For a node without a group, these are all members that have one. */
+export function rivalsOf(members: Pick<Membership, 'self' | 'members'>): MemberRecord[] {
+  const own = members.self.record.coordination
+  return members
+    .members()
+    .filter(({ state }) => state === 'alive' || state === 'suspect')
+    .map(({ signed }) => signed.record)
+    .filter(({ coordination }) => coordination !== undefined && coordination !== own)
+}
