@@ -119,7 +119,7 @@ export const ERRORS = {
   ),
   ERR_RESTART_STOPPED: unsettled(
     'A node could not restart or did not come back, so the others were left as they are.',
-    'Read the log of that node, start it if it is down, and run rdb restart for the others.',
+    'Read the log of that node, start it if it is down, and restart the others with rdb restart --nodes.',
   ),
   ERR_LEAVE_TIMEOUT: entry(
     'unknown',

@@ -50,7 +50,11 @@ export function changedSettingText(view: MeshSettingsView, output: TextOutput): 
     setting === undefined
       ? `Removed from the whole mesh.\n`
       : `${setting.key} is ${setting.value} for the whole mesh (version ${setting.version}), applied ${where}.\n`
-  return `${done}${exceptionsText(view.settings, output)}${membersText(view, output)}`
+  const kept =
+    setting !== undefined && changedSettingExitCode(view) !== 0
+      ? `The setting stays. To remove it: rdb settings:unset ${setting.key} --everywhere\n`
+      : ''
+  return `${done}${exceptionsText(view.settings, output)}${membersText(view, output)}${kept}`
 }
 
 /** Returns 3 if no node can apply the setting. Nodes may have a value of their own. */

@@ -44,7 +44,7 @@ export function configureLeaseRun(command: Command, context: CliContext): void {
       '0s',
     )
   nodeCommand(command, context, {
-    notes: `Runs the command while the local node holds the lease, so that it runs on one node at a time. Its environment has REEDBASE_LEASE and REEDBASE_LEASE_TOKEN, a number that only rises: a resource that refuses lower ones is safe even from a suspended machine that wakes up. If the lease cannot be renewed, for instance because the node restarts, the command gets SIGTERM, then SIGKILL before the lease ends.\nIf cron starts a job on every node and it should run only once, use --wait 0s --keep 10m.\nExits with the code of the command, or with 3 if it did not get the lease or lost it.`,
+    notes: `Runs the command while the local node holds the lease, so that it runs on one node at a time. Its environment has REEDBASE_LEASE and REEDBASE_LEASE_TOKEN, a number that only rises: a resource that refuses lower ones is safe even from a suspended machine that wakes up. If the lease cannot be renewed, for instance because the node restarts, the command gets SIGTERM, then SIGKILL before the lease ends.\nIf cron starts a job on every node and it should run only once, use --wait 0s --keep 10m.\nExits with the code of the command, or with 3 if it did not get the lease or lost it. It waits for other holders, but only a few seconds for a quorum.`,
     examples: [
       'rdb lease:run nightly-report -- ./report.sh --all',
       'rdb lease:run backup --wait 0s --keep 10m -- pg_dump users -f users.sql',

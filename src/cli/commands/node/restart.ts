@@ -161,9 +161,15 @@ async function restartNodes(
   if (last.outcome === 'done') return
   if (last.outcome !== 'stopped') throw new Exit(3)
   const failed = last.nodes.find(({ state }) => state === 'failed')
+  const waiting = last.nodes.filter(({ state }) => state === 'waiting').map(({ name }) => name)
+  const rest =
+    waiting.length === 0
+      ? ''
+      : ` Then restart the others: rdb restart --nodes ${waiting.join(',')}${last.upgrade ? ' --upgrade' : ''}`
   throw new MeshError(
     'ERR_RESTART_STOPPED',
     `the restart stopped at ${failed?.name ?? 'a node'}: ${failed?.problem ?? ''}`,
+    { nextStep: `Read the log of that node, and start it if it is down.${rest}` },
   )
 }
 
