@@ -17,6 +17,7 @@ import type { Gate } from './handshake/gate.ts'
 import { type MeshLimits, STREAM_OPTIONS } from './limits.ts'
 import type { MeshOptions } from './mesh-options.ts'
 import { silentLogger } from './silent-logger.ts'
+import { closeWithMuxer } from './transport/close-with-muxer.ts'
 import { joinWrites } from './transport/joined-writes.ts'
 import { PendingShare } from './transport/pending-share.ts'
 import { thinWindowUpdates } from './transport/thin-window-updates.ts'
@@ -74,6 +75,9 @@ export async function createNetwork(
   })
   const muxer = yamux({
     maxInboundStreams: limits.inboundStreamsMax,
+    // A busy node reads the end of a handshake together with the peer's first streams, which may be
+    // more than the default of 10.
+    maxEarlyStreams: limits.inboundStreamsMax,
     maxOutboundStreams: 1_000,
     keepAliveInterval: isClient ? clientKeepAliveMs : nodeKeepAliveMs,
     streamOptions: STREAM_OPTIONS,
@@ -85,7 +89,7 @@ export async function createNetwork(
     addresses: { listen },
     transports: [transport],
     connectionEncrypters: encrypters,
-    streamMuxers: [thinWindowUpdates(muxer)],
+    streamMuxers: [closeWithMuxer(thinWindowUpdates(muxer))],
     connectionGater: {
       denyDialPeer: (peerId) => gate.isDenied(peerId.toString()),
       denyInboundEncryptedConnection: (peerId) => gate.isDenied(peerId.toString()),

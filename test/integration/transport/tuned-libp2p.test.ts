@@ -4,11 +4,12 @@
  */
 import { Socket } from 'node:net'
 import { noise } from '@chainsafe/libp2p-noise'
-import type { Libp2p, Stream } from '@libp2p/interface'
+import type { Libp2p, Stream, StreamMuxer } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
-import { afterEach, describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
+import { closeWithMuxer } from '../../../src/adapters/libp2p/transport/close-with-muxer.ts'
 import { joinWrites } from '../../../src/adapters/libp2p/transport/joined-writes.ts'
 import { thinWindowUpdates } from '../../../src/adapters/libp2p/transport/thin-window-updates.ts'
 import { wrapTransport } from '../../../src/adapters/libp2p/transport/wrapped-transport.ts'
@@ -28,7 +29,7 @@ async function start(tuned: boolean): Promise<Libp2p> {
   const node = await createLibp2p({
     addresses: { listen: ['/ip4/127.0.0.1/tcp/0'] },
     transports: [tuned ? wrapTransport(tcp(), { connection: joinWrites }) : tcp()],
-    streamMuxers: [tuned ? thinWindowUpdates(yamux()) : yamux()],
+    streamMuxers: [tuned ? closeWithMuxer(thinWindowUpdates(yamux())) : yamux()],
     connectionEncrypters: [noise()],
     connectionMonitor: { enabled: false },
   })
@@ -120,4 +121,17 @@ it('writes a small message with one system call', async () => {
   // 50 messages each way; identify and pings may add a few.
   expect(await callsFor(true)).toBeLessThan(130)
   expect(await callsFor(false)).toBeGreaterThan(300)
+})
+
+describe('a connection whose multiplexer ends alone', () => {
+  it.each([
+    ['in order', (muxer: StreamMuxer) => muxer.close()],
+    ['with an error', (muxer: StreamMuxer) => muxer.abort(new Error('too many early streams'))],
+  ])('is closed when the peer ends it %s', async (_how, end) => {
+    const [stock, tuned] = await Promise.all([start(false), start(true)])
+    const connection = await stock.dial(tuned.getMultiaddrs())
+    await vi.waitFor(() => expect(tuned.getConnections()).toHaveLength(1), 20_000)
+    await end((connection as unknown as { muxer: StreamMuxer }).muxer)
+    await vi.waitFor(() => expect(tuned.getConnections()).toEqual([]), 20_000)
+  })
 })

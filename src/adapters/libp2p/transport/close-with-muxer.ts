@@ -1,0 +1,40 @@
+/**
+ * Closes a connection whose multiplexer has ended. yamux ends by itself after a GoAway frame or too
+ * many early streams, and libp2p then keeps the connection as open although it opens no stream.
+ * Nobody would dial the peer again until the socket times out.
+ */
+import type { MessageStream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
+
+/** Wraps a muxer factory. */
+export function closeWithMuxer(factory: () => StreamMuxerFactory): () => StreamMuxerFactory {
+  return () => {
+    const muxers = factory()
+    return {
+      protocol: muxers.protocol,
+      createStreamMuxer: (connection) => follow(muxers.createStreamMuxer(connection), connection),
+    }
+  }
+}
+
+/** Muxers emit no event at their end. yamux calls `onTransportClosed` for an orderly GoAway. */
+function follow(
+  muxer: StreamMuxer & { onTransportClosed?(): void },
+  connection: MessageStream,
+): StreamMuxer {
+  // Wait for the next turn: usually the connection is being closed already.
+  const closeSoon = (): void =>
+    void setImmediate(() => {
+      if (connection.status === 'open') connection.abort(new Error('The multiplexer has ended.'))
+    })
+  const abort = muxer.abort.bind(muxer)
+  muxer.abort = (error) => {
+    closeSoon()
+    abort(error)
+  }
+  const onTransportClosed = muxer.onTransportClosed?.bind(muxer)
+  muxer.onTransportClosed = () => {
+    closeSoon()
+    onTransportClosed?.()
+  }
+  return muxer
+}
