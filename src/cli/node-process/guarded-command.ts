@@ -26,12 +26,23 @@ export interface GuardedCommand {
   killAfter(ms: number): void
 }
 
-/** @throws MeshError ERR_OPTION_INVALID when the command cannot be started */
+/**
+ * @param leftMs returns the first time for `killAfter`; null for none
+ * @throws MeshError ERR_OPTION_INVALID when the command cannot be started
+ */
 export async function startGuarded(
   [program = '', ...args]: readonly string[],
   env: Readonly<Record<string, string | undefined>>,
+  leftMs: () => number | null = () => null,
 ): Promise<GuardedCommand> {
+  // The guard starts first and learns everything in the turn that starts the command, because this
+  // process may be suspended or killed as soon as the command runs.
+  const guard = startGuard()
   const child = spawn(program, args, { stdio: 'inherit', env, detached: true })
+  const group = -(child.pid ?? 0)
+  const firstMs = leftMs()
+  if (child.pid === undefined) guard?.stdin?.end()
+  else guard?.stdin?.write(`${group}\n${firstMs === null ? '' : secondsLine(firstMs)}`)
   await new Promise((resolve, reject) => {
     child.once('spawn', resolve)
     child.once('error', (error) =>
@@ -43,8 +54,6 @@ export async function startGuarded(
       ),
     )
   })
-  const group = -(child.pid ?? 0)
-  const guard = startGuard(group)
   const exitCode = new Promise<number>((resolve) => {
     child.once('exit', (code, signal) =>
       resolve(code ?? 128 + (signal === null ? 0 : constants.signals[signal])),
@@ -66,9 +75,13 @@ export async function startGuarded(
       signalGroup(group, signal)
     },
     killAfter: (ms) => {
-      guard?.stdin?.write(`${(Math.max(0, ms) / 1_000).toFixed(3)}\n`)
+      guard?.stdin?.write(secondsLine(ms))
     },
   }
+}
+
+function secondsLine(ms: number): string {
+  return `${(Math.max(0, ms) / 1_000).toFixed(3)}\n`
 }
 
 /** Returns false when the group has ended. Signal 0 only checks. */
@@ -81,13 +94,14 @@ function signalGroup(group: number, signal: NodeJS.Signals | 0): boolean {
 }
 
 /**
- * Reads how many seconds the group has left, again and again, then `done`. A background job waits
- * for that time, and each line replaces it. SIGUSR1 ends the job with its `sleep`, which inherits
- * the ignored signals. After the group it ends the guard ($$), which must not signal a job that has
- * ended: another process may have its id.
+ * Reads the group, then how many seconds it has left, again and again, then `done`. A background
+ * job waits for that time, and each line replaces it. SIGUSR1 ends the job with its `sleep`, which
+ * inherits the ignored signals. After the group it ends the guard ($$), which must not signal a job
+ * that has ended: another process may have its id.
  */
 const guardScript = `
 trap '' INT TERM HUP
+read -r group || exit
 timer=
 while read -r line; do
   [ -z "$timer" ] || kill -USR1 "$timer"
@@ -95,15 +109,15 @@ while read -r line; do
   (
     trap 'kill -KILL "$sleep"; exit' USR1
     sleep "$line" & sleep=$!
-    wait "$sleep" && kill -KILL "$1" $$
+    wait "$sleep" && kill -KILL "$group" $$
   ) & timer=$!
 done
-kill -KILL "$1"`
+kill -KILL "$group"`
 
 /** Returns null on Windows, which has no process groups. */
-function startGuard(group: number): ChildProcess | null {
+function startGuard(): ChildProcess | null {
   if (process.platform === 'win32') return null
-  const guard = spawn('/bin/sh', ['-c', guardScript, 'sh', String(group)], {
+  const guard = spawn('/bin/sh', ['-c', guardScript], {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
   })

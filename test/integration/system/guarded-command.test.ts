@@ -67,6 +67,21 @@ describe.skipIf(process.platform === 'win32')('a guarded command', () => {
     }
   })
 
+  it('ends in time although its parent is suspended in the turn that starts it', async () => {
+    const module = new URL('../../../src/cli/node-process/guarded-command.ts', import.meta.url)
+    const script = `
+      const { startGuarded } = await import(${JSON.stringify(module.href)})
+      void startGuarded(['sh', '-c', ${JSON.stringify(stubborn())}], process.env, () => 2_000)
+      process.kill(process.pid, 'SIGSTOP')`
+    const parent = spawn(process.execPath, ['--input-type=module', '-e', script])
+    try {
+      const pid = await stubbornPid()
+      expect(await until('the command to end', () => hasEnded(pid))).toBe(true)
+    } finally {
+      parent.kill('SIGKILL')
+    }
+  })
+
   it('goes on when its time is prolonged', async () => {
     const command = await startGuarded(['sh', '-c', 'sleep 0.6; exit 7'], process.env)
     command.killAfter(300)

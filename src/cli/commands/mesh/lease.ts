@@ -145,12 +145,8 @@ class LeasedRun {
   async #run(token: number): Promise<number> {
     const { name, keepMs, words } = this.#leased
     const startedMs = this.#context.nowMs()
-    this.#command = await startGuarded(words, {
-      ...this.#context.env,
-      REEDBASE_LEASE: name,
-      REEDBASE_LEASE_TOKEN: String(token),
-    })
-    this.#setGuard()
+    const env = { ...this.#context.env, REEDBASE_LEASE: name, REEDBASE_LEASE_TOKEN: String(token) }
+    this.#command = await startGuarded(words, env, () => this.#guardedMs())
     const code = await this.#command.exited
     this.#command = null
     if (code === KILLED && (this.#wasGuardDue || this.#guardedMs() < 0)) this.#isLost = true
@@ -172,10 +168,6 @@ class LeasedRun {
       setTimeout(() => this.#endUnlessRenewed('SIGTERM'), Math.max(0, leftMs - ttlMs * TERM_SHARE)),
       setTimeout(() => this.#endUnlessRenewed('SIGKILL'), Math.max(0, leftMs - ttlMs * KILL_SHARE)),
     ]
-    this.#setGuard()
-  }
-
-  #setGuard(): void {
     this.#command?.killAfter(this.#guardedMs())
   }
 
