@@ -126,7 +126,7 @@ it('writes a small message with one system call', async () => {
 describe('a connection whose multiplexer ends alone', () => {
   it.each([
     ['in order', (muxer: StreamMuxer) => muxer.close()],
-    ['with an error', (muxer: StreamMuxer) => muxer.abort(new Error('too many early streams'))],
+    ['with an error', (muxer: StreamMuxer) => Promise.resolve(muxer.abort(new Error('failed')))],
   ])('is closed when the peer ends it %s', async (_how, end) => {
     const [stock, tuned] = await Promise.all([start(false), start(true)])
     const connection = await stock.dial(tuned.getMultiaddrs())
