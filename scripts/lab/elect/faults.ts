@@ -94,18 +94,22 @@ function disturb(cluster: Cluster, kills: Kill[]): readonly [string, () => void]
 }
 
 /** Returns a line for each time at which two processes acted as the holder of the same lease. */
-function overlapping(holdings: readonly Holding[], kills: readonly Kill[]): string[] {
+export function overlapping(holdings: readonly Holding[], kills: readonly Kill[]): string[] {
   const holders = new Map<string, Holding>()
   const found: string[] = []
   for (const holding of holdings.toSorted((one, other) => one.atMs - other.atMs)) {
     const { lease, token, atMs, host } = holding
     const former = holders.get(lease)
+    // A process may release a lease that it has lost long ago.
+    if (holding.untilMs === null) {
+      if (former?.token === token) holders.delete(lease)
+      continue
+    }
     if (former !== undefined && former.token !== token && actsUntilMs(former, kills) > atMs)
       found.push(
         `hosts ${former.host} and ${host} both held ${lease}, with tokens ${former.token} and ${token}`,
       )
-    if (holding.untilMs !== null) holders.set(lease, holding)
-    else if (former?.token === token) holders.delete(lease)
+    holders.set(lease, holding)
   }
   return found
 }

@@ -1,9 +1,11 @@
 /**
  * Runs a node that also uses leases and values, for the lab. It prints one JSON object a line for
- * each call, and for each time at which it acts as the holder of a lease.
+ * each call, each command that its voter applies, and each time at which it acts as the holder of a
+ * lease.
  */
 import type { Lease } from '../../../src/node/coordination/leases.ts'
 import type { Log } from '../../../src/ports/log.ts'
+import { effectsOf } from '../../../test/simulation/consensus/effects.ts'
 import { type Note, Recorder } from '../../../test/simulation/consensus/recorder.ts'
 import { Workload } from '../../../test/simulation/consensus/workload.ts'
 
@@ -37,6 +39,8 @@ const { parseNodeOptions } =
 const { Leases } = await load<typeof import('../../../src/node/coordination/leases.ts')>(
   'node/coordination/leases',
 )
+const { CoordinationState } =
+  await load<typeof import('../../../src/core/coordination/state.ts')>('core/coordination/state')
 
 const { host, node: options } = JSON.parse(process.argv[2] ?? '{}') as WorkerSettings
 
@@ -53,6 +57,14 @@ const log: Log = {
   warn: (fields, msg) => print({ ...fields, msg }),
   error: (fields, msg) => print({ ...fields, msg }),
   child: () => log,
+}
+
+const apply = Reflect.get(CoordinationState.prototype, 'apply')
+CoordinationState.prototype.apply = function (index, command) {
+  const applied = apply.call(this, index, command)
+  for (const effect of effectsOf(command, applied.changes))
+    print({ note: { kind: 'applied', effect, atMs: nowMs() } })
+  return applied
 }
 
 const node = await startNode(parseNodeOptions(options, process.cwd()), { log })

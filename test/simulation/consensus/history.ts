@@ -6,6 +6,7 @@ import {
   type Operation,
   type SequentialModel,
 } from '../../support/linearizability.ts'
+import { Effects } from './effects.ts'
 import { LEASE, type LeaseInput, type ValueInput, type ValueOutput, VALUES } from './model.ts'
 import type { Note } from './recorder.ts'
 
@@ -27,6 +28,7 @@ export class History {
   readonly #values: ValueCall[] = []
   readonly #claims = new Map<string, KnownClaim>()
   readonly #open = new Map<string, LeaseCall | ValueCall>()
+  readonly #effects = new Effects()
 
   constructor(driftMax: number) {
     this.#driftMax = driftMax
@@ -39,10 +41,8 @@ export class History {
   }
 
   note(note: Note): void {
-    if (note.kind === 'answer') {
-      this.#answer(note)
-      return
-    }
+    if (note.kind === 'answer') return this.#answer(note)
+    if (note.kind === 'applied') return this.#effects.add(note.effect, note.atMs)
     const call = { client: note.client, calledAt: note.atMs, input: note.input, result: null }
     this.#open.set(note.call, call as LeaseCall | ValueCall)
     if (note.kind === 'value') this.#values.push(call as ValueCall)
@@ -51,11 +51,13 @@ export class History {
 
   /** @throws Error with the part of the history that no order explains */
   check(): void {
-    for (const [lease, calls] of this.#leases)
-      judge(`lease ${lease}`, LEASE, [...calls, ...this.#expiriesOf(lease, calls)])
+    for (const [lease, calls] of this.#leases) {
+      const all = [...calls, ...this.#expiriesOf(lease, calls)]
+      judge(`lease ${lease}`, LEASE, this.#effects.narrow(all))
+    }
     // A read without an answer has no information.
     const values = this.#values.filter(({ input, result }) => input.kind !== 'read' || result)
-    judge('values', VALUES, values)
+    judge('values', VALUES, this.#effects.narrow(values))
   }
 
   #answer({ call, output, atMs }: Extract<Note, { kind: 'answer' }>): void {

@@ -9,7 +9,12 @@ import type {
 import type { LeaseInput, ValueInput, ValueOutput } from './model.ts'
 
 /** A record of plain data, so that another process can send it. */
-export type Note = { readonly atMs: number; readonly call: string } & (
+export type Note =
+  | CallNote
+  /** A voter has applied a command; see effects.ts. */
+  | { readonly kind: 'applied'; readonly atMs: number; readonly effect: string }
+
+type CallNote = { readonly atMs: number; readonly call: string } & (
   | { readonly kind: 'lease'; readonly client: number; readonly input: LeaseInput }
   | { readonly kind: 'value'; readonly client: number; readonly input: ValueInput }
   /** Missing for a failed call, which may have taken effect or may still do so. */
