@@ -4,7 +4,7 @@ import { History } from './history.ts'
 
 const claimOf = (id: string) => ({ id, lease: 'backup', ttlMs: 1_000 })
 
-/** Returns a history of 60 lost claims. The voters applied the last two, and then that of `seen`. */
+/** Returns a history of 60 lost claims. The voters applied the last two, and then `seen`. */
 function afterOutage(): History {
   const history = new History(1)
   const ids = [...Array.from({ length: 60 }, (_, index) => `lost${index}`), 'seen']
