@@ -27,7 +27,7 @@ export interface GuardedCommand {
 }
 
 /**
- * @param leftMs returns the first time for `killAfter`; null for none
+ * @param leftMs returns the time until SIGKILL, which `killAfter` replaces; null for no limit
  * @throws MeshError ERR_OPTION_INVALID when the command cannot be started
  */
 export async function startGuarded(

@@ -11,7 +11,7 @@ process.on('exit', () => running.forEach(end))
 
 /**
  * Runs a command for a message, with its body as stdin, and returns what it printed. The command
- * ends with this process. That of a request also ends when nobody waits for the reply any more.
+ * ends with this process. For a request, it also ends when the sender stops waiting.
  * @throws Error when it cannot be started, fails or prints too much
  */
 export async function answerOfCommand(

@@ -1,7 +1,7 @@
 /**
  * Decides when to ping each peer, and keeps the outcomes.
  *
- * A new peer is pinged at once (spread over a quarter of a second), then each second until it has
+ * A new peer is pinged soon (spread over a quarter of a second), then each second until it has
  * answered a few times, then once per interval. A failed ping is repeated after 1 s, 2 s, 4 s … up
  * to the interval, so that three failures take seconds, not three intervals. A lost datagram brings
  * the next ping forward: it is the cheapest first sign of trouble. At most `concurrentPingsMax`

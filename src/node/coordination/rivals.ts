@@ -2,7 +2,7 @@
 import type { Membership } from '../../core/membership/membership.ts'
 import type { MemberRecord } from '../../core/membership/types.ts'
 
-/** Returns the living ones. For a node without a group, these are all members that have one. */
+/** Returns the living rivals. For a node without a group, every member that has one is a rival. */
 export function rivalsOf(members: Pick<Membership, 'self' | 'members'>): MemberRecord[] {
   const own = members.self.record.coordination
   return members

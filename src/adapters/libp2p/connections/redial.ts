@@ -117,7 +117,7 @@ export class Redial {
         ? 0
         : Math.min(firstDialSpreadMsMax, firstDialSpreadMsPerMember * members)
     const firstMs = this.#firstDelayMs(peer.peerId)
-    // The side that waits begins after the other side's whole spread.
+    // The larger PeerId dials only after the time over which the smaller one spreads its dials.
     this.#schedule(target, firstMs + spreadMs * ((firstMs > 0 ? 1 : 0) + this.#init.random()))
   }
 

@@ -73,8 +73,8 @@ export class Outbox {
   }
 
   /**
-   * Publishes news that those who need it at once get by datagram. In a small mesh it waits for the
-   * next gossip tick, and later news of its subject replaces it.
+   * Publishes news over gossipsub that is not urgent, because datagrams carry it, too. In a small
+   * mesh it waits for the next gossip tick, and later news of the same member replaces it.
    */
   announceSoon(update: Update): void {
     if (this.tellsAllAtOnce && this.#shared.table.active.size > 0)
