@@ -82,10 +82,7 @@ describe.each(['bash', 'zsh', 'fish'] as const)('a hostile name in %s', (shell) 
           await terminal.shows(/rdb rtt \S{4}/)
           await terminal.enter('')
           const given = await until('the command', () =>
-            readFile(join(folder, 'given'), 'utf8').then(
-              (text) => (text === '' ? null : text),
-              () => null,
-            ),
+            readFile(join(folder, 'given'), 'utf8').catch(() => ''),
           )
           expect(given).toBe(`${name}\n`)
           await terminal.enter('clear')

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { type NodeProcess, runRdb, TestMesh } from '../support/processes/nodes.ts'
+import { type NodeProcess, runRdb, TestMesh, until } from '../support/processes/nodes.ts'
 import { isInstalled, Terminal } from '../support/processes/terminal.ts'
 
 const rdbPath = fileURLToPath(new URL('../../bin/rdb.js', import.meta.url))
@@ -119,7 +119,10 @@ describe.runIf(has('tmux'))('rdb top in a terminal', () => {
       ),
       async (terminal) => {
         await terminal.shows('q quit')
-        process.kill(Number(await readFile(join(mesh.folder, 'pid'), 'utf8')), 'SIGTERM')
+        const pid = await until('the id of rdb top', async () =>
+          Number(await readFile(join(mesh.folder, 'pid'), 'utf8')),
+        )
+        process.kill(pid, 'SIGTERM')
         expect(await terminal.shows('icanon')).toBe('before\nleft with 143\nicanon')
       },
     )

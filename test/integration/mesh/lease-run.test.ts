@@ -19,7 +19,7 @@ it.each([
 ])('ends the command in time while the node %s, and says so when resumed', async (_what, dies) => {
   const args = ['lease:run', 'report', '--ttl', '2s', '--data-dir', node.dataDir]
   const run = startRdb([...args, '--', 'sh', '-c', 'echo $$; while :; do sleep 0.1; done'])
-  const pid = await until('the command to run', () => Number(run.stdoutSoFar()) || null)
+  const pid = await until('the command to run', () => Number(run.stdoutSoFar()))
   run.child.kill('SIGSTOP')
   if (dies) node.child.kill('SIGKILL')
   await until('the command to end', () => hasEnded(pid))

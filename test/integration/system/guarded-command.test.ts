@@ -1,5 +1,4 @@
 import { spawn } from 'node:child_process'
-import { once } from 'node:events'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -14,22 +13,14 @@ beforeEach(async () => {
 })
 afterEach(() => rm(folder, { recursive: true, force: true }))
 
-/** A process that ignores SIGTERM and notes its id once it does. */
+/** A process that ignores SIGTERM and notes its id once it does. It ends with the folder. */
 const stubborn = (): string =>
-  `sh -c 'trap "" TERM; echo $$ >${join(folder, 'pid')}; while :; do sleep 0.05; done'`
+  `sh -c 'trap "" TERM; echo $$ >${join(folder, 'pid')}; while [ -d ${folder} ]; do sleep 0.05; done'`
 
 async function stubbornPid(): Promise<number> {
   return await until('the process to start', async () =>
     Number(await readFile(join(folder, 'pid'), 'utf8').catch(() => '')),
   )
-}
-
-function isRunning(pid: number): boolean {
-  try {
-    return process.kill(pid, 0)
-  } catch {
-    return false
-  }
 }
 
 describe.skipIf(process.platform === 'win32')('a guarded command', () => {
@@ -43,7 +34,7 @@ describe.skipIf(process.platform === 'win32')('a guarded command', () => {
     command.kill('SIGTERM')
     // The outer shell ends at once.
     await new Promise((resolve) => setTimeout(resolve, 200))
-    expect([isOver, isRunning(pid)]).toEqual([false, true])
+    expect([isOver, await hasEnded(pid)]).toEqual([false, false])
     command.kill('SIGKILL')
     expect(await exited).toBe(143)
   })
@@ -54,14 +45,16 @@ describe.skipIf(process.platform === 'win32')('a guarded command', () => {
       const { startGuarded } = await import(${JSON.stringify(module.href)})
       const command = await startGuarded(['sh', '-c', ${JSON.stringify(stubborn())}], process.env)
       command.killAfter(60_000)
-      command.killAfter(500)
-      console.log('armed')`
+      process.stdin.once('data', () => {
+        command.killAfter(500)
+        process.kill(process.pid, 'SIGSTOP')
+      })`
     const parent = spawn(process.execPath, ['--input-type=module', '-e', script])
     try {
-      await once(parent.stdout, 'data')
-      parent.kill('SIGSTOP')
       const pid = await stubbornPid()
-      await until('the command to end', () => hasEnded(pid))
+      expect(await hasEnded(pid)).toBe(false)
+      parent.stdin.write('suspend')
+      expect(await until('the command to end', () => hasEnded(pid))).toBe(true)
     } finally {
       parent.kill('SIGKILL')
     }
@@ -92,8 +85,6 @@ describe.skipIf(process.platform === 'win32')('a guarded command', () => {
   it('may leave processes behind when it ends by itself', async () => {
     const command = await startGuarded(['sh', '-c', `${stubborn()} & exit 7`], process.env)
     expect(await command.exited).toBe(7)
-    const pid = await stubbornPid()
-    expect(isRunning(pid)).toBe(true)
-    process.kill(pid, 'SIGKILL')
+    expect(await hasEnded(await stubbornPid())).toBe(false)
   })
 })

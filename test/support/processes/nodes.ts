@@ -74,6 +74,7 @@ export async function runRdb(
   return await startRdb(args, options).ended
 }
 
+/** Resolves to the first truthy value. An empty text or a 0 is what an unwritten file gives. */
 export async function until<T>(
   what: string,
   condition: () => T | Promise<T>,
@@ -82,7 +83,7 @@ export async function until<T>(
   const deadlineMs = performance.now() + timeoutMs
   for (;;) {
     const value = await condition()
-    if (value !== null && value !== undefined && value !== false) return value as NonNullable<T>
+    if (value) return value
     if (performance.now() > deadlineMs) throw new Error(`waited ${timeoutMs} ms for ${what}`)
     await new Promise((resolve) => setTimeout(resolve, 30))
   }
