@@ -55,8 +55,8 @@ export interface Lease {
 export interface LeaseService {
   /**
    * Waits in line for the lease and then holds it.
-   * @throws MeshError ERR_OPTION_INVALID; ERR_LEASE_BUSY if another node holds it after `waitMs`;
-   * ERR_NO_COORDINATION if no quorum answers
+   * @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID; ERR_LEASE_BUSY if another node holds
+   * it after `waitMs`; ERR_NO_COORDINATION if no quorum answers
    */
   acquire(name: string, options?: LeaseOptions): Promise<Lease>
   /**
@@ -118,6 +118,7 @@ export class Leases implements LeaseService {
 
   async acquire(name: string, options: LeaseOptions = {}): Promise<Lease> {
     checkName(name)
+    checkOptionNames(options)
     const { ttlMs = LEASE_TTL_MS.default, waitMs = null, purpose = '' } = options
     checkTimes(ttlMs, waitMs)
     // A program may try to reacquire a lease that it lost because the node is stopping.
@@ -294,6 +295,15 @@ function checkName(name: string): void {
         nextStep: `Use 1 to ${LEASE_NAME_CHARACTERS_MAX} characters without control characters.`,
       },
     )
+}
+
+function checkOptionNames(options: LeaseOptions): void {
+  const known: ReadonlyArray<keyof LeaseOptions> = ['ttlMs', 'waitMs', 'purpose', 'signal']
+  const unknown = Object.keys(options).find((key) => !known.some((name) => name === key))
+  if (unknown !== undefined)
+    throw new MeshError('ERR_OPTION_UNKNOWN', `${unknown} is not an option of a lease`, {
+      nextStep: `Use only these: ${known.join(', ')}.`,
+    })
 }
 
 function checkTimes(ttlMs: number, waitMs: number | null): void {

@@ -131,6 +131,13 @@ describe('leases of a node', () => {
     })
   })
 
+  it('refuse a misspelt option, which would leave the default in force', async () => {
+    await expect(leasesOf('one').acquire('a', { ttl: 60_000 } as never)).rejects.toMatchObject({
+      code: 'ERR_OPTION_UNKNOWN',
+      message: 'ttl is not an option of a lease',
+    })
+  })
+
   it('are free for others at once when their node stops', async () => {
     const one = leasesOf('one')
     const first = await one.acquire('report', { ttlMs: 3_600_000 })
