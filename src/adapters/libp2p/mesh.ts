@@ -98,6 +98,7 @@ export class Mesh implements PeerStreams {
           timeoutMs: limits.goodbyeTimeoutMs,
           responseBytesMax: 0,
         }),
+      isAnswering: (connection) => this.#streams.isAccepted(connection, PING_PROTOCOL),
     })
     this.#gossip = new Gossip({
       service: network.services.gossip ?? null,

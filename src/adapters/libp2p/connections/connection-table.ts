@@ -3,7 +3,8 @@
  *
  * Two nodes that dial each other at the same moment get two connections. Both keep the one that the
  * smaller PeerId dialled, so they agree without a message. Of connections opened at different times
- * the newer one is kept: the older is a leftover from before a crash.
+ * the newer one is kept: the older may be a leftover from before a crash. A duplicate that carries
+ * streams stays while the peer answers on it, because closing it would end their queries.
  */
 import type { Connection } from '@libp2p/interface'
 import type { Clock, Timer } from '../../../ports/clock.ts'
@@ -29,7 +30,7 @@ interface ConnectionAge {
 const simultaneousMs = 5_000
 /** Time between two attempts to close a duplicate that is in use. */
 const duplicateGraceMs = 500
-/** Attempts after which a duplicate is closed even when it is in use. */
+/** Attempts after which a duplicate in use closes, unless it has streams and still answers. */
 const duplicateGracesMax = 20
 /** Time after a goodbye within which a close is clean. */
 const goodbyeValidMs = 10_000
@@ -72,6 +73,8 @@ export interface ConnectionTableInit {
   readonly isCarrying: (connection: Connection) => boolean
   /** Whether the connection is being replaced for another reason. Such a one closes when unused. */
   readonly isRetiring: (connection: Connection) => boolean
+  /** Whether the peer answers on this connection in time. Never rejects. */
+  readonly isAnswering: (connection: Connection) => Promise<boolean>
 }
 
 export class ConnectionTable {
@@ -157,11 +160,12 @@ export class ConnectionTable {
   }
 
   isUsed(connection: Connection): boolean {
-    const { isCarrying, isSystemProtocol } = this.#init
-    return (
-      isCarrying(connection) ||
-      connection.streams.some(({ protocol }) => protocol !== '' && !isSystemProtocol(protocol))
-    )
+    return this.#init.isCarrying(connection) || this.#hasStreams(connection)
+  }
+
+  /** Direct streams do not count: they outlive a duplicate. */
+  #hasStreams({ streams }: Connection): boolean {
+    return streams.some(({ protocol }) => protocol !== '' && !this.#init.isSystemProtocol(protocol))
   }
 
   /** Prefers connections that are not being replaced. */
@@ -182,12 +186,17 @@ export class ConnectionTable {
     peer.duplicateTimer = this.#init.clock.setTimer(duplicateGraceMs, () => {
       const keep = this.#preferred(peerId)
       const duplicates = this.#open(peerId).filter((held) => held !== keep)
-      const isSpared = ({ connection }: Held): boolean =>
-        this.isUsed(connection) &&
-        (graces < duplicateGracesMax || this.#init.isRetiring(connection))
-      for (const held of duplicates) if (!isSpared(held)) void closeConnection(held.connection)
-      if (duplicates.some(isSpared)) this.#watchDuplicates(peerId, peer, graces + 1)
+      const isDue = graces === duplicateGracesMax
+      for (const { connection } of duplicates) void this.#closeUnlessNeeded(connection, isDue)
+      if (this.#open(peerId).length > 1) this.#watchDuplicates(peerId, peer, isDue ? 0 : graces + 1)
     })
+  }
+
+  async #closeUnlessNeeded(duplicate: Connection, isDue: boolean): Promise<void> {
+    const { isRetiring, isAnswering } = this.#init
+    if (this.isUsed(duplicate) && (!isDue || isRetiring(duplicate))) return
+    if (this.#hasStreams(duplicate) && (await isAnswering(duplicate))) return
+    await closeConnection(duplicate)
   }
 }
 

@@ -41,6 +41,8 @@ export interface ConnectionsParts extends MeshParts {
   readonly isRunning: () => boolean
   /** Sends a goodbye request; rejects when the peer does not answer it. */
   readonly sayGoodbye: (connection: Connection) => Promise<unknown>
+  /** Whether the peer answers on this connection in time. Never rejects. */
+  readonly isAnswering: (connection: Connection) => Promise<boolean>
 }
 
 interface DialOptions {
@@ -78,6 +80,7 @@ export class Connections {
       isSystemProtocol: (protocol) => systemProtocols.some((system) => protocol.startsWith(system)),
       isRetiring: (connection) => !this.#isCurrent(connection),
       isCarrying: (connection) => direct.isUsed(connection),
+      isAnswering: parts.isAnswering,
     })
     this.#rekeying = new Rekeying({
       self,

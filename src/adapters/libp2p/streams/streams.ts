@@ -129,6 +129,24 @@ export class Streams {
     return this.#wrap(stream, connection)
   }
 
+  /** Whether the peer accepts a stream on this connection within `limits.openTimeoutMs`. */
+  async isAccepted(connection: Connection, protocol: string): Promise<boolean> {
+    const { options, limits } = this.#parts
+    const peerId = connection.remotePeer.toString()
+    const timeoutError = (): Error => new Error('It did not answer in time.')
+    try {
+      const stream = await withDeadline(
+        { clock: options.clock, timeoutMs: limits.openTimeoutMs, timeoutError },
+        (signal) => this.openOn(connection, protocol, signal),
+      )
+      await stream.close()
+      return true
+    } catch (reason) {
+      options.log.debug({ peerId, error: toError(reason).message }, 'A connection takes no stream.')
+      return false
+    }
+  }
+
   #wrap(stream: Stream, { remotePeer }: Connection): Libp2pByteStream {
     const { options, limits, counters } = this.#parts
     return new Libp2pByteStream({

@@ -52,6 +52,7 @@ function setUp(self = 'a') {
   const events: ConnectionEvent[] = []
   const survivors: unknown[] = []
   const carrying = new Set<unknown>()
+  const silent = new Set<unknown>()
   const table = new ConnectionTable({
     self,
     clock,
@@ -65,6 +66,7 @@ function setUp(self = 'a') {
     isSystemProtocol: (protocol) => protocol.startsWith('/system/'),
     isRetiring: () => false,
     isCarrying: (connection) => carrying.has(connection),
+    isAnswering: async (connection) => !silent.has(connection),
   })
   const connect = (
     peerId: string,
@@ -87,7 +89,7 @@ function setUp(self = 'a') {
     table.handleOpened(connection as unknown as Connection)
     return connection
   }
-  return { carrying, clock, counters, events, survivors, table, connect }
+  return { carrying, clock, counters, events, silent, survivors, table, connect }
 }
 
 describe('the connection table', () => {
@@ -137,9 +139,22 @@ describe('the connection table', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('gives a duplicate in use more time, but not for ever', async () => {
-    const { clock, connect } = setUp('b')
+  it('keeps a duplicate with streams until the peer stops answering on it', async () => {
+    const { clock, connect, silent } = setUp('b')
     const ours = connect('a', 'outbound', ['/reedbase/query/1.0'])
+    connect('a', 'inbound')
+    await clock.pass(60_000)
+    expect(ours.closed).toBe(0)
+    silent.add(ours)
+    await clock.pass(11_000)
+    expect(ours.closed).toBe(1)
+    expect(clock.pending).toBe(0)
+  })
+
+  it('gives a duplicate with only direct streams more time, but not for ever', async () => {
+    const { carrying, clock, connect } = setUp('b')
+    const ours = connect('a', 'outbound')
+    carrying.add(ours)
     connect('a', 'inbound')
     await clock.pass(5_000)
     expect(ours.closed).toBe(0)
