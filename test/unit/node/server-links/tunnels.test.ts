@@ -137,6 +137,15 @@ describe('a session with the PostgreSQL server of a peer', () => {
     await expect(take()).rejects.toMatchObject({ code: 'ERR_DRAINING' })
   })
 
+  it('gives an unused connection back without waiting for a timer, if the peer asks', async () => {
+    const { take } = open()
+    const { link, receiver, server } = await take()
+    link.park()
+    server.receiver.handleWanted?.()
+    await settle()
+    expect([receiver.losses, server.calls]).toEqual([['taken'], ['clean']])
+  })
+
   it('passes its connection on to a session here that waits, with what is on it', async () => {
     const { take, engine, streams } = open()
     const one = await take()
