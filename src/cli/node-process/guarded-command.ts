@@ -5,10 +5,14 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { constants } from 'node:os'
+import type { Writable } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
 import { MeshError } from '../../errors.ts'
+import { isProgram } from './is-program.ts'
 
 const SURVIVORS_CHECK_MS = 20
+
+type Environment = Readonly<Record<string, string | undefined>>
 
 export interface GuardedCommand {
   /**
@@ -32,28 +36,15 @@ export interface GuardedCommand {
  */
 export async function startGuarded(
   [program = '', ...args]: readonly string[],
-  env: Readonly<Record<string, string | undefined>>,
+  env: Environment,
   leftMs: () => number | null = () => null,
 ): Promise<GuardedCommand> {
-  // The guard starts first and learns everything in the turn that starts the command, because this
-  // process may be suspended or killed as soon as the command runs.
-  const guard = startGuard()
-  const child = spawn(program, args, { stdio: 'inherit', env, detached: true })
-  const group = -(child.pid ?? 0)
-  const firstMs = leftMs()
-  if (child.pid === undefined) guard?.stdin?.end()
-  else guard?.stdin?.write(`${group}\n${firstMs === null ? '' : secondsLine(firstMs)}`)
+  const { child, guard } = spawnGuarded(program, args, env, leftMs)
   await new Promise((resolve, reject) => {
     child.once('spawn', resolve)
-    child.once('error', (error) =>
-      reject(
-        new MeshError('ERR_OPTION_INVALID', `${program} cannot be started: ${error.message}`, {
-          nextStep: 'Check the name of the command behind --.',
-          cause: error,
-        }),
-      ),
-    )
+    child.once('error', (error) => reject(notStarted(program, error)))
   })
+  const group = -(child.pid ?? 0)
   const exitCode = new Promise<number>((resolve) => {
     child.once('exit', (code, signal) =>
       resolve(code ?? 128 + (signal === null ? 0 : constants.signals[signal])),
@@ -78,6 +69,51 @@ export async function startGuarded(
       guard?.stdin?.write(secondsLine(ms))
     },
   }
+}
+
+/**
+ * Waits for a line on file 3, then becomes the command; it ends if the file ends first. The
+ * subshell keeps the line out of the command's variables.
+ */
+const gateScript = '(read -r line <&3) && exec "$@" 3<&-'
+
+/**
+ * This process may be suspended or killed at any moment, so the command waits behind a gate until
+ * the guard knows its group and its time. Windows has no process groups, and so no guard.
+ */
+function spawnGuarded(
+  program: string,
+  args: readonly string[],
+  env: Environment,
+  leftMs: () => number | null,
+): { readonly child: ChildProcess; readonly guard: ChildProcess | null } {
+  if (process.platform === 'win32')
+    return { child: spawn(program, args, { stdio: 'inherit', env, detached: true }), guard: null }
+  if (!isProgram(program, env['PATH']))
+    throw notStarted(program, new Error('no executable file has this name'))
+  const child = spawn('/bin/sh', ['-c', gateScript, 'rdb', program, ...args], {
+    stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
+    env,
+    detached: true,
+  })
+  if (child.pid === undefined) return { child, guard: null }
+  const gate = child.stdio[3] as Writable
+  // A write fails only if the command has been killed, which its exit code reports.
+  gate.on('error', () => undefined)
+  const guard = startGuard()
+  const firstMs = leftMs()
+  guard.stdin?.write(`-${child.pid}\n${firstMs === null ? '' : secondsLine(firstMs)}`)
+  // The time that the guard got is too long if this process was suspended just before the write.
+  if ((leftMs() ?? Infinity) > 0) gate.end('\n')
+  else signalGroup(-child.pid, 'SIGKILL')
+  return { child, guard }
+}
+
+function notStarted(program: string, cause: Error): MeshError {
+  return new MeshError('ERR_OPTION_INVALID', `${program} cannot be started: ${cause.message}`, {
+    nextStep: 'Check the name of the command behind --.',
+    cause,
+  })
 }
 
 function secondsLine(ms: number): string {
@@ -114,9 +150,7 @@ while read -r line; do
 done
 kill -KILL "$group"`
 
-/** Returns null on Windows, which has no process groups. */
-function startGuard(): ChildProcess | null {
-  if (process.platform === 'win32') return null
+function startGuard(): ChildProcess {
   const guard = spawn('/bin/sh', ['-c', guardScript], {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
