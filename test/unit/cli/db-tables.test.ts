@@ -145,16 +145,14 @@ describe('a query that waits for files', () => {
     const answer = Promise.withResolvers<ReturnType<typeof fakeResult>>()
     const process = new FakeProcess({
       terminal: true,
+      clockStepMs: 1_000,
       control: () => [{ ...unread, state: 'reading', progress: 0.452 }, broken],
       query: () => answer.promise,
     })
     const running = process.run('db:query', 'shop', 'SELECT 1')
-    // The fake clock advances with each look at it.
-    for (let look = 0; look < 100; look++) process.context().nowMs()
-    while (!process.stderr.text().includes('reading orders (45%)'))
-      await new Promise((resolve) => {
-        setImmediate(resolve)
-      })
+    await expect
+      .poll(() => process.stderr.text(), { timeout: 30_000 })
+      .toContain('reading orders (45%)')
     answer.resolve(catalogue())
     expect((await running).code).toBe(0)
   })
