@@ -2,7 +2,7 @@
 import { accessSync, constants, statSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 
-/** Where the system looks for programs without a PATH. */
+/** Folders that the system searches for programs when PATH is not set. */
 const STANDARD_PATH = '/usr/bin:/bin'
 
 /** Whether `program` is the path of an executable file, or the name of one in `searchPath`. */

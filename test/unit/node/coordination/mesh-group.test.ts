@@ -22,10 +22,10 @@ coordinationContract('the voters of the mesh', async () => {
       return client === undefined ? Promise.reject(new Error(peerId)) : Promise.resolve(client)
     },
     nowMs: () => mesh.clock.nowMs(),
-    pass: async (ms) => {
-      const untilMs = mesh.clock.nowMs() + ms
-      while (mesh.clock.nowMs() < untilMs) await new Promise((resolve) => setTimeout(resolve, 1))
-    },
+    pass: (ms) =>
+      new Promise((resolve) => {
+        mesh.clock.setTimer(ms, resolve)
+      }),
     close: async () => {
       isOpen = false
       await running
