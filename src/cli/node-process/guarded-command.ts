@@ -72,8 +72,8 @@ export async function startGuarded(
 }
 
 /**
- * Waits for a line on file 3, then becomes the command; it ends if the file ends first. The
- * subshell keeps the line out of the command's variables.
+ * The gate: a shell that waits for a line on file descriptor 3, then replaces itself with the
+ * command. It exits if the pipe closes first. The subshell protects the command's variable `line`.
  */
 const gateScript = '(read -r line <&3) && exec "$@" 3<&-'
 
@@ -103,7 +103,7 @@ function spawnGuarded(
   const guard = startGuard()
   const firstMs = leftMs()
   guard.stdin?.write(`-${child.pid}\n${firstMs === null ? '' : secondsLine(firstMs)}`)
-  // The time that the guard got is too long if this process was suspended just before the write.
+  // Check the time again: it may have run out while this process was suspended before the write.
   if ((leftMs() ?? Infinity) > 0) gate.end('\n')
   else signalGroup(-child.pid, 'SIGKILL')
   return { child, guard }

@@ -163,7 +163,7 @@ export class ConnectionTable {
     return this.#init.isCarrying(connection) || this.#hasStreams(connection)
   }
 
-  /** Direct streams do not count: they outlive a duplicate. */
+  /** Whether closing would end streams in use. Direct streams move to the other connection. */
   #hasStreams({ streams }: Connection): boolean {
     return streams.some(({ protocol }) => protocol !== '' && !this.#init.isSystemProtocol(protocol))
   }

@@ -133,7 +133,7 @@ export class Streams {
   async isAccepted(connection: Connection, protocol: string): Promise<boolean> {
     const { options, limits } = this.#parts
     const peerId = connection.remotePeer.toString()
-    const timeoutError = (): Error => new Error('It did not answer in time.')
+    const timeoutError = (): Error => new Error(`No answer came within ${limits.openTimeoutMs} ms.`)
     try {
       const stream = await withDeadline(
         { clock: options.clock, timeoutMs: limits.openTimeoutMs, timeoutError },
@@ -142,7 +142,10 @@ export class Streams {
       await stream.close()
       return true
     } catch (reason) {
-      options.log.debug({ peerId, error: toError(reason).message }, 'A connection takes no stream.')
+      options.log.debug(
+        { peerId, error: toError(reason).message },
+        'A peer did not accept a stream that checks its connection.',
+      )
       return false
     }
   }
