@@ -16,7 +16,7 @@ async function startRelay(port: number) {
   const sockets: Socket[] = []
   const server = createServer((near) => {
     const far = connect(port, '127.0.0.1')
-    for (const socket of [near, far]) socket.on('error', () => undefined)
+    for (const socket of [near, far]) socket.setNoDelay().on('error', () => undefined)
     sockets.push(near, far)
     near.pipe(far).pipe(near)
   })
@@ -50,15 +50,14 @@ async function setUp() {
   await second.dial(`127.0.0.1:${node.port}`)
   await until(() => node.counters().connections === 2)
 
-  /** Turns the clock in steps that leave the network time for two round trips each. */
-  const pass = async (ms: number) => {
+  /** Turns the clock in steps, each as long as a round trip on the connection of `peer`. */
+  const pass = async (ms: number, peer: typeof first) => {
     for (let passedMs = 0; passedMs < ms; passedMs += 500) {
       clock.turn(500)
-      await second.ping(node.peerId)
-      await second.ping(node.peerId)
+      await peer.ping(node.peerId)
     }
   }
-  return { node, relay, stream, pass }
+  return { node, first, second, relay, stream, pass }
 }
 
 function echoed(stream: ByteStream): Promise<boolean> {
@@ -71,20 +70,20 @@ function echoed(stream: ByteStream): Promise<boolean> {
 
 describe('a duplicate connection with a stream', () => {
   it('stays while the peer answers on it, and closes after the stream', async () => {
-    const { node, stream, pass } = await setUp()
-    await pass(60_000)
+    const { node, first, second, stream, pass } = await setUp()
+    await pass(60_000, first)
     expect(node.counters()).toMatchObject({ connections: 2, streamResets: 0 })
     expect(await echoed(stream)).toBe(true)
     stream.abort(new Error('the work is done'))
-    await pass(1_000)
+    await pass(1_000, second)
     await until(() => node.counters().connections === 1)
   })
 
   it('closes when the peer does not answer on it', async () => {
-    const { node, relay, stream, pass } = await setUp()
+    const { node, second, relay, stream, pass } = await setUp()
     relay.silence()
     const isEchoed = echoed(stream)
-    await pass(20_000)
+    await pass(20_000, second)
     expect(await isEchoed).toBe(false)
     await until(() => node.counters().connections === 1)
   })
