@@ -36,6 +36,6 @@ export default {
     tsPreCompilationDeps: true,
     tsConfig: { fileName: 'tsconfig.json' },
     doNotFollow: { path: 'node_modules' },
-    exclude: { path: '^src/wire/protobuf/generated' },
+    exclude: { path: '/wire/generated/' },
   },
 }

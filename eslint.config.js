@@ -18,7 +18,7 @@ export default tseslint.config(
     ignores: [
       'dist/**',
       'node_modules/**',
-      'src/wire/protobuf/generated/**',
+      'src/**/wire/generated/**',
       'coverage/**',
       'test/released/*/**',
     ],
@@ -80,11 +80,11 @@ export default tseslint.config(
   },
   {
     // Flat lists: a row for each option, a case for each field.
-    files: ['src/node/config/options.ts', 'src/wire/query/decoders.ts'],
+    files: ['src/node/config/options.ts', 'src/query-protocol/wire/decoders.ts'],
     rules: { 'max-lines-per-function': 'off' },
   },
   {
-    files: ['src/core/**/*.ts'],
+    files: ['src/**/core/**/*.ts'],
     rules: {
       'no-restricted-globals': ['error', ...clockAndChance],
       'no-restricted-properties': [
@@ -92,7 +92,7 @@ export default tseslint.config(
         {
           object: 'Math',
           property: 'random',
-          message: 'Chance comes in as an argument (core/time/random.ts).',
+          message: 'Chance comes in as an argument (base/core/random.ts).',
         },
       ],
       'no-restricted-syntax': [

@@ -5,8 +5,8 @@ import { join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import ts from 'typescript'
 
-const from = fileURLToPath(new URL('../src/operations/dashboard/page/', import.meta.url))
-const to = fileURLToPath(new URL('../dist/operations/dashboard/page/', import.meta.url))
+const from = fileURLToPath(new URL('../src/monitoring/dashboard/page/', import.meta.url))
+const to = fileURLToPath(new URL('../dist/monitoring/dashboard/page/', import.meta.url))
 /** `npm run types` checks them, as a program of their own: only they know a document. */
 const compilerOptions = {
   target: ts.ScriptTarget.ES2023,

@@ -1,9 +1,11 @@
-// Generates src/wire/protobuf/generated/NAME.ts from src/wire/NAME/NAME.proto. Run it after
-// changing a .proto, and commit the result. `npm run codecs -- membership` generates one of them.
+// Generates wire/generated/NAME.ts from each wire/NAME.proto in src. Run it after changing a
+// .proto, and commit the result. `npm run codecs -- membership` generates one of them.
 import { execFileSync } from 'node:child_process'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { globSync, readFileSync, writeFileSync } from 'node:fs'
+import { basename, dirname } from 'node:path'
 
-const known = ['coordination', 'membership', 'messages', 'query']
+const protos = new Map(globSync('src/**/*.proto').map((path) => [basename(path, '.proto'), path]))
+const known = [...protos.keys()].sort()
 const asked = process.argv.slice(2)
 const unknown = asked.filter((name) => !known.includes(name))
 if (unknown.length > 0) {
@@ -11,9 +13,9 @@ if (unknown.length > 0) {
   process.exit(2)
 }
 
-const folder = 'src/wire/protobuf/generated'
 for (const name of asked.length === 0 ? known : asked) {
-  execFileSync('protons', [`src/wire/${name}/${name}.proto`, '-o', folder], { stdio: 'inherit' })
+  const folder = `${dirname(protos.get(name))}/generated`
+  execFileSync('protons', [protos.get(name), '-o', folder], { stdio: 'inherit' })
   const path = `${folder}/${name}.ts`
   writeFileSync(path, adapt(readFileSync(path, 'utf8')))
 }

@@ -11,7 +11,7 @@ export type {
   IsolationLevel,
   TransactionQueryOptions,
 } from './client/types.ts'
-export { ERRORS, MeshError, type ErrorCode, type ErrorEntry } from './errors.ts'
+export { ERRORS, MeshError, type ErrorCode, type ErrorEntry } from './base/errors.ts'
 export type {
   BroadcastResult,
   ClientMessages,
@@ -21,9 +21,9 @@ export type {
   NodeMessages,
   ReceivedMessage,
   RequestOptions,
-} from './client/message-types.ts'
-export { createNode, type NodeAdditions } from './operations/create-node.ts'
-export type { OperatedNode } from './operations/start-operated-node.ts'
+} from './mesh/messages/types.ts'
+export { createNode, type NodeAdditions } from './node/create-node.ts'
+export type { OperatedNode } from './node/start-operated-node.ts'
 export type {
   ApplicationCounter,
   ApplicationGauge,
@@ -32,9 +32,9 @@ export type {
   HistogramSettings,
   MetricLabels,
   MetricSettings,
-} from './operations/metrics/program-metrics.ts'
-export type { Lease, LeaseOptions, LeaseService } from './node/coordination/leases.ts'
-export type { LeaseHolder, LeaseView } from './ports/coordination.ts'
+} from './monitoring/metrics/program-metrics.ts'
+export type { Lease, LeaseOptions, LeaseService } from './coordination/leases/leases.ts'
+export type { LeaseHolder, LeaseView } from './coordination/coordination.ts'
 export type { MeshNode } from './node/mesh-node.ts'
 export type {
   DatabaseSettings,
@@ -44,27 +44,31 @@ export type {
   RoutingSettings,
   StrategyChoice,
 } from './node/config/node-settings.ts'
-export type { TableSettings } from './ports/data-tables.ts'
+export type { TableSettings } from './engines/file-tables.ts'
 export type { EngineContext, EngineFactory } from './node/plugins.ts'
-export { typed, type PlainValue, type TypedValue } from './core/values/query-value.ts'
+export { typed, type PlainValue, type TypedValue } from './query-protocol/core/query-value.ts'
 export {
   createScoringStrategy,
   type PeerScore,
   type ScoreContext,
-} from './core/routing/strategies/scoring.ts'
-export type { StrategyFactory } from './core/routing/strategies/registry.ts'
-export type { RankContext, Ranking, RoutingStrategy } from './core/routing/strategies/strategy.ts'
-export type { RoutingOptions } from './core/routing/options.ts'
+} from './queries/routing/core/strategies/scoring.ts'
+export type { StrategyFactory } from './queries/routing/core/strategies/registry.ts'
+export type {
+  RankContext,
+  Ranking,
+  RoutingStrategy,
+} from './queries/routing/core/strategies/strategy.ts'
+export type { RoutingOptions } from './queries/routing/core/options.ts'
 export type {
   CandidateExplanation,
   PeerFeedback,
   PeerView,
   Priority,
   Site,
-} from './core/routing/types.ts'
-export type { Random } from './core/time/random.ts'
-export type { MemberEventType, MemberState } from './core/membership/types.ts'
-export type { Log } from './ports/log.ts'
+} from './queries/routing/core/types.ts'
+export type { Random } from './base/core/random.ts'
+export type { MemberEventType, MemberState } from './mesh/membership/core/types.ts'
+export type { Log } from './base/log.ts'
 export type {
   Access,
   BeginOptions,
@@ -77,8 +81,8 @@ export type {
   QueryEngine,
   QueryValue,
   ResultFormat,
-} from './ports/query-engine.ts'
-export type { FailedAttempt, QueryTrailer, RouteReport } from './query/types.ts'
+} from './engines/engine.ts'
+export type { FailedAttempt, QueryTrailer, RouteReport } from './query-protocol/types.ts'
 export type {
   EventView,
   ExplainCandidateView,
@@ -89,11 +93,11 @@ export type {
   MemberView,
   MeshEventView,
   NodeStatusView,
-} from './wire/control/control.ts'
+} from './node/control/control.ts'
 export {
   createRowsResult,
   type RowsColumn,
   type RowsColumnType,
   type RowsValue,
-} from './wire/results/rows-result.ts'
-export type { ResultBatch, ResultColumn, ResultValue } from './wire/results/types.ts'
+} from './query-protocol/results/rows-result.ts'
+export type { ResultBatch, ResultColumn, ResultValue } from './query-protocol/results/types.ts'

@@ -4,7 +4,7 @@
  * second, with 50 queries a second.
  */
 import type { Browser, Page } from 'playwright-core'
-import type { NodeStatusView } from '../../src/wire/control/control.ts'
+import type { NodeStatusView } from '../../src/node/control/control.ts'
 import { TestMesh } from '../../test/support/processes/nodes.ts'
 import { findChromium, launchChromium } from '../../test/support/browser/chromium.ts'
 import { DashboardServer, type ServedFiles } from '../../test/support/browser/dashboard-server.ts'
@@ -167,7 +167,7 @@ if (executable === null) {
   process.exit(0)
 }
 const { dashboardFiles } = (await import(
-  new URL('../../dist/operations/dashboard/dashboard-files.js', import.meta.url).href
+  new URL('../../dist/monitoring/dashboard/dashboard-files.js', import.meta.url).href
 )) as { dashboardFiles: () => Promise<ServedFiles> }
 const files = await dashboardFiles()
 const figures: Figure[] = []

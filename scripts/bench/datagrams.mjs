@@ -2,10 +2,13 @@
 // each; junk must stay below 10. Run: npm run build && node scripts/bench/datagrams.mjs [--json]
 import { randomBytes } from 'node:crypto'
 import { generateKeyPair } from '@libp2p/crypto/keys'
-import { createLocalKeys } from '../../dist/adapters/udp/key-agreement.js'
-import { Sealing } from '../../dist/adapters/udp/sealing.js'
-import { decodePacket, encodePacket } from '../../dist/wire/membership/codec.js'
-import { createRecordSigner, createRecordVerifier } from '../../dist/wire/membership/signatures.js'
+import { createLocalKeys } from '../../dist/mesh/transport/udp/key-agreement.js'
+import { Sealing } from '../../dist/mesh/transport/udp/sealing.js'
+import { decodePacket, encodePacket } from '../../dist/mesh/membership/wire/codec.js'
+import {
+  createRecordSigner,
+  createRecordVerifier,
+} from '../../dist/mesh/membership/wire/signatures.js'
 import { readFlags } from '../flags.ts'
 
 const { values: flags } = readFlags(

@@ -13,12 +13,15 @@
  * the code takes. The median of the rounds' p50 is printed beside it; much above, the machine was
  * busy.
  */
-import { LoadMonitor } from '../../dist/core/load/load-monitor.js'
-import { decide } from '../../dist/core/routing/decide.js'
-import { NO_HINTS } from '../../dist/core/routing/hints.js'
-import { parseRoutingOptions } from '../../dist/core/routing/options.js'
-import { createStrategy, STRATEGY_NAMES } from '../../dist/core/routing/strategies/registry.js'
-import { createRandom, randomInteger } from '../../dist/core/time/random.js'
+import { LoadMonitor } from '../../dist/mesh/load/core/load-monitor.js'
+import { decide } from '../../dist/queries/routing/core/decide.js'
+import { NO_HINTS } from '../../dist/queries/routing/core/hints.js'
+import { parseRoutingOptions } from '../../dist/queries/routing/core/options.js'
+import {
+  createStrategy,
+  STRATEGY_NAMES,
+} from '../../dist/queries/routing/core/strategies/registry.js'
+import { createRandom, randomInteger } from '../../dist/base/core/random.js'
 import { readFlags } from '../flags.ts'
 
 const { values: flags } = readFlags(

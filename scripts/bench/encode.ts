@@ -12,16 +12,19 @@ import { fileURLToPath } from 'node:url'
 import duckdb from '@duckdb/node-bindings'
 import { DuckDBDataChunk } from '@duckdb/node-api'
 import { tableFromIPC, tableFromJSON, tableToIPC } from 'apache-arrow'
-import { openDuckDb } from '../../src/engine/open-duckdb.ts'
-import { encodeArrowBatch } from '../../src/wire/results/arrow-batch.ts'
-import { decodeArrowSchema, encodeArrowSchema } from '../../src/wire/results/arrow-schema.ts'
+import { openDuckDb } from '../../src/engines/duckdb/open-duckdb.ts'
+import { encodeArrowBatch } from '../../src/query-protocol/results/arrow-batch.ts'
+import {
+  decodeArrowSchema,
+  encodeArrowSchema,
+} from '../../src/query-protocol/results/arrow-schema.ts'
 import {
   decodeColumnsBatch,
   decodeColumnsHeader,
   encodeColumnsBatch,
   encodeColumnsHeader,
-} from '../../src/wire/results/columns-format.ts'
-import { createResultDecoder } from '../../src/wire/results/decoder.ts'
+} from '../../src/query-protocol/results/columns-format.ts'
+import { createResultDecoder } from '../../src/query-protocol/results/decoder.ts'
 import { readFlags } from '../flags.ts'
 import { silentLog } from '../../test/support/log.ts'
 
@@ -223,7 +226,9 @@ function importMs(specifier: string): number {
   )
   return Math.min(...runs)
 }
-const built = fileURLToPath(new URL('../../dist/wire/results/decoder.js', import.meta.url))
+const built = fileURLToPath(
+  new URL('../../dist/query-protocol/results/decoder.js', import.meta.url),
+)
 if (existsSync(built)) report('import the decoder (built)', importMs(built), 'ms', 1)
 report('import apache-arrow', importMs('apache-arrow'), 'ms', 1)
 

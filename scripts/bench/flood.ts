@@ -6,9 +6,13 @@
 import { spawn } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { loadKeyring } from '../../src/adapters/files/keyring.ts'
-import { encrypterProtocol } from '../../src/adapters/libp2p/handshake/encrypters.ts'
-import { headerBytes, senderTagOf, writeHeader } from '../../src/adapters/udp/datagram-header.ts'
+import { loadKeyring } from '../../src/mesh/membership/keys/keyring-file.ts'
+import { encrypterProtocol } from '../../src/mesh/transport/libp2p/handshake/encrypters.ts'
+import {
+  headerBytes,
+  senderTagOf,
+  writeHeader,
+} from '../../src/mesh/transport/udp/datagram-header.ts'
 import type { FloodOptions, FloodReport } from '../../test/support/processes/flood.ts'
 import { type NodeProcess, TestMesh } from '../../test/support/processes/nodes.ts'
 import { readFlags } from '../flags.ts'

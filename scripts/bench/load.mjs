@@ -7,7 +7,7 @@
  * Needs `npm run build`. --check exits 1 above 1 % of a core.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createSystemLoadProbe } from '../../dist/adapters/system/load-probe.js'
+import { createSystemLoadProbe } from '../../dist/mesh/load/host/system-load-probe.js'
 import { readFlags } from '../flags.ts'
 
 const { values: flags } = readFlags(

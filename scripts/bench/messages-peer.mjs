@@ -4,7 +4,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ServiceBroker } from 'moleculer'
-import { secureInbound } from '../../dist/adapters/direct/handshake.js'
+import { secureInbound } from '../../dist/mesh/transport/direct/handshake.js'
 import { createNode } from '../../dist/index.js'
 import { moleculerOptions, rawFrames } from './hop-parts.mjs'
 

@@ -2,8 +2,8 @@
 // own, that answer pings and do nothing else.
 //   node scripts/bench/metrics-peers.mjs <count>
 import { generateKeyPair } from '@libp2p/crypto/keys'
-import { createMesh } from '../../dist/adapters/libp2p/mesh.js'
-import { systemClock } from '../../dist/adapters/system/clock.js'
+import { createMesh } from '../../dist/mesh/transport/libp2p/mesh.js'
+import { systemClock } from '../../dist/base/system-clock.js'
 
 const log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log }
 process.once('disconnect', () => process.exit(0))

@@ -3,7 +3,7 @@
 import { copyFile, mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { callControl, callControlOnce } from '../../dist/client/control.js'
+import { callControl, callControlOnce } from '../../dist/base/control/control-client.js'
 import { copyFlights, rdb, startNode } from '../demo/mesh.mjs'
 
 export async function until(what, condition, { timeoutMs = 30_000, pollMs = 5 } = {}) {

@@ -5,7 +5,7 @@ import { fork } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { connect, createServer } from 'node:tls'
-import { DEFAULT_PACE } from '../../dist/core/consensus/pace.js'
+import { DEFAULT_PACE } from '../../dist/coordination/raft/core/pace.js'
 
 const followers = 4
 const heartbeat = Buffer.alloc(44)

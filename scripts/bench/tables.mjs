@@ -11,7 +11,7 @@ import { mkdtemp, readdir, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseNodeOptions } from '../../dist/node/config/options.js'
-import { startTables } from '../../dist/operations/tables/start-tables.js'
+import { startTables } from '../../dist/monitoring/history/recording/start-recording.js'
 import { readFlags } from '../flags.ts'
 
 const { values: flags } = readFlags(

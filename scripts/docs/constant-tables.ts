@@ -3,7 +3,7 @@
  * comment:
  *
  *     <!-- constants
- *     src/query/limits.ts
+ *     src/query-protocol/limits.ts
  *     -->
  *     <!-- end -->
  *

@@ -1,17 +1,17 @@
 /** docs/METRICS.md: every metric of a node. */
-import { communicationMetrics } from '../../src/operations/metrics/communication.ts'
-import type { MetricDefinition } from '../../src/operations/metrics/definition.ts'
-import { healthMetrics } from '../../src/operations/metrics/health.ts'
-import { httpMetrics } from '../../src/operations/metrics/http.ts'
+import { communicationMetrics } from '../../src/mesh/transport/metrics.ts'
+import type { MetricDefinition } from '../../src/base/metrics/definition.ts'
+import { healthMetrics } from '../../src/mesh/load/metrics.ts'
+import { httpMetrics } from '../../src/servers/http/metrics.ts'
 import {
   LABELLED_DATABASES_MAX,
   LABELLED_PEERS_MAX,
-} from '../../src/operations/metrics/label-table.ts'
-import { observedMetrics } from '../../src/operations/metrics/observed.ts'
-import { programMessageMetrics } from '../../src/operations/metrics/program-messages.ts'
-import { postgresMetrics } from '../../src/operations/metrics/postgres.ts'
-import { routingMetrics } from '../../src/operations/metrics/queries.ts'
-import { topologyMetrics } from '../../src/operations/metrics/topology.ts'
+} from '../../src/monitoring/metrics/label-table.ts'
+import { observedMetrics } from '../../src/monitoring/metrics/observed.ts'
+import { programMessageMetrics } from '../../src/mesh/messages/metrics.ts'
+import { postgresMetrics } from '../../src/servers/postgres/metrics.ts'
+import { routingMetrics } from '../../src/queries/metrics.ts'
+import { topologyMetrics } from '../../src/mesh/membership/metrics.ts'
 import { code, notice, table } from './markdown.ts'
 
 type Listed = MetricDefinition & { readonly type: string; readonly buckets?: readonly number[] }

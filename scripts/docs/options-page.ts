@@ -1,6 +1,6 @@
 /** docs/OPTIONS.md: the options of a node, those that most operators set first. */
-import { ROUTING_GROUPS, ROUTING_OPTION_TABLE } from '../../src/node/config/routing.ts'
-import { TABLE_SETTINGS_HELP } from '../../src/node/config/tables.ts'
+import { ROUTING_GROUPS, ROUTING_OPTION_TABLE } from '../../src/queries/routing/options.ts'
+import { TABLE_SETTINGS_HELP } from '../../src/engines/files/table-options.ts'
 import { BASIC_OPTIONS, OPTION_TABLE, type Option } from '../../src/node/config/table.ts'
 import { code, notice, table } from './markdown.ts'
 

@@ -1,5 +1,5 @@
 /** The pages that derive from tables in the code. test/docs compares the files with them. */
-import { ERRORS, type ErrorEntry } from '../../src/errors.ts'
+import { ERRORS, type ErrorEntry } from '../../src/base/errors.ts'
 import { code, notice, table } from './markdown.ts'
 import { metricsPage } from './metrics-page.ts'
 import { optionsPage } from './options-page.ts'

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import type { Browser, Page } from 'playwright-core'
-import type { AlertView } from '../../src/wire/control/operations-views.ts'
+import type { AlertView } from '../../src/monitoring/operations-views.ts'
 import { findChromium, launchChromium } from '../../test/support/browser/chromium.ts'
 import { DashboardServer, type ServedFiles } from '../../test/support/browser/dashboard-server.ts'
 import { simulatedSettings } from '../../test/support/browser/simulated-settings.ts'
@@ -184,7 +184,7 @@ const out = values.out ?? fileURLToPath(new URL('../../docs/guides/images/', imp
 const executable = await findChromium()
 if (executable === null) throw new Error('no Chromium is on the PATH: apt-get install chromium')
 const { dashboardFiles } = (await import(
-  new URL('../../dist/operations/dashboard/dashboard-files.js', import.meta.url).href
+  new URL('../../dist/monitoring/dashboard/dashboard-files.js', import.meta.url).href
 )) as { dashboardFiles: () => Promise<ServedFiles> }
 const files = await dashboardFiles()
 await mkdir(out, { recursive: true })

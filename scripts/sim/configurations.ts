@@ -2,9 +2,9 @@
  * The configurations that are compared: all of them the same machine, in the same network, with the
  * same probe interval and suspicion multiplier.
  */
-import { ALL_FEATURES, type MembershipFeatures } from '../../src/core/membership/features.ts'
+import { ALL_FEATURES, type MembershipFeatures } from '../../src/mesh/membership/core/features.ts'
 import { MEMBERLIST, PLAIN_SWIM } from '../../test/simulation/protocols.ts'
-import type { MembershipOptions } from '../../src/core/membership/options.ts'
+import type { MembershipOptions } from '../../src/mesh/membership/core/options.ts'
 import { SimulatedMesh, type SimulationInit } from '../../test/simulation/mesh.ts'
 
 export interface Configuration {

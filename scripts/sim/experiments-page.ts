@@ -55,7 +55,7 @@ Meshes of up to 5,000 nodes fit one process.
 
 ## What is simulated
 
-Every node runs the very machine of the product (\`src/core/membership\`), with the partition monitor, in virtual time. Around it stand a few lines for each
+Every node runs the very machine of the product (\`src/mesh/membership/core\`), with the partition monitor, in virtual time. Around it stand a few lines for each
 shell (\`test/simulation/shells.ts\`): datagrams, gossipsub, streams, TCP connects, push-pull, joining by a seed. The suites under \`test/simulation\` run the
 same mesh with a safety checker after every step.
 
@@ -83,7 +83,7 @@ What the simulator does not encode, it counts by models (\`test/simulation/traff
 - A datagram is the upper bound of its packet plus ${SEAL_BYTES} bytes of header and seal. UDP and IP headers are not counted, as in the published figures.
 - A gossipsub announcement is its updates plus ${ANNOUNCEMENT_OVERHEAD_BYTES} bytes, received ${ANNOUNCEMENT_COPIES} times by every node (mesh degree 6–8), and sent on as often, plus
   ${ANNOUNCEMENT_CONTROL_BYTES} bytes of control messages (IHAVE, IDONTWANT).
-- A message of a push-pull sync is the machine's own estimate of its bytes (\`src/core/membership/gossip/push-pull.ts\`) plus ${SYNC_FRAME_BYTES} for stream and frames.
+- A message of a push-pull sync is the machine's own estimate of its bytes (\`src/mesh/membership/core/gossip/push-pull.ts\`) plus ${SYNC_FRAME_BYTES} for stream and frames.
 - Messages are datagrams and stream pings.
 `
 }

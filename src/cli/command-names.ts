@@ -1,5 +1,5 @@
 /** Finds the commands that a user means who writes a space for a colon, or an unknown name. */
-import { isNearlySame, nearestName } from '../node/config/suggestion.ts'
+import { isNearlySame, nearestName } from '../base/options/suggestion.ts'
 import { commandGroups } from './commands/list.ts'
 
 const entries = Object.values(commandGroups).flat()

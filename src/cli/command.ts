@@ -1,8 +1,8 @@
 /** The frame that most commands share: the local node, `--json`, `--watch`, notes and examples. */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { MeshError } from '../errors.ts'
-import { labelForm } from '../wire/control/name-forms.ts'
+import { MeshError } from '../base/errors.ts'
+import { labelForm } from '../base/name-forms.ts'
 import { type CliContext, Exit } from './context.ts'
 import { interruptible, LocalNode } from './node-process/local-node.ts'
 import { wrapWords } from './output/format.ts'

@@ -4,12 +4,12 @@ import { Socket } from 'node:net'
 import { addAbortSignal } from 'node:stream'
 import { isatty } from 'node:tty'
 import { styleText } from 'node:util'
-import type * as control from '../client/control.ts'
+import type * as control from '../base/control/control-client.ts'
 import type { Client, ConnectOptions } from '../client/types.ts'
-import { MeshError } from '../errors.ts'
+import { MeshError } from '../base/errors.ts'
 import type { NodeOptions } from '../node/config/options.ts'
 import type { NodeOrigin } from '../node/control/open-control.ts'
-import type { Log } from '../ports/log.ts'
+import type { Log } from '../base/log.ts'
 import type { DetachedNode, DetachedStart } from './node-process/daemon.ts'
 
 export type StopSignal = 'SIGINT' | 'SIGTERM'
@@ -127,9 +127,9 @@ export function processContext(argv: readonly string[]): CliContext {
       client: async () => ({
         connect: (await import('../client/connect.ts')).connectCommandLine,
       }),
-      control: () => import('../client/control.ts'),
+      control: () => import('../base/control/control-client.ts'),
       daemon: () => import('./node-process/daemon.ts'),
-      node: () => import('../operations/start-operated-node.ts'),
+      node: () => import('../node/start-operated-node.ts'),
     },
     wallMs: () => Date.now(),
     nowMs: () => performance.now(),

@@ -1,14 +1,14 @@
 /** Implements `--everywhere`, with which a command changes all nodes of the mesh. */
 import { userInfo } from 'node:os'
 import type { Command } from 'commander'
-import { MeshError } from '../errors.ts'
+import { MeshError } from '../base/errors.ts'
 import {
   type DatabaseFields,
   databaseFieldsOf,
   databaseValueOf,
-} from '../node/config/database-settings.ts'
-import { DATABASE_PREFIX } from '../node/config/mesh-settings.ts'
-import type { MeshSettingsView } from '../wire/control/settings-views.ts'
+} from '../node/mesh-settings/database-settings.ts'
+import { DATABASE_PREFIX } from '../node/mesh-settings/apply-settings.ts'
+import type { MeshSettingsView } from '../node/mesh-settings/views.ts'
 import type { CliContext } from './context.ts'
 import type { LocalNode } from './node-process/local-node.ts'
 

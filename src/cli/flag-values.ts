@@ -1,6 +1,6 @@
 /** Values of flags that several commands read. All throw MeshError ERR_OPTION_INVALID. */
-import { MeshError } from '../errors.ts'
-import { readDuration, readNumber, readPercent, writeDuration } from '../node/config/values.ts'
+import { MeshError } from '../base/errors.ts'
+import { readDuration, readNumber, readPercent, writeDuration } from '../base/options/values.ts'
 
 const dayMs = 24 * 3_600_000
 

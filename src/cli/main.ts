@@ -1,4 +1,4 @@
-import { exitProcess } from '../adapters/system/abandoned-work.ts'
+import { exitProcess } from '../base/process/abandoned-work.ts'
 import { processContext } from './context.ts'
 import { run } from './program.ts'
 

@@ -1,15 +1,15 @@
 /** Filters of `rdb members`: `--state`, `--zone`, `--label` and `--database`. */
 import { Option, type Command } from 'commander'
-import { hasLabels, readWantedLabel } from '../core/membership/labels.ts'
-import type { MemberState } from '../core/membership/types.ts'
-import { MeshError } from '../errors.ts'
-import { didYouMean } from '../node/config/suggestion.ts'
+import { hasLabels, readWantedLabel } from '../mesh/membership/core/labels.ts'
+import type { MemberState } from '../mesh/membership/core/types.ts'
+import { MeshError } from '../base/errors.ts'
+import { didYouMean } from '../base/options/suggestion.ts'
 import {
   type EventView,
   isMemberEvent,
   type MemberEventView,
   type MemberRecordView,
-} from '../wire/control/control.ts'
+} from '../node/control/control.ts'
 
 const states: readonly MemberState[] = ['joining', 'alive', 'suspect', 'failed', 'left']
 

@@ -1,6 +1,6 @@
 /** Reads the body of a message from an argument or from stdin, without changing it on the way. */
 import { isUtf8 } from 'node:buffer'
-import { MeshError } from '../errors.ts'
+import { MeshError } from '../base/errors.ts'
 import type { CliContext } from './context.ts'
 
 /**

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
-import { MeshError } from '../errors.ts'
+import { MeshError } from '../base/errors.ts'
 import type { CliContext, TextOutput } from './context.ts'
 
 /** PostgreSQL clients send no longer ones. */

@@ -3,11 +3,11 @@
  * the active span, and the node continues it. Without an SDK the API is not even loaded.
  */
 import type { Span } from '@opentelemetry/api'
-import { MeshError } from '../errors.ts'
-import { PassedBatches } from '../query/passed-batches.ts'
-import { spanForm } from '../query/span-form.ts'
-import type { QueryRequest, QueryResponse } from '../query/types.ts'
-import { writeTraceparent } from '../wire/query/traceparent.ts'
+import { MeshError } from '../base/errors.ts'
+import { PassedBatches } from '../query-protocol/passed-batches.ts'
+import { spanForm } from '../query-protocol/span-form.ts'
+import type { QueryRequest, QueryResponse } from '../query-protocol/types.ts'
+import { writeTraceparent } from '../query-protocol/wire/traceparent.ts'
 
 /** The global registry of OpenTelemetry's API. */
 const telemetryRegistry = Symbol.for('opentelemetry.js.api.1')

@@ -1,8 +1,12 @@
 /** `connect()`: a client of the local node over its socket, or of any node over libp2p. */
-import { MeshError } from '../errors.ts'
-import type { QueryRequest, QueryResponse } from '../query/types.ts'
-import { type LocalMessages, messagesOfLocalNode, noMessages } from './local-messages.ts'
-import type { ClientMessages } from './message-types.ts'
+import { MeshError } from '../base/errors.ts'
+import type { QueryRequest, QueryResponse } from '../query-protocol/types.ts'
+import {
+  type LocalMessages,
+  messagesOfLocalNode,
+  noMessages,
+} from '../mesh/messages/client-messages.ts'
+import type { ClientMessages } from '../mesh/messages/types.ts'
 import { type LinkOptions, NodeLink, type RequestSender } from './node-link.ts'
 import { openResult } from './open-result.ts'
 import { checkTimeout, toRequest } from './request.ts'

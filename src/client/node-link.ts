@@ -1,16 +1,16 @@
 /** The connection to one node: the local one over its socket, or any over libp2p. */
-import { systemClock } from '../adapters/system/clock.ts'
-import { MeshError, type MeshErrorInit } from '../errors.ts'
-import { QueryConnections } from '../query/client/connections.ts'
-import { Compression } from '../query/compression.ts'
+import { systemClock } from '../base/system-clock.ts'
+import { MeshError, type MeshErrorInit } from '../base/errors.ts'
+import { QueryConnections } from '../query-protocol/client/connections.ts'
+import { Compression } from '../query-protocol/compression.ts'
 import {
   COMMAND_LINE_QUERY_PROTOCOL,
   type QueryRequest,
   type QueryResponse,
-} from '../query/types.ts'
+} from '../query-protocol/types.ts'
 import { withClientSpan } from './client-span.ts'
-import { findLocalNode, openLocal, silenceInit, silenceText } from './local-node.ts'
-import { isUntouched, untilReturned } from './node-return.ts'
+import { findLocalNode, openLocal, silenceInit, silenceText } from '../base/local/find-node.ts'
+import { isUntouched, untilReturned } from '../base/local/node-return.ts'
 import { type AskedNode, explainLoss, explainLossOf } from './node-loss.ts'
 import type { RemoteNode } from './remote-node.ts'
 import type { ConnectOptions } from './types.ts'

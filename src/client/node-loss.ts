@@ -1,7 +1,7 @@
 /** Explains the loss of the connection to the node. */
-import { MeshError } from '../errors.ts'
-import { PassedBatches } from '../query/passed-batches.ts'
-import type { QueryResponse } from '../query/types.ts'
+import { MeshError } from '../base/errors.ts'
+import { PassedBatches } from '../query-protocol/passed-batches.ts'
+import type { QueryResponse } from '../query-protocol/types.ts'
 
 export interface AskedNode {
   /** Describes the loss: `the node at … ended`, or `the connection to … broke`. */

@@ -1,5 +1,5 @@
 import type * as QueryResults from './query-result.ts'
-import type { QueryResponse } from '../query/types.ts'
+import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryResult } from './types.ts'
 
 /** Kept, because even the import of a loaded module takes as long as sending a query. */

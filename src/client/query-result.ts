@@ -1,14 +1,14 @@
 /** Decodes a response into batches, rows or an Arrow stream. */
-import { MeshError } from '../errors.ts'
-import type { QueryResponse, QueryTrailer, RouteReport } from '../query/types.ts'
-import { createResultDecoder, toArrowStream } from '../wire/results/decoder.ts'
+import { MeshError } from '../base/errors.ts'
+import type { QueryResponse, QueryTrailer, RouteReport } from '../query-protocol/types.ts'
+import { createResultDecoder, toArrowStream } from '../query-protocol/results/decoder.ts'
 import type {
   DecimalForm,
   ResultBatch,
   ResultColumn,
   ResultDecoder,
   ResultValue,
-} from '../wire/results/types.ts'
+} from '../query-protocol/results/types.ts'
 import type { QueryResult } from './types.ts'
 
 export class ClientQueryResult implements QueryResult {

@@ -1,12 +1,12 @@
 /** Connects to any node over libp2p without becoming a member. */
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
-import { loadKeyring } from '../adapters/files/keyring.ts'
-import { createMesh } from '../adapters/libp2p/mesh.ts'
-import { systemClock } from '../adapters/system/clock.ts'
-import { MeshError } from '../errors.ts'
-import type { Log } from '../ports/log.ts'
-import type { ByteStream } from '../ports/peer-streams.ts'
+import { loadKeyring } from '../mesh/membership/keys/keyring-file.ts'
+import { createMesh } from '../mesh/transport/libp2p/mesh.ts'
+import { systemClock } from '../base/system-clock.ts'
+import { MeshError } from '../base/errors.ts'
+import type { Log } from '../base/log.ts'
+import type { ByteStream } from '../base/streams/streams.ts'
 import { defaultDataDir } from './choose-node.ts'
 import type { ConnectOptions } from './types.ts'
 

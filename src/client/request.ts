@@ -2,12 +2,12 @@
  * Turns the options of a query into a request. Checks them, because JavaScript callers have no
  * types.
  */
-import type { Priority } from '../core/routing/types.ts'
-import { MeshError } from '../errors.ts'
-import { ALL_FORMATS } from '../ports/query-engine.ts'
-import type { QueryRequest } from '../query/types.ts'
-import { POSITION_CHARACTERS_MAX } from '../wire/query/messages.ts'
-import { checkHints, decodeHints } from '../wire/query/hints.ts'
+import type { Priority } from '../queries/routing/core/types.ts'
+import { MeshError } from '../base/errors.ts'
+import { ALL_FORMATS } from '../engines/engine.ts'
+import type { QueryRequest } from '../query-protocol/types.ts'
+import { POSITION_CHARACTERS_MAX } from '../query-protocol/wire/messages.ts'
+import { checkHints, decodeHints } from '../sql/hints.ts'
 import type { QueryOptions, RouteWishes } from './types.ts'
 
 const timeoutMsDefault = 30_000

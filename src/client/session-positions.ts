@@ -3,10 +3,10 @@
  * that the session reads its own writes through any node, also after the client has moved on to
  * another one.
  */
-import { laterPosition } from '../core/positions/position.ts'
-import { MeshError } from '../errors.ts'
-import { PassedBatches } from '../query/passed-batches.ts'
-import type { QueryRequest, QueryResponse } from '../query/types.ts'
+import { laterPosition } from '../databases/copies/core/position.ts'
+import { MeshError } from '../base/errors.ts'
+import { PassedBatches } from '../query-protocol/passed-batches.ts'
+import type { QueryRequest, QueryResponse } from '../query-protocol/types.ts'
 
 /** Above this number the session that wrote longest ago is forgotten. */
 const SESSIONS_MAX = 10_000

@@ -8,14 +8,14 @@
  * again.
  */
 import { randomBytes } from 'node:crypto'
-import { systemClock } from '../adapters/system/clock.ts'
-import { withDeadline } from '../adapters/libp2p/streams/deadline.ts'
-import { MeshError, notStarted } from '../errors.ts'
-import type { Clock, Timer } from '../ports/clock.ts'
-import { SilentPeers } from '../query/client/silent-peers.ts'
-import { PassedBatches } from '../query/passed-batches.ts'
-import type { QueryRequest, QueryResponse } from '../query/types.ts'
-import { MESH_DATABASE } from '../wire/control/operations-views.ts'
+import { systemClock } from '../base/system-clock.ts'
+import { withDeadline } from '../mesh/transport/libp2p/streams/deadline.ts'
+import { MeshError, notStarted } from '../base/errors.ts'
+import type { Clock, Timer } from '../base/clock.ts'
+import { SilentPeers } from '../query-protocol/client/silent-peers.ts'
+import { PassedBatches } from '../query-protocol/passed-batches.ts'
+import type { QueryRequest, QueryResponse } from '../query-protocol/types.ts'
+import { MESH_DATABASE } from '../monitoring/operations-views.ts'
 import type { NodeLink, RequestSender } from './node-link.ts'
 
 type Link = Pick<NodeLink, 'send' | 'ping' | 'close'>

@@ -1,8 +1,8 @@
 /** Sends one message to several nodes over libp2p, on behalf of a node that is not running. */
-import { loadIdentity } from '../adapters/files/identity.ts'
-import { loadKeyring } from '../adapters/files/keyring.ts'
-import { createMesh } from '../adapters/libp2p/mesh.ts'
-import { systemClock } from '../adapters/system/clock.ts'
+import { loadIdentity } from '../mesh/identity.ts'
+import { loadKeyring } from '../mesh/membership/keys/keyring-file.ts'
+import { createMesh } from '../mesh/transport/libp2p/mesh.ts'
+import { systemClock } from '../base/system-clock.ts'
 import { silentLog } from './remote-node.ts'
 
 interface Message {

@@ -4,11 +4,16 @@
  * dies, the node rolls back; if the node dies, the program gets an error.
  */
 import { randomBytes } from 'node:crypto'
-import { MeshError, notStarted } from '../errors.ts'
-import type { EngineBatch } from '../ports/query-engine.ts'
-import { PassedBatches } from '../query/passed-batches.ts'
-import { transactionLoss } from '../query/transaction-loss.ts'
-import type { QueryRequest, QueryResponse, RouteReport, TransactionStep } from '../query/types.ts'
+import { MeshError, notStarted } from '../base/errors.ts'
+import type { EngineBatch } from '../engines/engine.ts'
+import { PassedBatches } from '../query-protocol/passed-batches.ts'
+import { transactionLoss } from '../query-protocol/transaction-loss.ts'
+import type {
+  QueryRequest,
+  QueryResponse,
+  RouteReport,
+  TransactionStep,
+} from '../query-protocol/types.ts'
 import { openResult } from './open-result.ts'
 import { toRequest } from './request.ts'
 import type {

@@ -1,10 +1,10 @@
 /** The public client. */
 
-import type { ClientMessages } from './message-types.ts'
-import type { Priority } from '../core/routing/types.ts'
-import type { QueryValue } from '../ports/query-engine.ts'
-import type { QueryTrailer, RouteReport } from '../query/types.ts'
-import type { ResultBatch, ResultColumn, ResultValue } from '../wire/results/types.ts'
+import type { ClientMessages } from '../mesh/messages/types.ts'
+import type { Priority } from '../queries/routing/core/types.ts'
+import type { QueryValue } from '../engines/engine.ts'
+import type { QueryTrailer, RouteReport } from '../query-protocol/types.ts'
+import type { ResultBatch, ResultColumn, ResultValue } from '../query-protocol/results/types.ts'
 
 export interface ConnectOptions {
   /**

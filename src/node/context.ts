@@ -1,8 +1,8 @@
-import type { Random } from '../core/time/random.ts'
-import type { Clock } from '../ports/clock.ts'
-import type { Log } from '../ports/log.ts'
+import type { Random } from '../base/core/random.ts'
+import type { Clock } from '../base/clock.ts'
+import type { Log } from '../base/log.ts'
 import type { NodeOptions } from './config/options.ts'
-import type { Observation } from './observe/open-observation.ts'
+import type { Observation } from '../monitoring/open-observation.ts'
 import type { NodePlugins } from './plugins.ts'
 
 /** Passed to every plane of a node, together with the planes that opened before it. */

@@ -1,6 +1,6 @@
 /** The interface of a running node for programs. */
 import type { QueryOptions, QueryResult, Transaction, TransactionOptions } from '../client/types.ts'
-import { INVITATION_MS } from '../core/keyring/invitations.ts'
+import { INVITATION_MS } from '../mesh/membership/joining/core/invitations.ts'
 import type {
   EventView,
   ExplainView,
@@ -9,12 +9,12 @@ import type {
   MemberView,
   NodeStatusView,
   ReloadReport,
-} from '../wire/control/control.ts'
-import type { NodeMessages } from '../client/message-types.ts'
+} from './control/control.ts'
+import type { NodeMessages } from '../mesh/messages/types.ts'
 import { toRequest } from '../client/request.ts'
-import type { LeaseService } from './coordination/leases.ts'
-import type { NodeInspection } from './observe/inspection.ts'
-import { inspectNode, type NodePlanes } from './observe/inspection-of-node.ts'
+import type { LeaseService } from '../coordination/leases/leases.ts'
+import type { NodeInspection } from '../monitoring/inspection.ts'
+import { inspectNode, type NodePlanes } from './inspection-of-node.ts'
 
 export interface MeshNode {
   readonly peerId: string

@@ -2,16 +2,20 @@
  * Strategies and engines that a program adds to its node. They are checked here, so that a fault in
  * one is not mistaken for a fault of the mesh.
  */
-import type { MeshOptions } from '../adapters/libp2p/mesh-options.ts'
-import type { LoadThresholds } from '../core/load/types.ts'
-import type { StrategyFactory } from '../core/routing/strategies/registry.ts'
-import type { RankContext, Ranking, RoutingStrategy } from '../core/routing/strategies/strategy.ts'
-import type { PeerView } from '../core/routing/types.ts'
-import { MeshError } from '../errors.ts'
-import type { Log } from '../ports/log.ts'
-import type { Tracing } from '../ports/tracing.ts'
-import type { QueryEngine } from '../ports/query-engine.ts'
-import { engineForm } from '../wire/control/name-forms.ts'
+import type { MeshOptions } from '../mesh/transport/libp2p/mesh-options.ts'
+import type { LoadThresholds } from '../mesh/load/core/types.ts'
+import type { StrategyFactory } from '../queries/routing/core/strategies/registry.ts'
+import type {
+  RankContext,
+  Ranking,
+  RoutingStrategy,
+} from '../queries/routing/core/strategies/strategy.ts'
+import type { PeerView } from '../queries/routing/core/types.ts'
+import { MeshError } from '../base/errors.ts'
+import type { Log } from '../base/log.ts'
+import type { Tracing } from '../base/tracing.ts'
+import type { QueryEngine } from '../engines/engine.ts'
+import { engineForm } from '../base/name-forms.ts'
 
 export interface EngineContext {
   /** The engine's `database` must be this name. */

@@ -4,7 +4,7 @@
  * stall is proved by answers that keep coming the other way.
  */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { ByteStream } from '../../src/ports/peer-streams.ts'
+import type { ByteStream } from '../../src/base/streams/streams.ts'
 
 export interface ByteStreamPair {
   readonly a: ByteStream

@@ -4,7 +4,12 @@
  */
 import { randomBytes } from 'node:crypto'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { Claim, ClaimState, Coordination, ValueChange } from '../../src/ports/coordination.ts'
+import type {
+  Claim,
+  ClaimState,
+  Coordination,
+  ValueChange,
+} from '../../src/coordination/coordination.ts'
 
 export interface TestAgreement {
   /** Returns the agreement as the node with this PeerId sees it. */

@@ -4,7 +4,7 @@
  * each other. Arrivals are waited for, and an absence is proved by a later arrival.
  */
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import type { DatagramPeer, Datagrams } from '../../src/ports/datagrams.ts'
+import type { DatagramPeer, Datagrams } from '../../src/mesh/transport/datagrams.ts'
 
 export interface OpenEnd {
   readonly peerId: string

@@ -3,8 +3,8 @@
  * this with a way to open one.
  */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import type { EngineTransaction, QueryEngine } from '../../src/ports/query-engine.ts'
-import type { ResultValue } from '../../src/wire/results/types.ts'
+import type { EngineTransaction, QueryEngine } from '../../src/engines/engine.ts'
+import type { ResultValue } from '../../src/query-protocol/results/types.ts'
 import { collect, run } from './query-engine.ts'
 
 export interface EngineTransactionFixture {

@@ -1,11 +1,11 @@
 /**
- * What every engine behind src/ports/query-engine.ts must do. Each adapter's test calls this with a
+ * What every engine behind src/engines/engine.ts must do. Each adapter's test calls this with a
  * way to open one.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { EngineResult, QueryEngine, QueryValue } from '../../src/ports/query-engine.ts'
-import { createResultDecoder } from '../../src/wire/results/decoder.ts'
-import type { ResultValue } from '../../src/wire/results/types.ts'
+import type { EngineResult, QueryEngine, QueryValue } from '../../src/engines/engine.ts'
+import { createResultDecoder } from '../../src/query-protocol/results/decoder.ts'
+import type { ResultValue } from '../../src/query-protocol/results/types.ts'
 
 export interface QueryEngineFixture {
   /**

@@ -3,10 +3,10 @@
  * own.
  */
 import { describe, expect, it } from 'vitest'
-import { parseRoutingOptions } from '../../src/core/routing/options.ts'
-import type { RoutingStrategy } from '../../src/core/routing/strategies/strategy.ts'
-import type { PeerFeedback, PeerView, Site } from '../../src/core/routing/types.ts'
-import { createRandom, randomInteger } from '../../src/core/time/random.ts'
+import { parseRoutingOptions } from '../../src/queries/routing/core/options.ts'
+import type { RoutingStrategy } from '../../src/queries/routing/core/strategies/strategy.ts'
+import type { PeerFeedback, PeerView, Site } from '../../src/queries/routing/core/types.ts'
+import { createRandom, randomInteger } from '../../src/base/core/random.ts'
 
 const options = parseRoutingOptions()
 const here = { nowMs: 0, site: { datacenter: '', rack: '' } }

@@ -7,8 +7,12 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { parseAllDocuments, parse } from 'yaml'
-import { ALERT_RULE_NAMES, ALERT_RULES, type AlertRuleName } from '../../src/core/alerts/rules.ts'
-import { readDuration } from '../../src/core/options/quantity.ts'
+import {
+  ALERT_RULE_NAMES,
+  ALERT_RULES,
+  type AlertRuleName,
+} from '../../src/monitoring/alerts/core/rules.ts'
+import { readDuration } from '../../src/base/options/core/quantity.ts'
 import { loadNodeOptions, parseNodeOptions } from '../../src/node/config/options.ts'
 import { OPTION_TABLE } from '../../src/node/config/table.ts'
 import { startRdb, until } from '../support/processes/nodes.ts'

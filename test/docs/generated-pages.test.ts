@@ -2,8 +2,8 @@ import { readFile } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import { pages } from '../../scripts/docs/pages.ts'
-import { ERRORS } from '../../src/errors.ts'
-import { ROUTING_OPTION_TABLE } from '../../src/node/config/routing.ts'
+import { ERRORS } from '../../src/base/errors.ts'
+import { ROUTING_OPTION_TABLE } from '../../src/queries/routing/options.ts'
 import { OPTION_TABLE } from '../../src/node/config/table.ts'
 
 const read = (path: string): Promise<string> =>

@@ -7,7 +7,10 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { announceMissing, clientPrograms } from '../integration/postgres-clients/client-programs.ts'
+import {
+  announceMissing,
+  clientPrograms,
+} from '../integration/servers/postgres/clients/client-programs.ts'
 import { ClientsDoor, doorDatabases } from '../support/processes/clients-door.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))

@@ -49,7 +49,7 @@ describe(page, () => {
 
   it('its test is the one that runs among the others', async () => {
     expect(exampleTest).toBe(
-      await readFile(join(root, 'test/unit/core/routing/decide-example.test.ts'), 'utf8'),
+      await readFile(join(root, 'test/unit/queries/routing/core/decide-example.test.ts'), 'utf8'),
     )
     expect(furtherCode).toEqual([])
   })

@@ -7,8 +7,8 @@ import { spawnSync } from 'node:child_process'
 import { cp, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { callControlOnce } from '../../src/client/control.ts'
-import type { MemberView, NodeStatusView } from '../../src/wire/control/control.ts'
+import { callControlOnce } from '../../src/base/control/control-client.ts'
+import type { MemberView, NodeStatusView } from '../../src/node/control/control.ts'
 import {
   type GuideBlock,
   guideBlocks,

@@ -45,7 +45,7 @@ const runBy: Readonly<Record<string, string>> = {
 /** Pages whose blocks do not run, and why. */
 const notRun: Readonly<Record<string, string>> = {
   'docs/guides/partitions.md':
-    'the network would have to be cut; its one command is run by membership.md, and cuts by test/integration/mesh/partition.test.ts',
+    'the network would have to be cut; its one command is run by membership.md, and cuts by test/integration/node/partition.test.ts',
   'docs/deploy/README.md':
     'they need root and a service manager; deploy.test.ts holds what they install to the code',
 }

@@ -7,10 +7,10 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect } from '../../src/client/connect.ts'
-import { ERRORS } from '../../src/errors.ts'
+import { ERRORS } from '../../src/base/errors.ts'
 import { collect } from '../support/collect.ts'
 import { type CommandResult, type NodeProcess, TestMesh } from '../support/processes/nodes.ts'
-import { prepareFile } from '../integration/engine/fixtures.ts'
+import { prepareFile } from '../integration/engines/duckdb/fixtures.ts'
 
 const guide = await readFile(
   join(fileURLToPath(new URL('../..', import.meta.url)), 'docs/guides/transactions.md'),

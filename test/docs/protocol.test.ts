@@ -14,18 +14,19 @@ describe('docs/PROTOCOL.md', () => {
     expect(page).toBe(await withConstants(page))
   })
 
-  it.each(['membership', 'messages', 'query'])(
-    'names every message that %s.proto sends',
-    async (name) => {
-      const proto = await read(`src/wire/${name}/${name}.proto`)
-      const sent = [...proto.matchAll(/^message (\w+)/gm)].map(([, message]) => message ?? '')
-      expect(sent.length).toBeGreaterThan(5)
-      expect(sent.filter((message) => !page.includes(`\`${message}\``))).toEqual([])
-    },
-  )
+  it.each([
+    'src/mesh/membership/wire/membership.proto',
+    'src/mesh/messages/wire/messages.proto',
+    'src/query-protocol/wire/query.proto',
+  ])('names every message that %s sends', async (path) => {
+    const proto = await read(path)
+    const sent = [...proto.matchAll(/^message (\w+)/gm)].map(([, message]) => message ?? '')
+    expect(sent.length).toBeGreaterThan(5)
+    expect(sent.filter((message) => !page.includes(`\`${message}\``))).toEqual([])
+  })
 
   it('names every reason for which a datagram is dropped', async () => {
-    const ports = await read('src/ports/datagrams.ts')
+    const ports = await read('src/mesh/transport/datagrams.ts')
     const union = /type DatagramDrop =(.*?)\n\n/s.exec(ports)?.[1] ?? ''
     const reasons = [...union.matchAll(/'([a-z-]+)'/g)].map(([, reason]) => reason ?? '')
     expect(reasons.length).toBeGreaterThan(5)
@@ -35,14 +36,14 @@ describe('docs/PROTOCOL.md', () => {
   it('names every protocol that a node speaks', async () => {
     const spoken = await Promise.all(
       [
-        'src/adapters/direct/direct-streams.ts',
-        'src/adapters/libp2p/connections/connections.ts',
-        'src/adapters/libp2p/handshake/invitations.ts',
-        'src/adapters/libp2p/handshake/stranger.ts',
-        'src/wire/control/control.ts',
-        'src/wire/messages/codec.ts',
-        'src/wire/query/types.ts',
-        'src/query/types.ts',
+        'src/mesh/transport/direct/direct-streams.ts',
+        'src/mesh/transport/libp2p/connections/connections.ts',
+        'src/mesh/transport/libp2p/handshake/invitations.ts',
+        'src/mesh/transport/libp2p/handshake/stranger.ts',
+        'src/node/control/control.ts',
+        'src/mesh/messages/wire/codec.ts',
+        'src/query-protocol/wire/types.ts',
+        'src/query-protocol/types.ts',
       ].map(read),
     )
     const names = new Set(spoken.join('\n').match(/\/reedbase\/[a-z]+\/[\d.]+/g))

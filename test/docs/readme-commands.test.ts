@@ -12,9 +12,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { runningNodes } from '../../src/adapters/files/running-nodes.ts'
-import { callControlOnce } from '../../src/client/control.ts'
-import type { MemberView } from '../../src/wire/control/control.ts'
+import { runningNodes } from '../../src/base/local/running-nodes.ts'
+import { callControlOnce } from '../../src/base/control/control-client.ts'
+import type { MemberView } from '../../src/node/control/control.ts'
 import { type CommandResult, until } from '../support/processes/nodes.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import { commandGroups } from '../../src/cli/commands/list.ts'
-import { isErrorCode, MeshError } from '../../src/errors.ts'
+import { isErrorCode, MeshError } from '../../src/base/errors.ts'
 import { FakeProcess } from '../unit/cli/fake-context.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))

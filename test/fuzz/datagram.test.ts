@@ -2,25 +2,25 @@
  * Whatever bytes arrive, the opener and the decoders answer; they never throw and never believe.
  */
 import { beforeAll, describe, expect, it } from 'vitest'
-import { createLocalKeys, type LocalKeys } from '../../src/adapters/udp/key-agreement.ts'
-import { Sealing } from '../../src/adapters/udp/sealing.ts'
-import type { SyncEntry, Update } from '../../src/core/membership/types.ts'
+import { createLocalKeys, type LocalKeys } from '../../src/mesh/transport/udp/key-agreement.ts'
+import { Sealing } from '../../src/mesh/transport/udp/sealing.ts'
+import type { SyncEntry, Update } from '../../src/mesh/membership/core/types.ts'
 import {
   decodeAnnouncement,
   decodePacket,
   encodeAnnouncement,
   encodePacket,
-} from '../../src/wire/membership/codec.ts'
-import { decodeLoadSnapshot, encodeLoadSnapshot } from '../../src/wire/membership/load.ts'
-import { decodeLeave, decodeRecord, encodeRecord } from '../../src/wire/membership/record.ts'
-import { createRecordVerifier } from '../../src/wire/membership/signatures.ts'
+} from '../../src/mesh/membership/wire/codec.ts'
+import { decodeLoadSnapshot, encodeLoadSnapshot } from '../../src/mesh/membership/wire/load.ts'
+import { decodeLeave, decodeRecord, encodeRecord } from '../../src/mesh/membership/wire/record.ts'
+import { createRecordVerifier } from '../../src/mesh/membership/wire/signatures.ts'
 import {
   decodeSyncAnswer,
   decodeSyncRequest,
   encodeSyncAnswer,
   encodeSyncRequest,
   syncBytesMax,
-} from '../../src/wire/membership/sync.ts'
+} from '../../src/mesh/membership/wire/sync.ts'
 import { claimUpdate, createTestRecord, createTestSigner } from '../support/member-records.ts'
 import { fuzz, fuzzRuns, mutate } from './mutate.ts'
 

@@ -3,19 +3,19 @@
  * throws, and nothing is believed in part.
  */
 import { describe, expect, it } from 'vitest'
-import { unframe } from '../../src/adapters/libp2p/streams/request.ts'
-import { parseKnock } from '../../src/adapters/libp2p/handshake/stranger.ts'
-import { parseControlRequest } from '../../src/adapters/local/control-request.ts'
-import { createRandom, randomInteger } from '../../src/core/time/random.ts'
-import { MeshError } from '../../src/errors.ts'
-import { keyFingerprint } from '../../src/wire/cluster/cluster.ts'
+import { unframe } from '../../src/mesh/transport/libp2p/streams/request.ts'
+import { parseKnock } from '../../src/mesh/transport/libp2p/handshake/stranger.ts'
+import { parseControlRequest } from '../../src/node/control/control-request.ts'
+import { createRandom, randomInteger } from '../../src/base/core/random.ts'
+import { MeshError } from '../../src/base/errors.ts'
+import { keyFingerprint } from '../../src/mesh/transport/cluster.ts'
 import {
   decodeKeysAnswer,
   decodeKeysQuestion,
   encodeKeysAnswer,
   encodeKeysQuestion,
   KEYS_MESSAGE_BYTES_MAX,
-} from '../../src/wire/cluster/keys.ts'
+} from '../../src/mesh/membership/keys/wire/keys.ts'
 import { firstSeed, fuzz, fuzzRuns, mutate } from './mutate.ts'
 
 const keys = [1, 2].map((fill) => ({

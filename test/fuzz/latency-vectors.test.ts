@@ -1,11 +1,11 @@
 /** What members may gossip as their load and their paths: it is refused, or within every bound. */
 import { describe, expect, it } from 'vitest'
-import { TwoHopRoutes, VECTOR_PATHS_MAX } from '../../src/core/latency/two-hop.ts'
-import type { LoadSnapshot } from '../../src/core/load/types.ts'
-import { createRandom } from '../../src/core/time/random.ts'
-import { decodeLoadSnapshot, encodeLoadSnapshot } from '../../src/wire/membership/load.ts'
-import { decodePaths, encodePaths } from '../../src/wire/membership/load.ts'
-import { peerIdOfPublicKey } from '../../src/wire/membership/peer-id.ts'
+import { TwoHopRoutes, VECTOR_PATHS_MAX } from '../../src/mesh/latency/core/two-hop.ts'
+import type { LoadSnapshot } from '../../src/mesh/load/core/types.ts'
+import { createRandom } from '../../src/base/core/random.ts'
+import { decodeLoadSnapshot, encodeLoadSnapshot } from '../../src/mesh/membership/wire/load.ts'
+import { decodePaths, encodePaths } from '../../src/mesh/membership/wire/load.ts'
+import { peerIdOfPublicKey } from '../../src/mesh/membership/wire/peer-id.ts'
 import { fuzz, fuzzRuns, mutate, randomBytes } from './mutate.ts'
 
 const peerIds = Array.from(

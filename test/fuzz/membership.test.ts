@@ -3,8 +3,8 @@
  * records and farewells; everything else may be said by anybody, about anybody, at any incarnation.
  */
 import { describe, expect, it } from 'vitest'
-import { Membership } from '../../src/core/membership/membership.ts'
-import { parseMembershipOptions } from '../../src/core/membership/options.ts'
+import { Membership } from '../../src/mesh/membership/core/membership.ts'
+import { parseMembershipOptions } from '../../src/mesh/membership/core/options.ts'
 import type {
   Evidence,
   Member,
@@ -15,8 +15,8 @@ import type {
   SignedRecord,
   SyncEntry,
   Update,
-} from '../../src/core/membership/types.ts'
-import { createRandom, type Random, randomInteger } from '../../src/core/time/random.ts'
+} from '../../src/mesh/membership/core/types.ts'
+import { createRandom, type Random, randomInteger } from '../../src/base/core/random.ts'
 import { claimUpdate, createTestRecord } from '../support/member-records.ts'
 import { firstSeed, fuzzRuns, pick } from './mutate.ts'
 

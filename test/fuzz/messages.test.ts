@@ -1,14 +1,14 @@
 /** Sends random bytes as messages: the node must refuse them or end the stream. */
 import { expect, it } from 'vitest'
-import { Inbox, MessageProtocolError } from '../../src/core/messages/inbox.ts'
-import { Outbox } from '../../src/core/messages/outbox.ts'
-import type { Outgoing } from '../../src/core/messages/types.ts'
+import { Inbox, MessageProtocolError } from '../../src/mesh/messages/core/inbox.ts'
+import { Outbox } from '../../src/mesh/messages/core/outbox.ts'
+import type { Outgoing } from '../../src/mesh/messages/core/types.ts'
 import {
   decodeMessagesFrame,
   encodeConfirmation,
   encodeMessage,
   encodeQuestion,
-} from '../../src/wire/messages/codec.ts'
+} from '../../src/mesh/messages/wire/codec.ts'
 import { fuzz, mutate } from './mutate.ts'
 
 const outbox = new Outbox<null>()

@@ -2,7 +2,7 @@
  * Bytes for fuzzers, and their loop. `FUZZ_RUNS` makes a run longer, `FUZZ_SEED` replays a seed
  * that a failure has printed.
  */
-import { createRandom, type Random, randomInteger } from '../../src/core/time/random.ts'
+import { createRandom, type Random, randomInteger } from '../../src/base/core/random.ts'
 
 export const fuzzRuns = Number(process.env.FUZZ_RUNS ?? 3000)
 export const firstSeed = Number(process.env.FUZZ_SEED ?? 1)

@@ -3,16 +3,16 @@
  * is served.
  */
 import { describe, expect, it } from 'vitest'
-import { createRandom, randomInteger, type Random } from '../../src/core/time/random.ts'
-import { typed } from '../../src/core/values/query-value.ts'
-import { QueryConnections } from '../../src/query/client/connections.ts'
-import { QueryServer } from '../../src/query/server/server.ts'
+import { createRandom, randomInteger, type Random } from '../../src/base/core/random.ts'
+import { typed } from '../../src/query-protocol/core/query-value.ts'
+import { QueryConnections } from '../../src/query-protocol/client/connections.ts'
+import { QueryServer } from '../../src/query-protocol/server/server.ts'
 import {
   decodeFrame,
   encodeFrame,
   encodeRequest,
   QUERY_WIRE_VERSION,
-} from '../../src/wire/query/messages.ts'
+} from '../../src/query-protocol/wire/messages.ts'
 import { memoryStreamPair } from '../support/memory-byte-stream.ts'
 import { settle, VirtualClock } from '../support/clock.ts'
 import { batchesOf, readAll, request, respond } from '../support/query-plane.ts'

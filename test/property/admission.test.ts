@@ -4,9 +4,13 @@
  */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { ConcurrencyLimit } from '../../src/core/admission/concurrency-limit.ts'
-import { parseAdmissionOptions } from '../../src/core/admission/options.ts'
-import { PRIORITIES, QueryGate, type GateEffect } from '../../src/core/admission/query-gate.ts'
+import { ConcurrencyLimit } from '../../src/queries/admission/core/concurrency-limit.ts'
+import { parseAdmissionOptions } from '../../src/queries/admission/core/options.ts'
+import {
+  PRIORITIES,
+  QueryGate,
+  type GateEffect,
+} from '../../src/queries/admission/core/admission.ts'
 
 const SEED = 20_260_102
 const options = {

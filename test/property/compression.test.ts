@@ -5,8 +5,8 @@
 import { createHash } from 'node:crypto'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { EngineBatch } from '../../src/ports/query-engine.ts'
-import { Compression } from '../../src/query/compression.ts'
+import type { EngineBatch } from '../../src/engines/engine.ts'
+import { Compression } from '../../src/query-protocol/compression.ts'
 import { VirtualClock } from '../support/clock.ts'
 import { createPlane, readAll, request, respond } from '../support/query-plane.ts'
 

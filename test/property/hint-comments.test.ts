@@ -4,7 +4,7 @@
 import fc from 'fast-check'
 import { loadModule, scanSync, type ScanToken } from 'libpg-query'
 import { beforeAll, describe, expect, it } from 'vitest'
-import { findHintComments, type HintComments } from '../../src/query/hint-comments.ts'
+import { findHintComments, type HintComments } from '../../src/sql/hint-comments.ts'
 
 beforeAll(() => loadModule())
 

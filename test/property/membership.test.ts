@@ -5,18 +5,18 @@ import {
   judge,
   type ClaimKind,
   type HeldState,
-} from '../../src/core/membership/members/precedence.ts'
+} from '../../src/mesh/membership/core/members/precedence.ts'
 import { STATE_RANK } from '../simulation/safety.ts'
-import { Membership } from '../../src/core/membership/membership.ts'
-import { parseMembershipOptions } from '../../src/core/membership/options.ts'
+import { Membership } from '../../src/mesh/membership/core/membership.ts'
+import { parseMembershipOptions } from '../../src/mesh/membership/core/options.ts'
 import type {
   Evidence,
   MembershipEffect,
   Report,
   SyncEntry,
   Update,
-} from '../../src/core/membership/types.ts'
-import { createRandom } from '../../src/core/time/random.ts'
+} from '../../src/mesh/membership/core/types.ts'
+import { createRandom } from '../../src/base/core/random.ts'
 import { packetBytes } from '../simulation/traffic.ts'
 
 const SEED = 20_260_101

@@ -11,13 +11,13 @@ import {
   PING_REQUEST_BYTES,
   REPORT_BYTES,
   updateBytes as boundOf,
-} from '../../src/core/membership/gossip/dissemination.ts'
-import type { Update } from '../../src/core/membership/types.ts'
+} from '../../src/mesh/membership/core/gossip/dissemination.ts'
+import type { Update } from '../../src/mesh/membership/core/types.ts'
 import {
   packetOverheadBytesMax,
   reportBytes,
   updateBytes,
-} from '../../src/wire/membership/codec.ts'
+} from '../../src/mesh/membership/wire/codec.ts'
 import { createTestRecord, createTestSigner } from '../support/member-records.ts'
 
 const signer = await createTestSigner(5)

@@ -5,9 +5,9 @@
 import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { Frame } from '../../src/wire/protobuf/generated/query.ts'
-import { ProtobufWriter } from '../../src/wire/protobuf/writer.ts'
-import { decodeFrequentFrame } from '../../src/wire/query/decoders.ts'
+import { Frame } from '../../src/query-protocol/wire/generated/query.ts'
+import { ProtobufWriter } from '../../src/base/protobuf/writer.ts'
+import { decodeFrequentFrame } from '../../src/query-protocol/wire/decoders.ts'
 import { fuzz, mutate } from '../fuzz/mutate.ts'
 
 const text = fc.string({ unit: 'grapheme', maxLength: 200 })
@@ -40,7 +40,10 @@ function anyMessage(name: string): fc.Arbitrary<Record<string, unknown>> {
   return fc.record(Object.fromEntries(fields))
 }
 
-const proto = readFileSync(new URL('../../src/wire/query/query.proto', import.meta.url), 'utf8')
+const proto = readFileSync(
+  new URL('../../src/query-protocol/wire/query.proto', import.meta.url),
+  'utf8',
+)
 const anyFrame = fc.oneof(
   ...[
     ['request', 'Request'],

@@ -4,9 +4,9 @@
  */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { QueryValue } from '../../src/ports/query-engine.ts'
-import { encodeCompound } from '../../src/wire/query/compound-values.ts'
-import type { Request, Value } from '../../src/wire/protobuf/generated/query.ts'
+import type { QueryValue } from '../../src/engines/engine.ts'
+import { encodeCompound } from '../../src/query-protocol/wire/compound-values.ts'
+import type { Request, Value } from '../../src/query-protocol/wire/generated/query.ts'
 import {
   decodeFrame,
   decodeRequest,
@@ -15,8 +15,8 @@ import {
   encodeFrame,
   encodeRequest,
   encodeResponse,
-} from '../../src/wire/query/messages.ts'
-import { decodeValue, encodeValue } from '../../src/wire/query/values.ts'
+} from '../../src/query-protocol/wire/messages.ts'
+import { decodeValue, encodeValue } from '../../src/query-protocol/wire/values.ts'
 import { fuzz, mutate } from '../fuzz/mutate.ts'
 import { request } from '../support/query-plane.ts'
 

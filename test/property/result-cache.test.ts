@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { ResultCache, type Recording } from '../../src/core/cache/result-cache.ts'
+import { ResultCache, type Recording } from '../../src/queries/cache/core/result-cache.ts'
 
 const SEED = 20_260_103
 const databases = ['x', 'y'] as const

@@ -1,14 +1,14 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { decide } from '../../src/core/routing/decide.ts'
-import { NO_HINTS } from '../../src/core/routing/hints.ts'
-import type { RouteHints } from '../../src/core/routing/types.ts'
-import { parseRoutingOptions } from '../../src/core/routing/options.ts'
+import { decide } from '../../src/queries/routing/core/decide.ts'
+import { NO_HINTS } from '../../src/queries/routing/core/hints.ts'
+import type { RouteHints } from '../../src/queries/routing/core/types.ts'
+import { parseRoutingOptions } from '../../src/queries/routing/core/options.ts'
 import {
   createStrategy,
   STRATEGY_NAMES,
   type StrategyName,
-} from '../../src/core/routing/strategies/registry.ts'
+} from '../../src/queries/routing/core/strategies/registry.ts'
 import type {
   Decision,
   LocalView,
@@ -16,8 +16,8 @@ import type {
   PeerView,
   RouteRequest,
   Site,
-} from '../../src/core/routing/types.ts'
-import { createRandom } from '../../src/core/time/random.ts'
+} from '../../src/queries/routing/core/types.ts'
+import { createRandom } from '../../src/base/core/random.ts'
 import { peerView } from '../contract/strategy.ts'
 
 const role = fc.constantFrom<PeerView['role']>('primary', 'replica', null)

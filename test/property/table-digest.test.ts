@@ -1,20 +1,20 @@
 /** Whatever two tables hold, a few exchanges make them agree, at the cost of their difference. */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { Membership } from '../../src/core/membership/membership.ts'
-import { hashPeerId } from '../../src/core/membership/detection/observers.ts'
-import { parseMembershipOptions } from '../../src/core/membership/options.ts'
+import { Membership } from '../../src/mesh/membership/core/membership.ts'
+import { hashPeerId } from '../../src/mesh/membership/core/detection/observers.ts'
+import { parseMembershipOptions } from '../../src/mesh/membership/core/options.ts'
 import {
   BucketDigests,
   bucketCountFor,
   linePrint,
   type StateClass,
   TableDigest,
-} from '../../src/core/membership/members/table-digest.ts'
-import type { SyncEntry } from '../../src/core/membership/types.ts'
-import { createRandom } from '../../src/core/time/random.ts'
-import { record, signed, signedLeave } from '../unit/core/membership/fixtures.ts'
-import { exchange } from '../unit/core/membership/push-pull-pair.ts'
+} from '../../src/mesh/membership/core/members/table-digest.ts'
+import type { SyncEntry } from '../../src/mesh/membership/core/types.ts'
+import { createRandom } from '../../src/base/core/random.ts'
+import { record, signed, signedLeave } from '../unit/mesh/membership/core/fixtures.ts'
+import { exchange } from '../unit/mesh/membership/core/push-pull-pair.ts'
 
 const SEED = 20_260_301
 

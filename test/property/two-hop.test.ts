@@ -4,7 +4,11 @@
  */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { type OwnPath, type PathLatency, TwoHopRoutes } from '../../src/core/latency/two-hop.ts'
+import {
+  type OwnPath,
+  type PathLatency,
+  TwoHopRoutes,
+} from '../../src/mesh/latency/core/two-hop.ts'
 
 const peers = ['a', 'b', 'c', 'd', 'e']
 const peer = fc.constantFrom(...peers)

@@ -4,14 +4,14 @@ import {
   decodeKeysQuestion,
   encodeKeysAnswer,
   encodeKeysQuestion,
-} from '../../src/wire/cluster/keys.ts'
-import { createRecordVerifier } from '../../src/wire/membership/signatures.ts'
+} from '../../src/mesh/membership/keys/wire/keys.ts'
+import { createRecordVerifier } from '../../src/mesh/membership/wire/signatures.ts'
 import {
   decodeSyncAnswer,
   decodeSyncRequest,
   encodeSyncAnswer,
   encodeSyncRequest,
-} from '../../src/wire/membership/sync.ts'
+} from '../../src/mesh/membership/wire/sync.ts'
 
 export { FakeProcess } from '../unit/cli/fake-context.ts'
 export { encodeKeysAnswer, encodeKeysQuestion, encodeSyncAnswer, encodeSyncRequest }

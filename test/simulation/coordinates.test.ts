@@ -13,7 +13,7 @@
  * for the access link, still trade places after 1,000 cycles.
  */
 import { describe, expect, it } from 'vitest'
-import { createRandom } from '../../src/core/time/random.ts'
+import { createRandom } from '../../src/base/core/random.ts'
 import {
   coordinateError,
   createNodes,

@@ -3,12 +3,12 @@
  * each cycle every node measures one random other exactly (and nobody where the draw hits itself);
  * afterwards the estimates of all pairs are compared with the truth.
  */
-import { estimateRttMs, type Coordinate } from '../../src/core/coordinates/coordinate.ts'
+import { estimateRttMs, type Coordinate } from '../../src/mesh/latency/core/coordinate.ts'
 import {
   NetworkCoordinates,
   type NetworkCoordinatesOptions,
-} from '../../src/core/coordinates/network-coordinates.ts'
-import { createRandom, randomInteger, type Random } from '../../src/core/time/random.ts'
+} from '../../src/mesh/latency/core/network-coordinates.ts'
+import { createRandom, randomInteger, type Random } from '../../src/base/core/random.ts'
 
 /** Round trip in ms between two nodes, by index; symmetric. */
 export type Truth = (a: number, b: number) => number

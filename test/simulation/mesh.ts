@@ -3,20 +3,20 @@
  * shells.ts around it, and the experimenter's hands: joining, crashes, restarts, pauses, questions.
  * Everything random comes from one seed, so a run is replayed exactly by its seed.
  */
-import type { MembershipFeatures } from '../../src/core/membership/features.ts'
-import { Membership } from '../../src/core/membership/membership.ts'
+import type { MembershipFeatures } from '../../src/mesh/membership/core/features.ts'
+import { Membership } from '../../src/mesh/membership/core/membership.ts'
 import {
   parseMembershipOptions,
   type MembershipOptions,
-} from '../../src/core/membership/options.ts'
-import { PartitionMonitor } from '../../src/core/cluster/partition.ts'
+} from '../../src/mesh/membership/core/options.ts'
+import { PartitionMonitor } from '../../src/mesh/membership/partitions/core/partition.ts'
 import type {
   MemberEvent,
   MemberRecord,
   MemberState,
   SyncEntry,
-} from '../../src/core/membership/types.ts'
-import { createRandom, shuffle, type Random } from '../../src/core/time/random.ts'
+} from '../../src/mesh/membership/core/types.ts'
+import { createRandom, shuffle, type Random } from '../../src/base/core/random.ts'
 import { EventQueue } from './event-queue.ts'
 import { Network, type NetworkConditions } from './network.ts'
 import { Registry, SafetyChecker } from './safety.ts'

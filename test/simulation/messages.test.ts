@@ -3,9 +3,9 @@
  * always get a true result, and each process must handle messages in order.
  */
 import { expect, it } from 'vitest'
-import { PRIORITIES } from '../../src/core/admission/query-gate.ts'
-import { createRandom, randomInteger } from '../../src/core/time/random.ts'
-import type { MeshError } from '../../src/errors.ts'
+import { PRIORITIES } from '../../src/queries/admission/core/admission.ts'
+import { createRandom, randomInteger } from '../../src/base/core/random.ts'
+import type { MeshError } from '../../src/base/errors.ts'
 import { settle, turn, VirtualClock } from '../support/clock.ts'
 import { MemoryNetwork } from '../support/memory-network.ts'
 import { type MessageNode, receiver, startMessageNode } from '../support/message-node.ts'

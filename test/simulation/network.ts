@@ -3,7 +3,7 @@
  * partitions, and what they mean for TCP: a lost segment is sent again after a timeout that
  * doubles, and a connection needs both directions.
  */
-import type { Random } from '../../src/core/time/random.ts'
+import type { Random } from '../../src/base/core/random.ts'
 
 export interface NetworkConditions {
   /** One way, before jitter. */

@@ -1,5 +1,5 @@
 /** The published protocols, as configurations of the membership machine. */
-import type { MembershipFeatures } from '../../src/core/membership/features.ts'
+import type { MembershipFeatures } from '../../src/mesh/membership/core/features.ts'
 
 /** The protocol of the SWIM paper. */
 export const PLAIN_SWIM: MembershipFeatures = {

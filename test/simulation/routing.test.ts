@@ -3,7 +3,7 @@
  * virtual time.
  */
 import { describe, expect, it } from 'vitest'
-import { createRandom } from '../../src/core/time/random.ts'
+import { createRandom } from '../../src/base/core/random.ts'
 import { CpuBoundEngine, lognormal } from '../../scripts/bench/routing/engines.ts'
 import { runFastSlow } from '../../scripts/bench/routing/fast-slow.ts'
 import { runHerd } from '../../scripts/bench/routing/herd.ts'

@@ -8,7 +8,7 @@ import type {
   MembershipEffect,
   Packet,
   Update,
-} from '../../src/core/membership/types.ts'
+} from '../../src/mesh/membership/core/types.ts'
 import {
   createAlive,
   createMachine,
@@ -16,7 +16,7 @@ import {
   record,
   recordUpdate,
   signed,
-} from '../unit/core/membership/fixtures.ts'
+} from '../unit/mesh/membership/core/fixtures.ts'
 import { SimulatedMesh } from './mesh.ts'
 import { Registry, SafetyChecker } from './safety.ts'
 

@@ -14,9 +14,9 @@
 import {
   LEAVE_OVERHEAD_BYTES,
   updateSubject,
-} from '../../src/core/membership/gossip/dissemination.ts'
-import type { Membership } from '../../src/core/membership/membership.ts'
-import type { HeldState } from '../../src/core/membership/members/precedence.ts'
+} from '../../src/mesh/membership/core/gossip/dissemination.ts'
+import type { Membership } from '../../src/mesh/membership/core/membership.ts'
+import type { HeldState } from '../../src/mesh/membership/core/members/precedence.ts'
 import type {
   MemberEvent,
   MemberEventType,
@@ -25,7 +25,7 @@ import type {
   SignedLeave,
   SignedRecord,
   Update,
-} from '../../src/core/membership/types.ts'
+} from '../../src/mesh/membership/core/types.ts'
 import { packetBytes } from './traffic.ts'
 
 /** Within one incarnation, states only rise on this scale. */

@@ -3,14 +3,14 @@
  * datagrams, gossipsub, streams, TCP connects, push-pull syncs, joining by a seed, the partition
  * monitor. Effects go out here, happenings come in.
  */
-import { updateSubject } from '../../src/core/membership/gossip/dissemination.ts'
+import { updateSubject } from '../../src/mesh/membership/core/gossip/dissemination.ts'
 import type {
   MemberEvent,
   MembershipEffect,
   SyncEntry,
   Update,
-} from '../../src/core/membership/types.ts'
-import type { Random } from '../../src/core/time/random.ts'
+} from '../../src/mesh/membership/core/types.ts'
+import type { Random } from '../../src/base/core/random.ts'
 import type { EventQueue } from './event-queue.ts'
 import type { Network } from './network.ts'
 import { SafetyViolation } from './safety.ts'

@@ -1,8 +1,11 @@
 /** One node of the simulated mesh, and what can happen to it. */
-import type { Membership } from '../../src/core/membership/membership.ts'
-import type { PartitionMonitor } from '../../src/core/cluster/partition.ts'
-import type { SyncAnswer, SyncRequest } from '../../src/core/membership/gossip/sync-messages.ts'
-import type { MembershipEffect, Packet, Update } from '../../src/core/membership/types.ts'
+import type { Membership } from '../../src/mesh/membership/core/membership.ts'
+import type { PartitionMonitor } from '../../src/mesh/membership/partitions/core/partition.ts'
+import type {
+  SyncAnswer,
+  SyncRequest,
+} from '../../src/mesh/membership/core/gossip/sync-messages.ts'
+import type { MembershipEffect, Packet, Update } from '../../src/mesh/membership/core/types.ts'
 import type { SafetyChecker } from './safety.ts'
 import type { Traffic } from './traffic.ts'
 

@@ -1,17 +1,17 @@
 /**
- * Push-pull over streams, as src/node/membership/sync.ts makes it: the machine's own questions and
+ * Push-pull over streams, as src/mesh/membership/sync.ts makes it: the machine's own questions and
  * answers, one round trip each, with somebody at random every interval, with a seed to join, and
  * with whomever the machine asks for.
  */
-import { nextSyncMs } from '../../src/core/membership/gossip/push-pull.ts'
+import { nextSyncMs } from '../../src/mesh/membership/core/gossip/push-pull.ts'
 import {
   syncEntriesIn,
   type SyncAnswer,
   type SyncRequest,
-} from '../../src/core/membership/gossip/sync-messages.ts'
+} from '../../src/mesh/membership/core/gossip/sync-messages.ts'
 import { syncMessageBytes } from './traffic.ts'
-import type { SyncEntry } from '../../src/core/membership/types.ts'
-import { randomInteger, type Random } from '../../src/core/time/random.ts'
+import type { SyncEntry } from '../../src/mesh/membership/core/types.ts'
+import { randomInteger, type Random } from '../../src/base/core/random.ts'
 import type { EventQueue } from './event-queue.ts'
 import type { Network } from './network.ts'
 import type { Happening, SimulatedNode } from './simulated-node.ts'

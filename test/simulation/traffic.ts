@@ -18,14 +18,14 @@ import {
   COORDINATE_BYTES,
   REPORT_BYTES,
   updateBytes,
-} from '../../src/core/membership/gossip/dissemination.ts'
+} from '../../src/mesh/membership/core/gossip/dissemination.ts'
 import {
   COMPRESS_FROM_BYTES,
   type SyncAnswer,
   syncEntryBytes,
   type SyncRequest,
-} from '../../src/core/membership/gossip/sync-messages.ts'
-import type { Packet, SyncEntry, Update } from '../../src/core/membership/types.ts'
+} from '../../src/mesh/membership/core/gossip/sync-messages.ts'
+import type { Packet, SyncEntry, Update } from '../../src/mesh/membership/core/types.ts'
 
 /** Header, counter and authentication tag of a sealed datagram. */
 export const SEAL_BYTES = 45

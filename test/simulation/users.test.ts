@@ -3,22 +3,22 @@
  * encoded and decoded; the same seed replays a run.
  */
 import { describe, expect, it } from 'vitest'
-import { compareUsers, recordsOf } from '../../src/core/users/exchange.ts'
+import { compareUsers, recordsOf } from '../../src/servers/access/users/core/exchange.ts'
 import {
   changeUser,
   mergeUsers,
   NO_USER_RECORDS,
   presentUsers,
   type Users,
-} from '../../src/core/users/users.ts'
-import { createRandom, randomInteger } from '../../src/core/time/random.ts'
+} from '../../src/servers/access/users/core/users.ts'
+import { createRandom, randomInteger } from '../../src/base/core/random.ts'
 import {
   decodeUsersAnswer,
   decodeUsersQuestion,
   encodeUsersAnswer,
   encodeUsersQuestion,
   usersDigest,
-} from '../../src/wire/cluster/users.ts'
+} from '../../src/servers/access/users/wire/users.ts'
 import { Network } from './network.ts'
 
 const NODES = 20

@@ -1,18 +1,18 @@
 /** Random frames, commands, states and saves of coordination, to test their encoding. */
 import fc from 'fast-check'
-import type { Entry, Message, Snapshot } from '../../src/core/consensus/types.ts'
+import type { Entry, Message, Snapshot } from '../../src/coordination/raft/core/types.ts'
 import type {
   Command,
   CommandReply,
   CoordinationSnapshot,
-} from '../../src/core/coordination/commands.ts'
+} from '../../src/coordination/core/commands.ts'
 import type {
   CoordinationAnswer,
   CoordinationRequest,
-} from '../../src/core/coordination/requests.ts'
-import type { Claim, ClaimState } from '../../src/core/coordination/types.ts'
-import type { ConsensusFrame } from '../../src/wire/coordination/frames.ts'
-import type { Save } from '../../src/wire/coordination/log.ts'
+} from '../../src/coordination/core/requests.ts'
+import type { Claim, ClaimState } from '../../src/coordination/core/types.ts'
+import type { ConsensusFrame } from '../../src/coordination/wire/frames.ts'
+import type { Save } from '../../src/coordination/wire/log.ts'
 
 const counts = fc.oneof(fc.constantFrom(0, 1, 2 ** 32, 2 ** 53 - 1), fc.maxSafeNat())
 const names = fc.string({ minLength: 1, maxLength: 12 })

@@ -1,4 +1,4 @@
-import type { TableDifferenceView } from '../../src/wire/control/operations-views.ts'
+import type { TableDifferenceView } from '../../src/monitoring/operations-views.ts'
 
 /** The table `orders` of `users`, which `far` has otherwise than `near`. */
 export const differingOrders: TableDifferenceView = {

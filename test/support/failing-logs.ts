@@ -1,6 +1,6 @@
 /** Makes the logs of chosen voters fail, as on a full disk. */
 import { vi } from 'vitest'
-import { ConsensusLog } from '../../src/adapters/files/consensus-log.ts'
+import { ConsensusLog } from '../../src/coordination/raft/log-file.ts'
 
 export class FailingLogs {
   /** Data folders on failing disks. */

@@ -1,5 +1,5 @@
-import type { QueryEngine } from '../../src/ports/query-engine.ts'
-import { createRowsResult } from '../../src/wire/results/rows-result.ts'
+import type { QueryEngine } from '../../src/engines/engine.ts'
+import { createRowsResult } from '../../src/query-protocol/results/rows-result.ts'
 
 /**
  * An engine that takes every statement for a read and answers with the statement's text. `changes`

@@ -4,9 +4,9 @@ import {
   type LinkReceiver,
   type LinkState,
   type ServerLink,
-} from '../../src/adapters/postgres/links/server-link.ts'
-import type { PostgresEngine } from '../../src/adapters/postgres/engine-options.ts'
-import { ServerMessages } from '../../src/wire/postgres/server-messages.ts'
+} from '../../src/engines/postgres/links/server-link.ts'
+import type { PostgresEngine } from '../../src/engines/postgres/engine-options.ts'
+import { ServerMessages } from '../../src/servers/postgres/wire/server-messages.ts'
 import { fakeEngine } from './fake-engine.ts'
 
 export class LentLink implements ServerLink {

@@ -1,7 +1,7 @@
 /** Identities and records that a real signer and verifier accept, the same at each run. */
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
-import type { MemberRecord, Update } from '../../src/core/membership/types.ts'
-import { createRecordSigner, type RecordSigner } from '../../src/wire/membership/signatures.ts'
+import type { MemberRecord, Update } from '../../src/mesh/membership/core/types.ts'
+import { createRecordSigner, type RecordSigner } from '../../src/mesh/membership/wire/signatures.ts'
 
 export async function createTestSigner(seed: number): Promise<RecordSigner> {
   return createRecordSigner(await generateKeyPairFromSeed('Ed25519', new Uint8Array(32).fill(seed)))

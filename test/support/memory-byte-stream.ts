@@ -2,7 +2,7 @@
  * Two joined `ByteStream`s in memory, with a window, so that backpressure, cuts and chunk
  * boundaries can be tested without sockets.
  */
-import type { ByteStream, StreamRemote } from '../../src/ports/peer-streams.ts'
+import type { ByteStream, StreamRemote } from '../../src/base/streams/streams.ts'
 
 export interface MemoryStreamOptions {
   /** Bytes under way after which `send` answers false. */

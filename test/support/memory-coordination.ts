@@ -3,17 +3,17 @@
  * memory and with the clock of the test. Its only voter always leads.
  */
 import { randomBytes } from 'node:crypto'
-import type { Command } from '../../src/core/coordination/commands.ts'
-import { Coordinator, type CoordinatorEffect } from '../../src/core/coordination/coordinator.ts'
+import type { Command } from '../../src/coordination/core/commands.ts'
+import { Coordinator, type CoordinatorEffect } from '../../src/coordination/core/coordinator.ts'
 import type {
   CoordinationAnswer,
   CoordinationRequest,
-} from '../../src/core/coordination/requests.ts'
-import { hasTimedOut } from '../../src/core/time/time-limit.ts'
-import { MeshError } from '../../src/errors.ts'
-import { MachineTimer } from '../../src/node/machine-timer.ts'
-import type { Clock } from '../../src/ports/clock.ts'
-import type { Coordination, CoordinationListener } from '../../src/ports/coordination.ts'
+} from '../../src/coordination/core/requests.ts'
+import { hasTimedOut } from '../../src/base/core/time-limit.ts'
+import { MeshError } from '../../src/base/errors.ts'
+import { MachineTimer } from '../../src/base/machine-timer.ts'
+import type { Clock } from '../../src/base/clock.ts'
+import type { Coordination, CoordinationListener } from '../../src/coordination/coordination.ts'
 
 const leader = { term: 1, peerId: 'memory', isSelf: true }
 

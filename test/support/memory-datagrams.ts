@@ -7,7 +7,7 @@ import type {
   DatagramDrop,
   DatagramPeer,
   Datagrams,
-} from '../../src/ports/datagrams.ts'
+} from '../../src/mesh/transport/datagrams.ts'
 
 export interface MemoryDatagramsOptions {
   readonly peerId: string

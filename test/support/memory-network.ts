@@ -1,6 +1,6 @@
 /** Streams between nodes in memory. A test can cut them, and can remove nodes. */
-import { MeshError } from '../../src/errors.ts'
-import type { ByteStream, PeerStreams, StreamLimits } from '../../src/ports/peer-streams.ts'
+import { MeshError } from '../../src/base/errors.ts'
+import type { ByteStream, PeerStreams, StreamLimits } from '../../src/base/streams/streams.ts'
 import {
   type MemoryByteStream,
   type MemoryStreamOptions,

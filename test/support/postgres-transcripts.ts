@@ -2,7 +2,7 @@
  * Messages of PostgreSQL's protocol as short texts: their letter, then their fields. `P a SELECT 1`
  * prepares a statement `a`, `B a` binds it, `Z I` is ReadyForQuery outside of a transaction.
  */
-import { eachMessage } from '../../src/wire/postgres/client-messages.ts'
+import { eachMessage } from '../../src/servers/postgres/wire/client-messages.ts'
 
 /** Fields that a message has on the wire and its text leaves out: a portal or types, say. */
 const CLIENT: Readonly<Record<string, (rest: string) => Buffer>> = {

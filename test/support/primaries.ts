@@ -1,5 +1,5 @@
-import type { PrimaryMemories } from '../../src/adapters/files/primary-memory.ts'
-import { Primaries, type PrimariesParts } from '../../src/node/engines/primaries.ts'
+import type { PrimaryMemories } from '../../src/databases/writer/primaries-file.ts'
+import { Primaries, type PrimariesParts } from '../../src/databases/writer/primaries.ts'
 import { VirtualClock } from './clock.ts'
 import { createRecordingLog } from './log.ts'
 

@@ -2,18 +2,18 @@
  * A query server and client joined by streams in memory under a virtual clock, and handlers that
  * answer from a list.
  */
-import type { EngineBatch } from '../../src/ports/query-engine.ts'
+import type { EngineBatch } from '../../src/engines/engine.ts'
 import {
   QueryConnections,
   type QueryConnectionsOptions,
-} from '../../src/query/client/connections.ts'
-import { QueryServer, type QueryServerOptions } from '../../src/query/server/server.ts'
+} from '../../src/query-protocol/client/connections.ts'
+import { QueryServer, type QueryServerOptions } from '../../src/query-protocol/server/server.ts'
 import type {
   QueryHandler,
   QueryRequest,
   QueryResponse,
   RouteReport,
-} from '../../src/query/types.ts'
+} from '../../src/query-protocol/types.ts'
 import { VirtualClock } from './clock.ts'
 import {
   type MemoryByteStream,

@@ -1,17 +1,17 @@
 /** Plays a client and a mesh to a session machine, and notes what the client gets. */
-import type { QueryValue } from '../../src/core/values/query-value.ts'
-import { MeshError } from '../../src/errors.ts'
+import type { QueryValue } from '../../src/query-protocol/core/query-value.ts'
+import { MeshError } from '../../src/base/errors.ts'
 import {
   type SessionEffect,
   SessionMachine,
-} from '../../src/operations/postgres-server/engine-session/machine/session-machine.ts'
+} from '../../src/servers/postgres/engine-session/machine/session-machine.ts'
 import type {
   Description,
   Fetched,
   Work,
-} from '../../src/operations/postgres-server/engine-session/machine/work.ts'
-import { SessionSettings } from '../../src/operations/postgres-server/settings/session-settings.ts'
-import { type RowColumn, ServerMessages } from '../../src/wire/postgres/server-messages.ts'
+} from '../../src/servers/postgres/engine-session/machine/work.ts'
+import { SessionSettings } from '../../src/servers/postgres/settings/session-settings.ts'
+import { type RowColumn, ServerMessages } from '../../src/servers/postgres/wire/server-messages.ts'
 import { readServerMessages } from './postgres-messages.ts'
 
 export interface FakeResult {

@@ -3,9 +3,9 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DuckDBInstance } from '@duckdb/node-api'
-import { openDuckDb } from '../../src/engine/open-duckdb.ts'
-import type { QueryValue } from '../../src/core/values/query-value.ts'
-import type { QueryResponse } from '../../src/query/types.ts'
+import { openDuckDb } from '../../src/engines/duckdb/open-duckdb.ts'
+import type { QueryValue } from '../../src/query-protocol/core/query-value.ts'
+import type { QueryResponse } from '../../src/query-protocol/types.ts'
 import { silentLog } from './log.ts'
 
 export interface TestDuckDb {

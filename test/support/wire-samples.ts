@@ -3,16 +3,16 @@
  * `scripts/record-messages.ts` writes both down at a release;
  * test/unit/wire/recorded-messages.test.ts holds later versions to them.
  */
-import type { Packet, Update } from '../../src/core/membership/types.ts'
-import { MeshError } from '../../src/errors.ts'
+import type { Packet, Update } from '../../src/mesh/membership/core/types.ts'
+import { MeshError } from '../../src/base/errors.ts'
 import {
   decodeAnnouncement,
   decodePacket,
   encodeAnnouncement,
   encodePacket,
-} from '../../src/wire/membership/codec.ts'
-import { decodeLoadSnapshot, encodeLoadSnapshot } from '../../src/wire/membership/load.ts'
-import { createRecordVerifier } from '../../src/wire/membership/signatures.ts'
+} from '../../src/mesh/membership/wire/codec.ts'
+import { decodeLoadSnapshot, encodeLoadSnapshot } from '../../src/mesh/membership/wire/load.ts'
+import { createRecordVerifier } from '../../src/mesh/membership/wire/signatures.ts'
 import {
   decodeFrame,
   decodeRequest,
@@ -22,17 +22,20 @@ import {
   encodeFrame,
   encodeRequest,
   encodeResponse,
-} from '../../src/wire/query/messages.ts'
-import { encodeHints } from '../../src/wire/query/hints.ts'
-import { type QueryRequest } from '../../src/wire/query/types.ts'
-import { decodeFailure, encodeFailure } from '../../src/wire/query/failures.ts'
-import { decodeReachability, encodeReachability } from '../../src/wire/membership/reachability.ts'
+} from '../../src/query-protocol/wire/messages.ts'
+import { encodeHints } from '../../src/sql/hints.ts'
+import { type QueryRequest } from '../../src/query-protocol/wire/types.ts'
+import { decodeFailure, encodeFailure } from '../../src/query-protocol/wire/failures.ts'
+import {
+  decodeReachability,
+  encodeReachability,
+} from '../../src/mesh/membership/wire/reachability.ts'
 import {
   decodeSyncAnswer,
   decodeSyncRequest,
   encodeSyncAnswer,
   encodeSyncRequest,
-} from '../../src/wire/membership/sync.ts'
+} from '../../src/mesh/membership/wire/sync.ts'
 import { createTestRecord, createTestSigner } from './member-records.ts'
 
 export interface WireSample {

@@ -3,9 +3,9 @@ import { fork } from 'node:child_process'
 import { copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { addKey, generateKey } from '../../../dist/adapters/files/keyring.js'
+import { addKey, generateKey } from '../../../dist/mesh/membership/keys/keyring-file.js'
 import { connect } from '../../../dist/client/connect.js'
-import { callControlOnce } from '../../../dist/client/control.js'
+import { callControlOnce } from '../../../dist/base/control/control-client.js'
 import { until } from '../node-mesh.mjs'
 
 const serverPath = new URL('server.mjs', import.meta.url).pathname

@@ -1,7 +1,7 @@
 // Clients that do not wait for one another: queries leave at their times, whatever has become of
 // those before them, and what each took counts from the time when it was due.
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createRandom } from '../../../dist/core/time/random.js'
+import { createRandom } from '../../../dist/base/core/random.js'
 
 /**
  * `ask(index)` answers with the name of the node that ran it. Resolves with a sample for each

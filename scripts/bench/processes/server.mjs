@@ -1,7 +1,7 @@
 // A node process whose engine sleeps as long as its parent says, or until it is let go:
 // createNode() with an engine of its own.
 import { createNode, createRowsResult } from '../../../dist/index.js'
-import { createRandom } from '../../../dist/core/time/random.js'
+import { createRandom } from '../../../dist/base/core/random.js'
 
 const { settings, seed } = JSON.parse(process.argv[2])
 const random = createRandom(seed)

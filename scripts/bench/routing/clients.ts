@@ -2,9 +2,9 @@
  * Clients at the entry nodes: an open loop that never waits for answers, and a closed one of so
  * many that always have one query under way.
  */
-import type { Random } from '../../../src/core/time/random.ts'
-import { MeshError } from '../../../src/errors.ts'
-import type { QueryRequest } from '../../../src/query/types.ts'
+import type { Random } from '../../../src/base/core/random.ts'
+import { MeshError } from '../../../src/base/errors.ts'
+import type { QueryRequest } from '../../../src/query-protocol/types.ts'
 import { DATABASE } from './engines.ts'
 import { PlainBalancer, type PlainStrategy } from './plain-balancer.ts'
 import type { SimulatedMesh } from './simulated-mesh.ts'

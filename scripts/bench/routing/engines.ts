@@ -2,16 +2,16 @@
  * Engines that only take time: sleeping ones, any number at once, and CPU-bound ones that share
  * their cores.
  */
-import type { Random } from '../../../src/core/time/random.ts'
-import { MeshError } from '../../../src/errors.ts'
-import type { Timer } from '../../../src/ports/clock.ts'
+import type { Random } from '../../../src/base/core/random.ts'
+import { MeshError } from '../../../src/base/errors.ts'
+import type { Timer } from '../../../src/base/clock.ts'
 import type {
   Access,
   EngineBatch,
   EngineRequest,
   EngineResult,
   QueryEngine,
-} from '../../../src/ports/query-engine.ts'
+} from '../../../src/engines/engine.ts'
 import type { VirtualTime } from './virtual-time.ts'
 
 export const DATABASE = 'flights'

@@ -2,7 +2,7 @@
  * Fourteen fast servers and two that take sixteen times as long for everything, always: 500 queries
  * a second from one node without a copy, or at all nodes.
  */
-import { createRandom } from '../../../src/core/time/random.ts'
+import { createRandom } from '../../../src/base/core/random.ts'
 import { quantileOf } from '../../sim/statistics.ts'
 import {
   type Configuration,

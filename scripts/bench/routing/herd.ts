@@ -6,9 +6,9 @@
  *
  * What a random choice gives is in the table: no strategy can be held to less than chance.
  */
-import type { StrategyName } from '../../../src/core/routing/strategies/registry.ts'
-import { STRATEGY_NAMES } from '../../../src/core/routing/strategies/registry.ts'
-import { createRandom } from '../../../src/core/time/random.ts'
+import type { StrategyName } from '../../../src/queries/routing/core/strategies/registry.ts'
+import { STRATEGY_NAMES } from '../../../src/queries/routing/core/strategies/registry.ts'
+import { createRandom } from '../../../src/base/core/random.ts'
 import { quantileOf } from '../../sim/statistics.ts'
 import {
   type Configuration,

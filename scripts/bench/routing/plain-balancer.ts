@@ -4,7 +4,7 @@
  * connections, the first of equals from a random start), and the query runs there at once: no gate,
  * no ejection, no retries, no news of anybody's load.
  */
-import type { Random } from '../../../src/core/time/random.ts'
+import type { Random } from '../../../src/base/core/random.ts'
 import type { SimulatedMesh } from './simulated-mesh.ts'
 import type { SimulatedNode } from './simulated-node.ts'
 

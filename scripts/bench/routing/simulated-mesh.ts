@@ -2,14 +2,18 @@
  * Nodes, the network between them, and what goes over it beside queries: load snapshots, datagrams
  * with digests, pings.
  */
-import type { LoadSnapshot } from '../../../src/core/load/types.ts'
-import type { LoadDigest } from '../../../src/core/membership/types.ts'
-import type { Site } from '../../../src/core/routing/types.ts'
-import type { StrategyName } from '../../../src/core/routing/strategies/registry.ts'
-import { createRandom, type Random, shuffle } from '../../../src/core/time/random.ts'
-import { MeshError } from '../../../src/errors.ts'
+import type { LoadSnapshot } from '../../../src/mesh/load/core/types.ts'
+import type { LoadDigest } from '../../../src/mesh/membership/core/types.ts'
+import type { Site } from '../../../src/queries/routing/core/types.ts'
+import type { StrategyName } from '../../../src/queries/routing/core/strategies/registry.ts'
+import { createRandom, type Random, shuffle } from '../../../src/base/core/random.ts'
+import { MeshError } from '../../../src/base/errors.ts'
 import { parseNodeOptions } from '../../../src/node/config/options.ts'
-import type { QueryRequest, QueryResponse, QueryTrailer } from '../../../src/query/types.ts'
+import type {
+  QueryRequest,
+  QueryResponse,
+  QueryTrailer,
+} from '../../../src/query-protocol/types.ts'
 import { CpuBoundEngine } from './engines.ts'
 import { type BenchEngine, SimulatedNode, type Surroundings } from './simulated-node.ts'
 import { VirtualTime } from './virtual-time.ts'

@@ -7,7 +7,7 @@
  * used; the baselines spread every query over all of them. **gateway**: the clients ask one node
  * without a copy, which is the published experiment.
  */
-import { createRandom } from '../../../src/core/time/random.ts'
+import { createRandom } from '../../../src/base/core/random.ts'
 import { quantileOf } from '../../sim/statistics.ts'
 import {
   type Configuration,

@@ -3,8 +3,8 @@
  * each call, each command that its voter applies, and each time at which it acts as the holder of a
  * lease.
  */
-import type { Lease } from '../../../src/node/coordination/leases.ts'
-import type { Log } from '../../../src/ports/log.ts'
+import type { Lease } from '../../../src/coordination/leases/leases.ts'
+import type { Log } from '../../../src/base/log.ts'
 import { effectsOf } from '../../../test/simulation/consensus/effects.ts'
 import { type Note, Recorder } from '../../../test/simulation/consensus/recorder.ts'
 import { Workload } from '../../../test/simulation/consensus/workload.ts'
@@ -36,11 +36,11 @@ async function load<Module>(path: string): Promise<Module> {
 const { startNode } = await load<typeof import('../../../src/node/node.ts')>('node/node')
 const { parseNodeOptions } =
   await load<typeof import('../../../src/node/config/options.ts')>('node/config/options')
-const { Leases } = await load<typeof import('../../../src/node/coordination/leases.ts')>(
-  'node/coordination/leases',
+const { Leases } = await load<typeof import('../../../src/coordination/leases/leases.ts')>(
+  'coordination/leases/leases',
 )
 const { CoordinationState } =
-  await load<typeof import('../../../src/core/coordination/state.ts')>('core/coordination/state')
+  await load<typeof import('../../../src/coordination/core/state.ts')>('coordination/core/state')
 
 const { host, node: options } = JSON.parse(process.argv[2] ?? '{}') as WorkerSettings
 

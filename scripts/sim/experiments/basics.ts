@@ -2,7 +2,7 @@
  * The plain scenarios: joining, idling, crashes, a cut host, loss, pauses, a short partition. Every
  * step is checked at these sizes.
  */
-import type { MemberEventType } from '../../../src/core/membership/types.ts'
+import type { MemberEventType } from '../../../src/mesh/membership/core/types.ts'
 import type { SimulatedEvent, SimulatedMesh } from '../../../test/simulation/mesh.ts'
 import { createMesh } from '../configurations.ts'
 import type { Experiment, ExperimentInput } from '../experiment.ts'

@@ -4,7 +4,7 @@
  * Datagrams with header and seal, announcements and syncs by the cost models of
  * test/simulation/traffic.ts.
  */
-import { LOAD_OPTIONS } from '../../../src/core/load/options.ts'
+import { LOAD_OPTIONS } from '../../../src/mesh/load/core/options.ts'
 import { createMesh } from '../configurations.ts'
 import type { Experiment } from '../experiment.ts'
 import {

@@ -2,8 +2,8 @@
  * Overloaded members that stall repeatedly. Detecting hung processes ends suspicions early, so the
  * same run without it shows whether it fails members that are merely busy.
  */
-import { ALL_FEATURES } from '../../../src/core/membership/features.ts'
-import { createRandom } from '../../../src/core/time/random.ts'
+import { ALL_FEATURES } from '../../../src/mesh/membership/core/features.ts'
+import { createRandom } from '../../../src/base/core/random.ts'
 import { CONFIGURATIONS, createMesh } from '../configurations.ts'
 import type { Experiment, ExperimentInput } from '../experiment.ts'
 

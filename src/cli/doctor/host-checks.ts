@@ -1,6 +1,6 @@
 /** Checks the host: software, clock, disk, file descriptors and socket buffers. */
 import { readFile, statfs } from 'node:fs/promises'
-import { untestedSystem } from '../../adapters/system/platform.ts'
+import { untestedSystem } from '../../base/process/platform.ts'
 import { formatBytes, formatCount } from '../output/format.ts'
 import { fail, type Finding, ok, shellWord, warn } from './finding.ts'
 

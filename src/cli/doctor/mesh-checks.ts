@@ -1,12 +1,12 @@
 /** Checks the mesh as a running node sees it: health, versions, clocks, keys and paths. */
-import { rivalPrimaries } from '../../node/observe/rival-primaries.ts'
-import { overloadConsequence } from '../../node/queries/overload-consequence.ts'
+import { rivalPrimaries } from '../../databases/writer/rival-primaries.ts'
+import { overloadConsequence } from '../../queries/routing/overload-consequence.ts'
 import type {
   KeysView,
   MemberView,
   NodeStatusView,
   ReachabilityView,
-} from '../../wire/control/control.ts'
+} from '../../node/control/control.ts'
 import { counted, formatDuration, listed } from '../output/format.ts'
 import { pathProblem } from '../output/path-problem.ts'
 import { isUp } from '../output/state-text.ts'

@@ -3,12 +3,12 @@ import { createSocket, type Socket } from 'node:dgram'
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { type AddressInfo, createServer, isIPv6, type Server } from 'node:net'
-import { connectOnce } from '../../adapters/tcp/port-probe.ts'
-import { ownAddressTowards } from '../../adapters/udp/own-address.ts'
-import { MeshError } from '../../errors.ts'
+import { connectOnce } from '../../mesh/transport/tcp-port-probe.ts'
+import { ownAddressTowards } from '../../mesh/transport/udp/own-address.ts'
+import { MeshError } from '../../base/errors.ts'
 import type { NodeOptions } from '../../node/config/options.ts'
-import { type HostPort, writeHostPort } from '../../node/config/values.ts'
-import { isLoopback } from '../../node/membership/sockets.ts'
+import { type HostPort, writeHostPort } from '../../base/options/values.ts'
+import { isLoopback } from '../../mesh/transport/sockets.ts'
 import { fail, type Finding, ok, warn } from './finding.ts'
 
 const dialMs = 2_000
@@ -158,7 +158,7 @@ export async function seedFindings(seeds: readonly string[], greet: Greet): Prom
 async function greetSeed(seed: string, { dataDir, cluster }: NodeOptions): Promise<void> {
   const [{ openRemote }, { loadIdentity }] = await Promise.all([
     import('../../client/remote-node.ts'),
-    import('../../adapters/files/identity.ts'),
+    import('../../mesh/identity.ts'),
   ])
   // The check of the data folder reports a damaged identity.
   const identity = await loadIdentity(dataDir).catch(() => null)

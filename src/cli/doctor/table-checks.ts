@@ -1,8 +1,8 @@
 /** Checks whether the tables of data files can be read. */
 import { open, opendir, stat } from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
-import { formatOf } from '../../engine/tables/table-files.ts'
-import type { TableReport } from '../../ports/data-tables.ts'
+import { formatOf } from '../../engines/files/tables/table-files.ts'
+import type { TableReport } from '../../engines/file-tables.ts'
 import { fail, type Finding, shellWord } from './finding.ts'
 
 /** Parquet files begin and end with one of them; the second is that of encrypted files. */

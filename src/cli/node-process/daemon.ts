@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdir, open, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { MeshError } from '../../errors.ts'
+import { MeshError } from '../../base/errors.ts'
 import { nodeLogName, readyMessage } from './start-file.ts'
 
 const checkMs = 50

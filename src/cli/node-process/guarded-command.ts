@@ -7,7 +7,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { constants } from 'node:os'
 import type { Writable } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
-import { MeshError } from '../../errors.ts'
+import { MeshError } from '../../base/errors.ts'
 import { isProgram } from './is-program.ts'
 
 const SURVIVORS_CHECK_MS = 20

@@ -1,5 +1,5 @@
-import { MeshError } from '../../errors.ts'
-import type { Log } from '../../ports/log.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
 import type { CliContext, RunningNode } from '../context.ts'
 
 /** Reloads the configuration at SIGHUP. The log says what changed, or why nothing did. */

@@ -1,9 +1,9 @@
 /** The running node that a command talks to, found by its data folder. */
-import { isDataFolderLocked } from '../../adapters/files/data-folder.ts'
-import { MeshError } from '../../errors.ts'
-import { onlyDatabase } from '../../query/only-database.ts'
-import type { ControlRequest, RegistryProgress, RegistryView } from '../../wire/control/control.ts'
-import type { DatabaseView } from '../../wire/control/operations-views.ts'
+import { isDataFolderLocked } from '../../base/files/data-folder.ts'
+import { MeshError } from '../../base/errors.ts'
+import { onlyDatabase } from '../../queries/only-database.ts'
+import type { ControlRequest, RegistryProgress, RegistryView } from '../../node/control/control.ts'
+import type { DatabaseView } from '../../monitoring/operations-views.ts'
 import { type CliContext, Exit, signalExitCodes } from '../context.ts'
 import { counted, formatDuration } from '../output/format.ts'
 

@@ -1,7 +1,7 @@
 /** The log of a node: readable lines on a terminal, JSON lines elsewhere. */
 import { pino } from 'pino'
 import type { NodeOptions } from '../../node/config/options.ts'
-import type { Log } from '../../ports/log.ts'
+import type { Log } from '../../base/log.ts'
 
 export interface LoggerOptions {
   readonly level: NodeOptions['logLevel']

@@ -1,8 +1,8 @@
 import { isUtf8 } from 'node:buffer'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import type { ReceivedMessage } from '../../client/message-types.ts'
-import { BODY_BYTES_MAX } from '../../core/messages/options.ts'
+import type { ReceivedMessage } from '../../mesh/messages/types.ts'
+import { BODY_BYTES_MAX } from '../../mesh/messages/core/options.ts'
 
 /** Commands lead process groups of their own, so that everything that they started ends too. */
 const hasGroups = process.platform !== 'win32'

@@ -1,23 +1,23 @@
 /** Shows and changes the configuration file of a node that is not running. */
 import { access } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { ConfigFile } from '../../adapters/files/config-file.ts'
-import { readStartFile } from '../../adapters/files/start-file.ts'
-import { isUrl } from '../../adapters/postgres/connections/connection-target.ts'
-import { MeshError } from '../../errors.ts'
-import { onlyDatabase } from '../../query/only-database.ts'
+import { ConfigFile } from '../../node/config/config-file.ts'
+import { readStartFile } from '../../node/restarts/start-file.ts'
+import { isUrl } from '../../engines/postgres/connections/connection-target.ts'
+import { MeshError } from '../../base/errors.ts'
+import { onlyDatabase } from '../../queries/only-database.ts'
 import {
   loadNodeConfiguration,
   type NodeConfiguration,
   parseNodeOptions,
 } from '../../node/config/options.ts'
-import { writeDuration } from '../../node/config/values.ts'
+import { writeDuration } from '../../base/options/values.ts'
 import type {
   DatabaseEntry,
   RegistryView,
   RoutingChange,
   RoutingConfigView,
-} from '../../wire/control/control.ts'
+} from '../../node/control/control.ts'
 import type { CliContext } from '../context.ts'
 
 interface Offline {

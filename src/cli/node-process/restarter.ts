@@ -6,17 +6,17 @@ import {
   removeRestartNote,
   type RestartNote,
   writeRestartNote,
-} from '../../adapters/files/restart-note.ts'
-import { isRestartedBySystemd } from '../../adapters/system/service-manager.ts'
-import { MeshError } from '../../errors.ts'
+} from '../../base/local/restart-note.ts'
+import { isRestartedBySystemd } from '../../base/process/service-manager.ts'
+import { MeshError } from '../../base/errors.ts'
 import type { NodeConfiguration, NodeOptions } from '../../node/config/options.ts'
 import type { Restarter } from '../../node/restarts/own-restart.ts'
-import { checkStart } from '../../operations/check-start.ts'
+import { checkStart } from '../../node/check-start.ts'
 import {
   encodeRestartQuestion,
   RESTART_MESSAGE_BYTES_MAX,
   RESTART_PROTOCOL,
-} from '../../wire/cluster/restarts.ts'
+} from '../../node/restarts/wire/restarts.ts'
 import { type CliContext, Exit } from '../context.ts'
 
 /** Exit code that makes a service manager start the node again (EX_TEMPFAIL). */

@@ -1,9 +1,9 @@
 /** The options that `rdb start` saves for the next start of the node. */
 import { fstatSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import type { StartFile } from '../../adapters/files/start-file.ts'
+import type { StartFile } from '../../node/restarts/start-file.ts'
 import { CONFIG_ENV, OPTION_TABLE } from '../../node/config/table.ts'
-import { maskPasswords } from '../../node/config/values.ts'
+import { maskPasswords } from '../../base/options/values.ts'
 
 export const nodeLogName = 'node.log'
 /** Sent over Node's IPC channel to the process that started the node. */

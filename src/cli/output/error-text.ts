@@ -1,5 +1,5 @@
 /** Errors for people: what happened, what a database server adds to that, and the next step. */
-import { ERRORS, MeshError } from '../../errors.ts'
+import { ERRORS, MeshError } from '../../base/errors.ts'
 import { DEBUG_ENV } from '../../node/config/table.ts'
 import type { CliContext } from '../context.ts'
 

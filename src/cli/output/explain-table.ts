@@ -1,5 +1,5 @@
 /** A routing decision that was asked for without running the query. */
-import type { ExplainCandidateView, ExplainView } from '../../wire/control/control.ts'
+import type { ExplainCandidateView, ExplainView } from '../../node/control/control.ts'
 import type { TextOutput } from '../context.ts'
 import { formatCount, formatDuration, formatLatency, formatPercent } from './format.ts'
 import { drawTable, isFitting, type TableColumn } from './table.ts'

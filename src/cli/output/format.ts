@@ -1,5 +1,5 @@
 /** Figures as all commands write them for people. */
-import { formatDuration } from '../../node/observe/duration-text.ts'
+import { formatDuration } from '../../base/duration-text.ts'
 
 export { formatDuration }
 

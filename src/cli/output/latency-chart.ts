@@ -5,7 +5,7 @@
  */
 import { type ScaleLinear, scaleLinear, type ScaleTime, scaleTime } from 'd3-scale'
 import { area, line } from 'd3-shape'
-import type { LatencyNodeView, LatencyPointView, LatencyView } from '../../wire/control/control.ts'
+import type { LatencyNodeView, LatencyPointView, LatencyView } from '../../node/control/control.ts'
 import { formatClock, formatDuration } from './format.ts'
 
 const width = 960

@@ -1,4 +1,4 @@
-import type { LatencyNodeView, LatencyView } from '../../wire/control/control.ts'
+import type { LatencyNodeView, LatencyView } from '../../node/control/control.ts'
 import type { CliContext } from '../context.ts'
 import {
   formatBytes,

@@ -1,6 +1,6 @@
-import { labelTexts } from '../../core/membership/labels.ts'
-import type { PathFinding } from '../../core/membership/types.ts'
-import type { MemberView } from '../../wire/control/control.ts'
+import { labelTexts } from '../../mesh/membership/core/labels.ts'
+import type { PathFinding } from '../../mesh/membership/core/types.ts'
+import type { MemberView } from '../../node/control/control.ts'
 import type { CliContext } from '../context.ts'
 import {
   counted,

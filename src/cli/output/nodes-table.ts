@@ -1,6 +1,6 @@
-import type { PeerStatus } from '../../core/latency/peer-status.ts'
-import { writeDuration } from '../../node/config/values.ts'
-import type { NodesView } from '../../wire/control/control.ts'
+import type { PeerStatus } from '../../mesh/latency/core/peer-status.ts'
+import { writeDuration } from '../../base/options/values.ts'
+import type { NodesView } from '../../node/control/control.ts'
 import type { CliContext } from '../context.ts'
 import {
   counted,

@@ -1,5 +1,5 @@
 /** Formats the settings of the whole mesh as text. */
-import type { MeshSettingsView, MeshSettingView } from '../../wire/control/settings-views.ts'
+import type { MeshSettingsView, MeshSettingView } from '../../node/mesh-settings/views.ts'
 import type { TextOutput } from '../context.ts'
 import { formatMoment, listed } from './format.ts'
 import { drawTable } from './table.ts'

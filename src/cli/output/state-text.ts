@@ -1,7 +1,7 @@
 /** States of members and nodes, with their colours. */
-import type { PeerStatus } from '../../core/latency/peer-status.ts'
-import type { MemberState } from '../../core/membership/types.ts'
-import type { MemberView } from '../../wire/control/control.ts'
+import type { PeerStatus } from '../../mesh/latency/core/peer-status.ts'
+import type { MemberState } from '../../mesh/membership/core/types.ts'
+import type { MemberView } from '../../node/control/control.ts'
 import type { Style, TextOutput } from '../context.ts'
 
 export const stateStyles: Readonly<Record<MemberState, Style>> = {

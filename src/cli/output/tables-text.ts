@@ -1,5 +1,5 @@
 /** The tables of a database for people. */
-import type { TableNotice, TableReport } from '../../ports/data-tables.ts'
+import type { TableNotice, TableReport } from '../../engines/file-tables.ts'
 import type { TextOutput } from '../context.ts'
 import { cutToWidth, displayWidth, visible } from './display-width.ts'
 import { counted, formatCount, formatPercent, listed } from './format.ts'

@@ -1,5 +1,5 @@
 import type { QueryResult } from '../../client/types.ts'
-import type { ResultBatch } from '../../wire/results/types.ts'
+import type { ResultBatch } from '../../query-protocol/results/types.ts'
 import type { CliContext } from '../context.ts'
 import { counted, formatDuration } from '../output/format.ts'
 

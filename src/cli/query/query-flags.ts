@@ -2,8 +2,8 @@
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { Option, type Command } from 'commander'
-import type { Priority } from '../../core/routing/types.ts'
-import { MeshError } from '../../errors.ts'
+import type { Priority } from '../../queries/routing/core/types.ts'
+import { MeshError } from '../../base/errors.ts'
 import type { NodeFlags } from '../command.ts'
 import type { CliContext } from '../context.ts'
 

@@ -1,4 +1,4 @@
-import type { TableReport } from '../../ports/data-tables.ts'
+import type { TableReport } from '../../engines/file-tables.ts'
 import type { LocalNode } from '../node-process/local-node.ts'
 import { formatPercent, listed } from '../output/format.ts'
 

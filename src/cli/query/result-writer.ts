@@ -1,6 +1,6 @@
 import { Option } from 'commander'
 import type { QueryResult } from '../../client/types.ts'
-import { type DecimalForm, decimalForms } from '../../wire/results/types.ts'
+import { type DecimalForm, decimalForms } from '../../query-protocol/results/types.ts'
 import type { ResultWriter } from './chunked-text.ts'
 
 export const resultFormats = ['table', 'json', 'jsonl', 'csv', 'arrow'] as const

@@ -1,7 +1,7 @@
 /** Describes where a query ran and why. */
-import type { CandidateExplanation } from '../../core/routing/types.ts'
-import type { QueryTrailer, RouteReport } from '../../query/types.ts'
-import type { NodesView } from '../../wire/control/control.ts'
+import type { CandidateExplanation } from '../../queries/routing/core/types.ts'
+import type { QueryTrailer, RouteReport } from '../../query-protocol/types.ts'
+import type { NodesView } from '../../node/control/control.ts'
 import type { TextOutput } from '../context.ts'
 import { cutToWidth, displayWidth, visible } from '../output/display-width.ts'
 import {

@@ -1,6 +1,6 @@
 /** Groups the rows of a result, so that a table can measure them before it draws them. */
 import type { QueryResult } from '../../client/types.ts'
-import type { ResultBatch } from '../../wire/results/types.ts'
+import type { ResultBatch } from '../../query-protocol/results/types.ts'
 
 const firstRowsMin = 1_000
 const firstCharactersMin = 256 << 10

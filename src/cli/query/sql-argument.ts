@@ -1,5 +1,5 @@
 /** The database may be left out, so the first statement can stand in its place. */
-import { databaseNameForm } from '../../wire/control/name-forms.ts'
+import { databaseNameForm } from '../../base/name-forms.ts'
 
 /**
  * Tells a database from a statement that stands in its place. No statement looks like a name, but

@@ -1,5 +1,5 @@
 /** Widths and borders of a result's table. */
-import type { ResultColumn } from '../../wire/results/types.ts'
+import type { ResultColumn } from '../../query-protocol/results/types.ts'
 
 /** A text column keeps this width before the rows are shown as records instead. */
 const textWidthMin = 8

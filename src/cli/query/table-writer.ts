@@ -3,8 +3,8 @@
  * width, a line with the new borders comes before them. On a terminal, texts are cut when the table
  * would be too wide, and rows become records, a line per column, when even that is not enough.
  */
-import type { ResultBatch, ResultColumn } from '../../wire/results/types.ts'
-import { toText } from '../../wire/results/value-text.ts'
+import type { ResultBatch, ResultColumn } from '../../query-protocol/results/types.ts'
+import { toText } from '../../query-protocol/results/value-text.ts'
 import type { TextOutput } from '../context.ts'
 import { cutToWidth, displayWidth, visible } from '../output/display-width.ts'
 import { formatCount } from '../output/format.ts'

@@ -1,8 +1,8 @@
 /** Results as JSON and CSV, for programs. */
 import { uniqueNames } from '../../client/query-result.ts'
 import type { QueryResult } from '../../client/types.ts'
-import type { ResultValue } from '../../wire/results/types.ts'
-import { csvLine, escapeFormula, toJson, toText } from '../../wire/results/value-text.ts'
+import type { ResultValue } from '../../query-protocol/results/types.ts'
+import { csvLine, escapeFormula, toJson, toText } from '../../query-protocol/results/value-text.ts'
 import type { TextOutput } from '../context.ts'
 import { ChunkedText, type ResultWriter } from './chunked-text.ts'
 

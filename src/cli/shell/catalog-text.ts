@@ -1,6 +1,6 @@
 /** What `.tables` prints. */
-import { MeshError } from '../../errors.ts'
-import { didYouMean } from '../../node/config/suggestion.ts'
+import { MeshError } from '../../base/errors.ts'
+import { didYouMean } from '../../base/options/suggestion.ts'
 import type { TextOutput } from '../context.ts'
 import { cutToWidth, displayWidth } from '../output/display-width.ts'
 import { drawTable } from '../output/table.ts'

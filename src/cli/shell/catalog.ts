@@ -1,6 +1,6 @@
 /** The tables and columns of a database, for completion and `.tables`. */
 import type { Client, QueryOptions } from '../../client/types.ts'
-import type { TableReport } from '../../ports/data-tables.ts'
+import type { TableReport } from '../../engines/file-tables.ts'
 
 export interface CatalogTable {
   /** Includes the schema, unless that is `main` or `public`. */

@@ -1,5 +1,5 @@
 /** A shell that reads its statements from a file or a program. */
-import { MeshError } from '../../errors.ts'
+import { MeshError } from '../../base/errors.ts'
 import type { CliContext } from '../context.ts'
 import { interruptible } from '../node-process/local-node.ts'
 import { dotCommand } from './dot-commands.ts'

@@ -1,5 +1,5 @@
 import type { QueryResult } from '../../client/types.ts'
-import type { ResultBatch } from '../../wire/results/types.ts'
+import type { ResultBatch } from '../../query-protocol/results/types.ts'
 import { counted, formatCount } from '../output/format.ts'
 
 /** Passes on the first rows of a result. */

@@ -1,9 +1,9 @@
 /** The connection of a shell: an open transaction, and a new connection after a restart. */
 import { randomUUID } from 'node:crypto'
 import type { Client, QueryResult, Transaction } from '../../client/types.ts'
-import { MeshError } from '../../errors.ts'
-import type { RouteReport } from '../../query/types.ts'
-import type { DecimalForm, ResultBatch } from '../../wire/results/types.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { RouteReport } from '../../query-protocol/types.ts'
+import type { DecimalForm, ResultBatch } from '../../query-protocol/results/types.ts'
 import { withBatches } from '../query/progress.ts'
 import { printed } from '../query/result-writer.ts'
 import { transactionWord, type TransactionWord } from './statements.ts'

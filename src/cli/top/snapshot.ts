@@ -1,7 +1,7 @@
 /** One moment of the mesh, as `rdb top` shows it. Rates are differences of the node's counters. */
-import type { PeerStatus } from '../../core/latency/peer-status.ts'
-import type { MemberState } from '../../core/membership/types.ts'
-import type { MemberView, NodeStatusView } from '../../wire/control/control.ts'
+import type { PeerStatus } from '../../mesh/latency/core/peer-status.ts'
+import type { MemberState } from '../../mesh/membership/core/types.ts'
+import type { MemberView, NodeStatusView } from '../../node/control/control.ts'
 import { listed } from '../output/format.ts'
 import { withRole } from '../output/state-text.ts'
 

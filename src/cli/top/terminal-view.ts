@@ -2,7 +2,7 @@
 import { writeSync } from 'node:fs'
 import { emitKeypressEvents } from 'node:readline'
 import { setTimeout as delay } from 'node:timers/promises'
-import { MeshError } from '../../errors.ts'
+import { MeshError } from '../../base/errors.ts'
 import { type CliContext, Exit, signalExitCodes } from '../context.ts'
 import { ordered, type SortKey, sortKeys, type SortOrder } from './order.ts'
 import { nodeRoom, screenLines, type ScreenSize } from './screen.ts'

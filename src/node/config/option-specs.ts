@@ -2,29 +2,29 @@
  * Every option of a node by group, with its form, default and help text. Defaults and ranges of
  * machines stand with the machines in core.
  */
-import { ALERT_RULE_NAMES } from '../../core/alerts/rules.ts'
-import { ADMISSION_OPTIONS } from '../../core/admission/options.ts'
-import { CACHE_OPTIONS } from '../../core/cache/options.ts'
-import { COMPRESSION_MODES } from '../../core/latency/compression.ts'
-import { LATENCY_OPTIONS } from '../../core/latency/options.ts'
-import { HOTSPOT_OPTIONS } from '../../core/load/hotspots.ts'
-import { LOAD_OPTIONS } from '../../core/load/options.ts'
-import { LABELS_MAX } from '../../core/membership/labels.ts'
-import { MEMBERSHIP_PRESETS, type MembershipPreset } from '../../core/membership/options.ts'
-import type { OptionRange } from '../../core/options/ranges.ts'
-import { HEDGING_OPTIONS } from '../../core/routing/hedging.ts'
-import { ROUTING_OPTIONS } from '../../core/routing/options.ts'
-import { STRATEGY_NAMES } from '../../core/routing/strategies/registry.ts'
-import { TRANSACTION_OPTIONS } from '../../core/transactions/options.ts'
-import { labelForm } from '../../wire/control/name-forms.ts'
-import { ALERT_RECEIVERS_MAX, alertReceiver } from './alert-receivers.ts'
-import { alertRule } from './alerts.ts'
-import { database } from './databases.ts'
-import { COORDINATION_OPTION_SPECS } from './coordination-options.ts'
-import { memberLabel } from './labels.ts'
-import { HTTP_OPTION_SPECS } from './http-options.ts'
-import { PEER_OPTION_SPECS } from './peer-options.ts'
-import { POSTGRES_OPTION_SPECS } from './postgres-options.ts'
+import { ALERT_RULE_NAMES } from '../../monitoring/alerts/core/rules.ts'
+import { ADMISSION_OPTIONS } from '../../queries/admission/core/options.ts'
+import { CACHE_OPTIONS } from '../../queries/cache/core/options.ts'
+import { COMPRESSION_MODES } from '../../query-protocol/core/compression-choice.ts'
+import { LATENCY_OPTIONS } from '../../mesh/latency/core/options.ts'
+import { HOTSPOT_OPTIONS } from '../../queries/routing/core/hotspots.ts'
+import { LOAD_OPTIONS } from '../../mesh/load/core/options.ts'
+import { LABELS_MAX } from '../../mesh/membership/core/labels.ts'
+import { MEMBERSHIP_PRESETS, type MembershipPreset } from '../../mesh/membership/core/options.ts'
+import type { OptionRange } from '../../base/options/core/ranges.ts'
+import { HEDGING_OPTIONS } from '../../queries/routing/core/hedging.ts'
+import { ROUTING_OPTIONS } from '../../queries/routing/core/options.ts'
+import { STRATEGY_NAMES } from '../../queries/routing/core/strategies/registry.ts'
+import { TRANSACTION_OPTIONS } from '../../queries/transactions/core/options.ts'
+import { labelForm } from '../../base/name-forms.ts'
+import { ALERT_RECEIVERS_MAX, alertReceiver } from '../../monitoring/alerts/receiver-option.ts'
+import { alertRule } from '../../monitoring/alerts/rule-option.ts'
+import { database } from '../../databases/options.ts'
+import { COORDINATION_OPTION_SPECS } from '../../coordination/options.ts'
+import { memberLabel } from '../../mesh/membership/label-option.ts'
+import { HTTP_OPTION_SPECS } from '../../servers/http/options.ts'
+import { PEER_OPTION_SPECS } from '../../mesh/membership/access/options.ts'
+import { POSTGRES_OPTION_SPECS } from '../../servers/postgres/options.ts'
 import {
   choice,
   type Form,
@@ -39,7 +39,7 @@ import {
   text,
   url,
   writeNumber,
-} from './forms.ts'
+} from '../../base/options/forms.ts'
 
 export interface OptionSpec {
   readonly form: Form<unknown>

@@ -6,17 +6,20 @@
 import { existsSync } from 'node:fs'
 import { hostname } from 'node:os'
 import { dirname, resolve } from 'node:path'
-import type { AlertRuleOverrides } from '../../core/alerts/rules.ts'
-import { parseLatencyOptions } from '../../core/latency/options.ts'
-import { parseLoadOptions } from '../../core/load/options.ts'
-import type { LoadThresholds } from '../../core/load/types.ts'
-import { type MembershipOptions, parseMembershipOptions } from '../../core/membership/options.ts'
-import { MeshError } from '../../errors.ts'
-import { checkDatabases } from './databases.ts'
-import { type Form, path, problemWith } from './forms.ts'
-import { labelsOf } from './labels.ts'
+import type { AlertRuleOverrides } from '../../monitoring/alerts/core/rules.ts'
+import { parseLatencyOptions } from '../../mesh/latency/core/options.ts'
+import { parseLoadOptions } from '../../mesh/load/core/options.ts'
+import type { LoadThresholds } from '../../mesh/load/core/types.ts'
+import {
+  type MembershipOptions,
+  parseMembershipOptions,
+} from '../../mesh/membership/core/options.ts'
+import { MeshError } from '../../base/errors.ts'
+import { checkDatabases } from '../../databases/options.ts'
+import { type Form, path, problemWith } from '../../base/options/forms.ts'
+import { labelsOf } from '../../mesh/membership/label-option.ts'
 import { OPTION_SPECS } from './option-specs.ts'
-import { ROUTING_OPTION_TABLE, routingOptionsOf } from './routing.ts'
+import { ROUTING_OPTION_TABLE, routingOptionsOf } from '../../queries/routing/options.ts'
 import {
   type FlagValues,
   fromConfigFile,
@@ -33,7 +36,7 @@ import {
   OPTION_TABLE,
   type OptionValues,
 } from './table.ts'
-import { maskPasswords, writeDuration } from './values.ts'
+import { maskPasswords, writeDuration } from '../../base/options/values.ts'
 
 /** Checked and frozen; paths are absolute. */
 export type NodeOptions = Readonly<ReturnType<typeof nodeOptionsOf>>

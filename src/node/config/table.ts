@@ -6,8 +6,8 @@ import {
   MEMBERSHIP_OPTIONS,
   MEMBERSHIP_PRESETS,
   type MembershipOptions,
-} from '../../core/membership/options.ts'
-import { type Form, inRange, writeNumber } from './forms.ts'
+} from '../../mesh/membership/core/options.ts'
+import { type Form, inRange, writeNumber } from '../../base/options/forms.ts'
 import { OPTION_SPECS, type OptionSpec } from './option-specs.ts'
 
 export const CONFIG_ENV = 'REEDBASE_CONFIG'

@@ -3,25 +3,21 @@
  * configuration file, then announced to the mesh. A removed one leaves the file and the mesh first,
  * then gets time to finish its queries, then closes.
  */
-import type { ConfigFile } from '../../adapters/files/config-file.ts'
-import { MeshError } from '../../errors.ts'
-import type { Clock } from '../../ports/clock.ts'
-import type { Log } from '../../ports/log.ts'
-import type { QueryEngine } from '../../ports/query-engine.ts'
-import type {
-  DatabaseEntry,
-  RegistryProgress,
-  RegistryView,
-} from '../../wire/control/configuration-views.ts'
-import type { ControlRequest } from '../../wire/control/control.ts'
-import type { DatabaseView } from '../../wire/control/operations-views.ts'
-import { openInTime, REGISTER_OPEN_TIMEOUT_MS } from '../engines/opening.ts'
-import type { EngineStates } from '../engines/states.ts'
-import type { SlowQueries } from '../observe/slow-queries.ts'
-import type { EngineUses } from '../engines/uses.ts'
-import type { DatabaseOptions } from '../config/databases.ts'
+import type { ConfigFile } from '../config/config-file.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { QueryEngine } from '../../engines/engine.ts'
+import type { DatabaseEntry, RegistryProgress, RegistryView } from './views.ts'
+import type { ControlRequest } from './control.ts'
+import type { DatabaseView } from '../../monitoring/operations-views.ts'
+import { openInTime, REGISTER_OPEN_TIMEOUT_MS } from '../../databases/local/opening.ts'
+import type { EngineStates } from '../../databases/local/states.ts'
+import type { SlowQueries } from '../../queries/log/slow-queries.ts'
+import type { EngineUses } from '../../databases/local/uses.ts'
+import type { DatabaseOptions } from '../../databases/options.ts'
 import { type NodeOptions, parseNodeOptions } from '../config/options.ts'
-import { didYouMean } from '../config/suggestion.ts'
+import { didYouMean } from '../../base/options/suggestion.ts'
 import { type DatabaseRouting, overrideNote, UNSAVED_NOTE } from './database-routing.ts'
 
 const progressMs = 500

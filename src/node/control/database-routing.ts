@@ -2,28 +2,23 @@
  * Thresholds and strategy of each database, and the ping interval. Operators change them on the
  * running node and in its configuration file together.
  */
-import type { ConfigFile, ConfigTree } from '../../adapters/files/config-file.ts'
-import { parseLatencyOptions } from '../../core/latency/options.ts'
-import type { PeerLatencies } from '../../core/latency/peer-latencies.ts'
-import type { LoadMonitor } from '../../core/load/load-monitor.ts'
-import { parseLoadOptions } from '../../core/load/options.ts'
-import type { LoadThresholds } from '../../core/load/types.ts'
-import { MeshError } from '../../errors.ts'
-import type { Log } from '../../ports/log.ts'
-import type {
-  DatabaseEntry,
-  MeasurementView,
-  RoutingChange,
-  RoutingConfigView,
-} from '../../wire/control/configuration-views.ts'
-import type { NodesView } from '../../wire/control/control.ts'
-import { DATABASE_THRESHOLDS, type DatabaseOptions } from '../config/databases.ts'
+import type { ConfigFile, ConfigTree } from '../config/config-file.ts'
+import { parseLatencyOptions } from '../../mesh/latency/core/options.ts'
+import type { PeerLatencies } from '../../mesh/latency/core/peer-latencies.ts'
+import type { LoadMonitor } from '../../mesh/load/core/load-monitor.ts'
+import { parseLoadOptions } from '../../mesh/load/core/options.ts'
+import type { LoadThresholds } from '../../mesh/load/core/types.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import type { DatabaseEntry, MeasurementView, RoutingChange, RoutingConfigView } from './views.ts'
+import type { NodesView } from './control.ts'
+import { DATABASE_THRESHOLDS, type DatabaseOptions } from '../../databases/options.ts'
 import { type NodeOptions, thresholdsOf } from '../config/options.ts'
-import { writeDuration, writeSize } from '../config/values.ts'
-import { listText } from '../observe/event-text.ts'
-import type { LatencyDriver } from '../peers/latency-driver.ts'
-import type { LoadDriver } from '../peers/load.ts'
-import type { DatabaseStrategies } from '../queries/database-strategies.ts'
+import { writeDuration, writeSize } from '../../base/options/values.ts'
+import { listText } from '../../monitoring/events/event-text.ts'
+import type { LatencyDriver } from '../../mesh/latency/latency-driver.ts'
+import type { LoadDriver } from '../../mesh/load/load-driver.ts'
+import type { DatabaseStrategies } from '../../queries/routing/database-strategies.ts'
 import type { PreparedReload } from './reloading.ts'
 
 type NodeRoutingOptions = Parameters<typeof thresholdsOf>[0] &

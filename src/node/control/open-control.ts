@@ -3,47 +3,47 @@
  * local socket of the command line, and the shutdown.
  */
 import type { Ed25519PrivateKey } from '@libp2p/interface'
-import { ConfigFile } from '../../adapters/files/config-file.ts'
-import { noteRunningNode } from '../../adapters/files/running-nodes.ts'
+import { ConfigFile } from '../config/config-file.ts'
+import { noteRunningNode } from '../../base/local/running-nodes.ts'
 import {
   removeRuntimeFile,
   type RuntimeFile,
   socketPathFor,
   writeRuntimeFile,
-} from '../../adapters/files/runtime-file.ts'
-import { type StartFile, writeStartFile } from '../../adapters/files/start-file.ts'
+} from '../../base/local/runtime-file.ts'
+import { type StartFile, writeStartFile } from '../restarts/start-file.ts'
 import {
   readRestartNote,
   removeRestartNote,
   type RestartNote,
   writeRestartNote,
-} from '../../adapters/files/restart-note.ts'
-import { type ControlHandler, serveControl } from '../../adapters/local/control-server.ts'
-import { listenLocal } from '../../adapters/local/listen-local.ts'
-import { presentSettings } from '../../core/mesh-settings/records.ts'
-import { COMMAND_LINE_QUERY_PROTOCOL, QUERY_PROTOCOL } from '../../query/types.ts'
-import { CONTROL_PROTOCOL, type NodeStatusView } from '../../wire/control/control.ts'
-import { LOCAL_MESSAGES_PROTOCOL } from '../../wire/messages/local-frames.ts'
-import { openPlane, type Stoppable } from '../closers.ts'
+} from '../../base/local/restart-note.ts'
+import { type ControlHandler, serveControl } from '../../base/control/control-server.ts'
+import { listenLocal } from '../../base/local/listen-local.ts'
+import { presentSettings } from '../mesh-settings/core/records.ts'
+import { COMMAND_LINE_QUERY_PROTOCOL, QUERY_PROTOCOL } from '../../query-protocol/types.ts'
+import { CONTROL_PROTOCOL, type NodeStatusView } from './control.ts'
+import { LOCAL_MESSAGES_PROTOCOL } from '../../mesh/messages/wire/local-frames.ts'
+import { openPlane, type Stoppable } from '../../base/closers.ts'
 import type { NodeConfiguration } from '../config/options.ts'
-import type { NodeInspection } from '../observe/inspection.ts'
-import { type Announced, nodeStatus } from '../observe/status.ts'
-import type { MessagesPlane } from '../messages/open-messages.ts'
+import type { NodeInspection } from '../../monitoring/inspection.ts'
+import { type Announced, nodeStatus } from '../../monitoring/status.ts'
+import type { MessagesPlane } from '../../mesh/messages/open-messages.ts'
 import { answerRestart } from '../restarts/control.ts'
 import { type RestartsPlane, RETURN_MS } from '../restarts/open-restarts.ts'
 import type { Restarter } from '../restarts/own-restart.ts'
-import { softwareVersion } from '../version.ts'
-import { answerCoordination } from '../coordination/control.ts'
+import { softwareVersion } from '../../base/version.ts'
+import { answerCoordination } from '../../coordination/control.ts'
 import { DatabaseRegistry } from './database-registry.ts'
 import { DatabaseRouting, NODE_ROUTING_KEYS } from './database-routing.ts'
 import { createControlService, servedNodes } from './service.ts'
-import type { StatusNeeds } from '../observe/status.ts'
-import { PEER_OPTION_KEYS } from '../config/peer-options.ts'
+import type { StatusNeeds } from '../../monitoring/status.ts'
+import { PEER_OPTION_KEYS } from '../../mesh/membership/access/options.ts'
 import type { SettingsAtStart } from '../mesh-settings/at-start.ts'
 import { type MeshSettingsPlane, openMeshSettings } from '../mesh-settings/open-mesh-settings.ts'
 import { Reloading } from './reloading.ts'
 import { Shutdown } from './shutdown.ts'
-import { tableReports } from './table-reports.ts'
+import { tableReports } from '../../databases/copies/table-reports.ts'
 
 /** Sockets of local clients, some of which have several for large results. */
 const LOCAL_CONNECTIONS_MAX = 1_024

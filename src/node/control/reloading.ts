@@ -3,10 +3,14 @@
  * first; only when all are well does any part change.
  */
 import { isDeepStrictEqual } from 'node:util'
-import type { MeshSetting, SettingState } from '../../core/mesh-settings/settings.ts'
-import type { Log } from '../../ports/log.ts'
-import type { ReloadReport } from '../../wire/control/control.ts'
-import { MESH_OPTION_KEYS, type OptionsInForce, withMeshSettings } from '../config/mesh-settings.ts'
+import type { MeshSetting, SettingState } from '../mesh-settings/core/settings.ts'
+import type { Log } from '../../base/log.ts'
+import type { ReloadReport } from './control.ts'
+import {
+  MESH_OPTION_KEYS,
+  type OptionsInForce,
+  withMeshSettings,
+} from '../mesh-settings/apply-settings.ts'
 import type { NodeConfiguration, NodeOptions, OwnOptions, ValuesByKey } from '../config/options.ts'
 
 export interface PreparedReload {

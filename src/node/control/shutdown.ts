@@ -1,8 +1,8 @@
 /** Stops a node without losing a query: the mesh hears first, and everything closes last. */
-import type { Log } from '../../ports/log.ts'
-import type { MembershipPlane } from '../membership/open-membership.ts'
-import type { LogStream } from '../observe/log-stream.ts'
-import type { Queries } from '../queries/open-queries.ts'
+import type { Log } from '../../base/log.ts'
+import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
+import type { LogStream } from '../../monitoring/events/log-stream.ts'
+import type { Queries } from '../../queries/open-queries.ts'
 
 /** Members that miss the farewell find out by probing, so do not wait for them long. */
 const farewellTimeoutMs = 1_500

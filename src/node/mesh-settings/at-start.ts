@@ -1,8 +1,8 @@
 /** Loads the last known settings of the mesh, so that a node can start without a quorum. */
-import { loadMeshSettings } from '../../adapters/files/mesh-settings.ts'
-import { presentSettings } from '../../core/mesh-settings/records.ts'
-import type { KeptSettings } from '../../core/mesh-settings/taking.ts'
-import { withMeshSettings } from '../config/mesh-settings.ts'
+import { loadMeshSettings } from './settings-file.ts'
+import { presentSettings } from './core/records.ts'
+import type { KeptSettings } from './core/accept-settings.ts'
+import { withMeshSettings } from './apply-settings.ts'
 import type { NodeOptions, OwnOptions } from '../config/options.ts'
 
 export interface SettingsAtStart {

@@ -2,25 +2,20 @@
  * Follows the agreed settings, stores them on disk and applies them. A node that was away reads the
  * current settings as soon as it sees a leader. Until then the last known ones apply.
  */
-import {
-  authorOf,
-  isSameChange,
-  type SettingRecords,
-  versionOf,
-} from '../../core/mesh-settings/records.ts'
+import { authorOf, isSameChange, type SettingRecords, versionOf } from './core/records.ts'
 import {
   type KeptSettings,
   type SettingsSource,
   takeSettings,
   type TakenSettings,
-} from '../../core/mesh-settings/taking.ts'
-import type { Random } from '../../core/time/random.ts'
-import { MeshError } from '../../errors.ts'
-import { shownSetting } from '../config/mesh-settings.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
-import type { Coordination } from '../../ports/coordination.ts'
-import type { Log } from '../../ports/log.ts'
-import { decodeSetting, SETTING_PREFIX } from '../../wire/cluster/mesh-settings.ts'
+} from './core/accept-settings.ts'
+import type { Random } from '../../base/core/random.ts'
+import { MeshError } from '../../base/errors.ts'
+import { shownSetting } from './apply-settings.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Coordination } from '../../coordination/coordination.ts'
+import type { Log } from '../../base/log.ts'
+import { decodeSetting, SETTING_PREFIX } from './wire/mesh-settings.ts'
 
 /** Time between reads that make up for a missed notice, and that retry failed settings. */
 const READ_INTERVAL_MS = 60_000

@@ -1,8 +1,8 @@
 /** Asks the members for their version of the mesh's settings, and answers such questions. */
-import type { Mesh } from '../../adapters/libp2p/mesh.ts'
-import type { SettingState } from '../../core/mesh-settings/settings.ts'
-import { MeshError } from '../../errors.ts'
-import { isUnknownProtocol } from '../../ports/peer-streams.ts'
+import type { Mesh } from '../../mesh/transport/libp2p/mesh.ts'
+import type { SettingState } from './core/settings.ts'
+import { MeshError } from '../../base/errors.ts'
+import { isUnknownProtocol } from '../../base/streams/streams.ts'
 import {
   decodeSettingsAnswer,
   decodeSettingsQuestion,
@@ -10,8 +10,8 @@ import {
   encodeSettingsQuestion,
   MESH_SETTINGS_BYTES_MAX,
   MESH_SETTINGS_PROTOCOL,
-} from '../../wire/cluster/mesh-settings.ts'
-import { askMembers, REQUEST_TIMEOUT_MS } from '../membership/ask-members.ts'
+} from './wire/mesh-settings.ts'
+import { askMembers, REQUEST_TIMEOUT_MS } from '../../mesh/membership/ask-members.ts'
 import type { SettingsFollower } from './follower.ts'
 
 export interface MemberReport {

@@ -3,12 +3,12 @@
  * A database that cannot be opened is retried later, and does not delay the others.
  */
 import { isDeepStrictEqual } from 'node:util'
-import { APPLIED, type MeshSetting, type SettingState } from '../../core/mesh-settings/settings.ts'
-import { MeshError } from '../../errors.ts'
-import type { DatabaseEntry } from '../../wire/control/configuration-views.ts'
-import { type DatabaseSetting, readDatabaseSetting } from '../config/database-settings.ts'
-import { DATABASE_THRESHOLDS } from '../config/databases.ts'
-import { DATABASE_PREFIX } from '../config/mesh-settings.ts'
+import { APPLIED, type MeshSetting, type SettingState } from './core/settings.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { DatabaseEntry } from '../control/views.ts'
+import { type DatabaseSetting, readDatabaseSetting } from './database-settings.ts'
+import { DATABASE_THRESHOLDS } from '../../databases/options.ts'
+import { DATABASE_PREFIX } from './apply-settings.ts'
 import type { DatabaseRegistry } from '../control/database-registry.ts'
 import type { DatabaseRouting } from '../control/database-routing.ts'
 

@@ -1,8 +1,8 @@
 /** Settings of the mesh that this node cannot apply, for the status, the log and other nodes. */
-import type { SettingState } from '../../core/mesh-settings/settings.ts'
-import type { RefusedRecord, Refusal } from '../../core/mesh-settings/taking.ts'
-import type { Log } from '../../ports/log.ts'
-import type { SettingsStatusView } from '../../wire/control/settings-views.ts'
+import type { SettingState } from './core/settings.ts'
+import type { RefusedRecord, Refusal } from './core/accept-settings.ts'
+import type { Log } from '../../base/log.ts'
+import type { SettingsStatusView } from './views.ts'
 
 /** Logs each problem once, until it is solved. */
 export class ProblemLog {

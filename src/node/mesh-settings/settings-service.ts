@@ -7,32 +7,32 @@ import {
   oldestRemoval,
   type SettingRecord,
   type SettingRecords,
-} from '../../core/mesh-settings/records.ts'
-import type { SettingState } from '../../core/mesh-settings/settings.ts'
-import { MeshError } from '../../errors.ts'
-import type { Clock } from '../../ports/clock.ts'
-import type { Coordination } from '../../ports/coordination.ts'
-import type { Log } from '../../ports/log.ts'
+} from './core/records.ts'
+import type { SettingState } from './core/settings.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Coordination } from '../../coordination/coordination.ts'
+import type { Log } from '../../base/log.ts'
 import {
   isAccount,
   SETTING_PREFIX,
   SETTING_VALUE_MAX,
   type SettingSigner,
-} from '../../wire/cluster/mesh-settings.ts'
+} from './wire/mesh-settings.ts'
 import type {
   MeshSettingsView,
   SettingChangeView,
   SettingExceptionView,
   SettingsChange,
   SettingsControl,
-} from '../../wire/control/settings-views.ts'
-import { readDatabaseSetting } from '../config/database-settings.ts'
+} from './views.ts'
+import { readDatabaseSetting } from './database-settings.ts'
 import {
   checkSettingKey,
   checkSettingValue,
   DATABASE_PREFIX,
   shownSetting,
-} from '../config/mesh-settings.ts'
+} from './apply-settings.ts'
 import type { SettingsFollower } from './follower.ts'
 import type { MemberReport, MemberReports } from './member-reports.ts'
 

@@ -1,7 +1,7 @@
 /** Names the coordination group or etcd in which this node agrees on settings. */
-import type { SettingsSource } from '../../core/mesh-settings/taking.ts'
+import type { SettingsSource } from './core/accept-settings.ts'
 import type { NodeOptions } from '../config/options.ts'
-import type { Belonging } from '../coordination/group/belonging.ts'
+import type { Belonging } from '../../coordination/group/belonging.ts'
 
 export interface SourceParts {
   readonly options: Pick<NodeOptions, 'cluster' | 'coordination'>

@@ -1,15 +1,15 @@
 /** Reads and changes the agreed plan of the rolling restart, and follows its changes. */
-import { currentNode, type RestartPlan } from '../../core/restarts/plan.ts'
-import { MeshError } from '../../errors.ts'
-import type { Clock, Timer } from '../../ports/clock.ts'
-import type { Coordination } from '../../ports/coordination.ts'
-import type { Log } from '../../ports/log.ts'
+import { currentNode, type RestartPlan } from './core/plan.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Coordination } from '../../coordination/coordination.ts'
+import type { Log } from '../../base/log.ts'
 import {
   decodeRestartPlan,
   encodeRestartPlan,
   isGenuine,
   RESTART_KEY,
-} from '../../wire/cluster/restart-plan.ts'
+} from './wire/restart-plan.ts'
 
 const readTimeoutMs = 5_000
 const readAgainMs = { first: 1_000, max: 60_000 }

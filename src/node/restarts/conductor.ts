@@ -2,17 +2,13 @@
  * Carries out the agreed rolling restart while this node holds its lease. During a restart, every
  * node waits in line for the lease, so another one continues when this node restarts or fails.
  */
-import type { RestartPlan } from '../../core/restarts/plan.ts'
-import {
-  type NodeReport,
-  type RestartEffect,
-  RestartMachine,
-} from '../../core/restarts/restart-machine.ts'
-import { MeshError } from '../../errors.ts'
-import { type Clock, pause } from '../../ports/clock.ts'
-import type { Log } from '../../ports/log.ts'
-import { RESTART_KEY } from '../../wire/cluster/restart-plan.ts'
-import { MachineTimer } from '../machine-timer.ts'
+import type { RestartPlan } from './core/plan.ts'
+import { type NodeReport, type RestartEffect, RestartMachine } from './core/restart-machine.ts'
+import { MeshError } from '../../base/errors.ts'
+import { type Clock, pause } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import { RESTART_KEY } from './wire/restart-plan.ts'
+import { MachineTimer } from '../../base/machine-timer.ts'
 import type { AgreedPlan } from './agreed-plan.ts'
 
 const storeAgainMs = 500

@@ -1,5 +1,5 @@
 /** Answers the requests of `rdb restart`. */
-import type { LoadView, RestartControl, RestartStep } from '../../wire/control/control.ts'
+import type { LoadView, RestartControl, RestartStep } from '../control/control.ts'
 import type { OwnRestart } from './own-restart.ts'
 import type { RollingRestarts } from './rolling-restarts.ts'
 

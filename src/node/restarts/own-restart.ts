@@ -3,11 +3,11 @@
  * again, announces its return to the members, and stops it. The program that runs the node then
  * starts it again as before. If a step before the stop fails, the node keeps running.
  */
-import { runShellCommand } from '../../adapters/system/shell-command.ts'
-import type { NodeReport } from '../../core/restarts/restart-machine.ts'
-import { MeshError } from '../../errors.ts'
-import type { Clock } from '../../ports/clock.ts'
-import type { Log } from '../../ports/log.ts'
+import { runShellCommand } from '../../base/process/shell-command.ts'
+import type { NodeReport } from './core/restart-machine.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
 
 /** Maximum duration of an upgrade command. */
 export const UPGRADE_MS_MAX = 900_000

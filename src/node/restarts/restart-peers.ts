@@ -1,9 +1,9 @@
 /** Asks members about restarts, and answers their questions (wire/cluster/restarts.ts). */
-import type { Mesh } from '../../adapters/libp2p/mesh.ts'
-import type { RestartPlan } from '../../core/restarts/plan.ts'
-import type { NodeReport } from '../../core/restarts/restart-machine.ts'
-import { MeshError } from '../../errors.ts'
-import type { Log } from '../../ports/log.ts'
+import type { Mesh } from '../../mesh/transport/libp2p/mesh.ts'
+import type { RestartPlan } from './core/plan.ts'
+import type { NodeReport } from './core/restart-machine.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
 import {
   decodeNodeReport,
   decodeRestartQuestion,
@@ -12,7 +12,7 @@ import {
   RESTART_MESSAGE_BYTES_MAX,
   RESTART_PROTOCOL,
   type RestartQuestion,
-} from '../../wire/cluster/restarts.ts'
+} from './wire/restarts.ts'
 import type { AgreedPlan } from './agreed-plan.ts'
 import type { OwnRestart } from './own-restart.ts'
 

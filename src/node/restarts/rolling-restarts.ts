@@ -1,20 +1,15 @@
 /** Starts, shows and cancels rolling restarts for commands. */
 import { randomBytes, type KeyObject } from 'node:crypto'
-import {
-  cancelPlan,
-  type RestartCandidate,
-  restartOrder,
-  type RestartPlan,
-} from '../../core/restarts/plan.ts'
-import type { NodeReport } from '../../core/restarts/restart-machine.ts'
-import type { MemberState } from '../../core/membership/types.ts'
-import { MeshError } from '../../errors.ts'
-import type { Clock } from '../../ports/clock.ts'
-import { RESTART_NODES_MAX, signRestart } from '../../wire/cluster/restart-plan.ts'
-import type { RestartQuestion } from '../../wire/cluster/restarts.ts'
-import type { RollingRestartView } from '../../wire/control/control.ts'
-import { askMembers } from '../membership/ask-members.ts'
-import { findMember } from '../peers/member-lookup.ts'
+import { cancelPlan, type RestartCandidate, restartOrder, type RestartPlan } from './core/plan.ts'
+import type { NodeReport } from './core/restart-machine.ts'
+import type { MemberState } from '../../mesh/membership/core/types.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { Clock } from '../../base/clock.ts'
+import { RESTART_NODES_MAX, signRestart } from './wire/restart-plan.ts'
+import type { RestartQuestion } from './wire/restarts.ts'
+import type { RollingRestartView } from '../control/control.ts'
+import { askMembers } from '../../mesh/membership/ask-members.ts'
+import { findMember } from '../../mesh/membership/member-lookup.ts'
 import type { AgreedPlan } from './agreed-plan.ts'
 
 export interface RestartMember extends RestartCandidate {

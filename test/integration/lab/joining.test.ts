@@ -8,9 +8,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { addressOf } from '../../../scripts/lab/addresses.ts'
 import { LabNetwork } from '../../../scripts/lab/network.ts'
 import { checkMachine, runCommand } from '../../../scripts/lab/ownership.ts'
-import { addKey, generateKey } from '../../../src/adapters/files/keyring.ts'
-import { callControlOnce } from '../../../src/client/control.ts'
-import type { MemberView, NodeStatusView } from '../../../src/wire/control/control.ts'
+import { addKey, generateKey } from '../../../src/mesh/membership/keys/keyring-file.ts'
+import { callControlOnce } from '../../../src/base/control/control-client.ts'
+import type { MemberView, NodeStatusView } from '../../../src/node/control/control.ts'
 import { runRdb, until } from '../../support/processes/nodes.ts'
 
 const rdbPath = fileURLToPath(new URL('../../../bin/rdb.js', import.meta.url))

@@ -13,8 +13,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { addressOf } from '../../../scripts/lab/addresses.ts'
 import { LabNetwork } from '../../../scripts/lab/network.ts'
 import { checkMachine, runCommand } from '../../../scripts/lab/ownership.ts'
-import type { MemberView, NodeStatusView } from '../../../src/wire/control/control.ts'
-import { callControlOnce } from '../../../src/client/control.ts'
+import type { MemberView, NodeStatusView } from '../../../src/node/control/control.ts'
+import { callControlOnce } from '../../../src/base/control/control-client.ts'
 import { runRdb, until } from '../../support/processes/nodes.ts'
 
 function whyNot(): string | null {

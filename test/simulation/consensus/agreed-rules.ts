@@ -1,6 +1,6 @@
 /** Checks that the voters agree with each other. A violation throws where it occurs. */
-import type { StateChange } from '../../../src/core/coordination/commands.ts'
-import { encodeState } from '../../../src/wire/coordination/commands.ts'
+import type { StateChange } from '../../../src/coordination/core/commands.ts'
+import { encodeState } from '../../../src/coordination/wire/commands.ts'
 import type { SimulatedVoter } from './voter.ts'
 
 export class AgreedRules {

@@ -3,9 +3,9 @@
  * that one of a few seeds fails.
  */
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { Consensus } from '../../../src/core/consensus/consensus.ts'
-import { ClaimTimes } from '../../../src/core/coordination/claim-times.ts'
-import { CoordinationState } from '../../../src/core/coordination/state.ts'
+import { Consensus } from '../../../src/coordination/raft/core/consensus.ts'
+import { ClaimTimes } from '../../../src/coordination/core/claim-times.ts'
+import { CoordinationState } from '../../../src/coordination/core/state.ts'
 import { SimulatedDisk } from './disk.ts'
 import type { FaultName } from './faults.ts'
 import { runScenario } from './scenario.ts'

@@ -2,15 +2,15 @@
 import type {
   CoordinationAnswer,
   CoordinationRequest,
-} from '../../../src/core/coordination/requests.ts'
-import { GroupClient } from '../../../src/node/coordination/group/group-client.ts'
-import { Leases } from '../../../src/node/coordination/leases.ts'
-import { Listeners } from '../../../src/node/listeners.ts'
+} from '../../../src/coordination/core/requests.ts'
+import { GroupClient } from '../../../src/coordination/group/group-client.ts'
+import { Leases } from '../../../src/coordination/leases/leases.ts'
+import { Listeners } from '../../../src/base/listeners.ts'
 import type {
   AgreedValue,
   Coordination,
   CoordinationListener,
-} from '../../../src/ports/coordination.ts'
+} from '../../../src/coordination/coordination.ts'
 import { silentLog } from '../../support/log.ts'
 import type { History } from './history.ts'
 import type { Holders } from './holders.ts'

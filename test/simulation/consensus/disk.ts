@@ -2,9 +2,9 @@
  * A disk that is slow, fails, and loses unsynced data when its host crashes. It stores the same
  * bytes as a real one: a crash may leave half of the last write.
  */
-import type { ConsensusEffect, SavedState } from '../../../src/core/consensus/types.ts'
-import type { VoterDisk } from '../../../src/node/coordination/group/consensus-driver.ts'
-import { encodeSave, readLog } from '../../../src/wire/coordination/log.ts'
+import type { ConsensusEffect, SavedState } from '../../../src/coordination/raft/core/types.ts'
+import type { VoterDisk } from '../../../src/coordination/raft/consensus-driver.ts'
+import { encodeSave, readLog } from '../../../src/coordination/wire/log.ts'
 import type { Run } from './host.ts'
 import type { World } from './world.ts'
 

@@ -5,7 +5,7 @@
  * Leaving out a call without an answer, or letting it begin later, only removes possible orders. So
  * a wrong report of a voter can fail a good history, but never pass a bad one.
  */
-import type { Command, StateChange } from '../../../src/core/coordination/commands.ts'
+import type { Command, StateChange } from '../../../src/coordination/core/commands.ts'
 import type { Operation } from '../../support/linearizability.ts'
 import type { LeaseInput, ValueInput } from './model.ts'
 

@@ -1,8 +1,8 @@
 /** Simulates voters and clients on separate hosts, with one network between them. */
-import type { Pace } from '../../../src/core/consensus/pace.ts'
-import type { Configuration, SavedState } from '../../../src/core/consensus/types.ts'
-import { joinGroup } from '../../../src/core/consensus/founding.ts'
-import { encodeState } from '../../../src/wire/coordination/commands.ts'
+import type { Pace } from '../../../src/coordination/raft/core/pace.ts'
+import type { Configuration, SavedState } from '../../../src/coordination/raft/core/types.ts'
+import { joinGroup } from '../../../src/coordination/raft/core/founding.ts'
+import { encodeState } from '../../../src/coordination/wire/commands.ts'
 import { AgreedRules } from './agreed-rules.ts'
 import { SimulatedClient } from './client.ts'
 import { SimulatedDisk } from './disk.ts'

@@ -2,8 +2,8 @@
  * Compares the holders of each lease as the clients believe, as the voters agreed, and as a
  * resource guarded by tokens sees them.
  */
-import type { StateChange } from '../../../src/core/coordination/commands.ts'
-import type { Lease } from '../../../src/node/coordination/leases.ts'
+import type { StateChange } from '../../../src/coordination/core/commands.ts'
+import type { Lease } from '../../../src/coordination/leases/leases.ts'
 
 interface Holder {
   readonly client: number

@@ -10,7 +10,7 @@ import type {
   Claim,
   ClaimState,
   ValueChange,
-} from '../../../src/core/coordination/types.ts'
+} from '../../../src/coordination/core/types.ts'
 import type { SequentialModel } from '../../support/linearizability.ts'
 
 export type LeaseInput =

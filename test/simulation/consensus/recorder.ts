@@ -5,7 +5,7 @@ import type {
   ClaimState,
   Coordination,
   ValueChange,
-} from '../../../src/ports/coordination.ts'
+} from '../../../src/coordination/coordination.ts'
 import type { LeaseInput, ValueInput, ValueOutput } from './model.ts'
 
 /** A record of plain data, so that another process can send it. */

@@ -2,7 +2,7 @@
  * Runs one seed: clients use leases and values while faults occur, then all faults end. The history
  * must be linearizable, and in the end the group must answer again.
  */
-import { DEFAULT_PACE, FAST_PACE } from '../../../src/core/consensus/pace.ts'
+import { DEFAULT_PACE, FAST_PACE } from '../../../src/coordination/raft/core/pace.ts'
 import { compareStates } from './agreed-rules.ts'
 import { FAULT_MS_MAX, type FaultName, mendAll, scheduleFaults } from './faults.ts'
 import { SimulatedGroup } from './group.ts'

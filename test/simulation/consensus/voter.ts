@@ -1,13 +1,13 @@
 /** A voter on its own host, over several runs of its process. */
-import type { Pace } from '../../../src/core/consensus/pace.ts'
-import type { Configuration, Message } from '../../../src/core/consensus/types.ts'
-import type { StateChange } from '../../../src/core/coordination/commands.ts'
-import type { Requester } from '../../../src/core/coordination/coordinator.ts'
+import type { Pace } from '../../../src/coordination/raft/core/pace.ts'
+import type { Configuration, Message } from '../../../src/coordination/raft/core/types.ts'
+import type { StateChange } from '../../../src/coordination/core/commands.ts'
+import type { Requester } from '../../../src/coordination/core/coordinator.ts'
 import type {
   CoordinationAnswer,
   CoordinationRequest,
-} from '../../../src/core/coordination/requests.ts'
-import { type Leader, Voter } from '../../../src/node/coordination/group/voter.ts'
+} from '../../../src/coordination/core/requests.ts'
+import { type Leader, Voter } from '../../../src/coordination/voters/voter.ts'
 import type { SimulatedDisk } from './disk.ts'
 import { type Host, Run } from './host.ts'
 

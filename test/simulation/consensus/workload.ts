@@ -1,7 +1,7 @@
 /** A program that holds leases from time to time, and reads and changes values. */
-import type { Random } from '../../../src/core/time/random.ts'
-import type { Lease, LeaseService } from '../../../src/node/coordination/leases.ts'
-import type { Coordination } from '../../../src/ports/coordination.ts'
+import type { Random } from '../../../src/base/core/random.ts'
+import type { Lease, LeaseService } from '../../../src/coordination/leases/leases.ts'
+import type { Coordination } from '../../../src/coordination/coordination.ts'
 
 export interface WorkloadParts {
   readonly agreement: Coordination

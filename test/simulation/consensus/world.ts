@@ -1,5 +1,5 @@
 /** Virtual time, randomness and the network that all hosts of a run share. */
-import { createRandom, type Random } from '../../../src/core/time/random.ts'
+import { createRandom, type Random } from '../../../src/base/core/random.ts'
 import { turn } from '../../support/clock.ts'
 import { EventQueue } from '../event-queue.ts'
 import { Network } from '../network.ts'

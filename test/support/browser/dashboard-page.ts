@@ -34,7 +34,7 @@ export class DashboardBrowser {
 
   static async launch(): Promise<DashboardBrowser> {
     const built = (await import(
-      new URL('../../../dist/operations/dashboard/dashboard-files.js', import.meta.url).href
+      new URL('../../../dist/monitoring/dashboard/dashboard-files.js', import.meta.url).href
     )) as { readonly dashboardFiles: () => Promise<ServedFiles> }
     return new DashboardBrowser(
       await launchChromium(chromiumPath ?? ''),

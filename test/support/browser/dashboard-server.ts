@@ -4,10 +4,10 @@
  */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import type { EventView } from '../../../src/wire/control/control.ts'
-import type { HistoryEventView, HistoryMetric } from '../../../src/wire/control/history-views.ts'
-import { MESH_DATABASE, type QueryRecord } from '../../../src/wire/control/operations-views.ts'
-import type { MeshSettingsView } from '../../../src/wire/control/settings-views.ts'
+import type { EventView } from '../../../src/node/control/control.ts'
+import type { HistoryEventView, HistoryMetric } from '../../../src/monitoring/history/views.ts'
+import { MESH_DATABASE, type QueryRecord } from '../../../src/monitoring/operations-views.ts'
+import type { MeshSettingsView } from '../../../src/node/mesh-settings/views.ts'
 import type { SimulatedMesh } from './simulated-mesh.ts'
 
 export type ServedFiles = ReadonlyMap<

@@ -2,19 +2,19 @@
  * What a node would tell of a mesh of any size, second by second: from a seed, so that the same
  * mesh comes again.
  */
-import { createRandom, type Random } from '../../../src/core/time/random.ts'
-import { timeSteps } from '../../../src/core/time/time-steps.ts'
+import { createRandom, type Random } from '../../../src/base/core/random.ts'
+import { timeSteps } from '../../../src/base/core/time-steps.ts'
 import type {
   EventView,
   LatencyView,
   MemberView,
   NodeView,
-} from '../../../src/wire/control/control.ts'
+} from '../../../src/node/control/control.ts'
 import type {
   HistoryLineView,
   HistoryMetric,
   HistoryView,
-} from '../../../src/wire/control/history-views.ts'
+} from '../../../src/monitoring/history/views.ts'
 import type {
   AlertView,
   DatabaseView,
@@ -24,7 +24,7 @@ import type {
   LiveRatesView,
   LiveStateView,
   QueryRecord,
-} from '../../../src/wire/control/operations-views.ts'
+} from '../../../src/monitoring/operations-views.ts'
 
 interface Site {
   readonly name: string

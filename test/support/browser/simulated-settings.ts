@@ -2,7 +2,7 @@
 import type {
   MeshSettingsView,
   SettingExceptionView,
-} from '../../../src/wire/control/settings-views.ts'
+} from '../../../src/node/mesh-settings/views.ts'
 
 const shown: ReadonlyArray<readonly [key: string, value: string]> = [
   ['alerts.receivers', 'slack https://hooks.example.com/…'],

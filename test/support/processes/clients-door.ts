@@ -6,7 +6,7 @@ import { execFile } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DuckDBInstance } from '@duckdb/node-api'
-import { CERTIFICATE, CERTIFICATE_KEY } from '../../integration/operations/loopback-certificate.ts'
+import { CERTIFICATE, CERTIFICATE_KEY } from '../../integration/servers/loopback-certificate.ts'
 import { type CommandResult, type NodeProcess, TestMesh, until } from './nodes.ts'
 import { postgresBin, TestServer } from './postgres.ts'
 

@@ -7,7 +7,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { callControl, callControlOnce } from '../../../src/client/control.ts'
+import { callControl, callControlOnce } from '../../../src/base/control/control-client.ts'
 import {
   connect,
   type Client,

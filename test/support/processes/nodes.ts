@@ -7,8 +7,8 @@ import { copyFile, mkdir, mkdtemp, open, readFile, rm, writeFile } from 'node:fs
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { addKey, generateKey } from '../../../src/adapters/files/keyring.ts'
-import { callControlOnce } from '../../../src/client/control.ts'
+import { addKey, generateKey } from '../../../src/mesh/membership/keys/keyring-file.ts'
+import { callControlOnce } from '../../../src/base/control/control-client.ts'
 import {
   type ControlRequest,
   type EventView,
@@ -18,7 +18,7 @@ import {
   type MemberView,
   type NodesView,
   type NodeStatusView,
-} from '../../../src/wire/control/control.ts'
+} from '../../../src/node/control/control.ts'
 
 const rdbPath = fileURLToPath(new URL('../../../bin/rdb.js', import.meta.url))
 

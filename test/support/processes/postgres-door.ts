@@ -1,20 +1,20 @@
 /** PostgreSQL's protocol in front of one engine without a node, and a client that speaks it raw. */
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
-import { openPostgres } from '../../../src/adapters/postgres/open-postgres.ts'
-import type { PostgresEngine } from '../../../src/adapters/postgres/engine-options.ts'
-import type { NodeInspection } from '../../../src/node/observe/inspection.ts'
-import type { LinkSource } from '../../../src/operations/postgres-server/relay/link-source.ts'
-import { RelaySession } from '../../../src/operations/postgres-server/relay/relay-session.ts'
-import { StatementAccess } from '../../../src/operations/postgres-server/relay/statement-access.ts'
-import type { ClientOutput } from '../../../src/operations/postgres-server/session.ts'
+import { openPostgres } from '../../../src/engines/postgres/open-postgres.ts'
+import type { PostgresEngine } from '../../../src/engines/postgres/engine-options.ts'
+import type { NodeInspection } from '../../../src/monitoring/inspection.ts'
+import type { LinkSource } from '../../../src/servers/postgres/relay/link-source.ts'
+import { RelaySession } from '../../../src/servers/postgres/relay/relay-session.ts'
+import { StatementAccess } from '../../../src/servers/postgres/relay/statement-access.ts'
+import type { ClientOutput } from '../../../src/servers/postgres/session.ts'
 import {
   ClientMessages,
   readStartupPacket,
   type StartupPacket,
-} from '../../../src/wire/postgres/client-messages.ts'
-import { ServerMessages } from '../../../src/wire/postgres/server-messages.ts'
-import type { EventView } from '../../../src/wire/control/control.ts'
+} from '../../../src/servers/postgres/wire/client-messages.ts'
+import { ServerMessages } from '../../../src/servers/postgres/wire/server-messages.ts'
+import type { EventView } from '../../../src/node/control/control.ts'
 import { silentLog } from '../log.ts'
 import { client, readServerMessages } from '../postgres-messages.ts'
 

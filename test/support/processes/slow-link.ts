@@ -9,11 +9,11 @@ import {
   type Server,
   type Socket,
 } from 'node:net'
-import { SocketByteStream } from '../../../src/adapters/local/socket-byte-stream.ts'
-import { QueryConnections } from '../../../src/query/client/connections.ts'
-import type { Compression } from '../../../src/query/compression.ts'
-import { QueryServer } from '../../../src/query/server/server.ts'
-import type { QueryHandler } from '../../../src/query/types.ts'
+import { SocketByteStream } from '../../../src/base/streams/socket-byte-stream.ts'
+import { QueryConnections } from '../../../src/query-protocol/client/connections.ts'
+import type { Compression } from '../../../src/query-protocol/compression.ts'
+import { QueryServer } from '../../../src/query-protocol/server/server.ts'
+import type { QueryHandler } from '../../../src/query-protocol/types.ts'
 
 const tickMs = 5
 

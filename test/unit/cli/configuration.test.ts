@@ -2,16 +2,16 @@ import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { openDataFolder } from '../../../src/adapters/files/data-folder.ts'
+import { openDataFolder } from '../../../src/base/files/data-folder.ts'
 import type { DetachedStart } from '../../../src/cli/node-process/daemon.ts'
-import { MeshError } from '../../../src/errors.ts'
+import { MeshError } from '../../../src/base/errors.ts'
 import type {
   ControlRequest,
   MeasurementView,
   RegistryProgress,
   RegistryView,
   RoutingConfigView,
-} from '../../../src/wire/control/control.ts'
+} from '../../../src/node/control/control.ts'
 import { differingOrders } from '../../support/differing-copies.ts'
 import { type FakeOptions, FakeProcess, type Outcome } from './fake-context.ts'
 

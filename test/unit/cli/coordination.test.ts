@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import type { GroupView } from '../../../src/wire/control/coordination-views.ts'
+import type { GroupView } from '../../../src/coordination/views.ts'
 import { FakeProcess } from './fake-context.ts'
 
 const voter = { isUp: true, isLeader: false, isLocal: false }

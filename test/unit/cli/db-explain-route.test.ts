@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest'
-import { parseControlRequest } from '../../../src/adapters/local/control-request.ts'
-import { typed } from '../../../src/core/values/query-value.ts'
-import { parametersFromTexts } from '../../../src/wire/control/values.ts'
-import { MeshError } from '../../../src/errors.ts'
+import { parseControlRequest } from '../../../src/node/control/control-request.ts'
+import { typed } from '../../../src/query-protocol/core/query-value.ts'
+import { parametersFromTexts } from '../../../src/query-protocol/wire/json-values.ts'
+import { MeshError } from '../../../src/base/errors.ts'
 import type {
   ControlRequest,
   ExplainCandidateView,
   ExplainView,
-} from '../../../src/wire/control/control.ts'
+} from '../../../src/node/control/control.ts'
 import { FakeProcess } from './fake-context.ts'
 
 const local: ExplainCandidateView = {

@@ -1,12 +1,12 @@
 import { describe, expect, it, vi } from 'vitest'
-import { typed } from '../../../src/core/values/query-value.ts'
+import { typed } from '../../../src/query-protocol/core/query-value.ts'
 import { ClientQueryResult } from '../../../src/client/query-result.ts'
-import { MeshError } from '../../../src/errors.ts'
+import { MeshError } from '../../../src/base/errors.ts'
 import {
   encodeColumnsBatch,
   encodeColumnsHeader,
-} from '../../../src/wire/results/columns-format.ts'
-import { field, fixed, texts } from '../wire/results/sample-columns.ts'
+} from '../../../src/query-protocol/results/columns-format.ts'
+import { field, fixed, texts } from '../query-protocol/results/sample-columns.ts'
 import { FakeProcess, fakeResult, type Outcome, forwardRoute, localRoute } from './fake-context.ts'
 
 const columns = [

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { MeshError } from '../../../src/errors.ts'
-import type { TableReport } from '../../../src/ports/data-tables.ts'
+import { MeshError } from '../../../src/base/errors.ts'
+import type { TableReport } from '../../../src/engines/file-tables.ts'
 import { FakeProcess, fakeResult, type Outcome } from './fake-context.ts'
 
 const orders: TableReport = {

@@ -16,13 +16,13 @@ import type {
   StopSignal,
   TextOutput,
 } from '../../../src/cli/context.ts'
-import type { ClientMessages } from '../../../src/client/message-types.ts'
+import type { ClientMessages } from '../../../src/mesh/messages/types.ts'
 import { OutputClosed } from '../../../src/cli/context.ts'
 import { run } from '../../../src/cli/program.ts'
-import { MeshError } from '../../../src/errors.ts'
-import type { QueryTrailer, RouteReport } from '../../../src/query/types.ts'
-import type { ControlRequest } from '../../../src/wire/control/control.ts'
-import type { ResultColumn, ResultValue } from '../../../src/wire/results/types.ts'
+import { MeshError } from '../../../src/base/errors.ts'
+import type { QueryTrailer, RouteReport } from '../../../src/query-protocol/types.ts'
+import type { ControlRequest } from '../../../src/node/control/control.ts'
+import type { ResultColumn, ResultValue } from '../../../src/query-protocol/results/types.ts'
 
 export interface FakeOutput extends TextOutput {
   text(): string

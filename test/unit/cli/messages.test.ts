@@ -4,8 +4,8 @@ import type {
   ClientMessages,
   MessageHandler,
   ReceivedMessage,
-} from '../../../src/client/message-types.ts'
-import { MeshError } from '../../../src/errors.ts'
+} from '../../../src/mesh/messages/types.ts'
+import { MeshError } from '../../../src/base/errors.ts'
 import { FakeProcess } from './fake-context.ts'
 
 const received = (type: string, body: unknown): ReceivedMessage<never> => ({

@@ -6,7 +6,7 @@ import type {
   MemberView,
   NodesView,
   NodeStatusView,
-} from '../../../src/wire/control/control.ts'
+} from '../../../src/node/control/control.ts'
 import { FakeProcess } from './fake-context.ts'
 
 const nowWallMs = Date.UTC(2026, 0, 1, 12, 0, 10)

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { MeshError } from '../../../src/errors.ts'
+import { MeshError } from '../../../src/base/errors.ts'
 import type {
   LeavingView,
   MeshReachabilityView,
@@ -7,7 +7,7 @@ import type {
   PathView,
   ReachabilityView,
   RttView,
-} from '../../../src/wire/control/control.ts'
+} from '../../../src/node/control/control.ts'
 import { FakeProcess } from './fake-context.ts'
 
 const nowWallMs = Date.UTC(2026, 0, 1, 12, 0, 10)

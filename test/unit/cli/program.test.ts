@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { MeshError } from '../../../src/errors.ts'
+import { MeshError } from '../../../src/base/errors.ts'
 import { FakeProcess } from './fake-context.ts'
 
 describe('rdb', () => {

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { MeshError } from '../../../src/errors.ts'
-import type { MeshSettingsView, MeshSettingView } from '../../../src/wire/control/settings-views.ts'
+import { MeshError } from '../../../src/base/errors.ts'
+import type { MeshSettingsView, MeshSettingView } from '../../../src/node/mesh-settings/views.ts'
 import { FakeProcess } from './fake-context.ts'
 
 const timezone = process.env['TZ']

@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest'
 import type { Parts, RunningNode } from '../../../src/cli/context.ts'
-import { MeshError } from '../../../src/errors.ts'
+import { MeshError } from '../../../src/base/errors.ts'
 import type { NodeOptions } from '../../../src/node/config/options.ts'
 import { FakeProcess } from './fake-context.ts'
 

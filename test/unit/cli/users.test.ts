@@ -2,12 +2,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { loadUsers } from '../../../src/adapters/files/users.ts'
-import { MeshError } from '../../../src/errors.ts'
-import {
-  createVerifier,
-  readVerifier,
-} from '../../../src/operations/postgres-server/login/scram.ts'
+import { loadUsers } from '../../../src/servers/access/users/users-file.ts'
+import { MeshError } from '../../../src/base/errors.ts'
+import { createVerifier, readVerifier } from '../../../src/servers/postgres/login/scram.ts'
 import { type FakeOptions, FakeProcess } from './fake-context.ts'
 
 let dataDir = ''

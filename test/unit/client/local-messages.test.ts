@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, it, vi } from 'vitest'
-import { LocalMessages } from '../../../src/client/local-messages.ts'
+import { LocalMessages } from '../../../src/mesh/messages/client-messages.ts'
 import type {
   MessageHandler,
   NodeMessages,
   ReceivedMessage,
-} from '../../../src/client/message-types.ts'
-import type { ByteStream } from '../../../src/ports/peer-streams.ts'
-import { serveProgram } from '../../../src/node/messages/local-programs.ts'
+} from '../../../src/mesh/messages/types.ts'
+import type { ByteStream } from '../../../src/base/streams/streams.ts'
+import { serveProgram } from '../../../src/mesh/messages/local-programs.ts'
 import { memoryStreamPair } from '../../support/memory-byte-stream.ts'
 
 /** A fake node that can end and return, and whose other programs may have handlers. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { type AskedNode, explainLoss, explainLossOf } from '../../../src/client/node-loss.ts'
-import { MeshError } from '../../../src/errors.ts'
-import type { QueryResponse } from '../../../src/query/types.ts'
+import { MeshError } from '../../../src/base/errors.ts'
+import type { QueryResponse } from '../../../src/query-protocol/types.ts'
 
 const node: AskedNode = {
   lossText: 'the node at d ended',

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
 import { runTransaction } from '../../../src/client/transaction.ts'
 import type { TransactionOptions } from '../../../src/client/types.ts'
-import type { QueryRequest } from '../../../src/query/types.ts'
-import { encodeColumnsHeader } from '../../../src/wire/results/columns-format.ts'
+import type { QueryRequest } from '../../../src/query-protocol/types.ts'
+import { encodeColumnsHeader } from '../../../src/query-protocol/results/columns-format.ts'
 import { respond } from '../../support/query-plane.ts'
 
 async function sentBy(options: TransactionOptions): Promise<string[]> {

@@ -1,9 +1,12 @@
 import { describe, expect, it } from 'vitest'
-import { parseRoutingOptions } from '../../../src/core/routing/options.ts'
-import { createScoringStrategy } from '../../../src/core/routing/strategies/scoring.ts'
-import type { RankContext, RoutingStrategy } from '../../../src/core/routing/strategies/strategy.ts'
-import type { PeerView } from '../../../src/core/routing/types.ts'
-import { createRandom } from '../../../src/core/time/random.ts'
+import { parseRoutingOptions } from '../../../src/queries/routing/core/options.ts'
+import { createScoringStrategy } from '../../../src/queries/routing/core/strategies/scoring.ts'
+import type {
+  RankContext,
+  RoutingStrategy,
+} from '../../../src/queries/routing/core/strategies/strategy.ts'
+import type { PeerView } from '../../../src/queries/routing/core/types.ts'
+import { createRandom } from '../../../src/base/core/random.ts'
 import { checkedStrategy } from '../../../src/node/plugins.ts'
 import { strategyContract } from '../../contract/strategy.ts'
 

@@ -1,8 +1,8 @@
 /** `rdb db:explain-route`: the routing decision for a query, without running it. */
 import type { Command } from 'commander'
-import { MeshError } from '../../../errors.ts'
-import { CONTROL_LINE_BYTES_MAX, type ExplainView } from '../../../wire/control/control.ts'
-import { parametersToTexts } from '../../../wire/control/values.ts'
+import { MeshError } from '../../../base/errors.ts'
+import { CONTROL_LINE_BYTES_MAX, type ExplainView } from '../../../node/control/control.ts'
+import { parametersToTexts } from '../../../query-protocol/wire/json-values.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { explainTable } from '../../output/explain-table.ts'

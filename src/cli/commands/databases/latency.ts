@@ -2,12 +2,12 @@
 import { writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { MeshError } from '../../../errors.ts'
+import { MeshError } from '../../../base/errors.ts'
 import {
   LATENCY_HOURS_MAX,
   LATENCY_HOURS_MIN,
   type LatencyView,
-} from '../../../wire/control/control.ts'
+} from '../../../node/control/control.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { latencyTable } from '../../output/latency-table.ts'

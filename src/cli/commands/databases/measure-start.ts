@@ -2,15 +2,15 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { isUrl } from '../../../adapters/postgres/connections/connection-target.ts'
-import { MeshError } from '../../../errors.ts'
+import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
+import { MeshError } from '../../../base/errors.ts'
 import { OPTION_TABLE } from '../../../node/config/table.ts'
-import { maskPasswords, writeDuration } from '../../../node/config/values.ts'
+import { maskPasswords, writeDuration } from '../../../base/options/values.ts'
 import type {
   DatabaseEntry,
   MeasurementView,
   RoutingConfigView,
-} from '../../../wire/control/control.ts'
+} from '../../../node/control/control.ts'
 import { nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { intervalFlag } from '../../flag-values.ts'
@@ -172,7 +172,7 @@ async function start(
 ): Promise<boolean> {
   const [{ loadNodeConfiguration }, { ConfigFile }] = await Promise.all([
     import('../../../node/config/options.ts'),
-    import('../../../adapters/files/config-file.ts'),
+    import('../../../node/config/config-file.ts'),
   ])
   const { env, cwd } = context
   const startFlags = startFlagsOf(startArgs, 'after --')

@@ -1,12 +1,12 @@
 /** `rdb db:register` and `rdb db:unregister`: which databases the local node serves. */
 import { resolve } from 'node:path'
 import { Option, type Command } from 'commander'
-import { isUrl } from '../../../adapters/postgres/connections/connection-target.ts'
-import { STRATEGY_NAMES } from '../../../core/routing/strategies/registry.ts'
-import { MeshError } from '../../../errors.ts'
-import type { DatabaseFields } from '../../../node/config/database-settings.ts'
-import { readNumber } from '../../../node/config/values.ts'
-import type { DatabaseEntry, RegistryView } from '../../../wire/control/control.ts'
+import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
+import { STRATEGY_NAMES } from '../../../queries/routing/core/strategies/registry.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { DatabaseFields } from '../../../node/mesh-settings/database-settings.ts'
+import { readNumber } from '../../../base/options/values.ts'
+import type { DatabaseEntry, RegistryView } from '../../../node/control/control.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import {

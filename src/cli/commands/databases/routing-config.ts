@@ -1,14 +1,14 @@
 /** `rdb db:routing:config`: the thresholds, strategy and ping interval of a database. */
 import type { Command } from 'commander'
-import { STRATEGY_NAMES } from '../../../core/routing/strategies/registry.ts'
-import { writeDuration } from '../../../node/config/values.ts'
-import { MeshError } from '../../../errors.ts'
-import type { DatabaseFields } from '../../../node/config/database-settings.ts'
+import { STRATEGY_NAMES } from '../../../queries/routing/core/strategies/registry.ts'
+import { writeDuration } from '../../../base/options/values.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { DatabaseFields } from '../../../node/mesh-settings/database-settings.ts'
 import type {
   MeshSettingsView,
   RoutingChange,
   RoutingConfigView,
-} from '../../../wire/control/control.ts'
+} from '../../../node/control/control.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import {

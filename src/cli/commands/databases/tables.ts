@@ -1,9 +1,9 @@
 /** `rdb db:tables`: the tables of a database, and what was noticed in their files. */
 import type { Command } from 'commander'
 import type { Client } from '../../../client/types.ts'
-import { MeshError } from '../../../errors.ts'
-import { didYouMean } from '../../../node/config/suggestion.ts'
-import type { TableReport } from '../../../ports/data-tables.ts'
+import { MeshError } from '../../../base/errors.ts'
+import { didYouMean } from '../../../base/options/suggestion.ts'
+import type { TableReport } from '../../../engines/file-tables.ts'
 import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import type { LocalNode } from '../../node-process/local-node.ts'

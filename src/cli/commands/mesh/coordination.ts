@@ -1,7 +1,7 @@
 /** `rdb coordination:…` and `rdb leader`: manage the coordination group of the mesh. */
 import type { Command } from 'commander'
-import { MeshError } from '../../../errors.ts'
-import type { EtcdView, GroupView } from '../../../wire/control/coordination-views.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { EtcdView, GroupView } from '../../../coordination/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { counted, formatAddress, listed } from '../../output/format.ts'

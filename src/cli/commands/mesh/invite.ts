@@ -1,11 +1,14 @@
 /** `rdb invite` and `rdb join`: bring nodes together without copying keys by hand. */
 import type { Command } from 'commander'
-import { INVITATION_MS_MAX, INVITATION_MS_MIN } from '../../../core/keyring/invitations.ts'
-import { MeshError } from '../../../errors.ts'
-import type { InvitationView, JoinView } from '../../../wire/control/control.ts'
+import {
+  INVITATION_MS_MAX,
+  INVITATION_MS_MIN,
+} from '../../../mesh/membership/joining/core/invitations.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { InvitationView, JoinView } from '../../../node/control/control.ts'
 import { jsonText, nodeCommand, viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
-import { writeDuration } from '../../../node/config/values.ts'
+import { writeDuration } from '../../../base/options/values.ts'
 import { durationFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../node-process/local-node.ts'
 import { counted, formatAddress, formatDuration } from '../../output/format.ts'

@@ -1,10 +1,15 @@
 /** `rdb keys:…`: the cluster keys that let nodes into the mesh. */
 import { join } from 'node:path'
 import type { Command } from 'commander'
-import { addKey, generateKey, listKeys, loadKeyring } from '../../../adapters/files/keyring.ts'
-import { MeshError } from '../../../errors.ts'
-import type { ControlRequest, KeysMemberView, KeysView } from '../../../wire/control/control.ts'
-import { keyFingerprint } from '../../../wire/cluster/cluster.ts'
+import {
+  addKey,
+  generateKey,
+  listKeys,
+  loadKeyring,
+} from '../../../mesh/membership/keys/keyring-file.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { ControlRequest, KeysMemberView, KeysView } from '../../../node/control/control.ts'
+import { keyFingerprint } from '../../../mesh/transport/cluster.ts'
 import { jsonText, nodeCommand, type NodeFlags, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import type { LocalNode } from '../../node-process/local-node.ts'

@@ -1,6 +1,6 @@
 /** `rdb members` and `rdb members:force-leave`. */
 import type { Command } from 'commander'
-import type { EventView, ForceLeaveView, MemberView } from '../../../wire/control/control.ts'
+import type { EventView, ForceLeaveView, MemberView } from '../../../node/control/control.ts'
 import { jsonText, nodeCommand, viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import {

@@ -1,9 +1,9 @@
 /** `rdb message:send`, `message:request`, `message:broadcast` and `message:listen`. */
 import { type Command, Option } from 'commander'
-import type { MessageHandler, ReceivedMessage } from '../../../client/message-types.ts'
+import type { MessageHandler, ReceivedMessage } from '../../../mesh/messages/types.ts'
 import type { Client } from '../../../client/types.ts'
-import type { Priority } from '../../../core/routing/types.ts'
-import { MeshError } from '../../../errors.ts'
+import type { Priority } from '../../../queries/routing/core/types.ts'
+import { MeshError } from '../../../base/errors.ts'
 import { nodeCommand, type NodeFlags } from '../../command.ts'
 import { type CliContext, Exit, type TextOutput } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'

@@ -1,11 +1,11 @@
 /** `rdb reachability`: which members the local node reaches, and how to repair a degraded path. */
 import type { Command } from 'commander'
-import type { PathFinding } from '../../../core/membership/types.ts'
+import type { PathFinding } from '../../../mesh/membership/core/types.ts'
 import type {
   MeshReachabilityView,
   PathView,
   ReachabilityView,
-} from '../../../wire/control/control.ts'
+} from '../../../node/control/control.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, Style, TextOutput } from '../../context.ts'
 import { counted, formatAge, formatCount, formatDuration } from '../../output/format.ts'

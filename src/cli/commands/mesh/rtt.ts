@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { RttView } from '../../../wire/control/control.ts'
+import type { RttView } from '../../../node/control/control.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import { counted, formatCount, formatDuration, formatPercent } from '../../output/format.ts'

@@ -1,7 +1,7 @@
 /** `rdb settings:…`: changes the settings that all nodes of the mesh share. */
 import type { Command } from 'commander'
-import { MeshError } from '../../../errors.ts'
-import type { MeshSettingsView, SettingChangeView } from '../../../wire/control/settings-views.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { MeshSettingsView, SettingChangeView } from '../../../node/mesh-settings/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import { formatMoment } from '../../output/format.ts'

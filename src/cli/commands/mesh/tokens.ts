@@ -6,9 +6,9 @@ import {
   type HttpToken,
   loadHttpTokens,
   saveHttpTokens,
-} from '../../../adapters/files/http-tokens.ts'
-import { MeshError } from '../../../errors.ts'
-import { databaseNameForm, labelForm } from '../../../wire/control/name-forms.ts'
+} from '../../../servers/access/tokens/tokens-file.ts'
+import { MeshError } from '../../../base/errors.ts'
+import { databaseNameForm, labelForm } from '../../../base/name-forms.ts'
 import { jsonText, nodeCommand, type NodeFlags, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import type { LocalNode } from '../../node-process/local-node.ts'

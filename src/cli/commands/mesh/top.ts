@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { Option, type Command } from 'commander'
-import type { EventView, MemberView, NodeStatusView } from '../../../wire/control/control.ts'
+import type { EventView, MemberView, NodeStatusView } from '../../../node/control/control.ts'
 import { addNodeOptions, addHelp, findDataDir, jsonText, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'

@@ -1,14 +1,18 @@
 /** `rdb users:…`: users of PostgreSQL clients, whom every node of the mesh knows. */
 import { randomBytes } from 'node:crypto'
 import type { Command } from 'commander'
-import { makeFolder } from '../../../adapters/files/keyring.ts'
-import { loadUsers, saveUsers } from '../../../adapters/files/users.ts'
-import type { Allowed } from '../../../core/permissions/allowed.ts'
-import { applyUserCommand, type UserCommand } from '../../../core/users/commands.ts'
-import { presentUsers, USER_DATABASES_MAX, type Users } from '../../../core/users/users.ts'
-import { MeshError } from '../../../errors.ts'
-import type { UserChangeView } from '../../../wire/control/control.ts'
-import { databaseNameForm, labelForm } from '../../../wire/control/name-forms.ts'
+import { makeFolder } from '../../../mesh/membership/keys/keyring-file.ts'
+import { loadUsers, saveUsers } from '../../../servers/access/users/users-file.ts'
+import type { Allowed } from '../../../base/core/allowed.ts'
+import { applyUserCommand, type UserCommand } from '../../../servers/access/users/core/commands.ts'
+import {
+  presentUsers,
+  USER_DATABASES_MAX,
+  type Users,
+} from '../../../servers/access/users/core/users.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { UserChangeView } from '../../../node/control/control.ts'
+import { databaseNameForm, labelForm } from '../../../base/name-forms.ts'
 import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import { type PasswordFlags, readNewPassword } from '../../new-password.ts'
@@ -127,8 +131,7 @@ async function readVerifier(
   flags: PasswordFlags,
   { context, node }: { readonly context: CliContext; readonly node: LocalNode },
 ): Promise<string> {
-  const { verifierOfPassword } =
-    await import('../../../operations/postgres-server/login/password.ts')
+  const { verifierOfPassword } = await import('../../../servers/postgres/login/password.ts')
   return verifierOfPassword(await readNewPassword(name, flags, context, node.signal))
 }
 

@@ -1,18 +1,18 @@
 /** `rdb doctor`: checks the host, the configuration, the data folder and the mesh. */
 import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
-import type { StartFile } from '../../../adapters/files/start-file.ts'
-import { MeshError } from '../../../errors.ts'
+import type { StartFile } from '../../../node/restarts/start-file.ts'
+import { MeshError } from '../../../base/errors.ts'
 import type { NodeOptions, OptionSources } from '../../../node/config/options.ts'
 import { CONFIG_ENV } from '../../../node/config/table.ts'
-import { softwareVersion } from '../../../node/version.ts'
-import type { TableReport } from '../../../ports/data-tables.ts'
+import { softwareVersion } from '../../../base/version.ts'
+import type { TableReport } from '../../../engines/file-tables.ts'
 import type {
   KeysView,
   MemberView,
   NodeStatusView,
   ReachabilityView,
-} from '../../../wire/control/control.ts'
+} from '../../../node/control/control.ts'
 import { dataDirOf, viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import { fail, type Finding, type Level, ok } from '../../doctor/finding.ts'
@@ -108,7 +108,7 @@ async function startFindings(
   options: NodeOptions,
   { isRunning }: { readonly isRunning: boolean },
 ): Promise<Finding[]> {
-  const { checkStart } = await import('../../../operations/check-start.ts')
+  const { checkStart } = await import('../../../node/check-start.ts')
   const problems = await checkStart(options, { connects: !isRunning })
   const findings = problems.map(({ area, isRefusal, text, nextStep }): Finding => ({
     area,

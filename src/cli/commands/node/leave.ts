@@ -1,8 +1,8 @@
 /** `rdb stop`, `rdb leave` and `rdb db:measure:stop`: stops the local node gracefully. */
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
-import { MeshError } from '../../../errors.ts'
-import type { LeavingView, NodeStatusView } from '../../../wire/control/control.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { LeavingView, NodeStatusView } from '../../../node/control/control.ts'
 import { jsonText, nodeCommand, type NodeFlags, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'

@@ -1,10 +1,10 @@
 /** Shows the progress of a rolling restart, even while the local node restarts. */
 import { setTimeout as delay } from 'node:timers/promises'
-import { MeshError } from '../../../errors.ts'
-import type { RollingRestartView } from '../../../wire/control/control.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { RollingRestartView } from '../../../node/control/control.ts'
 import type { CliContext, Style, TextOutput } from '../../context.ts'
 import type { LocalNode } from '../../node-process/local-node.ts'
-import { writeDuration } from '../../../node/config/values.ts'
+import { writeDuration } from '../../../base/options/values.ts'
 import { counted, formatAge, formatDuration } from '../../output/format.ts'
 import { drawTable } from '../../output/table.ts'
 

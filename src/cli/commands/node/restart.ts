@@ -1,7 +1,7 @@
 /** `rdb restart`: restarts the local node, or all nodes one after the other. */
 import type { Command } from 'commander'
-import { MeshError } from '../../../errors.ts'
-import type { RestartStep, RollingRestartView } from '../../../wire/control/control.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { RestartStep, RollingRestartView } from '../../../node/control/control.ts'
 import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
 import { type CliContext, Exit } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'

@@ -1,6 +1,6 @@
 import { Option, type Command } from 'commander'
 import { addHelp, addNodeOptions, findDataDir, type NodeFlags } from '../../command.ts'
-import type { DecimalForm } from '../../../wire/results/types.ts'
+import type { DecimalForm } from '../../../query-protocol/results/types.ts'
 import { type CliContext, Exit } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
 import { decimalsOption, type OutputFormat } from '../../query/result-writer.ts'

@@ -1,8 +1,8 @@
 /** `rdb start --background`: starts a node that outlives the command. */
-import { isUrl } from '../../../adapters/postgres/connections/connection-target.ts'
-import { inspectDatabasePath } from '../../../engine/database-path.ts'
+import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
+import { inspectDatabasePath } from '../../../engines/duckdb/database-path.ts'
 import { loadNodeConfiguration } from '../../../node/config/options.ts'
-import type { NodeStatusView } from '../../../wire/control/control.ts'
+import type { NodeStatusView } from '../../../node/control/control.ts'
 import type { CliContext } from '../../context.ts'
 import { interruptible, LocalNode } from '../../node-process/local-node.ts'
 import { argsOf, nodeLogName } from '../../node-process/start-file.ts'

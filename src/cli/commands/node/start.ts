@@ -1,13 +1,13 @@
 /** `rdb start`: runs a node until it is stopped by a signal or by `rdb leave`. */
 import { flushCompileCache } from 'node:module'
 import { Command, Help, Option } from 'commander'
-import { MeshError } from '../../../errors.ts'
+import { MeshError } from '../../../base/errors.ts'
 import {
   BASIC_OPTIONS,
   OPTION_TABLE,
   type Option as NodeOption,
 } from '../../../node/config/table.ts'
-import type { Log } from '../../../ports/log.ts'
+import type { Log } from '../../../base/log.ts'
 import { addHelp } from '../../command.ts'
 import {
   type CliContext,
@@ -140,10 +140,10 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
   ] = await Promise.all([
     import('../../../node/config/options.ts'),
     import('../../node-process/logger.ts'),
-    import('../../../adapters/system/buffer-collection.ts'),
-    import('../../../adapters/system/heap-growth.ts'),
+    import('../../../base/process/buffer-collection.ts'),
+    import('../../../base/process/heap-growth.ts'),
     import('../../node-process/start-file.ts'),
-    import('../../../adapters/system/service-manager.ts'),
+    import('../../../base/process/service-manager.ts'),
     import('../../node-process/hang-up.ts'),
     import('../../node-process/restarter.ts'),
   ])

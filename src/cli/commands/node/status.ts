@@ -1,6 +1,6 @@
 /** `rdb status`: the local node, its load, its view of the mesh and its counters. */
 import type { Command } from 'commander'
-import type { NodeStatusView, RollingRestartView } from '../../../wire/control/control.ts'
+import type { NodeStatusView, RollingRestartView } from '../../../node/control/control.ts'
 import { viewCommand } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import {

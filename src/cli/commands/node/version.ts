@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import { softwareVersion } from '../../../node/version.ts'
-import { wireVersion } from '../../../wire/cluster/cluster.ts'
+import { softwareVersion } from '../../../base/version.ts'
+import { wireVersion } from '../../../mesh/transport/cluster.ts'
 import { addHelp, jsonText } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import type { MemberView } from '../../../../src/wire/control/control.ts'
-import { MeshError } from '../../../../src/errors.ts'
+import type { MemberView } from '../../../../src/node/control/control.ts'
+import { MeshError } from '../../../../src/base/errors.ts'
 import { FakeProcess, type FakeOptions } from '../fake-context.ts'
 
 const members = [

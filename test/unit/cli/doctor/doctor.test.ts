@@ -3,7 +3,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { addKey } from '../../../../src/adapters/files/keyring.ts'
+import { addKey } from '../../../../src/mesh/membership/keys/keyring-file.ts'
 import type { Finding } from '../../../../src/cli/doctor/finding.ts'
 import { examineFolder } from '../../../../src/cli/doctor/folder-checks.ts'
 import { udpBufferFinding, yearFinding } from '../../../../src/cli/doctor/host-checks.ts'
@@ -20,7 +20,7 @@ import type {
   MemberView,
   NodeStatusView,
   ReachabilityView,
-} from '../../../../src/wire/control/control.ts'
+} from '../../../../src/node/control/control.ts'
 import { FakeProcess } from '../fake-context.ts'
 
 let folder: string

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { parquetFindings, tableFindings } from '../../../../src/cli/doctor/table-checks.ts'
-import type { TableReport } from '../../../../src/ports/data-tables.ts'
+import type { TableReport } from '../../../../src/engines/file-tables.ts'
 
 let folder: string
 beforeEach(async () => {

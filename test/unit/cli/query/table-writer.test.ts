@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { displayWidth } from '../../../../src/cli/output/display-width.ts'
 import { writeTable } from '../../../../src/cli/query/table-writer.ts'
-import type { ResultColumn, ResultValue } from '../../../../src/wire/results/types.ts'
+import type { ResultColumn, ResultValue } from '../../../../src/query-protocol/results/types.ts'
 import { FakeProcess, fakeResult } from '../fake-context.ts'
 
 const id = { name: 'id', type: 'BIGINT' }

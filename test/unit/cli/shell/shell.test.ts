@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { QueryResult } from '../../../../src/client/types.ts'
-import { MeshError } from '../../../../src/errors.ts'
+import { MeshError } from '../../../../src/base/errors.ts'
 import { fakeResult, FakeProcess, forwardRoute } from '../fake-context.ts'
 
 const numbers = (...values: number[]): QueryResult =>

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { MeshError } from '../../../../src/errors.ts'
+import { MeshError } from '../../../../src/base/errors.ts'
 import {
   loadNodeOptions,
   parseNodeOptions,

@@ -1,14 +1,14 @@
 import { describe, expect, it } from 'vitest'
-import type { ConfigTree } from '../../../../src/adapters/files/config-file.ts'
-import { abandonedWork } from '../../../../src/adapters/system/abandoned-work.ts'
-import { MeshError } from '../../../../src/errors.ts'
+import type { ConfigTree } from '../../../../src/node/config/config-file.ts'
+import { abandonedWork } from '../../../../src/base/process/abandoned-work.ts'
+import { MeshError } from '../../../../src/base/errors.ts'
 import {
   DatabaseRegistry,
   type DatabaseRegistryNeeds,
 } from '../../../../src/node/control/database-registry.ts'
-import { EngineUses } from '../../../../src/node/engines/uses.ts'
-import type { QueryEngine } from '../../../../src/ports/query-engine.ts'
-import type { RegistryProgress } from '../../../../src/wire/control/configuration-views.ts'
+import { EngineUses } from '../../../../src/databases/local/uses.ts'
+import type { QueryEngine } from '../../../../src/engines/engine.ts'
+import type { RegistryProgress } from '../../../../src/node/control/views.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 import { collect } from '../../../support/collect.ts'
 import { createRecordingLog } from '../../../support/log.ts'

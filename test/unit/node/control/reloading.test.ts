@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { ConfigFile } from '../../../../src/adapters/files/config-file.ts'
+import { ConfigFile } from '../../../../src/node/config/config-file.ts'
 import {
   loadNodeConfiguration,
   type NodeConfiguration,

@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest'
-import { parseControlRequest } from '../../../../src/adapters/local/control-request.ts'
+import { parseControlRequest } from '../../../../src/node/control/control-request.ts'
 import {
   createControlService,
   type ControlServiceNeeds,
 } from '../../../../src/node/control/service.ts'
-import { eventText } from '../../../../src/node/observe/event-text.ts'
-import { recordView } from '../../../../src/node/observe/views.ts'
+import { eventText } from '../../../../src/monitoring/events/event-text.ts'
+import { recordView } from '../../../../src/monitoring/views.ts'
 import type {
   ControlRequest,
   MemberEventView,
   MemberView,
-} from '../../../../src/wire/control/control.ts'
+} from '../../../../src/node/control/control.ts'
 import { createTestRecord } from '../../../support/member-records.ts'
 
 const member = (name: string, changes: Partial<MemberView> = {}): MemberView => ({

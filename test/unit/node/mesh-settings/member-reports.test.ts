@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { MeshError } from '../../../../src/errors.ts'
+import { MeshError } from '../../../../src/base/errors.ts'
 import { MemberReports } from '../../../../src/node/mesh-settings/member-reports.ts'
 
 it('names the members whose version has no settings of the mesh', async () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { type EtcdTarget, readEtcdUrl } from '../../../../src/adapters/etcd/target.ts'
+import { type EtcdTarget, readEtcdUrl } from '../../../../src/coordination/etcd/target.ts'
 import { settingsSource, type SourceParts } from '../../../../src/node/mesh-settings/source.ts'
 
 function sourceOf(url: string | null, cluster = 'shop', replaced: readonly string[] = []) {

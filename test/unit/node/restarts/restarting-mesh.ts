@@ -1,7 +1,7 @@
 /** Nodes in one process that restart each other, with agreement in memory and a virtual clock. */
 import { generateKeyPairSync, type KeyObject } from 'node:crypto'
-import type { RestartPlan } from '../../../../src/core/restarts/plan.ts'
-import { Leases } from '../../../../src/node/coordination/leases.ts'
+import type { RestartPlan } from '../../../../src/node/restarts/core/plan.ts'
+import { Leases } from '../../../../src/coordination/leases/leases.ts'
 import { AgreedPlan } from '../../../../src/node/restarts/agreed-plan.ts'
 import { Conductor } from '../../../../src/node/restarts/conductor.ts'
 import { OwnRestart, type Restarter } from '../../../../src/node/restarts/own-restart.ts'

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, it } from 'vitest'
-import type { RestartPlan } from '../../../../src/core/restarts/plan.ts'
+import type { RestartPlan } from '../../../../src/node/restarts/core/plan.ts'
 import {
   decodeRestartPlan,
   encodeRestartPlan,
   RESTART_KEY,
-} from '../../../../src/wire/cluster/restart-plan.ts'
+} from '../../../../src/node/restarts/wire/restart-plan.ts'
 import { RestartingMesh } from './restarting-mesh.ts'
 
 const options = { nodes: null, pauseMs: 1_000, awayMsMax: 30_000, isUpgrade: false } as const

@@ -1,0 +1,195 @@
+/** Calls to the local node over `/reedbase/control/1.0`. */
+import { setTimeout as delay } from 'node:timers/promises'
+import { isDataFolderLocked } from '../files/data-folder.ts'
+import { LineReader } from '../streams/line-reader.ts'
+import { isErrorCode, MeshError } from '../errors.ts'
+import type { ByteStream } from '../streams/streams.ts'
+import {
+  CONTROL_LINE_BYTES_MAX,
+  CONTROL_PROTOCOL,
+  type ControlReply,
+  type ControlRequest,
+} from '../../node/control/control.ts'
+import { chooseDataDir } from '../../client/choose-node.ts'
+import { findLocalNode, openLocal, silenceInit, silenceText } from '../local/find-node.ts'
+
+export { chooseDataDir } from '../../client/choose-node.ts'
+export { isReturning, untilRestarted } from '../local/node-return.ts'
+
+export interface ControlTarget {
+  /** The node's data folder. Default: that of `chooseDataDir`. */
+  readonly dataDir?: string
+}
+
+/** Unread lines above which the client stops reading. The node then queues its events itself. */
+const unreadLinesMax = 256
+/** Items of an answer in parts. More than any mesh has members. */
+const listItemsMax = 1_000_000
+const goneCheckMs = 50
+/** Time for an answer. The node has all of them in memory. */
+const replyWaitMs = 10_000
+
+/**
+ * Yields the answer of the node, or one event after the other. Leaving the loop or aborting the
+ * signal ends the call.
+ * @throws MeshError ERR_NO_NODE, ERR_PROTOCOL, and what the node itself throws
+ */
+export async function* callControl(
+  target: ControlTarget,
+  request: ControlRequest,
+  signal?: AbortSignal,
+): AsyncGenerator<unknown, void, void> {
+  const node = await findLocalNode(target.dataDir, signal)
+  const stream = await openLocal(node, CONTROL_PROTOCOL, signal)
+  const lines = readLines(stream)
+  const parts: unknown[] = []
+  const onAbort = (): void =>
+    stream.abort(new MeshError('ERR_QUERY_CANCELLED', 'the call was cancelled'))
+  signal?.addEventListener('abort', onAbort)
+  try {
+    stream.send(Buffer.from(`${JSON.stringify(request)}\n`))
+    for await (const line of lines) {
+      const reply = parseReply(line)
+      if ('error' in reply) throw toError(reply.error)
+      if ('part' in reply) {
+        if (parts.length + reply.part.length > listItemsMax)
+          throw new MeshError(
+            'ERR_PROTOCOL',
+            `the node answered with a list of more than ${listItemsMax} items`,
+          )
+        for (const item of reply.part) parts.push(item)
+      } else if ('event' in reply) yield reply.event
+      else
+        yield parts.length > 0 && Array.isArray(reply.result)
+          ? [...parts, ...(reply.result as readonly unknown[])]
+          : reply.result
+    }
+  } finally {
+    signal?.removeEventListener('abort', onAbort)
+    await stream.close()
+  }
+}
+
+/**
+ * @throws MeshError as `callControl`, and ERR_NO_NODE if the node stopped before it answered
+ */
+export async function callControlOnce(
+  target: ControlTarget,
+  request: ControlRequest,
+  signal?: AbortSignal,
+): Promise<unknown> {
+  const silence = AbortSignal.timeout(replyWaitMs)
+  try {
+    for await (const payload of callControl(
+      target,
+      request,
+      signal === undefined ? silence : AbortSignal.any([signal, silence]),
+    ))
+      return payload
+  } catch (error) {
+    if (!silence.aborted || signal?.aborted === true) throw error
+    const node = await findLocalNode(target.dataDir)
+    throw new MeshError('ERR_NO_NODE', silenceText(node), silenceInit(node, error))
+  }
+  throw new MeshError('ERR_NO_NODE', 'the node ended the call without an answer')
+}
+
+/**
+ * Resolves when no process holds the data folder. A stopping node releases it last.
+ * @throws the reason of `signal`, MeshError ERR_DATA_DIR_UNUSABLE
+ */
+export async function untilGone(target: ControlTarget, signal: AbortSignal): Promise<void> {
+  const dataDir = target.dataDir ?? (await chooseDataDir(process.cwd()))
+  while (await isDataFolderLocked(dataDir)) await delay(goneCheckMs, undefined, { signal })
+}
+
+/**
+ * Whether the runtime file of the node still exists. A node that stops removes it first; a killed
+ * node leaves it behind.
+ * @throws MeshError ERR_DATA_DIR_UNUSABLE
+ */
+export async function isStillNoted(target: ControlTarget): Promise<boolean> {
+  try {
+    await findLocalNode(target.dataDir)
+    return true
+  } catch (error) {
+    if (error instanceof MeshError && error.code === 'ERR_NO_NODE') return false
+    throw error
+  }
+}
+
+function parseReply(line: string): ControlReply {
+  try {
+    const reply: unknown = JSON.parse(line)
+    if (
+      typeof reply === 'object' &&
+      reply !== null &&
+      ('result' in reply ||
+        'event' in reply ||
+        'error' in reply ||
+        ('part' in reply && Array.isArray(reply.part)))
+    )
+      return reply as ControlReply
+  } catch (error) {
+    throw new MeshError('ERR_PROTOCOL', 'the node answered with a line that is not JSON', {
+      cause: error,
+    })
+  }
+  throw new MeshError('ERR_PROTOCOL', 'the node answered with an invalid line')
+}
+
+function toError(error: Extract<ControlReply, { error: unknown }>['error']): MeshError {
+  const code = isErrorCode(error.code) ? error.code : 'ERR_PROTOCOL'
+  return new MeshError(code, error.message, { nextStep: error.nextStep, details: error.details })
+}
+
+/** Yields lines until the node ends the stream. Pauses the stream if they are not read. */
+async function* readLines(stream: ByteStream): AsyncGenerator<string, void, void> {
+  const unread: string[] = []
+  let ended = false
+  let failure: Error | null = null
+  let wake: (() => void) | null = null
+  const end = (error: Error | null): void => {
+    if (!ended)
+      failure =
+        error === null || error instanceof MeshError
+          ? error
+          : // The socket reports a write to a process that has ended, for example.
+            new MeshError('ERR_NO_NODE', 'the node ended the call without an answer', {
+              cause: error,
+            })
+    ended = true
+    wake?.()
+  }
+  const reader = new LineReader(CONTROL_LINE_BYTES_MAX, (line) => {
+    unread.push(line)
+    wake?.()
+  })
+  stream.onEnd(() => end(null))
+  stream.onClose(end)
+  stream.onBytes((bytes) => {
+    if (!reader.push(bytes)) {
+      const tooLong = new MeshError(
+        'ERR_PROTOCOL',
+        `the node sent a line of more than ${CONTROL_LINE_BYTES_MAX} bytes`,
+      )
+      end(tooLong)
+      stream.abort(tooLong)
+    }
+    if (unread.length >= unreadLinesMax) stream.pause()
+  })
+  for (;;) {
+    const line = unread.shift()
+    if (line !== undefined) {
+      yield line
+      if (unread.length === 0) stream.resume()
+    } else if (failure !== null) throw failure as Error
+    else if (ended) return
+    else {
+      await new Promise<void>((resolve) => {
+        wake = resolve
+      })
+      wake = null
+    }
+  }
+}

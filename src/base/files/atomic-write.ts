@@ -1,0 +1,69 @@
+/**
+ * Replaces a file atomically: writes and syncs a temporary file beside it, renames that, and syncs
+ * the folder so that the new name survives a crash.
+ */
+import { randomBytes } from 'node:crypto'
+import { link, open, rename, unlink } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { MeshError } from '../errors.ts'
+
+export interface AtomicWriteOptions {
+  /** `create` fails with EEXIST when the file exists; `replace` replaces it. */
+  readonly mode: 'create' | 'replace'
+  /** Permissions and owner of the new file. Default: 0600 and the current user. */
+  readonly permissions?: number
+  readonly owner?: { readonly uid: number; readonly gid: number }
+}
+
+/** @throws MeshError ERR_DATA_DIR_UNUSABLE */
+export async function writeFileAtomically(
+  path: string,
+  content: string | Uint8Array,
+  { mode, permissions, owner }: AtomicWriteOptions,
+): Promise<void> {
+  const temporary = `${path}.${randomBytes(6).toString('hex')}.tmp`
+  try {
+    const file = await open(temporary, 'wx', 0o600)
+    try {
+      await file.writeFile(content)
+      if (owner !== undefined) await file.chown(owner.uid, owner.gid)
+      // `open` would apply the umask to them.
+      if (permissions !== undefined) await file.chmod(permissions)
+      await file.sync()
+    } finally {
+      await file.close()
+    }
+    if (mode === 'replace') await rename(temporary, path)
+    // Unlike `rename`, `link` fails when the file exists.
+    else await link(temporary, path)
+    await syncFolder(dirname(path))
+  } catch (error) {
+    throw new MeshError(
+      'ERR_DATA_DIR_UNUSABLE',
+      `${path} cannot be written: ${(error as Error).message}.`,
+      { cause: error, details: { path } },
+    )
+  } finally {
+    await unlink(temporary).catch(ignoreMissing)
+  }
+}
+
+/** Windows cannot open folders. NTFS keeps names in a journal. */
+async function syncFolder(path: string): Promise<void> {
+  if (process.platform === 'win32') return
+  const folder = await open(path, 'r')
+  try {
+    await folder.sync()
+  } finally {
+    await folder.close()
+  }
+}
+
+/** Error handler for files that may not exist. */
+export function ignoreMissing(error: unknown): void {
+  if (!isMissing(error)) throw error
+}
+
+export function isMissing(error: unknown): boolean {
+  return (error as NodeJS.ErrnoException).code === 'ENOENT'
+}

@@ -1,0 +1,64 @@
+/** JSON files of the data folder, which are replaced atomically. */
+import { readFile } from 'node:fs/promises'
+import { MeshError } from '../errors.ts'
+import { isMissing, writeFileAtomically } from './atomic-write.ts'
+
+export interface JsonForm<Value> {
+  readonly bytesMax: number
+  /** Returns null for an invalid value. */
+  readonly read: (fields: Readonly<Record<string, unknown>>) => Value | null
+  /** Tells how to repair a damaged file. */
+  readonly nextStep: string
+}
+
+/** @throws MeshError ERR_DATA_DIR_UNUSABLE */
+export async function writeJsonFile(path: string, value: unknown): Promise<void> {
+  await writeFileAtomically(path, `${JSON.stringify(value, null, 2)}\n`, { mode: 'replace' })
+}
+
+/**
+ * Returns null without the file.
+ * @throws MeshError ERR_DATA_DIR_UNUSABLE when the file is unreadable or damaged
+ */
+export async function readJsonFile<Value>(
+  path: string,
+  form: JsonForm<Value>,
+): Promise<Value | null> {
+  let content: Buffer
+  try {
+    content = await readFile(path)
+  } catch (error) {
+    if (isMissing(error)) return null
+    throw new MeshError(
+      'ERR_DATA_DIR_UNUSABLE',
+      `${path} cannot be read: ${(error as Error).message}.`,
+      { cause: error, details: { path } },
+    )
+  }
+  return parseJsonFile(path, content, form)
+}
+
+/** @throws MeshError ERR_DATA_DIR_UNUSABLE when the content is damaged */
+export function parseJsonFile<Value>(
+  path: string,
+  content: Buffer,
+  { bytesMax, read, nextStep }: JsonForm<Value>,
+): Value {
+  let value: unknown = null
+  try {
+    if (content.length <= bytesMax) value = JSON.parse(content.toString('utf8'))
+  } catch {
+    // Invalid JSON is reported like any other damage.
+  }
+  const result =
+    typeof value === 'object' && value !== null ? read(value as Record<string, unknown>) : null
+  if (result !== null) return result
+  throw new MeshError('ERR_DATA_DIR_UNUSABLE', `${path} is damaged.`, {
+    nextStep,
+    details: { path },
+  })
+}
+
+export function areTexts(value: unknown): value is string[] {
+  return Array.isArray(value) && value.every((item) => typeof item === 'string')
+}

@@ -1,0 +1,54 @@
+/** Reads files with secrets, and refuses them when other users could have read or written them. */
+import { open } from 'node:fs/promises'
+import { type ErrorCode, MeshError } from '../errors.ts'
+import { openToOthers } from '../process/platform.ts'
+import { isMissing } from './atomic-write.ts'
+
+/** Longer than most secret files. Protects against reading a wrong file into memory. */
+const defaultBytesMax = 64 << 10
+
+/**
+ * Returns the content, or null when the file does not exist.
+ * @throws MeshError with the given code when the file is accessible to others, too long or
+ * unreadable
+ */
+export async function readPrivateFile(
+  path: string,
+  fault: { readonly code: ErrorCode; readonly what: string; readonly bytesMax?: number },
+): Promise<Buffer | null> {
+  const { bytesMax = defaultBytesMax } = fault
+  const refusal = (why: string, nextStep?: string, cause?: unknown): MeshError =>
+    new MeshError(fault.code, `${fault.what} ${path} ${why}.`, {
+      details: { path },
+      cause,
+      ...(nextStep === undefined ? {} : { nextStep }),
+    })
+  let file
+  try {
+    file = await open(path, 'r')
+  } catch (error) {
+    if (isMissing(error)) return null
+    throw refusal(
+      `cannot be read: ${(error as Error).message}`,
+      'Check its owner and its permissions.',
+      error,
+    )
+  }
+  try {
+    const stat = await file.stat()
+    if (!stat.isFile()) throw refusal('is not a file')
+    if (openToOthers(stat.mode) !== 0) {
+      throw refusal(
+        `is open to others (mode 0${(stat.mode & 0o777).toString(8)})`,
+        `Make sure that nobody has taken or changed it, then run chmod 600 ${path}.`,
+      )
+    }
+    if (stat.size > bytesMax) throw refusal('is far too long')
+    return await file.readFile()
+  } catch (error) {
+    if (error instanceof MeshError) throw error
+    throw refusal(`cannot be read: ${(error as Error).message}`, undefined, error)
+  } finally {
+    await file.close()
+  }
+}

@@ -1,0 +1,97 @@
+/** Finds the local node by its data folder, and connects to its socket. */
+import { resolve } from 'node:path'
+import { readRuntimeFile, type RuntimeFile } from './runtime-file.ts'
+import { connectLocal } from './connect-local.ts'
+import { MeshError } from '../errors.ts'
+import type { ByteStream } from '../streams/streams.ts'
+import { chooseDataDir, withRunningNodes } from '../../client/choose-node.ts'
+import { untilReturned } from './node-return.ts'
+
+/**
+ * Time for the first line of a connection. Shorter than the socket's own timeout, whose error is
+ * vaguer.
+ */
+const answerWaitMs = 4_000
+
+interface LocalNode extends RuntimeFile {
+  /** Absolute. */
+  readonly dataDir: string
+}
+
+/**
+ * Reads where the node of a data folder listens, and waits for one that restarts. The node may have
+ * died since it wrote the file.
+ * @throws MeshError ERR_NO_NODE, ERR_DATA_DIR_UNUSABLE; the reason of `signal`
+ */
+export async function findLocalNode(dataDir?: string, signal?: AbortSignal): Promise<LocalNode> {
+  const folder = dataDir ?? (await chooseDataDir(process.cwd()))
+  try {
+    return { ...(await readRuntimeFile(folder)), dataDir: resolve(folder) }
+  } catch (error) {
+    if (await untilReturned(folder, signal)) return await findLocalNode(folder, signal)
+    throw error instanceof MeshError && error.code === 'ERR_NO_NODE'
+      ? await withRunningNodes(error)
+      : error
+  }
+}
+
+/** @throws MeshError ERR_NO_NODE, ERR_PROTOCOL; or the reason of `signal` */
+export async function openLocal(
+  node: LocalNode,
+  protocol: string,
+  signal?: AbortSignal,
+): Promise<ByteStream> {
+  try {
+    return await openOnce(node, protocol, signal)
+  } catch (error) {
+    const isAbsent = error instanceof MeshError && error.code === 'ERR_NO_NODE'
+    if (isAbsent && (await untilReturned(node.dataDir, signal)))
+      return await openLocal(node, protocol, signal)
+    throw error
+  }
+}
+
+async function openOnce(
+  node: LocalNode,
+  protocol: string,
+  signal: AbortSignal | undefined,
+): Promise<ByteStream> {
+  const silence = AbortSignal.timeout(answerWaitMs)
+  try {
+    return await connectLocal(node.socketPath, protocol, {
+      signal: signal === undefined ? silence : AbortSignal.any([signal, silence]),
+    })
+  } catch (error) {
+    if (signal?.aborted !== true && (silence.aborted || isQueueFull(error)))
+      throw new MeshError('ERR_NO_NODE', silenceText(node), silenceInit(node, error))
+    throw error
+  }
+}
+
+/** The kernel refuses more connections because the process has not accepted the waiting ones. */
+function isQueueFull(error: unknown): boolean {
+  return (
+    error instanceof MeshError &&
+    (error.cause as NodeJS.ErrnoException | undefined)?.code === 'EAGAIN'
+  )
+}
+
+/** A process listens on the socket, otherwise the connection would be refused. */
+export function silenceText({ pid, dataDir }: LocalNode): string {
+  return `process ${pid} holds the data folder ${dataDir} and does not respond`
+}
+
+export function silenceInit(
+  { pid, dataDir }: LocalNode,
+  cause: unknown,
+): {
+  readonly nextStep: string
+  readonly details: { readonly pid: number; readonly path: string; readonly started: 'no' }
+  readonly cause: unknown
+} {
+  return {
+    nextStep: `Check the process with ps -o stat,etime,args -p ${pid}. If it is stopped (T), resume it with kill -CONT ${pid}.`,
+    details: { pid, path: dataDir, started: 'no' },
+    cause,
+  }
+}

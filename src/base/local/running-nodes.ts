@@ -1,0 +1,124 @@
+/**
+ * Notes of this user's running nodes, so that commands find a node wherever it was started. Notes
+ * are symbolic links to data folders, in a folder that only this user can enter. A crashed node
+ * leaves its note behind; readers pass over it and remove it.
+ */
+import { createHash } from 'node:crypto'
+import { mkdir, readdir, readlink, symlink, unlink } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Clock, Timer } from '../clock.ts'
+import type { Log } from '../log.ts'
+import { ignoreMissing } from '../files/atomic-write.ts'
+import { isDataFolderLocked } from '../files/data-folder.ts'
+import { openUserFolder, readRuntimeFile, type RuntimeFile } from './runtime-file.ts'
+
+/** Systems clear temporary folders, and the runtime folder of a user who logs out. */
+const renewalMs = 10_000
+/** Notes read at a time. More than any user runs nodes on one host. */
+const notesMax = 1_000
+const socketWaitMs = 1_000
+
+export interface RunningNode {
+  /** Absolute path with symbolic links resolved. */
+  readonly dataDir: string
+  readonly runtime: RuntimeFile
+}
+
+/**
+ * Notes a node until the result is called. Without the note the node works, but commands need its
+ * --data-dir, so a failure is only logged.
+ * @param dataDir absolute path with symbolic links resolved
+ */
+export async function noteRunningNode(
+  dataDir: string,
+  { clock, log }: { readonly clock: Clock; readonly log: Log },
+): Promise<() => Promise<void>> {
+  let timer: Timer | null = null
+  let hasFailed = false
+  const write = async (): Promise<void> => {
+    try {
+      await symlink(dataDir, await notePath(dataDir), 'junction').catch(ignoreExisting)
+    } catch (error) {
+      if (!hasFailed)
+        log.info(
+          { err: error },
+          `Commands find this node only with --data-dir ${dataDir}: ${(error as Error).message}`,
+        )
+      hasFailed = true
+    }
+  }
+  let writing = write()
+  const renewLater = (): void => {
+    timer = clock.setTimer(renewalMs, () => {
+      writing = write()
+      renewLater()
+    })
+  }
+  renewLater()
+  await writing
+  return async () => {
+    timer?.cancel()
+    await writing
+    if (!hasFailed) await unlink(await notePath(dataDir)).catch(ignoreMissing)
+  }
+}
+
+/**
+ * Lists the running nodes of this user by name. A node that is still starting is missing.
+ * @throws never: without a usable folder there are no notes
+ */
+export async function runningNodes(): Promise<readonly RunningNode[]> {
+  const notes = await readNotes()
+  const nodes = await Promise.all(notes.slice(0, notesMax).map(readNote))
+  return nodes
+    .filter((node) => node !== null)
+    .sort(
+      (a, b) => a.runtime.name.localeCompare(b.runtime.name) || (a.dataDir < b.dataDir ? -1 : 1),
+    )
+}
+
+async function readNotes(): Promise<string[]> {
+  try {
+    const folder = await notesFolder()
+    return (await readdir(folder)).map((name) => join(folder, name))
+  } catch {
+    return []
+  }
+}
+
+/** Removes the note of a node that has ended. */
+async function readNote(path: string): Promise<RunningNode | null> {
+  try {
+    const dataDir = await readlink(path)
+    const runtime = await readRuntimeFile(dataDir)
+    if (await isAlive(dataDir, runtime)) return { dataDir, runtime }
+    await unlink(path)
+  } catch {
+    // The node has just stopped, or its folder is gone. A running node renews its note.
+    await unlink(path).catch(() => undefined)
+  }
+  return null
+}
+
+/** The lock tells it without a connection, unless the node runs in another container. */
+async function isAlive(dataDir: string, { socketPath }: RuntimeFile): Promise<boolean> {
+  if (await isDataFolderLocked(dataDir)) return true
+  const { connectOnce } = await import('../../mesh/transport/tcp-port-probe.ts')
+  const outcome = await connectOnce({ path: socketPath }, socketWaitMs)
+  return outcome === 'open' || outcome === 'silent'
+}
+
+async function notesFolder(): Promise<string> {
+  const path = join(await openUserFolder(), 'nodes')
+  await mkdir(path, { recursive: true, mode: 0o700 })
+  return path
+}
+
+async function notePath(dataDir: string): Promise<string> {
+  const name = createHash('sha256').update(dataDir).digest('hex').slice(0, 32)
+  return join(await notesFolder(), name)
+}
+
+function ignoreExisting(error: unknown): void {
+  if ((error as NodeJS.ErrnoException).code !== 'EEXIST') throw error
+}

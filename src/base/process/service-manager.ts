@@ -1,0 +1,89 @@
+/**
+ * Notifies systemd that the process is ready or stopping (sd_notify(3)). It runs `systemd-notify`,
+ * because Node has no datagrams on Unix sockets; the unit needs `NotifyAccess=all`. Without systemd
+ * it does nothing.
+ */
+import { execFile } from 'node:child_process'
+import { readFile } from 'node:fs/promises'
+import type { Log } from '../log.ts'
+
+const timeoutMs = 5_000
+
+export interface ServiceManager {
+  ready(status: string): Promise<void>
+  stopping(): Promise<void>
+}
+
+type Run = (command: string, args: readonly string[]) => Promise<void>
+
+/**
+ * `env`: the variables of the process; without NOTIFY_SOCKET nothing is sent. A failure is logged
+ * and ignored.
+ */
+export function serviceManager(
+  env: Readonly<Record<string, string | undefined>>,
+  log: Log,
+  run: Run = execute,
+): ServiceManager {
+  const tell = async (...states: string[]): Promise<void> => {
+    if ((env['NOTIFY_SOCKET'] ?? '') === '') return
+    try {
+      await run('systemd-notify', [`--pid=${process.pid}`, ...states])
+    } catch (error) {
+      log.warn(
+        {
+          err: error,
+          states,
+          nextStep: 'Is systemd-notify installed, and does the unit have NotifyAccess=all?',
+        },
+        'systemd could not be notified and may stop this node.',
+      )
+    }
+  }
+  return {
+    ready: (status) => tell('READY=1', `STATUS=${status}`),
+    stopping: () => tell('STOPPING=1', 'STATUS=leaving the mesh'),
+  }
+}
+
+async function execute(command: string, args: readonly string[]): Promise<void> {
+  await output(command, args)
+}
+
+async function output(command: string, args: readonly string[]): Promise<string> {
+  return await new Promise((resolve, reject) =>
+    execFile(command, args, { timeout: timeoutMs }, (error, stdout) => {
+      if (error === null) resolve(stdout)
+      else reject(error)
+    }),
+  )
+}
+
+/**
+ * Reports whether systemd started this process and restarts it after an error. If not, a changed
+ * unit file has no effect on a restart of the node.
+ */
+export async function isRestartedBySystemd(
+  env: Readonly<Record<string, string | undefined>>,
+  {
+    ask = output,
+    cgroups = () => readFile('/proc/self/cgroup', 'utf8'),
+  }: {
+    readonly ask?: (command: string, args: readonly string[]) => Promise<string>
+    readonly cgroups?: () => Promise<string>
+  } = {},
+): Promise<boolean> {
+  // Children of a service inherit the variable, but have other process ids.
+  if (env['SYSTEMD_EXEC_PID'] !== String(process.pid)) return false
+  try {
+    const path = await cgroups()
+    const unit = /\/([^/\n]+\.service)$/m.exec(path)?.[1]
+    if (unit === undefined) return false
+    const manager = path.includes('/user@') ? ['--user'] : []
+    const args = [...manager, 'show', '--property=Restart', '--value', '--', unit]
+    return ['always', 'on-failure'].includes((await ask('systemctl', args)).trim())
+  } catch {
+    // Without systemd, the node replaces its own process.
+    return false
+  }
+}

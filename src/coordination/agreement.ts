@@ -1,0 +1,134 @@
+/**
+ * The agreement that this node takes part in: its coordination group, or etcd. It may change while
+ * the node runs; listeners stay registered.
+ */
+import { hasTimedOut } from '../base/core/time-limit.ts'
+import { MeshError } from '../base/errors.ts'
+import type { Clock } from '../base/clock.ts'
+import type { Log } from '../base/log.ts'
+import type {
+  AgreedValue,
+  Claim,
+  ClaimState,
+  Coordination,
+  CoordinationListener,
+  LeaseView,
+  ValueChange,
+} from './coordination.ts'
+import { Listeners } from '../base/listeners.ts'
+
+/** Time after the start within which a node hears of an existing group. */
+const NEWS_MS_MAX = 3_000
+
+export interface AgreementParts {
+  readonly clock: Clock
+  readonly log: Log
+  /** Returns whether another node is up, which may know a group. */
+  readonly hasPeers: () => boolean
+}
+
+export class Agreement implements Coordination {
+  readonly #parts: AgreementParts
+  readonly #listeners: Listeners<CoordinationListener>
+  readonly #newsUntilMs: number
+  readonly #opened = Promise.withResolvers<void>()
+  #source: Coordination | null = null
+  #unsubscribe: () => void = () => undefined
+
+  constructor(parts: AgreementParts) {
+    this.#parts = parts
+    this.#listeners = new Listeners(parts.log)
+    this.#newsUntilMs = parts.clock.nowMs() + NEWS_MS_MAX
+  }
+
+  get isOpen(): boolean {
+    return this.#source !== null
+  }
+
+  use(source: Coordination): void {
+    this.#unsubscribe()
+    this.#source = source
+    this.#opened.resolve()
+    this.#unsubscribe = source.observe({
+      handleClaimsChanged: () => this.#listeners.tell((one) => one.handleClaimsChanged?.()),
+      handleValuesChanged: () => this.#listeners.tell((one) => one.handleValuesChanged?.()),
+      handleLeaderChanged: (peerId) =>
+        this.#listeners.tell((one) => one.handleLeaderChanged?.(peerId)),
+    })
+    this.#listeners.tell((one) => one.handleValuesChanged?.())
+  }
+
+  observe(listener: CoordinationListener): () => void {
+    return this.#listeners.add(listener)
+  }
+
+  async claim(claim: Claim, signal: AbortSignal): Promise<ClaimState> {
+    return await (await this.#open(signal)).claim(claim, signal)
+  }
+
+  async renew(claimIds: readonly string[], signal: AbortSignal): Promise<readonly ClaimState[]> {
+    return await (await this.#open(signal)).renew(claimIds, signal)
+  }
+
+  async release(claimId: string, signal: AbortSignal): Promise<void> {
+    await (await this.#open(signal)).release(claimId, signal)
+  }
+
+  async leases(signal: AbortSignal): Promise<readonly LeaseView[]> {
+    return await (await this.#open(signal)).leases(signal)
+  }
+
+  async values(prefix: string, signal: AbortSignal): Promise<readonly AgreedValue[]> {
+    return await (await this.#open(signal)).values(prefix, signal)
+  }
+
+  async change(change: ValueChange, signal: AbortSignal): Promise<number> {
+    return await (await this.#open(signal)).change(change, signal)
+  }
+
+  async #open(signal: AbortSignal): Promise<Coordination> {
+    await this.hearOfGroup(signal)
+    if (this.#source !== null) return this.#source
+    if (this.#newsLeftMs > 0)
+      throw new MeshError(
+        'ERR_NO_COORDINATION',
+        'this node has just started and has not heard of a coordination group yet',
+        { nextStep: 'Try again in a few seconds.', details: { started: 'no' } },
+      )
+    throw new MeshError('ERR_NO_COORDINATION', 'this mesh has no coordination group', {
+      nextStep: 'Found one with rdb coordination:init on one node.',
+      details: { started: 'no' },
+    })
+  }
+
+  /** Time for which this node may still hear of an existing group. */
+  get #newsLeftMs(): number {
+    const { clock, hasPeers } = this.#parts
+    return hasPeers() ? this.#newsUntilMs - clock.nowMs() : 0
+  }
+
+  /**
+   * Resolves when this node knows a group, or can no longer expect to hear of one within the time
+   * limit of the signal.
+   */
+  async hearOfGroup(signal: AbortSignal): Promise<void> {
+    if (hasTimedOut(signal)) return
+    signal.throwIfAborted()
+    const leftMs = this.#newsLeftMs
+    if (this.#source !== null || leftMs <= 0) return
+    const { clock } = this.#parts
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    const timer = clock.setTimer(leftMs, resolve)
+    const giveUp = (): void => {
+      if (hasTimedOut(signal)) resolve()
+      else reject(signal.reason as Error)
+    }
+    signal.addEventListener('abort', giveUp, { once: true })
+    try {
+      await Promise.race([promise, this.#opened.promise])
+    } finally {
+      signal.removeEventListener('abort', giveUp)
+      timer.cancel()
+    }
+  }
+}

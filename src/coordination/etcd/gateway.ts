@@ -1,0 +1,350 @@
+/**
+ * Calls etcd's JSON gateway. A call moves on to the next server when one is unreachable, slow, or
+ * without a leader, so every call must be safe to repeat.
+ */
+import { readFile } from 'node:fs/promises'
+import type { IncomingMessage } from 'node:http'
+import { hasTimedOut } from '../../base/core/time-limit.ts'
+import { MeshError } from '../../base/errors.ts'
+import { type Clock, pause } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import {
+  EtcdRefusal,
+  grpcCode,
+  isFinal,
+  isRefusal,
+  nextStepFor,
+  refused,
+  unavailable,
+} from './errors.ts'
+import type { EtcdAnswer, EtcdHttp } from './http.ts'
+import { JsonObjects } from './json-objects.ts'
+import type { EtcdHost, EtcdTarget } from './target.ts'
+import { tlsProblemOf } from './tls.ts'
+
+/** Maximum time for one answer. */
+const ANSWER_MS_MAX = 2_000
+/** Maximum time for a call with its repetitions: longer than etcd takes to elect a leader. */
+const CALL_MS_MAX = 6_000
+/** Shortest pause after every server has failed once. */
+const PAUSE_MS_MIN = 50
+const PAUSE_MS_MAX = 500
+
+/** Error codes of connections that failed before anything reached etcd. */
+const unsentCodes: ReadonlySet<string> = new Set([
+  'ECONNREFUSED',
+  'EHOSTUNREACH',
+  'ENETUNREACH',
+  'ENOTFOUND',
+  'EAI_AGAIN',
+])
+
+export interface Called<Result> {
+  /** Results of the call: one, or several from a stream. */
+  readonly results: readonly Result[]
+  /** True if an earlier try may have run although etcd did not answer it. */
+  readonly isRepeated: boolean
+}
+
+export interface EtcdStatus {
+  /** The server in use. */
+  readonly server: string
+  /** Why the last call failed; null if it succeeded. A node calls etcd every few seconds. */
+  readonly problem: string | null
+}
+
+interface GatewayParts {
+  readonly target: EtcdTarget
+  readonly http: EtcdHttp
+  readonly clock: Clock
+  readonly log: Log
+}
+
+export class EtcdGateway {
+  readonly #parts: GatewayParts
+  readonly #servers: readonly EtcdHost[]
+  /** Index of the server in use. Nodes start at different servers, to spread the load. */
+  #current: number
+  #token: string | null = null
+  #problem: string | null = null
+
+  constructor(parts: GatewayParts) {
+    this.#parts = parts
+    this.#servers = parts.target.hosts
+    this.#current = Math.floor(Math.random() * this.#servers.length)
+  }
+
+  get status(): EtcdStatus {
+    return { server: nameOf(this.#server), problem: this.#problem }
+  }
+
+  /**
+   * @throws EtcdRefusal when etcd answers with an error
+   * @throws MeshError ERR_NO_COORDINATION, also when the signal is a timeout; the reason of another
+   * signal
+   */
+  async call<Result>(
+    path: string,
+    body: object | string,
+    signal: AbortSignal,
+  ): Promise<Called<Result>> {
+    const { clock, target } = this.#parts
+    const untilMs = clock.nowMs() + CALL_MS_MAX
+    const text = typeof body === 'string' ? body : JSON.stringify(body)
+    let isRepeated = false
+    let lastProblem: string | null = null
+    for (let tries = 1; ; tries++) {
+      const server = this.#server
+      if (hasTimedOut(signal)) {
+        const problem = lastProblem ?? `${nameOf(server)}: no answer in time`
+        throw unavailable(problem, nextStepFor(problem, target))
+      }
+      signal.throwIfAborted()
+      try {
+        const results = await this.#try(server, path, text, signal)
+        this.#report(null)
+        return { results: results as Result[], isRepeated }
+      } catch (error) {
+        if (signal.aborted) {
+          // The server may hang: the next caller tries another one.
+          this.#leave(server)
+          continue
+        }
+        if (error instanceof EtcdRefusal) throw error
+        if (error instanceof MeshError) {
+          // A file with the password or for TLS cannot be read.
+          this.#report(error.message)
+          throw error
+        }
+        const tlsProblem = tlsProblemOf(error, target)
+        const isUnsent = unsentCodes.has((error as NodeJS.ErrnoException).code ?? '')
+        isRepeated ||= tlsProblem === null && !isUnsent
+        const problem = `${nameOf(server)}: ${tlsProblem?.reason ?? reasonOf(error)}`
+        lastProblem = problem
+        this.#report(problem)
+        this.#leave(server)
+        // Each server gets a second try, with TLS files that may have been renewed.
+        const isLasting = tlsProblem !== null && tries >= 2 * this.#servers.length
+        if (isLasting || clock.nowMs() >= untilMs)
+          throw unavailable(problem, tlsProblem?.nextStep ?? nextStepFor(problem, target))
+      }
+      const rounds = Math.floor(tries / this.#servers.length)
+      if (tries % this.#servers.length === 0)
+        await pause(clock, Math.min(PAUSE_MS_MAX, PAUSE_MS_MIN * 2 ** (rounds - 1)), signal)
+    }
+  }
+
+  /**
+   * Makes a small call, after which `status` shows whether etcd answers this node.
+   * @param key any key that the node may read
+   * @throws MeshError ERR_NO_COORDINATION; the signal's reason
+   */
+  async check(key: string, signal: AbortSignal): Promise<void> {
+    try {
+      await this.call('kv/range', { key, count_only: true }, signal)
+    } catch (error) {
+      if (!(error instanceof EtcdRefusal)) throw error
+      // Callers of other calls expect some refusals, so only this one shows in the status.
+      const refusal = refused(error, this.#parts.target.user)
+      this.#report(refusal.message)
+      throw refusal
+    }
+  }
+
+  /** Returns the one result of a call whose refusal nobody expects. @throws MeshError */
+  async ask<Result>(
+    path: string,
+    body: object,
+    signal: AbortSignal,
+  ): Promise<{ readonly result: Result; readonly isRepeated: boolean }> {
+    try {
+      const { results, isRepeated } = await this.call<Result>(path, body, signal)
+      return { result: results[0] as Result, isRepeated }
+    } catch (error) {
+      throw error instanceof EtcdRefusal ? refused(error, this.#parts.target.user) : error
+    }
+  }
+
+  /**
+   * Opens an endless response at the server in use. After a failure, the next call uses another
+   * one.
+   */
+  async open(path: string, body: object, signal: AbortSignal): Promise<IncomingMessage> {
+    const server = this.#server
+    try {
+      const headers = await this.#headers(server, signal)
+      const response = await this.#inTime(
+        signal,
+        async (inTime) =>
+          await this.#parts.http.open({
+            host: server,
+            path,
+            body: JSON.stringify(body),
+            headers,
+            signal: inTime,
+          }),
+      )
+      if (response.statusCode === 200) return response
+      response.resume()
+      if (response.statusCode === 401) this.#token = null
+      throw new Error(`${nameOf(server)} answers with the status ${String(response.statusCode)}`)
+    } catch (error) {
+      this.#leave(server)
+      throw error
+    }
+  }
+
+  #leave(server: EtcdHost): void {
+    if (this.#server === server) this.#current = (this.#current + 1) % this.#servers.length
+  }
+
+  get #server(): EtcdHost {
+    return this.#servers[this.#current] as EtcdHost
+  }
+
+  async #try(
+    server: EtcdHost,
+    path: string,
+    body: string,
+    signal: AbortSignal,
+  ): Promise<unknown[]> {
+    const post = async (): Promise<unknown[]> => {
+      const headers = await this.#headers(server, signal)
+      return await this.#post(server, path, body, headers, signal)
+    }
+    try {
+      return await post()
+    } catch (error) {
+      if (!isOutdated(error)) throw error
+      this.#token = null
+      return await post()
+    }
+  }
+
+  async #post(
+    server: EtcdHost,
+    path: string,
+    body: string,
+    headers: Readonly<Record<string, string>>,
+    signal: AbortSignal,
+  ): Promise<unknown[]> {
+    const answer = await this.#inTime(
+      signal,
+      async (inTime) =>
+        await this.#parts.http.post({ host: server, path, body, headers, signal: inTime }),
+    )
+    return resultsOf(answer)
+  }
+
+  /** Aborts the signal that `run` gets unless it settles in time. */
+  async #inTime<Result>(
+    signal: AbortSignal,
+    run: (inTime: AbortSignal) => Promise<Result>,
+  ): Promise<Result> {
+    const late = new AbortController()
+    const timer = this.#parts.clock.setTimer(ANSWER_MS_MAX, () =>
+      late.abort(new Error(`no answer within ${ANSWER_MS_MAX} ms`)),
+    )
+    try {
+      return await run(AbortSignal.any([signal, late.signal]))
+    } catch (error) {
+      late.signal.throwIfAborted()
+      throw error
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  async #headers(server: EtcdHost, signal: AbortSignal): Promise<Record<string, string>> {
+    // Makes a server without a leader refuse at once, instead of waiting for one.
+    const headers = { 'grpc-metadata-hasleader': 'true' }
+    if (this.#parts.target.user === null) return headers
+    this.#token ??= await this.#logIn(server, this.#parts.target.user, signal)
+    if (this.#token === '') return headers
+    // etcd 3.1 and 3.2 read the token from the second header only.
+    return { ...headers, authorization: this.#token, 'grpc-metadata-token': this.#token }
+  }
+
+  /** Returns a token, or an empty string if etcd runs without authentication. */
+  async #logIn(server: EtcdHost, name: string, signal: AbortSignal): Promise<string> {
+    const { password, passwordFile } = this.#parts.target
+    const body = JSON.stringify({ name, password: password ?? (await readPassword(passwordFile)) })
+    try {
+      const [answer] = await this.#post(server, 'auth/authenticate', body, {}, signal)
+      return (answer as { readonly token?: string }).token ?? ''
+    } catch (error) {
+      if (isRefusal(error, 'precondition')) return ''
+      throw error
+    }
+  }
+
+  #report(problem: string | null): void {
+    const { log } = this.#parts
+    if (problem !== null && this.#problem === null) log.warn({ problem }, 'an etcd server failed')
+    if (problem === null && this.#problem !== null)
+      log.info({ server: nameOf(this.#server) }, 'etcd answers again')
+    this.#problem = problem
+  }
+}
+
+/**
+ * Reports whether a new token may help: tokens expire, and a restart or a change of users voids
+ * them.
+ */
+function isOutdated(error: unknown): boolean {
+  return (
+    isRefusal(error, 'unauthenticated') ||
+    (isRefusal(error, 'invalid') && /revision of auth store is old/.test((error as Error).message))
+  )
+}
+
+interface Failure {
+  readonly error?: { readonly message?: string }
+}
+
+/** @throws EtcdRefusal, Error */
+function resultsOf(answer: EtcdAnswer): unknown[] {
+  // Some refusals come from the HTTP server in front of the gateway.
+  if ([400, 421].includes(answer.status) && !answer.text.startsWith('{'))
+    throw new EtcdRefusal(grpcCode.invalid, answer.text.trim())
+  const results = new JsonObjects().push(answer.text)
+  if (results.length === 0) throw new Error(`an empty answer with the status ${answer.status}`)
+  // A stream reports its errors in the body, after a successful status.
+  const failed = results.find((result) => typeof (result as Failure).error === 'object')
+  if (failed !== undefined) throw new Error((failed as Failure).error?.message ?? 'a stream broke')
+  if (answer.status === 200) return results
+  const {
+    code = 0,
+    error,
+    message,
+  } = results[0] as {
+    readonly code?: number
+    readonly error?: string
+    readonly message?: string
+  }
+  const text = message ?? error ?? `status ${answer.status}`
+  if (isFinal(code) || code === grpcCode.unauthenticated) throw new EtcdRefusal(code, text)
+  throw new Error(text)
+}
+
+async function readPassword(path: string | null): Promise<string> {
+  if (path === null) return ''
+  try {
+    return (await readFile(path, 'utf8')).trimEnd()
+  } catch (error) {
+    throw new MeshError('ERR_NO_COORDINATION', `the password file for etcd cannot be read`, {
+      nextStep: `Create ${path}, readable for this user, or correct the option coordination.`,
+      cause: error,
+    })
+  }
+}
+
+function nameOf({ host, port }: EtcdHost): string {
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+}
+
+function reasonOf(error: unknown): string {
+  const { message, code } = error as NodeJS.ErrnoException
+  // A host with several addresses fails with an AggregateError, whose message is empty.
+  return message === '' ? (code ?? 'unknown error') : message
+}

@@ -1,0 +1,84 @@
+/** Opens coordination through etcd, which takes the place of the mesh's own voters. */
+import type { Clock } from '../../base/clock.ts'
+import type { Coordination, CoordinationListener } from '../coordination.ts'
+import type { Log } from '../../base/log.ts'
+import { EtcdClaims } from './claims.ts'
+import { EtcdGateway, type EtcdStatus } from './gateway.ts'
+import { EtcdHttp } from './http.ts'
+import type { EtcdTarget } from './target.ts'
+import { EtcdValues } from './values.ts'
+import { EtcdWatch } from './watch.ts'
+
+export interface EtcdCoordination extends Coordination {
+  readonly status: EtcdStatus
+  stop(): void
+}
+
+interface EtcdNeeds {
+  readonly target: EtcdTarget
+  /** Separates the keys of meshes that share one etcd. */
+  readonly clusterLabel: string
+  readonly clock: Clock
+  readonly log: Log
+}
+
+/**
+ * Connects in the background: calls reject until etcd answers. No leader is ever reported, because
+ * etcd's leader is not a node of the mesh.
+ * @throws MeshError ERR_NO_COORDINATION if a TLS file cannot be used
+ */
+export async function openEtcd(needs: EtcdNeeds): Promise<EtcdCoordination> {
+  const { target, clusterLabel, clock, log } = needs
+  const http = await EtcdHttp.open(target)
+  const gateway = new EtcdGateway({ target, http, clock, log })
+  const folder = `/reedbase/${clusterLabel}/`
+  const claims = new EtcdClaims({
+    gateway,
+    folder: `${folder}claims/`,
+    user: target.user,
+    wallMs: () => clock.wallMs(),
+  })
+  const values = new EtcdValues(gateway, `${folder}values/`, target.user)
+  const listeners = new Set<CoordinationListener>()
+  const tellOfClaims = (): void => {
+    for (const listener of listeners) listener.handleClaimsChanged?.()
+  }
+  const tellOfValues = (): void => {
+    for (const listener of listeners) listener.handleValuesChanged?.()
+  }
+  const watch = new EtcdWatch({
+    gateway,
+    prefix: folder,
+    clock,
+    log,
+    onChange: ({ key, isRemoved }) => {
+      if (key.startsWith(`${folder}values/`)) tellOfValues()
+      else if (isRemoved && claims.isConcernedBy(key)) tellOfClaims()
+    },
+    onGap: () => {
+      tellOfClaims()
+      tellOfValues()
+    },
+  })
+  return {
+    claim: async (claim, signal) => await claims.claim(claim, signal),
+    renew: async (claimIds, signal) => await claims.renew(claimIds, signal),
+    release: async (claimId, signal) => await claims.release(claimId, signal),
+    leases: async (signal) => await claims.list(signal),
+    values: async (prefix, signal) => await values.list(prefix, signal),
+    change: async (change, signal) => await values.change(change, signal),
+    observe: (listener) => {
+      listeners.add(listener)
+      return () => {
+        listeners.delete(listener)
+      }
+    },
+    get status() {
+      return gateway.status
+    },
+    stop: () => {
+      watch.stop()
+      http.close()
+    },
+  }
+}

@@ -1,0 +1,119 @@
+/**
+ * Follows changes of the keys below a prefix. Each watch ends after a while, and the next one
+ * continues from the last revision. A connection that dies silently therefore delays changes but
+ * loses none. A small call before each watch finds a server that answers, and lets the status show
+ * an etcd that is gone although nobody uses it: a crash ends the watch at once, but a host that
+ * hangs or disappears does not.
+ */
+import { type Clock, pause } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { EtcdGateway } from './gateway.ts'
+import { JsonObjects } from './json-objects.ts'
+import { decodeText, encodeText, rangeOf } from './store.ts'
+
+const WATCH_MS_MAX = 8_000
+const PAUSE_MS_MIN = 100
+const PAUSE_MS_MAX = 5_000
+/** Longest part of a watch response: one event carries a key with its value. */
+const newsCharactersMax = 16 << 20
+
+interface WatchParts {
+  readonly gateway: EtcdGateway
+  readonly prefix: string
+  readonly clock: Clock
+  readonly log: Log
+  readonly onChange: (change: { readonly key: string; readonly isRemoved: boolean }) => void
+  /** Called when changes or reads may have been missed. */
+  readonly onGap: () => void
+}
+
+interface WireNews {
+  readonly result?: {
+    readonly header?: { readonly revision?: string }
+    readonly canceled?: boolean
+    readonly compact_revision?: string
+    readonly events?: ReadonlyArray<{
+      readonly type?: string
+      readonly kv?: { readonly key?: string }
+    }>
+  }
+}
+
+export class EtcdWatch {
+  readonly #parts: WatchParts
+  readonly #stopped = new AbortController()
+  /** Revision to continue from; null starts with the next change. */
+  #nextRevision: number | null = null
+  /** True until the first response of a watch after a failure. */
+  #isInterrupted = true
+
+  constructor(parts: WatchParts) {
+    this.#parts = parts
+    void this.#run()
+  }
+
+  stop(): void {
+    this.#stopped.abort(new Error('the watch is stopped'))
+  }
+
+  async #run(): Promise<void> {
+    const { clock, log } = this.#parts
+    let pauseMs = PAUSE_MS_MIN
+    while (!this.#stopped.signal.aborted) {
+      try {
+        await this.#follow()
+        pauseMs = PAUSE_MS_MIN
+      } catch (error) {
+        if (this.#stopped.signal.aborted) return
+        this.#isInterrupted = true
+        log.debug({ err: error }, 'the watch of etcd was interrupted')
+        await pause(clock, pauseMs, this.#stopped.signal)
+        pauseMs = Math.min(PAUSE_MS_MAX, 2 * pauseMs)
+      }
+    }
+  }
+
+  /** Watches until a new watch is due. */
+  async #follow(): Promise<void> {
+    const { gateway, prefix, clock } = this.#parts
+    await gateway.check(encodeText(prefix), this.#stopped.signal)
+    const over = new AbortController()
+    const timer = clock.setTimer(WATCH_MS_MAX, () => over.abort())
+    try {
+      const from = this.#nextRevision === null ? {} : { start_revision: String(this.#nextRevision) }
+      const response = await gateway.open(
+        'watch',
+        { create_request: { ...rangeOf(prefix), ...from } },
+        AbortSignal.any([this.#stopped.signal, over.signal]),
+      )
+      const objects = new JsonObjects()
+      for await (const chunk of response.setEncoding('utf8') as AsyncIterable<string>) {
+        for (const news of objects.push(chunk)) this.#handle(news as WireNews)
+        if (objects.pendingCharacters > newsCharactersMax) throw new Error('an event is too long')
+      }
+      throw new Error('etcd ended the watch')
+    } catch (error) {
+      if (!over.signal.aborted) throw error
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  #handle({ result }: WireNews): void {
+    const { onChange, onGap } = this.#parts
+    if (result === undefined) throw new Error('etcd refuses the watch')
+    if (result.canceled === true) {
+      // etcd has compacted the revision to continue from.
+      if (result.compact_revision !== undefined) this.#nextRevision = null
+      throw new Error('etcd canceled the watch')
+    }
+    this.#nextRevision = Number(result.header?.revision ?? 0) + 1
+    if (this.#isInterrupted) {
+      // Reads that failed in the meantime are due again.
+      this.#isInterrupted = false
+      onGap()
+    }
+    for (const { type, kv } of result.events ?? [])
+      onChange({ key: decodeText(kv?.key ?? ''), isRemoved: type === 'DELETE' })
+  }
+}

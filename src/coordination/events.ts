@@ -1,0 +1,82 @@
+/** Publishes changes of the leader and of the group as events of this node. */
+import type { Clock, Timer } from '../base/clock.ts'
+import type { CoordinationEventView, EventView } from '../monitoring/events/views.ts'
+
+/** Time without a leader before a warning: most elections are faster. */
+const LEADERLESS_MS = 2_000
+/** Maximum lease events in a minute. Programs may acquire thousands; metrics count them all. */
+const LEASE_EVENTS_MAX = 30
+const MINUTE_MS = 60_000
+
+export interface CoordinationEventsParts {
+  readonly clock: Clock
+  readonly nameOf: (peerId: string) => string
+  readonly publish: (event: EventView) => void
+}
+
+export class CoordinationEvents {
+  readonly #parts: CoordinationEventsParts
+  #leader: string | null = null
+  #isLeaderless = false
+  #waiting: Timer | null = null
+  #leaseEvents = 0
+  #minuteMs = -Infinity
+
+  constructor(parts: CoordinationEventsParts) {
+    this.#parts = parts
+  }
+
+  handleLeader(peerId: string | null): void {
+    const { clock, nameOf } = this.#parts
+    this.#waiting?.cancel()
+    this.#waiting = null
+    if (peerId === null) {
+      this.#waiting = clock.setTimer(LEADERLESS_MS, () => {
+        this.#isLeaderless = true
+        this.#publish('leader-lost', 'the coordination group has no leader', this.#leader)
+      })
+      return
+    }
+    if (peerId === this.#leader && !this.#isLeaderless) return
+    this.#leader = peerId
+    this.#isLeaderless = false
+    this.#publish('leader-elected', `${nameOf(peerId)} leads the coordination group`, peerId)
+  }
+
+  handleGroup(type: 'group-founded' | 'group-joined' | 'group-recovered', group: string): void {
+    const what = {
+      'group-founded': 'this node founded the coordination group',
+      'group-joined': 'this node belongs to the coordination group',
+      'group-recovered':
+        'this node continued alone after the loss of most voters, in the new group',
+    }[type]
+    this.#publish(type, `${what} ${group.slice(0, 8)}`, null)
+  }
+
+  handleLease(type: 'lease-acquired' | 'lease-lost', lease: string, purpose: string): void {
+    const nowMs = this.#parts.clock.nowMs()
+    if (nowMs - this.#minuteMs >= MINUTE_MS) {
+      this.#minuteMs = nowMs
+      this.#leaseEvents = 0
+    }
+    if (++this.#leaseEvents > LEASE_EVENTS_MAX) return
+    const reason =
+      type === 'lease-lost'
+        ? `this node lost the lease ${lease}, which could not be renewed in time`
+        : `this node holds the lease ${lease}${purpose === '' ? '' : `: ${purpose}`}`
+    this.#publish(type, reason, null, lease)
+  }
+
+  stop(): void {
+    this.#waiting?.cancel()
+  }
+
+  #publish(
+    type: CoordinationEventView['type'],
+    reason: string,
+    peerId: string | null,
+    lease: string | null = null,
+  ): void {
+    this.#parts.publish({ type, atWallMs: this.#parts.clock.wallMs(), reason, peerId, lease })
+  }
+}

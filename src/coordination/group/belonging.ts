@@ -1,0 +1,290 @@
+/**
+ * Keeps the group that this node belongs to, and its copy of the agreed log if it votes, in memory
+ * and on disk. Changes are made one after the other.
+ */
+import { randomBytes } from 'node:crypto'
+import { ConsensusLog } from '../raft/log-file.ts'
+import { type KnownGroup, readGroup, writeGroup } from './group-file.ts'
+import { foundGroup, joinGroup, recoverGroup } from '../raft/core/founding.ts'
+import type { SavedState } from '../raft/core/types.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { encodeState } from '../wire/commands.ts'
+import { agreedState } from '../voters/agreed-state.ts'
+import type { Voter, VoterParts } from '../voters/voter.ts'
+
+/** Maximum replaced groups that are remembered, so that their nodes find the current one. */
+const REPLACED_MAX = 16
+const EMPTY_STATE = encodeState({ claims: [], values: [], removedClaimIds: [], changes: [] })
+
+export interface BelongingParts {
+  readonly selfPeerId: string
+  readonly dataDir: string
+  readonly log: Log
+  readonly createVoter: (own: Pick<VoterParts, 'id' | 'saved' | 'disk'>) => Voter
+  readonly onGroup: GroupHandler
+}
+
+/** Called when the node belongs to another group. The event is null after a restart. */
+export type GroupHandler = (
+  event: 'group-founded' | 'group-joined' | 'group-recovered' | null,
+  group: KnownGroup,
+) => void
+
+export class Belonging {
+  readonly #parts: BelongingParts
+  #group: KnownGroup | null = null
+  #voter: Voter | null = null
+  #log: ConsensusLog | null = null
+  #changing: Promise<unknown> = Promise.resolve()
+  #isStopped = false
+
+  constructor(parts: BelongingParts) {
+    this.#parts = parts
+  }
+
+  get group(): KnownGroup | null {
+    return this.#group
+  }
+
+  /** The voter of this node; null if the node does not vote. */
+  get voter(): Voter | null {
+    return this.#voter
+  }
+
+  /**
+   * Loads the group of the last run of this node.
+   * @throws MeshError ERR_DATA_DIR_UNUSABLE
+   */
+  async resume(): Promise<void> {
+    const { dataDir, log } = this.#parts
+    const known = await readGroup(dataDir)
+    if (known === null) return
+    const opened = known.voterId === null ? null : await ConsensusLog.open(dataDir)
+    if (opened?.kind === 'whole') {
+      this.#use(null, known)
+      this.#vote(known.voterId ?? '', opened.log, opened.state)
+      return
+    }
+    if (opened !== null) {
+      log.warn(
+        opened.kind === 'damaged' ? { reason: opened.reason, keptAt: opened.keptAt } : {},
+        'the agreed log of this node is damaged or lost; the group will add this node as a new voter',
+      )
+      await writeGroup(dataDir, { ...known, voterId: null })
+    }
+    this.#use(null, { ...known, voterId: null })
+  }
+
+  /**
+   * Founds a group with this node as its only voter.
+   * @throws MeshError ERR_OPTION_INVALID in a mesh that has a group; ERR_DATA_DIR_UNUSABLE
+   */
+  async found(): Promise<void> {
+    await this.#inTurn(async () => {
+      if (this.#group !== null)
+        throw new MeshError(
+          'ERR_OPTION_INVALID',
+          `this node belongs to the coordination group ${this.#group.id.slice(0, 8)} already`,
+          { nextStep: 'rdb coordination:status shows its voters.' },
+        )
+      await this.#createOwn('group-founded', [], (voter) => foundGroup(voter, EMPTY_STATE))
+    })
+  }
+
+  /**
+   * Continues with this node as the only voter, after most of the others were lost for good.
+   * Changes that only the lost voters had agreed on are lost as well.
+   * @throws MeshError ERR_OPTION_INVALID if the group has a leader or this node does not vote;
+   * ERR_DATA_DIR_UNUSABLE
+   */
+  async recover(): Promise<void> {
+    await this.#inTurn(async () => {
+      const former = this.#group
+      if (former === null || this.#voter === null) throw noCopy()
+      // A removed voter only has the changes from before its removal.
+      if (!former.voters.includes(this.#parts.selfPeerId)) throw noCopy()
+      if (this.#voter.consensus.leader !== null)
+        throw new MeshError('ERR_OPTION_INVALID', 'the coordination group has a leader', {
+          nextStep: 'There is nothing to recover: see rdb coordination:status.',
+        })
+      await this.#endVoter()
+      const opened = await ConsensusLog.open(this.#parts.dataDir)
+      if (opened.kind !== 'whole') throw noCopy()
+      await opened.log.close()
+      const data = agreedState(opened.state)
+      const replaced = [...former.replaced, former.id].slice(-REPLACED_MAX)
+      await this.#createOwn('group-recovered', replaced, (voter) =>
+        recoverGroup(opened.state, voter, data),
+      )
+    })
+  }
+
+  /**
+   * Creates an empty copy of the log, which the leader then fills. Returns the id of this voter, or
+   * null if the node belongs to another group.
+   * @throws MeshError ERR_DATA_DIR_UNUSABLE
+   */
+  async enlist(groupId: string, leaderPeerId: string): Promise<string | null> {
+    return await this.#inTurn(async () => {
+      const group = this.#group ?? { id: groupId, voters: [leaderPeerId], replaced: [] }
+      if (group.id !== groupId || this.#isStopped) return null
+      if (this.#voter === null)
+        await this.#create('group-joined', { ...group, voterId: newId(8) }, joinGroup(EMPTY_STATE))
+      return this.#voter?.id ?? null
+    })
+  }
+
+  /**
+   * Joins a group, unless this node belongs to one that the group does not replace. Returns whether
+   * it joined.
+   *
+   * @param givenUp id of a group that this node may leave, because all its voters did
+   * @throws MeshError ERR_DATA_DIR_UNUSABLE
+   */
+  async take(group: Omit<KnownGroup, 'voterId'>, givenUp: string | null = null): Promise<boolean> {
+    return await this.#inTurn(async () => {
+      const former = this.#group?.id ?? null
+      const isFree = former === null || former === givenUp || group.replaced.includes(former)
+      if (!isFree || this.#isStopped) return false
+      await this.#endVoter()
+      const taken = { ...group, voterId: null }
+      await writeGroup(this.#parts.dataDir, taken)
+      this.#use('group-joined', taken)
+      return true
+    })
+  }
+
+  /**
+   * Removes the voter of this node and its log, after the group has removed it.
+   * @throws MeshError ERR_DATA_DIR_UNUSABLE
+   */
+  async endVote(): Promise<void> {
+    await this.#inTurn(async () => {
+      const [group, log] = [this.#group, this.#log]
+      if (group === null || log === null || this.#isStopped) return
+      this.#voter?.stop()
+      this.#voter = null
+      this.#log = null
+      this.#group = { ...group, voterId: null }
+      await writeGroup(this.#parts.dataDir, this.#group)
+      await log.remove()
+    })
+  }
+
+  /** Stops voting after the disk has failed, until `repair` succeeds. The log stays. */
+  suspend(): void {
+    this.#voter?.stop()
+    this.#voter = null
+  }
+
+  /**
+   * Tries the disk after it failed, and lets this node vote again, unless the group has replaced
+   * it.
+   * @throws MeshError ERR_DATA_DIR_UNUSABLE while the disk fails
+   */
+  async repair(): Promise<void> {
+    await this.#inTurn(async () => {
+      const { dataDir, selfPeerId } = this.#parts
+      const group = this.#group
+      if (group === null || this.#voter !== null || this.#isStopped) return
+      await this.#endVoter()
+      const opened = group.voterId === null ? null : await ConsensusLog.open(dataDir)
+      if (opened?.kind === 'whole' && group.voters.includes(selfPeerId)) {
+        await opened.log.close()
+        // Writes all of it again: after a failed sync, pages may be readable but not on disk.
+        const log = await ConsensusLog.create(dataDir, opened.state)
+        this.#vote(group.voterId ?? '', log, opened.state)
+        return
+      }
+      if (opened?.kind === 'whole') await opened.log.remove()
+      // The voters may have changed since the repair began.
+      this.#group = { ...(this.#group ?? group), voterId: null }
+      await writeGroup(dataDir, this.#group)
+    })
+  }
+
+  /** Stores the voters to which requests go, also after a restart. Returns whether they changed. */
+  setVoters(voters: readonly string[]): boolean {
+    const { dataDir, log } = this.#parts
+    const group = this.#group
+    if (group === null || voters.length === 0 || group.voters.join() === voters.join()) return false
+    this.#group = { ...group, voters }
+    this.#inTurn(async () => {
+      if (this.#group !== null) await writeGroup(dataDir, this.#group)
+    }).catch((error: unknown) =>
+      log.warn({ err: error }, 'the voters of the coordination group could not be noted on disk'),
+    )
+    return true
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    this.#voter?.stop()
+    await this.#changing
+    await this.#log?.close()
+  }
+
+  async #inTurn<T>(change: () => Promise<T>): Promise<T> {
+    const turn = this.#changing.then(change)
+    this.#changing = turn.catch(() => undefined)
+    return await turn
+  }
+
+  async #createOwn(
+    event: Parameters<GroupHandler>[0],
+    replaced: readonly string[],
+    stateOf: (voter: { readonly id: string; readonly peerId: string }) => SavedState,
+  ): Promise<void> {
+    const { selfPeerId } = this.#parts
+    const voterId = newId(8)
+    await this.#create(
+      event,
+      { id: newId(16), voters: [selfPeerId], replaced, voterId },
+      stateOf({ id: voterId, peerId: selfPeerId }),
+    )
+  }
+
+  async #create(
+    event: Parameters<GroupHandler>[0],
+    group: KnownGroup,
+    state: SavedState,
+  ): Promise<void> {
+    const { dataDir } = this.#parts
+    await this.#endVoter()
+    const log = await ConsensusLog.create(dataDir, state)
+    await writeGroup(dataDir, group)
+    this.#use(event, group)
+    this.#vote(group.voterId ?? '', log, state)
+  }
+
+  #use(event: Parameters<GroupHandler>[0], group: KnownGroup): void {
+    const isNew = this.#group?.id !== group.id
+    this.#group = group
+    if (isNew) this.#parts.onGroup(event, group)
+  }
+
+  #vote(id: string, log: ConsensusLog, saved: SavedState): void {
+    this.#log = log
+    this.#voter = this.#parts.createVoter({ id, saved, disk: log })
+  }
+
+  /** Stops the voter, but keeps its log on disk. */
+  async #endVoter(): Promise<void> {
+    this.#voter?.stop()
+    this.#voter = null
+    const log = this.#log
+    this.#log = null
+    await log?.close()
+  }
+}
+
+function noCopy(): MeshError {
+  return new MeshError('ERR_OPTION_INVALID', 'this node has no copy of the agreed log', {
+    nextStep: 'Run the command on one of the voters that rdb coordination:status shows as up.',
+  })
+}
+
+function newId(bytes: number): string {
+  return randomBytes(bytes).toString('hex')
+}

@@ -1,0 +1,88 @@
+/** Holds leases for commands such as `rdb lease:run`. */
+import { setTimeout as delay } from 'node:timers/promises'
+import { MeshError } from '../../base/errors.ts'
+import type { CoordinationControl, LeaseNews } from '../views.ts'
+import type { Lease, LeaseService } from './leases.ts'
+
+/** Time after which a waiting command is told who holds the lease. */
+const WAITING_NEWS_MS = 250
+/** Messages about a held lease within its ttl, so that a command notices when they stop. */
+const NEWS_PER_TTL = 8
+
+export class LeasesOfCommands {
+  readonly #leases: LeaseService
+  readonly #held = new Set<Lease>()
+  readonly #stopped = new AbortController()
+
+  constructor(leases: LeaseService) {
+    this.#leases = leases
+  }
+
+  /**
+   * Waits for the lease, then reports on it while the node holds it. Throws ERR_LEASE_LOST when the
+   * lease ends.
+   */
+  async *hold(
+    { name, ttlMs, waitMs, purpose }: Extract<CoordinationControl, { method: 'lease-hold' }>,
+    caller: AbortSignal,
+  ): AsyncGenerator<LeaseNews, void, void> {
+    const signal = AbortSignal.any([caller, this.#stopped.signal])
+    const acquired = this.#leases.acquire(name, {
+      ttlMs,
+      purpose,
+      signal,
+      ...(waitMs === null ? {} : { waitMs }),
+    })
+    // The error is thrown again below.
+    acquired.catch(() => undefined)
+    if (waitMs !== 0) yield* this.#waiting(name, acquired)
+    const lease = await acquired
+    this.#held.add(lease)
+    try {
+      while (!signal.aborted) {
+        lease.signal.throwIfAborted()
+        const remainingMs = lease.remainingMs()
+        const endsAtMs = Number(process.hrtime.bigint() / 1_000n) / 1_000 + remainingMs
+        yield { kind: 'held', token: lease.token, remainingMs, endsAtMs }
+        await delay(ttlMs / NEWS_PER_TTL, undefined, {
+          signal: AbortSignal.any([lease.signal, signal]),
+        }).catch(() => undefined)
+      }
+    } finally {
+      // The caller releases the lease after its work. If it disappears, its work may still
+      // continue.
+      lease.abandon()
+      void delay(ttlMs, undefined, { ref: false }).then(() => this.#held.delete(lease))
+    }
+  }
+
+  async release(name: string, token: number): Promise<void> {
+    for (const lease of this.#held)
+      if (lease.name === name && lease.token === token) {
+        this.#held.delete(lease)
+        await lease.release()
+      }
+  }
+
+  /**
+   * Abandons the leases, because their commands continue for a moment without this node. Call it
+   * before the node releases its own leases.
+   */
+  stop(): void {
+    this.#stopped.abort(new MeshError('ERR_NODE_STOPPED', 'the node has stopped'))
+    for (const lease of this.#held) lease.abandon()
+  }
+
+  async *#waiting(name: string, acquired: Promise<Lease>): AsyncGenerator<LeaseNews, void, void> {
+    const settled = acquired.then(
+      () => null,
+      () => null,
+    )
+    if ((await Promise.race([settled, delay(WAITING_NEWS_MS, 'waiting')])) === null) return
+    // Without a quorum there is no list, and `acquired` reports the reason.
+    const leases = await Promise.race([settled, this.#leases.list().catch(() => null)])
+    const held = leases?.find((lease) => lease.name === name)
+    if (held !== undefined)
+      yield { kind: 'waiting', holder: held.holder.name, purpose: held.holder.purpose }
+  }
+}

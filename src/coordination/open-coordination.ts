@@ -1,0 +1,165 @@
+/**
+ * Opens coordination: leases, values that are the same everywhere, and one leader. Queries and
+ * membership never wait for it.
+ */
+import type { EtcdCoordination } from './etcd/open-etcd.ts'
+import type { EtcdTarget } from './etcd/target.ts'
+import { probePort } from '../mesh/transport/tcp-port-probe.ts'
+import { DEFAULT_PACE, FAST_PACE } from './raft/core/pace.ts'
+import type { CoordinationListener } from './coordination.ts'
+import { openPlane, type Stoppable } from '../base/closers.ts'
+import type { NodeContext } from '../node/context.ts'
+import { Listeners } from '../base/listeners.ts'
+import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
+import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
+import { Agreement } from './agreement.ts'
+import { CoordinationEvents } from './events.ts'
+import { localMember, managedMember } from './voters/managed-member.ts'
+import { MeshGroup } from './group/mesh-group.ts'
+import { markOf } from './group/foreign-groups.ts'
+import { retire, RETIRE_MS } from './voters/retirement.ts'
+import { LeasesOfCommands } from './leases/held-for-command.ts'
+import { Leases } from './leases/leases.ts'
+import { rivalsOf } from './rivals.ts'
+
+/**
+ * Type of the message that asks the leader whether the sender may stop. The answer comes when it
+ * may.
+ */
+const RETIRE_TYPE = 'reedbase.coordination.retire'
+
+interface CoordinationNeeds extends NodeContext {
+  readonly membership: MembershipPlane
+  readonly messages: Pick<MessagesPlane, 'product'>
+}
+
+export interface CoordinationPlane extends Stoppable {
+  readonly agreement: Agreement
+  readonly leases: Leases
+  readonly forCommands: LeasesOfCommands
+  /** The coordination group; unused with etcd. */
+  readonly group: MeshGroup
+  /** The connection to etcd; null unless it is configured. */
+  readonly etcd: EtcdCoordination | null
+  /** Returns the PeerIds of the members that agree through another group or etcd. */
+  rivals(): ReadonlySet<string>
+  /** Starts to answer peers, and continues with the group of the last run. */
+  start(): Promise<void>
+  /** Ensures that the group can continue without this node, which is about to stop. */
+  retire(): Promise<void>
+  counters(): Readonly<Record<string, number>>
+}
+
+export async function openCoordination(needs: CoordinationNeeds): Promise<CoordinationPlane> {
+  const { options, membership, messages, clock, log } = needs
+  return await openPlane(log, async (closers) => {
+    const agreement = new Agreement({
+      clock,
+      log,
+      hasPeers: () => membership.members.members().some(({ state }) => state === 'alive'),
+    })
+    const events = closers.keep(
+      'coordination events',
+      new CoordinationEvents({
+        clock,
+        nameOf: membership.nameOf,
+        publish: (event) => needs.observation.publish(event),
+      }),
+    )
+    agreement.observe({ handleLeaderChanged: (peerId) => events.handleLeader(peerId) })
+    const group = closers.keep('coordination group', openGroup(needs, { agreement, events }))
+    const etcd =
+      options.coordination === 'on' ? null : await openEtcdFor(needs, options.coordination)
+    if (etcd !== null) {
+      closers.keep('etcd', etcd)
+      agreement.use(etcd)
+      membership.driver.updateSelf({ coordination: 'etcd' })
+    }
+    messages.product.handle(RETIRE_TYPE, ({ from }) => group.retire(from.peerId, RETIRE_MS))
+    const leases = new Leases({
+      agreement,
+      holder: () => membership.self,
+      clock,
+      log,
+      onLease: (type, name, purpose) => events.handleLease(type, name, purpose),
+    })
+    closers.keep('leases', leases)
+    const forCommands = closers.keep('leases of commands', new LeasesOfCommands(leases))
+    return {
+      agreement,
+      leases,
+      forCommands,
+      group,
+      etcd,
+      rivals: () => new Set(rivalsOf(membership.members).map(({ peerId }) => peerId)),
+      start: async () => {
+        if (etcd === null) await group.start()
+      },
+      retire: () =>
+        retire({
+          group,
+          selfPeerId: membership.self.peerId,
+          clock,
+          ask: (leader) => askToRetire(needs, leader),
+        }),
+      counters: () => ({ ...group.counters(), ...leases.counters() }),
+    }
+  })
+}
+
+async function openEtcdFor(
+  { options, clock, log }: CoordinationNeeds,
+  target: EtcdTarget,
+): Promise<EtcdCoordination> {
+  const { openEtcd } = await import('./etcd/open-etcd.ts')
+  return await openEtcd({ target, clusterLabel: options.cluster, clock, log })
+}
+
+/** Asks a leader whether this node may stop. */
+async function askToRetire(
+  { membership: { nameOf }, messages, log }: CoordinationNeeds,
+  peerId: string,
+): Promise<boolean> {
+  const leader = { peerId, name: nameOf(peerId) }
+  try {
+    const options = { timeoutMs: 2 * RETIRE_MS }
+    return (await messages.product.request(leader, RETIRE_TYPE, undefined, options)) === true
+  } catch (error) {
+    log.debug({ err: error }, 'the leader of the coordination group did not answer')
+    return false
+  }
+}
+
+function openGroup(
+  { options, membership, dataDir, clock, random, log }: CoordinationNeeds,
+  { agreement, events }: { readonly agreement: Agreement; readonly events: CoordinationEvents },
+): MeshGroup {
+  const { self, mesh, members, nameOf, listeners, driver } = membership
+  const group = new MeshGroup({
+    selfPeerId: self.peerId,
+    dataDir,
+    clock,
+    random,
+    log,
+    pace: options.coordinationPace === 'fast' ? FAST_PACE : DEFAULT_PACE,
+    streams: mesh,
+    probePort,
+    addressesOf: (peerId) => members.member(peerId)?.signed.record.tcpMultiaddrs ?? [],
+    listeners: new Listeners<CoordinationListener>(log),
+    members: () => [
+      localMember(members.self.record, nameOf),
+      ...members.members().map((member) => managedMember(member, nameOf, clock.nowMs())),
+    ],
+    onGroup: (event, { id }) => {
+      agreement.use(group.client)
+      driver.updateSelf({ coordination: markOf(id) })
+      if (event !== null) events.handleGroup(event, id)
+    },
+  })
+  listeners.add({
+    handleEvent: ({ type, record }) => {
+      if (type === 'member-joined') group.handleJoined(record.peerId)
+    },
+  })
+  return group
+}

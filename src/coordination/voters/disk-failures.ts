@@ -1,0 +1,115 @@
+/**
+ * Knows which voters cannot write their log, for example because a disk is full. Such a voter stops
+ * voting and reports the reason to the others. It tries its disk regularly, and votes again once
+ * that works, unless the group has replaced it.
+ */
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { DiskFailure } from '../wire/frames.ts'
+import { ABSENCE_MS_MAX, type ManagedMember } from './voter-manager.ts'
+
+/** Time between two tries of a failed disk, which also repeat the report. */
+export const DISK_RETRY_MS = 10_000
+/** Time after which a failure is forgotten that its node does not repeat. */
+const REPORTED_MS = 3.5 * DISK_RETRY_MS
+
+export interface DiskFailuresParts {
+  readonly clock: Clock
+  readonly log: Log
+  readonly selfPeerId: string
+  /** Tries the disk, and lets this node vote again. Rejects while the disk fails. */
+  readonly repair: () => Promise<void>
+  /** Sends the reason to the other voters; null once the disk works. */
+  readonly report: (reason: string | null) => void
+}
+
+export class DiskFailures {
+  readonly #parts: DiskFailuresParts
+  readonly #failures = new Map<string, { readonly reason: string; readonly untilMs: number }>()
+  #timer: Timer | null = null
+  #announced = '[]'
+
+  constructor(parts: DiskFailuresParts) {
+    this.#parts = parts
+  }
+
+  /** Failures of this node and of others. */
+  get list(): readonly DiskFailure[] {
+    const nowMs = this.#parts.clock.nowMs()
+    for (const [peerId, { untilMs }] of this.#failures)
+      if (untilMs <= nowMs) this.#failures.delete(peerId)
+    return Array.from(this.#failures, ([peerId, { reason }]) => ({ peerId, reason }))
+  }
+
+  /** Returns whether the list has changed since the last call. */
+  takeChange(): boolean {
+    const before = this.#announced
+    this.#announced = JSON.stringify(this.list)
+    return this.#announced !== before
+  }
+
+  /** Handles a failure of the disk of this node. */
+  handleOwn(error: Error): void {
+    const { clock, log, selfPeerId, report } = this.#parts
+    // The message names a path of this node, which helps no other one.
+    const reason = error.cause instanceof Error ? error.cause.message : error.message
+    if (!this.#failures.has(selfPeerId))
+      log.error({ err: error }, 'this node does not vote while its disk fails')
+    this.#failures.set(selfPeerId, { reason, untilMs: Infinity })
+    report(reason)
+    this.#timer ??= clock.setTimer(DISK_RETRY_MS, () => void this.#retry())
+  }
+
+  /** Handles the report of a voter. */
+  handleReport(peerId: string, reason: string | null): void {
+    if (reason === null) this.#failures.delete(peerId)
+    else this.#failures.set(peerId, { reason, untilMs: this.#parts.clock.nowMs() + REPORTED_MS })
+  }
+
+  /** Handles the list of the leader, which it sends again after each change. */
+  handleNotice(failures: readonly DiskFailure[]): void {
+    const { selfPeerId } = this.#parts
+    for (const peerId of this.#failures.keys())
+      if (peerId !== selfPeerId) this.#failures.delete(peerId)
+    for (const { peerId, reason } of failures)
+      if (peerId !== selfPeerId) this.#failures.set(peerId, { reason, untilMs: Infinity })
+  }
+
+  /** Handles that this node leads: failures that their nodes do not repeat may be over. */
+  handleElected(): void {
+    for (const { peerId, reason } of this.list)
+      if (peerId !== this.#parts.selfPeerId) this.handleReport(peerId, reason)
+  }
+
+  /** Marks members with a failed disk as away for so long that others may take their place. */
+  markIn(members: readonly ManagedMember[]): ManagedMember[] {
+    const failed = new Set(this.list.map(({ peerId }) => peerId))
+    return members.map((member) =>
+      failed.has(member.peerId)
+        ? { ...member, isSteady: false, awayMs: Math.max(member.awayMs, ABSENCE_MS_MAX) }
+        : member,
+    )
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+    this.#timer = null
+  }
+
+  async #retry(): Promise<void> {
+    const { log, selfPeerId, repair, report } = this.#parts
+    const timer = this.#timer
+    try {
+      await repair()
+      if (this.#timer !== timer) return
+      this.#timer = null
+      this.#failures.delete(selfPeerId)
+      log.info({}, 'the disk of this node works again, so that it can vote')
+      report(null)
+    } catch (error) {
+      if (this.#timer !== timer) return
+      this.#timer = null
+      this.handleOwn(error as Error)
+    }
+  }
+}

@@ -1,0 +1,37 @@
+/**
+ * Ensures that the group can continue without this node, which is about to stop. Usually nothing
+ * has to change. If the group needs this node's vote, the leader first gives it to another member
+ * or makes the group smaller.
+ */
+import type { Clock } from '../../base/clock.ts'
+import type { MeshGroup } from '../group/mesh-group.ts'
+
+/** Maximum time for which a stopping node waits for the group. */
+export const RETIRE_MS = 3_000
+const CHECK_MS = 10
+
+export interface RetirementParts {
+  readonly group: Pick<MeshGroup, 'belonging' | 'leader' | 'isLeading' | 'retire' | 'handOver'>
+  readonly selfPeerId: string
+  readonly clock: Clock
+  /** Asks the leader to call its `retire` for this node. Resolves to false if it does not lead. */
+  readonly ask: (leaderPeerId: string) => Promise<boolean>
+}
+
+export async function retire({ group, selfPeerId, clock, ask }: RetirementParts): Promise<void> {
+  // The others have agreed to go on without it. The next leader does not write to nodes that left.
+  const isRemoved = (): boolean => group.belonging.group?.voters.includes(selfPeerId) !== true
+  if (group.belonging.voter === null) return
+  const untilMs = clock.nowMs() + RETIRE_MS
+  const pause = (): Promise<void> =>
+    new Promise((resolve) => void clock.setTimer(CHECK_MS, resolve))
+  let isSpared = false
+  while (!isSpared && !isRemoved() && clock.nowMs() < untilMs) {
+    const { leader } = group
+    if (leader === null) await pause()
+    else if (leader === selfPeerId) isSpared = await group.retire(selfPeerId, RETIRE_MS)
+    else isSpared = await ask(leader)
+  }
+  const isHandedOver = group.handOver()
+  while (isHandedOver && group.isLeading && clock.nowMs() < untilMs) await pause()
+}

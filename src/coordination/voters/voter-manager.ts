@@ -1,0 +1,193 @@
+/**
+ * Chooses the voters while this node leads: it lets new ones copy the log, and removes those that
+ * are gone. It changes one voter at a time, so that a quorum always remains.
+ */
+import type { Configuration, Voter } from '../raft/core/types.ts'
+import { type CurrentVoter, nextVoterStep, type VoterCandidate } from './core/voter-choice.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+
+const STEP_INTERVAL_MS = 1_000
+/** Time between two steps while a voter waits to leave. */
+const RETIRE_INTERVAL_MS = 20
+/** Maximum absence of a voter, for example for a restart, before another member replaces it. */
+export const ABSENCE_MS_MAX = 60_000
+/** Time after which a member is asked again to create a copy of the log. */
+const ENLIST_INTERVAL_MS = 10_000
+
+export interface ManagedMember extends VoterCandidate {
+  readonly name: string
+  /** True if the member has failed and returned repeatedly. */
+  readonly isFlapping: boolean
+  /** True if the member left or an operator removed it, `awayMs` ago. */
+  readonly isGone: boolean
+  readonly wasRemoved: boolean
+  /** Time since the member left or failed; 0 while it is up. */
+  readonly awayMs: number
+  /** What its record says that it agrees through; see `MemberRecord`. */
+  readonly coordination: string | null
+}
+
+export interface VoterManagerParts {
+  readonly clock: Clock
+  readonly log: Log
+  /** Returns the configuration of the group; null while this node does not lead. */
+  readonly configuration: () => Configuration | null
+  /** Returns all members, including this node. */
+  readonly members: () => readonly ManagedMember[]
+  /** Returns the id of the node's voter, null if it has none, undefined while that is unknown. */
+  readonly voterIdOf: (peerId: string) => string | null | undefined
+  /** Asks a member to create a copy of the log. Its answer goes to `handleEnlisted`. */
+  readonly enlist: (peerId: string) => void
+  /** Returns false if the change was refused, for example because an earlier one is under way. */
+  readonly change: (configuration: Configuration) => boolean
+  /** Called about once a second while this node leads. */
+  readonly onStep: () => void
+}
+
+export class VoterManager {
+  readonly #parts: VoterManagerParts
+  readonly #askedMs = new Map<string, number>()
+  /** PeerIds of voters that are about to leave. They must be replaced first. */
+  readonly #retiring = new Set<string>()
+  #timer: Timer | null = null
+
+  constructor(parts: VoterManagerParts) {
+    this.#parts = parts
+  }
+
+  start(): void {
+    this.#timer ??= this.#parts.clock.setTimer(STEP_INTERVAL_MS, () => {
+      this.#timer = null
+      this.step()
+      this.#parts.onStep()
+      if (this.#parts.configuration() !== null) this.start()
+    })
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+    this.#timer = null
+    this.#askedMs.clear()
+    this.#retiring.clear()
+  }
+
+  /**
+   * Resolves to true when the node may stop without costing the group its quorum. That is usually
+   * at once, because a restarting voter is not replaced. Resolves to false if this node does not
+   * lead, or after `boundMs`.
+   */
+  async retire(peerId: string, boundMs: number): Promise<boolean> {
+    const { clock, configuration } = this.#parts
+    const untilMs = clock.nowMs() + boundMs
+    while (clock.nowMs() < untilMs) {
+      const current = configuration()
+      if (current === null) break
+      if (this.#isSpared(peerId, current)) {
+        this.#retiring.delete(peerId)
+        return true
+      }
+      this.#retiring.add(peerId)
+      this.step()
+      await new Promise<void>((resolve) => void clock.setTimer(RETIRE_INTERVAL_MS, resolve))
+    }
+    this.#retiring.delete(peerId)
+    return false
+  }
+
+  /** Returns whether the other voters that are up would be a quorum. */
+  #isSpared(peerId: string, { voters }: Configuration): boolean {
+    if (!voters.some((voter) => voter.peerId === peerId)) return true
+    const staying = this.#parts
+      .members()
+      .filter((member) => member.peerId !== peerId && member.awayMs === 0)
+    return staying.length === 0 || isQuorumAmong(staying, voters)
+  }
+
+  /** Takes the next step, if one is needed. */
+  step(): void {
+    const { configuration, members, log } = this.#parts
+    const current = configuration()
+    if (current === null) return
+    const all = members()
+    const names = new Map(all.map(({ peerId, name }) => [peerId, name]))
+    const step = nextVoterStep(
+      // Remove voters that are gone before those that wait to leave, because the latter still
+      // answer.
+      current.voters
+        .toSorted((one, other) => this.#waits(one) - this.#waits(other))
+        .map((voter) => this.#stateOf(voter, all)),
+      this.#candidates(all, current),
+    )
+    if (step === null) return
+    if (step.kind === 'add') return this.#add(step.peerId)
+    const leaving = current.voters.find(({ id }) => id === step.voterId)
+    const voters = current.voters.filter((voter) => voter !== leaving)
+    // Without a quorum that is up, the group would stop until a voter returns. Nodes that wait to
+    // leave have said farewell, but still answer.
+    const answering = all.filter(({ peerId, awayMs }) => awayMs === 0 || this.#retiring.has(peerId))
+    const isQuorumUp = isQuorumAmong(answering, voters)
+    if (leaving !== undefined && isQuorumUp && this.#parts.change({ ...current, voters }))
+      log.info(
+        { peerId: leaving.peerId },
+        `${names.get(leaving.peerId) ?? leaving.peerId} does not vote any more`,
+      )
+  }
+
+  /** Adds a member as a learner after it has created a copy of the log. */
+  handleEnlisted(voter: Voter): void {
+    const current = this.#parts.configuration()
+    if (current === null || !this.#askedMs.has(voter.peerId)) return
+    if ([...current.voters, ...current.learners].some(({ id }) => id === voter.id)) return
+    // This replaces an earlier learner that never caught up.
+    this.#parts.change({ ...current, learners: [voter] })
+  }
+
+  #add(peerId: string): void {
+    const { clock, enlist } = this.#parts
+    const nowMs = clock.nowMs()
+    if (nowMs - (this.#askedMs.get(peerId) ?? -Infinity) < ENLIST_INTERVAL_MS) return
+    this.#askedMs.set(peerId, nowMs)
+    enlist(peerId)
+  }
+
+  #stateOf({ id, peerId }: Voter, members: readonly ManagedMember[]): CurrentVoter {
+    const member = members.find((other) => other.peerId === peerId)
+    const known = this.#parts.voterIdOf(peerId)
+    const isLost =
+      member === undefined || this.#isLeaving(member) || (known !== undefined && known !== id)
+    if (isLost) return { id, peerId, state: 'lost' }
+    return { id, peerId, state: member.awayMs >= ABSENCE_MS_MAX ? 'absent' : 'present' }
+  }
+
+  #waits({ peerId }: Voter): number {
+    return Number(this.#retiring.has(peerId))
+  }
+
+  /**
+   * Returns the members that can vote. A voter that left a moment ago may be restarting, and keeps
+   * its place. Other nodes that left do not count: they may have run only for a moment.
+   */
+  #candidates(members: readonly ManagedMember[], { voters }: Configuration): VoterCandidate[] {
+    return members.flatMap((member) => {
+      const votes = voters.some(({ peerId }) => peerId === member.peerId)
+      if (this.#isLeaving(member) || (member.isGone && !votes)) return []
+      const isKept = votes && !member.isFlapping && member.awayMs < ABSENCE_MS_MAX
+      return [isKept ? { ...member, isSteady: true } : member]
+    })
+  }
+
+  /**
+   * Returns whether a member no longer counts. While a voter waits to leave, members that have left
+   * stop counting at once.
+   */
+  #isLeaving({ peerId, isGone, wasRemoved, awayMs }: ManagedMember): boolean {
+    const isOut = isGone && (awayMs >= ABSENCE_MS_MAX || this.#retiring.size > 0)
+    return isOut || wasRemoved || this.#retiring.has(peerId)
+  }
+}
+
+function isQuorumAmong(members: readonly ManagedMember[], voters: readonly Voter[]): boolean {
+  const found = voters.filter(({ peerId }) => members.some((member) => member.peerId === peerId))
+  return found.length > voters.length / 2
+}

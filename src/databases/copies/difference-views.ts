@@ -1,0 +1,61 @@
+/** Differences between copies of a database, for operators. */
+import type { TableDifference } from './core/copy-comparison.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { TableDifferenceView } from '../../monitoring/operations-views.ts'
+import { listText } from '../../monitoring/events/event-text.ts'
+import { wallOf } from '../../monitoring/views.ts'
+
+export function differenceView(
+  { database, table, contents, sinceMs }: TableDifference,
+  { clock, nameOf }: { readonly clock: Clock; readonly nameOf: (peerId: string) => string },
+): TableDifferenceView {
+  const named = contents.map(({ peerIds, ...content }) => ({
+    ...content,
+    nodes: peerIds.map(nameOf).sort(),
+  }))
+  return {
+    database,
+    table,
+    contents: named,
+    sinceWallMs: wallOf(clock, sinceMs),
+    summary: `${table} ${contentsText(named)}`,
+  }
+}
+
+/** Says of a table where it differs: `has other rows or columns on two than on one`. */
+export function contentsText(contents: TableDifferenceView['contents']): string {
+  const missing = contents.filter(({ isMissing }) => isMissing).flatMap(({ nodes }) => nodes)
+  const [most, ...others] = contents.filter(({ digest }) => digest !== null)
+  const parts = [
+    ...(missing.length === 0 ? [] : [`is missing on ${listText(missing)}`]),
+    ...(most === undefined || others.length === 0
+      ? []
+      : [
+          `has other rows or columns on ${listText(others.flatMap(({ nodes }) => nodes))} than on ${listText(most.nodes)}`,
+        ]),
+  ]
+  return parts.join(', and ')
+}
+
+/** What a node has otherwise than others, in one database. */
+export interface CopyDifferences {
+  readonly tables: readonly string[]
+  /** Nodes with another content of these tables. */
+  readonly nodes: readonly string[]
+}
+
+export function differencesOf(
+  node: string,
+  database: string,
+  differences: readonly TableDifferenceView[],
+): CopyDifferences {
+  const own = differences.filter(
+    (difference) =>
+      difference.database === database &&
+      difference.contents.some(({ nodes }) => nodes.includes(node)),
+  )
+  const others = own.flatMap(({ contents }) =>
+    contents.filter(({ nodes }) => !nodes.includes(node)).flatMap(({ nodes }) => nodes),
+  )
+  return { tables: own.map(({ table }) => table), nodes: [...new Set(others)].sort() }
+}

@@ -1,0 +1,60 @@
+import { MeshError } from '../../base/errors.ts'
+import type { TableNotice, TableReport } from '../../engines/file-tables.ts'
+import type { QueryEngine } from '../../engines/engine.ts'
+import type { NodesView } from '../../node/control/control.ts'
+import type { TableDifferenceView } from '../../monitoring/operations-views.ts'
+import { contentsText } from './difference-views.ts'
+import { listText } from '../../monitoring/events/event-text.ts'
+
+/**
+ * What the local node knows of the tables of a database, and where other nodes have other content.
+ * Empty for an engine that does not report its tables.
+ * @throws MeshError ERR_DATABASE_UNKNOWN, ERR_NOT_SERVING
+ */
+export async function tableReports(
+  database: string,
+  parts: {
+    readonly engines: ReadonlyMap<string, QueryEngine>
+    readonly nodes: (database: string) => NodesView
+    readonly differences: () => readonly TableDifferenceView[]
+    readonly self: () => { readonly name: string }
+  },
+): Promise<readonly TableReport[]> {
+  const engine = parts.engines.get(database)
+  if (engine !== undefined) {
+    const reports = (await engine.tables?.()) ?? []
+    const differences = parts.differences().filter((difference) => difference.database === database)
+    return reports.map((report) => {
+      const found = differences.find(({ table }) => table === report.name)
+      return found === undefined || isOutdated(found, report, parts.self().name)
+        ? report
+        : { ...report, notices: [...report.notices, differenceNotice(found)] }
+    })
+  }
+  const others = parts.nodes(database).nodes.map(({ name }) => name)
+  throw new MeshError('ERR_NOT_SERVING', `this node does not serve ${database}`, {
+    nextStep: `Run the command on ${others.length === 1 ? '' : 'one of '}${listText(others)}.`,
+  })
+}
+
+/** Whether the local table has changed since the copies were compared. */
+function isOutdated(
+  { contents }: TableDifferenceView,
+  { digest }: TableReport,
+  self: string,
+): boolean {
+  const own = contents.find(({ nodes }) => nodes.includes(self))
+  if (own === undefined) return false
+  return own.isMissing || (digest !== null && !digest.startsWith(own.digest ?? ''))
+}
+
+function differenceNotice({ database, table, contents }: TableDifferenceView): TableNotice {
+  return {
+    kind: 'copies-differ',
+    message: `The table ${contentsText(contents)}.`,
+    nextStep: `Run rdb db:tables ${database} ${table} on each of these nodes to see what they have, and copy the right data to the others.`,
+    file: null,
+    line: null,
+    column: null,
+  }
+}

@@ -1,0 +1,257 @@
+/**
+ * Databases as options: `users=./users,threads=2` in a flag, a mapping in the configuration file.
+ */
+import { isUrl, parseConnectionTarget } from '../engines/postgres/connections/connection-target.ts'
+import { LOAD_OPTIONS, parseLoadOptions } from '../mesh/load/core/options.ts'
+import type { LoadThresholds } from '../mesh/load/core/types.ts'
+import { STRATEGY_NAMES, type StrategyName } from '../queries/routing/core/strategies/registry.ts'
+import { MeshError } from '../base/errors.ts'
+import { databaseNameForm } from '../base/name-forms.ts'
+import { choice, type Form, inRange, path, readSettings } from '../base/options/forms.ts'
+import { MESH_DATABASE } from '../monitoring/operations-views.ts'
+import type { TableSettings } from '../engines/file-tables.ts'
+import { didYouMean } from '../base/options/suggestion.ts'
+import { tables, unknownTableSettings } from '../engines/files/table-options.ts'
+import { maskPasswords } from '../base/options/values.ts'
+
+export interface DatabaseOptions {
+  readonly name: string
+  /** An absolute path, or the URL of a PostgreSQL database without a password. */
+  readonly path: string
+  /** Always `replica` for PostgreSQL, whose server knows its role. */
+  readonly role: 'primary' | 'replica'
+  /** Null leaves it to the engine. */
+  readonly threads: number | null
+  readonly memoryBytes: number | null
+  /** Null: the node's strategy. */
+  readonly strategy: StrategyName | null
+  /** Settings for the tables of data files, by table name. */
+  readonly tables: Readonly<Record<string, TableSettings>>
+  /** Null: queries wait until changed files are read. */
+  readonly serveStaleMs: number | null
+  /** The database's own thresholds; the node's apply for the others. */
+  readonly thresholds: Readonly<Partial<LoadThresholds>>
+  /** The database's own limits of slow queries; the node's apply for the others. */
+  readonly slowQueries: { readonly afterMs?: number; readonly rows?: number }
+}
+
+/** Thresholds that a database may set for itself, by the names that LoadThresholds gives them. */
+export const DATABASE_THRESHOLDS = {
+  cpuThreshold: 'cpuPercent',
+  memoryThreshold: 'memoryPercent',
+  overloadLeaveMargin: 'leaveMarginPercent',
+  overloadDwell: 'dwellMs',
+} as const satisfies Readonly<Record<string, keyof LoadThresholds>>
+
+type ThresholdKey = keyof typeof DATABASE_THRESHOLDS
+
+const thresholdForms: Readonly<Record<ThresholdKey, Form<number>>> = {
+  cpuThreshold: inRange(LOAD_OPTIONS.cpuPercent),
+  memoryThreshold: inRange(LOAD_OPTIONS.memoryPercent),
+  overloadLeaveMargin: inRange(LOAD_OPTIONS.leaveMarginPercent),
+  overloadDwell: inRange(LOAD_OPTIONS.dwellMs),
+}
+const settingForms = {
+  path: {
+    placeholder: 'path',
+    allowed: 'the path of a .duckdb file, a data file or a folder',
+    read: (value, folder) =>
+      typeof value === 'string' && isUrl(value) ? value : path.read(value, folder),
+  } as Form<string>,
+  role: choice(['primary', 'replica']),
+  threads: inRange({ unit: 'count', min: 1, max: 256 }),
+  memory: inRange({ unit: 'bytes', min: 16_000_000, max: 16_000_000_000_000 }),
+  strategy: choice(STRATEGY_NAMES),
+  serveStale: inRange({ unit: 'ms', min: 1000, max: 30 * 86_400_000 }),
+  tables,
+  slowAfter: inRange({ unit: 'ms', min: 1, max: 86_400_000 }),
+  slowRows: inRange({ unit: 'count', min: 1, max: 1e12 }),
+  ...thresholdForms,
+}
+export const DATABASE_SETTINGS = Object.keys(settingForms)
+
+const oneLine =
+  'name=path[,role=primary|replica][,threads=2][,memory=1GB][,strategy=nearest][,serveStale=10m][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
+
+export const database: Form<DatabaseOptions> = {
+  placeholder: 'name=path',
+  allowed: oneLine,
+  read: (value, folder) => {
+    const { options, problem } = readDatabase(value as Mapping, folder)
+    return problem === null ? options : null
+  },
+  problemOf: (value) => readDatabase(value as Mapping, '.').problem,
+}
+
+type Mapping = Readonly<Record<string, unknown>>
+
+function readDatabase(
+  { name, ...given }: Mapping,
+  folder: string,
+): { readonly options: DatabaseOptions; readonly problem: string | null } {
+  const { values, problems } = readSettings(settingForms, given, folder)
+  const {
+    path: location = '',
+    role,
+    threads,
+    memory,
+    strategy,
+    serveStale,
+    slowAfter,
+    slowRows,
+  } = values
+  const options: DatabaseOptions = {
+    name: String(name),
+    path: location,
+    role: role ?? 'replica',
+    threads: threads ?? null,
+    memoryBytes: memory ?? null,
+    strategy: strategy ?? null,
+    tables: values.tables ?? {},
+    serveStaleMs: serveStale ?? null,
+    thresholds: thresholdsOf(values),
+    slowQueries: {
+      ...(slowAfter === undefined ? {} : { afterMs: slowAfter }),
+      ...(slowRows === undefined ? {} : { rows: slowRows }),
+    },
+  }
+  const serverOwned = ['role', 'threads', 'memory', 'serveStale', 'tables'].filter(
+    (key) => key in values,
+  )
+  const problem = !databaseNameForm.test(options.name)
+    ? `is ${JSON.stringify(name)}; it takes a database name: a letter or underscore, then up to 62 letters, digits, underscores and hyphens`
+    : (given['path'] ?? '') === ''
+      ? `gives ${options.name} no path; add one, such as ./${options.name}`
+      : problems.length > 0
+        ? `for ${options.name}: ${problems.join(', and ')}`
+        : isUrl(location) && serverOwned.length > 0
+          ? `for ${options.name}: remove ${serverOwned.join(', ')}, which a PostgreSQL server does not take`
+          : null
+  return { options, problem }
+}
+
+/** Reads the thresholds of a database with a custom engine. @throws MeshError ERR_OPTION_INVALID */
+export function readThresholds(name: string, given: Mapping): Readonly<Partial<LoadThresholds>> {
+  const { values, problems } = readSettings(thresholdForms, given)
+  if (problems.length > 0)
+    throw new MeshError(
+      'ERR_OPTION_INVALID',
+      problems.map((problem) => `the option databases.${name}.${problem}`).join('. '),
+    )
+  return thresholdsOf(values)
+}
+
+function thresholdsOf(
+  values: Readonly<Partial<Record<ThresholdKey, number>>>,
+): Readonly<Partial<LoadThresholds>> {
+  return Object.fromEntries(
+    Object.entries(DATABASE_THRESHOLDS).flatMap(([key, name]) => {
+      const value = values[key as ThresholdKey]
+      return value === undefined ? [] : [[name, value]]
+    }),
+  )
+}
+
+/** Splits `name=path[,setting=…]…`. @throws MeshError ERR_OPTION_UNKNOWN */
+export function databaseOfText(text: string): Mapping {
+  const [first = '', ...parts] = text.split(',')
+  const [name = '', start = ''] = first.split(/=(.*)/s)
+  const { location, settings } = rejoinUrl(start, parts)
+  const database: Record<string, string> = { name, path: location }
+  const known = DATABASE_SETTINGS.filter((key) => key !== 'path' && key !== 'tables')
+  for (const setting of settings) {
+    const [key = '', value = ''] = setting.split(/=(.*)/s)
+    if (!known.includes(key)) {
+      // The part may belong to a password that holds a comma.
+      const shown = maskPasswords(text)
+      throw new MeshError(
+        'ERR_OPTION_UNKNOWN',
+        `${shown === text ? JSON.stringify(setting) : 'a part'} in the database ${JSON.stringify(shown)} is not a setting${didYouMean(key, known)}`,
+        { nextStep: `Write ${oneLine}. Put a path with a comma into a configuration file.` },
+      )
+    }
+    database[key] = value
+  }
+  return database
+}
+
+/** A URL may have commas between its hosts, and in its parameters. */
+function rejoinUrl(
+  start: string,
+  parts: readonly string[],
+): { readonly location: string; readonly settings: readonly string[] } {
+  let location = start
+  let taken = 0
+  const isWithinUrl = (part: string): boolean =>
+    /:\/\/[^/?]*$/.test(location) || (location.includes('?') && !/^[a-zA-Z]+=/.test(part))
+  if (isUrl(start))
+    while (taken < parts.length && isWithinUrl(parts[taken] as string))
+      location += `,${parts[taken++] as string}`
+  return { location, settings: parts.slice(taken) }
+}
+
+/**
+ * Turns the configuration file's mapping, of names to a path or to settings, into the list that
+ * flags give. Unknown settings are added to `unknown`.
+ * @throws MeshError ERR_OPTION_INVALID
+ */
+export function databasesOfMapping(
+  value: unknown,
+  {
+    at,
+    unknown,
+  }: { readonly at: (keyPath: readonly string[]) => string; readonly unknown: string[] },
+): readonly Mapping[] {
+  if (!isMapping(value))
+    throw new MeshError(
+      'ERR_OPTION_INVALID',
+      `${at(['databases'])} must be a mapping of database names to paths or settings`,
+      { nextStep: 'Write databases:, then a line such as "  users: ./data/users" for each.' },
+    )
+  return Object.entries(value).map(([name, settings]) => {
+    if (typeof settings === 'string') return { name, path: settings }
+    if (!isMapping(settings))
+      throw new MeshError(
+        'ERR_OPTION_INVALID',
+        `${at(['databases', name])} must be a path, or a mapping with a path`,
+      )
+    for (const key of Object.keys(settings).filter((given) => !DATABASE_SETTINGS.includes(given)))
+      unknown.push(
+        `${at(['databases', name, key])} is not a setting of a database${didYouMean(key, DATABASE_SETTINGS)}`,
+      )
+    for (const { keyPath, hint } of unknownTableSettings(settings['tables']))
+      unknown.push(
+        `${at(['databases', name, 'tables', ...keyPath])} is not a setting of a table${hint}`,
+      )
+    return { name, ...settings }
+  })
+}
+
+function isMapping(value: unknown): value is Mapping {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
+/** Checks what only all databases together show. @throws MeshError ERR_OPTION_INVALID */
+export function checkDatabases(
+  databases: readonly DatabaseOptions[],
+  nodeThresholds: LoadThresholds,
+  source: string,
+): void {
+  const refuse = (message: string, nextStep: string): never => {
+    throw new MeshError('ERR_OPTION_INVALID', `${source} ${message}`, { nextStep })
+  }
+  const names = new Set<string>()
+  for (const { name, path: location, thresholds } of databases) {
+    if (name === MESH_DATABASE)
+      refuse(`names a database ${name}, which every node has already`, 'Give it another name.')
+    if (names.has(name)) refuse(`names the database ${name} twice`, 'Rename one of them.')
+    names.add(name)
+    if (isUrl(location)) parseConnectionTarget(name, location)
+    try {
+      parseLoadOptions({ ...nodeThresholds, ...thresholds })
+    } catch (error) {
+      if (!(error instanceof MeshError)) throw error
+      refuse(`for ${name}: ${error.message}`, error.nextStep)
+    }
+  }
+}

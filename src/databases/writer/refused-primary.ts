@@ -1,0 +1,49 @@
+/** Explains why a server that calls itself a primary gets no writes, and what to do. */
+import type { PrimaryInUse, Refusal } from './core/primary-choice.ts'
+
+export interface RefusedPrimary {
+  readonly refusal: Refusal
+  readonly reason: string
+  readonly nextStep: string
+}
+
+export function describeRefusal(
+  refusal: Refusal,
+  { database, inUse }: { readonly database: string; readonly inUse: PrimaryInUse | null },
+): RefusedPrimary {
+  const name = inUse?.name ?? 'another node'
+  const choose = `If its data are the right ones, run rdb db:promote ${database} beside it.`
+  const follow = `Make it a replica of the server of ${name}, or stop it.`
+  switch (refusal) {
+    case 'starting':
+      return {
+        refusal,
+        reason: 'its node has just started and asks the others which server is the primary',
+        nextStep: 'Wait a few seconds.',
+      }
+    case 'replaced':
+      return {
+        refusal,
+        reason: `the server of ${name} has replaced it (timeline ${inUse?.timeline ?? '?'})`,
+        nextStep: `${follow} ${choose}`,
+      }
+    case 'twin':
+      return {
+        refusal,
+        reason: `it has the same timeline as the server of ${name}, but is another one, such as a copy or a second promoted replica`,
+        nextStep: `${follow} ${choose}`,
+      }
+    case 'stranger':
+      return {
+        refusal,
+        reason: `it was never seen as a replica of the server of ${name}, and may be a restored copy`,
+        nextStep: `${follow} ${choose}`,
+      }
+    case 'other-system':
+      return {
+        refusal,
+        reason: `it belongs to another database system than the server of ${name}`,
+        nextStep: `Check the URL of the database on its node. ${choose}`,
+      }
+  }
+}

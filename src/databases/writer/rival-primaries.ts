@@ -1,0 +1,25 @@
+/** Finds databases with several primaries that all take writes: for alerts and `rdb doctor`. */
+import type { MemberView } from '../../node/control/control.ts'
+
+export interface RivalPrimaries {
+  readonly database: string
+  /** Names of their nodes, in the same order on every node. */
+  readonly nodes: readonly string[]
+}
+
+/**
+ * `members` includes the local node. PostgreSQL servers alone are no rivals: the nodes compare them
+ * and refuse the wrong one.
+ */
+export function rivalPrimaries(members: readonly MemberView[]): RivalPrimaries[] {
+  const primaries = members
+    .filter(({ state, denied }) => !denied && (state === 'alive' || state === 'suspect'))
+    .flatMap(({ name: node, record }) =>
+      record.databases
+        .filter(({ role }) => role === 'primary')
+        .map(({ name: database, engine }) => ({ database, node, engine })),
+    )
+  return [...Map.groupBy(primaries, ({ database }) => database)]
+    .filter(([, found]) => found.length > 1 && found.some(({ engine }) => engine === 'duckdb'))
+    .map(([database, found]) => ({ database, nodes: found.map(({ node }) => node).sort() }))
+}

@@ -1,0 +1,385 @@
+/**
+ * DuckDB in the node's process, behind the engine port: runs queries and transactions on an open
+ * database (open-duckdb.ts) and turns its errors into the mesh's.
+ */
+import duckdb from '@duckdb/node-bindings'
+import { MeshError } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import {
+  type Access,
+  type BeginOptions,
+  type DatabaseRole,
+  type EngineRequest,
+  type EngineResult,
+  type EngineTransaction,
+  readOnlyError,
+} from '../engine.ts'
+import { cancelledError } from './connections/cancelled-error.ts'
+import { ConnectionPool } from './connections/connection-pool.ts'
+import type { EngineConnection } from './connections/engine-connection.ts'
+import { engineThreads } from './connections/engine-threads.ts'
+import { DuckDbTransaction, type TransactionStatement } from './connections/engine-transaction.ts'
+import { QueryRun, StreamBrokenError } from './connections/query-run.ts'
+import { type CallerRules, useCallerRules } from './connections/caller-rules.ts'
+import type { TableDigest, TableReport } from '../file-tables.ts'
+import type { DuckDbEngine, DuckDbOptions } from './duckdb-options.ts'
+import { bindParameters } from './parameters/bind-parameters.ts'
+import { BatchStream } from './results/batch-stream.ts'
+import { findFailureReason } from './results/failure-reason.ts'
+import { OpenResult } from './results/open-result.ts'
+import { ResultEncoder } from './results/result-encoder.ts'
+import {
+  isInterrupt,
+  isReadOnlyViolation,
+  readFailure,
+  sqlError,
+  type EngineFailure,
+} from './sql-error.ts'
+import { isShort, type StatementClassifier } from './statements/classifier.ts'
+import { describeStatement } from './statements/description.ts'
+import { checkStatementType, leavesConnectionState } from './statements/statement-policy.ts'
+import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
+
+export type { DuckDbEngine, DuckDbOptions }
+
+interface Execution {
+  readonly access: Access
+  /**
+   * The engine makes all rows before the first is read. Writes must end at once, and short results
+   * take half as many calls of the engine.
+   */
+  readonly isWhole: boolean
+  readonly isDescription: boolean
+  readonly signal: AbortSignal
+  /** Called when the statement sees a fixed state of the data. */
+  readonly onBegun: () => void
+}
+
+/** A statement that runs has taken its snapshot by then, and needs no table held any longer. */
+const SNAPSHOT_MS = 200
+const TRANSACTIONS_MAX_DEFAULT = 32
+
+export class Engine implements DuckDbEngine {
+  readonly kind = 'duckdb'
+  readonly database: string
+  readonly role: DatabaseRole
+  readonly isReadOnly: boolean
+  readonly #tables: LiveTables | null
+  readonly #instance: duckdb.Database
+  readonly #classifier: StatementClassifier
+  readonly #pool: ConnectionPool
+  /** Open transactions hold theirs for long, and must not keep queries waiting. */
+  readonly #transactionPool: ConnectionPool
+  /** How a write is refused; null when it is not. */
+  readonly #writeRefusal: 'ERR_READ_ONLY' | 'ERR_NOT_PRIMARY' | null
+  readonly #log: Log
+  readonly #threads: number
+  readonly #closing = new AbortController()
+  #writes = 0
+
+  constructor(
+    options: DuckDbOptions,
+    instance: duckdb.Database,
+    classifier: StatementClassifier,
+    tables: LiveTables | null,
+    writeRefusal: 'ERR_READ_ONLY' | 'ERR_NOT_PRIMARY' | null,
+  ) {
+    this.database = options.database
+    this.role = options.role
+    this.#tables = tables
+    this.#instance = instance
+    this.#classifier = classifier
+    this.#pool = new ConnectionPool(instance, {
+      connectionsMax: options.concurrentQueriesMax,
+      waitingMax: options.waitingQueriesMax ?? options.concurrentQueriesMax * 4,
+    })
+    this.#transactionPool = new ConnectionPool(instance, {
+      connectionsMax: options.transactionsMax ?? TRANSACTIONS_MAX_DEFAULT,
+      waitingMax: 0,
+    })
+    this.isReadOnly = writeRefusal === 'ERR_READ_ONLY'
+    this.#writeRefusal = writeRefusal
+    this.#log = options.log
+    this.#threads = options.threads
+  }
+
+  isReady(): boolean {
+    return !this.#closing.signal.aborted
+  }
+
+  counts(): { running: number; waiting: number } {
+    return { running: this.#pool.busy, waiting: this.#pool.waiting }
+  }
+
+  /** Writes that have ended, successful or not. */
+  protected get writes(): number {
+    return this.#writes
+  }
+
+  /** A DuckDB file is locked for other processes as long as it is open here. */
+  dataVersion(): Promise<string | null> {
+    return this.#tables?.version() ?? Promise.resolve(String(this.#writes))
+  }
+
+  tables(): Promise<readonly TableReport[]> {
+    return this.#tables?.reports() ?? Promise.resolve([])
+  }
+
+  tableDigests(): Promise<readonly TableDigest[] | null> {
+    return this.#tables?.digests() ?? Promise.resolve(null)
+  }
+
+  classify(sql: string, signal?: AbortSignal): Promise<Access> {
+    return this.#classifier.classify(sql, signal)
+  }
+
+  tablesOf(sql: string): readonly string[] {
+    return this.#classifier.tablesOf(sql)
+  }
+
+  async execute(request: EngineRequest): Promise<EngineResult> {
+    const inspection = await this.#classifier.inspect(request.sql, request.signal)
+    const { access, references, isDescription = false } = inspection
+    if (access === 'write' && this.#writeRefusal !== null) throw this.#refuseWrite()
+    const signal = AbortSignal.any([request.signal, this.#closing.signal])
+    const isWhole = access === 'write' || isShort(inspection, request.sql)
+    const execution = { access, isWhole, isDescription, signal, onBegun: () => undefined }
+    if (this.#tables === null || references === null) return await this.#execute(request, execution)
+    const release = await this.#tables.hold(references, signal)
+    try {
+      return await this.#execute(request, { ...execution, onBegun: release })
+    } finally {
+      release()
+    }
+  }
+
+  async #execute(
+    request: EngineRequest,
+    { access, isWhole, isDescription, signal, onBegun }: Execution,
+  ): Promise<EngineResult> {
+    const run = this.#runOn(await this.#pool.acquire(signal), signal)
+    const fail = (error: unknown): Promise<MeshError> => this.#fail(run, request, error)
+    try {
+      if (isDescription) return await this.#describe(run, request.sql)
+      if (access === 'read' && this.#writeRefusal === null) await run.begin()
+      const result = await this.#open(run, request, isWhole, onBegun)
+      const encoder = new ResultEncoder(result, run)
+      const { format, header, first, complete } = await encoder.start()
+      // The answer does not wait for the connection's way back.
+      if (complete) void run.end()
+      return {
+        format,
+        header,
+        batches: new BatchStream(run, first, complete ? null : encoder, fail),
+      }
+    } catch (error) {
+      throw await fail(error)
+    } finally {
+      if (access === 'write') this.#handleWrite()
+    }
+  }
+
+  #runOn(connection: EngineConnection, signal: AbortSignal): QueryRun {
+    return new QueryRun({
+      connection,
+      signal,
+      threads: engineThreads,
+      log: this.#log,
+      release: (state) => this.#pool.release(connection, state),
+    })
+  }
+
+  async begin({ access, signal: callers }: BeginOptions): Promise<EngineTransaction> {
+    if (access === 'write' && this.#writeRefusal !== null) throw this.#refuseWrite()
+    const signal = AbortSignal.any([callers, this.#closing.signal])
+    const held = (await this.#tables?.holdAll(signal)) ?? null
+    try {
+      return await this.#begin(access, signal, held?.check ?? null)
+    } finally {
+      held?.release()
+    }
+  }
+
+  async #begin(
+    access: Access,
+    signal: AbortSignal,
+    checkTables: CheckTables | null,
+  ): Promise<EngineTransaction> {
+    const connection = await this.#transactionPool.acquire(signal)
+    return await DuckDbTransaction.begin({
+      connection,
+      access,
+      signal,
+      threads: engineThreads,
+      log: this.#log,
+      release: (state) => {
+        // Also where it was rolled back: what its own statements taught the classifier is not so
+        // any more.
+        if (access === 'write') this.#handleWrite()
+        this.#transactionPool.release(connection, state)
+      },
+      start: (statement, request) =>
+        this.#startInTransaction(statement, request, access, checkTables),
+      translate: (error) => this.#translate(error, signal, ''),
+    })
+  }
+
+  async #startInTransaction(
+    statement: TransactionStatement,
+    request: EngineRequest,
+    transactionAccess: Access,
+    checkTables: CheckTables | null,
+  ): Promise<EngineResult> {
+    const inspection = await this.#classifier.inspect(request.sql, request.signal)
+    const { access, references } = inspection
+    if (references !== null) checkTables?.(references)
+    if (access === 'write' && transactionAccess === 'read')
+      throw new MeshError('ERR_READ_ONLY', 'the transaction only reads, and the statement writes', {
+        details: { started: 'no' },
+        nextStep: 'Begin a transaction that is not read-only.',
+      })
+    const fail = (error: unknown): Promise<MeshError> => {
+      statement.fail()
+      return this.#fail(statement, request, error)
+    }
+    try {
+      if (inspection.isDescription === true) return await this.#describe(statement, request.sql)
+      const result = await this.#open(statement, request, access === 'write')
+      const encoder = new ResultEncoder(result, statement)
+      const { format, header, first, complete } = await encoder.start()
+      if (complete) await statement.end()
+      else statement.streams()
+      return {
+        format,
+        header,
+        batches: new BatchStream(statement, first, complete ? null : encoder, fail),
+      }
+    } catch (error) {
+      throw await fail(error)
+    } finally {
+      if (access === 'write') this.#classifier.forget()
+    }
+  }
+
+  #handleWrite(): void {
+    this.#writes++
+    this.#classifier.forget()
+  }
+
+  async #open(
+    run: Pick<QueryRun, 'call' | 'opened'>,
+    request: EngineRequest,
+    isWhole: boolean,
+    onBegun: () => void = () => undefined,
+  ): Promise<duckdb.Result> {
+    const { statement, type } = await this.#prepare(run, request.sql, request)
+    try {
+      bindParameters(statement, request.parameters)
+      const result = await run.call(() => {
+        setTimeout(onBegun, SNAPSHOT_MS).unref()
+        return isWhole
+          ? duckdb.execute_prepared(statement)
+          : duckdb.execute_prepared_streaming(statement)
+      })
+      run.opened(
+        new OpenResult(result, isWhole ? 0 : this.#threads + 1),
+        leavesConnectionState(type),
+      )
+      return result
+    } finally {
+      duckdb.destroy_prepare_sync(statement)
+    }
+  }
+
+  /**
+   * Statements are prepared anew for each query: DuckDB plans with what it knows of the data, and
+   * counts wrong when a prepared statement runs again after a write.
+   */
+  async #prepare(
+    run: Pick<QueryRun, 'call'>,
+    sql: string,
+    rules?: CallerRules,
+  ): Promise<{ statement: duckdb.PreparedStatement; type: duckdb.StatementType }> {
+    // The classifier and the engine both refuse more than one statement.
+    const statement = await run.call(async (connection) => {
+      // Constants are computed as the statement is prepared.
+      await useCallerRules(connection, rules)
+      return await duckdb.prepare(connection, sql)
+    })
+    const type = duckdb.prepared_statement_type(statement)
+    checkStatementType(type)
+    return { statement, type }
+  }
+
+  async #describe(run: Pick<QueryRun, 'call' | 'end'>, sql: string): Promise<EngineResult> {
+    const described = await describeStatement(sql, (asked) => this.#prepare(run, asked))
+    await run.end()
+    return described
+  }
+
+  /** Ends the run, and says what its caller is to throw. */
+  async #fail(
+    run: Pick<QueryRun, 'end' | 'signal'>,
+    request: EngineRequest,
+    error: unknown,
+  ): Promise<MeshError> {
+    await run.end()
+    if (!(error instanceof StreamBrokenError) || run.signal.aborted)
+      return this.#translate(error, run.signal, request.sql)
+    try {
+      const reason = await this.#findReason(request, run.signal)
+      if (reason !== null) return this.#refusalOf(reason, request.sql, run.signal)
+    } catch (reason) {
+      return this.#translate(reason, run.signal, request.sql)
+    }
+    this.#log.error(
+      { database: this.database, sql: request.sql },
+      `The engine ended a result of ${this.database} early, and a second run did not say why.`,
+    )
+    return new MeshError('ERR_INTERNAL', 'The engine ended the result early and gave no reason.', {
+      details: { kind: 'Unknown' },
+      nextStep: 'Send it again; if it recurs, look at the memory of the node that ran it.',
+    })
+  }
+
+  async #findReason(request: EngineRequest, signal: AbortSignal): Promise<EngineFailure | null> {
+    const run = this.#runOn(await this.#pool.acquire(signal), signal)
+    return await findFailureReason(run, request, async (sql) => {
+      return (await this.#prepare(run, sql, request)).statement
+    })
+  }
+
+  #translate(error: unknown, signal: AbortSignal, sql: string): MeshError {
+    if (error instanceof MeshError) return error
+    return this.#refusalOf(readFailure(error), sql, signal)
+  }
+
+  #refusalOf(failure: EngineFailure, sql: string, signal: AbortSignal): MeshError {
+    if (signal.aborted || isInterrupt(failure)) return cancelledError()
+    if (this.#writeRefusal !== null && isReadOnlyViolation(failure)) return this.#refuseWrite()
+    return sqlError(failure, sql, this.#tables?.nextStepOf(failure))
+  }
+
+  /** Before it runs, or by the engine, which then has changed nothing. */
+  #refuseWrite(): MeshError {
+    if (this.isReadOnly) return readOnlyError(this)
+    return new MeshError('ERR_NOT_PRIMARY', `This node serves ${this.database} as a replica.`, {
+      details: { database: this.database, started: 'no' },
+    })
+  }
+
+  /** Closes when the last query and transaction has ended. Refuses new ones. */
+  async retire(): Promise<void> {
+    await Promise.all([this.#pool.close(), this.#transactionPool.close()])
+    await this.close()
+  }
+
+  async close(): Promise<void> {
+    if (this.#closing.signal.aborted) return
+    this.#closing.abort()
+    await Promise.all([this.#pool.close(), this.#transactionPool.close(), this.#tables?.close()])
+    await this.#classifier.close()
+    duckdb.close_sync(this.#instance)
+    this.#log.info({ database: this.database }, `Database ${this.database} is closed.`)
+  }
+}

@@ -1,0 +1,76 @@
+/** Settings of DuckDB instances, and the sandbox that holds their queries. */
+import { mkdir } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import type duckdb from '@duckdb/node-bindings'
+import { STREAMING_BUFFER } from './connections/engine-connection.ts'
+import { CALLER_SETTINGS } from './connections/caller-rules.ts'
+import { pathError } from './database-path.ts'
+import type { DuckDbOptions } from './duckdb-engine.ts'
+import { runStatement } from './raw-database.ts'
+import { sqlString } from '../../sql/quoting.ts'
+
+const TEMP_BYTES_MAX_DEFAULT = 8 * 2 ** 30
+
+export function configuration(
+  {
+    threads,
+    memoryLimitBytes,
+    tempBytesMax,
+  }: Pick<DuckDbOptions, 'threads' | 'memoryLimitBytes' | 'tempBytesMax'>,
+  spillDir: string,
+): Readonly<Record<string, string | number | boolean>> {
+  return {
+    threads,
+    memory_limit: `${Math.floor(memoryLimitBytes / 1024)}KiB`,
+    temp_directory: spillDir,
+    max_temp_directory_size: `${Math.floor((tempBytesMax ?? TEMP_BYTES_MAX_DEFAULT) / 1024)}KiB`,
+    autoinstall_known_extensions: false,
+    autoload_known_extensions: false,
+    allow_community_extensions: false,
+    allow_persistent_secrets: false,
+    errors_as_json: true,
+    // Gives what chunks held back to the system within seconds, instead of when the engine next
+    // allocates.
+    allocator_background_threads: true,
+  }
+}
+
+export async function spillFolder(
+  options: Pick<DuckDbOptions, 'database' | 'tempDir'>,
+): Promise<string> {
+  if (options.tempDir === null) return ''
+  const folder = join(resolve(options.tempDir), encodeURIComponent(options.database))
+  try {
+    await mkdir(folder, { recursive: true, mode: 0o700 })
+  } catch (error) {
+    throw pathError(
+      options.database,
+      `the folder ${folder} for spill files cannot be made: ${(error as Error).message}`,
+      'Check the data folder, its permissions and the free disk space.',
+      folder,
+    )
+  }
+  return folder
+}
+
+/**
+ * Lets SQL reach only these files and folders, and locks the settings. DuckDB adds its own file and
+ * the spill folder.
+ */
+export async function closeDoors(
+  connection: duckdb.Connection,
+  paths: readonly string[],
+  folders: readonly string[],
+): Promise<void> {
+  await runStatement(connection, "SET GLOBAL TimeZone = 'UTC'")
+  await runStatement(connection, `SET GLOBAL allowed_paths = [${paths.map(sqlString).join(', ')}]`)
+  await runStatement(
+    connection,
+    `SET GLOBAL allowed_directories = [${folders.map(sqlString).join(', ')}]`,
+  )
+  await runStatement(connection, 'SET GLOBAL enable_external_access = false')
+  // Connections set them for themselves; users' statements set nothing.
+  const ofConnections = [STREAMING_BUFFER.setting, ...CALLER_SETTINGS].map(sqlString)
+  await runStatement(connection, `SET GLOBAL allowed_configs = [${ofConnections.join(', ')}]`)
+  await runStatement(connection, 'SET GLOBAL lock_configuration = true')
+}

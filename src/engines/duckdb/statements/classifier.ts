@@ -1,0 +1,363 @@
+/**
+ * Read or write, by DuckDB's own parser and without binding: `json_serialize_sql` turns SELECT-like
+ * statements into a tree and refuses the rest. What it refuses is a write; in the tree, a call to a
+ * function with side effects makes one too. What nothing is known of is a write. The parser gets
+ * the outline of a statement (sql-outline.ts), and what it finds holds for all that share it.
+ */
+import duckdb from '@duckdb/node-bindings'
+import { MeshError } from '../../../base/errors.ts'
+import type { Access } from '../../engine.ts'
+import { cancelledError } from '../connections/cancelled-error.ts'
+import { LruMap } from '../../../base/core/lru-map.ts'
+import { openDatabase, strings } from '../raw-database.ts'
+import { readFailure, sqlError } from '../sql-error.ts'
+import { descriptionPrefix } from './description.ts'
+import type { FunctionLookup } from './function-lookup.ts'
+import { SerialQueue } from './serial-queue.ts'
+import { calledNames, outlineSql, type SqlOutline, statementCount } from './sql-outline.ts'
+import {
+  checkFunctions,
+  checkKeywords,
+  emptyStatement,
+  explainPrefix,
+  oneStatementOnly,
+  pivotNeedsValues,
+} from './statement-policy.ts'
+import type { TableReferences } from './table-references.ts'
+import { readTree, type StatementTree } from './statement-tree.ts'
+
+/** Facts about a statement, read before it runs. */
+export interface Inspection {
+  readonly access: Access
+  /** For statistics: few, and without common table expressions. */
+  readonly tables: readonly string[]
+  /** Null for a statement that writes. */
+  readonly references: TableReferences | null
+  readonly yieldsOneRow: boolean
+  /** `LIMIT` with a number ends the statement. */
+  readonly isLimited: boolean
+  /** The statement is to be described instead of run: see description.ts. */
+  readonly isDescription?: boolean
+}
+
+const OTHER_STATEMENT: Inspection = {
+  access: 'write',
+  tables: [],
+  references: null,
+  yieldsOneRow: false,
+  isLimited: false,
+}
+
+const SHORT_LIMIT = /\blimit\s+\d{1,3}\s*;?\s*$/i
+
+/** Whether a read yields fewer rows than DuckDB makes at a time. */
+export function isShort({ yieldsOneRow, isLimited }: Inspection, sql: string): boolean {
+  return yieldsOneRow || (isLimited && SHORT_LIMIT.test(sql.slice(-32)))
+}
+
+export interface Classifier {
+  /**
+   * @throws MeshError ERR_SQL when it does not parse, is more than one statement, or is of a kind
+   * that is refused; ERR_QUERY_TOO_LARGE; ERR_OVERLOADED when too many statements wait for the
+   * parser; ERR_QUERY_CANCELLED by the signal
+   */
+  classify(sql: string, signal?: AbortSignal): Promise<Access>
+  /** After a change of the catalog, which may have changed what a macro does. */
+  forget(): void
+  close(): Promise<void>
+}
+
+const CACHE_ENTRIES_MAX = 1024
+/** Longer statements are parsed each time rather than kept. */
+const CACHED_CHARACTERS_MAX = 8192
+const MACRO_DEPTH_MAX = 8
+/** For statistics; a statement that joins more is rare. */
+const TABLES_MAX = 32
+/** For the one parser, which takes some 0.2 ms for a usual statement. */
+const WAITING_STATEMENTS_MAX = 4096
+
+/**
+ * DuckDB marks every volatile function as one with side effects; these change nothing that another
+ * query sees.
+ */
+const HARMLESS_VOLATILE = new Set([
+  'random',
+  'uuid',
+  'uuidv4',
+  'uuidv7',
+  'gen_random_uuid',
+  'current_connection_id',
+  'current_query',
+  'current_query_id',
+  'current_transaction_id',
+  'currval',
+  'error',
+  'sleep_ms',
+  'stats',
+])
+/** Table functions carry no such mark. */
+const WRITING_TABLE_FUNCTIONS = ['checkpoint', 'force_checkpoint']
+
+/** DuckDB's own functions. */
+interface OwnFunctions {
+  readonly writing: ReadonlySet<string>
+  readonly known: ReadonlySet<string>
+  /** Those that are nothing else as well. */
+  readonly aggregates: ReadonlySet<string>
+}
+
+/** The same for all databases of a process. */
+let ownFunctions: Promise<OwnFunctions> | null = null
+
+async function readOwnFunctions(connection: duckdb.Connection): Promise<OwnFunctions> {
+  const rows = await strings(
+    await duckdb.query(
+      connection,
+      "SELECT function_name, bool_or(has_side_effects)::INT, bool_and(function_type = 'aggregate')::INT FROM duckdb_functions() WHERE internal GROUP BY function_name",
+    ),
+  )
+  const marked = rows.filter(([, isMarked]) => isMarked === '1').map(([name]) => name as string)
+  const isAggregate = ([, , isOnly]: readonly string[]): boolean => isOnly === '1'
+  return {
+    known: new Set(rows.map(([name]) => name as string)),
+    aggregates: new Set(rows.filter(isAggregate).map(([name]) => name as string)),
+    writing: new Set([
+      ...marked.filter((name) => !HARMLESS_VOLATILE.has(name)),
+      ...WRITING_TABLE_FUNCTIONS,
+    ]),
+  }
+}
+
+export class StatementClassifier implements Classifier {
+  readonly #connection: duckdb.Connection
+  readonly #lookup: FunctionLookup | null
+  readonly #serialize: duckdb.PreparedStatement
+  readonly #own: OwnFunctions
+  readonly #bySql = new LruMap<Inspection>(CACHE_ENTRIES_MAX)
+  /** Callers of one outline share the inspection, also while it is under way. */
+  readonly #byOutline = new LruMap<Promise<Inspection>>(CACHE_ENTRIES_MAX)
+  /** Counts the changes of the catalogue. What was found before the last one is not kept. */
+  #changes = 0
+  readonly #queue = new SerialQueue(WAITING_STATEMENTS_MAX)
+
+  private constructor(
+    connection: duckdb.Connection,
+    serialize: duckdb.PreparedStatement,
+    own: OwnFunctions,
+    lookup: FunctionLookup | null,
+  ) {
+    this.#connection = connection
+    this.#serialize = serialize
+    this.#own = own
+    this.#lookup = lookup
+  }
+
+  /**
+   * The connection becomes the classifier's own. Without a lookup an unknown function makes a
+   * write.
+   */
+  static async create(
+    connection: duckdb.Connection,
+    lookup: FunctionLookup | null,
+  ): Promise<StatementClassifier> {
+    const functions = await (ownFunctions ??= readOwnFunctions(connection))
+    const serialize = await duckdb.prepare(
+      connection,
+      'SELECT json_serialize_sql($1::VARCHAR, skip_null := true, skip_empty := true)',
+    )
+    return new StatementClassifier(connection, serialize, functions, lookup)
+  }
+
+  async classify(sql: string, signal?: AbortSignal): Promise<Access> {
+    return (await this.inspect(sql, signal)).access
+  }
+
+  /**
+   * Inspects a statement for the engine that is to run it. When this throws, nothing has been
+   * started, and `details.started` says so.
+   */
+  async inspect(sql: string, signal?: AbortSignal): Promise<Inspection> {
+    const known = this.#bySql.get(sql)
+    if (known !== undefined) return known
+    try {
+      const outline = outlineSql(sql)
+      const changes = this.#changes
+      const inspection = await this.#shared(outline, sql)
+      if (signal?.aborted === true) throw cancelledError()
+      if (sql.length <= CACHED_CHARACTERS_MAX && changes === this.#changes)
+        this.#bySql.set(sql, inspection)
+      return inspection
+    } catch (error) {
+      throw error instanceof MeshError ? notStarted(error) : error
+    }
+  }
+
+  /** Tables of a statement that was inspected a short while ago; otherwise empty. */
+  tablesOf(sql: string): readonly string[] {
+    return this.#bySql.get(sql)?.tables ?? []
+  }
+
+  forget(): void {
+    this.#changes++
+    this.#bySql.clear()
+    this.#byOutline.clear()
+  }
+
+  /** After what it is at. */
+  close(): Promise<void> {
+    return this.#queue.run(async () => {
+      this.#lookup?.close()
+      duckdb.destroy_prepare_sync(this.#serialize)
+      duckdb.disconnect_sync(this.#connection)
+    })
+  }
+
+  async #shared(outline: SqlOutline, sql: string): Promise<Inspection> {
+    const known = this.#byOutline.get(outline.text)
+    if (known !== undefined) return await known
+    const inspecting = this.#inspect(outline, sql)
+    if (outline.text.length > CACHED_CHARACTERS_MAX) return await inspecting
+    this.#byOutline.set(outline.text, inspecting)
+    try {
+      return await inspecting
+    } catch (error) {
+      // The error names a place in this statement, not in others of the outline.
+      this.#byOutline.delete(outline.text)
+      throw error
+    }
+  }
+
+  async #inspect(outline: SqlOutline, sql: string): Promise<Inspection> {
+    const described = descriptionPrefix(outline.tokens)
+    if (described === 0) return await this.#inspectRun(outline, sql)
+    const body = sql.slice(outline.tokens[described]?.start ?? sql.length)
+    const found = await this.#inspectRun(outlineSql(body), body)
+    return { ...found, access: 'read', isDescription: true }
+  }
+
+  async #inspectRun({ tokens, text }: SqlOutline, sql: string): Promise<Inspection> {
+    const statements = statementCount(tokens)
+    if (statements === 0) throw emptyStatement()
+    const explained = explainPrefix(tokens)
+    const body = tokens.slice(explained)
+    const from = body[0]?.start ?? sql.length
+    let tree = await this.#queue.run(() =>
+      this.#parse(explained === 0 ? text : outlineSql(sql.slice(from)).text),
+    )
+    // A value may matter after all, and an error names its place in the statement itself.
+    if (tree.error && tree.error_type === 'parser')
+      tree = await this.#queue.run(() => this.#parse(sql.slice(from)))
+    if (tree.error) {
+      if (tree.error_type === 'parser') throw parserError(tree, sql, from)
+      await this.#checkOther(text, statements)
+      checkKeywords(body)
+      checkFunctions(calledNames(body))
+      return OTHER_STATEMENT
+    }
+    const count = tree.statements?.length ?? 0
+    if (count === 0) throw emptyStatement()
+    if (count > 1) throw oneStatementOnly()
+    const { functions, references, yieldsOneRow } = readTree(tree, this.#own.aggregates)
+    checkFunctions(functions)
+    const tables = references.names.filter((name) => !references.defined.has(name))
+    return {
+      access: (await this.#areWriting(functions, 0)) ? 'write' : 'read',
+      tables: tables.slice(0, TABLES_MAX),
+      references,
+      yieldsOneRow,
+      isLimited: tokens.findLast(({ kind }) => kind === 'word')?.text === 'LIMIT',
+    }
+  }
+
+  /** Not a SELECT: allowed or refused, but a write in any case. */
+  async #checkOther(text: string, statements: number): Promise<void> {
+    let parsed: number
+    try {
+      const { statement_count: count, extracted_statements: extracted } = await this.#queue.run(
+        () => duckdb.extract_statements(this.#connection, text),
+      )
+      if (count === 0) throw new Error(duckdb.extract_statements_error(extracted))
+      parsed = count
+    } catch (error) {
+      throw error instanceof MeshError ? error : sqlError(readFailure(error), text)
+    }
+    if (parsed > 1) throw statements === 1 ? pivotNeedsValues() : oneStatementOnly()
+  }
+
+  async #areWriting(functions: Iterable<string>, depth: number): Promise<boolean> {
+    for (const name of functions) if (await this.#isWriting(name, depth)) return true
+    return false
+  }
+
+  async #isWriting(name: string, depth: number): Promise<boolean> {
+    if (this.#own.writing.has(name)) return true
+    if (this.#own.known.has(name)) return false
+    const lookup = this.#lookup
+    if (lookup === null || depth > MACRO_DEPTH_MAX) return true
+    // Without such a function it goes on as a read, and the engine says so in its own words.
+    const bodies = (await this.#queue.run(() => lookup.macroBodies(name))) ?? []
+    for (const body of bodies) {
+      const tree = await this.#queue.run(() => this.#parse(body))
+      if (tree.error) return true
+      const { functions } = readTree(tree)
+      checkFunctions(functions)
+      if (await this.#areWriting(functions, depth + 1)) return true
+    }
+    return false
+  }
+
+  async #parse(sql: string): Promise<StatementTree> {
+    duckdb.bind_varchar(this.#serialize, 1, sql)
+    const rows = await strings(await duckdb.execute_prepared(this.#serialize))
+    return JSON.parse(rows[0]?.[0] ?? '{"error":true}') as StatementTree
+  }
+}
+
+/** For nodes that serve no database: only the parser, and no functions but DuckDB's own. */
+export async function createClassifier(): Promise<Classifier> {
+  const database = await openDatabase(':memory:', {
+    threads: 1,
+    memory_limit: '64MB',
+    temp_directory: '',
+    enable_external_access: false,
+    errors_as_json: true,
+    lock_configuration: true,
+  })
+  let classifier: StatementClassifier
+  try {
+    classifier = await StatementClassifier.create(await duckdb.connect(database), null)
+  } catch (error) {
+    duckdb.close_sync(database)
+    throw error
+  }
+  return {
+    classify: (sql, signal) => classifier.classify(sql, signal),
+    forget: () => classifier.forget(),
+    close: async () => {
+      await classifier.close()
+      duckdb.close_sync(database)
+    },
+  }
+}
+
+/** Marks the error as not started, so that even a write may be retried on another node. */
+function notStarted(error: MeshError): MeshError {
+  return new MeshError(error.code, error.message, {
+    nextStep: error.nextStep,
+    details: { ...error.details, started: 'no' },
+    cause: error,
+  })
+}
+
+function parserError(tree: StatementTree, sql: string, from: number): MeshError {
+  const position = tree.position === undefined ? null : Number(tree.position)
+  const before = new TextEncoder().encode(sql.slice(0, from)).length
+  return sqlError(
+    {
+      kind: 'Parser',
+      message: tree.error_message ?? 'the statement does not parse',
+      positionBytes: position === null ? null : before + position,
+    },
+    sql,
+  )
+}

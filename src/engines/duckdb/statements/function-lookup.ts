@@ -1,0 +1,34 @@
+/** Macros of a database, which may do anything that a statement can. */
+import duckdb from '@duckdb/node-bindings'
+import { strings } from '../raw-database.ts'
+import { sqlString } from '../../../sql/quoting.ts'
+
+/** Finds the functions that a database adds to DuckDB's own. */
+export interface FunctionLookup {
+  /** Bodies of a macro as SELECT statements; null when there is none of that name. */
+  macroBodies(name: string): Promise<readonly string[] | null>
+  close(): void
+}
+
+/** For databases that hold no macros. */
+export const NO_MACROS: FunctionLookup = {
+  macroBodies: () => Promise.resolve(null),
+  close: () => undefined,
+}
+
+export function macroLookup(connection: duckdb.Connection): FunctionLookup {
+  return {
+    macroBodies: async (name) => {
+      const rows = await strings(
+        await duckdb.query(
+          connection,
+          `SELECT function_type, macro_definition FROM duckdb_functions() WHERE NOT internal AND lower(function_name) = ${sqlString(name)}`,
+        ),
+      )
+      return rows.length === 0
+        ? null
+        : rows.map(([type, body]) => (type === 'table_macro' ? String(body) : `SELECT (${body})`))
+    },
+    close: () => duckdb.disconnect_sync(connection),
+  }
+}

@@ -1,0 +1,190 @@
+/**
+ * Refuses statements by their keyword, their type and the functions that they call.
+ * DuckDB's own sandbox (external access off, configuration locked) stops files, extensions and
+ * settings. It lets through statements that change a pooled connection or write beside the database
+ * (COPY and ATTACH may still use the spill folder); they are stopped here.
+ */
+import duckdb from '@duckdb/node-bindings'
+import { MeshError } from '../../../base/errors.ts'
+import type { SqlToken } from './sql-outline.ts'
+
+const SESSION =
+  'Connections are shared: settings and prepared statements of a session are not kept. Send one complete statement.'
+const TRANSACTION =
+  'Send several statements in one transaction with rdb db:query --transaction, or with connection.transaction() in a program.'
+const FILES =
+  'A query reaches only the tables of its database; load data with INSERT, and take results from the client.'
+const REFUSED_KEYWORDS: Readonly<Record<string, string>> = {
+  SET: SESSION,
+  RESET: SESSION,
+  USE: SESSION,
+  BEGIN: TRANSACTION,
+  START: TRANSACTION,
+  COMMIT: TRANSACTION,
+  END: TRANSACTION,
+  ROLLBACK: TRANSACTION,
+  ABORT: TRANSACTION,
+  PREPARE: SESSION,
+  EXECUTE: SESSION,
+  DEALLOCATE: SESSION,
+  ATTACH: FILES,
+  DETACH: FILES,
+  COPY: FILES,
+  EXPORT: FILES,
+  IMPORT: FILES,
+  INSTALL: FILES,
+  LOAD: FILES,
+  FORCE: FILES,
+  PRAGMA: 'Use DESCRIBE, SHOW TABLES or the duckdb_…() functions.',
+  CALL: 'Use SELECT * FROM the function.',
+}
+
+/** Functions that change the instance for everybody, or run SQL that nothing here has looked at. */
+const REFUSED_FUNCTIONS: ReadonlySet<string> = new Set([
+  'enable_logging',
+  'disable_logging',
+  'truncate_duckdb_logs',
+  'enable_profiling',
+  'disable_profiling',
+  'enable_peg_parser',
+  'disable_peg_parser',
+  'json_execute_serialized_sql',
+  'query',
+])
+
+/**
+ * The folders of spill files and of cached tables are open to them; tables over files are tables or
+ * views, which need no such call.
+ */
+const FILE_FUNCTION = /^(read_|parquet_|glob$|sniff_csv$|arrow_scan)/
+
+/** @throws MeshError ERR_SQL */
+export function checkFunctions(names: Iterable<string>): void {
+  for (const name of names) {
+    const isFile = FILE_FUNCTION.test(name)
+    if (isFile || REFUSED_FUNCTIONS.has(name))
+      throw new MeshError('ERR_SQL', `the function ${name} is not allowed here`, {
+        nextStep: isFile
+          ? FILES
+          : 'It would change the engine for everybody, or hide what is run; send the statement itself.',
+        details: { kind: 'Permission' },
+      })
+  }
+}
+
+/**
+ * Types of statements that may run. Every other type was refused by its keyword, or is new to this
+ * list and refused for that.
+ */
+const ALLOWED_TYPES: ReadonlySet<duckdb.StatementType> = new Set([
+  duckdb.StatementType.SELECT,
+  duckdb.StatementType.INSERT,
+  duckdb.StatementType.UPDATE,
+  duckdb.StatementType.DELETE,
+  duckdb.StatementType.MERGE_INTO,
+  duckdb.StatementType.EXPLAIN,
+  duckdb.StatementType.CREATE,
+  duckdb.StatementType.CREATE_FUNC,
+  duckdb.StatementType.ALTER,
+  duckdb.StatementType.DROP,
+  duckdb.StatementType.ANALYZE,
+  duckdb.StatementType.VACUUM,
+  // Only of CHECKPOINT: the keyword CALL is refused.
+  duckdb.StatementType.CALL,
+])
+
+function refusal(message: string, nextStep: string, position: number): MeshError {
+  return new MeshError('ERR_SQL', message, { nextStep, details: { kind: 'Permission', position } })
+}
+
+/** `tokens` of the statement, EXPLAIN already taken off. @throws MeshError ERR_SQL */
+export function checkKeywords(tokens: readonly SqlToken[]): void {
+  const first = tokens[0]
+  if (first === undefined) throw emptyStatement()
+  const position = first.start
+  const nextStep = first.kind === 'word' ? REFUSED_KEYWORDS[first.text] : undefined
+  if (nextStep !== undefined) throw refusal(`${first.text} is not allowed here`, nextStep, position)
+  if (first.text === 'UPDATE' && tokens[1]?.text === 'EXTENSIONS' && tokens[2]?.text !== 'SET')
+    throw refusal('UPDATE EXTENSIONS is not allowed here', FILES, position)
+  if (first.text === 'CREATE' || first.text === 'DROP' || first.text === 'ALTER') {
+    const object = objectKind(tokens)
+    if (object.temporary) throw refusal('temporary objects are not allowed here', SESSION, position)
+    if (object.kind === 'SECRET' || object.kind === 'DATABASE')
+      throw refusal(`${first.text} ${object.kind} is not allowed here`, FILES, position)
+  }
+}
+
+/** @throws MeshError ERR_SQL */
+export function checkStatementType(type: duckdb.StatementType): void {
+  if (ALLOWED_TYPES.has(type)) return
+  throw new MeshError(
+    'ERR_SQL',
+    `statements of the kind ${duckdb.StatementType[type] ?? type} are not allowed here`,
+    { details: { kind: 'Permission' }, nextStep: FILES },
+  )
+}
+
+/** After these a connection may hold what the next query must not see. */
+export function leavesConnectionState(type: duckdb.StatementType): boolean {
+  return (
+    type !== duckdb.StatementType.SELECT &&
+    type !== duckdb.StatementType.INSERT &&
+    type !== duckdb.StatementType.UPDATE &&
+    type !== duckdb.StatementType.DELETE &&
+    type !== duckdb.StatementType.MERGE_INTO
+  )
+}
+
+export function emptyStatement(): MeshError {
+  return new MeshError('ERR_SQL', 'the statement is empty', {
+    details: { kind: 'Parser', position: 0 },
+  })
+}
+
+export function oneStatementOnly(): MeshError {
+  return new MeshError('ERR_SQL', 'one statement only', {
+    details: { kind: 'Parser' },
+    nextStep: 'Send the statements one by one.',
+  })
+}
+
+export function pivotNeedsValues(): MeshError {
+  return new MeshError(
+    'ERR_SQL',
+    'PIVOT without the values of its column is two statements: one statement only',
+    { details: { kind: 'Parser' }, nextStep: 'Name the values: PIVOT … ON column IN (value, …).' },
+  )
+}
+
+/** The kind of object after CREATE, DROP or ALTER and their modifiers. */
+function objectKind(tokens: readonly SqlToken[]): { kind: string; temporary: boolean } {
+  let temporary = false
+  for (const token of tokens.slice(1, 8)) {
+    if (token.text === 'TEMP' || token.text === 'TEMPORARY') temporary = true
+    else if (
+      token.text !== 'OR' &&
+      token.text !== 'REPLACE' &&
+      token.text !== 'PERSISTENT' &&
+      token.text !== 'UNIQUE' &&
+      token.text !== 'LOCAL' &&
+      token.text !== 'GLOBAL'
+    )
+      return { kind: token.text, temporary }
+  }
+  return { kind: '', temporary }
+}
+
+/** How many tokens `EXPLAIN [ANALYZE] [(options)]` takes at the front; 0 when it is not there. */
+export function explainPrefix(tokens: readonly SqlToken[]): number {
+  if (tokens[0]?.text !== 'EXPLAIN' || tokens[0].kind !== 'word') return 0
+  let at = 1
+  if (tokens[at]?.text === 'ANALYZE') at++
+  if (
+    tokens[at]?.text === '(' &&
+    !['SELECT', 'WITH', 'FROM', 'VALUES', '('].includes(tokens[at + 1]?.text ?? '')
+  ) {
+    while (at < tokens.length && tokens[at]?.text !== ')') at++
+    at++
+  }
+  return at
+}

@@ -1,0 +1,246 @@
+/**
+ * The interface of a database engine. Results are encoded by the engine, so that nodes pass the
+ * bytes on unchanged.
+ */
+
+import type { ServerReport } from '../databases/writer/core/primary-choice.ts'
+import type { QueryValue } from '../query-protocol/core/query-value.ts'
+import { MeshError } from '../base/errors.ts'
+import type { TableDigest, TableReport } from './file-tables.ts'
+
+export type { QueryValue }
+
+export type DatabaseRole = 'primary' | 'replica'
+/**
+ * `duckdb`, `postgres`, or an engine's own name: up to 32 lower-case letters, digits and hyphens.
+ */
+export type EngineKind = string
+export type Access = 'read' | 'write'
+
+/**
+ * `arrow`: the header is an Arrow IPC schema message and each batch a record-batch message, both
+ * encapsulated. `columns`: see wire/results. `raw`: opaque, for benchmarks. `postgres`: rows as a
+ * PostgreSQL server sent them, only for those who ask for it; see wire/results/postgres.
+ *
+ * The index travels: append only.
+ */
+export const RESULT_FORMATS = ['arrow', 'columns', 'raw', 'postgres'] as const
+export type ResultFormat = (typeof RESULT_FORMATS)[number]
+
+/** Every format, as a mask of bits by the format's index. */
+export const ALL_FORMATS = (1 << RESULT_FORMATS.length) - 1
+
+/** Whether a reader takes rows as a PostgreSQL server sends them. `formats`: its mask, if any. */
+export function takesServerRows(formats: number | undefined): boolean {
+  return formats !== undefined && (formats & (1 << RESULT_FORMATS.indexOf('postgres'))) !== 0
+}
+
+export interface EngineRequest {
+  readonly sql: string
+  readonly parameters: readonly QueryValue[]
+  /** Aborting it interrupts the engine and ends the batches. */
+  readonly signal: AbortSignal
+  /**
+   * Time until the deadline, for servers that can stop a statement themselves. The signal applies
+   * as well.
+   */
+  readonly timeoutMs?: number
+  /** Mask of the formats that the reader can decode. Absent: those before `postgres`. */
+  readonly formats?: number | undefined
+  /** Time zone for points in time. Absent: the engine's own. Servers have that of their session. */
+  readonly timeZone?: string | undefined
+  /** `7 / 2` is 3. Engines that divide so anyway ignore it. */
+  readonly dividesIntegers?: boolean | undefined
+  /** The caller wants `EngineResult.position` of a write. Engines without positions ignore it. */
+  readonly wantsPosition?: boolean
+}
+
+export interface EngineBatch {
+  readonly bytes: Uint8Array
+  readonly rows: number
+  /** Uncompressed size of a compressed batch; engines do not set it. */
+  readonly rawBytes?: number
+}
+
+export interface EngineResult {
+  readonly format: ResultFormat
+  readonly header: Uint8Array
+  /** Computes at most one batch ahead. `return()` releases the engine. Throws MeshError. */
+  readonly batches: AsyncIterable<EngineBatch>
+  /**
+   * Position of the write in the log that the copies replicate, once the batches have ended. Null
+   * if it is unknown; absent if the request did not want it. See `QueryEngine.awaitPosition`.
+   */
+  position?(): string | null
+}
+
+/** The error for a write to an engine that is always read-only. */
+export function readOnlyError({
+  database,
+  kind,
+}: Pick<QueryEngine, 'database' | 'kind'>): MeshError {
+  return new MeshError(
+    'ERR_READ_ONLY',
+    `${database} cannot be written: its ${kind} engine only reads`,
+    { details: { database, started: 'no' } },
+  )
+}
+
+/** What a node tells the engine of a server that fails over by itself. */
+export interface PrimaryState {
+  /**
+   * Why the local server gets no write although it calls itself a primary; null when it may get
+   * some.
+   */
+  readonly refusal: string | null
+  /** The line of history of the primary in use; null while none is known. */
+  readonly inUse: { readonly system: string; readonly timeline: number } | null
+  /** False while the database has no primary that works. */
+  readonly isUp: boolean
+}
+
+/** `position` is `SYSTEM/TIMELINE/LSN`; `ageMs` the time since it was asked for. */
+export interface AskedPosition {
+  readonly position: string
+  readonly ageMs: number
+}
+
+/** For engines whose copies are servers that fail over by themselves. */
+export interface FailoverServer {
+  /** What the server says of itself; null while it does not answer or tell. */
+  report(): ServerReport | null
+  /** True for a replica that has lost its primary, and for a primary that was replaced. */
+  isOrphaned(): boolean
+  /** A replica misses nothing that was written longer ago than this; null while unknown. */
+  stalenessMs(): number | null
+  /** Position of the local primary in its log: `SYSTEM/TIMELINE/LSN`; null while unknown. */
+  position(): Promise<string | null>
+  handlePrimary(state: PrimaryState): void
+  /** Finds the position of the primary in use, for the lag of a replica. */
+  followPosition(ask: () => Promise<AskedPosition | null>): void
+}
+
+export interface QueryEngine {
+  /** Absent where `role` is set by the user, or never changes. */
+  readonly failover?: FailoverServer
+  readonly database: string
+  readonly kind: EngineKind
+  /** May change when the engine is a server that fails over; see `onChange`. */
+  readonly role: DatabaseRole
+  /** True when the data can never be written, as with a folder of files. */
+  readonly isReadOnly?: boolean
+  /**
+   * True for a database that every node has for itself, like the tables of the mesh. It is not
+   * announced, and its queries always run locally.
+   */
+  readonly isPrivate?: boolean
+  isReady(): boolean
+  /**
+   * Why `isReady()` is false, for whoever asks: a wrong password of a database server, for one.
+   * Null while it is ready, or when the reason is unknown.
+   */
+  refusal?(): MeshError | null
+  /**
+   * Calls back when `role`, `isReady()` or what `failover` tells has changed. Returns a function
+   * that ends this. Absent when they never change before `close`.
+   */
+  onChange?(listener: () => void): () => void
+  /**
+   * How far this copy is behind its primary, in milliseconds; 0 at the primary, null when unknown.
+   * Absent when copies do not follow each other.
+   */
+  lagMs?(): number | null
+  /**
+   * Identifies the data that a later read will see: equal texts mean equal data, whoever changed
+   * it. Null when that is unknown; results are then neither cached nor shared. Called before each
+   * read that may use a cached result, so it must be much cheaper than a read. Absent: cached
+   * results expire by age and by writes through this node.
+   */
+  dataVersion?(): Promise<string | null>
+  /**
+   * Waits, briefly, until a read here sees the write at a position that any copy of the database
+   * has reported. Returns the position for later calls, which names the newest timeline. Absent if
+   * the engine has no positions: sessions then read where they wrote, for a time.
+   * @throws MeshError ERR_TOO_STALE with `details.reason` `position` if another copy may have the
+   * write, ERR_WRITE_LOST if none will ever have it
+   */
+  awaitPosition?(position: string, signal: AbortSignal): Promise<string>
+  /**
+   * Classifies a statement with the engine's own parser. When in doubt, it is a write.
+   * @throws MeshError ERR_SQL when the text does not parse or has more than one statement
+   */
+  classify(sql: string, signal?: AbortSignal): Promise<Access>
+  /**
+   * Tables that a statement reads, from its last classification; empty when that is forgotten. For
+   * statistics, not for access control.
+   */
+  tablesOf?(sql: string): readonly string[]
+  /** Tables and what is known of their files. Absent when the engine cannot tell. */
+  tables?(): Promise<readonly TableReport[]>
+  /**
+   * The tables with the digests that are known already. Null when no table is known, or when the
+   * engine would have to start for it. Called every few seconds.
+   */
+  tableDigests?(): Promise<readonly TableDigest[] | null>
+  /**
+   * @throws MeshError ERR_SQL, ERR_READ_ONLY, ERR_NOT_PRIMARY, ERR_QUERY_CANCELLED,
+   * ERR_TRANSACTION_CONFLICT
+   */
+  execute(request: EngineRequest): Promise<EngineResult>
+  /** Transactions that the engine can hold at once. Absent: as many as the node allows. */
+  readonly transactionsMax?: number
+  /**
+   * Starts a transaction on a connection of its own. Absent when the engine has none.
+   * @throws MeshError ERR_READ_ONLY, ERR_NOT_PRIMARY, ERR_NOT_SERVING, ERR_OVERLOADED,
+   * ERR_QUERY_CANCELLED
+   */
+  begin?(options: BeginOptions): Promise<EngineTransaction>
+  close(): Promise<void>
+}
+
+export interface BeginOptions {
+  /** A read transaction refuses statements that write. */
+  readonly access: Access
+  /** Aborting it rolls the transaction back, unless a commit is in progress. */
+  readonly signal: AbortSignal
+  /**
+   * Time without a statement, and in total, after which a server may end the transaction itself.
+   */
+  readonly idleTimeoutMs?: number
+  readonly timeoutMs?: number
+  /** The caller wants `EngineTransaction.position`. */
+  readonly wantsPosition?: boolean
+  /**
+   * Called when the transaction is lost, for example with the connection to its server, also
+   * between statements.
+   */
+  readonly onLost?: (error: MeshError) => void
+}
+
+/**
+ * Statements that take effect together or not at all, one at a time. The next may start after the
+ * last result is read to its end or abandoned, or its signal aborted. After any other failure of a
+ * statement, only a rollback is possible.
+ */
+export interface EngineTransaction {
+  /**
+   * @throws MeshError ERR_TRANSACTION_BUSY, ERR_TRANSACTION_ABORTED, ERR_TRANSACTION_LOST, and as
+   * `QueryEngine.execute`
+   */
+  execute(request: EngineRequest): Promise<EngineResult>
+  /**
+   * Commits and ends the transaction, also when it rejects. Only ERR_QUERY_AMBIGUOUS leaves open
+   * whether the changes were kept.
+   * @throws MeshError ERR_TRANSACTION_BUSY, after which the transaction goes on;
+   * ERR_TRANSACTION_ABORTED, ERR_TRANSACTION_CONFLICT, ERR_TRANSACTION_LOST, ERR_SQL,
+   * ERR_QUERY_AMBIGUOUS
+   */
+  commit(): Promise<void>
+  /** Position of the commit, as `EngineResult.position`. */
+  position?(): string | null
+  /**
+   * Also ends a running statement. Resolves when the connection is free. Never rejects, and does
+   * nothing after the end.
+   */
+  rollback(): Promise<void>
+}

@@ -1,0 +1,34 @@
+/** Matches the columns of several files by name. */
+import { type ColumnEvidence, mergeEvidence } from './column-evidence.ts'
+import type { TextSource } from '../text/text-source.ts'
+
+export interface JoinedColumn {
+  readonly name: string
+  readonly evidence: ColumnEvidence
+  /** The cell of each source in SQL; null where a source lacks the column. */
+  readonly cells: ReadonlyArray<string | null>
+}
+
+/** Columns in the order of their first file. Those without a name and a value are no columns. */
+export function joinColumns(
+  sources: ReadonlyArray<Pick<TextSource, 'layout' | 'evidence'>>,
+): JoinedColumn[] {
+  const columns = new Map<string, JoinedColumn>()
+  sources.forEach(({ layout, evidence }, source) => {
+    layout.names.forEach((name, index) => {
+      const found = evidence[index] ?? null
+      const isNamed = layout.header === null || (layout.header[index] ?? '').trim() !== ''
+      if (!isNamed && found === null) return
+      const key = name.toLowerCase()
+      const column = columns.get(key)
+      const cells = [...(column?.cells ?? sources.map(() => null))]
+      cells[source] = `c${index}`
+      columns.set(key, {
+        name: column?.name ?? name,
+        evidence: mergeEvidence(column?.evidence ?? null, found),
+        cells,
+      })
+    })
+  })
+  return [...columns.values()]
+}

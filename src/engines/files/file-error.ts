@@ -1,0 +1,36 @@
+import { MeshError } from '../../base/errors.ts'
+
+export interface FilePlace {
+  /** As the user knows it, relative to the folder of the database. */
+  readonly file: string
+  readonly line?: number
+  readonly column?: string
+}
+
+/** An error of one data file, which leaves other tables alone. */
+export function fileError(
+  place: FilePlace,
+  problem: string,
+  nextStep: string,
+  cause?: unknown,
+): MeshError {
+  const line = place.line === undefined ? '' : `, line ${place.line}`
+  return new MeshError('ERR_TABLE_FILE', `${place.file}${line}: ${problem}`, {
+    nextStep,
+    details: { ...place },
+    cause,
+  })
+}
+
+/** Turns an error of the file system into one that says what the file lacks. */
+export function accessError(file: string, error: unknown): MeshError {
+  const { code, message } = error as NodeJS.ErrnoException
+  if (code === 'ENOENT')
+    return fileError({ file }, 'the file is gone.', 'Put it back, or query another table.', error)
+  return fileError(
+    { file },
+    `the file cannot be read (${message}).`,
+    'Check the permissions of the file and the disk it is on.',
+    error,
+  )
+}

@@ -1,0 +1,149 @@
+/**
+ * Prepares a JSON file for DuckDB, which reads UTF-8 without a byte-order mark only, and nothing of
+ * a file whose last line is not complete yet.
+ */
+import { constants, createWriteStream } from 'node:fs'
+import { copyFile, mkdir, open, truncate } from 'node:fs/promises'
+import { join } from 'node:path'
+import { pipeline } from 'node:stream/promises'
+import duckdb from '@duckdb/node-bindings'
+import type { TableSettings } from '../../file-tables.ts'
+import { strings } from '../../duckdb/raw-database.ts'
+import { sqlString } from '../../../sql/quoting.ts'
+import { isPacked, readBytes } from '../file-bytes.ts'
+import { quoteNumbers } from './json-tokens.ts'
+import type { SourceFile } from '../types.ts'
+
+export interface JsonInput {
+  readonly file: SourceFile
+  /** The file itself, or a copy of it. */
+  readonly path: string
+  readonly encoding: string
+  /** Whether the file itself is UTF-8 and does not begin with an array. */
+  readonly mayGrow: boolean
+  /** Whether the file begins with an array that goes on in the next line. */
+  readonly isLongArray: boolean
+  /** Whether the copy lacks the last line, which is not complete yet. */
+  readonly isCut: boolean
+}
+
+const FIRST_LINE_BYTES_MAX = 2 ** 20
+const LAST_LINE_BYTES_MAX = 16 * 2 ** 20
+const NEWLINE = 0x0a
+
+export async function openJsonInput(
+  connection: duckdb.Connection,
+  file: SourceFile,
+  copyPath: string,
+  settings: TableSettings,
+): Promise<JsonInput> {
+  const head = await firstBytes(file.path)
+  const encoding = settings.encoding ?? markedEncoding(head)
+  if (encoding !== null) return await convertInput(file, copyPath, encoding)
+  const [firstLine = '', ...others] = head.toString('latin1').trimStart().split('\n', 2)
+  const isArray = firstLine.startsWith('[')
+  const isLines = !isPacked(file.path) && !isArray
+  const isLongArray = isArray && others.length > 0 && !firstLine.trimEnd().endsWith(']')
+  const input = { file, encoding: 'utf-8', mayGrow: isLines && !hasPartitions(file), isLongArray }
+  const end = isLines ? await endOfLastLine(connection, file.path, head) : null
+  if (end === null) return { ...input, path: file.path, isCut: false }
+  const path = await placeCopy(file, copyPath)
+  await copyFile(file.path, path, constants.COPYFILE_FICLONE)
+  await truncate(path, end)
+  return { ...input, path, isCut: true }
+}
+
+/** Writes a copy in UTF-8 without a byte-order mark. */
+export async function convertInput(
+  file: SourceFile,
+  copyPath: string,
+  encoding: string,
+): Promise<JsonInput> {
+  const decoder = new TextDecoder(encoding)
+  const path = await placeCopy(file, copyPath)
+  await pipeline(
+    readBytes(file.path),
+    async function* (pieces: AsyncIterable<Buffer>) {
+      for await (const piece of pieces) yield decoder.decode(piece, { stream: true })
+      yield decoder.decode()
+    },
+    createWriteStream(path),
+  )
+  const { encoding: name } = decoder
+  return { file, path, encoding: name, mayGrow: false, isLongArray: false, isCut: false }
+}
+
+export async function copyWithQuotes(input: JsonInput, copyPath: string): Promise<JsonInput> {
+  const path = await placeCopy(input.file, copyPath)
+  await pipeline(readBytes(input.path), quoteNumbers, createWriteStream(path))
+  return { ...input, path }
+}
+
+/** DuckDB finds the values of partitions in the path of a file. */
+async function placeCopy(file: SourceFile, copyPath: string): Promise<string> {
+  const partitions = Object.entries(file.partitions).map(
+    ([key, value]) => `${encodeURIComponent(key)}=${encodeURIComponent(value)}`,
+  )
+  const folder = join(`${copyPath}.d`, ...partitions)
+  await mkdir(folder, { recursive: true })
+  return join(folder, 'data.json')
+}
+
+function hasPartitions({ partitions }: SourceFile): boolean {
+  return Object.keys(partitions).length > 0
+}
+
+async function firstBytes(path: string): Promise<Buffer> {
+  for await (const piece of readBytes(path)) return piece
+  return Buffer.alloc(0)
+}
+
+/** By the mark, or by the zeros around the first character. Null for UTF-8 without a mark. */
+function markedEncoding(head: Buffer): string | null {
+  const [first, second, third] = head
+  if (first === 0xef && second === 0xbb && third === 0xbf) return 'utf-8'
+  if ((first === 0xff && second === 0xfe) || (first !== 0 && second === 0)) return 'utf-16le'
+  if ((first === 0xfe && second === 0xff) || first === 0) return 'utf-16be'
+  return null
+}
+
+/**
+ * Where the complete lines of a file of lines end, when a program is still writing the one after
+ * them. Null when there is no such line.
+ */
+async function endOfLastLine(
+  connection: duckdb.Connection,
+  path: string,
+  head: Buffer,
+): Promise<number | null> {
+  const firstEnd = head.subarray(0, FIRST_LINE_BYTES_MAX).indexOf(NEWLINE)
+  if (firstEnd === -1) return null
+  const file = await open(path)
+  try {
+    const { size } = await file.stat()
+    const start = Math.max(0, size - LAST_LINE_BYTES_MAX)
+    // Most last lines are short.
+    for (let length = 4096; ; length *= 16) {
+      const from = Math.max(start, size - length)
+      const tail = Buffer.alloc(size - from)
+      await file.read(tail, 0, tail.length, from)
+      const lastEnd = tail.lastIndexOf(NEWLINE)
+      if (lastEnd === tail.length - 1) return null
+      if (lastEnd !== -1) {
+        const isHalf =
+          !(await isJson(connection, tail.subarray(lastEnd + 1))) &&
+          (await isJson(connection, head.subarray(0, firstEnd)))
+        return isHalf ? from + lastEnd + 1 : null
+      }
+      if (from === start) return null
+    }
+  } finally {
+    await file.close()
+  }
+}
+
+async function isJson(connection: duckdb.Connection, bytes: Buffer): Promise<boolean> {
+  const text = sqlString(bytes.toString().replaceAll('\0', ''))
+  const [[valid] = []] = await strings(await duckdb.query(connection, `SELECT json_valid(${text})`))
+  return valid === 'true'
+}

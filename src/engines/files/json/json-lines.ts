@@ -1,0 +1,75 @@
+/** Adds to a table the lines that its JSON file has got since it was read. */
+import { createReadStream, createWriteStream } from 'node:fs'
+import { join } from 'node:path'
+import { pipeline } from 'node:stream/promises'
+import duckdb from '@duckdb/node-bindings'
+import { MeshError } from '../../../base/errors.ts'
+import { runStatement, strings } from '../../duckdb/raw-database.ts'
+import { sqlIdentifier } from '../../../sql/quoting.ts'
+import { readJsonFiles } from './json-files.ts'
+import { type JsonResume, resumeJson } from './json-resume.ts'
+import { columnShapes, type Leaf, leavesOf } from './json-types.ts'
+import type { AppendFile, ReadOptions, ReadTable, SourceFile } from '../types.ts'
+
+/** Holds the added lines for a moment. No table of a user has a dot in its name. */
+const ADDED = 'main."added.lines"'
+
+export const appendJsonFile: AppendFile = async (file, before, options) => {
+  if (before.resume === null) return null
+  const old = JSON.parse(before.resume) as JsonResume
+  if ((await resumeJson(file, old)) !== before.resume) return null
+  const path = join(options.scratchDir, 'added.jsonl')
+  await pipeline(createReadStream(file.path, { start: old.bytes }), createWriteStream(path))
+  const { connection, target } = options
+  await runStatement(connection, `DROP TABLE IF EXISTS ${ADDED}`)
+  const added = await readAdded({ ...file, path }, { ...options, target: ADDED })
+  if (added === null || added.resume === null) return null
+  if (!(await fitsTable(connection, target))) return null
+  await runStatement(connection, `INSERT INTO ${target} BY NAME FROM ${ADDED}`)
+  await runStatement(connection, `DROP TABLE ${ADDED}`)
+  const { bytes, lines } = JSON.parse(added.resume) as JsonResume
+  return {
+    ...before,
+    rows: before.rows + added.rows,
+    notices: [
+      ...added.notices.map((notice) => ({
+        ...notice,
+        line: notice.line === null ? null : old.lines + notice.line,
+      })),
+      ...before.notices.filter(({ kind }) => kind !== 'incomplete-line'),
+    ],
+    resume: await resumeJson(file, { bytes: old.bytes + bytes, lines: old.lines + lines }),
+  }
+}
+
+/** Null for lines with a fault, whose place in the whole file a full read tells. */
+async function readAdded(file: SourceFile, options: ReadOptions): Promise<ReadTable | null> {
+  try {
+    return await readJsonFiles([file], options)
+  } catch (error) {
+    if (error instanceof MeshError && error.code === 'ERR_TABLE_FILE') return null
+    throw error
+  }
+}
+
+/** Whether a full read would give the table the types that it has. */
+async function fitsTable(connection: duckdb.Connection, target: string): Promise<boolean> {
+  const leaves = async (table: string): Promise<Leaf[]> =>
+    (await columnShapes(connection, table)).flatMap((shape) => leavesOf(shape, table))
+  const types = new Map((await leaves(target)).map(({ path, type }) => [path, type]))
+  for (const { path, type, source, name } of await leaves(ADDED)) {
+    const expected = types.get(path)
+    if (expected === undefined) return false
+    if (expected === type) continue
+    const cell = sqlIdentifier(name)
+    const misfits =
+      expected === 'DOUBLE' && type === 'BIGINT'
+        ? `abs(${cell}) > ${Number.MAX_SAFE_INTEGER}`
+        : `${cell} IS NOT NULL`
+    const [[count] = []] = await strings(
+      await duckdb.query(connection, `SELECT count(*) FROM ${source} WHERE ${misfits}`),
+    )
+    if (count !== '0') return false
+  }
+  return true
+}

@@ -1,0 +1,140 @@
+/** The types of columns and of the values inside their lists, maps and objects. */
+import duckdb from '@duckdb/node-bindings'
+import {
+  DuckDBListType,
+  DuckDBLogicalType,
+  DuckDBMapType,
+  DuckDBStructType,
+  DuckDBTypeId,
+  type DuckDBType,
+} from '@duckdb/node-api'
+import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
+
+export interface ColumnShape {
+  readonly name: string
+  readonly type: DuckDBType
+}
+
+/** All values at one place, which lists, maps and objects may lead to. */
+export interface Leaf {
+  readonly type: string
+  /** A table, or a query in SQL, that has the values in the column `name`. */
+  readonly source: string
+  readonly name: string
+  /** Equal paths in two tables mean the same place. */
+  readonly path: string
+}
+
+/** What becomes of the values at one place. Each part is SQL. */
+export interface Conversion {
+  readonly type: string
+  /** The value to cast to the type, if it is not the cell itself. */
+  readonly value?: (cell: string) => string
+  /** The condition of a cell that does not convert, unless the cast tells. */
+  readonly misfits?: (cell: string) => string
+}
+
+export async function columnShapes(
+  connection: duckdb.Connection,
+  target: string,
+): Promise<ColumnShape[]> {
+  const result = await duckdb.query(connection, `SELECT * FROM ${target} LIMIT 0`)
+  return Array.from({ length: duckdb.column_count(result) }, (_, index) => ({
+    name: duckdb.column_name(result, index),
+    type: DuckDBLogicalType.create(duckdb.column_logical_type(result, index)).asType(),
+  }))
+}
+
+export function leavesOf({ name, type }: ColumnShape, target: string): Leaf[] {
+  return findLeaves(type, { source: target, name, path: JSON.stringify(name) })
+}
+
+function findLeaves(type: DuckDBType, place: Omit<Leaf, 'type'>): Leaf[] {
+  const cell = sqlIdentifier(place.name)
+  const inside = (part: DuckDBType, value: string, step: string): Leaf[] =>
+    findLeaves(part, {
+      source: `(SELECT ${value} AS v FROM ${place.source})`,
+      name: 'v',
+      path: place.path + step,
+    })
+  if (type instanceof DuckDBListType) return inside(type.valueType, `unnest(${cell})`, '[]')
+  if (type instanceof DuckDBMapType)
+    return inside(type.valueType, `unnest(map_values(${cell}))`, '{}')
+  if (type instanceof DuckDBStructType)
+    return type.entryNames.flatMap((key, index) =>
+      inside(
+        type.entryTypes[index] as DuckDBType,
+        `struct_extract(${cell}, ${sqlString(key)})`,
+        JSON.stringify(key),
+      ),
+    )
+  return [{ ...place, type: type.alias ?? DuckDBTypeId[type.typeId] }]
+}
+
+interface ColumnConversion {
+  readonly type: string
+  readonly value: (cell: string) => string
+}
+
+/** Puts the conversions of the leaves, by path, together to that of the column. */
+export function columnConversion(
+  { name, type }: ColumnShape,
+  conversions: ReadonlyMap<string, Conversion>,
+): ColumnConversion {
+  return convert(type, JSON.stringify(name), 0, conversions)
+}
+
+function convert(
+  type: DuckDBType,
+  path: string,
+  depth: number,
+  conversions: ReadonlyMap<string, Conversion>,
+): ColumnConversion {
+  const inside = (part: DuckDBType, step: string): ColumnConversion =>
+    convert(part, path + step, depth + 1, conversions)
+  const item = `v${depth}`
+  if (type instanceof DuckDBListType) {
+    const part = inside(type.valueType, '[]')
+    return {
+      type: `${part.type}[]`,
+      value: (cell) => `list_transform(${cell}, lambda ${item}: ${part.value(item)})`,
+    }
+  }
+  if (type instanceof DuckDBMapType) {
+    const part = inside(type.valueType, '{}')
+    return {
+      type: `MAP(VARCHAR, ${part.type})`,
+      value: (cell) =>
+        `map(map_keys(${cell}), list_transform(map_values(${cell}), lambda ${item}: ${part.value(item)}))`,
+    }
+  }
+  if (type instanceof DuckDBStructType) {
+    const parts = type.entryNames.map((key, index) => ({
+      key,
+      ...inside(type.entryTypes[index] as DuckDBType, JSON.stringify(key)),
+    }))
+    const fields = (cell: string): string =>
+      parts
+        .map(
+          ({ key, value }) =>
+            `${sqlIdentifier(key)} := ${value(`struct_extract(${cell}, ${sqlString(key)})`)}`,
+        )
+        .join(', ')
+    return {
+      type: `STRUCT(${parts.map((part) => `${sqlIdentifier(part.key)} ${part.type}`).join(', ')})`,
+      value: (cell) => `CASE WHEN ${cell} IS NOT NULL THEN struct_pack(${fields(cell)}) END`,
+    }
+  }
+  const conversion = conversions.get(path)
+  if (conversion === undefined)
+    return { type: type.alias ?? DuckDBTypeId[type.typeId], value: (cell) => cell }
+  const { value = (cell: string) => cell, misfits } = conversion
+  const cast = (cell: string): string => `CAST(${value(cell)} AS ${conversion.type})`
+  return {
+    type: conversion.type,
+    value:
+      misfits === undefined
+        ? cast
+        : (cell) => `CASE WHEN ${misfits(cell)} THEN error('misfit') ELSE ${cast(cell)} END`,
+  }
+}

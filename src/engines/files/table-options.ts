@@ -1,0 +1,111 @@
+/**
+ * Settings for the tables of data files, in the configuration file under the name of the database
+ * and of the table.
+ */
+import type { TableSettings } from '../file-tables.ts'
+import { choice, type Form, inRange, onOff, readSettings, text } from '../../base/options/forms.ts'
+import { didYouMean } from '../../base/options/suggestion.ts'
+
+type Mapping = Readonly<Record<string, unknown>>
+
+const encoding: Form<string> = {
+  placeholder: 'name',
+  allowed: 'the name of an encoding, such as windows-1250 or utf-16le',
+  read: (value) => {
+    try {
+      return typeof value === 'string' ? new TextDecoder(value).encoding : null
+    } catch {
+      return null // Unknown to the platform.
+    }
+  },
+}
+
+const types: Form<Readonly<Record<string, string>>> = {
+  placeholder: 'types',
+  allowed: 'a mapping of column names to DuckDB types, such as { zip: VARCHAR }',
+  read: (value) =>
+    isMapping(value) &&
+    Object.values(value).every((type) => typeof type === 'string' && typePattern.test(type))
+      ? (value as Readonly<Record<string, string>>)
+      : null,
+}
+/** A name with its parameters: the type becomes part of a statement. */
+const typePattern = /^[A-Za-z][A-Za-z0-9_ ]{0,60}(\(\d{1,3}(, ?\d{1,3})?\))?(\[\])?$/
+
+const tableForms = {
+  encoding,
+  delimiter: text('character', /^[^\r\n]$/u, 'one character, such as ";" or "\\t"'),
+  decimal: { ...choice(['.', ',']), allowed: '"." or ","' },
+  dateFormat: text(
+    'format',
+    /^(?=.*%)[^\0\r\n]{2,60}$/,
+    'a format of DuckDB\'s strptime, such as "%d/%m/%Y"',
+  ),
+  header: onOff,
+  skip: inRange({ unit: 'count', min: 0, max: 1_000_000 }),
+  types,
+} satisfies { readonly [Key in keyof TableSettings]-?: Form<NonNullable<TableSettings[Key]>> }
+
+const TABLE_SETTINGS = Object.keys(tableForms)
+
+const help: Readonly<Record<keyof TableSettings, string>> = {
+  encoding: 'Encoding of text files. Set it when letters beyond ASCII come out wrong.',
+  delimiter: 'Character between the cells of a line.',
+  decimal: 'Decimal sign of numbers.',
+  dateFormat:
+    'Format of the dates in all columns. Set it when two formats fit, as with 02/03/2024.',
+  header: 'Whether the first line holds the names of the columns.',
+  skip: 'Lines to skip at the start of each file, such as a title.',
+  types: 'DuckDB types of columns by name. The other columns find theirs from the files.',
+}
+
+/** For docs/OPTIONS.md. */
+export const TABLE_SETTINGS_HELP = Object.entries(help).map(([key, text]) => ({
+  key,
+  allowed: tableForms[key as keyof TableSettings].allowed,
+  help: text,
+}))
+
+/** Reads the settings of all tables of a database. */
+export const tables: Form<Readonly<Record<string, TableSettings>>> = {
+  placeholder: 'tables',
+  allowed: 'a mapping of table names to settings, in the configuration file only',
+  read: (value) => (problemOf(value) === null ? readTables(value as Mapping) : null),
+  problemOf,
+}
+
+function readTables(value: Mapping): Readonly<Record<string, TableSettings>> {
+  return Object.fromEntries(
+    Object.entries(value).map(([name, given]) => [
+      name.toLowerCase(),
+      readSettings(tableForms, given as Mapping).values,
+    ]),
+  )
+}
+
+/** Null for a value that is no mapping, which `allowed` explains. */
+function problemOf(value: unknown): string | null {
+  if (!isMapping(value)) return null
+  const problems = Object.entries(value).flatMap(([name, given]) =>
+    isMapping(given)
+      ? readSettings(tableForms, given).problems.map((problem) => `${name}: ${problem}`)
+      : [`${name} must be a mapping of settings, such as { delimiter: ";" }`],
+  )
+  return problems.length === 0 ? null : `has mistakes: ${problems.join(', and ')}`
+}
+
+/** Lists the keys that are no settings of a table, each with the path to it. */
+export function unknownTableSettings(
+  value: unknown,
+): ReadonlyArray<{ readonly keyPath: readonly string[]; readonly hint: string }> {
+  if (!isMapping(value)) return []
+  return Object.entries(value).flatMap(([name, given]) =>
+    Object.keys(isMapping(given) ? given : {})
+      .filter((key) => !TABLE_SETTINGS.includes(key))
+      .map((key) => ({ keyPath: [name, key], hint: didYouMean(key, TABLE_SETTINGS) })),
+  )
+}
+
+function isMapping(value: unknown): value is Mapping {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}

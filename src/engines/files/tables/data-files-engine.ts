@@ -1,0 +1,193 @@
+/**
+ * Serves data files as tables. Opens DuckDB again when the path of the database leads elsewhere,
+ * because the sandbox names the folder, and when the cache turns out to be damaged.
+ */
+import { realpath } from 'node:fs/promises'
+import { MeshError } from '../../../base/errors.ts'
+import type { TableDigest, TableReport } from '../../file-tables.ts'
+import type {
+  Access,
+  BeginOptions,
+  EngineRequest,
+  EngineResult,
+  EngineTransaction,
+} from '../../engine.ts'
+import { pathError } from '../../duckdb/database-path.ts'
+import type { DuckDbEngine, DuckDbOptions } from '../../duckdb/duckdb-engine.ts'
+import { readFailure } from '../../duckdb/sql-error.ts'
+import { removeCacheFile } from '../cache/cache-file.ts'
+import { lookAt } from './file-look.ts'
+import { type DataFiles, openDataFiles, type OpenDataFiles } from './open-data-files.ts'
+
+interface Current extends OpenDataFiles {
+  readonly realPath: string
+}
+
+export class DataFilesEngine implements DuckDbEngine {
+  readonly kind = 'duckdb'
+  readonly isReadOnly = true
+  readonly #options: DuckDbOptions
+  readonly #files: Pick<DataFiles, 'kind' | 'path'>
+  #current: Current
+  /** Tells whether the path may lead elsewhere. */
+  #inode: number | null
+  #reopening: Promise<void> | null = null
+  /** Engines of earlier folders that still run queries. */
+  readonly #retiring = new Set<Current>()
+  #isClosed = false
+
+  private constructor(
+    options: DuckDbOptions,
+    files: Pick<DataFiles, 'kind' | 'path'>,
+    current: Current,
+  ) {
+    this.#options = options
+    this.#files = files
+    this.#current = current
+    this.#inode = lookAt(files.path)?.ino ?? null
+  }
+
+  /** @throws MeshError ERR_DATABASE_PATH */
+  static async open(
+    options: DuckDbOptions,
+    path: string,
+    kind: DataFiles['kind'],
+  ): Promise<DataFilesEngine> {
+    const files = { kind, path }
+    return new DataFilesEngine(options, files, await open(options, files))
+  }
+
+  get database(): string {
+    return this.#options.database
+  }
+
+  get role(): DuckDbOptions['role'] {
+    return this.#options.role
+  }
+
+  isReady(): boolean {
+    return !this.#isClosed
+  }
+
+  counts(): { running: number; waiting: number } {
+    return this.#current.engine.counts()
+  }
+
+  tablesOf(sql: string): readonly string[] {
+    return this.#current.engine.tablesOf(sql)
+  }
+
+  classify(sql: string, signal?: AbortSignal): Promise<Access> {
+    return this.#use((engine) => engine.classify(sql, signal))
+  }
+
+  tables(): Promise<readonly TableReport[]> {
+    return this.#use((engine) => engine.tables())
+  }
+
+  tableDigests(): Promise<readonly TableDigest[] | null> {
+    return this.#use((engine) => engine.tableDigests())
+  }
+
+  dataVersion(): Promise<string | null> {
+    return this.#use((engine) => engine.dataVersion())
+  }
+
+  execute(request: EngineRequest): Promise<EngineResult> {
+    return this.#use((engine) => engine.execute(request))
+  }
+
+  begin(options: BeginOptions): Promise<EngineTransaction> {
+    return this.#use((engine) => engine.begin(options))
+  }
+
+  /** Repeats work that met an engine on its way out, or the first to find the cache damaged. */
+  async #use<T>(work: (engine: Current['engine']) => Promise<T>): Promise<T> {
+    if (this.#reopening !== null || lookAt(this.#files.path)?.ino !== this.#inode)
+      await this.#follow()
+    const current = this.#current
+    try {
+      return await work(current.engine)
+    } catch (error) {
+      if (this.#isClosed) throw error
+      if (isDamage(error)) await this.#reopen(current, { isDamaged: true })
+      else if (current === this.#current || !isClosing(error)) throw error
+      return await work(this.#current.engine)
+    }
+  }
+
+  /** Opens the folder or the file that the path leads to, if it is another one. */
+  async #follow(): Promise<void> {
+    if (this.#reopening !== null) return await this.#reopening
+    const inode = lookAt(this.#files.path)?.ino ?? null
+    const before = this.#current
+    // A path that leads nowhere keeps its engine, which says what is missing.
+    const target = await realpath(this.#files.path).catch(() => before.realPath)
+    if (target !== before.realPath) await this.#reopen(before, { isDamaged: false })
+    this.#inode = inode
+  }
+
+  #reopen(before: Current, { isDamaged }: { readonly isDamaged: boolean }): Promise<void> {
+    if (before !== this.#current) return Promise.resolve()
+    this.#reopening ??= this.#replace(before, isDamaged).finally(() => {
+      this.#reopening = null
+    })
+    return this.#reopening
+  }
+
+  async #replace(before: Current, isDamaged: boolean): Promise<void> {
+    const { log, database } = this.#options
+    if (isDamaged) {
+      log.warn({ database }, `The table cache of ${database} is damaged and is built anew.`)
+      await before.engine.close()
+      before.cache.release()
+      if (before.cache.path !== null) await removeCacheFile(before.cache.path)
+      this.#current = await open(this.#options, this.#files)
+      return
+    }
+    this.#current = await open(this.#options, this.#files)
+    this.#retiring.add(before)
+    void before.engine.retire().then(() => {
+      before.cache.release()
+      this.#retiring.delete(before)
+    })
+  }
+
+  async close(): Promise<void> {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    await this.#reopening?.catch(() => undefined)
+    const all = [this.#current, ...this.#retiring]
+    await Promise.all(all.map(({ engine }) => engine.close()))
+    this.#current.cache.release()
+  }
+}
+
+async function open(
+  options: DuckDbOptions,
+  { kind, path }: Pick<DataFiles, 'kind' | 'path'>,
+): Promise<Current> {
+  try {
+    const realPath = await realpath(path)
+    return { ...(await openDataFiles(options, { kind, path, realPath })), realPath }
+  } catch (error) {
+    if (error instanceof MeshError) throw error
+    throw pathError(
+      options.database,
+      `${path} cannot be served: ${readFailure(error).message}`,
+      'Check the data folder, its permissions and the free disk space.',
+      path,
+    )
+  }
+}
+
+function isClosing(error: unknown): boolean {
+  return error instanceof MeshError && error.code === 'ERR_NOT_SERVING'
+}
+
+function isDamage(error: unknown): boolean {
+  return (
+    error instanceof MeshError &&
+    /database has been invalidated|checksum .* does not match|Corrupt database/i.test(error.message)
+  )
+}

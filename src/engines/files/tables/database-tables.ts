@@ -1,0 +1,179 @@
+/**
+ * The tables of a DuckDB file. Their columns come from its catalogue. Their rows are counted and
+ * hashed in the background when somebody asks, once after each write. A report waits a second for
+ * that at most. Files above 256 MiB are counted only.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import duckdb from '@duckdb/node-bindings'
+import type { TableColumn, TableDigest, TableReport } from '../../file-tables.ts'
+import type { Log } from '../../../base/log.ts'
+import { engineThreads } from '../../duckdb/connections/engine-threads.ts'
+import { interruptible } from '../../duckdb/connections/interruptible.ts'
+import { strings } from '../../duckdb/raw-database.ts'
+import { sqlIdentifier } from '../../../sql/quoting.ts'
+import { HASHED_BYTES_MAX, sumOfHashes, tableDigest } from './table-digest.ts'
+
+/** Time without a write before the mesh hears new digests. */
+const QUIET_MS = 10_000
+const PATIENCE_MS = 1_000
+
+const CATALOGUE = `SELECT schema_name, table_name, column_name, data_type,
+    table_oid IN (SELECT table_oid FROM duckdb_tables()) AS has_rows
+  FROM duckdb_columns() WHERE NOT internal AND database_name = current_database()
+  ORDER BY schema_name <> 'main', schema_name, table_name, column_index`
+
+const SIZE = `SELECT (used_blocks * block_size)::VARCHAR FROM pragma_database_size()
+  WHERE database_name = current_database()`
+
+export interface DatabaseTablesNeeds {
+  readonly database: string
+  readonly instance: duckdb.Database
+  /** Writes that have ended. */
+  readonly writes: () => number
+  readonly log: Log
+}
+
+interface StoredTable {
+  readonly name: string
+  /** As SQL writes it. */
+  readonly source: string
+  /** False for a view. */
+  readonly hasRows: boolean
+  readonly columns: TableColumn[]
+  rows: number | null
+  hashSum: string | null
+}
+
+/** The tables as they are until the next write. */
+interface State {
+  readonly writes: number
+  readonly sinceMs: number
+  readonly tables: Promise<readonly StoredTable[]>
+  /** Counts and hashes the rows. Never rejects. */
+  reading: Promise<void> | null
+  isRead: boolean
+}
+
+export class DatabaseTables {
+  readonly #needs: DatabaseTablesNeeds
+  readonly #closing = new AbortController()
+  #state: State | null = null
+  /** The last of all readings, which run one after the other. */
+  #readings: Promise<void> = Promise.resolve()
+
+  constructor(needs: DatabaseTablesNeeds) {
+    this.#needs = needs
+  }
+
+  async reports(): Promise<TableReport[]> {
+    const state = this.#current()
+    const tables = await state.tables
+    const patience = new AbortController()
+    const late = sleep(PATIENCE_MS, undefined, { signal: patience.signal }).catch(() => undefined)
+    await Promise.race([this.#read(state), late])
+    patience.abort()
+    return tables.map((table) => ({
+      name: table.name,
+      state: 'ready',
+      progress: 1,
+      columns: table.columns,
+      rows: table.rows,
+      files: [],
+      encodings: [],
+      notices: [],
+      error: null,
+      digest: digestOf(table),
+    }))
+  }
+
+  /** Null until the rows have been read after the last write. */
+  async digests(): Promise<TableDigest[] | null> {
+    const state = this.#current()
+    if (state.writes === 0 || Date.now() - state.sinceMs >= QUIET_MS) void this.#read(state)
+    if (!state.isRead) return null
+    return (await state.tables).map((table) => ({ name: table.name, digest: digestOf(table) }))
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort()
+    await this.#state?.tables.catch(() => undefined)
+    await this.#readings
+  }
+
+  #current(): State {
+    const writes = this.#needs.writes()
+    if (this.#state?.writes !== writes) {
+      const tables = this.#list()
+      this.#state = { writes, sinceMs: Date.now(), tables, reading: null, isRead: false }
+      // The next call tries again.
+      tables.catch(() => {
+        if (this.#state?.tables === tables) this.#state = null
+      })
+    }
+    return this.#state
+  }
+
+  async #list(): Promise<readonly StoredTable[]> {
+    const rows = await this.#query(CATALOGUE)
+    const tables = new Map<string, StoredTable>()
+    for (const [schema = '', table = '', column = '', type = '', hasRows] of rows) {
+      const source = `${sqlIdentifier(schema)}.${sqlIdentifier(table)}`
+      const known = tables.get(source) ?? {
+        name: schema === 'main' ? table : `${schema}.${table}`,
+        source,
+        hasRows: hasRows === 'true',
+        columns: [],
+        rows: null,
+        hashSum: null,
+      }
+      known.columns.push({ name: column, type })
+      tables.set(source, known)
+    }
+    return [...tables.values()]
+  }
+
+  #read(state: State): Promise<void> {
+    state.reading ??= this.#readings = this.#readings.then(async () => {
+      try {
+        await this.#readRows(state)
+      } catch (error) {
+        const { database, log } = this.#needs
+        if (!this.#closing.signal.aborted)
+          log.warn({ database, err: error }, `Could not count and hash the rows of ${database}.`)
+      }
+    })
+    return state.reading
+  }
+
+  async #readRows(state: State): Promise<void> {
+    const [[bytes] = []] = await this.#query(SIZE)
+    for (const table of await state.tables) {
+      if (state !== this.#state) return
+      if (!table.hasRows) continue
+      const [[count] = []] = await this.#query(`SELECT count(*) FROM ${table.source}`)
+      table.rows = Number(count)
+      if (Number(bytes) > HASHED_BYTES_MAX) continue
+      const [[sum = '0'] = []] = await this.#query(sumOfHashes(table.source, table.columns))
+      table.hashSum = sum
+    }
+    state.isRead = true
+  }
+
+  async #query(sql: string): Promise<string[][]> {
+    const { signal } = this.#closing
+    return await engineThreads.run(signal, async () => {
+      const connection = await duckdb.connect(this.#needs.instance)
+      try {
+        return await interruptible(connection, signal, async () =>
+          strings(await duckdb.query(connection, sql)),
+        )
+      } finally {
+        duckdb.disconnect_sync(connection)
+      }
+    })
+  }
+}
+
+function digestOf({ columns, rows, hashSum }: StoredTable): string | null {
+  return rows === null ? null : tableDigest({ columns, rows, hashSum })
+}

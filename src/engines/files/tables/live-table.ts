@@ -1,0 +1,208 @@
+/**
+ * One table of data files: what the files look like, what the cache holds of them, and the reading
+ * that brings the cache up to date.
+ */
+import { join } from 'node:path'
+import type { MeshError } from '../../../base/errors.ts'
+import type { TableNotice, TableReport } from '../../file-tables.ts'
+import { type FileLook, isSameLook, lookAt } from './file-look.ts'
+import { tableDigest } from './table-digest.ts'
+import { tableError } from './table-errors.ts'
+import type { TableFiles } from './table-files.ts'
+import { isCurrent, type TableRecord } from '../cache/table-record.ts'
+import { typesOfMissingColumns } from './table-settings.ts'
+
+export interface Failure {
+  readonly error: MeshError
+  /** The files that could not be read. */
+  readonly looks: ReadonlyArray<FileLook | null>
+  /** Time from which the same files are tried again; infinite when they are at fault. */
+  readonly retryAtMs: number
+}
+
+export class LiveTable {
+  readonly name: string
+  record: TableRecord | null
+  failure: Failure | null = null
+  /** The running refresh. Never rejects. */
+  refreshing: Promise<void> | null = null
+  refreshingSinceMs: number | null = null
+  progress = 0
+  usedAtMs = 0
+  /** Queries that are about to use the table. */
+  wanted = 0
+  #files: TableFiles | null = null
+  #paths: readonly string[] = []
+  #holds = 0
+  #onFree: Array<() => void> = []
+
+  constructor(name: string, record: TableRecord | null) {
+    this.name = name
+    this.record = record
+  }
+
+  /** Null when the files are gone. */
+  get files(): TableFiles | null {
+    return this.#files
+  }
+
+  setFiles(root: string, files: TableFiles): void {
+    // What was wrong with other files says nothing about these.
+    if (this.#files === null) this.failure = null
+    this.#files = files
+    this.#paths = files.files.map(({ name }) => join(root, name))
+  }
+
+  /** The file had another content than was read, so the record is that of no file. */
+  handleOtherContent(): void {
+    if (this.record !== null) this.record = { ...this.record, files: [] }
+  }
+
+  /** `others` are the tables that there are. */
+  handleGone(others: Iterable<TableFiles>): void {
+    const files = this.record?.files ?? this.#files?.files ?? []
+    const names = files.map(({ name }) => name)
+    const heirs = [...others].filter((other) =>
+      other.files.some(({ name }) => names.includes(name)),
+    )
+    this.#files = null
+    this.#paths = []
+    this.failure = {
+      error: tableError(
+        heirs.length === 0
+          ? {
+              message: `the table ${this.name} has lost its file: ${names.slice(0, 3).join(', ')} is gone`,
+              nextStep: 'Put the file back, or ask SHOW TABLES for the tables that are there.',
+            }
+          : {
+              message: `there is no table ${this.name} any more: the sheets of ${names.join(', ')} have changed`,
+              nextStep: `Write ${heirs.map(({ table }) => table).join(' or ')}, which ${names.join(', ')} has now.`,
+            },
+      ),
+      looks: [],
+      retryAtMs: Infinity,
+    }
+  }
+
+  get paths(): readonly string[] {
+    return this.#paths
+  }
+
+  looks(): Array<FileLook | null> {
+    return this.#paths.map(lookAt)
+  }
+
+  /**
+   * Whether the record or the failure is that of the files as they are. Columns alone are enough
+   * for the catalogue.
+   */
+  isCurrent(wallMs: number, needs: 'rows' | 'columns' = 'rows'): boolean {
+    const { record, failure } = this
+    if (this.#files === null) return record === null
+    if (record === null && failure === null) return false
+    if (record?.isEvicted === true && needs === 'rows') return false
+    const looks = this.looks()
+    if (failure !== null)
+      return (
+        wallMs < failure.retryAtMs &&
+        failure.looks.length === looks.length &&
+        failure.looks.every((look, index) => isSameLook(look, looks[index] ?? null))
+      )
+    return record !== null && isCurrent(record, this.#files.files, looks)
+  }
+
+  /** Whether the cache holds another state than the files. */
+  get isOutdated(): boolean {
+    return this.record !== null && !this.isCurrent(Date.now(), 'columns')
+  }
+
+  /** Keeps the table as it is in the cache until the returned function is called. */
+  hold(): () => void {
+    this.#holds++
+    let isHeld = true
+    return () => {
+      if (!isHeld) return
+      isHeld = false
+      if (--this.#holds === 0) for (const resolve of this.#onFree.splice(0)) resolve()
+    }
+  }
+
+  get isHeld(): boolean {
+    return this.#holds > 0
+  }
+
+  /** Whether its rows may make room for others. */
+  get isEvictable(): boolean {
+    return (
+      this.record !== null &&
+      this.record.isEvicted !== true &&
+      this.#files?.format !== 'parquet' &&
+      this.refreshing === null &&
+      this.wanted === 0 &&
+      !this.isHeld
+    )
+  }
+
+  untilFree(): Promise<void> {
+    return this.#holds === 0
+      ? Promise.resolve()
+      : new Promise((resolve) => {
+          this.#onFree.push(resolve)
+        })
+  }
+
+  /** Size of the files when they were read. */
+  get bytes(): number {
+    return (this.record?.files ?? []).reduce((sum, { look }) => sum + look.size, 0)
+  }
+
+  /** Null while the files have a state that has not been read. */
+  get digest(): string | null {
+    const { record } = this
+    return record === null || !this.isCurrent(Date.now(), 'columns') ? null : tableDigest(record)
+  }
+
+  report(): TableReport {
+    const { record, failure, refreshing, name } = this
+    const state =
+      refreshing !== null
+        ? 'reading'
+        : failure !== null
+          ? 'failed'
+          : record === null || record.isEvicted === true
+            ? 'unread'
+            : 'ready'
+    return {
+      name,
+      state,
+      progress: refreshing !== null ? this.progress : state === 'ready' ? 1 : 0,
+      columns: record?.columns ?? [],
+      rows: record?.rows ?? null,
+      files: (this.#files?.files ?? []).map((file) => file.name),
+      encodings: record?.encodings ?? [],
+      notices: [
+        ...(record === null ? [] : [...record.notices, ...typesOfMissingColumns(record)]),
+        ...this.#outdatedNotice(),
+      ],
+      error:
+        failure === null
+          ? null
+          : { message: failure.error.message, nextStep: failure.error.nextStep },
+      digest: this.digest,
+    }
+  }
+
+  #outdatedNotice(): TableNotice[] {
+    if (this.record === null || this.refreshing === null) return []
+    return [
+      {
+        kind: 'outdated',
+        message: `The files have changed and are being read. The last whole state is of ${new Date(this.record.readAtMs).toISOString()}.`,
+        nextStep: null,
+        file: null,
+        line: null,
+        column: null,
+      },
+    ]
+  }
+}

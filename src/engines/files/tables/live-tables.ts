@@ -1,0 +1,338 @@
+/**
+ * The tables of a database of data files. Before a query runs, the tables that it reads are brought
+ * up to date with their files.
+ */
+import { createHash } from 'node:crypto'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { MeshError } from '../../../base/errors.ts'
+import type { TableDigest, TableReport, TableSettings } from '../../file-tables.ts'
+import type { Log } from '../../../base/log.ts'
+import { cancelledError } from '../../duckdb/connections/cancelled-error.ts'
+import { closedError } from '../../duckdb/connections/connection-pool.ts'
+import type { EngineFailure } from '../../duckdb/sql-error.ts'
+import type { TableReferences } from '../../duckdb/statements/table-references.ts'
+import { CacheRoom } from '../cache/cache-space.ts'
+import { lookAt } from './file-look.ts'
+import { LiveTable } from './live-table.ts'
+import { isYoung } from './settled-files.ts'
+import type { SheetTables } from './sheet-tables.ts'
+import { stemOf, tableName, type TableFiles } from './table-files.ts'
+import { HASHED_BYTES_MAX } from './table-digest.ts'
+import { TableRefresher } from './table-refresher.ts'
+import type { TableRecord } from '../cache/table-record.ts'
+import type { Store } from '../cache/table-store.ts'
+
+export interface LiveTablesOptions {
+  readonly database: string
+  /** The real path of the folder that the names of files start from. */
+  readonly root: string
+  readonly listing: Pick<SheetTables, 'tables'>
+  readonly settings: Readonly<Record<string, TableSettings>>
+  /** Null: queries wait until changed files are read. */
+  readonly serveStaleMs: number | null
+  /** The file of the cache; null in memory. */
+  readonly cachePath: string | null
+  readonly cacheBytesMax: number | null
+  readonly store: Store
+  readonly records: ReadonlyMap<string, TableRecord>
+  readonly log: Log
+}
+
+/** Files that change all the time are looked at again for this long before each query. */
+const LOOK_AGAIN_MS = 1000
+/** Queries wait this long for a new state, even where they may get an old one. */
+const PATIENCE_MS = 1000
+const GONE_MAX = 1000
+const LOOK_EVERY_MS = 100
+const NAMES_SHOWN = 10
+/** Files changed within this time may change again without a trace. */
+const VERSION_SETTLED_MS = 100
+
+const NOT_LISTED: ReadonlyMap<string, TableFiles> = new Map()
+
+interface Wanted {
+  readonly table: LiveTable
+  readonly needs: 'rows' | 'columns'
+}
+
+/** Refuses a statement whose tables cannot be read. @throws MeshError ERR_SQL, ERR_TABLE_FILE */
+export type CheckTables = (references: TableReferences) => void
+
+export class LiveTables {
+  readonly #options: LiveTablesOptions
+  readonly #refresher: TableRefresher
+  readonly #tables = new Map<string, LiveTable>()
+  #listed = NOT_LISTED
+  #isClosed = false
+
+  constructor(options: LiveTablesOptions) {
+    this.#options = options
+    const { cachePath, cacheBytesMax, store } = options
+    const room =
+      cachePath === null
+        ? null
+        : new CacheRoom({
+            path: cachePath,
+            bytesMax: cacheBytesMax,
+            usedBytes: () => store.usedBytes(),
+            evict: () => this.#evict(),
+          })
+    this.#refresher = new TableRefresher({ ...options, room })
+    for (const [name, record] of options.records)
+      this.#tables.set(name, new LiveTable(name, record))
+  }
+
+  /**
+   * Brings the tables of a statement up to date. They stay as they are in the cache until the
+   * returned function is called, which must be after the snapshot of the query is taken.
+   * @throws MeshError ERR_SQL, ERR_TABLE_FILE, ERR_QUERY_CANCELLED, ERR_DATABASE_PATH
+   */
+  async hold(references: TableReferences, signal: AbortSignal): Promise<() => void> {
+    const { names, readsCatalogue } = references
+    const release = await this.#hold(() => {
+      const named = names.flatMap((name) => this.#tables.get(name) ?? [])
+      const listed = readsCatalogue ? this.#all().filter((table) => !named.includes(table)) : []
+      return [...withNeed(named, 'rows'), ...withNeed(listed, 'columns')]
+    }, signal)
+    try {
+      this.#check(references, this.#tables)
+      return release
+    } catch (error) {
+      release()
+      throw error
+    }
+  }
+
+  /** Brings all tables up to date, for a transaction, whose statements are not known yet. */
+  async holdAll(
+    signal: AbortSignal,
+  ): Promise<{ readonly release: () => void; readonly check: CheckTables }> {
+    const release = await this.#hold(() => withNeed(this.#all(), 'rows'), signal)
+    const failures = new Map(this.#all().map(({ name, failure }) => [name, { failure }]))
+    return {
+      release,
+      check: (references) => {
+        this.#check(references, failures)
+      },
+    }
+  }
+
+  async #hold(wanted: () => Wanted[], signal: AbortSignal): Promise<() => void> {
+    const waitingFor = new Set<LiveTable>()
+    let startMs: number | null = null
+    try {
+      for (;;) {
+        if (this.#isClosed) throw closedError()
+        const listing = this.#list()
+        if (listing !== null) {
+          await unlessAborted(listing, signal)
+          continue
+        }
+        const all = wanted()
+        const wallMs = Date.now()
+        const changed = all
+          .filter(({ table, needs }) => !table.isCurrent(wallMs, needs))
+          .map(({ table }) => table)
+        if (changed.length === 0 || this.#isGoodEnough(changed, wallMs, startMs))
+          return holdTogether(all.map(({ table }) => table))
+        startMs ??= wallMs
+        for (const { table } of all) {
+          if (!waitingFor.has(table)) table.wanted++
+          waitingFor.add(table)
+        }
+        const refreshed = Promise.all(changed.map((table) => this.#refresher.refresh(table)))
+        const wait = this.#options.serveStaleMs === null ? refreshed : soon(refreshed)
+        await unlessAborted(wait, signal)
+      }
+    } finally {
+      for (const table of waitingFor) table.wanted--
+    }
+  }
+
+  /**
+   * Whether a query may get the last whole states of tables: they change again and again, or their
+   * files take long to read and the settings allow it.
+   */
+  #isGoodEnough(changed: readonly LiveTable[], wallMs: number, startMs: number | null): boolean {
+    const { serveStaleMs } = this.#options
+    const isLate = startMs !== null && wallMs - startMs > LOOK_AGAIN_MS
+    return changed.every(({ record, refreshingSinceMs: sinceMs }) => {
+      if (record === null || record.isEvicted === true) return false
+      if (sinceMs === null) return isLate
+      const ageMs = wallMs - sinceMs
+      return serveStaleMs !== null && ageMs >= PATIENCE_MS && ageMs <= serveStaleMs
+    })
+  }
+
+  #check(
+    { names, defined, file, computesName }: TableReferences,
+    tables: ReadonlyMap<string, Pick<LiveTable, 'failure'>>,
+  ): void {
+    if (file !== null) throw this.#fileError(file)
+    if (computesName)
+      throw permissionError(
+        'query_table takes the names of tables as plain text here',
+        "Write the names themselves, such as query_table('orders').",
+      )
+    for (const name of names) {
+      const failure = tables.get(name)?.failure ?? null
+      if (failure !== null && !defined.has(name)) throw failure.error
+    }
+  }
+
+  /** Names the tables when a statement names one that does not exist. */
+  nextStepOf({ kind, message }: EngineFailure): string | undefined {
+    if (kind !== 'Catalog' || !message.startsWith('Table with name')) return undefined
+    const names = [...this.#listed.keys()]
+    const more = names.length > NAMES_SHOWN ? `, and ${names.length - NAMES_SHOWN} more` : ''
+    return names.length === 0
+      ? 'Put a data file into the folder: it has none.'
+      : `Write one of its tables: ${names.slice(0, NAMES_SHOWN).join(', ')}${more}.`
+  }
+
+  #fileError(file: string): MeshError {
+    const parts = file.split('/').at(-1) ?? file
+    const table = tableName(stemOf(parts))
+    return permissionError(
+      `${file} is a file, and a query reaches only the tables of its database`,
+      this.#tables.has(table)
+        ? `Write ${table}, the table of this file.`
+        : 'Ask SHOW TABLES for the tables.',
+    )
+  }
+
+  #all(): LiveTable[] {
+    return [...this.#tables.values()]
+  }
+
+  /** Takes over which files there are. Null when that is done already. */
+  #list(): Promise<void> | null {
+    const listed = this.#options.listing.tables()
+    if (listed instanceof Promise)
+      return listed.then((tables) => {
+        this.#adopt(tables)
+      })
+    if (listed !== this.#listed) this.#adopt(listed)
+    return null
+  }
+
+  #adopt(listed: ReadonlyMap<string, TableFiles>): void {
+    const { root } = this.#options
+    if (this.#listed === NOT_LISTED) this.#warnOfIdleSettings(listed)
+    this.#listed = listed
+    for (const [name, files] of listed) {
+      const table = this.#tables.get(name) ?? new LiveTable(name, null)
+      table.setFiles(root, files)
+      this.#tables.set(name, table)
+    }
+    const gone = this.#all().filter(({ name }) => !listed.has(name))
+    for (const table of gone) {
+      if (table.files !== null || table.failure === null) table.handleGone(listed.values())
+      if (table.record !== null) void this.#refresher.refresh(table)
+    }
+    // Their names are kept, so that a query hears what happened, but not for ever.
+    for (const { name, record } of gone.slice(0, -GONE_MAX))
+      if (record === null) this.#tables.delete(name)
+  }
+
+  /** The name may be misspelt, or the table may come later. */
+  #warnOfIdleSettings(listed: ReadonlyMap<string, TableFiles>): void {
+    const { settings, database, log } = this.#options
+    for (const table of Object.keys(settings))
+      if (!listed.has(table))
+        log.warn(
+          { database, table },
+          `The settings of ${database}.${table} have no effect: there is no such table.`,
+        )
+  }
+
+  /** Tables whose files are there, sorted by name. */
+  async reports(): Promise<TableReport[]> {
+    await this.#list()
+    const tables = this.#all().filter(({ files }) => files !== null)
+    for (const table of tables) this.#refresher.checks.hash(table)
+    return tables.map((table) => table.report()).sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  /** Tables that no query has needed have no digest yet. */
+  async digests(): Promise<TableDigest[]> {
+    await this.#list()
+    const tables = this.#all().filter(({ files }) => files !== null)
+    for (const table of tables)
+      if (table.bytes <= HASHED_BYTES_MAX) this.#refresher.checks.hash(table)
+    return tables.map(({ name, digest }) => ({ name, digest }))
+  }
+
+  /** Removes the rows of the table unused for longest. False when all tables are in use. */
+  async #evict(): Promise<boolean> {
+    const [oldest] = this.#all()
+      .filter((table) => table.isEvictable)
+      .sort((a, b) => a.usedAtMs - b.usedAtMs)
+    if (oldest === undefined) return false
+    await this.#refresher.evict(oldest)
+    return true
+  }
+
+  /** Identifies what all files hold. Null while one has just been changed. */
+  async version(): Promise<string | null> {
+    await this.#list()
+    // Queries may still get an older state.
+    if (this.#options.serveStaleMs !== null && this.#all().some((table) => table.isOutdated))
+      return null
+    const hash = createHash('sha256')
+    const wallMs = Date.now()
+    for (const { name, paths } of this.#all())
+      for (const path of paths) {
+        const look = lookAt(path)
+        if (look === null || isYoung(look, wallMs, VERSION_SETTLED_MS)) return null
+        hash.update(`${name}/${look.ino}/${look.size}/${look.mtimeMs}/${look.ctimeMs}/`)
+      }
+    return hash.digest('base64url')
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.#refresher.close()
+  }
+}
+
+function withNeed(tables: readonly LiveTable[], needs: Wanted['needs']): Wanted[] {
+  return tables.map((table) => ({ table, needs }))
+}
+
+function holdTogether(tables: readonly LiveTable[]): () => void {
+  const usedAtMs = Date.now()
+  const releases = tables.map((table) => {
+    table.usedAtMs = usedAtMs
+    return table.hold()
+  })
+  return () => {
+    for (const release of releases) release()
+  }
+}
+
+function permissionError(message: string, nextStep: string): MeshError {
+  return new MeshError('ERR_SQL', message, { nextStep, details: { kind: 'Permission' } })
+}
+
+async function soon(refreshed: Promise<unknown>): Promise<void> {
+  const timer = new AbortController()
+  try {
+    await Promise.race([refreshed, sleep(LOOK_EVERY_MS, undefined, { signal: timer.signal })])
+  } finally {
+    timer.abort()
+  }
+}
+
+function unlessAborted(promise: Promise<unknown>, signal: AbortSignal): Promise<unknown> {
+  return new Promise((resolve, reject) => {
+    const onAbort = (): void => {
+      reject(cancelledError({ started: 'no' }))
+    }
+    if (signal.aborted) onAbort()
+    signal.addEventListener('abort', onAbort, { once: true })
+    promise.then(resolve, reject).finally(() => {
+      signal.removeEventListener('abort', onAbort)
+    })
+  })
+}

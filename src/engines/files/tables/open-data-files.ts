@@ -1,0 +1,125 @@
+/** Opens an engine whose tables are data files: one file, or those of a folder. */
+import { rmSync } from 'node:fs'
+import { mkdtemp } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { basename, dirname, join } from 'node:path'
+import duckdb from '@duckdb/node-bindings'
+import { type DuckDbOptions, Engine } from '../../duckdb/duckdb-engine.ts'
+import { closeDoors, configuration, spillFolder } from '../../duckdb/instance.ts'
+import { openDatabase } from '../../duckdb/raw-database.ts'
+import { StatementClassifier } from '../../duckdb/statements/classifier.ts'
+import { NO_MACROS } from '../../duckdb/statements/function-lookup.ts'
+import { type CacheFile, openCacheFile } from '../cache/cache-file.ts'
+import { FolderListing } from './folder-listing.ts'
+import { LiveTables } from './live-tables.ts'
+import { type Listing, SheetTables } from './sheet-tables.ts'
+import { formatOf, stemOf, tableName, type TableFiles } from './table-files.ts'
+import { settingsByTable } from './table-settings.ts'
+import { TableStore } from '../cache/table-store.ts'
+
+export interface DataFiles {
+  readonly kind: 'file' | 'folder'
+  /** As it was given. */
+  readonly path: string
+  /** With links resolved. */
+  readonly realPath: string
+}
+
+export interface OpenDataFiles {
+  readonly engine: Engine
+  readonly cache: CacheFile
+}
+
+/** @throws MeshError ERR_DATABASE_PATH; the engine's own error */
+export async function openDataFiles(
+  options: DuckDbOptions,
+  { kind, path, realPath }: DataFiles,
+): Promise<OpenDataFiles> {
+  const { database, log } = options
+  const spillDir = await spillFolder(options)
+  const scratchDir = await scratchFolder(options)
+  const cache = await openCache(options, realPath, spillDir, scratchDir)
+  try {
+    const connection = await duckdb.connect(cache.instance)
+    await closeDoors(connection, kind === 'file' ? [realPath] : [], [
+      ...(kind === 'folder' ? [realPath] : []),
+      scratchDir,
+    ])
+    const settings = settingsByTable(options.tables ?? {})
+    const store = new TableStore(cache.instance, scratchDir)
+    const root = kind === 'folder' ? realPath : dirname(realPath)
+    const listing = kind === 'folder' ? new FolderListing(database, root) : oneFile(path, realPath)
+    const tables = new LiveTables({
+      database,
+      root,
+      listing: new SheetTables(listing, root),
+      settings,
+      cachePath: cache.path,
+      cacheBytesMax: options.cacheBytesMax ?? null,
+      serveStaleMs: options.serveStaleMs ?? null,
+      store,
+      records: await store.load(settings),
+      log,
+    })
+    const classifier = await StatementClassifier.create(connection, NO_MACROS)
+    const engine = new Engine(options, cache.instance, classifier, tables, 'ERR_READ_ONLY')
+    const names = [...listing.tables().keys()]
+    log.info(
+      { database, path, kind, tables: names },
+      `Database ${database} is open: ${names.length} ${names.length === 1 ? 'table' : 'tables'} of ${path}.`,
+    )
+    return { engine, cache }
+  } catch (error) {
+    duckdb.close_sync(cache.instance)
+    cache.release()
+    throw error
+  }
+}
+
+function cacheFolder({ cacheDir = null, database }: DuckDbOptions): string | null {
+  return cacheDir === null ? null : join(cacheDir, encodeURIComponent(database))
+}
+
+async function scratchFolder(options: DuckDbOptions): Promise<string> {
+  const folder = cacheFolder(options)
+  return folder === null
+    ? await mkdtemp(join(tmpdir(), 'reedbase-tables-'))
+    : join(folder, 'scratch')
+}
+
+async function openCache(
+  options: DuckDbOptions,
+  source: string,
+  spillDir: string,
+  scratchDir: string,
+): Promise<CacheFile> {
+  const { database, log } = options
+  const folder = cacheFolder(options)
+  const settings = {
+    ...configuration(options, spillDir),
+    // A query sees the state at its BEGIN, not at the first use of a table.
+    immediate_transaction_mode: true,
+  }
+  if (folder !== null)
+    return await openCacheFile({ database, folder, source, configuration: settings, log })
+  return {
+    instance: await openDatabase(':memory:', settings),
+    path: null,
+    release: () => {
+      rmSync(scratchDir, { recursive: true, force: true })
+    },
+  }
+}
+
+/** The file names the table, also when it is a link to one with another name. */
+function oneFile(path: string, realPath: string): Listing {
+  const table = tableName(stemOf(basename(path)))
+  const files: TableFiles = {
+    table,
+    format: formatOf(basename(path)) ?? 'text',
+    files: [{ name: basename(realPath), partitions: {} }],
+    problem: null,
+  }
+  const tables = new Map([[table, files]])
+  return { tables: () => tables }
+}

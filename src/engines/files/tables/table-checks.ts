@@ -1,0 +1,60 @@
+/**
+ * Work on tables that no query waits for: comparing all of a file that has grown, and hashing the
+ * rows of Parquet files. It takes at most a tenth of the time.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { hasContent } from '../cache/content-sums.ts'
+import { isSameLook } from './file-look.ts'
+import type { LiveTable } from './live-table.ts'
+import type { Growth } from '../cache/table-record.ts'
+import type { Store } from '../cache/table-store.ts'
+
+const REST_RATIO = 9
+
+export class TableChecks {
+  readonly #store: Store
+  readonly #closing = new AbortController()
+  readonly #running = new Map<LiveTable, Promise<void>>()
+
+  constructor(store: Store) {
+    this.#store = store
+  }
+
+  /** Has the whole file read anew when an old part of it has changed after all. */
+  compare(table: LiveTable, path: string, { bytes, content }: Growth): void {
+    this.#run(table, async () => {
+      if (!(await hasContent(path, bytes, content, 'whole'))) table.handleOtherContent()
+    })
+  }
+
+  /** Finds the digest of a table that is read in place. */
+  hash(table: LiveTable): void {
+    const { record } = table
+    if (record === null || record.hashSum !== null || table.refreshing !== null) return
+    this.#run(table, async (signal) => {
+      const before = table.looks()
+      const hashSum = await this.#store.hash(table.name, record.columns, signal)
+      const isSame = table.looks().every((look, index) => isSameLook(look, before[index] ?? null))
+      if (!isSame || table.record !== record) return
+      table.record = { ...record, hashSum }
+      await this.#store.note(table.name, table.record)
+    })
+  }
+
+  #run(table: LiveTable, work: (signal: AbortSignal) => Promise<void>): void {
+    if (this.#running.has(table)) return
+    const { signal } = this.#closing
+    const startMs = Date.now()
+    const running = work(signal)
+      .then(() => sleep((Date.now() - startMs) * REST_RATIO, undefined, { signal }))
+      // The next query finds out what is wrong with a file, and closing ends all checks.
+      .catch(() => undefined)
+      .finally(() => this.#running.delete(table))
+    this.#running.set(table, running)
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort()
+    await Promise.all(this.#running.values())
+  }
+}

@@ -1,0 +1,25 @@
+/** The reader for each kind of data file. */
+import { appendTextFile } from '../text/append-text.ts'
+import { readJsonFiles } from '../json/json-files.ts'
+import { appendJsonFile } from '../json/json-lines.ts'
+import { readTextFiles } from '../text/read-text.ts'
+import type { AppendFile, ReadFiles } from '../types.ts'
+import { viewParquet } from './parquet-view.ts'
+import type { TableFormat } from './table-files.ts'
+
+interface Reader {
+  readonly read: ReadFiles
+  /** Null for files that can only be read anew. */
+  readonly append: AppendFile | null
+}
+
+/** Loading the library for workbooks takes longer than starting an engine should. */
+const readWorkbooks: ReadFiles = async (files, options) =>
+  (await import('../workbook/workbook.ts')).readWorkbooks(files, options)
+
+export const READERS: Readonly<Record<TableFormat, Reader>> = {
+  text: { read: readTextFiles, append: appendTextFile },
+  json: { read: readJsonFiles, append: appendJsonFile },
+  workbook: { read: readWorkbooks, append: null },
+  parquet: { read: viewParquet, append: null },
+}

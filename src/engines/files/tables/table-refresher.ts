@@ -1,0 +1,295 @@
+/** Reads the files of a table into the cache when they have changed. */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { MeshError } from '../../../base/errors.ts'
+import type { TableSettings } from '../../file-tables.ts'
+import type { Log } from '../../../base/log.ts'
+import {
+  EngineThreads,
+  engineThreads,
+  threadsForQueries,
+} from '../../duckdb/connections/engine-threads.ts'
+import type { CacheRoom } from '../cache/cache-space.ts'
+import { type ContentSums, sumContent } from '../cache/content-sums.ts'
+import { compareGrowing, grownFile, type Growing, isOnlyTouched } from './file-growth.ts'
+import { type FileLook, isSameLook } from './file-look.ts'
+import { TableChecks } from './table-checks.ts'
+import { cacheError, checkedPath, isOfCache, tableError } from './table-errors.ts'
+import type { LiveTable } from './live-table.ts'
+import { isYoung, type Looks, SETTLE_MS, settledLooks } from './settled-files.ts'
+import type { TableFiles } from './table-files.ts'
+import { READ_RULES, type TableRecord } from '../cache/table-record.ts'
+import type { MadeTable, ReadRequest, Store } from '../cache/table-store.ts'
+
+export interface RefresherOptions {
+  readonly database: string
+  readonly root: string
+  readonly settings: Readonly<Record<string, TableSettings>>
+  readonly store: Store
+  /** Null for a cache in memory, which DuckDB bounds. */
+  readonly room: CacheRoom | null
+  readonly log: Log
+}
+
+const READS_MAX = 10
+const READ_AGAIN_MS = 100
+/** Time after which a failure that the files did not cause is tried again. */
+const RETRY_AFTER_MS = 1000
+/** Most time that a new state waits for queries that are about to start. */
+const PUBLISH_WAIT_MS = 1000
+
+/** Reading files leaves threads for the queries of other tables. */
+const readerThreads = new EngineThreads(
+  Math.max(1, Math.floor(threadsForQueries(process.env.UV_THREADPOOL_SIZE) / 2)),
+)
+
+export class TableRefresher {
+  readonly checks: TableChecks
+  readonly #options: RefresherOptions
+  readonly #closing = new AbortController()
+  readonly #running = new Set<Promise<void>>()
+
+  constructor(options: RefresherOptions) {
+    this.#options = options
+    this.checks = new TableChecks(options.store)
+  }
+
+  /**
+   * Resolves when the cache or the failure of the table is that of its files. Goes on when nobody
+   * waits any more, so that the next query finds what this one began.
+   */
+  refresh(table: LiveTable): Promise<void> {
+    return table.refreshing ?? this.#run(table, () => this.#refresh(table))
+  }
+
+  /** Removes the rows of a table that nobody uses. */
+  evict(table: LiveTable): Promise<void> {
+    const { record } = table
+    if (record === null || table.refreshing !== null) return Promise.resolve()
+    const evicted = { ...record, isEvicted: true } as const
+    table.record = evicted
+    return this.#run(table, async () => {
+      const { store, log, database } = this.#options
+      try {
+        await store.empty(table.name, evicted)
+      } catch (error) {
+        log.warn(
+          { database, table: table.name, error },
+          `The table ${table.name} of ${database} keeps its space in the cache.`,
+        )
+      }
+    })
+  }
+
+  #run(table: LiveTable, work: () => Promise<void>): Promise<void> {
+    table.progress = 0
+    table.refreshingSinceMs = Date.now()
+    const refreshing = work().finally(() => {
+      table.refreshing = null
+      table.refreshingSinceMs = null
+      this.#running.delete(refreshing)
+    })
+    table.refreshing = refreshing
+    this.#running.add(refreshing)
+    return refreshing
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort()
+    await Promise.all([this.checks.close(), ...this.#running])
+  }
+
+  async #refresh(table: LiveTable): Promise<void> {
+    const { signal } = this.#closing
+    const { files } = table
+    let looks: Looks | null = null
+    try {
+      if (files === null) {
+        await this.#drop(table)
+        return
+      }
+      if (files.problem !== null) throw tableError(files.problem)
+      await readerThreads.run(signal, () =>
+        engineThreads.run(signal, async () => {
+          for (let reads = 1; ; reads++) {
+            const growing = compareGrowing(table)
+            looks = await settledLooks(table.paths, { isText: files.format === 'text' })
+            if (await this.#read(table, files, looks, growing, reads)) break
+          }
+        }),
+      )
+      table.failure = null
+    } catch (error) {
+      if (!signal.aborted) await this.#handleFailure(table, looks, error)
+    }
+  }
+
+  /** Returns false when the files must be read once more. */
+  async #read(
+    table: LiveTable,
+    files: TableFiles,
+    looks: Looks,
+    growing: Growing | null,
+    reads: number,
+  ): Promise<boolean> {
+    try {
+      const request = this.#request(table, files)
+      const recordOf = (
+        { read, hashSum }: MadeTable,
+        content: ContentSums | null,
+      ): TableRecord => ({
+        ...read,
+        rules: READ_RULES,
+        settings: request.settings,
+        files: files.files.map(({ name }, index) => ({ name, look: looks[index] as FileLook })),
+        content: read.resume === null ? null : content,
+        hashSum,
+        readAtMs: Date.now(),
+      })
+      if (await this.#keep(table, looks)) return true
+      if (!(await this.#append(table, looks, growing, request, recordOf)))
+        await this.#make(table, looks, request, recordOf)
+      return true
+    } catch (error) {
+      const mayBeWritten =
+        error === CHANGED ||
+        (files.format !== 'text' &&
+          looks.some((look) => look !== null && isYoung(look, Date.now(), SETTLE_MS)))
+      if (mayBeWritten && reads < READS_MAX) {
+        await sleep(READ_AGAIN_MS)
+        return false
+      }
+      if (error !== CHANGED) throw error
+      throw tableError({
+        message: `the files of the table ${table.name} change while they are read`,
+        nextStep: 'Write a new file beside the old one and rename it, or ask again later.',
+      })
+    }
+  }
+
+  /** Returns false when the files must be read. */
+  async #keep(table: LiveTable, looks: Looks): Promise<boolean> {
+    const { record } = table
+    if (record === null || !(await isOnlyTouched(table, looks))) return false
+    const files = record.files.map((file, index) => ({ ...file, look: looks[index] as FileLook }))
+    table.record = { ...record, files }
+    await this.#options.store.note(table.name, table.record)
+    return true
+  }
+
+  /** Returns false when the files must be read as a whole. */
+  async #append(
+    table: LiveTable,
+    looks: Looks,
+    growing: Growing | null,
+    request: ReadRequest,
+    recordOf: RecordOf,
+  ): Promise<boolean> {
+    const { store, room } = this.#options
+    const grown = grownFile(table, looks, growing)
+    if (grown === null) return false
+    const { growth, path, isSame, content } = grown
+    await room?.make(bytesOf(looks) - growth.bytes)
+    await free(table)
+    const appended = await store.append(request, growth.record, async (made) =>
+      (await isSame) ? recordOf(made, await content) : null,
+    )
+    if (appended === null) return false
+    table.record = appended
+    this.checks.compare(table, path, growth)
+    return true
+  }
+
+  /** @throws `CHANGED` when the files were changed under the read */
+  async #make(
+    table: LiveTable,
+    looks: Looks,
+    request: ReadRequest,
+    recordOf: RecordOf,
+  ): Promise<void> {
+    const { store, room } = this.#options
+    const limit = (await room?.make(request.format === 'parquet' ? 0 : bytesOf(looks))) ?? null
+    const [path] = table.paths
+    const isOneText = request.format !== 'parquet' && table.paths.length === 1
+    const [made, content] = await Promise.all([
+      room === null || limit === null
+        ? store.make(request)
+        : room.write(table.name, limit, request.signal, (signal) =>
+            store.make({ ...request, signal }),
+          ),
+      isOneText && path !== undefined ? sumContent(path, bytesOf(looks)) : null,
+    ])
+    if (!table.looks().every((look, index) => isSameOrLonger(looks[index] ?? null, look)))
+      throw CHANGED
+    const record = recordOf(made, content)
+    await free(table)
+    await store.publish(table.name, record)
+    table.record = record
+  }
+
+  #request(table: LiveTable, files: TableFiles): ReadRequest {
+    const { root, settings } = this.#options
+    return {
+      table: table.name,
+      format: files.format,
+      files: files.files.map((file) => ({ ...file, path: checkedPath(root, file.name) })),
+      settings: settings[table.name] ?? {},
+      signal: this.#closing.signal,
+      onProgress: (share) => {
+        table.progress = share
+      },
+    }
+  }
+
+  async #handleFailure(table: LiveTable, looks: Looks | null, error: unknown): Promise<void> {
+    const { log, database } = this.#options
+    const isOfFiles =
+      error instanceof MeshError && error.code === 'ERR_TABLE_FILE' && !isOfCache(error)
+    const failure = isOfFiles ? error : cacheError(table.name, error)
+    table.failure = {
+      error: failure,
+      looks: looks ?? table.looks(),
+      retryAtMs: isOfFiles ? Infinity : Date.now() + RETRY_AFTER_MS,
+    }
+    log.warn({ database, table: table.name }, `${database}.${table.name}: ${failure.message}`)
+    // Old rows under a new file's name would be wrong; a full disk makes them no less right.
+    if (isOfFiles) await this.#drop(table)
+    await this.#options.store.discard(table.name)
+  }
+
+  async #drop(table: LiveTable): Promise<void> {
+    const { store, log, database } = this.#options
+    if (table.record === null) return
+    await free(table)
+    table.record = null
+    try {
+      await store.drop(table.name)
+    } catch (error) {
+      log.warn(
+        { database, table: table.name, error },
+        `The outdated table ${table.name} was not dropped from the cache of ${database}.`,
+      )
+    }
+  }
+}
+
+type RecordOf = (made: MadeTable, content: ContentSums | null) => TableRecord
+
+function bytesOf(looks: Looks): number {
+  return looks.reduce((sum, look) => sum + (look?.size ?? 0), 0)
+}
+
+/** The files were changed under the read. */
+const CHANGED = new Error('changed')
+
+/** Lets queries start that have seen the table as it is. */
+async function free(table: LiveTable): Promise<void> {
+  if (table.isHeld) await Promise.race([table.untilFree(), sleep(PUBLISH_WAIT_MS)])
+}
+
+function isSameOrLonger(before: FileLook | null, after: FileLook | null): boolean {
+  return (
+    before !== null &&
+    after !== null &&
+    (isSameLook(before, after) || (before.ino === after.ino && after.size > before.size))
+  )
+}

@@ -1,0 +1,56 @@
+/** Matches the settings of tables with the tables, the columns and the types that there are. */
+import duckdb from '@duckdb/node-bindings'
+import type { TableNotice, TableSettings } from '../../file-tables.ts'
+import { readFailure } from '../../duckdb/sql-error.ts'
+import { tableError } from './table-errors.ts'
+import { tableName } from './table-files.ts'
+import type { TableRecord } from '../cache/table-record.ts'
+
+export type SettingsByTable = Readonly<Record<string, TableSettings>>
+
+/** People write the name of the file, such as `Orders`, where the table is `orders`. */
+export function settingsByTable(settings: SettingsByTable): SettingsByTable {
+  return Object.fromEntries(Object.entries(settings).map(([name, of]) => [tableName(name), of]))
+}
+
+/** Letters, digits, spaces, and what DECIMAL(18,3) and VARCHAR[] need. */
+const TYPE_NAME = /^[A-Za-z][A-Za-z0-9_ ]*(?:\([0-9, ]*\))?(?:\[[0-9]*\])*$/
+
+/** @throws MeshError ERR_TABLE_FILE for a type that DuckDB does not have */
+export async function checkTypes(
+  connection: duckdb.Connection,
+  { types = {} }: TableSettings,
+): Promise<void> {
+  for (const [column, type] of Object.entries(types)) {
+    const reason = TYPE_NAME.test(type) ? await refusal(connection, type) : ''
+    if (reason !== null)
+      throw tableError({
+        message: `The type "${type}" of column ${column} is no DuckDB type.${reason}`,
+        nextStep: `Set types.${column} of the table to one such as VARCHAR, BIGINT or DECIMAL(18,2).`,
+      })
+  }
+}
+
+async function refusal(connection: duckdb.Connection, type: string): Promise<string | null> {
+  try {
+    await duckdb.query(connection, `SELECT CAST(NULL AS ${type})`)
+    return null
+  } catch (error) {
+    return ` ${readFailure(error).message}`
+  }
+}
+
+/** A misspelt column would otherwise keep its type without a word. */
+export function typesOfMissingColumns({ settings, columns }: TableRecord): TableNotice[] {
+  const names = columns.map(({ name }) => name)
+  return Object.keys(settings.types ?? {})
+    .filter((told) => !names.some((name) => name.toLowerCase() === told.toLowerCase()))
+    .map((told) => ({
+      kind: 'unknown-column',
+      message: `The setting types names the column ${told}, which the table does not have.`,
+      nextStep: `Correct it to one of: ${names.slice(0, 10).join(', ')}${names.length > 10 ? ', …' : ''}.`,
+      file: null,
+      line: null,
+      column: told,
+    }))
+}

@@ -1,0 +1,124 @@
+/** Adds to a table the lines that its text file has got since it was read. */
+import { randomUUID } from 'node:crypto'
+import type { FileHandle } from 'node:fs/promises'
+import { join } from 'node:path'
+import { isDeepStrictEqual } from 'node:util'
+import type { TableSettings } from '../../file-tables.ts'
+import { interruptible } from '../../duckdb/connections/interruptible.ts'
+import { readFailure } from '../../duckdb/sql-error.ts'
+import { writeCleanCopy } from './clean-copy.ts'
+import { mergeEvidence } from '../columns/column-evidence.ts'
+import { cellNames, COPY_DIALECT, csvSource } from './csv-reader.ts'
+import { findEvidence } from '../columns/find-evidence.ts'
+import { fingerprint } from '../fingerprint.ts'
+import { findLayout, type TextLayout } from './layout.ts'
+import { openFile } from '../plain-file.ts'
+import { LineNotices } from './line-notices.ts'
+import { TableRows } from './table-rows.ts'
+import { readHead } from './text-ends.ts'
+import { RecordSplitter } from './text-records.ts'
+import { isSameLayout, resumeText, storedLayout, type TextResume } from './text-resume.ts'
+import type { TextSource } from './text-source.ts'
+import { insertRows, planTable } from './text-table.ts'
+import { cellFormats } from '../columns/typed-columns.ts'
+import type { AppendFile, ReadOptions, ReadTable, SourceFile } from '../types.ts'
+
+export const appendTextFile: AppendFile = (file, before, options) =>
+  interruptible(options.connection, options.signal, async () => {
+    if (before.resume === null) return null
+    const handle = await openFile(file.path, file.name)
+    try {
+      return await append(file, handle, before, JSON.parse(before.resume) as TextResume, options)
+    } finally {
+      await handle.close()
+    }
+  })
+
+async function append(
+  file: SourceFile,
+  handle: FileHandle,
+  before: ReadTable,
+  state: TextResume,
+  options: ReadOptions,
+): Promise<ReadTable | null> {
+  const { encoding } = state
+  const { size } = await handle.stat()
+  if (size < state.bytes) return null
+  if ((await fingerprint(handle, encoding, state.bytes)) !== state.fingerprint) return null
+  const found = await layoutOf(handle, state, size, options.settings)
+  if (found === null) return null
+  const { layout, isLayoutFinal } = found
+  const added = await readLines(handle, state, size, layout, options)
+  if (added === null) return null
+  const evidence = state.evidence.map((old, index) =>
+    mergeEvidence(old, added.evidence[index] ?? null),
+  )
+  const old = await planTable([file], [{ layout, evidence: state.evidence }], options)
+  const plan = await planTable([file], [{ layout, evidence }], options)
+  const isSame =
+    isDeepStrictEqual(plan.values, old.values) && isDeepStrictEqual(plan.notices, old.notices)
+  if (!isSame) return null
+  let rows: number
+  try {
+    rows = await insertRows(added.sql, plan.values[0] ?? [], options)
+  } catch (error) {
+    // A type from the settings does not fit, which a reader of the whole text explains.
+    if (readFailure(error).kind === 'Conversion') return null
+    throw error
+  }
+  const print = await fingerprint(handle, encoding, size)
+  const end = print === null || added.isFinal ? null : { bytes: size, fingerprint: print }
+  return {
+    ...before,
+    rows: before.rows + rows,
+    resume: resumeText({ encoding, end, evidence, layout, isLayoutFinal }),
+  }
+}
+
+/** Null when the new lines of a text that was short give it another layout. */
+async function layoutOf(
+  handle: FileHandle,
+  { encoding, layout, isLayoutFinal }: TextResume,
+  size: number,
+  settings: TableSettings,
+): Promise<Pick<TextSource, 'layout' | 'isLayoutFinal'> | null> {
+  if (isLayoutFinal) return { layout: storedLayout(layout, cellFormats(settings)), isLayoutFinal }
+  const head = await readHead(handle, { encoding, bytes: size })
+  const found = findLayout(head.text, settings)
+  return isSameLayout(found, layout) ? { layout: found, isLayoutFinal: head.isFinal } : null
+}
+
+/** Null for lines that only a reader of the whole text can judge. */
+async function readLines(
+  handle: FileHandle,
+  { encoding, bytes }: TextResume,
+  end: number,
+  layout: TextLayout,
+  { connection, scratchDir, settings, signal }: ReadOptions,
+): Promise<(Pick<TextSource, 'sql' | 'evidence'> & { readonly isFinal: boolean }) | null> {
+  const path = join(scratchDir, `${randomUUID()}.csv`)
+  const { dialect, names, isSpaced, skipLines } = layout
+  const width = names.length
+  const lines = new LineNotices()
+  const table = new TableRows(layout, lines)
+  const splitter = new RecordSplitter(dialect, width, (skipLines ?? 0) + 1)
+  const range = { encoding, start: bytes, end, isStrict: true }
+  try {
+    await writeCleanCopy(handle, range, splitter, table, path, signal)
+  } catch (error) {
+    if (error instanceof TypeError) return null
+    throw error
+  }
+  if (table.isHoldingBack || splitter.hasOpenQuote || !lines.isEmpty) return null
+  const copy = {
+    path,
+    dialect: COPY_DIALECT,
+    width,
+    skipLines: 0,
+    isCopy: true,
+    isSpaced,
+  }
+  const sql = csvSource({ ...copy, lineBytes: table.longestBytes })
+  const evidence = await findEvidence(connection, sql, cellNames(width), cellFormats(settings))
+  return { sql, evidence, isFinal: table.isFinal }
+}

@@ -1,0 +1,53 @@
+/** DuckDB's CSV reader without any guessing of its own: it reads a text as told, or refuses it. */
+import { sqlString } from '../../../sql/quoting.ts'
+import type { Dialect } from './text-records.ts'
+
+export interface CsvText {
+  readonly path: string
+  /**
+   * Whether all rows end with a line feed. Other line ends can only be left to DuckDB, which takes
+   * the first that it sees, even in a cell.
+   */
+  readonly isCopy: boolean
+  readonly dialect: Dialect
+  readonly width: number
+  readonly skipLines: number
+  /** Whether a space after a delimiter belongs to no cell. */
+  readonly isSpaced: boolean
+  /** The longest line, if it is known. */
+  readonly lineBytes?: number
+}
+
+const LINE_BYTES_MIN = 2 ** 21
+/** How clean copies of texts are written. */
+export const COPY_DIALECT: Dialect = { delimiter: ',', quote: '"', escape: '"' }
+
+/** What follows FROM: the columns c0, c1, … as text, with null for empty cells. */
+export function csvSource(text: CsvText): string {
+  const cells = cellNames(text.width)
+  const { delimiter, quote, escape } = text.dialect
+  const lineBytes = Math.max(LINE_BYTES_MIN, text.lineBytes ?? 0)
+  const options = [
+    `'${exactPath(text.path)}'`,
+    "auto_detect = false, compression = 'none', header = false, strict_mode = true",
+    `delim = ${sqlString(delimiter)}, quote = ${sqlString(quote)}, escape = ${sqlString(escape)}`,
+    `skip = ${text.skipLines}, max_line_size = ${lineBytes}`,
+    ...(text.isCopy ? ["new_line = '\\n'"] : []),
+    `columns = {${cells.map((cell) => `${cell}: 'VARCHAR'`).join(', ')}}`,
+  ]
+  const columns = cells.map((cell, index) =>
+    text.isSpaced && index > 0 ? `nullif(ltrim(${cell}, ' '), '') AS ${cell}` : cell,
+  )
+  // Spreadsheets write rows of bare delimiters below their tables.
+  const hasValue = text.width === 1 ? '' : ` WHERE coalesce(${cells.join(', ')}) IS NOT NULL`
+  return `(SELECT ${columns.join(', ')} FROM read_csv(${options.join(', ')})${hasValue})`
+}
+
+export function cellNames(width: number): string[] {
+  return Array.from({ length: width }, (_, index) => `c${index}`)
+}
+
+/** Reader functions take patterns: `a[1].csv` would also match `a1.csv`. */
+function exactPath(path: string): string {
+  return path.replaceAll(/[*?[]/g, '[$&]').replaceAll("'", "''")
+}

@@ -1,0 +1,162 @@
+/** Reads the bytes of a text file once, to learn its encoding and to see its start and its end. */
+import { isAscii, isUtf8 } from 'node:buffer'
+import type { FileHandle } from 'node:fs/promises'
+import type { TableNotice } from '../../file-tables.ts'
+import { fileError } from '../file-error.ts'
+import { LineCensus } from './line-census.ts'
+
+export interface TextSurvey {
+  /** A name of the WHATWG, such as utf-8. */
+  readonly encoding: string
+  /** Whether DuckDB can read the bytes as they are. */
+  readonly isPlain: boolean
+  /** Whether the encoding was chosen for want of a better one. */
+  readonly isGuess: boolean
+  /** First line with bytes that the encoding does not have. */
+  readonly damagedLine: number | null
+  readonly bytes: number
+  /** Of a plain text. */
+  readonly census: LineCensus
+}
+
+const CHUNK_BYTES = 2 ** 20
+
+/** @param told a label of the WHATWG from the settings */
+export async function surveyText(
+  file: FileHandle,
+  name: string,
+  told: string | undefined,
+  signal: AbortSignal,
+): Promise<TextSurvey> {
+  const chunk = Buffer.allocUnsafe(CHUNK_BYTES)
+  const { size } = await file.stat()
+  let position = 0
+  const census = new LineCensus()
+  let hasUnicode = false
+  const survey = (encoding: string, more: Partial<TextSurvey> = {}): TextSurvey => {
+    const usual = { isPlain: false, isGuess: false, damagedLine: null }
+    return { encoding, bytes: size, census, ...usual, ...more }
+  }
+  while (position < size) {
+    signal.throwIfAborted()
+    const { bytesRead } = await file.read(
+      chunk,
+      0,
+      Math.min(CHUNK_BYTES, size - position),
+      position,
+    )
+    if (bytesRead === 0) break
+    const bytes = chunk.subarray(0, bytesRead)
+    if (position === 0) {
+      const encoding = told === undefined ? encodingOfStart(bytes) : encodingOfLabel(told, name)
+      if (encoding !== null && encoding !== 'utf-8') return survey(encoding)
+    }
+    const nul = bytes.indexOf(0)
+    if (nul !== -1) {
+      census.add(bytes.subarray(0, nul))
+      throw binaryError(name, census.lineEnds + 1, bytes)
+    }
+    const whole = position + bytesRead < size ? bytes.subarray(0, wholeCharacters(bytes)) : bytes
+    if (!isUtf8(whole)) {
+      const damage = damageOf(whole)
+      if (told === undefined && !hasUnicode && !damage.isRare)
+        return survey('windows-1252', { isGuess: true })
+      return survey('utf-8', { damagedLine: census.lineEnds + damage.line })
+    }
+    hasUnicode ||= !isAscii(whole)
+    census.add(whole)
+    position += whole.length
+  }
+  return survey('utf-8', { isPlain: !census.hasOnlyReturns })
+}
+
+/** The length without a character whose last bytes are missing. */
+function wholeCharacters(bytes: Buffer): number {
+  for (let back = 1; back <= 3; back++) {
+    const byte = bytes[bytes.length - back] ?? 0
+    if (byte < 0x80) return bytes.length
+    if (byte >= 0xc0) return bytes.length - back
+  }
+  return bytes.length
+}
+
+/** Where the first bytes are that are no UTF-8, and whether most other letters are. */
+function damageOf(bytes: Buffer): { readonly line: number; readonly isRare: boolean } {
+  const text = new TextDecoder().decode(bytes)
+  const damaged = text.match(/\ufffd/g)?.length ?? 0
+  const letters = text.match(/[\u0080-\ufffc]/g)?.length ?? 0
+  const line = text.slice(0, text.indexOf('\ufffd')).split('\n').length
+  return { line, isRare: letters > 4 * damaged }
+}
+
+/** The encoding that a byte-order mark or the zeros of UTF-16 tell. */
+export function encodingOfStart(bytes: Uint8Array): string | null {
+  if (bytes[0] === 0xff && bytes[1] === 0xfe) return 'utf-16le'
+  if (bytes[0] === 0xfe && bytes[1] === 0xff) return 'utf-16be'
+  if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) return 'utf-8'
+  const start = bytes.subarray(0, 1024)
+  const zeros = [0, 0]
+  start.forEach((byte, index) => {
+    if (byte === 0) zeros[index % 2] = (zeros[index % 2] ?? 0) + 1
+  })
+  const [even = 0, odd = 0] = zeros
+  if (odd > start.length / 5 && even === 0) return 'utf-16le'
+  return even > start.length / 5 && odd === 0 ? 'utf-16be' : null
+}
+
+function encodingOfLabel(label: string, file: string): string {
+  try {
+    return new TextDecoder(label).encoding
+  } catch (error) {
+    throw fileError(
+      { file },
+      `the setting encoding is "${label}", which names no encoding.`,
+      'Set it to a name such as windows-1252, windows-1250, shift_jis or utf-16le.',
+      error,
+    )
+  }
+}
+
+function binaryError(file: string, line: number, bytes: Buffer): Error {
+  return bytes.subarray(0, 2).toString('latin1') === 'PK'
+    ? fileError(
+        { file },
+        'this is a workbook or a ZIP archive, not text.',
+        'Rename a workbook to end in .xlsx, or unpack the archive.',
+      )
+    : fileError(
+        { file, line },
+        'the text has a zero byte.',
+        'Save the file as text again, or take it out of the folder.',
+      )
+}
+
+export function encodingNotices(
+  file: string,
+  { encoding, isGuess, damagedLine }: TextSurvey,
+): TableNotice[] {
+  const common = {
+    nextStep: 'Set encoding of the table if letters look wrong.',
+    file,
+    column: null,
+  }
+  if (isGuess)
+    return [
+      {
+        ...common,
+        kind: 'guessed-encoding',
+        message: `The text is not UTF-8 and was read as ${encoding}.`,
+        line: null,
+      },
+    ]
+  return damagedLine === null
+    ? []
+    : [
+        {
+          ...common,
+          kind: 'damaged-letters',
+          message: `Line ${damagedLine} has bytes that are no ${encoding}. They became \ufffd.`,
+          line: damagedLine,
+        },
+      ]
+}

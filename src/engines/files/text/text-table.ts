@@ -1,0 +1,114 @@
+/** Plans one table over the text columns of several files, and fills it. */
+import duckdb from '@duckdb/node-bindings'
+import { runStatement, strings } from '../../duckdb/raw-database.ts'
+import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
+import { readFailure } from '../../duckdb/sql-error.ts'
+import { isMissing } from '../columns/cell-formats.ts'
+import { fileError } from '../file-error.ts'
+import { findEvidence } from '../columns/find-evidence.ts'
+import { findLine } from './find-line.ts'
+import { joinColumns, type JoinedColumn } from '../columns/joined-columns.ts'
+import type { TextSource } from './text-source.ts'
+import { cellFormats, typeColumns, type TypedColumns } from '../columns/typed-columns.ts'
+import type { ReadOptions, SourceFile } from '../types.ts'
+
+export interface TablePlan extends TypedColumns {
+  /** For each source, the value of each column in SQL. */
+  readonly values: ReadonlyArray<readonly string[]>
+}
+
+type PlannedSource = Pick<TextSource, 'layout' | 'evidence'>
+
+export async function planTable(
+  files: readonly SourceFile[],
+  sources: readonly PlannedSource[],
+  options: ReadOptions,
+): Promise<TablePlan> {
+  const partitions = await partitionColumns(files, options)
+  const keys = new Set(partitions.map(({ name }) => name.toLowerCase()))
+  const columns = [
+    ...joinColumns(sources).filter(({ name }) => !keys.has(name.toLowerCase())),
+    ...partitions,
+  ]
+  const typed = typeColumns(
+    columns.map(({ name }) => name),
+    columns.map(({ evidence }) => evidence),
+    options.settings,
+    // Semicolons leave the comma free for decimals.
+    sources.every(({ layout }) => layout.dialect.delimiter !== ';') ? '.' : null,
+  )
+  const values = files.map((_, source) =>
+    typed.columns.map(({ value }, index) => {
+      const cell = columns[index]?.cells[source] ?? null
+      return cell === null ? 'NULL' : value(cell)
+    }),
+  )
+  return { ...typed, values }
+}
+
+export async function createTable(
+  { columns }: TypedColumns,
+  { connection, target }: ReadOptions,
+): Promise<void> {
+  const definitions = columns.map(({ name, type }) => `${sqlIdentifier(name)} ${type}`)
+  await runStatement(connection, `CREATE TABLE ${target} (${definitions.join(', ')})`)
+}
+
+/** Adds the rows of one source, and returns their number. */
+export async function insertRows(
+  source: string,
+  values: readonly string[],
+  { connection, target }: ReadOptions,
+): Promise<number> {
+  const sql = `INSERT INTO ${target} SELECT ${values.join(', ')} FROM ${source}`
+  return duckdb.rows_changed(await duckdb.query(connection, sql))
+}
+
+/**
+ * Explains why rows could not be added. Types that the cells tell fit all of them; types from the
+ * settings may not.
+ */
+export async function insertError(
+  error: unknown,
+  file: SourceFile,
+  source: TextSource,
+  { columns }: TypedColumns,
+  values: readonly string[],
+  { connection }: ReadOptions,
+): Promise<unknown> {
+  if (readFailure(error).kind !== 'Conversion') return error
+  for (const [index, { name, type }] of columns.entries()) {
+    const value = values[index] ?? ''
+    const cell = /\bc([0-9]+)\b/.exec(value)
+    if (cell === null) continue
+    const sql = `SELECT ${cell[0]} FROM ${source.sql} WHERE ${cell[0]} IS NOT NULL AND NOT ${isMissing(cell[0])} AND TRY(${value}) IS NULL LIMIT 1`
+    const [[misfit] = []] = await strings(await duckdb.query(connection, sql))
+    if (misfit === undefined) continue
+    const line = await findLine(file.path, source, Number(cell[1]), misfit.trim())
+    return fileError(
+      { file: file.name, ...(line === null ? {} : { line }), column: name },
+      `column ${name} has "${misfit.slice(0, 80)}", which is no ${type}.`,
+      `Correct the cell, or change types.${name} of the table.`,
+    )
+  }
+  return error
+}
+
+/** The folders `key=value` on the way to the files, as columns. */
+async function partitionColumns(
+  files: readonly SourceFile[],
+  { connection, settings }: ReadOptions,
+): Promise<JoinedColumn[]> {
+  const columns: JoinedColumn[] = []
+  for (const name of new Set(files.flatMap(({ partitions }) => Object.keys(partitions)))) {
+    const cells = files.map(({ partitions }) => {
+      const value = partitions[name]
+      return value === undefined ? null : sqlString(value)
+    })
+    const values = [...new Set(cells.filter((cell) => cell !== null))].join(', ')
+    const source = `(SELECT unnest([${values}]) AS v)`
+    const [evidence = null] = await findEvidence(connection, source, ['v'], cellFormats(settings))
+    columns.push({ name, evidence, cells })
+  }
+  return columns
+}

@@ -1,0 +1,288 @@
+/** A bounded pool of connections to one server. */
+import type pg from 'pg'
+import type { MeshError } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import type { LinkState } from '../links/server-link.ts'
+import { ServerSession } from '../wire/server-session.ts'
+import { cancelledError } from '../server-error.ts'
+import type { ConnectionTarget, FoundServer } from './connection-target.ts'
+import { clientClass, clientConfig, MeshClient } from './mesh-client.ts'
+import { Permits } from './permits.ts'
+import { cut, type RunClient } from './query-run.ts'
+import { ServerRoom } from './server-room.ts'
+
+const IDLE_TIMEOUT_MS = 60_000
+/** More than the node lets run at once: its gate has the line in which queries wait. */
+const WAITING_MAX = 10_000
+/** For the first answer on a new connection. */
+const ANSWER_TIMEOUT_MS = 5_000
+
+/**
+ * `read`: a connection for one read by itself. `any`: for all that the client `pg` can do. `link`:
+ * for clients' sessions, which may leave settings and prepared statements for one another.
+ */
+export type PoolUse = 'read' | 'any' | 'link'
+
+export interface PooledConnection extends RunClient {
+  readonly client: pg.Client
+  readonly session: ServerSession
+  /** Leads to one server session of its own, whose process is `backendPid`. */
+  readonly isDirect: boolean
+  /** Ends the read that has the connection, if one does. */
+  interrupt: (() => void) | null
+  /** Settings that the server has reported, as they are now. */
+  readonly reported: Map<string, string>
+  /** Traces of clients' sessions; null since the connection was last reset. */
+  lent: LinkState | null
+}
+
+interface Connection extends PooledConnection {
+  idleSinceMs: number
+  isClosed: boolean
+}
+
+/** Connections that need no reset for a use. */
+const FITS: Readonly<Record<PoolUse, (connection: Connection) => boolean>> = {
+  read: ({ lent }) => lent === null,
+  any: ({ lent, session }) => lent === null && !session.isSetForReads,
+  link: ({ lent, session }) => lent !== null || !session.isUsed,
+}
+
+export class ClientPool {
+  readonly #target: ConnectionTarget
+  /** The server that connections lead to. Of several hosts in a URL, it may be another later. */
+  #found: FoundServer | null = null
+  readonly #createClient: () => pg.Client
+  readonly #log: Log
+  readonly #permits: Permits
+  readonly #room = new ServerRoom()
+  /** The one that was used last is at the end, and is taken first. */
+  readonly #idle: Connection[] = []
+  readonly #open = new Set<Connection>()
+  readonly #connecting = new Set<pg.Client>()
+  readonly #ending = new Set<Promise<void>>()
+  #timer: NodeJS.Timeout | null = null
+
+  constructor(target: ConnectionTarget, log: Log) {
+    this.#target = target
+    const Client = clientClass(target)
+    this.#createClient = () => new Client(clientConfig(target))
+    this.#log = log
+    this.#permits = new Permits({
+      max: target.connectionsMax,
+      waitingMax: WAITING_MAX,
+    })
+  }
+
+  /** `reclaim` is called before somebody has to wait for a connection. */
+  set reclaim(reclaim: () => void) {
+    this.#permits.reclaim = reclaim
+  }
+
+  get running(): number {
+    return this.#permits.taken
+  }
+
+  get waiting(): number {
+    return this.#permits.waiting
+  }
+
+  /** @throws MeshError ERR_OVERLOADED, ERR_QUERY_CANCELLED, ERR_NOT_SERVING; the server's error */
+  async acquire(signal: AbortSignal, use: PoolUse = 'any'): Promise<PooledConnection> {
+    await this.#permits.take(signal)
+    let connection: Connection | undefined
+    try {
+      connection =
+        this.#takeIdle(use) ??
+        (await this.#room.connect(
+          signal,
+          async () => this.#takeIdle(use) ?? (await this.#connect(signal)),
+        ))
+      await this.#prepare(connection, use, signal)
+      return connection
+    } catch (error) {
+      if (connection !== undefined) this.#end(connection)
+      this.#permits.give()
+      throw error
+    }
+  }
+
+  /**
+   * The server does not answer. Ends the reads that wait for it, and refuses whatever waits for a
+   * connection, so that other copies can take them. A write may still get its answer.
+   */
+  handleServerLost(reason: MeshError): void {
+    this.#permits.refuseWaiting(reason)
+    for (const client of this.#connecting) cut(client)
+    for (const { client, interrupt } of this.#open) if (interrupt !== null) cut(client)
+  }
+
+  /** Prefers one whose settings fit. */
+  #takeIdle(use: PoolUse): Connection | undefined {
+    const { found } = this.#target.choice
+    if (found !== this.#found) {
+      this.#found = found
+      this.#endIdle((connection) => !this.#leadsToServer(connection))
+    }
+    const fitting = this.#idle.findLastIndex(FITS[use])
+    if (fitting < 0 || fitting === this.#idle.length - 1) return this.#idle.pop()
+    return this.#idle.splice(fitting, 1)[0]
+  }
+
+  #leadsToServer({ client }: Connection): boolean {
+    return !(client instanceof MeshClient) || client.leadsTo(this.#target.choice.found)
+  }
+
+  async #connect(signal: AbortSignal): Promise<Connection> {
+    const client = this.#createClient()
+    // Its query hears of it as well; without a listener the process would end.
+    client.on('error', (error: Error) => {
+      this.#log.debug({ err: error }, `A connection ended: ${error.message}`)
+    })
+    let pid: number
+    const reported = reportedOn(client)
+    this.#connecting.add(client)
+    try {
+      await client.connect()
+      const [row] = await this.ask<[string]>(client, 'SELECT pg_backend_pid()', signal)
+      pid = Number(row?.[0])
+    } catch (error) {
+      cut(client)
+      throw error
+    } finally {
+      this.#connecting.delete(client)
+    }
+    // A pooler in between tells a process ID of its own.
+    const isDirect = pid === (client as pg.Client & { processID: number | null }).processID
+    if (client instanceof MeshClient) client.isPooled = !isDirect
+    const connection: Connection = {
+      client,
+      session: new ServerSession(client, isDirect),
+      backendPid: pid,
+      isDirect,
+      interrupt: null,
+      reported,
+      lent: null,
+      idleSinceMs: 0,
+      isClosed: false,
+    }
+    this.#open.add(connection)
+    client.on('end', () => {
+      connection.isClosed = true
+      this.#open.delete(connection)
+      const index = this.#idle.indexOf(connection)
+      if (index >= 0) this.#idle.splice(index, 1)
+    })
+    return connection
+  }
+
+  /** Removes what the new user must not find. */
+  async #prepare(connection: Connection, use: PoolUse, signal: AbortSignal): Promise<void> {
+    const { client, session, lent } = connection
+    if (use === 'link' ? lent === null && session.isUsed : lent !== null) {
+      await this.ask(client, 'DISCARD ALL', signal)
+      if (client instanceof MeshClient && client.isPooled)
+        await this.ask(client, `SET DateStyle = '${client.dateStyle}'`, signal)
+      session.handleDiscarded()
+      connection.lent = null
+    } else if (use === 'any' && session.isSetForReads) await this.#reset(connection, signal)
+  }
+
+  async #reset({ client, session }: Connection, signal: AbortSignal): Promise<void> {
+    await this.ask(
+      client,
+      'SET default_transaction_read_only = DEFAULT; SET statement_timeout = DEFAULT',
+      signal,
+    )
+    session.handleReset()
+  }
+
+  /**
+   * Asks on a connection that the caller has. Cuts the connection on a timeout or an abort, so that
+   * neither the caller nor `close` waits for a silent server.
+   */
+  async ask<Row extends unknown[]>(
+    client: pg.ClientBase,
+    text: string,
+    signal: AbortSignal,
+  ): Promise<readonly Row[]> {
+    const { promise: silence, reject } = Promise.withResolvers<never>()
+    const giveUp = (error: Error): void => {
+      cut(client)
+      reject(error)
+    }
+    const timer = setTimeout(() => {
+      giveUp(new Error(`no answer within ${ANSWER_TIMEOUT_MS} ms`))
+    }, ANSWER_TIMEOUT_MS)
+    const onAbort = (): void => {
+      giveUp(cancelledError())
+    }
+    if (signal.aborted) onAbort()
+    signal.addEventListener('abort', onAbort, { once: true })
+    const asking = client.query<Row>({ text, rowMode: 'array' })
+    const { rows } = await Promise.race([asking, silence]).finally(() => {
+      clearTimeout(timer)
+      signal.removeEventListener('abort', onAbort)
+    })
+    return rows
+  }
+
+  /** `isDiscarded`: its session was reset by DISCARD ALL. */
+  release(on: RunClient, state: 'clean' | 'broken', isDiscarded = false): void {
+    const connection = on as Connection
+    if (isDiscarded) connection.session.handleDiscarded()
+    if (state === 'broken' || connection.isClosed || !this.#leadsToServer(connection))
+      this.#end(connection)
+    else {
+      connection.idleSinceMs = performance.now()
+      this.#idle.push(connection)
+      this.#timer ??= setInterval(() => {
+        const sinceMs = performance.now() - IDLE_TIMEOUT_MS
+        this.#endIdle(({ idleSinceMs }) => idleSinceMs <= sinceMs)
+      }, IDLE_TIMEOUT_MS / 2).unref()
+    }
+    this.#room.handleFree()
+    this.#permits.give()
+  }
+
+  #endIdle(isOver: (connection: Connection) => boolean): void {
+    for (const connection of this.#idle.filter(isOver)) {
+      this.#idle.splice(this.#idle.indexOf(connection), 1)
+      this.#end(connection)
+    }
+    if (this.#idle.length > 0 || this.#timer === null) return
+    clearInterval(this.#timer)
+    this.#timer = null
+  }
+
+  #end({ client }: Connection): void {
+    const ending = client
+      .end()
+      .catch((error: unknown) => {
+        this.#log.debug({ err: error }, 'A connection could not be ended.')
+      })
+      .finally(() => this.#ending.delete(ending))
+    this.#ending.add(ending)
+  }
+
+  /** Ends the reads. Resolves when every connection has come back and is closed. */
+  async close(): Promise<void> {
+    for (const connection of this.#open) connection.interrupt?.()
+    await this.#permits.close()
+    this.#endIdle(() => true)
+    await Promise.all(this.#ending)
+  }
+}
+
+/** Follows the settings that the server reports (`ParameterStatus`). */
+function reportedOn(client: pg.Client): Map<string, string> {
+  const reported = new Map<string, string>()
+  const { connection } = client as pg.Client & { readonly connection: pg.Connection }
+  connection.on(
+    'parameterStatus',
+    (status: { readonly parameterName: string; readonly parameterValue: string }) => {
+      reported.set(status.parameterName, status.parameterValue)
+    },
+  )
+  return reported
+}

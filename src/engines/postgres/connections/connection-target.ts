@@ -1,0 +1,135 @@
+/**
+ * Reads from its URL where a PostgreSQL database is. This file does not load the client, because
+ * nodes without such a database read their options here, too.
+ */
+import { MeshError } from '../../../base/errors.ts'
+import { type ConnectionParameters, parseConnectionUri } from '../target/connection-uri.ts'
+import { CHOICES, IGNORED, PARAMETERS } from '../target/parameter-names.ts'
+import type { ServerPlace } from '../target/server-addresses.ts'
+
+export interface ConnectionTarget {
+  /** For messages and logs: `user@host:port/database`. */
+  readonly shown: string
+  /** Parameters of the URL by libpq's names, without `connections` and `passfile`. */
+  readonly parameters: ConnectionParameters
+  /** Connections in the pool; one more connection watches the server. */
+  readonly connectionsMax: number
+  /** Holds the password; null: PGPASSFILE, `~/.pgpass` or PGPASSWORD. */
+  readonly passFile: string | null
+  /** Parameters without a meaning here, which may be misspelt. */
+  readonly unknown: readonly string[]
+  /** The host where the server was found, to which every connection goes. */
+  readonly choice: { found: FoundServer | null }
+}
+
+export interface FoundServer {
+  readonly place: ServerPlace
+  /** How the server reads a date such as 01/02/2024: MDY, DMY or YMD. Null: unknown. */
+  readonly dateOrder: string | null
+  /** A pooler stands in between that refuses settings at the start of a connection. */
+  readonly refusesOptions: boolean
+}
+
+export const CONNECTIONS_MAX_DEFAULT = 10
+const CONNECTIONS_MAX = 1000
+/** `ssl` is JDBC's; libpq takes its `true` for `require`, too. */
+const SSL_VALUES: Readonly<Record<string, string>> = {
+  true: 'require',
+  '1': 'require',
+  false: 'disable',
+  '0': 'disable',
+}
+const FORM =
+  'Write postgres://user@host:port/database, with ?connections=10 for the size of the pool and ?passfile=/path for the password.'
+const PASSWORD_STEP =
+  'Process listings show command lines. Put the password into a file named by ?passfile=/path or PGPASSFILE (mode 0600, lines of host:port:database:user:password), or into PGPASSWORD.'
+
+/**
+ * Whether the text is a URL, even in capitals, with a slash too few or of another kind: taken for a
+ * path, it would be repeated in messages, with its password.
+ */
+export function isUrl(path: string): boolean {
+  return /^\s*(?:[a-z][a-z0-9+.-]*:\/\/|postgres(?:ql)?:)/i.test(path)
+}
+
+/**
+ * The text is never repeated in a message: it may hold a password. @throws MeshError
+ * ERR_OPTION_INVALID
+ */
+export function parseConnectionTarget(database: string, url: string): ConnectionTarget {
+  const refuse = (what: string, nextStep = FORM): MeshError =>
+    new MeshError('ERR_OPTION_INVALID', `the URL of the database ${database} ${what}`, {
+      nextStep,
+      details: { database },
+    })
+  let given: ConnectionParameters
+  try {
+    given = parseConnectionUri(url)
+  } catch (error) {
+    throw refuse((error as RangeError).message)
+  }
+  if ('password' in given || 'sslpassword' in given) throw refuse('holds a password', PASSWORD_STEP)
+  const { connections, passfile, ssl, ...others } = given
+  const parameters: ConnectionParameters =
+    ssl === undefined ? others : { sslmode: SSL_VALUES[ssl] ?? ssl, ...others }
+  checkParameters(parameters, refuse)
+  if (parameters['dbname'] === undefined && parameters['service'] === undefined)
+    throw refuse('names no database')
+  const connectionsMax =
+    connections === undefined
+      ? CONNECTIONS_MAX_DEFAULT
+      : /^\d{1,4}$/.test(connections)
+        ? Number(connections)
+        : 0
+  if (connectionsMax < 1 || connectionsMax > CONNECTIONS_MAX)
+    throw refuse(
+      `asks for a pool of ${JSON.stringify(connections)}; it takes 1 to ${CONNECTIONS_MAX} connections`,
+    )
+  if (passfile === '') throw refuse('has an empty passfile')
+  return {
+    shown: shownOf(parameters),
+    parameters,
+    connectionsMax,
+    passFile: passfile ?? null,
+    unknown: Object.keys(parameters).filter((name) => !isKnown(name)),
+    choice: { found: null },
+  }
+}
+
+function isKnown(name: string): boolean {
+  return name in PARAMETERS || IGNORED.has(name)
+}
+
+function checkParameters(
+  parameters: ConnectionParameters,
+  refuse: (what: string, nextStep?: string) => MeshError,
+): void {
+  for (const [name, value] of Object.entries(parameters)) {
+    // A misspelt one must not cost the encryption without a word.
+    if (/^ssl[a-z_]{0,30}$/i.test(name) && !isKnown(name))
+      throw refuse(
+        `has the parameter ${name}, which is not known here`,
+        'Check its spelling against docs/guides/postgresql.md, or leave it out.',
+      )
+    const choices = CHOICES[name]
+    if (choices?.includes(value) === false)
+      throw refuse(`has an unknown ${name}`, `Use one of ${choices.join(', ')}.`)
+  }
+  const isPort = (port: string): boolean =>
+    port === '' || (/^\d{1,5}$/.test(port) && Number(port) > 0 && Number(port) < 65_536)
+  if (!(parameters['port'] ?? '').split(',').every(isPort))
+    throw refuse('has a port that is none', 'Use a port from 1 to 65535.')
+}
+
+function shownOf({ user, host = '', port = '', dbname, service }: ConnectionParameters): string {
+  const ports = port.split(',')
+  const hosts = host
+    .split(',')
+    .map((name, index) => {
+      const own = (ports.length === 1 ? ports[0] : ports[index]) ?? ''
+      return own === '' || name.startsWith('/') ? name : `${name}:${own}`
+    })
+    .join(',')
+  const place = `${hosts}${dbname === undefined ? '' : `/${dbname}`}`
+  return `${user === undefined ? '' : `${user}@`}${place === '' ? `service ${service ?? ''}` : place}`
+}

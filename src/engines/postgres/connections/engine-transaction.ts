@@ -1,0 +1,359 @@
+/**
+ * A transaction of several statements on a connection that is held out of the pool until it has
+ * ended. A result that is left half-read closes its cursor, which the transaction survives; a
+ * statement that the server cancels or refuses breaks it, and the server itself then takes nothing
+ * but a rollback.
+ *
+ * The server has its own bounds beside the node's, in case that the node is the one who hangs:
+ * without a statement, and for a single one.
+ */
+import { MeshError } from '../../../base/errors.ts'
+import type { Access, EngineRequest, EngineResult, EngineTransaction } from '../../engine.ts'
+import {
+  abortedError,
+  cancelledError,
+  isConnectionLost,
+  textOf,
+  transactionErrorOf,
+} from '../server-error.ts'
+import type { PositionReader } from '../server-positions.ts'
+import { commitOn, cut, GRACE_MS, limitOf, type RunClient } from './query-run.ts'
+import { clearSession } from './mesh-client.ts'
+import { Savepoints, type StatementTraits } from '../statements/statement-traits.ts'
+import { TransactionStatement } from './transaction-statement.ts'
+
+export interface PostgresTransactionOptions {
+  readonly on: RunClient
+  readonly access: Access
+  readonly signal: AbortSignal
+  /** The engine is being closed, which waits for the connection. */
+  readonly closing: AbortSignal
+  /** The server ends it itself after so long without a statement; null: its own setting. */
+  readonly idleTimeoutMs: number | null
+  /** Maximum time for one statement; null: the server's own setting. */
+  readonly timeoutMs: number | null
+  /** Asks the server to stop what the connection does. */
+  readonly cancel: (backendPid: number) => Promise<boolean>
+  readonly release: (state: 'clean' | 'broken') => void
+  /** Absent: nobody wants the position of the commit. */
+  readonly positionIn?: PositionReader | undefined
+  readonly onLost?: ((error: MeshError) => void) | undefined
+  /** Throws nothing: `start` says what is wrong with a statement. */
+  readonly traitsOf: (sql: string) => Promise<StatementTraits | null>
+  /** Runs a statement through `open` and `read`, or `runAlone`; throws MeshError. */
+  readonly start: (statement: TransactionStatement, request: EngineRequest) => Promise<EngineResult>
+}
+
+/** A server that is silent for so long is not there, and another copy may be. */
+const BEGIN_TIMEOUT_MS = 10_000
+/** Maximum wait for the answer to COMMIT: as long as a client waits for it. */
+const COMMIT_TIMEOUT_MS = 30_000
+/** The node's own bound comes first. */
+const SERVER_IDLE_FACTOR = 2
+
+export class PostgresTransaction implements EngineTransaction {
+  readonly #options: PostgresTransactionOptions
+  readonly #onAbort = (): void => {
+    void this.rollback()
+  }
+  readonly #lost: Promise<void>
+  readonly #onLost: () => void
+  #isLost = false
+  #hasBegun = false
+  #isBroken = false
+  #wasInterrupted = false
+  /** Settings, locks or prepared statements that the connection would keep. */
+  #hasSessionState = false
+  readonly #savepoints = new Savepoints()
+  #statement: TransactionStatement | null = null
+  #ending: Promise<void> | null = null
+  #position: string | null = null
+
+  private constructor(options: PostgresTransactionOptions) {
+    this.#options = options
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#lost = promise
+    this.#onLost = () => {
+      this.#isLost = true
+      resolve()
+      // An end that is under way says itself what becomes of it.
+      if (this.#ending === null && this.#hasBegun)
+        options.onLost?.(
+          new MeshError('ERR_TRANSACTION_LOST', 'the connection to the database server broke', {
+            details: { reason: 'connection' },
+          }),
+        )
+    }
+    options.on.client.on('end', this.#onLost)
+  }
+
+  /** @throws the server's error; the connection is released then */
+  static async begin(options: PostgresTransactionOptions): Promise<PostgresTransaction> {
+    const { access, signal, idleTimeoutMs, timeoutMs } = options
+    const transaction = new PostgresTransaction(options)
+    const idle =
+      idleTimeoutMs === null
+        ? ''
+        : `; SET LOCAL idle_in_transaction_session_timeout = ${limitOf(SERVER_IDLE_FACTOR * idleTimeoutMs)}`
+    const statement =
+      timeoutMs === null ? '' : `; SET LOCAL statement_timeout = ${limitOf(timeoutMs)}`
+    try {
+      await transaction.#within(
+        options.on.client.query(
+          `BEGIN ${access === 'read' ? 'READ ONLY' : 'READ WRITE'}${idle}${statement}`,
+        ),
+        {
+          withinMs: BEGIN_TIMEOUT_MS,
+          stop: signal,
+          graceMs: 0,
+          unanswered: () =>
+            new MeshError(
+              'ERR_NOT_SERVING',
+              'the database server did not answer the begin of the transaction',
+              { details: { started: 'no' } },
+            ),
+        },
+      )
+    } catch (error) {
+      transaction.#leave('broken')
+      throw signal.aborted ? cancelledError() : error
+    }
+    transaction.#hasBegun = true
+    if (signal.aborted) {
+      await transaction.rollback()
+      throw cancelledError()
+    }
+    signal.addEventListener('abort', transaction.#onAbort, { once: true })
+    return transaction
+  }
+
+  async execute(request: EngineRequest): Promise<EngineResult> {
+    const { on, cancel, start, traitsOf } = this.#options
+    const traits = await traitsOf(request.sql)
+    if (this.#statement?.isLeft === true) await this.#statement.ended
+    const savepoint = traits?.savepoint ?? null
+    this.#checkRoom(savepoint?.step === 'return')
+    if (request.signal.aborted) {
+      this.#isBroken = true
+      throw cancelledError()
+    }
+    if (traits?.changesSession === true) this.#hasSessionState = true
+    const statement = new TransactionStatement({
+      client: on.client,
+      signal: request.signal,
+      lost: this.#lost,
+      interrupt: () => {
+        this.#isBroken = true
+        this.#wasInterrupted = true
+        return cancel(on.backendPid)
+      },
+      onBroken: () => {
+        this.#isBroken = true
+      },
+      onEnded: () => {
+        if (this.#statement === statement) this.#statement = null
+      },
+    })
+    this.#statement = statement
+    try {
+      const result = await start(statement, request)
+      if (savepoint !== null) this.#savepoints.handle(savepoint)
+      if (savepoint?.step === 'return') this.#isBroken = false
+      return result
+    } catch (error) {
+      this.#isBroken = true
+      // The server says that it ends the connection before that has ended.
+      if (error instanceof MeshError && error.code === 'ERR_TRANSACTION_LOST') this.#isLost = true
+      await statement.end()
+      throw this.#withSavepoint(error)
+    }
+  }
+
+  /** Names the savepoint from which the transaction can go on. */
+  #withSavepoint(error: unknown): unknown {
+    const { latest } = this.#savepoints
+    if (latest === null || this.#isLost || !(error instanceof MeshError)) return error
+    return new MeshError(error.code, error.message, {
+      nextStep: error.nextStep,
+      details: { ...error.details, savepoint: latest },
+      cause: error.cause,
+    })
+  }
+
+  /** In one turn with what then takes the room. */
+  #checkRoom(isReturnToSavepoint = false): void {
+    if (this.#ending !== null || this.#isLost)
+      throw new MeshError(
+        'ERR_TRANSACTION_LOST',
+        this.#isLost ? 'the connection to the database server broke' : 'the transaction has ended',
+        { details: { started: 'no' } },
+      )
+    if (this.#isBroken && !isReturnToSavepoint) throw this.#withSavepoint(abortedError())
+    if (this.#statement !== null)
+      throw new MeshError(
+        'ERR_TRANSACTION_BUSY',
+        'the result of the statement before is still being read',
+        { details: { started: 'no' } },
+      )
+  }
+
+  async commit(): Promise<void> {
+    if (this.#statement?.isLeft === true) await this.#statement.ended
+    try {
+      this.#checkRoom()
+    } catch (error) {
+      if (this.#isBroken || this.#isLost) await this.rollback()
+      throw error
+    }
+    const commit = this.#commit()
+    this.#ending = commit.catch(() => undefined)
+    await commit
+  }
+
+  async #commit(): Promise<void> {
+    const { on, signal, closing, access, positionIn } = this.#options
+    signal.removeEventListener('abort', this.#onAbort)
+    let command = ''
+    try {
+      const committing = commitOn(on.client, access === 'write' ? positionIn : undefined)
+      const answer = await this.#within(committing, {
+        withinMs: COMMIT_TIMEOUT_MS,
+        stop: closing,
+        graceMs: GRACE_MS,
+        unanswered: () =>
+          new MeshError(
+            'ERR_QUERY_AMBIGUOUS',
+            'the database server did not answer the commit of the transaction',
+          ),
+      })
+      command = answer.command
+      this.#position = answer.position
+    } catch (error) {
+      this.#leave('broken')
+      if (isConnectionLost(error))
+        throw new MeshError(
+          'ERR_QUERY_AMBIGUOUS',
+          `the connection to the database server broke while the transaction was committed: ${textOf(error)}`,
+          { cause: error },
+        )
+      throw transactionErrorOf(error, {
+        sql: 'COMMIT',
+        access,
+        aborted: false,
+        delivered: false,
+        isPrimary: true,
+      })
+    }
+    await this.#giveBack()
+    // What the server answers to the commit of a transaction that it has given up.
+    if (command === 'ROLLBACK') throw abortedError()
+  }
+
+  position(): string | null {
+    return this.#position
+  }
+
+  rollback(): Promise<void> {
+    return (this.#ending ??= this.#rollBack())
+  }
+
+  async #rollBack(): Promise<void> {
+    const {
+      on: { client },
+      signal,
+    } = this.#options
+    signal.removeEventListener('abort', this.#onAbort)
+    const statement = this.#statement
+    const isDone =
+      !this.#isLost &&
+      (await this.#inGrace(async () => {
+        if (statement !== null) {
+          statement.interrupt()
+          await statement.ended
+        }
+        await client.query('ROLLBACK')
+      }))
+    if (isDone) await this.#giveBack()
+    else this.#leave('broken')
+  }
+
+  /** Returns the connection to the pool, cleared of everything that its next user could see. */
+  async #giveBack(): Promise<void> {
+    const {
+      on: { client },
+      access,
+    } = this.#options
+    // A cancellation may still be on its way, and would meet whoever had the connection next.
+    const isClean =
+      !this.#wasInterrupted &&
+      // A read is expected to leave nothing behind, and its connection is not cleared.
+      (access === 'write' || !this.#hasSessionState) &&
+      (await this.#inGrace(async () => {
+        if (access === 'write') await clearSession(client)
+      }))
+    this.#leave(isClean ? 'clean' : 'broken')
+  }
+
+  /**
+   * Cuts the connection when there is no answer in time, or soon after it was told to stop: a
+   * server that is silent would keep it for ever.
+   */
+  async #within<T>(
+    answer: Promise<T>,
+    {
+      withinMs,
+      stop,
+      graceMs,
+      unanswered,
+    }: {
+      readonly withinMs: number
+      readonly stop: AbortSignal
+      readonly graceMs: number
+      readonly unanswered: () => MeshError
+    },
+  ): Promise<T> {
+    const { client } = this.#options.on
+    const { promise: silence, reject } = Promise.withResolvers<never>()
+    const giveUp = (): void => {
+      cut(client)
+      reject(unanswered())
+    }
+    let timer = setTimeout(giveUp, withinMs)
+    const onStop = (): void => {
+      clearTimeout(timer)
+      timer = setTimeout(giveUp, graceMs)
+    }
+    if (stop.aborted) onStop()
+    stop.addEventListener('abort', onStop, { once: true })
+    try {
+      return await Promise.race([answer, silence])
+    } finally {
+      clearTimeout(timer)
+      stop.removeEventListener('abort', onStop)
+    }
+  }
+
+  #leave(state: 'clean' | 'broken'): void {
+    this.#options.on.client.removeListener('end', this.#onLost)
+    this.#options.release(this.#isLost ? 'broken' : state)
+  }
+
+  /** Whether the work was done before the time for it was over or the connection was gone. */
+  async #inGrace(work: () => Promise<void>): Promise<boolean> {
+    const { promise: tooLate, resolve } = Promise.withResolvers<boolean>()
+    const timer = setTimeout(() => {
+      resolve(false)
+    }, GRACE_MS)
+    // What fails here is told by the connection being given up.
+    const isDone = await Promise.race([
+      work().then(
+        () => true,
+        () => false,
+      ),
+      tooLate,
+      this.#lost.then(() => false),
+    ])
+    clearTimeout(timer)
+    return isDone
+  }
+}

@@ -1,0 +1,320 @@
+/**
+ * One query's hold on a connection. A read runs inside a read-only transaction, so that what was
+ * misjudged fails rather than writes; what writes and gives rows runs in a transaction that is
+ * committed after its last row, so that an error of the commit is seen. The connection goes back
+ * once: clean, or ended when something may still be under way on it.
+ */
+import type pg from 'pg'
+import type Cursor from 'pg-cursor'
+import type { Access } from '../../engine.ts'
+import type { DescribedColumn } from '../results/type-catalog.ts'
+import { cancelledError } from '../server-error.ts'
+import { POSITION_QUERY, type PositionReader } from '../server-positions.ts'
+import { asText, clearSession } from './mesh-client.ts'
+import { typedCursor } from './typed-cursor.ts'
+
+export interface RunClient {
+  /** False behind a pooler, where the session may be another one for each transaction. */
+  readonly isDirect?: boolean
+  readonly client: pg.ClientBase
+  readonly backendPid: number
+}
+
+export interface QueryRunOptions {
+  readonly on: RunClient
+  readonly access: Access
+  readonly signal: AbortSignal
+  /** The server stops a statement itself after this long; null: its own setting. */
+  readonly timeoutMs: number | null
+  /** Absent: nobody wants the position of a write. */
+  readonly positionIn?: PositionReader | undefined
+  /** Asks the server to stop what the connection does. */
+  readonly cancel: (backendPid: number) => Promise<boolean>
+  readonly release: (state: 'clean' | 'broken') => void
+}
+
+export type TextRow = ReadonlyArray<string | null>
+
+export interface RowsRead {
+  readonly columns: readonly DescribedColumn[]
+  readonly rows: readonly TextRow[]
+  readonly isLast: boolean
+  /** Rows that the statement changed, once it has ended; null where it counts none. */
+  readonly count: number | null
+}
+
+/** Time for the server to answer a cancellation, or to clear a connection for its next user. */
+export const GRACE_MS = 5_000
+
+/** A statement on a connection, by itself or within a transaction. */
+export type StatementRun = Pick<
+  QueryRun,
+  'access' | 'open' | 'read' | 'runAlone' | 'commit' | 'end'
+>
+
+export class QueryRun {
+  readonly #options: QueryRunOptions
+  #cursor: Cursor<TextRow> | null = null
+  #position: string | null = null
+  #inTransaction = false
+  #isBroken = false
+  #pending: Promise<unknown> | null = null
+  #ending: Promise<void> | null = null
+  #mayBeKept = false
+  /** Its cursor then waits for an answer that will not come. */
+  readonly #lost: Promise<void>
+  readonly #onLost: () => void
+  /** The statement is done, and only its rows are still being read. */
+  #isKept = false
+  readonly #onAbort = (): void => {
+    if (this.#pending === null || this.#isKept) void this.end()
+    else void this.#interrupt()
+  }
+
+  constructor(options: QueryRunOptions) {
+    this.#options = options
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#lost = promise
+    this.#onLost = () => {
+      this.#isBroken = true
+      resolve()
+    }
+    options.on.client.on('end', this.#onLost)
+    options.signal.addEventListener('abort', this.#onAbort, { once: true })
+  }
+
+  get signal(): AbortSignal {
+    return this.#options.signal
+  }
+
+  get access(): Access {
+    return this.#options.access
+  }
+
+  /** Whether the server may have kept what the run wrote. */
+  get mayBeKept(): boolean {
+    return this.#mayBeKept || this.#isKept
+  }
+
+  /** Position of the write after its commit; null if it is unknown or unwanted. */
+  get position(): string | null {
+    return this.#position
+  }
+
+  async #call<T>(work: () => Promise<T>): Promise<T> {
+    if (this.#options.signal.aborted || this.#ending !== null) throw cancelledError()
+    const pending = Promise.race([work(), this.#untilLost()])
+    this.#pending = pending
+    try {
+      return await pending
+    } finally {
+      this.#pending = null
+    }
+  }
+
+  /** Rejects after the connection has ended, and after the error that the server sent with it. */
+  async #untilLost(): Promise<never> {
+    await this.#lost
+    await new Promise((resolve) => {
+      setImmediate(resolve)
+    })
+    throw new Error('the connection ended')
+  }
+
+  /** For what is read through `read`. */
+  async open(sql: string, values: unknown[], types: readonly number[]): Promise<void> {
+    const {
+      access,
+      timeoutMs,
+      on: { client },
+    } = this.#options
+    const limits =
+      timeoutMs === null
+        ? ''
+        : `; SET LOCAL statement_timeout = ${limitOf(timeoutMs)}; SET LOCAL idle_in_transaction_session_timeout = ${limitOf(timeoutMs)}`
+    this.#inTransaction = true
+    await this.#call(() => client.query(`BEGIN ${access === 'read' ? 'READ ONLY' : ''}${limits}`))
+    this.#cursor = typedCursor<TextRow>(sql, values, types)
+    client.query(this.#cursor)
+  }
+
+  /** From now on the write is committed, whether or not its reader takes all rows. */
+  keep(): void {
+    this.#isKept = true
+  }
+
+  /** Ends it without its write. */
+  async undo(): Promise<void> {
+    this.#isKept = false
+    await this.end()
+  }
+
+  /** Up to so many more rows. */
+  read(rowsMax: number): Promise<RowsRead> {
+    const cursor = this.#cursor as Cursor<TextRow>
+    // At once, and not when its caller comes to it: closing a cursor that has failed, or ended,
+    // waits for an answer that has come already.
+    return this.#call(() =>
+      readCursor(cursor, rowsMax, () => {
+        this.#cursor = null
+      }),
+    )
+  }
+
+  /** A write without rows, by itself, as some must not stand inside a transaction. */
+  async runAlone(sql: string, values: unknown[]): Promise<void> {
+    const {
+      timeoutMs,
+      on: { client, isDirect },
+    } = this.#options
+    // Behind a pooler the setting would meet others; the node itself keeps the deadline.
+    if (timeoutMs !== null && isDirect !== false)
+      await this.#call(() => client.query(`SET statement_timeout = ${limitOf(timeoutMs)}`))
+    // The simple protocol would take several statements.
+    const query: pg.QueryArrayConfig & { queryMode: 'extended' } = {
+      text: sql,
+      values,
+      rowMode: 'array',
+      types: asText,
+      queryMode: 'extended',
+    }
+    await this.#call(() => {
+      this.#mayBeKept = true
+      return client.query(query)
+    })
+  }
+
+  /** After the last row. @throws the server's error, after which a write has not happened */
+  async commit(): Promise<void> {
+    const {
+      access,
+      positionIn,
+      on: { client },
+    } = this.#options
+    if (access === 'read') return
+    if (this.#inTransaction) {
+      this.#mayBeKept = true
+      this.#position = (await this.#call(() => commitOn(client, positionIn))).position
+      this.#inTransaction = false
+    } else if (positionIn !== undefined)
+      // The write has taken effect, whatever becomes of this question.
+      this.#position = await this.#call(() => client.query(textQuery(POSITION_QUERY))).then(
+        ({ rows: [row = []] }) => positionIn(row),
+        () => null,
+      )
+  }
+
+  /** The server is told to stop; should that not help in time, the connection is cut. */
+  async #interrupt(): Promise<void> {
+    this.#isBroken = true
+    const pending = this.#pending
+    await this.#inGrace(async () => {
+      if (!(await this.#options.cancel(this.#options.on.backendPid))) cut(this.#options.on.client)
+      await pending
+    })
+  }
+
+  /** Whether the work was done before the time for it was over or the connection was gone. */
+  async #inGrace(work: () => Promise<void>): Promise<boolean> {
+    const { promise: tooLate, resolve } = Promise.withResolvers<boolean>()
+    const timer = setTimeout(() => {
+      cut(this.#options.on.client)
+      resolve(false)
+    }, GRACE_MS)
+    // A query that fails tells its own caller; here it only matters that it has ended.
+    const done = await Promise.race([
+      work().then(
+        () => true,
+        () => false,
+      ),
+      tooLate,
+      this.#lost.then(() => false),
+    ])
+    clearTimeout(timer)
+    return done
+  }
+
+  /**
+   * Resolves when the connection is back; what was neither committed nor kept is undone. Never
+   * rejects; any number of calls.
+   */
+  end(): Promise<void> {
+    return (this.#ending ??= this.#end())
+  }
+
+  async #end(): Promise<void> {
+    const {
+      signal,
+      release,
+      access,
+      on: { client },
+    } = this.#options
+    signal.removeEventListener('abort', this.#onAbort)
+    const isKept = this.#isKept
+    if (this.#pending !== null && !isKept) await this.#interrupt()
+    const isClean =
+      !this.#isBroken &&
+      (await this.#inGrace(async () => {
+        await this.#pending?.catch(() => undefined)
+        await this.#cursor?.close()
+        if (this.#inTransaction) await client.query(isKept ? 'COMMIT' : 'ROLLBACK')
+        // A function may have left settings, locks or temporary tables.
+        if (access === 'write') await clearSession(client)
+      }))
+    client.removeListener('end', this.#onLost)
+    release(isClean && !this.#isBroken ? 'clean' : 'broken')
+  }
+}
+
+/** Commits, and reads the position in the same round trip. */
+export async function commitOn(
+  client: pg.ClientBase,
+  positionIn: PositionReader | undefined,
+): Promise<{ readonly command: string; readonly position: string | null }> {
+  if (positionIn === undefined)
+    return { command: (await client.query('COMMIT')).command, position: null }
+  // For several statements `pg` returns several results.
+  const [commit, where] = (await client.query(
+    textQuery(`COMMIT; ${POSITION_QUERY}`),
+  )) as unknown as ReadonlyArray<pg.QueryArrayResult<Array<string | null>>>
+  return { command: commit?.command ?? '', position: positionIn(where?.rows[0] ?? []) }
+}
+
+function textQuery(text: string): pg.QueryArrayConfig {
+  return { text, rowMode: 'array', types: asText }
+}
+
+/** Whatever is under way on it fails. */
+export function cut(client: pg.ClientBase): void {
+  ;(
+    client as pg.ClientBase & { readonly connection?: { readonly stream: { destroy(): void } } }
+  ).connection?.stream.destroy()
+}
+
+/**
+ * `onOver`: called before the promise settles when the cursor has failed or given its last row,
+ * after which it is not closed.
+ */
+export function readCursor(
+  cursor: Cursor<TextRow>,
+  rowsMax: number,
+  onOver: () => void,
+): Promise<RowsRead> {
+  return new Promise((resolve, reject) => {
+    cursor.read(rowsMax, (error: Error | null | undefined, rows, result) => {
+      if (error !== null && error !== undefined) {
+        onOver()
+        reject(error)
+        return
+      }
+      const isLast = rows.length < rowsMax
+      if (isLast) onOver()
+      resolve({ columns: result?.fields ?? [], rows, isLast, count: result?.rowCount ?? null })
+    })
+  })
+}
+
+/** Whole milliseconds; 0 would mean none. */
+export function limitOf(timeoutMs: number): number {
+  return Math.min(Math.max(1, Math.ceil(timeoutMs)), 0x7fff_ffff)
+}

@@ -1,0 +1,153 @@
+/**
+ * One read on a connection of the pool. Its rows wait here for their reader, and the server waits
+ * when they are too many. The connection is free as soon as the server has sent everything, however
+ * long the reader takes.
+ */
+import { buffersMade } from '../../../base/process/buffer-collection.ts'
+import { cancelledError } from '../server-error.ts'
+import type { ResultDescription } from '../wire/message-reader.ts'
+import type { RowReceiver, ServerStatement } from '../wire/server-session.ts'
+import { cut, GRACE_MS } from './query-run.ts'
+import type { PooledConnection } from './client-pool.ts'
+
+export interface ReadRunOptions {
+  readonly on: PooledConnection
+  readonly statement: ServerStatement
+  readonly signal: AbortSignal
+  /** Asks the server to stop what the connection does. */
+  readonly cancel: () => Promise<boolean>
+  readonly release: (state: 'clean' | 'broken') => void
+}
+
+/** Whole DataRow messages. */
+export interface ServerRows {
+  readonly bytes: Buffer
+  readonly rows: number
+}
+
+const QUEUED_BYTES_MAX = 512 << 10
+/** For the rest of a result that its reader has left: often it is on its way already. */
+const LEAVE_GRACE_MS = 20
+
+export class ReadRun implements RowReceiver {
+  readonly #options: ReadRunOptions
+  #description: ResultDescription | null = null
+  #queue: Buffer[] = []
+  #queuedBytes = 0
+  #queuedRows = 0
+  #hasEnded = false
+  #isLeft = false
+  #error: Error | null = null
+  #wake: (() => void) | null = null
+  #timer: NodeJS.Timeout | undefined
+  #wasCancelled = false
+  readonly #onAbort = (): void => {
+    this.#error = cancelledError()
+    this.#leave(0)
+  }
+
+  constructor(options: ReadRunOptions) {
+    this.#options = options
+    const { on, statement, signal } = options
+    signal.addEventListener('abort', this.#onAbort, { once: true })
+    on.interrupt = this.#onAbort
+    on.session.start(statement, this)
+  }
+
+  /** Null while the server has not answered. */
+  get description(): ResultDescription | null {
+    return this.#description
+  }
+
+  /** All rows have come. */
+  get hasEnded(): boolean {
+    return this.#hasEnded
+  }
+
+  /**
+   * Resolves when the result has ended or more than so many bytes of it have come.
+   * @throws the server's error; MeshError ERR_QUERY_CANCELLED
+   */
+  async wait(bytesMin: number): Promise<void> {
+    while (this.#error === null && !this.#hasEnded && this.#queuedBytes <= bytesMin)
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve
+      })
+    if (this.#error !== null) throw this.#error
+  }
+
+  /** Returns the rows that `take` would return, and keeps them. */
+  peek(): Buffer {
+    if (this.#queue.length > 1) this.#queue = [Buffer.concat(this.#queue)]
+    return this.#queue[0] ?? Buffer.alloc(0)
+  }
+
+  /** Returns the rows that have come since the last call; null when there are none. */
+  take(): ServerRows | null {
+    if (this.#queuedRows === 0) return null
+    const [first] = this.#queue
+    const taken = {
+      bytes: this.#queue.length === 1 ? (first as Buffer) : Buffer.concat(this.#queue),
+      rows: this.#queuedRows,
+    }
+    if (this.#queue.length > 1) buffersMade(2 * this.#queuedBytes)
+    this.#queue = []
+    this.#queuedBytes = 0
+    this.#queuedRows = 0
+    // Afterwards it may be another run's.
+    if (!this.#hasEnded) this.#options.on.session.resume()
+    return taken
+  }
+
+  /** Its reader wants no more of it. Any number of calls. */
+  leave(): void {
+    this.#error ??= cancelledError()
+    this.#leave(LEAVE_GRACE_MS)
+  }
+
+  #leave(graceMs: number): void {
+    const { on } = this.#options
+    this.#queue = []
+    this.#wake?.()
+    if (this.#hasEnded || this.#isLeft) return
+    this.#isLeft = true
+    this.#timer = setTimeout(() => {
+      void this.#cancel()
+    }, graceMs)
+    on.session.resume()
+  }
+
+  async #cancel(): Promise<void> {
+    const { on, cancel } = this.#options
+    this.#wasCancelled = true
+    this.#timer = setTimeout(() => {
+      cut(on.client)
+    }, GRACE_MS)
+    if (!(await cancel()) && !this.#hasEnded) cut(on.client)
+  }
+
+  handleDescription(description: ResultDescription): void {
+    this.#description = description
+  }
+
+  handleRows(messages: Buffer, rows: number): void {
+    if (this.#isLeft) return
+    this.#queue.push(messages)
+    this.#queuedBytes += messages.length
+    this.#queuedRows += rows
+    if (this.#queuedBytes > QUEUED_BYTES_MAX) this.#options.on.session.pause()
+    this.#wake?.()
+  }
+
+  handleEnd(error: Error | null): void {
+    const { on, signal, release } = this.#options
+    on.interrupt = null
+    clearTimeout(this.#timer)
+    signal.removeEventListener('abort', this.#onAbort)
+    this.#hasEnded = true
+    this.#error ??= error
+    // A cancellation may still be on its way, and would meet whoever had the connection next.
+    release(this.#wasCancelled ? 'broken' : 'clean')
+    this.#wake?.()
+  }
+}

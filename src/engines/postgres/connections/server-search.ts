@@ -1,0 +1,174 @@
+/**
+ * Finds the server among the places that the URL names, as libpq does: the first that lets the node
+ * in and has the session attributes asked for (manual, "Specifying Multiple Hosts"). Every other
+ * connection then goes to the same place.
+ */
+import type pg from 'pg'
+import type { SessionAttributes } from '../target/parameter-names.ts'
+import { addressOf, placesOf, type ServerPlace } from '../target/server-addresses.ts'
+import { codeOf, textOf } from '../server-error.ts'
+import type { WatchClient } from '../server-watch.ts'
+import type { ConnectionTarget, FoundServer } from './connection-target.ts'
+import { clientConfig, MeshClient, parametersOf } from './mesh-client.ts'
+
+type Listener = (error?: Error) => void
+
+const SESSION_QUERY = `SELECT pg_catalog.pg_is_in_recovery(), pg_catalog.current_setting('transaction_read_only'), pg_catalog.current_setting('DateStyle')`
+/** The error of a pooler such as PgBouncer for settings that it cannot keep. */
+const OPTIONS_REFUSED = /unsupported startup parameter.*options/
+const NO_TLS = /does not support SSL/
+
+export interface ServerSearchOptions {
+  readonly target: ConnectionTarget
+  /** Time for the answer to each question on the connection. */
+  readonly answerTimeoutMs: number
+  readonly random: () => number
+}
+
+/** One connection of the watch. */
+export class ServerSearch implements WatchClient {
+  readonly #options: ServerSearchOptions
+  readonly #listeners: Array<readonly ['error' | 'end', Listener]> = []
+  #client: pg.Client | null = null
+
+  constructor(options: ServerSearchOptions) {
+    this.#options = options
+  }
+
+  on(event: 'error' | 'end', listener: Listener): this {
+    this.#listeners.push([event, listener])
+    return this
+  }
+
+  /** @throws the server's error, or that of the way to it; ERR_DATABASE_PATH */
+  async connect(): Promise<void> {
+    const { target, random } = this.#options
+    const parameters = parametersOf(target)
+    const wanted = (parameters['target_session_attrs'] ?? 'any') as SessionAttributes
+    const named = placesOf(parameters)
+    const places = parameters['load_balance_hosts'] === 'random' ? shuffled(named, random) : named
+    // A standby is preferred, and any server is better than none.
+    const rounds: SessionAttributes[] = wanted === 'prefer-standby' ? ['standby', 'any'] : [wanted]
+    const failures: FailedPlace[] = []
+    for (const round of rounds) {
+      for (const place of places) {
+        const refused = failures.find((failure) => addressOf(failure.place) === addressOf(place))
+        // Another way to a host helps when the first was refused for its encryption.
+        if (refused !== undefined && !refused.mayDifferByTls) continue
+        const failure = await this.#try(place, round)
+        if (failure === null) return
+        failures.push(failure)
+        if (failure.endsSearch) throw failure.error
+      }
+      if (round !== rounds.at(-1)) failures.length = 0
+    }
+    throw summaryOf(failures)
+  }
+
+  async #try(place: ServerPlace, wanted: SessionAttributes): Promise<FailedPlace | null> {
+    const { target } = this.#options
+    let found: FoundServer = { place, dateOrder: null, refusesOptions: false }
+    try {
+      let client: pg.Client
+      try {
+        client = await this.#open(found)
+      } catch (error) {
+        // Settings of the user's own must not be lost without a word.
+        if (!OPTIONS_REFUSED.test(textOf(error)) || 'options' in parametersOf(target)) throw error
+        found = { ...found, refusesOptions: true }
+        client = await this.#open(found)
+      }
+      const { rows } = await client.query<[string, string, string]>({
+        text: SESSION_QUERY,
+        rowMode: 'array',
+      })
+      const [isStandby, isReadOnly, dateStyle] = rows[0] as [string, string, string]
+      if (!fits(wanted, isStandby === 't', isReadOnly === 'on')) {
+        await client.end()
+        return failed(place, new Error(`the server is not ${wanted}`))
+      }
+      target.choice.found = { ...found, dateOrder: /(?:MDY|DMY|YMD)/.exec(dateStyle)?.[0] ?? null }
+      this.#client = client
+      for (const [event, listener] of this.#listeners) client.on(event, listener)
+      return null
+    } catch (error) {
+      return failed(place, error)
+    }
+  }
+
+  async #open(found: FoundServer): Promise<pg.Client> {
+    const { target, answerTimeoutMs } = this.#options
+    const client = new MeshClient({
+      ...clientConfig(target, found),
+      query_timeout: answerTimeoutMs,
+      keepsDateStyle: true,
+    })
+    // Without a listener an error would end the process.
+    client.on('error', () => undefined)
+    try {
+      await client.connect()
+    } catch (error) {
+      client.end().catch(() => undefined)
+      throw error
+    }
+    return client
+  }
+
+  query(query: Parameters<WatchClient['query']>[0]): ReturnType<WatchClient['query']> {
+    return this.#client === null
+      ? Promise.reject(new Error('not connected'))
+      : this.#client.query(query)
+  }
+
+  async end(): Promise<void> {
+    await this.#client?.end()
+  }
+}
+
+interface FailedPlace {
+  readonly place: ServerPlace
+  readonly error: unknown
+  readonly mayDifferByTls: boolean
+  /** The server is there and refuses the account: another host would be asked behind its back. */
+  readonly endsSearch: boolean
+}
+
+function failed(place: ServerPlace, error: unknown): FailedPlace {
+  const code = codeOf(error)
+  const mayDifferByTls = code === '28000' || NO_TLS.test(textOf(error))
+  return { place, error, mayDifferByTls, endsSearch: code === '28P01' }
+}
+
+function fits(wanted: SessionAttributes, isStandby: boolean, isReadOnly: boolean): boolean {
+  switch (wanted) {
+    case 'primary':
+      return !isStandby
+    case 'standby':
+      return isStandby
+    case 'read-write':
+      return !isStandby && !isReadOnly
+    case 'read-only':
+      return isStandby || isReadOnly
+    default:
+      return true
+  }
+}
+
+/** The last error counts, and names each host when there are several. */
+function summaryOf(failures: readonly FailedPlace[]): unknown {
+  const told = failures.filter(({ error }) => !NO_TLS.test(textOf(error)))
+  const shown = told.length === 0 ? failures : told
+  const last = shown.at(-1)?.error
+  if (new Set(shown.map(({ place }) => addressOf(place))).size < 2) return last
+  const message = shown
+    .map(({ place, error }) => `${addressOf(place)}: ${textOf(error)}`)
+    .join('; ')
+  return Object.assign(new Error(message, { cause: last }), { code: codeOf(last) })
+}
+
+/** Hosts in a random order; the ways to each stay together. */
+function shuffled(places: readonly ServerPlace[], random: () => number): ServerPlace[] {
+  const turns = new Map(places.map((place) => [addressOf(place), random()]))
+  const turnOf = (place: ServerPlace): number => turns.get(addressOf(place)) ?? 0
+  return places.toSorted((one, other) => turnOf(one) - turnOf(other))
+}

@@ -1,0 +1,69 @@
+/** Combines the role that a server claims with the one that the mesh gives it. */
+import type { ServerReport } from '../../databases/writer/core/primary-choice.ts'
+import type { AskedPosition, DatabaseRole, FailoverServer, PrimaryState } from '../engine.ts'
+import type { ServerWatch } from './server-watch.ts'
+
+export class PostgresFailover implements FailoverServer {
+  readonly #watch: () => ServerWatch
+  #primary: PrimaryState = { refusal: null, inUse: null, isUp: true }
+  #askPosition: () => Promise<AskedPosition | null> = () => Promise.resolve(null)
+
+  constructor(watch: () => ServerWatch) {
+    this.#watch = watch
+  }
+
+  /** `replica` also for a primary that gets no writes. */
+  get role(): DatabaseRole {
+    return this.isReplaced ? 'replica' : this.#watch().state.role
+  }
+
+  /** Another primary is in use, so that this server misses what is written there. */
+  get isReplaced(): boolean {
+    return this.#watch().state.role === 'primary' && this.#primary.refusal !== null
+  }
+
+  /** Null while unknown, and for a primary that another one has replaced. */
+  get lagMs(): number | null {
+    return this.isReplaced ? null : this.#watch().lagMs()
+  }
+
+  /** The line of history of the primary in use; null while none is known. */
+  get inUse(): PrimaryState['inUse'] {
+    return this.#primary.inUse
+  }
+
+  get isPrimaryMissing(): boolean {
+    return !this.#primary.isUp
+  }
+
+  report(): ServerReport | null {
+    return this.#watch().state.report
+  }
+
+  isOrphaned(): boolean {
+    return this.isReplaced || this.#watch().state.isOrphaned
+  }
+
+  stalenessMs(): number | null {
+    return this.isReplaced ? null : this.#watch().stalenessMs()
+  }
+
+  position(): Promise<string | null> {
+    return this.#watch().position()
+  }
+
+  handlePrimary(state: PrimaryState): void {
+    const wasUp = this.#primary.isUp
+    this.#primary = state
+    // A promotion is due.
+    if (wasUp && !state.isUp && this.#watch().state.role === 'replica') void this.#watch().poll()
+  }
+
+  followPosition(ask: () => Promise<AskedPosition | null>): void {
+    this.#askPosition = ask
+  }
+
+  askPosition(): Promise<AskedPosition | null> {
+    return this.#askPosition()
+  }
+}

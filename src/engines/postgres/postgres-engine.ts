@@ -1,0 +1,331 @@
+/**
+ * A PostgreSQL server's database behind the engine port: the node stands in front of it, the server
+ * keeps the data and replicates it.
+ */
+import type { MeshError } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import type {
+  Access,
+  BeginOptions,
+  DatabaseRole,
+  EngineRequest,
+  EngineResult,
+  EngineTransaction,
+} from '../engine.ts'
+import { ClientPool, type PooledConnection } from './connections/client-pool.ts'
+import type { ConnectionTarget } from './connections/connection-target.ts'
+import type { LinkReceiver, ServerLink } from './links/server-link.ts'
+import { ServerLinks } from './links/server-links.ts'
+import { LineCheck } from './connections/line-check.ts'
+import { cancelByKey } from './connections/cancel-request.ts'
+import { QueryRun, type StatementRun } from './connections/query-run.ts'
+import { ServerSearch } from './connections/server-search.ts'
+import type { PostgresEngine, PostgresOptions } from './engine-options.ts'
+import { PostgresFailover } from './failover.ts'
+import { parameterTypes, parameterValues } from './parameters.ts'
+import { type FailedRead, Reads } from './reads.ts'
+import { ResultStream } from './results/result-stream.ts'
+import { startStatement } from './results/statement-start.ts'
+import { ServerRowsHeaders } from './results/server-rows-result.ts'
+import { TypeCatalog } from './results/type-catalog.ts'
+import {
+  codeOf,
+  isConnectionLost,
+  isMisjudged,
+  meshErrorOf,
+  replicaError,
+  unreachableError,
+} from './server-error.ts'
+import { ServerPositions } from './server-positions.ts'
+import { ServerWatch } from './server-watch.ts'
+import { StatementClassifier, type Inspection } from './statements/classifier.ts'
+import { isDoneByFirstRow } from './statements/statement-policy.ts'
+import { Transactions } from './transactions.ts'
+
+export type { PostgresEngine, PostgresOptions } from './engine-options.ts'
+
+const POLL_INTERVAL_MS = 1_000
+const WATCH_TIMEOUT_MS = 5_000
+/** Share of the connections that transactions may hold; the others are for queries. */
+const TRANSACTIONS_RATIO = 0.5
+
+export class Engine implements PostgresEngine {
+  readonly kind = 'postgres'
+  readonly database: string
+  readonly #log: Log
+  readonly #pool: ClientPool
+  /** The same, unless it has a single connection: a query within a transaction needs another. */
+  readonly #transactionPool: ClientPool
+  readonly #pools: ReadonlySet<ClientPool>
+  readonly #links: ServerLinks
+  readonly #lines: LineCheck
+  readonly #watch: ServerWatch
+  readonly #positions: ServerPositions
+  readonly #classifier: StatementClassifier
+  readonly #types: TypeCatalog
+  readonly #headers: ServerRowsHeaders
+  readonly #reads: Reads
+  readonly #listeners = new Set<() => void>()
+  readonly #closing = new AbortController()
+  readonly transactionsMax: number
+  readonly #transactions: Transactions
+  readonly failover = new PostgresFailover(() => this.#watch)
+
+  constructor(
+    { database, log, pollIntervalMs = POLL_INTERVAL_MS }: PostgresOptions,
+    target: ConnectionTarget,
+  ) {
+    this.database = database
+    this.#log = log
+    this.#pool = new ClientPool(target, log)
+    this.#transactionPool = target.connectionsMax === 1 ? new ClientPool(target, log) : this.#pool
+    this.#pools = new Set([this.#pool, this.#transactionPool])
+    this.#lines = new LineCheck(database, this.failover)
+    this.#links = new ServerLinks({
+      pool: this.#pool,
+      connectionsMax: target.connectionsMax,
+      cancel: (on) => this.#cancel(on),
+    })
+    this.transactionsMax = Math.max(1, Math.floor(TRANSACTIONS_RATIO * target.connectionsMax))
+    this.#watch = new ServerWatch({
+      database,
+      pollIntervalMs,
+      log,
+      primaryPosition: () => this.failover.askPosition(),
+      isPrimaryMissing: () => this.failover.isPrimaryMissing,
+      createClient: () =>
+        new ServerSearch({ target, answerTimeoutMs: WATCH_TIMEOUT_MS, random: Math.random }),
+      onChange: () => {
+        this.#forget()
+        this.#positions.handleChange()
+        const refusal = this.refusal()
+        if (refusal !== null) for (const pool of this.#pools) pool.handleServerLost(refusal)
+        for (const listener of this.#listeners) listener()
+      },
+    })
+    this.#positions = new ServerPositions({
+      database,
+      watch: this.#watch,
+      failover: this.failover,
+    })
+    const query = this.#watch.query.bind(this.#watch)
+    this.#classifier = new StatementClassifier(query)
+    this.#types = new TypeCatalog(query)
+    this.#headers = new ServerRowsHeaders(this.#types)
+    this.#reads = new Reads({
+      pool: this.#pool,
+      types: this.#types,
+      headers: this.#headers,
+      cancel: (on) => this.#cancel(on),
+      explain: (error, failed) => this.#explain(error, failed),
+    })
+    this.#transactions = new Transactions({
+      max: this.transactionsMax,
+      pool: this.#transactionPool,
+      lines: this.#lines,
+      classifier: this.#classifier,
+      positions: this.#positions,
+      closing: this.#closing.signal,
+      cancel: (on) => this.#cancel(on),
+      poll: () => this.#watch.poll(),
+      isPrimary: () => this.role === 'primary',
+      start: (run, request, inspection) => this.#start(run, request, inspection),
+      finish: (run) => this.#finish(run),
+      forget: () => {
+        this.#forget()
+      },
+    })
+  }
+
+  start(): Promise<void> {
+    return this.#watch.start()
+  }
+
+  get role(): DatabaseRole {
+    return this.failover.role
+  }
+
+  isReady(): boolean {
+    return this.#watch.state.ready && !this.#closing.signal.aborted
+  }
+
+  lagMs(): number | null {
+    return this.failover.lagMs
+  }
+
+  /** Why the server does not answer; null while it does. */
+  get failure(): string | null {
+    return this.#watch.failure
+  }
+
+  refusal(): MeshError | null {
+    return this.isReady() ? null : unreachableError(this.database, this.#watch)
+  }
+
+  dataVersion(): Promise<string | null> {
+    return this.#watch.dataVersion()
+  }
+
+  awaitPosition(position: string, signal: AbortSignal): Promise<string> {
+    return this.#positions.await(position, signal)
+  }
+
+  onChange(listener: () => void): () => void {
+    this.#listeners.add(listener)
+    return () => {
+      this.#listeners.delete(listener)
+    }
+  }
+
+  counts(): { running: number; waiting: number } {
+    return { running: this.#pool.running, waiting: this.#pool.waiting }
+  }
+
+  async classify(sql: string): Promise<Access> {
+    return (await this.#classifier.inspect(sql)).access
+  }
+
+  tablesOf(sql: string): readonly string[] {
+    return this.#classifier.tablesOf(sql)
+  }
+
+  async execute(request: EngineRequest): Promise<EngineResult> {
+    const inspection = await this.#classifier.inspect(request.sql)
+    const { access } = inspection
+    this.#checkServing(access)
+    if (access === 'read') return await this.#reads.execute(request)
+    const signal = AbortSignal.any([request.signal, this.#closing.signal])
+    const startedMs = performance.now()
+    let delivered = false
+    let run: QueryRun | null = null
+    const fail = async (error: unknown): Promise<MeshError> => {
+      const isOverdue = performance.now() - startedMs >= (request.timeoutMs ?? Infinity)
+      await run?.undo()
+      // A server that went away, or that has become a replica, is to be known of before the next
+      // query comes.
+      if (isConnectionLost(error) || (error as { readonly code?: unknown }).code === '25006')
+        await this.#watch.poll()
+      const told = meshErrorOf(error, {
+        sql: request.sql,
+        access: run === null ? 'read' : access,
+        isConnecting: run === null,
+        isUndone: run?.mayBeKept !== true,
+        isOverdue,
+        aborted: signal.aborted,
+        delivered,
+        isPrimary: this.role === 'primary',
+      })
+      if (isMisjudged(told)) this.#classifier.handleWrite(request.sql)
+      return told
+    }
+    try {
+      const on = await this.#lines.acquire(this.#pool, signal, access)
+      run = new QueryRun({
+        on,
+        access,
+        signal,
+        timeoutMs: request.timeoutMs ?? null,
+        positionIn: this.#positions.reader(request.wantsPosition),
+        cancel: () => this.#cancel(on),
+        release: (state) => {
+          this.#pool.release(on, state, true)
+        },
+      })
+      const { start, encoder } = await this.#start(run, request, inspection)
+      delivered = true
+      if (isDoneByFirstRow(inspection.facts)) run.keep()
+      return {
+        format: start.format,
+        header: start.header,
+        batches: new ResultStream({
+          start,
+          encoder,
+          finish: () => this.#finish(run as QueryRun),
+          leave: () => (run as QueryRun).end(),
+          fail,
+        }),
+        position: () => run?.position ?? null,
+      }
+    } catch (error) {
+      throw await fail(error)
+    }
+  }
+
+  /** Asks the server to stop what a connection does. */
+  #cancel({ isDirect, backendPid, client }: PooledConnection): Promise<boolean> {
+    return isDirect ? this.#watch.cancel(backendPid) : cancelByKey(client)
+  }
+
+  /** @throws MeshError ERR_NOT_SERVING, ERR_NOT_PRIMARY */
+  #checkServing(access: Access): void {
+    const refusal = this.refusal()
+    if (refusal !== null) throw refusal
+    if (access === 'write' && this.role !== 'primary') throw replicaError(this.database)
+  }
+
+  async lend(receiver: LinkReceiver, signal: AbortSignal, access: Access): Promise<ServerLink> {
+    this.#checkServing(access)
+    return await this.#links.lend(receiver, signal, () =>
+      this.#lines.acquire(this.#pool, signal, access, 'link'),
+    )
+  }
+
+  async begin(options: BeginOptions): Promise<EngineTransaction> {
+    this.#checkServing(options.access)
+    return await this.#transactions.begin(options)
+  }
+
+  async #explain(error: unknown, { request, ...run }: FailedRead): Promise<MeshError> {
+    // If the loss is known, another look would only delay the next copy's answer.
+    if ((isConnectionLost(error) && this.isReady()) || codeOf(error) === '25006')
+      await this.#watch.poll()
+    const told = meshErrorOf(error, {
+      ...run,
+      sql: request.sql,
+      access: 'read',
+      aborted: request.signal.aborted || this.#closing.signal.aborted,
+      isPrimary: this.role === 'primary',
+    })
+    if (isMisjudged(told)) this.#classifier.handleWrite(request.sql)
+    return told
+  }
+
+  async #start(
+    run: StatementRun,
+    { sql, parameters, formats }: EngineRequest,
+    inspection: Inspection,
+  ): ReturnType<typeof startStatement> {
+    const bound = { values: parameterValues(parameters), types: parameterTypes(parameters) }
+    const started = await startStatement(run, sql, bound, inspection, {
+      catalog: this.#types,
+      formats,
+    })
+    if (started.start.complete) await this.#finish(run)
+    return started
+  }
+
+  async #finish(run: Pick<StatementRun, 'access' | 'commit' | 'end'>): Promise<void> {
+    await run.commit()
+    if (run.access === 'write') this.#forget()
+    // The answer does not wait for the connection's way back.
+    void run.end()
+  }
+
+  /** Forgets what was read from the catalogue, because a write may have changed it. */
+  #forget(): void {
+    this.#classifier.forget()
+    this.#types.forget()
+    this.#headers.forget()
+  }
+
+  async close(): Promise<void> {
+    if (this.#closing.signal.aborted) return
+    this.#closing.abort()
+    this.#links.close()
+    // First the queries: cancelling them goes through the watch.
+    await Promise.all([...this.#pools].map((pool) => pool.close()))
+    await this.#watch.close()
+    this.#classifier.close()
+    this.#log.info({ database: this.database }, `Database ${this.database} is closed.`)
+  }
+}

@@ -1,0 +1,152 @@
+/**
+ * Reads outside of transactions. Readers that can decode a server's own rows get those; for others
+ * they are encoded here.
+ */
+import { type EngineRequest, type EngineResult, takesServerRows } from '../engine.ts'
+import { textsOf, locateRows } from '../../query-protocol/results/postgres/server-rows.ts'
+import type { ClientPool, PooledConnection } from './connections/client-pool.ts'
+import type { RowsRead, TextRow } from './connections/query-run.ts'
+import { ReadRun } from './connections/read-run.ts'
+import { parameterTypes, parameterValues } from './parameters.ts'
+import type { ResultDescription } from './wire/message-reader.ts'
+import { encodeNothing, ResultEncoder } from './results/result-encoder.ts'
+import { ResultStream } from './results/result-stream.ts'
+import {
+  hasLateTimes,
+  ServerRowsBatches,
+  type ServerRowsHeaders,
+} from './results/server-rows-result.ts'
+import type { TypeCatalog } from './results/type-catalog.ts'
+import { cancelledError } from './server-error.ts'
+
+export interface ReadsParts {
+  readonly pool: ClientPool
+  readonly types: TypeCatalog
+  readonly headers: ServerRowsHeaders
+  /** Asks the server to stop what a connection does. */
+  readonly cancel: (on: PooledConnection) => Promise<boolean>
+  /** The error that the caller gets for one of the server or the pool. */
+  readonly explain: (error: unknown, failed: FailedRead) => Promise<Error>
+}
+
+export interface FailedRead {
+  readonly request: EngineRequest
+  /** Whether the caller of the read has rows already. */
+  readonly delivered: boolean
+  /** There was no connection for it. */
+  readonly isConnecting: boolean
+  /** The time that the server was given is over. */
+  readonly isOverdue: boolean
+}
+
+/** A result up to this size is waited for, so that it goes as one message. */
+const SMALL_RESULT_BYTES_MAX = 64 << 10
+
+const noPosition = (): null => null
+
+export class Reads {
+  readonly #parts: ReadsParts
+
+  constructor(parts: ReadsParts) {
+    this.#parts = parts
+  }
+
+  async execute(request: EngineRequest): Promise<EngineResult> {
+    const { headers } = this.#parts
+    const startedMs = performance.now()
+    let run: ReadRun | null = null
+    const fail = (error: unknown, delivered = true): Promise<Error> => {
+      run?.leave()
+      return this.#parts.explain(error, {
+        request,
+        delivered,
+        isConnecting: run === null,
+        isOverdue: performance.now() - startedMs >= (request.timeoutMs ?? Infinity),
+      })
+    }
+    try {
+      run = await this.#start(request)
+      if (!run.hasEnded) await run.wait(SMALL_RESULT_BYTES_MAX)
+      const description = run.description as ResultDescription
+      if (takesServerRows(request.formats)) {
+        const known = headers.known(description)
+        const header = known === undefined ? await headers.find(description) : known
+        if (header !== null && !hasLateTimes(description, run.peek()))
+          return {
+            format: 'postgres',
+            header,
+            batches: new ServerRowsBatches(run, fail),
+            position: noPosition,
+          }
+      }
+      return await this.#encode(run, description, fail)
+    } catch (error) {
+      throw await fail(error, false)
+    }
+  }
+
+  async #start({ sql, parameters, signal, timeoutMs }: EngineRequest): Promise<ReadRun> {
+    const { pool, cancel } = this.#parts
+    const statement = {
+      sql,
+      values: parameterValues(parameters),
+      types: parameterTypes(parameters),
+      timeoutMs: timeoutMs ?? null,
+    }
+    const on = await pool.acquire(signal, 'read')
+    if (signal.aborted) {
+      pool.release(on, 'clean')
+      throw cancelledError()
+    }
+    return new ReadRun({
+      on,
+      statement,
+      signal,
+      cancel: () => cancel(on),
+      release: (state) => {
+        pool.release(on, state)
+      },
+    })
+  }
+
+  async #encode(
+    run: ReadRun,
+    { columns }: ResultDescription,
+    fail: (error: unknown) => Promise<Error>,
+  ): Promise<EngineResult> {
+    const encoder = new ResultEncoder({
+      read: async (): Promise<RowsRead> => {
+        await run.wait(0)
+        const taken = run.take()
+        const rows = taken === null ? [] : readRows(taken.bytes, columns.length)
+        return { columns, rows, isLast: run.hasEnded, count: null }
+      },
+      typesOf: (described) => this.#parts.types.typesOf(described),
+    })
+    const start = columns.length === 0 ? encodeNothing() : await encoder.start()
+    if (columns.length === 0) run.leave()
+    return {
+      format: start.format,
+      header: start.header,
+      batches: new ResultStream({
+        start,
+        encoder,
+        finish: () => Promise.resolve(),
+        leave: () => {
+          run.leave()
+          return Promise.resolve()
+        },
+        fail,
+      }),
+      position: noPosition,
+    }
+  }
+}
+
+function readRows(messages: Buffer, columnCount: number): TextRow[] {
+  const located = locateRows(columnCount, messages)
+  const columns = Array.from({ length: columnCount }, (_, column) => textsOf(located, column))
+  return Array.from({ length: located.rowCount }, (_, row) =>
+    columns.map((texts) => texts[row] as string | null),
+  )
+}

@@ -1,0 +1,105 @@
+/** Passes rows on as the server sent them, to readers that can decode that. */
+import type { EngineBatch } from '../../engine.ts'
+import { encodeColumnsHeader } from '../../../query-protocol/results/columns-format.ts'
+import { locateRows } from '../../../query-protocol/results/postgres/server-rows.ts'
+import type { ResultDescription } from '../wire/message-reader.ts'
+import type { ReadRun } from '../connections/read-run.ts'
+import { type DescribedColumn, fieldOf, type TypeCatalog } from './type-catalog.ts'
+
+const BATCH_BYTES_TARGET = 256 << 10
+/** OIDs of the two types. */
+const TIMESTAMP = 1114
+const TIMESTAMPTZ = 1184
+const DIGIT_0 = 0x30
+const DIGIT_9 = 0x39
+
+/** Headers of results by their description, which prepared statements keep. */
+export class ServerRowsHeaders {
+  readonly #types: TypeCatalog
+  #known = new WeakMap<ResultDescription, Uint8Array | null>()
+
+  constructor(types: TypeCatalog) {
+    this.#types = types
+  }
+
+  /** Undefined while unknown; null for a result that has to be encoded here. */
+  known(description: ResultDescription): Uint8Array | null | undefined {
+    return this.#known.get(description)
+  }
+
+  async find(description: ResultDescription): Promise<Uint8Array | null> {
+    const { columns } = description
+    const types = await this.#types.typesOf(columns)
+    // How many dimensions an array has is known from its values only.
+    const isPlain = types.every(({ item }) => item === null)
+    const header = isPlain
+      ? encodeColumnsHeader(
+          columns.map((column, index) => fieldOf(column, types[index] as (typeof types)[0], null)),
+        )
+      : null
+    this.#known.set(description, header)
+    return header
+  }
+
+  /** After anything that may have changed a type. */
+  forget(): void {
+    this.#known = new WeakMap()
+  }
+}
+
+/**
+ * Whether a timestamp has a year of more than four digits. The last of them do not fit the wire,
+ * which the caller must learn before the result begins, so that such a result is encoded here.
+ */
+export function hasLateTimes({ columns }: ResultDescription, messages: Buffer): boolean {
+  if (!columns.some(isTimestamp)) return false
+  const { bytes, places, rowCount } = locateRows(columns.length, messages)
+  for (const [index, column] of columns.entries()) {
+    if (!isTimestamp(column)) continue
+    for (let row = 0; row < rowCount; row++) {
+      const start = places[2 * (row * columns.length + index)] as number
+      const fifth = start < 0 ? 0 : (bytes[start + 4] as number)
+      if (fifth >= DIGIT_0 && fifth <= DIGIT_9) return true
+    }
+  }
+  return false
+}
+
+function isTimestamp({ dataTypeID }: DescribedColumn): boolean {
+  return dataTypeID === TIMESTAMP || dataTypeID === TIMESTAMPTZ
+}
+
+export class ServerRowsBatches implements AsyncIterableIterator<EngineBatch> {
+  readonly #run: ReadRun
+  readonly #fail: (error: unknown) => Promise<Error>
+  #isOver = false
+
+  constructor(run: ReadRun, fail: (error: unknown) => Promise<Error>) {
+    this.#run = run
+    this.#fail = fail
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this
+  }
+
+  async next(): Promise<IteratorResult<EngineBatch, undefined>> {
+    if (this.#isOver) return { done: true, value: undefined }
+    try {
+      if (!this.#run.hasEnded) await this.#run.wait(BATCH_BYTES_TARGET)
+    } catch (error) {
+      this.#isOver = true
+      throw await this.#fail(error)
+    }
+    const value = this.#run.take()
+    if (value !== null) return { done: false, value }
+    this.#isOver = true
+    return { done: true, value: undefined }
+  }
+
+  return(): Promise<IteratorResult<EngineBatch, undefined>> {
+    this.#isOver = true
+    this.#run.leave()
+    return Promise.resolve({ done: true, value: undefined })
+  }
+}

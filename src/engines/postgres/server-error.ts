@@ -1,0 +1,225 @@
+/**
+ * PostgreSQL's errors, and a lost connection's, as the mesh's (SQLSTATE: PostgreSQL manual,
+ * Appendix A).
+ */
+import { MeshError } from '../../base/errors.ts'
+import { codeOf, refusalStepFor, serverDetails, stepFor } from './error-fields.ts'
+
+export { codeOf } from './error-fields.ts'
+
+export interface FailedRun {
+  readonly sql: string
+  readonly access: 'read' | 'write'
+  /** The server refused the connection, so that the statement never reached it. */
+  readonly isConnecting?: boolean
+  /** Nothing of a write was kept, because it ended before its commit was sent. */
+  readonly isUndone?: boolean
+  /** The time that the server was given for the statement is over. */
+  readonly isOverdue?: boolean
+  readonly aborted: boolean
+  /** Whether its caller has rows already. */
+  readonly delivered: boolean
+  readonly isPrimary: boolean
+}
+
+const CONNECTION_LOST = new Set([
+  '57P01',
+  '57P02',
+  '57P03',
+  '57P05',
+  '25P03',
+  'ECONNREFUSED',
+  'ECONNRESET',
+  'EPIPE',
+  'ENOENT',
+  'ETIMEDOUT',
+  'EHOSTUNREACH',
+  'ENETUNREACH',
+  'ENOTFOUND',
+  'EAI_AGAIN',
+])
+/** The client's own answer on a connection that had ended before. */
+const NEVER_SENT = /is not queryable$/
+const TOO_MANY = new Set(['53300', '53400'])
+
+/** It says nothing about the statement, but that the server is not to be had. */
+export function isConnectionLost(error: unknown): boolean {
+  const code = codeOf(error)
+  // 08P01 is a protocol violation by its name, and a wrong number of parameters in practice.
+  return (
+    code === '' ||
+    (code.startsWith('08') && code !== '08P01') ||
+    code.startsWith('28') ||
+    CONNECTION_LOST.has(code)
+  )
+}
+
+/** For whoever asks for a database whose server cannot be reached, or refuses the node. */
+export function unreachableError(
+  database: string,
+  { failure, cause }: { readonly failure: string | null; readonly cause: unknown },
+): MeshError {
+  const sqlState = codeOf(cause)
+  return new MeshError(
+    'ERR_NOT_SERVING',
+    `The database server of ${database} does not answer${failure === null ? '' : `: ${failure}`}.`,
+    {
+      details: { database, started: 'no', ...(sqlState === '' ? {} : { sqlState }) },
+      ...refusalStepFor(cause),
+    },
+  )
+}
+
+export function replicaError(database: string): MeshError {
+  return new MeshError('ERR_NOT_PRIMARY', `This node serves ${database} as a replica.`, {
+    details: { database, started: 'no' },
+  })
+}
+
+export function cancelledError(): MeshError {
+  return new MeshError('ERR_QUERY_CANCELLED', 'The query was cancelled.')
+}
+
+/** Translates the error of a failed run into the one that its caller gets. */
+export function meshErrorOf(error: unknown, run: FailedRun): MeshError {
+  if (error instanceof MeshError) return error
+  if (run.aborted) return cancelledError()
+  const code = codeOf(error)
+  const message = textOf(error)
+  if (TOO_MANY.has(code))
+    return new MeshError(
+      'ERR_OVERLOADED',
+      `the database server takes no more connections: ${message}`,
+      { details: { started: 'no', sqlState: code }, cause: error, ...refusalStepFor(error) },
+    )
+  if (isConnectionLost(error) || run.isConnecting === true) return lostError(message, run, error)
+  if (code === '57014') return stoppedError(message, run, error)
+  // A replica had to choose between the statement and replaying what the primary removed;
+  // elsewhere, or later, it runs.
+  if (code.startsWith('40') && run.access === 'read') return lostError(message, run, error)
+  if (code === '40001' || code === '40P01')
+    return new MeshError('ERR_TRANSACTION_CONFLICT', message, {
+      details: { kind: code },
+      cause: error,
+    })
+  if (code === '25006') return unwritableError(message, run, error)
+  return new MeshError('ERR_SQL', message, {
+    details: serverDetails(error, run.sql),
+    cause: error,
+    ...stepFor(error),
+  })
+}
+
+/**
+ * Whether a statement that was sent as a read turned out to write, as a view over `nextval` does.
+ * Nothing has happened, and it may be sent again as a write.
+ */
+export function isMisjudged(error: MeshError): boolean {
+  return error.details['writes'] === true
+}
+
+function unwritableError(message: string, run: FailedRun, cause: unknown): MeshError {
+  if (run.access === 'read')
+    return new MeshError('ERR_SQL', message, {
+      details: { kind: '25006', started: 'no', writes: true },
+      nextStep: 'Send it again: the node now knows that it writes.',
+      cause,
+    })
+  if (!run.isPrimary)
+    return new MeshError('ERR_NOT_PRIMARY', `the database server is a replica: ${message}`, {
+      details: { started: 'no' },
+      cause,
+    })
+  return new MeshError('ERR_SQL', message, {
+    details: { kind: '25006', started: 'no' },
+    nextStep: 'Set default_transaction_read_only to off for the server, the database and the role.',
+    cause,
+  })
+}
+
+function lostError(
+  message: string,
+  { access, delivered, isUndone }: FailedRun,
+  cause: unknown,
+): MeshError {
+  if (access === 'write' && isUndone !== true && !NEVER_SENT.test(message))
+    return new MeshError(
+      'ERR_QUERY_AMBIGUOUS',
+      `the connection to the database server broke while the write was under way: ${message}`,
+      { cause },
+    )
+  if (delivered)
+    return new MeshError('ERR_QUERY_BROKEN', `the database server ended the result: ${message}`, {
+      cause,
+    })
+  return new MeshError('ERR_NOT_SERVING', `the database server could not run it: ${message}`, {
+    details: { started: 'no', ...(codeOf(cause) === '' ? {} : { sqlState: codeOf(cause) }) },
+    cause,
+    ...refusalStepFor(cause),
+  })
+}
+
+function stoppedError(message: string, run: FailedRun, cause: unknown): MeshError {
+  // The code is that of a cancellation, too, and the message may be in any language.
+  if (run.isOverdue === true)
+    return new MeshError(
+      'ERR_QUERY_TIMEOUT',
+      'the deadline passed, and the database server stopped the statement',
+      { details: { started: run.access === 'read' ? 'no' : 'unknown' }, cause },
+    )
+  if (run.access === 'read') return lostError(message, run, cause)
+  return new MeshError('ERR_SQL', message, {
+    details: { kind: '57014' },
+    nextStep: 'Somebody cancelled it at the server, which undid it.',
+    cause,
+  })
+}
+
+/**
+ * Translates an error of a transaction. Nothing is ambiguous before the commit, and a transaction
+ * that collided with another may be tried again as a whole.
+ */
+export function transactionErrorOf(error: unknown, run: FailedRun): MeshError {
+  if (!(error instanceof MeshError) && !run.aborted) {
+    if (isConnectionLost(error))
+      return new MeshError(
+        'ERR_TRANSACTION_LOST',
+        `the connection to the database server broke: ${textOf(error)}`,
+        { cause: error },
+      )
+    if (codeOf(error).startsWith('40'))
+      return new MeshError('ERR_TRANSACTION_CONFLICT', textOf(error), {
+        details: { kind: codeOf(error) },
+        cause: error,
+      })
+    if (codeOf(error) === '25P02') return abortedError()
+    if (codeOf(error) === '25006' && run.access === 'read')
+      return readOnlyTransactionError({ kind: '25006' }, error)
+  }
+  return meshErrorOf(error, run)
+}
+
+export function readOnlyTransactionError(
+  details: Readonly<Record<string, string>>,
+  cause?: unknown,
+): MeshError {
+  return new MeshError('ERR_READ_ONLY', 'the transaction only reads, and the statement writes', {
+    details,
+    nextStep: 'Begin a transaction that is not read-only.',
+    cause,
+  })
+}
+
+export function abortedError(): MeshError {
+  return new MeshError(
+    'ERR_TRANSACTION_ABORTED',
+    'a statement of the transaction failed, so that nothing of it will be kept',
+    { details: { started: 'no' } },
+  )
+}
+
+/** An attempt at several addresses of a host has no message of its own. */
+export function textOf(error: unknown): string {
+  if (error instanceof AggregateError && error.errors.length > 0) return textOf(error.errors[0])
+  return error instanceof Error ? error.message : String(error)
+}

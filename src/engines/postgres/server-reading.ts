@@ -1,0 +1,94 @@
+/** What a PostgreSQL server tells of its role, its history and its positions, in one question. */
+
+import type { ReplicaReading } from '../../databases/copies/core/freshness.ts'
+import { parseLsn } from '../../databases/copies/core/position.ts'
+
+export interface ServerReading {
+  readonly isPrimary: boolean
+  readonly replayed: bigint | null
+  readonly received: bigint | null
+  readonly commitAgeMs: number | null
+  readonly hasReceiver: boolean
+  /** Only for roles with the rights of `pg_monitor`. */
+  readonly receiverSilentMs: number | null
+  /** Null where the server has no control file that it tells of. */
+  readonly line: {
+    readonly system: string
+    readonly timeline: number
+    readonly startedUs: number
+  } | null
+}
+
+/** The primary's position, and the timeline that it writes. */
+export type PrimaryReading = NonNullable<ReplicaReading['primary']> & { readonly timeline: number }
+
+const COLUMNS = `r.recovering,
+    pg_last_wal_replay_lsn(),
+    pg_last_wal_receive_lsn(),
+    extract(epoch FROM clock_timestamp() - pg_last_xact_replay_timestamp()) * 1000,
+    EXISTS (SELECT FROM pg_catalog.pg_stat_wal_receiver WHERE pid IS NOT NULL),
+    (SELECT extract(epoch FROM clock_timestamp() - last_msg_receipt_time) * 1000 FROM pg_catalog.pg_stat_wal_receiver)`
+const SOURCE = 'FROM (SELECT pg_catalog.pg_is_in_recovery() AS recovering) r'
+
+export const READING_QUERY = `SELECT ${COLUMNS} ${SOURCE}`
+
+/** The name of the current WAL file starts with the timeline, in hexadecimal. */
+const PRIMARY_TIMELINE = `('x' || left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8))::bit(32)::int`
+
+/** System identifier and timeline of a primary; at a replica the timeline is 0. */
+export const LINE_QUERY = `SELECT system_identifier::text, CASE WHEN pg_catalog.pg_is_in_recovery() THEN 0 ELSE ${PRIMARY_TIMELINE} END::text FROM pg_catalog.pg_control_system()`
+
+/**
+ * A replica has no current WAL file. Its receiver knows the timeline first, the control file only
+ * later.
+ */
+export const READING_WITH_LINE_QUERY = `SELECT ${COLUMNS},
+    (SELECT system_identifier FROM pg_catalog.pg_control_system()),
+    CASE WHEN r.recovering THEN greatest(
+        (SELECT received_tli FROM pg_catalog.pg_stat_wal_receiver),
+        (SELECT min_recovery_end_timeline FROM pg_catalog.pg_control_recovery()),
+        (SELECT timeline_id FROM pg_catalog.pg_control_checkpoint()))
+      ELSE ${PRIMARY_TIMELINE} END,
+    (extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::bigint
+  ${SOURCE}`
+
+export function readServer(row: ReadonlyArray<string | null>): ServerReading {
+  const [recovering, replayed, received, commitAgeMs, hasReceiver, silentMs, ...line] = row
+  const [system, timeline, startedUs] = line
+  return {
+    isPrimary: recovering === 'f',
+    replayed: positionOf(replayed),
+    received: positionOf(received),
+    commitAgeMs: numberOf(commitAgeMs),
+    hasReceiver: hasReceiver === 't',
+    receiverSilentMs: numberOf(silentMs),
+    line:
+      typeof system === 'string' && typeof timeline === 'string'
+        ? { system, timeline: Number(timeline), startedUs: Number(startedUs) }
+        : null,
+  }
+}
+
+/**
+ * Positions of two timelines cannot be compared. True only for a role that may read which timeline
+ * the receiver gets.
+ */
+export function receivesOlderLine(
+  { receiverSilentMs, line }: ServerReading,
+  primary: PrimaryReading | null,
+): boolean {
+  return (
+    receiverSilentMs !== null &&
+    line !== null &&
+    primary !== null &&
+    line.timeline < primary.timeline
+  )
+}
+
+function positionOf(lsn: string | null | undefined): bigint | null {
+  return parseLsn(lsn ?? '')
+}
+
+function numberOf(text: string | null | undefined): number | null {
+  return text === null || text === undefined ? null : Number(text)
+}

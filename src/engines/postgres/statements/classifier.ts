@@ -1,0 +1,95 @@
+/**
+ * Read or write, by PostgreSQL's own parser and the catalogue's word on functions. What it cannot
+ * tell is a write.
+ */
+import { hash } from 'node:crypto'
+import type { Access } from '../../engine.ts'
+import { LruMap } from '../../../base/core/lru-map.ts'
+import { FunctionCatalog, type CatalogQuery } from './function-catalog.ts'
+import type { StatementFacts } from './statement-facts.ts'
+import { StatementParser } from './statement-parser.ts'
+import { checkStatement, hasFormOfRead, partOfSession } from './statement-policy.ts'
+import { type StatementTraits, traitsOf } from './statement-traits.ts'
+
+const CACHE_ENTRIES_MAX = 1024
+/** Of longer statements only a hash is kept. */
+const KEPT_CHARACTERS_MAX = 8192
+const MISJUDGED_MAX = 256
+
+export interface Inspection {
+  readonly access: Access
+  readonly facts: StatementFacts
+}
+
+/** Whether a transaction that only reads must refuse it; what concerns the session is no change. */
+export function changesData({ access, facts }: Inspection): boolean {
+  return access === 'write' && facts.transactionStep === null && partOfSession(facts) === null
+}
+
+export class StatementClassifier {
+  readonly #parser = new StatementParser()
+  readonly #functions: FunctionCatalog
+  readonly #facts = new LruMap<StatementFacts>(CACHE_ENTRIES_MAX)
+  /** Statements that look like reads, and write: through a view, say. */
+  readonly #misjudged = new LruMap<true>(MISJUDGED_MAX)
+  #long: { readonly sql: string; readonly key: string } | null = null
+
+  constructor(query: CatalogQuery) {
+    this.#functions = new FunctionCatalog(query)
+  }
+
+  /**
+   * @throws MeshError ERR_SQL when it does not parse, is more than one statement, or of a kind that
+   * is refused; ERR_QUERY_TOO_LARGE; ERR_OVERLOADED
+   */
+  async inspect(sql: string, isInTransaction = false): Promise<Inspection> {
+    const facts = await this.#factsOf(sql)
+    checkStatement(facts, isInTransaction)
+    const access =
+      hasFormOfRead(facts) &&
+      this.#misjudged.get(this.#keyOf(sql)) === undefined &&
+      (facts.functions.length === 0 || (await this.#functions.areReads(facts.functions)))
+        ? 'read'
+        : 'write'
+    return { access, facts }
+  }
+
+  /** Null when the statement does not parse. */
+  async traitsOf(sql: string): Promise<StatementTraits | null> {
+    return await this.#factsOf(sql).then(traitsOf, () => null)
+  }
+
+  async #factsOf(sql: string): Promise<StatementFacts> {
+    const key = this.#keyOf(sql)
+    const known = this.#facts.get(key)
+    if (known !== undefined) return known
+    const facts = await this.#parser.parse(sql)
+    this.#facts.set(key, facts)
+    return facts
+  }
+
+  #keyOf(sql: string): string {
+    if (sql.length <= KEPT_CHARACTERS_MAX) return sql
+    // It is asked for several times in a row.
+    if (this.#long?.sql !== sql) this.#long = { sql, key: hash('sha256', sql) }
+    return this.#long.key
+  }
+
+  /** The server found that the statement writes, whatever its form. */
+  handleWrite(sql: string): void {
+    this.#misjudged.set(this.#keyOf(sql), true)
+  }
+
+  /** Tables that the latest inspection of the statement found; empty once it is forgotten. */
+  tablesOf(sql: string): readonly string[] {
+    return this.#facts.get(this.#keyOf(sql))?.tables ?? []
+  }
+
+  forget(): void {
+    this.#functions.forget()
+  }
+
+  close(): void {
+    this.#parser.close()
+  }
+}

@@ -1,0 +1,58 @@
+/** Named groups of connection parameters (libpq manual, "The Connection Service File"). */
+import { existsSync, readFileSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { join } from 'node:path'
+import { MeshError } from '../../../base/errors.ts'
+import type { ConnectionParameters } from './connection-uri.ts'
+
+/** Where Debian's libpq looks for the file of the whole system, unless PGSYSCONFDIR says so. */
+const SYSTEM_FOLDER = '/etc/postgresql-common'
+
+/** The first file that has the service counts. @throws MeshError ERR_DATABASE_PATH */
+export function readService(
+  service: string,
+  env: Readonly<NodeJS.ProcessEnv>,
+): ConnectionParameters {
+  const files = [
+    env['PGSERVICEFILE'] ?? join(homedir(), '.pg_service.conf'),
+    join(env['PGSYSCONFDIR'] ?? SYSTEM_FOLDER, 'pg_service.conf'),
+  ]
+  for (const path of files) {
+    if (!existsSync(path)) continue
+    const found = serviceIn(readText(path), service)
+    if (found !== null) return found
+  }
+  throw new MeshError(
+    'ERR_DATABASE_PATH',
+    `the service ${service} is in none of the files ${files.join(' and ')}`,
+    { nextStep: 'Correct service= in the URL, or name the file with PGSERVICEFILE.' },
+  )
+}
+
+function readText(path: string): string {
+  try {
+    return readFileSync(path, 'utf8')
+  } catch (error) {
+    throw new MeshError(
+      'ERR_DATABASE_PATH',
+      `the service file ${path} cannot be read: ${(error as Error).message}`,
+      { nextStep: 'Check its permissions.', cause: error },
+    )
+  }
+}
+
+/** Null when the file has no such section. */
+export function serviceIn(text: string, service: string): ConnectionParameters | null {
+  let found: Record<string, string> | null = null
+  for (const line of text.split(/\r?\n/).map((raw) => raw.trim())) {
+    if (line === '' || line.startsWith('#')) continue
+    if (line.startsWith('[')) {
+      if (found !== null) return found
+      if (line === `[${service}]`) found = {}
+      continue
+    }
+    const [name = '', ...value] = line.split('=')
+    if (found !== null) found[name.trim()] ??= value.join('=').trim()
+  }
+  return found
+}

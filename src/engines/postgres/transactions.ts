@@ -1,0 +1,182 @@
+/**
+ * Transactions of a PostgreSQL server: each takes a connection out of the pool, and its statements
+ * run there.
+ */
+import type { MeshError } from '../../base/errors.ts'
+import type {
+  Access,
+  BeginOptions,
+  EngineRequest,
+  EngineResult,
+  EngineTransaction,
+} from '../engine.ts'
+import type { ClientPool, PooledConnection } from './connections/client-pool.ts'
+import { PostgresTransaction } from './connections/engine-transaction.ts'
+import type { LineCheck } from './connections/line-check.ts'
+import { Permits } from './connections/permits.ts'
+import type { StatementRun } from './connections/query-run.ts'
+import type { TransactionStatement } from './connections/transaction-statement.ts'
+import { ResultStream } from './results/result-stream.ts'
+import type { startStatement } from './results/statement-start.ts'
+import {
+  isConnectionLost,
+  meshErrorOf,
+  readOnlyTransactionError,
+  transactionErrorOf,
+} from './server-error.ts'
+import type { ServerPositions } from './server-positions.ts'
+import { changesData, type Inspection, type StatementClassifier } from './statements/classifier.ts'
+import { checkBehindPooler } from './statements/statement-policy.ts'
+
+export interface TransactionsParts {
+  /** How many may have a connection at once. */
+  readonly max: number
+  readonly pool: ClientPool
+  readonly lines: LineCheck
+  readonly classifier: StatementClassifier
+  readonly positions: ServerPositions
+  readonly closing: AbortSignal
+  /** Asks the server to stop what a connection does. */
+  readonly cancel: (on: PooledConnection) => Promise<boolean>
+  /** Looks at once whether the server is there. */
+  readonly poll: () => Promise<void>
+  readonly isPrimary: () => boolean
+  readonly start: (
+    run: StatementRun,
+    request: EngineRequest,
+    inspection: Inspection,
+  ) => ReturnType<typeof startStatement>
+  readonly finish: (run: StatementRun) => Promise<void>
+  /** Forgets what was read from the catalogue. */
+  readonly forget: () => void
+}
+
+const NOT_STARTED = { started: 'no' } as const
+
+export class Transactions {
+  readonly #parts: TransactionsParts
+  /** For a connection that the transaction before has yet to give back. */
+  readonly #places: Permits
+
+  constructor(parts: TransactionsParts) {
+    this.#parts = parts
+    this.#places = new Permits({ max: parts.max, waitingMax: Infinity })
+  }
+
+  async begin({
+    access,
+    signal: callers,
+    idleTimeoutMs,
+    timeoutMs,
+    wantsPosition,
+    onLost,
+  }: BeginOptions): Promise<EngineTransaction> {
+    const { pool, lines, classifier, positions, closing, cancel, forget } = this.#parts
+    const signal = AbortSignal.any([callers, closing])
+    await this.#places.take(signal)
+    let on: PooledConnection
+    try {
+      on = await lines.acquire(pool, signal, access)
+    } catch (error) {
+      this.#places.give()
+      throw await this.#failedBegin(error, signal)
+    }
+    try {
+      return await PostgresTransaction.begin({
+        on,
+        access,
+        signal,
+        closing,
+        idleTimeoutMs: idleTimeoutMs ?? null,
+        timeoutMs: timeoutMs ?? null,
+        positionIn: positions.reader(wantsPosition),
+        onLost,
+        cancel: () => cancel(on),
+        release: (state) => {
+          // Also where it was rolled back: what its own statements taught the catalogues is not so
+          // any more.
+          if (access === 'write') forget()
+          pool.release(on, state, access === 'write')
+          this.#places.give()
+        },
+        traitsOf: (sql) => classifier.traitsOf(sql),
+        start: (statement, request) =>
+          this.#start(statement, request, {
+            access,
+            timeoutMs: timeoutMs ?? Infinity,
+            isPooled: !on.isDirect,
+          }),
+      })
+    } catch (error) {
+      throw await this.#failedBegin(error, signal)
+    }
+  }
+
+  async #failedBegin(error: unknown, { aborted }: AbortSignal): Promise<MeshError> {
+    if (isConnectionLost(error)) await this.#parts.poll()
+    return meshErrorOf(error, {
+      sql: 'BEGIN',
+      access: 'read',
+      isConnecting: true,
+      aborted,
+      delivered: false,
+      isPrimary: this.#parts.isPrimary(),
+    })
+  }
+
+  async #start(
+    statement: TransactionStatement,
+    request: EngineRequest,
+    {
+      access: transactionAccess,
+      timeoutMs,
+      isPooled,
+    }: { readonly access: Access; readonly timeoutMs: number; readonly isPooled: boolean },
+  ): Promise<EngineResult> {
+    const startedMs = performance.now()
+    const inspection = await this.#parts.classifier.inspect(request.sql, true)
+    if (isPooled) checkBehindPooler(inspection.facts)
+    if (transactionAccess === 'read' && changesData(inspection))
+      throw readOnlyTransactionError(NOT_STARTED)
+    const fail = async (error: unknown): Promise<MeshError> => {
+      const isOverdue = performance.now() - startedMs >= timeoutMs
+      statement.fail()
+      await statement.end()
+      if (isConnectionLost(error)) await this.#parts.poll()
+      return transactionErrorOf(error, {
+        sql: request.sql,
+        access: transactionAccess,
+        isOverdue,
+        aborted: request.signal.aborted,
+        delivered: false,
+        isPrimary: this.#parts.isPrimary(),
+      })
+    }
+    const run = {
+      access: inspection.access,
+      commit: () => Promise.resolve(),
+      end: () => statement.end(),
+      runAlone: statement.runAlone.bind(statement),
+      open: statement.open.bind(statement),
+      read: statement.read.bind(statement),
+    }
+    try {
+      const { start, encoder } = await this.#parts.start(run, request, inspection)
+      if (start.complete) await statement.end()
+      else statement.streams()
+      return {
+        format: start.format,
+        header: start.header,
+        batches: new ResultStream({
+          start,
+          encoder,
+          finish: () => this.#parts.finish(run),
+          leave: () => statement.end(),
+          fail,
+        }),
+      }
+    } catch (error) {
+      throw await fail(error)
+    }
+  }
+}

@@ -1,0 +1,66 @@
+/** Writes messages of PostgreSQL's protocol 3.0, several for one write to the socket. */
+import { MessageBuffer } from './message-buffer.ts'
+
+/** A value as text, as bytes for a parameter in binary, or null. */
+export type BoundValue = string | Buffer | null
+
+export class MessageWriter extends MessageBuffer {
+  /** Simple protocol: may have several statements, and answers with a ReadyForQuery of its own. */
+  query(sql: string): this {
+    const start = this.begin('Q')
+    this.text(sql)
+    return this.end(start)
+  }
+
+  /** `types`: an OID for each parameter, 0 to let the server infer it. */
+  parse(name: string, sql: string, types: readonly number[]): this {
+    const start = this.begin('P')
+    this.text(name)
+    this.text(sql)
+    const known = types.some((type) => type !== 0) ? types : []
+    this.int16(known.length)
+    for (const type of known) this.int32(type)
+    return this.end(start)
+  }
+
+  describeStatement(name: string): this {
+    const start = this.begin('D')
+    this.int8('S'.charCodeAt(0))
+    this.text(name)
+    return this.end(start)
+  }
+
+  /** To the unnamed portal; all columns of the result as text. */
+  bind(name: string, values: readonly BoundValue[]): this {
+    const start = this.begin('B')
+    this.text('')
+    this.text(name)
+    const hasBinary = values.some((value) => typeof value === 'object' && value !== null)
+    this.int16(hasBinary ? values.length : 0)
+    if (hasBinary)
+      for (const value of values) this.int16(typeof value === 'object' && value !== null ? 1 : 0)
+    this.int16(values.length)
+    for (const value of values) this.value(value)
+    this.int16(0)
+    return this.end(start)
+  }
+
+  /** Runs the unnamed portal to its end. */
+  execute(): this {
+    const start = this.begin('E')
+    this.text('')
+    this.int32(0)
+    return this.end(start)
+  }
+
+  closeStatement(name: string): this {
+    const start = this.begin('C')
+    this.int8('S'.charCodeAt(0))
+    this.text(name)
+    return this.end(start)
+  }
+
+  sync(): this {
+    return this.end(this.begin('S'))
+  }
+}

@@ -1,0 +1,89 @@
+/** The databases of one engine process, and the commands of its node about them. */
+import { stat } from 'node:fs/promises'
+import { MeshError } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import type { DuckDbEngine } from '../../duckdb/duckdb-engine.ts'
+import { openDuckDb } from '../../duckdb/open-duckdb.ts'
+import { type Classifier, createClassifier } from '../../duckdb/statements/classifier.ts'
+import type { Classified, EngineCommands, ToEngine } from '../messages.ts'
+
+type Handlers = {
+  readonly [Name in keyof EngineCommands]: (
+    value: EngineCommands[Name]['takes'],
+  ) => Promise<EngineCommands[Name]['gives']>
+}
+
+export class HostedDatabases {
+  readonly #log: Log
+  readonly #engines = new Map<string, Promise<DuckDbEngine>>()
+  /** DuckDB must not open a file that is still being closed. */
+  readonly #closing = new Map<string, Promise<void>>()
+  /** For databases that no engine here serves. */
+  #parser: Promise<Classifier> | null = null
+  readonly #handlers: Handlers = {
+    open: async (options) => {
+      await this.#closing.get(options.database)
+      const opening = openDuckDb({ ...options, log: this.#log })
+      this.#engines.set(options.database, opening)
+      try {
+        await opening
+      } catch (error) {
+        this.#engines.delete(options.database)
+        throw error
+      }
+      return null
+    },
+    close: async ({ database }) => {
+      const engine = this.#engines.get(database)
+      this.#engines.delete(database)
+      const closing = Promise.resolve(engine).then((open) => open?.close())
+      this.#closing.set(
+        database,
+        closing.catch(() => undefined),
+      )
+      await closing.finally(() => this.#closing.delete(database))
+      return null
+    },
+    classify: async ({ database, sql }) => await this.#classify(database, sql),
+    define: async ({ database, statements }) => {
+      await (await this.engine(database)).define?.(statements)
+      return null
+    },
+    version: async ({ database }) => await (await this.engine(database)).dataVersion(),
+    tables: async ({ database }) => (await (await this.engine(database)).tables?.()) ?? [],
+    digests: async ({ database }) => await (await this.engine(database)).tableDigests(),
+    ping: async () => {
+      await stat('/')
+      return null
+    },
+  }
+
+  constructor(log: Log) {
+    this.#log = log
+  }
+
+  /** @throws MeshError as the engine */
+  async handle({ command, value }: ToEngine): Promise<unknown> {
+    return await (this.#handlers[command] as (value: ToEngine['value']) => Promise<unknown>)(value)
+  }
+
+  /** @throws MeshError ERR_NOT_SERVING */
+  async engine(database: string): Promise<DuckDbEngine> {
+    const engine = this.#engines.get(database)
+    if (engine === undefined)
+      throw new MeshError('ERR_NOT_SERVING', `${database} is not open in this engine process`, {
+        details: { started: 'no' },
+      })
+    return await engine
+  }
+
+  async #classify(database: string | null, sql: string): Promise<Classified> {
+    if (database === null) {
+      this.#parser ??= createClassifier()
+      return { access: await (await this.#parser).classify(sql), tables: [] }
+    }
+    const engine = await this.engine(database)
+    const access = await engine.classify(sql)
+    return { access, tables: engine.tablesOf?.(sql) ?? [] }
+  }
+}

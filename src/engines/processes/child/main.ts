@@ -1,0 +1,84 @@
+/**
+ * The entry point of an engine process. The node that starts it passes the path of a socket, sends
+ * commands over the channel to its child, and queries over the socket. The process ends with the
+ * node, also in the middle of a query.
+ */
+import { writeFileSync } from 'node:fs'
+import { listenLocal } from '../../../base/local/listen-local.ts'
+import { collectBuffersEarly } from '../../../base/process/buffer-collection.ts'
+import type { Log } from '../../../base/log.ts'
+import { QueryServer } from '../../../query-protocol/server/server.ts'
+import { QUERY_PROTOCOL } from '../../../query-protocol/types.ts'
+import { toMeshError } from '../../../query-protocol/wire/failures.ts'
+import { HostedDatabases } from './hosted-databases.ts'
+import { HostedQueries } from './hosted-queries.ts'
+import { errorMessage, type FromEngine, type LogLevel, type ToEngine } from '../messages.ts'
+
+/** The node judges slow readers. It may hold a result for as long as its own caller does. */
+const STALL_MS = 24 * 3_600_000
+const CONNECTIONS_MAX = 4096
+
+function tell(message: FromEngine): void {
+  // A channel that just closed has a handler of its own below.
+  process.send?.(message, undefined, undefined, () => undefined)
+}
+
+function logOf(given: object): Log {
+  const at =
+    (level: LogLevel) =>
+    (fields: object, message: string): void => {
+      tell({ kind: 'log', level, fields: { ...given, ...fields }, message })
+    }
+  return {
+    debug: at('debug'),
+    info: at('info'),
+    warn: at('warn'),
+    error: at('error'),
+    child: (fields) => logOf({ ...given, ...fields }),
+  }
+}
+
+/** When memory runs out, Linux ends an engine before anything else of the node. */
+function offerToOutOfMemoryKiller(log: Log): void {
+  if (process.platform !== 'linux') return
+  try {
+    writeFileSync('/proc/self/oom_score_adj', '800')
+  } catch (error) {
+    log.debug({ error: String(error) }, 'could not raise the out-of-memory score of the engine')
+  }
+}
+
+async function main(socketPath: string): Promise<void> {
+  // A normal exit would wait for running queries, whose locks keep a restarted node out.
+  process.once('disconnect', () => process.kill(process.pid, 'SIGKILL'))
+  // A terminal and a service manager signal the whole group. The node decides when its engines end.
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => undefined)
+  const log = logOf({})
+  offerToOutOfMemoryKiller(log)
+  collectBuffersEarly()
+  const databases = new HostedDatabases(log)
+  const server = new QueryServer({
+    handler: new HostedQueries(databases).handle,
+    stallMs: STALL_MS,
+    log,
+  })
+  process.on('message', (message: ToEngine) => {
+    const { id } = message
+    databases.handle(message).then(
+      (value) => {
+        tell({ kind: 'answer', id, value })
+      },
+      (error: unknown) => {
+        tell({ kind: 'failure', id, error: errorMessage(toMeshError(error)) })
+      },
+    )
+  })
+  await listenLocal(socketPath, {
+    protocols: { [QUERY_PROTOCOL]: (stream) => server.accept(stream) },
+    connectionsMax: CONNECTIONS_MAX,
+    log,
+  })
+  tell({ kind: 'ready' })
+}
+
+await main(process.argv[2] ?? '')

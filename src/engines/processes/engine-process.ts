@@ -1,0 +1,296 @@
+/**
+ * One engine process, from its start to its end: commands over its channel, queries over its
+ * socket, and a look at its memory and its answers while it works.
+ */
+import { type ChildProcess, fork } from 'node:child_process'
+import { readFile, rm } from 'node:fs/promises'
+import { extname } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { connectLocal } from '../../base/local/connect-local.ts'
+import type { DatabaseToOpen, EngineCommand, EngineCommands, FromEngine } from './messages.ts'
+import { errorOfMessage } from './messages.ts'
+import { MeshError, notStarted } from '../../base/errors.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import { QueryConnections } from '../../query-protocol/client/connections.ts'
+import type { QueryRequest, QueryResponse } from '../../query-protocol/types.ts'
+
+export interface EngineProcessOptions {
+  /** A free path for the socket. */
+  readonly socketPath: string
+  readonly clock: Clock
+  readonly log: Log
+}
+
+/** Why a process ended, as part of a sentence: `it …`. */
+export type EndReason = string
+export const STOPPED: EndReason = 'was stopped'
+
+const START_TIMEOUT_MS = 30_000
+/** DuckDB finishes at the next start what it did not write within this time. */
+const CLOSE_TIMEOUT_MS = 10_000
+const WATCH_INTERVAL_MS = 250
+const PING_AFTER_MS = 1_000
+/** A process that answers nothing for this long is ended. */
+const HUNG_MS = 15_000
+/** The last words of a process, such as the reason of an abort. */
+const STDERR_CHARACTERS_MAX = 2_000
+/** Each large result that is being read takes a connection. */
+const LARGE_RESULTS_MAX = 2_048
+const PAGE_BYTES = 4_096
+/**
+ * Memory of a process beside the limit that DuckDB keeps for a database: code, results on their
+ * way, and very wide rows. A process with more is ended.
+ */
+const MEMORY_ALLOWANCE_BYTES = 768 << 20
+
+const extension = extname(import.meta.url)
+const entryPath = fileURLToPath(new URL(`./child/main${extension}`, import.meta.url))
+/** Tests run the sources, whose generated codecs have namespaces. */
+const sourceFlags = ['--experimental-transform-types', '--no-warnings']
+
+export class EngineProcess {
+  /** Resolves when the process can take queries. */
+  readonly started: Promise<void>
+  /** Resolves with the reason when the process has ended. */
+  readonly ended: Promise<EndReason>
+  readonly #options: EngineProcessOptions
+  readonly #child: ChildProcess
+  readonly #connections: QueryConnections
+  readonly #commands = new Map<number, PromiseWithResolvers<unknown>>()
+  readonly #databases = new Map<string, Promise<void>>()
+  readonly #opened = new Set<string>()
+  /** The largest limit of a database in the process. */
+  #databaseBytesMax = 0
+  #lastId = 0
+  #users = 0
+  #lastUsedMs: number
+  #watch: Timer | null = null
+  #answeredMs: number
+  #isPinged = false
+  #reason: EndReason | null = null
+  #isEnded = false
+  #stderr = ''
+
+  constructor(options: EngineProcessOptions) {
+    const { socketPath, clock, log } = options
+    this.#options = options
+    this.#answeredMs = this.#lastUsedMs = clock.nowMs()
+    this.#child = fork(entryPath, [socketPath], {
+      execArgv: extension === '.ts' ? sourceFlags : [],
+      // An engine computes on libuv's pool, whose four threads are too few for queries at once.
+      env: { UV_THREADPOOL_SIZE: '16', ...process.env },
+      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+    })
+    this.#connections = new QueryConnections({
+      open: (_target, protocol, signal) => connectLocal(socketPath, protocol, { signal }),
+      idleMs: 24 * 3_600_000,
+      bulkStreamsMax: LARGE_RESULTS_MAX,
+      bulkWaitersMax: LARGE_RESULTS_MAX,
+      clock,
+    })
+    const ready = Promise.withResolvers<void>()
+    this.started = ready.promise
+    this.ended = new Promise((resolve) => {
+      const handleEnd = (how: string): void => {
+        if (this.#isEnded) return
+        this.#isEnded = true
+        const reason = this.#reason ?? `${how}${this.#stderr === '' ? '' : `: ${this.#stderr}`}`
+        this.#handleEnd()
+        ready.reject(
+          notStarted('ERR_NOT_SERVING', `the engine process did not start: it ${reason}`),
+        )
+        resolve(reason)
+      }
+      this.#child.once('exit', (code, signal) => {
+        handleEnd(signal === null ? `ended with code ${code}` : `was ended by ${signal}`)
+      })
+      this.#child.once('error', (error) => {
+        handleEnd(`failed (${error.message})`)
+      })
+    })
+    // Whoever waits for the start gets the error.
+    this.started.catch(() => undefined)
+    this.#child.stderr?.on('data', (text: Buffer) => {
+      this.#stderr = (this.#stderr + text.toString()).slice(-STDERR_CHARACTERS_MAX).trim()
+    })
+    this.#child.on('message', (message: FromEngine) => {
+      this.#handleMessage(message, ready.resolve)
+    })
+    const timer = clock.setTimer(START_TIMEOUT_MS, () => {
+      this.kill(`did not start within ${START_TIMEOUT_MS / 1000} s`)
+    })
+    void Promise.race([this.started, this.ended])
+      .catch(() => undefined)
+      .then(() => {
+        timer.cancel()
+        log.debug({ pid: this.#child.pid }, 'an engine process has started')
+      })
+  }
+
+  get pid(): number | undefined {
+    return this.#child.pid
+  }
+
+  get isEnded(): boolean {
+    return this.#isEnded || this.#reason !== null
+  }
+
+  /** Infinity while a query or command is at work. */
+  get lastUsedMs(): number {
+    return this.#users > 0 ? Infinity : this.#lastUsedMs
+  }
+
+  /** Opens a database that is not open yet. @throws MeshError ERR_DATABASE_PATH, ERR_NOT_SERVING */
+  async open(name: string, options: () => DatabaseToOpen): Promise<void> {
+    let opening = this.#databases.get(name)
+    if (opening === undefined) {
+      const database = options()
+      this.#databaseBytesMax = Math.max(this.#databaseBytesMax, database.memoryLimitBytes)
+      opening = this.ask('open', database).then(() => undefined)
+      this.#databases.set(name, opening)
+      opening.then(
+        () => this.#opened.add(name),
+        () => this.#databases.delete(name),
+      )
+    }
+    await opening
+  }
+
+  async close(database: string): Promise<void> {
+    this.#databases.delete(database)
+    // One that has not opened yet, and may never do, keeps nothing that could be lost.
+    if (!this.#opened.delete(database) || this.isEnded) return
+    try {
+      await this.ask('close', { database })
+    } catch (error) {
+      // The end of its process closes a database, too.
+      if (!(error instanceof MeshError) || error.code !== 'ERR_PEER_UNREACHABLE') throw error
+    }
+  }
+
+  get databases(): readonly string[] {
+    return [...this.#databases.keys()]
+  }
+
+  /** @throws MeshError what the engine answers; ERR_PEER_UNREACHABLE when the process ends */
+  async ask<Name extends EngineCommand>(
+    command: Name,
+    value: EngineCommands[Name]['takes'],
+  ): Promise<EngineCommands[Name]['gives']> {
+    await this.started
+    const answer = Promise.withResolvers<unknown>()
+    const id = ++this.#lastId
+    if (this.isEnded) throw endedError()
+    this.#commands.set(id, answer)
+    const release = this.enter()
+    try {
+      this.#child.send({ id, command, value }, (error) => {
+        if (error !== null) answer.reject(endedError())
+      })
+      return (await answer.promise) as EngineCommands[Name]['gives']
+    } finally {
+      this.#commands.delete(id)
+      release()
+    }
+  }
+
+  /** @throws MeshError as `QueryConnections.query` */
+  async query(request: QueryRequest, signal: AbortSignal): Promise<QueryResponse> {
+    return await this.#connections.query('engine', request, { signal })
+  }
+
+  /** Marks the process as used, until the returned function is called. */
+  enter(): () => void {
+    if (this.#users++ === 0) this.#startWatch()
+    let isIn = true
+    return () => {
+      if (!isIn) return
+      isIn = false
+      this.#lastUsedMs = this.#options.clock.nowMs()
+      if (--this.#users === 0) this.#watch?.cancel()
+    }
+  }
+
+  /** Closes the databases, then ends the process. */
+  async stop(): Promise<void> {
+    const late = Promise.withResolvers<void>()
+    const timer = this.#options.clock.setTimer(CLOSE_TIMEOUT_MS, late.resolve)
+    const closing = Promise.allSettled(this.databases.map((name) => this.close(name)))
+    await Promise.race([closing, late.promise])
+    timer.cancel()
+    this.kill(STOPPED)
+    await this.ended
+  }
+
+  kill(reason: EndReason): void {
+    this.#reason ??= reason
+    this.#child.kill('SIGKILL')
+  }
+
+  #handleMessage(message: FromEngine, handleReady: () => void): void {
+    this.#answeredMs = this.#options.clock.nowMs()
+    this.#isPinged = false
+    switch (message.kind) {
+      case 'ready':
+        handleReady()
+        return
+      case 'answer':
+        this.#commands.get(message.id)?.resolve(message.value)
+        return
+      case 'failure':
+        this.#commands.get(message.id)?.reject(errorOfMessage(message.error))
+        return
+      case 'log':
+        this.#options.log[message.level](message.fields, message.message)
+    }
+  }
+
+  #handleEnd(): void {
+    this.#watch?.cancel()
+    for (const command of this.#commands.values()) command.reject(endedError())
+    // Its sockets may close later than it ends.
+    this.#connections.close(endedError()).catch(() => undefined)
+    rm(this.#options.socketPath, { force: true }).catch(() => undefined)
+  }
+
+  #startWatch(): void {
+    this.#answeredMs = this.#options.clock.nowMs()
+    const look = (): void => {
+      this.#watch = this.#options.clock.setTimer(WATCH_INTERVAL_MS, () => {
+        if (this.isEnded || this.#users === 0) return
+        this.#checkAnswers()
+        void this.#checkMemory()
+        look()
+      })
+    }
+    look()
+  }
+
+  #checkAnswers(): void {
+    const silentMs = this.#options.clock.nowMs() - this.#answeredMs
+    if (silentMs > HUNG_MS) this.kill(`did not answer for ${HUNG_MS / 1000} s`)
+    else if (silentMs > PING_AFTER_MS && !this.#isPinged) {
+      this.#isPinged = true
+      this.#child.send({ id: 0, command: 'ping', value: null }, () => undefined)
+    }
+  }
+
+  /** Linux tells the memory of a process cheaply. Elsewhere only DuckDB's own limit holds. */
+  async #checkMemory(): Promise<void> {
+    if (process.platform !== 'linux') return
+    const memoryBytesMax = this.#databaseBytesMax + MEMORY_ALLOWANCE_BYTES
+    const statm = await readFile(`/proc/${this.#child.pid}/statm`, 'latin1').catch(() => '')
+    const bytes = Number(statm.split(' ')[1] ?? 0) * PAGE_BYTES
+    if (bytes > memoryBytesMax)
+      this.kill(
+        `took ${Math.round(bytes / 1e6)} MB of memory; it may have ${Math.round(memoryBytesMax / 1e6)} MB`,
+      )
+  }
+}
+
+function endedError(): MeshError {
+  return new MeshError('ERR_PEER_UNREACHABLE', 'the engine process ended', {
+    details: { started: 'unknown' },
+  })
+}

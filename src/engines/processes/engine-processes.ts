@@ -1,0 +1,202 @@
+/**
+ * The engine processes of a node. Small databases share one; a large one, and one whose queries
+ * were in a process that died, has its own. Databases without queries close, and a process without
+ * databases ends.
+ */
+import { socketPathBeside } from '../../base/local/runtime-file.ts'
+import type { DatabaseToOpen } from './messages.ts'
+import { notStarted } from '../../base/errors.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { Access } from '../engine.ts'
+import { type EndReason, EngineProcess, STOPPED } from './engine-process.ts'
+
+export interface EngineProcessesOptions {
+  /** The node's own socket. Those of the engines lie beside it. */
+  readonly nodeSocketPath: string
+  readonly clock: Clock
+  readonly log: Log
+}
+
+export interface PlacedDatabase {
+  readonly database: string
+  /** Bytes of its files. */
+  readonly bytes: number
+  /** Called each time that a process opens the database. */
+  readonly options: () => DatabaseToOpen
+}
+
+const SMALL_BYTES = 64 << 20
+/** Each takes some 6 MB and two threads. Opening one again takes some 50 ms. */
+const OPEN_DATABASES_MAX = 32
+const OPENING_ATTEMPTS_MAX = 3
+const IDLE_MS = 5 * 60_000
+const SWEEP_INTERVAL_MS = 30_000
+
+export interface EnteredProcess {
+  readonly process: EngineProcess
+  readonly release: () => void
+}
+
+interface Use {
+  readonly process: EngineProcess
+  lastMs: number
+  running: number
+}
+
+export class EngineProcesses {
+  readonly #options: EngineProcessesOptions
+  readonly #uses = new Map<string, Use>()
+  /** Databases that keep a process to themselves, whatever their size. */
+  readonly #isolated = new Set<string>()
+  readonly #processes = new Set<EngineProcess>()
+  #shared: EngineProcess | null = null
+  #started = 0
+  #sweep: Timer | null = null
+
+  constructor(options: EngineProcessesOptions) {
+    this.#options = options
+  }
+
+  /** Numbers of the processes that run. */
+  get pids(): readonly number[] {
+    return [...this.#processes].flatMap(({ pid }) => (pid === undefined ? [] : [pid]))
+  }
+
+  /**
+   * The process of the database, which is open there. `release` must be called at the end of what
+   * the caller does with it.
+   * @throws MeshError ERR_DATABASE_PATH, ERR_NOT_SERVING
+   */
+  async enter(database: PlacedDatabase): Promise<EnteredProcess> {
+    const { database: name, options } = database
+    for (let attempt = 1; ; attempt++) {
+      const process = this.#processOf(database)
+      const use = this.#useOf(name, process)
+      use.running++
+      const leave = process.enter()
+      const release = (): void => {
+        use.running--
+        use.lastMs = this.#options.clock.nowMs()
+        leave()
+      }
+      try {
+        this.#closeOldest(name)
+        await process.open(name, options)
+        return { process, release }
+      } catch (error) {
+        release()
+        if (!process.isEnded) throw error
+        // Something else may have ended it, such as a query on another database.
+        if (attempt === OPENING_ATTEMPTS_MAX)
+          throw notStarted(
+            'ERR_NOT_SERVING',
+            `the engine process ended while it opened ${name}: it ${await process.ended}`,
+          )
+      }
+    }
+  }
+
+  /** The process that has the database open; null when none does. */
+  openIn(database: string): EngineProcess | null {
+    const process = this.#uses.get(database)?.process
+    return process === undefined || process.isEnded ? null : process
+  }
+
+  /** Gives the database a process of its own from its next use on. */
+  isolate(database: string): void {
+    this.#isolated.add(database)
+  }
+
+  /** Knows DuckDB's own functions only. */
+  readonly classifier = {
+    classify: async (sql: string): Promise<Access> =>
+      (await this.#sharedProcess().ask('classify', { database: null, sql })).access,
+    close: (): Promise<void> => Promise.resolve(),
+  }
+
+  async close(database: string): Promise<void> {
+    const use = this.#uses.get(database)
+    this.#uses.delete(database)
+    this.#isolated.delete(database)
+    if (use === undefined) return
+    await use.process.close(database)
+  }
+
+  async stop(): Promise<void> {
+    this.#sweep?.cancel()
+    await Promise.all([...this.#processes].map((process) => process.stop()))
+  }
+
+  #processOf({ database, bytes }: PlacedDatabase): EngineProcess {
+    const known = this.openIn(database)
+    const hasOwn = bytes > SMALL_BYTES || this.#isolated.has(database)
+    if (known !== null && !(hasOwn && known === this.#shared)) return known
+    return hasOwn ? this.#start() : this.#sharedProcess()
+  }
+
+  #useOf(database: string, process: EngineProcess): Use {
+    const known = this.#uses.get(database)
+    if (known?.process === process) return known
+    const use: Use = { process, lastMs: this.#options.clock.nowMs(), running: 0 }
+    this.#uses.set(database, use)
+    return use
+  }
+
+  #sharedProcess(): EngineProcess {
+    if (this.#shared === null || this.#shared.isEnded) this.#shared = this.#start()
+    return this.#shared
+  }
+
+  #start(): EngineProcess {
+    const { nodeSocketPath, clock, log } = this.#options
+    const process = new EngineProcess({
+      socketPath: socketPathBeside(nodeSocketPath, `e${++this.#started}`),
+      clock,
+      log,
+    })
+    this.#processes.add(process)
+    void process.ended.then((reason) => {
+      this.#processes.delete(process)
+      this.#report(process, reason)
+    })
+    this.#sweep ??= clock.setTimer(SWEEP_INTERVAL_MS, () => this.#closeIdle())
+    return process
+  }
+
+  #report({ pid }: EngineProcess, reason: EndReason): void {
+    const { log } = this.#options
+    if (reason === STOPPED) log.debug({ pid }, 'an engine process has ended')
+    else
+      log.warn(
+        { pid, reason },
+        `The engine process ${pid} has ended: it ${reason}. The next query starts another.`,
+      )
+  }
+
+  /** Makes room for another database. */
+  #closeOldest(opening: string): void {
+    if (this.#uses.size <= OPEN_DATABASES_MAX) return
+    const idle = [...this.#uses].filter(([name, { running }]) => running === 0 && name !== opening)
+    const [oldest] = idle.toSorted(([, a], [, b]) => a.lastMs - b.lastMs)
+    if (oldest !== undefined) this.#closeQuietly(oldest[0])
+  }
+
+  #closeQuietly(database: string): void {
+    this.close(database).catch((error: unknown) => {
+      this.#options.log.warn({ database, error }, `could not close ${database}, which was idle`)
+    })
+  }
+
+  #closeIdle(): void {
+    const idleSinceMs = this.#options.clock.nowMs() - IDLE_MS
+    for (const [database, { running, lastMs }] of this.#uses)
+      if (running === 0 && lastMs < idleSinceMs) this.#closeQuietly(database)
+    for (const process of this.#processes)
+      if (process.databases.length === 0 && process.lastUsedMs < idleSinceMs) void process.stop()
+    this.#sweep =
+      this.#processes.size === 0
+        ? null
+        : this.#options.clock.setTimer(SWEEP_INTERVAL_MS, () => this.#closeIdle())
+  }
+}

@@ -1,0 +1,75 @@
+/**
+ * Messages between a node and its engine processes, over the channel that Node.js opens between a
+ * process and its child. Queries and their results travel over a socket, in the query protocol.
+ */
+import { isErrorCode, MeshError } from '../../base/errors.ts'
+import type { TableDigest, TableReport } from '../file-tables.ts'
+import type { Access } from '../engine.ts'
+import type { DuckDbOptions } from '../duckdb/duckdb-options.ts'
+import type { OwnStatement } from '../duckdb/memory-content.ts'
+
+export type DatabaseToOpen = Omit<DuckDbOptions, 'log'>
+
+export interface Classified {
+  readonly access: Access
+  readonly tables: readonly string[]
+}
+
+/** Commands by name: what each takes, and what it answers. */
+export interface EngineCommands {
+  open: { readonly takes: DatabaseToOpen; readonly gives: null }
+  close: { readonly takes: { readonly database: string }; readonly gives: null }
+  /** Without a database only DuckDB's own functions are known. */
+  classify: {
+    readonly takes: { readonly database: string | null; readonly sql: string }
+    readonly gives: Classified
+  }
+  define: {
+    readonly takes: { readonly database: string; readonly statements: readonly OwnStatement[] }
+    readonly gives: null
+  }
+  version: { readonly takes: { readonly database: string }; readonly gives: string | null }
+  tables: {
+    readonly takes: { readonly database: string }
+    readonly gives: readonly TableReport[]
+  }
+  digests: {
+    readonly takes: { readonly database: string }
+    readonly gives: readonly TableDigest[] | null
+  }
+  /** Answered by a thread of the pool that the engine computes on: it shows whether one is free. */
+  ping: { readonly takes: null; readonly gives: null }
+}
+
+export type EngineCommand = keyof EngineCommands
+
+export interface ToEngine<Name extends EngineCommand = EngineCommand> {
+  readonly id: number
+  readonly command: Name
+  readonly value: EngineCommands[Name]['takes']
+}
+
+export type LogLevel = 'debug' | 'info' | 'warn' | 'error'
+
+export type FromEngine =
+  | { readonly kind: 'ready' }
+  | { readonly kind: 'answer'; readonly id: number; readonly value: unknown }
+  | { readonly kind: 'failure'; readonly id: number; readonly error: ErrorMessage }
+  | {
+      readonly kind: 'log'
+      readonly level: LogLevel
+      readonly fields: object
+      readonly message: string
+    }
+
+export interface ErrorMessage extends Pick<MeshError, 'message' | 'nextStep' | 'details'> {
+  readonly code: string
+}
+
+export function errorMessage({ code, message, nextStep, details }: MeshError): ErrorMessage {
+  return { code, message, nextStep, details }
+}
+
+export function errorOfMessage({ code, message, nextStep, details }: ErrorMessage): MeshError {
+  return new MeshError(isErrorCode(code) ? code : 'ERR_INTERNAL', message, { nextStep, details })
+}

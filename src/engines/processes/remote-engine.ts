@@ -1,0 +1,354 @@
+/**
+ * A DuckDB database behind the engine port, which runs in an engine process.
+ *
+ * When that process dies, nobody knows which of its queries was the reason. Each read among them is
+ * tried once more, one at a time, while new queries of the database wait for a moment. The one that
+ * ends the process again is refused from then on. A write may have taken effect, and is not tried
+ * again.
+ */
+import { LruMap } from '../../base/core/lru-map.ts'
+import type { Classified, EngineCommand, EngineCommands } from './messages.ts'
+import type { OwnStatement } from '../duckdb/memory-content.ts'
+import { SerialQueue } from '../duckdb/statements/serial-queue.ts'
+import { MeshError, notStarted } from '../../base/errors.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { TableDigest, TableReport } from '../file-tables.ts'
+import type {
+  Access,
+  BeginOptions,
+  DatabaseRole,
+  EngineRequest,
+  EngineResult,
+  EngineTransaction,
+  QueryEngine,
+} from '../engine.ts'
+import { PassedBatches } from '../../query-protocol/passed-batches.ts'
+import type { QueryRequest } from '../../query-protocol/types.ts'
+import { TIMEOUT_MS_MAX } from '../../query-protocol/wire/messages.ts'
+import { unlessAborted } from '../../base/unless-aborted.ts'
+import type { EngineProcess } from './engine-process.ts'
+import type { EngineProcesses, EnteredProcess, PlacedDatabase } from './engine-processes.ts'
+import { isBreak, RemoteTransaction } from './remote-transaction.ts'
+import { SuspectQueries, type SuspectQuery } from './suspect-queries.ts'
+
+export interface RemoteEngineNeeds {
+  readonly processes: EngineProcesses
+  readonly clock: Clock
+}
+
+const STATEMENTS_MAX = 1_024
+/** Longer statements are classified each time rather than kept. */
+const KEPT_CHARACTERS_MAX = 8_192
+/** New queries wait no longer for those that are tried once more. */
+const TRIAL_WAIT_MS = 1_000
+const TRIALS_MAX = 4_096
+/** The engine answers its deadline a little later than the node, which reports it. */
+const DEADLINE_ALLOWANCE_MS = 5_000
+
+/** A connection breaks a moment before its process is seen to end. */
+const END_WAIT_MS = 2_000
+const noSignal = new AbortController().signal
+
+const plainRequest = {
+  sql: '',
+  parameters: [],
+  access: 'unknown',
+  priority: 'normal',
+  timeoutMs: TIMEOUT_MS_MAX,
+  visited: [],
+  explain: false,
+  lastResort: false,
+  finalPeerId: '',
+  hints: {},
+} as const
+
+/** The engine process ended while it worked on a query. */
+class EngineEndedError extends Error {
+  override readonly name = 'EngineEndedError'
+  /** False when the process cannot have seen the query. */
+  readonly isStarted: boolean
+
+  constructor(reason: string, isStarted: boolean) {
+    super(reason)
+    this.isStarted = isStarted
+  }
+}
+
+/** Result of a query, and the moment at which its engine is free again. */
+interface Work<T> {
+  readonly value: T
+  readonly ended: Promise<void>
+}
+
+export class RemoteEngine implements QueryEngine {
+  readonly kind = 'duckdb'
+  readonly database: string
+  readonly role: DatabaseRole
+  readonly isReadOnly: boolean
+  readonly #placed: PlacedDatabase
+  readonly #needs: RemoteEngineNeeds
+  readonly #statements = new LruMap<Classified>(STATEMENTS_MAX)
+  readonly #suspects: SuspectQueries
+  readonly #trials = new SerialQueue(TRIALS_MAX)
+  #trialCount = 0
+  /** Resolves when no query is on trial. */
+  #trialsEnded: PromiseWithResolvers<void> | null = null
+  #writes = 0
+  #openings = 0
+  #isClosed = false
+
+  constructor(
+    placed: PlacedDatabase & Pick<QueryEngine, 'role'> & { readonly isReadOnly: boolean },
+    needs: RemoteEngineNeeds,
+  ) {
+    this.database = placed.database
+    this.role = placed.role
+    this.isReadOnly = placed.isReadOnly
+    this.#placed = {
+      ...placed,
+      options: () => {
+        this.#openings++
+        return placed.options()
+      },
+    }
+    this.#needs = needs
+    this.#suspects = new SuspectQueries(this.database)
+  }
+
+  isReady(): boolean {
+    return !this.#isClosed
+  }
+
+  async classify(sql: string, signal: AbortSignal = noSignal): Promise<Access> {
+    const known = this.#statements.get(sql)
+    if (known !== undefined) return known.access
+    // Parsing alone can end the process.
+    const found = await this.#runSafely({ sql, parameters: [] }, 'read', signal, async () => {
+      const value = await this.#ask('classify', { database: this.database, sql }, signal)
+      return { value, ended: Promise.resolve() }
+    })
+    if (sql.length <= KEPT_CHARACTERS_MAX) this.#statements.set(sql, found)
+    return found.access
+  }
+
+  tablesOf(sql: string): readonly string[] {
+    return this.#statements.get(sql)?.tables ?? []
+  }
+
+  async tables(): Promise<readonly TableReport[]> {
+    return await this.#ask('tables', { database: this.database })
+  }
+
+  async tableDigests(): Promise<readonly TableDigest[] | null> {
+    const process = this.#needs.processes.openIn(this.database)
+    return process === null ? null : await process.ask('digests', { database: this.database })
+  }
+
+  /** Changes the tables of a database in memory. */
+  async define(statements: readonly OwnStatement[], signal: AbortSignal): Promise<void> {
+    await this.#ask('define', { database: this.database, statements }, signal)
+  }
+
+  /** Unknown while the database is closed: other programs may change it then. */
+  async dataVersion(): Promise<string | null> {
+    const process = this.#needs.processes.openIn(this.database)
+    if (process === null) return null
+    if (this.isReadOnly) return await process.ask('version', { database: this.database })
+    return `${this.#openings}.${this.#writes}`
+  }
+
+  async execute(request: EngineRequest): Promise<EngineResult> {
+    const access = await this.classify(request.sql, request.signal)
+    try {
+      return await this.#runSafely(request, access, request.signal, () =>
+        this.#run(request, access),
+      )
+    } finally {
+      if (access === 'write') this.#handleWrite()
+    }
+  }
+
+  async begin(options: BeginOptions): Promise<EngineTransaction> {
+    const { process, release } = await this.#enter(options.signal)
+    const handleEnded = (): void => {
+      release()
+      if (options.access === 'write') this.#handleWrite()
+    }
+    return await RemoteTransaction.begin(
+      {
+        send: (request, signal) => process.query(this.#request(request), signal),
+        onEnded: handleEnded,
+      },
+      options,
+    )
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    await this.#needs.processes.close(this.database)
+  }
+
+  /** A write may have changed macros, and so what a statement does. */
+  #handleWrite(): void {
+    this.#writes++
+    this.#statements.clear()
+  }
+
+  async #ask<Name extends EngineCommand>(
+    command: Name,
+    value: EngineCommands[Name]['takes'],
+    signal: AbortSignal = noSignal,
+  ): Promise<EngineCommands[Name]['gives']> {
+    const { process, release } = await this.#enter(signal)
+    try {
+      return await unlessCancelled(process.ask(command, value), signal)
+    } catch (error) {
+      throw await this.#explainEnd(error, process)
+    } finally {
+      release()
+    }
+  }
+
+  /** A file on a server that is gone may keep the database from opening. */
+  async #enter(signal: AbortSignal): Promise<EnteredProcess> {
+    if (this.#isClosed)
+      throw notStarted('ERR_NOT_SERVING', `${this.database} is being closed on this node`)
+    const entering = this.#needs.processes.enter(this.#placed)
+    try {
+      return await unlessCancelled(entering, signal)
+    } catch (error) {
+      if (signal.aborted) entering.then(({ release }) => release()).catch(() => undefined)
+      throw error
+    }
+  }
+
+  /** @throws EngineEndedError; MeshError as the engine */
+  async #run(request: EngineRequest, access: Access): Promise<Work<EngineResult>> {
+    const { sql, parameters, signal, timeZone, dividesIntegers } = request
+    const { timeoutMs = TIMEOUT_MS_MAX } = request
+    const { process, release } = await this.#enter(signal)
+    try {
+      const limitMs = Math.min(TIMEOUT_MS_MAX, timeoutMs + DEADLINE_ALLOWANCE_MS)
+      const response = await process.query(
+        this.#request({
+          sql,
+          parameters,
+          access,
+          timeZone,
+          dividesIntegers,
+          timeoutMs: limitMs,
+        }),
+        signal,
+      )
+      const ended = Promise.withResolvers<void>()
+      const handleEnded = (): void => {
+        release()
+        ended.resolve()
+      }
+      const explain = (error: unknown): unknown => {
+        if (error instanceof MeshError && isBreak(error))
+          this.#suspects.handleDeath(this.#needs.clock.nowMs(), request, 'ended among its rows')
+        return error
+      }
+      const batches = new PassedBatches(response.batches, { handleEnded, explain })
+      // A reader with rows cannot start again, so wait for the first ones here.
+      await batches.prefetch()
+      const { format, header } = response
+      return { value: { format, header, batches }, ended: ended.promise }
+    } catch (error) {
+      release()
+      throw await this.#explainEnd(error, process)
+    }
+  }
+
+  /** Runs the work, and once more if a read was in a process that died. */
+  async #runSafely<T>(
+    query: SuspectQuery,
+    access: Access,
+    signal: AbortSignal,
+    work: () => Promise<Work<T>>,
+  ): Promise<T> {
+    this.#suspects.check(this.#needs.clock.nowMs(), query)
+    if (this.#trialsEnded !== null) await this.#waitForTrials(this.#trialsEnded.promise)
+    try {
+      return (await work()).value
+    } catch (error) {
+      if (!(error instanceof EngineEndedError)) throw error
+      if (error.isStarted) this.#handleDeath(query, error)
+      if (access === 'read' || !error.isStarted) return await this.#tryAgain(query, signal, work)
+      throw new MeshError(
+        'ERR_QUERY_AMBIGUOUS',
+        `the engine of ${this.database} ${error.message} during the write`,
+        { details: { database: this.database, started: 'unknown' } },
+      )
+    }
+  }
+
+  /** Runs one such query at a time. */
+  async #tryAgain<T>(
+    query: SuspectQuery,
+    signal: AbortSignal,
+    work: () => Promise<Work<T>>,
+  ): Promise<T> {
+    this.#needs.processes.isolate(this.database)
+    const answer = Promise.withResolvers<T>()
+    const trial = async (): Promise<void> => {
+      const { value, ended } = await work()
+      answer.resolve(value)
+      await ended
+      this.#suspects.handleSuccess(query)
+    }
+    this.#trialCount++
+    this.#trialsEnded ??= Promise.withResolvers()
+    try {
+      this.#trials.run(trial, signal).catch(answer.reject).finally(this.#handleTrialEnded)
+      return await answer.promise
+    } catch (error) {
+      if (!(error instanceof EngineEndedError)) throw error
+      this.#handleDeath(query, error)
+      this.#suspects.check(this.#needs.clock.nowMs(), query)
+      throw notStarted('ERR_NOT_SERVING', `the engine of ${this.database} ${error.message}`)
+    }
+  }
+
+  readonly #handleTrialEnded = (): void => {
+    if (--this.#trialCount > 0) return
+    this.#trialsEnded?.resolve()
+    this.#trialsEnded = null
+  }
+
+  #handleDeath(query: SuspectQuery, { message }: EngineEndedError): void {
+    this.#suspects.handleDeath(this.#needs.clock.nowMs(), query, message)
+  }
+
+  async #waitForTrials(ended: Promise<void>): Promise<void> {
+    const late = Promise.withResolvers<void>()
+    const timer = this.#needs.clock.setTimer(TRIAL_WAIT_MS, late.resolve)
+    await Promise.race([ended, late.promise])
+    timer.cancel()
+  }
+
+  /** Tells the end of the process from errors of the engine. */
+  async #explainEnd(error: unknown, process: EngineProcess): Promise<unknown> {
+    if (!(error instanceof MeshError) || !isBreak(error)) return error
+    const late = Promise.withResolvers<null>()
+    const timer = this.#needs.clock.setTimer(END_WAIT_MS, () => late.resolve(null))
+    const reason = await Promise.race([process.ended, late.promise])
+    timer.cancel()
+    if (reason === null) return error
+    return new EngineEndedError(reason, error.details['started'] !== 'no')
+  }
+
+  #request(request: Partial<QueryRequest>): QueryRequest {
+    return { ...plainRequest, database: this.database, ...request }
+  }
+}
+
+async function unlessCancelled<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
+  try {
+    return await unlessAborted(promise, signal)
+  } catch (error) {
+    if (!signal.aborted || error instanceof MeshError) throw error
+    throw notStarted('ERR_QUERY_CANCELLED', 'the caller cancelled the query')
+  }
+}

@@ -1,0 +1,119 @@
+/** A transaction that runs in an engine process. */
+import { randomBytes } from 'node:crypto'
+import { MeshError } from '../../base/errors.ts'
+import type { BeginOptions, EngineRequest, EngineResult, EngineTransaction } from '../engine.ts'
+import type { QueryRequest, QueryResponse, TransactionStep } from '../../query-protocol/types.ts'
+import { TRANSACTION_ID_BYTES } from '../../query-protocol/wire/messages.ts'
+
+export interface RemoteTransactionNeeds {
+  /** Sends a request to the process that runs the transaction. */
+  readonly send: (request: Partial<QueryRequest>, signal: AbortSignal) => Promise<QueryResponse>
+  /** Called once, when the transaction has ended. */
+  readonly onEnded: () => void
+}
+
+/** A step without a caller who may leave. */
+const noSignal = new AbortController().signal
+
+export class RemoteTransaction implements EngineTransaction {
+  readonly #needs: RemoteTransactionNeeds
+  readonly #id: string
+  readonly #life = new AbortController()
+  #isEnded = false
+
+  private constructor(needs: RemoteTransactionNeeds, id: string) {
+    this.#needs = needs
+    this.#id = id
+  }
+
+  /** @throws MeshError as `QueryEngine.begin` */
+  static async begin(
+    needs: RemoteTransactionNeeds,
+    { access, signal, onLost }: BeginOptions,
+  ): Promise<RemoteTransaction> {
+    const transaction = new RemoteTransaction(
+      needs,
+      randomBytes(TRANSACTION_ID_BYTES).toString('hex'),
+    )
+    try {
+      const life = AbortSignal.any([signal, transaction.#life.signal])
+      const lease = await transaction.#step('begin', { access }, life)
+      void transaction.#watch(lease, onLost)
+    } catch (error) {
+      needs.onEnded()
+      throw error
+    }
+    return transaction
+  }
+
+  async execute(request: EngineRequest): Promise<EngineResult> {
+    this.#checkOpen()
+    const { signal, sql, parameters, timeZone, dividesIntegers } = request
+    const statement = { sql, parameters, timeZone, dividesIntegers }
+    return await this.#step('statement', statement, signal)
+  }
+
+  async commit(): Promise<void> {
+    this.#checkOpen()
+    try {
+      await drain(await this.#step('commit', {}, noSignal))
+    } catch (error) {
+      if (error instanceof MeshError && isBreak(error) && error.details['started'] !== 'no')
+        throw new MeshError('ERR_QUERY_AMBIGUOUS', 'the engine process ended during the commit', {
+          cause: error,
+        })
+      throw error
+    }
+  }
+
+  async rollback(): Promise<void> {
+    if (this.#isEnded) return
+    try {
+      await drain(await this.#step('rollback', {}, noSignal))
+    } catch {
+      // The engine process rolls back whatever it does not know any more.
+    }
+    this.#life.abort()
+  }
+
+  #step(
+    step: TransactionStep['step'],
+    request: Partial<QueryRequest>,
+    signal: AbortSignal,
+  ): Promise<QueryResponse> {
+    return this.#needs.send({ ...request, transaction: { id: this.#id, step } }, signal)
+  }
+
+  /** The answer to the begin ends with the transaction, and breaks with its process. */
+  async #watch(lease: QueryResponse, onLost: BeginOptions['onLost']): Promise<void> {
+    try {
+      await drain(lease)
+    } catch (error) {
+      if (error instanceof MeshError && isBreak(error))
+        onLost?.(
+          new MeshError('ERR_TRANSACTION_LOST', 'the engine process of the transaction ended', {
+            cause: error,
+          }),
+        )
+    }
+    this.#isEnded = true
+    this.#needs.onEnded()
+  }
+
+  #checkOpen(): void {
+    if (this.#isEnded)
+      throw new MeshError('ERR_TRANSACTION_LOST', 'the transaction has ended', {
+        details: { started: 'no' },
+      })
+  }
+}
+
+/** The connection to the process broke, as opposed to an error that the engine reports. */
+export function isBreak({ code }: MeshError): boolean {
+  return code === 'ERR_PEER_UNREACHABLE' || code === 'ERR_QUERY_BROKEN'
+}
+
+async function drain({ batches }: EngineResult): Promise<void> {
+  const iterator = batches[Symbol.asyncIterator]()
+  while ((await iterator.next()).done !== true);
+}

@@ -1,0 +1,192 @@
+/**
+ * Decides when to ping each peer, and keeps the outcomes.
+ *
+ * A new peer is pinged soon (spread over a quarter of a second), then each second until it has
+ * answered a few times, then once per interval. A failed ping is repeated after 1 s, 2 s, 4 s … up
+ * to the interval, so that three failures take seconds, not three intervals. A lost datagram brings
+ * the next ping forward: it is the cheapest first sign of trouble. At most `concurrentPingsMax`
+ * pings run at once; the others wait in line.
+ *
+ * The driver bounds each ping and reports its end. If a report is missing, the machine counts a
+ * loss itself one second after the timeout, too late to compete with the report.
+ */
+import { Deadlines } from '../../../base/core/deadlines.ts'
+import type { Random } from '../../../base/core/random.ts'
+import { type LatencySource, type LatencySummary, LatencyWindow } from './latency-window.ts'
+import { type LatencyOptions, parseLatencyOptions } from './options.ts'
+
+export type LatencyEffect = { readonly kind: 'ping'; readonly peerId: string }
+
+const reportGraceMs = 1_000
+const intervalJitter = 0.1
+
+interface Peer {
+  readonly window: LatencyWindow
+  phase: 'resting' | 'in-line' | 'pinging'
+  lastPingAtMs: number
+}
+
+export class PeerLatencies {
+  #options: LatencyOptions
+  readonly #random: Random
+  readonly #peers = new Map<string, Peer>()
+  /** The next ping of a resting peer, or the missing report of a pinged one. */
+  readonly #deadlines = new Deadlines<string>()
+  /** Peers whose ping is due, first come first served. */
+  readonly #line = new Set<string>()
+  #pinging = 0
+
+  /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
+  constructor(options: Readonly<Partial<LatencyOptions>>, random: Random) {
+    this.#options = parseLatencyOptions(options)
+    this.#random = random
+  }
+
+  // --- getters
+
+  get options(): LatencyOptions {
+    return this.#options
+  }
+
+  get size(): number {
+    return this.#peers.size
+  }
+
+  get pinging(): number {
+    return this.#pinging
+  }
+
+  /** Null for a peer that is not measured, or not yet. Cached between samples. */
+  summary(peerId: string): LatencySummary | null {
+    return this.#peers.get(peerId)?.window.summary() ?? null
+  }
+
+  // --- inputs
+
+  /** Ignores unknown peers and values that are no time. */
+  handleRtt(nowMs: number, peerId: string, rttMs: number, source: LatencySource): LatencyEffect[] {
+    const peer = this.#peers.get(peerId)
+    if (peer === undefined || !(rttMs >= 0 && rttMs < Infinity)) return []
+    peer.window.handleRtt(nowMs, rttMs, source)
+    if (source !== 'ping') return []
+    this.#rest(nowMs, peerId, peer)
+    return this.#startDue(nowMs)
+  }
+
+  handleLost(nowMs: number, peerId: string, source: LatencySource = 'ping'): LatencyEffect[] {
+    const peer = this.#peers.get(peerId)
+    if (peer === undefined) return []
+    peer.window.handleLost(nowMs, source)
+    if (source === 'ping') this.#rest(nowMs, peerId, peer)
+    // While pings fail, their own schedule goes on.
+    else if (peer.phase === 'resting' && peer.window.failures('ping') === 0)
+      this.#bringForward(peerId, Math.max(nowMs, peer.lastPingAtMs + this.#options.retryPingMs))
+    return this.#startDue(nowMs)
+  }
+
+  // --- commands
+
+  /** Pings the peer soon, or soon after `waitMs`. A known peer keeps its window. */
+  addPeer(nowMs: number, peerId: string, waitMs = 0): LatencyEffect[] {
+    let peer = this.#peers.get(peerId)
+    if (peer === undefined) {
+      if (this.#peers.size >= this.#options.peersMax) return []
+      peer = { window: new LatencyWindow(), phase: 'resting', lastPingAtMs: -Infinity }
+      this.#peers.set(peerId, peer)
+    }
+    if (peer.phase === 'resting')
+      this.#bringForward(
+        peerId,
+        nowMs + waitMs + this.#random() * this.#options.firstPingDelayMsMax,
+      )
+    return this.#startDue(nowMs)
+  }
+
+  removePeer(nowMs: number, peerId: string): LatencyEffect[] {
+    const peer = this.#peers.get(peerId)
+    if (peer === undefined) return []
+    if (peer.phase === 'pinging') this.#pinging--
+    this.#line.delete(peerId)
+    this.#deadlines.delete(peerId)
+    this.#peers.delete(peerId)
+    return this.#startDue(nowMs)
+  }
+
+  /**
+   * Changes the interval for all peers: a peer that rests until its next regular ping is pinged
+   * that long after its last one, or at once if that has passed. New and failing peers keep their
+   * own pace.
+   * @throws MeshError ERR_OPTION_INVALID, and then changes nothing
+   */
+  setPingInterval(nowMs: number, pingIntervalMs: number): LatencyEffect[] {
+    this.#options = parseLatencyOptions({ ...this.#options, pingIntervalMs })
+    for (const [peerId, peer] of this.#peers) {
+      if (peer.phase !== 'resting' || this.#isSoon(peer)) continue
+      const atMs = peer.lastPingAtMs + this.#jittered(pingIntervalMs)
+      this.#deadlines.set(peerId, Math.max(nowMs, atMs))
+    }
+    return this.#startDue(nowMs)
+  }
+
+  // --- time
+
+  nextDeadlineMs(): number | null {
+    return this.#deadlines.nextMs()
+  }
+
+  handleTimeout(nowMs: number): LatencyEffect[] {
+    return this.#startDue(nowMs)
+  }
+
+  #bringForward(peerId: string, atMs: number): void {
+    this.#deadlines.set(peerId, Math.min(atMs, this.#deadlines.atMs(peerId) ?? Infinity))
+  }
+
+  /**
+   * Schedules the next ping of a peer whose ping has ended. An unexpected report changes nothing.
+   */
+  #rest(nowMs: number, peerId: string, peer: Peer): void {
+    if (peer.phase !== 'pinging') return
+    this.#pinging--
+    peer.phase = 'resting'
+    const { pingIntervalMs, retryPingMs } = this.#options
+    const pauseMs = this.#isSoon(peer)
+      ? Math.min(pingIntervalMs, retryPingMs * 2 ** Math.max(0, peer.window.failures('ping') - 1))
+      : pingIntervalMs
+    this.#deadlines.set(peerId, nowMs + this.#jittered(pauseMs))
+  }
+
+  #isSoon({ window }: Peer): boolean {
+    return window.failures('ping') > 0 || window.answers < this.#options.firstAnswers
+  }
+
+  #jittered(pauseMs: number): number {
+    return pauseMs * (1 + intervalJitter * (2 * this.#random() - 1))
+  }
+
+  #startDue(nowMs: number): LatencyEffect[] {
+    for (const due of this.#deadlines.takeAllDue(nowMs)) {
+      const peer = this.#peers.get(due)
+      if (peer === undefined) continue
+      if (peer.phase === 'pinging') {
+        peer.window.handleLost(nowMs, 'ping')
+        this.#rest(nowMs, due, peer)
+      } else {
+        peer.phase = 'in-line'
+        this.#line.add(due)
+      }
+    }
+    const effects: LatencyEffect[] = []
+    for (const peerId of this.#line) {
+      if (this.#pinging >= this.#options.concurrentPingsMax) break
+      this.#line.delete(peerId)
+      const peer = this.#peers.get(peerId) as Peer
+      peer.phase = 'pinging'
+      peer.lastPingAtMs = nowMs
+      this.#pinging++
+      this.#deadlines.set(peerId, nowMs + this.#options.pingTimeoutMs + reportGraceMs)
+      effects.push({ kind: 'ping', peerId })
+    }
+    return effects
+  }
+}

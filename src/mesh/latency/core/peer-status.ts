@@ -1,0 +1,76 @@
+/** One verdict on a peer, healthy, degraded or unhealthy, with its reason. */
+import type { MemberState } from '../../membership/core/types.ts'
+import type { LatencySummary } from './latency-window.ts'
+
+export type PeerStatus = 'healthy' | 'degraded' | 'unhealthy'
+
+export interface StatusThresholds {
+  readonly cpuPercent: number
+  readonly memoryPercent: number
+  /** Smoothed round trip from which a peer is degraded. */
+  readonly latencyMs: number
+  /** Consecutive failed pings after which a peer is unhealthy. */
+  readonly failures: number
+}
+
+export interface PeerStatusInput {
+  readonly state: MemberState
+  /** Null while unmeasured; that alone is no fault. */
+  readonly latency: LatencySummary | null
+  /** Null while unknown. */
+  readonly load: {
+    readonly cpuPercent: number
+    readonly memoryPercent: number
+    readonly overloaded: boolean
+  } | null
+  readonly thresholds: StatusThresholds
+}
+
+export interface PeerStatusVerdict {
+  readonly status: PeerStatus
+  /** Null when healthy. */
+  readonly reason: string | null
+}
+
+/**
+ * The first finding wins: gone, silent, suspect, slow, loaded. Latency is judged by the smoothed
+ * round trip, because the mean of 100 samples would call a path fast for minutes after it became
+ * slow. A peer is loaded when it says so, or when its figures reach the thresholds of the local
+ * node.
+ */
+export function peerStatus({
+  state,
+  latency,
+  load,
+  thresholds,
+}: PeerStatusInput): PeerStatusVerdict {
+  const { latencyMs, failures } = thresholds
+  const degraded = (reason: string): PeerStatusVerdict => ({ status: 'degraded', reason })
+  if (state === 'failed') return { status: 'unhealthy', reason: 'failed' }
+  if (state === 'left') return { status: 'unhealthy', reason: 'left the mesh' }
+  if (state === 'joining') return degraded('still joining')
+  if (latency !== null && latency.consecutiveFailures >= failures)
+    return {
+      status: 'unhealthy',
+      reason: `${latency.consecutiveFailures} pings in a row went unanswered`,
+    }
+  if (state === 'suspect') return degraded('suspected to have failed')
+  if (latency !== null && latency.samples > 0 && latency.smoothedMs >= latencyMs)
+    return degraded(`latency ${Math.round(latency.smoothedMs)} ms is not below ${latencyMs} ms`)
+  const loadReason = load === null ? null : describeLoad(load, thresholds)
+  return loadReason === null ? { status: 'healthy', reason: null } : degraded(loadReason)
+}
+
+function describeLoad(
+  { cpuPercent, memoryPercent, overloaded }: NonNullable<PeerStatusInput['load']>,
+  thresholds: StatusThresholds,
+): string | null {
+  const compare = (measure: string, percent: number, thresholdPercent: number): string =>
+    `${measure} ${Math.round(percent)}% ${Math.round(percent) > thresholdPercent ? 'exceeds' : 'has reached'} threshold ${thresholdPercent}%`
+  if (cpuPercent >= thresholds.cpuPercent) return compare('CPU', cpuPercent, thresholds.cpuPercent)
+  if (memoryPercent >= thresholds.memoryPercent)
+    return compare('memory', memoryPercent, thresholds.memoryPercent)
+  return overloaded
+    ? `says that it is overloaded (CPU ${Math.round(cpuPercent)}%, memory ${Math.round(memoryPercent)}%)`
+    : null
+}

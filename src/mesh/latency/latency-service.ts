@@ -1,0 +1,164 @@
+/**
+ * Keeps what was measured on the way to each peer: traffic of the last seconds, and a day of
+ * history for `rdb db:latency`. It sends nothing itself.
+ */
+import { LatencyHistory, type LatencyKind, type LatencyMinute } from './core/history.ts'
+import type { LatencySource, LatencySummary } from './core/latency-window.ts'
+import { type QueryTraffic, TrafficMeter, type TrafficSummary } from './core/traffic.ts'
+import type { Clock } from '../../base/clock.ts'
+import type {
+  LatencyNodeView,
+  LatencyPointView,
+  LatencySpanView,
+  LatencyView,
+  NodesView,
+  NodeView,
+} from '../../node/control/control.ts'
+import { wallOf } from '../../monitoring/views.ts'
+
+const hourMs = 3_600_000
+/** Points that a chart on a screen can show. */
+const pointsMax = 240
+/**
+ * Points of all nodes of a view together, about 100 bytes each: the view must fit into one line of
+ * the control protocol.
+ */
+const pointsOfViewMax = 6_000
+
+/** Round trips to a peer, stored by an earlier run of the node. */
+export interface EarlierMinute extends Omit<LatencyMinute, 'atMs'> {
+  readonly peerId: string
+  /** Unix time of the beginning of the minute. */
+  readonly wallMs: number
+}
+
+export interface LatencyServiceParts {
+  readonly clock: Clock
+  /** Latency at which a path loses half of its quality. */
+  readonly thresholdMs: number
+  /** The last 100 outcomes, for peers with little traffic. */
+  readonly latencyTo: (peerId: string) => LatencySummary | null
+}
+
+interface Span {
+  readonly spanMs: number
+  readonly pointMs: number
+}
+
+export class LatencyService {
+  readonly #parts: LatencyServiceParts
+  readonly #traffic: TrafficMeter
+  readonly #history = new LatencyHistory()
+  /** Beginning of the history: this run's start, or what an earlier run stored. */
+  #sinceMs: number
+
+  constructor(parts: LatencyServiceParts) {
+    this.#parts = parts
+    this.#sinceMs = parts.clock.nowMs()
+    this.#traffic = new TrafficMeter({ thresholdMs: parts.thresholdMs })
+  }
+
+  readonly handleRtt = (peerId: string, rttMs: number, source: LatencySource): void => {
+    const nowMs = this.#parts.clock.nowMs()
+    this.#traffic.handleRtt(nowMs, peerId, rttMs, source)
+    this.#history.handleSample(nowMs, peerId, 'round-trip', rttMs)
+  }
+
+  readonly handleLost = (peerId: string, source: LatencySource): void => {
+    this.#traffic.handleLost(this.#parts.clock.nowMs(), peerId, source)
+  }
+
+  /** Call it when the answer to a forwarded query has ended. */
+  handleQuery(nowMs: number, peerId: string, query: QueryTraffic): void {
+    this.#traffic.handleQuery(nowMs, peerId, query)
+    this.#history.handleSample(nowMs, peerId, 'first-byte', query.roundTripMs)
+  }
+
+  /** Drops minutes older than a day and those that make no sense. */
+  restore(minutes: readonly EarlierMinute[]): void {
+    const { clock } = this.#parts
+    const [nowMs, nowWallMs] = [clock.nowMs(), clock.wallMs()]
+    for (const { peerId, wallMs, ...figures } of minutes) {
+      const atMs = nowMs - (nowWallMs - wallMs)
+      if (this.#history.restore(nowMs, peerId, 'round-trip', { atMs, ...figures }))
+        this.#sinceMs = Math.min(this.#sinceMs, atMs)
+    }
+  }
+
+  forget(peerId: string): void {
+    this.#traffic.forget(peerId)
+    this.#history.forget(peerId)
+  }
+
+  /** Null when there was no traffic for 15 s. */
+  traffic(peerId: string): TrafficSummary | null {
+    return this.#traffic.summary(this.#parts.clock.nowMs(), peerId)
+  }
+
+  /** Latencies to the other nodes among `nodes`, over the last `hours` (at most 24). */
+  view({ database, nodes }: NodesView, hours: number): LatencyView {
+    const { clock, thresholdMs } = this.#parts
+    const spanMs = hours * hourMs
+    const remote = nodes.filter(({ type }) => type === 'remote')
+    const points = Math.min(pointsMax, Math.floor(pointsOfViewMax / Math.max(1, remote.length)))
+    const pointMs = this.#history.pointMs(spanMs, points)
+    const spanStartMs = this.#history.spanStartMs(clock.nowMs(), spanMs)
+    return {
+      database,
+      hours,
+      thresholdMs,
+      pointMs,
+      sinceWallMs: wallOf(clock, Math.max(this.#sinceMs, spanStartMs)),
+      nodes: remote.map((node) => this.#nodeView(node, { spanMs, pointMs })),
+    }
+  }
+
+  #nodeView(
+    { name, peerId, state, status, statusReason, role }: NodeView,
+    span: Span,
+  ): LatencyNodeView {
+    const last = this.#history.last(peerId, 'round-trip')
+    const traffic = this.traffic(peerId)
+    return {
+      name,
+      peerId,
+      state,
+      status,
+      statusReason,
+      role,
+      currentMs: last?.ms ?? null,
+      currentAtWallMs: last === null ? null : wallOf(this.#parts.clock, last.atMs),
+      roundTrips: this.#span(peerId, 'round-trip', span),
+      firstBytes: this.#span(peerId, 'first-byte', span),
+      points: this.#points(peerId, span),
+      traffic,
+      quality: traffic?.quality ?? this.#parts.latencyTo(peerId)?.quality ?? null,
+    }
+  }
+
+  #points(peerId: string, span: Span): LatencyPointView[] {
+    const { clock } = this.#parts
+    return this.#history
+      .points(clock.nowMs(), peerId, 'round-trip', span)
+      .map(({ atMs, samples, meanMs, minMs, maxMs }) => ({
+        atWallMs: wallOf(clock, atMs),
+        samples,
+        meanMs: toMicroseconds(meanMs),
+        minMs: toMicroseconds(minMs),
+        maxMs: toMicroseconds(maxMs),
+      }))
+  }
+
+  #span(peerId: string, kind: LatencyKind, { spanMs }: Span): LatencySpanView | null {
+    const { clock } = this.#parts
+    const span = this.#history.span(clock.nowMs(), peerId, kind, spanMs)
+    if (span === null) return null
+    const { minAtMs, maxAtMs, samples, meanMs, minMs, maxMs } = span
+    const times = { minAtWallMs: wallOf(clock, minAtMs), maxAtWallMs: wallOf(clock, maxAtMs) }
+    return { samples, meanMs, minMs, maxMs, ...times }
+  }
+}
+
+function toMicroseconds(ms: number): number {
+  return Math.round(ms * 1_000) / 1_000
+}

@@ -1,0 +1,212 @@
+/**
+ * Feeds the two-hop machine with the paths of this node and the latency vectors that peers send
+ * with their load snapshots, and reports the routes it takes.
+ */
+import type { PeerLatencies } from './core/peer-latencies.ts'
+import {
+  type OwnPath,
+  type PathLatency,
+  type TwoHopEffect,
+  type TwoHopRoute,
+  type TwoHopRoutes,
+  vectorOf,
+} from './core/two-hop.ts'
+import type { PeerLoads } from '../load/core/peer-loads.ts'
+import type { Member } from '../membership/core/types.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import { MachineTimer } from '../../base/machine-timer.ts'
+import type { MembershipPlane } from '../membership/open-membership.ts'
+
+export interface TwoHopDriverParts {
+  readonly routes: TwoHopRoutes
+  readonly membership: Pick<MembershipPlane, 'members' | 'mesh' | 'access' | 'nameOf'>
+  readonly latencies: Pick<PeerLatencies, 'summary'>
+  readonly loads: Pick<PeerLoads, 'get'>
+  /** Failed pings in a row that make a path broken. */
+  readonly failuresMax: number
+  /**
+   * Time between two vectors that this node sends. Must be well below the age at which one expires.
+   */
+  readonly vectorIntervalMs: number
+  readonly clock: Clock
+  readonly log: Log
+}
+
+export class TwoHopDriver {
+  readonly #parts: TwoHopDriverParts
+  readonly #routes: TwoHopRoutes
+  readonly #timer: MachineTimer
+  #isStopped = false
+  #sentAtMs = -Infinity
+  readonly #counters = { looks: 0, routesTaken: 0, routesLeft: 0 }
+
+  constructor(parts: TwoHopDriverParts) {
+    this.#parts = parts
+    this.#routes = parts.routes
+    this.#timer = new MachineTimer(parts.clock, parts.routes, (nowMs) => {
+      this.#perform(parts.routes.handleTimeout(nowMs))
+    })
+  }
+
+  get counters(): Readonly<Record<string, number>> {
+    const { vectors } = this.#routes
+    return { vectors, routes: this.#routes.routes().size, ...this.#counters }
+  }
+
+  get #nowMs(): number {
+    return this.#parts.clock.nowMs()
+  }
+
+  start(): void {
+    this.#perform(this.#routes.start(this.#nowMs))
+  }
+
+  /** Null when queries go directly. */
+  routeTo(peerId: string): TwoHopRoute | null {
+    return this.#routes.routeTo(peerId)
+  }
+
+  /** Whether a query can go there directly, as far as is known now. */
+  isReachable(peerId: string): boolean {
+    return this.reachable([peerId]).length > 0
+  }
+
+  /** Returns those of the peers to which a query can go directly. */
+  reachable(peerIds: readonly string[]): string[] {
+    const unheard = this.#unheard()
+    return peerIds.filter((peerId) => {
+      const member = this.#parts.membership.members.member(peerId)
+      return member !== undefined && this.#isOpen(member) && !this.#isBroken(peerId, unheard)
+    })
+  }
+
+  /**
+   * Latencies to send with this node's load snapshot. Empty between intervals: a vector is several
+   * times the size of the rest.
+   */
+  vector(): PathLatency[] {
+    if (this.#nowMs - this.#sentAtMs < this.#parts.vectorIntervalMs) return []
+    const paths = this.#ownPaths()
+    const vector = vectorOf(paths, paths.length + 1)
+    if (vector.length > 0) this.#sentAtMs = this.#nowMs
+    return vector
+  }
+
+  /** An empty vector leaves the earlier one in place. */
+  handleVector(peerId: string, paths: readonly PathLatency[]): void {
+    if (paths.length > 0) this.#perform(this.#routes.handleVector(this.#nowMs, peerId, paths))
+  }
+
+  /** A query did not reach the peer directly. */
+  handlePathDown(peerId: string): void {
+    this.#perform(this.#routes.handlePathDown(this.#nowMs, peerId))
+  }
+
+  /** A query did not reach `peerId` through the relay `via`. */
+  handleWayDown(peerId: string, via: string): void {
+    this.#perform(this.#routes.handleWayDown(this.#nowMs, peerId, via))
+  }
+
+  /** A ping or datagram was lost. Acts at once on the one that makes the path broken. */
+  handleLost(peerId: string): void {
+    const { latencies, failuresMax } = this.#parts
+    if (latencies.summary(peerId)?.consecutiveFailures === failuresMax) this.handlePathChange()
+  }
+
+  handlePathChange(): void {
+    this.#perform(this.#routes.handlePathChange(this.#nowMs))
+  }
+
+  /** Probes reach the peer again, which overrides what a query found. */
+  handlePathUp(peerId: string): void {
+    this.#perform(this.#routes.handlePathUp(this.#nowMs, peerId))
+  }
+
+  removePeer(peerId: string): void {
+    this.#perform(this.#routes.removePeer(this.#nowMs, peerId))
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer.stop()
+  }
+
+  #perform(effects: readonly TwoHopEffect[]): void {
+    if (this.#isStopped) return
+    for (const effect of effects) {
+      if (effect.kind === 'measure') {
+        this.#counters.looks++
+        this.#perform(this.#routes.handlePaths(this.#nowMs, this.#ownPaths()))
+      } else this.#report(effect.peerId, effect.route)
+    }
+    this.#timer.rearm()
+  }
+
+  #report(peerId: string, route: TwoHopRoute | null): void {
+    const { log, membership } = this.#parts
+    const name = membership.nameOf(peerId)
+    if (route === null) {
+      this.#counters.routesLeft++
+      log.info({ peerId }, `queries to ${name} go directly again`)
+      return
+    }
+    this.#counters.routesTaken++
+    const { via, totalMs, directMs } = route
+    const gain =
+      directMs === null
+        ? 'the direct path is broken'
+        : `${Math.round(totalMs)} ms instead of ${Math.round(directMs)} ms`
+    log.info({ peerId, ...route }, `queries to ${name} go via ${membership.nameOf(via)}: ${gain}`)
+  }
+
+  #ownPaths(): OwnPath[] {
+    const { membership, latencies, loads } = this.#parts
+    const unheard = this.#unheard()
+    return membership.members
+      .members()
+      .filter((member) => this.#isOpen(member))
+      .map(({ state, signed: { record } }) => {
+        const { peerId } = record
+        const latency = latencies.summary(peerId)
+        // A suspect relays nothing; an overloaded peer relays only what has no other way.
+        const isOverloaded = loads.get(peerId)?.overloaded === true
+        return {
+          peerId,
+          rttMs: latency === null || latency.samples === 0 ? null : latency.smoothedMs,
+          lossRatio: latency?.lossRatio ?? 0,
+          isBroken: this.#isBroken(peerId, unheard),
+          relays: state !== 'alive' ? 'no' : isOverloaded ? 'if-needed' : 'yes',
+        }
+      })
+  }
+
+  /** Other members may still reach a suspect, and then a detour helps most. */
+  #isOpen({ state, signed }: Pick<Member, 'state' | 'signed'>): boolean {
+    return (
+      (state === 'alive' || state === 'suspect') &&
+      this.#parts.membership.access.isAllowed(signed.record.peerId)
+    )
+  }
+
+  /**
+   * Pings go where queries go, so their failures decide. Lost datagrams decide only without a
+   * connection, since they harm no query while there is one.
+   */
+  #isBroken(peerId: string, unheard: ReadonlySet<string>): boolean {
+    const { latencies, failuresMax } = this.#parts
+    const failures = latencies.summary(peerId)?.consecutiveFailures ?? 0
+    return failures >= failuresMax || unheard.has(peerId)
+  }
+
+  /** Peers without a connection that answer no datagram directly. */
+  #unheard(): Set<string> {
+    const { members, mesh } = this.#parts.membership
+    const connected = new Set(mesh.connectedPeers())
+    const unheard = members
+      .paths()
+      .filter(({ finding }) => ['indirect-only', 'inbound-only', 'none'].includes(finding))
+      .filter(({ peerId }) => !connected.has(peerId))
+    return new Set(unheard.map(({ peerId }) => peerId))
+  }
+}

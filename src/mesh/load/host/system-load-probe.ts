@@ -1,0 +1,124 @@
+/**
+ * Measures the load of this host and process. It compares the host's figures with those of the
+ * control groups and reports the higher load: a container at its quota is loaded on an idle host,
+ * and one below its quota is loaded on a busy host.
+ */
+import type { LoadProbe, LoadReading } from '../load-probe.ts'
+import { type TimerDelays, watchTimerDelays } from '../../../base/system-clock.ts'
+import { readCgroup, type CgroupReading } from './cgroup.ts'
+import { busyPercent, readHostCpu, type CpuTicks } from './host-cpu.ts'
+import { type HostMemory, readHostMemory } from './host-memory.ts'
+
+/**
+ * Shortest time between two readings. CPU counters tick every 10 ms, so a percentage over less is
+ * noise.
+ */
+const windowMsMin = 100
+/** Time between two searches for CPU and memory limits, as long as the process has none. */
+const limitsMs = 10_000
+
+/** Sources of the figures. Default: this system. */
+export interface SystemLoadSources {
+  readonly hostCpu?: () => CpuTicks
+  readonly hostMemory?: () => Promise<HostMemory>
+  readonly cgroup?: () => CgroupReading
+  /** CPU time of this process, in core-microseconds. */
+  readonly processCpuUs?: () => number
+  readonly nowMs?: () => number
+  readonly delays?: TimerDelays
+}
+
+/** Counters at one moment. A reading is the difference of two. */
+interface Counters {
+  readonly atMs: number
+  readonly hostCpu: CpuTicks
+  readonly cgroup: CgroupReading
+  readonly processCpuUs: number
+}
+
+/**
+ * `read()` rejects when a source cannot be read, and works again later. Overlapping calls share one
+ * reading.
+ * @throws Error when the sources cannot be read at first
+ */
+export function createSystemLoadProbe(sources: SystemLoadSources = {}): LoadProbe {
+  const {
+    hostCpu = () => readHostCpu(),
+    cgroup = () => readCgroup(),
+    hostMemory = () => readHostMemory(),
+    processCpuUs = readProcessCpuUs,
+    nowMs = () => performance.now(),
+    delays = watchTimerDelays(),
+  } = sources
+  let limits: CgroupReading = { cpu: [], memory: [] }
+  let searchedAtMs = -Infinity
+  const readLimits = (): CgroupReading => {
+    const isFree = limits.cpu.length + limits.memory.length === 0
+    if (isFree && nowMs() - searchedAtMs < limitsMs) return limits
+    searchedAtMs = nowMs()
+    return (limits = cgroup())
+  }
+  const count = (): Counters => ({
+    atMs: nowMs(),
+    hostCpu: hostCpu(),
+    cgroup: readLimits(),
+    processCpuUs: processCpuUs(),
+  })
+  let before = count()
+  let last: LoadReading | null = null
+  let reading: Promise<LoadReading> | null = null
+
+  const read = async (): Promise<LoadReading> => {
+    const memory = await hostMemory()
+    const after = count()
+    const elapsedUs = (after.atMs - before.atMs) * 1000
+    if (last !== null && elapsedUs < windowMsMin * 1000) return last
+    const cpuPercents = [
+      busyPercent(before.hostCpu, after.hostCpu) ?? last?.cpuPercent ?? 0,
+      ...quotaPercents(before.cgroup, after.cgroup, elapsedUs),
+    ]
+    const tightest = [
+      { limitBytes: memory.totalBytes, usedBytes: memory.totalBytes - memory.availableBytes },
+      // A limit above the host's memory has no effect.
+      ...after.cgroup.memory.filter(({ limitBytes }) => limitBytes < memory.totalBytes),
+    ].reduce((tighter, next) =>
+      next.usedBytes / next.limitBytes > tighter.usedBytes / tighter.limitBytes ? next : tighter,
+    )
+    last = {
+      cpuPercent: Math.min(100, Math.max(...cpuPercents)),
+      memoryPercent: Math.min(100, Math.max(0, (100 * tightest.usedBytes) / tightest.limitBytes)),
+      memoryBytes: Math.max(0, tightest.usedBytes),
+      processCpuPercent:
+        elapsedUs > 0
+          ? Math.max(0, (100 * (after.processCpuUs - before.processCpuUs)) / elapsedUs)
+          : 0,
+      eventLoopDelayMs: delays.takeLongestMs(),
+    }
+    before = after
+    return last
+  }
+
+  return {
+    read: () =>
+      (reading ??= read().finally(() => {
+        reading = null
+      })),
+    close: () => delays.close(),
+  }
+}
+
+/** CPU usage relative to each quota that was already present. */
+function quotaPercents(before: CgroupReading, after: CgroupReading, elapsedUs: number): number[] {
+  if (elapsedUs <= 0) return []
+  return after.cpu.flatMap(({ path, cores, usedUs }) => {
+    const earlier = before.cpu.find((quota) => quota.path === path)
+    return earlier === undefined || !(cores > 0)
+      ? []
+      : [Math.max(0, (100 * (usedUs - earlier.usedUs)) / (cores * elapsedUs))]
+  })
+}
+
+function readProcessCpuUs(): number {
+  const { user, system } = process.cpuUsage()
+  return user + system
+}

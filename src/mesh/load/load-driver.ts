@@ -1,0 +1,143 @@
+/** Reads the load of this host once a second, and reports what the load machine decides. */
+import type { LoadEffect, LoadMonitor } from './core/load-monitor.ts'
+import type { LoadSnapshot, LoadThresholds } from './core/types.ts'
+import type { LoadDigest } from '../membership/core/types.ts'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { LoadProbe, LoadReading } from './load-probe.ts'
+import type { Log } from '../../base/log.ts'
+import { MachineTimer } from '../../base/machine-timer.ts'
+
+const readingIntervalMs = 1_000
+
+export interface LoadDriverParts {
+  readonly monitor: LoadMonitor
+  readonly probe: LoadProbe
+  readonly clock: Clock
+  readonly log: Log
+  readonly publish: (snapshot: LoadSnapshot) => void
+  /** Called with the load that datagrams carry from now on. */
+  readonly onDigest: (digest: LoadDigest) => void
+  /** How long a new query takes, by database. */
+  readonly serviceTimesMs?: () => Readonly<Record<string, number>>
+  /** Says for the log what an overload means for the queries of a database, or of all. */
+  readonly overloadConsequence?: (database: string | null) => string | null
+  /** Whether the mesh has no other node, so that nobody can take queries of this one. */
+  readonly isAlone?: () => boolean
+  /** Called once a second. */
+  readonly onReading: (reading: LoadReading) => void
+}
+
+export class LoadDriver {
+  readonly #parts: LoadDriverParts
+  readonly #timer: MachineTimer
+  #readingTimer: Timer | null = null
+  #isStopped = false
+  #last: { readonly reading: LoadReading; readonly atWallMs: number } | null = null
+  readonly counters = { readings: 0, readingFailures: 0 }
+
+  constructor(parts: LoadDriverParts) {
+    this.#parts = parts
+    this.#timer = new MachineTimer(parts.clock, parts.monitor, (nowMs) => {
+      this.#perform(parts.monitor.handleTimeout(nowMs))
+    })
+  }
+
+  /** Null until the first reading succeeds. */
+  get lastReading(): LoadReading | null {
+    return this.#last?.reading ?? null
+  }
+
+  get lastReadingWallMs(): number | null {
+    return this.#last?.atWallMs ?? null
+  }
+
+  /** Resolves after the first reading, so that a node never joins with a made-up load. */
+  async start(): Promise<void> {
+    await this.#read()
+    this.#armReading()
+  }
+
+  startDrill(drill: Parameters<LoadMonitor['startDrill']>[1]): void {
+    this.#perform(this.#parts.monitor.startDrill(this.#parts.clock.nowMs(), drill))
+  }
+
+  endDrill(): void {
+    this.#perform(this.#parts.monitor.endDrill(this.#parts.clock.nowMs()))
+  }
+
+  /** @throws MeshError ERR_OPTION_INVALID */
+  setThresholds(database: string, thresholds: Readonly<Partial<LoadThresholds>> | null): void {
+    const { monitor, clock } = this.#parts
+    this.#perform(monitor.setThresholds(clock.nowMs(), { database, thresholds }))
+  }
+
+  /** @throws MeshError ERR_OPTION_INVALID */
+  setNodeThresholds(thresholds: LoadThresholds): void {
+    const { monitor, clock } = this.#parts
+    this.#perform(monitor.setNodeThresholds(clock.nowMs(), thresholds))
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer.stop()
+    this.#readingTimer?.cancel()
+    this.#parts.probe.close()
+  }
+
+  async #read(): Promise<void> {
+    const { probe, monitor, clock, log, onReading, serviceTimesMs } = this.#parts
+    try {
+      const reading = await probe.read()
+      if (this.#isStopped) return
+      this.counters.readings++
+      this.#last = { reading, atWallMs: clock.wallMs() }
+      onReading(reading)
+      const nowMs = clock.nowMs()
+      const effects = monitor.handleReading(nowMs, reading)
+      const news =
+        serviceTimesMs === undefined ? [] : monitor.handleServiceTimes(nowMs, serviceTimesMs())
+      // One snapshot reports both.
+      const isPublished = effects.some(({ kind }) => kind === 'publish')
+      this.#perform(isPublished ? effects : [...effects, ...news])
+    } catch (error) {
+      this.counters.readingFailures++
+      // The last good reading stays. Warn once a minute, not once a second.
+      if (this.counters.readingFailures % 60 === 1)
+        log.warn({ err: error }, 'reading the load of this host failed')
+    }
+  }
+
+  #armReading(): void {
+    if (this.#isStopped) return
+    this.#readingTimer = this.#parts.clock.setTimer(
+      readingIntervalMs,
+      () => void this.#read().then(() => this.#armReading()),
+    )
+  }
+
+  #perform(effects: readonly LoadEffect[]): void {
+    const { monitor, clock, log, publish, onDigest, overloadConsequence, isAlone } = this.#parts
+    for (const effect of effects) {
+      if (effect.kind === 'publish') {
+        publish(monitor.snapshot(clock.nowMs(), clock.wallMs()))
+        continue
+      }
+      const { reason, database } = effect
+      const queries = database === null ? '' : ` for queries on ${database}`
+      if (effect.kind === 'overload-left') {
+        log[isAlone?.() === true ? 'debug' : 'info'](
+          { reason, database },
+          `no longer overloaded${queries}: ${reason}`,
+        )
+        continue
+      }
+      const consequence = overloadConsequence?.(database) ?? null
+      log[isAlone?.() === true ? 'debug' : 'warn'](
+        { reason, database },
+        `overloaded${queries}: ${reason}${consequence === null ? '' : `; ${consequence}`}`,
+      )
+    }
+    onDigest(monitor.digest())
+    this.#timer.rearm()
+  }
+}

@@ -1,0 +1,71 @@
+/** Opens the checks of who may take part and do what: peer lists, permissions, cluster keys. */
+import type { Keyring } from '../keys/keyring-file.ts'
+import type { Mesh } from '../../transport/libp2p/mesh.ts'
+import type { Membership } from '../core/membership.ts'
+import type { Datagrams } from '../../transport/datagrams.ts'
+import type { Closers } from '../../../base/closers.ts'
+import type { NodeContext } from '../../../node/context.ts'
+import type { Listeners } from '../../../base/listeners.ts'
+import type { MemberListener } from '../driver.ts'
+import { KeyringService } from '../keys/keyring.ts'
+import { PeerAccess } from './peer-access.ts'
+import { PeerPermissions } from './peer-permissions.ts'
+
+export interface Admission {
+  readonly access: PeerAccess
+  readonly permissions: PeerPermissions
+  readonly keyring: KeyringService
+}
+
+interface AdmissionNeeds {
+  readonly mesh: Mesh
+  readonly datagrams: Datagrams
+  readonly members: Membership
+  readonly nameOf: (peerId: string) => string
+  readonly loaded: Keyring
+  readonly listeners: Listeners<MemberListener>
+}
+
+/** @throws MeshError ERR_DATA_DIR_UNUSABLE */
+export async function openAdmission(
+  { options, dataDir: folderPath, clock, random, log }: NodeContext,
+  closers: Closers,
+  { mesh, datagrams, members, nameOf, loaded, listeners }: AdmissionNeeds,
+): Promise<Admission> {
+  const others = () =>
+    members
+      .members()
+      .filter(({ state }) => state !== 'left')
+      .map(({ signed: { record }, state }) => ({
+        peerId: record.peerId,
+        name: nameOf(record.peerId),
+        isUp: state !== 'failed',
+      }))
+  const shared = { folderPath, mesh, datagrams, log }
+  const permissions = new PeerPermissions({
+    rules: options.peers,
+    nameOf,
+    selfName: () => nameOf(mesh.peerId),
+  })
+  const access = await PeerAccess.open({
+    ...shared,
+    permissions,
+    self: mesh.peerId,
+    options: { allow: options.allowPeers, deny: options.denyPeers },
+    nameOf,
+    members: others,
+    onDenied: (peerId) => {
+      listeners.tell((listener) => listener.handleUnreachable?.(peerId))
+    },
+  })
+  const keyring = new KeyringService({
+    ...shared,
+    keyring: loaded,
+    self: { peerId: mesh.peerId },
+    clock,
+    random,
+    members: () => others().filter(({ peerId }) => access.isAllowed(peerId)),
+    mayChange: (peerId) => permissions.allows('keys', [peerId]),
+  })
+  return { access, permissions, keyring: closers.keep('keyring', keyring) }
+}

@@ -1,0 +1,76 @@
+/** Options for what peers may do at this node. */
+import type { Allowed } from '../../../base/core/allowed.ts'
+import type { MessageRules } from './core/peer-rules.ts'
+import type { Form } from '../../../base/options/forms.ts'
+import { readPeerId } from '../../../base/options/values.ts'
+
+/** PeerIds with commas between them, or a list of them. */
+const allowedPeers: Form<Allowed> = {
+  placeholder: 'peers',
+  allowed: 'all, none, or the PeerIds of up to 512 nodes with commas between them',
+  read: (value) => {
+    if (value === 'all' || value === 'none') return value
+    const items: unknown = typeof value === 'string' ? value.split(',') : value
+    if (!Array.isArray(items) || items.length === 0 || items.length > 512) return null
+    const peerIds = items.map(readPeerId)
+    return peerIds.every((item) => item !== null) ? [...new Set(peerIds)] : null
+  },
+}
+
+const TYPE_RULES_MAX = 64
+/** A type of messages, a prefix followed by `*`, or `*`. */
+const typePattern = /^(?:[A-Za-z0-9][\w.:/-]{0,127}\*?|\*)$/
+
+/** Peers for all types of messages, or a mapping of types to peers. */
+const messageRules: Form<MessageRules> = {
+  placeholder: 'rules',
+  allowed: `${allowedPeers.allowed}; or these by type, such as "jobs.*=none;news=all"`,
+  read: (value, folder) => {
+    const isText = typeof value === 'string' && value.includes('=')
+    const isMapping = typeof value === 'object' && value !== null && !Array.isArray(value)
+    if (!isText && !isMapping) return allowedPeers.read(value, folder)
+    const given: ReadonlyArray<readonly [string, unknown]> = isText
+      ? value.split(';').map((rule) => [rule.slice(0, rule.indexOf('=')), afterEquals(rule)])
+      : Object.entries(value)
+    const rules = given.map(([type, peers]) => [type, allowedPeers.read(peers, folder)] as const)
+    const isValid =
+      rules.length > 0 &&
+      rules.length <= TYPE_RULES_MAX &&
+      rules.every(([type, allowed]) => typePattern.test(type) && allowed !== null)
+    return isValid ? (Object.fromEntries(rules) as Readonly<Record<string, Allowed>>) : null
+  },
+}
+
+function afterEquals(rule: string): string {
+  return rule.slice(rule.indexOf('=') + 1)
+}
+
+export const PEER_OPTION_SPECS = {
+  'peers.queries': {
+    form: allowedPeers,
+    default: 'all',
+    help: 'Which nodes may run queries here. Set none on a node that must not share its databases, or the PeerIds of those that may.',
+  },
+  'peers.writes': {
+    form: allowedPeers,
+    default: 'all',
+    help: 'Which nodes may send writes here. Set the PeerIds of the nodes whose clients may write; all others only read.',
+  },
+  'peers.keys': {
+    form: allowedPeers,
+    default: 'all',
+    help: 'Which nodes may change the cluster keys and users of this one. Set none to change them by hand, or the PeerId of the node where you rotate them.',
+  },
+  'peers.settings': {
+    form: allowedPeers,
+    default: 'all',
+    help: 'Which nodes may restart this one, remove members from the mesh for it, and change settings of the whole mesh that it takes. Set the PeerIds of the nodes where operators work.',
+  },
+  'peers.messages': {
+    form: messageRules,
+    default: 'all',
+    help: 'Which nodes may send messages to programs here, for all types or by type. Set it where a program acts on messages that only some nodes should send.',
+  },
+} as const
+
+export const PEER_OPTION_KEYS: readonly string[] = Object.keys(PEER_OPTION_SPECS)

@@ -1,0 +1,170 @@
+/**
+ * Which peers this node accepts besides the check of their cluster keys: none on the deny list
+ * and, unless the allow list is empty, only those on the allow list. The lists come from the
+ * options and from commands, whose part is kept in the data folder. A change takes effect at once
+ * on connections, dials, datagrams and gossip, for this node only.
+ */
+import { loadPeerLists, type PeerLists, peersMax, savePeerLists } from './peer-lists-file.ts'
+import type { Mesh } from '../../transport/libp2p/mesh.ts'
+import type { Member } from '../core/types.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { Datagrams } from '../../transport/datagrams.ts'
+import type { Log } from '../../../base/log.ts'
+import type { ControlRequest, PeersView } from '../../../node/control/control.ts'
+import type { PeerPermissions } from './peer-permissions.ts'
+
+interface PeerAccessParts {
+  readonly folderPath: string
+  readonly self: string
+  /** Lists from the options, which no command changes. */
+  readonly options: PeerLists
+  readonly mesh: Pick<Mesh, 'setAllowed'>
+  readonly datagrams: Pick<Datagrams, 'setAllowed'>
+  readonly permissions: Pick<PeerPermissions, 'view'>
+  readonly nameOf: (peerId: string) => string
+  /** Members other than this node that have not left. */
+  readonly members: () => ReadonlyArray<{ readonly peerId: string; readonly isUp: boolean }>
+  /** Called for a member that was allowed until now and may have queries under way. */
+  readonly onDenied: (peerId: string) => void
+  readonly log: Log
+}
+
+/** `force` begins an allow list even if that cuts members off. */
+type PeerAccessChange = Omit<Extract<ControlRequest, { method: 'peers-change' }>, 'method'>
+
+export class PeerAccess {
+  readonly #parts: PeerAccessParts
+  #lists: PeerLists
+  #changing: Promise<void> = Promise.resolve()
+
+  /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
+  static async open(parts: PeerAccessParts): Promise<PeerAccess> {
+    const access = new PeerAccess(parts, await loadPeerLists(parts.folderPath))
+    access.#apply()
+    return access
+  }
+
+  private constructor(parts: PeerAccessParts, lists: PeerLists) {
+    this.#parts = parts
+    this.#lists = lists
+  }
+
+  readonly isAllowed = (peerId: string): boolean => this.#isAllowedBy(this.#lists, peerId)
+
+  list(): PeersView {
+    const { options, nameOf, members, permissions } = this.#parts
+    const entries = (['allow', 'deny'] as const).flatMap((list) =>
+      [...new Set([...options[list], ...this.#lists[list]])].map((peerId) => ({
+        list,
+        peerId,
+        name: nameOf(peerId),
+        source: options[list].includes(peerId) ? ('option' as const) : ('command' as const),
+      })),
+    )
+    const refused = members()
+      .filter(({ peerId }) => !this.isAllowed(peerId))
+      .map(({ peerId }) => ({ peerId, name: nameOf(peerId) }))
+    return {
+      entries,
+      isExclusive: entries.some(({ list }) => list === 'allow'),
+      refused,
+      permissions: permissions.view(),
+    }
+  }
+
+  /** @throws MeshError ERR_OPTION_INVALID, ERR_DATA_DIR_UNUSABLE */
+  async change(change: PeerAccessChange): Promise<PeersView> {
+    const turn = this.#changing.then(() => this.#change(change))
+    this.#changing = turn.catch(() => undefined)
+    await turn
+    return this.list()
+  }
+
+  async #change(change: PeerAccessChange): Promise<void> {
+    const { folderPath, members, onDenied, nameOf, log } = this.#parts
+    const next = this.#next(change)
+    await savePeerLists(folderPath, next)
+    const before = members().filter(({ peerId }) => this.isAllowed(peerId))
+    this.#lists = next
+    this.#apply()
+    for (const { peerId } of before) if (!this.isAllowed(peerId)) onDenied(peerId)
+    const { list, peerIds, remove } = change
+    log.info(
+      { ...change },
+      `${remove ? 'removed from' : 'added to'} the ${list} list: ${peerIds.map(nameOf).join(', ')}`,
+    )
+  }
+
+  #next({ list, peerIds, remove, force }: PeerAccessChange): PeerLists {
+    const { options, self } = this.#parts
+    if (list === 'deny' && !remove && peerIds.includes(self))
+      throw new MeshError('ERR_OPTION_INVALID', 'a node cannot deny itself')
+    const fixed = remove ? peerIds.find((peerId) => options[list].includes(peerId)) : undefined
+    if (fixed !== undefined)
+      throw new MeshError('ERR_OPTION_INVALID', `an option puts ${fixed} on the ${list} list`, {
+        nextStep: `Take it out of --${list}-peer and restart the node.`,
+      })
+    const held = this.#lists[list]
+    const changed = remove
+      ? held.filter((peerId) => !peerIds.includes(peerId))
+      : [...new Set([...held, ...peerIds])]
+    if (changed.length > peersMax)
+      throw new MeshError('ERR_OPTION_INVALID', `a list holds at most ${peersMax} peers`)
+    const next = { ...this.#lists, [list]: changed }
+    if (list === 'allow' && !force) this.#checkNobodyCutOff(next)
+    return next
+  }
+
+  #checkNobodyCutOff(next: PeerLists): void {
+    const { members, nameOf } = this.#parts
+    const cutOff = members()
+      .filter(
+        ({ peerId, isUp }) => isUp && this.isAllowed(peerId) && !this.#isAllowedBy(next, peerId),
+      )
+      .map(({ peerId }) => nameOf(peerId))
+      .join(', ')
+    if (cutOff !== '')
+      throw new MeshError('ERR_OPTION_INVALID', `this allow list would cut off ${cutOff}`, {
+        nextStep: 'Name them too, or pass --force.',
+        details: { members: cutOff },
+      })
+  }
+
+  #isAllowedBy(lists: PeerLists, peerId: string): boolean {
+    const { options } = this.#parts
+    const isOn = (list: 'allow' | 'deny'): boolean =>
+      options[list].includes(peerId) || lists[list].includes(peerId)
+    return !isOn('deny') && (options.allow.length + lists.allow.length === 0 || isOn('allow'))
+  }
+
+  #apply(): void {
+    this.#parts.mesh.setAllowed(this.isAllowed)
+    this.#parts.datagrams.setAllowed(this.isAllowed)
+  }
+}
+
+export interface AllowedMember {
+  readonly peerId: string
+  readonly name: string
+  readonly isUp: boolean
+}
+
+/** Returns the members that have not left and that this node talks to. */
+export function allowedMembers({
+  members,
+  access,
+  nameOf,
+}: {
+  readonly members: { members(): readonly Member[] }
+  readonly access: Pick<PeerAccess, 'isAllowed'>
+  readonly nameOf: (peerId: string) => string
+}): AllowedMember[] {
+  return members
+    .members()
+    .filter(({ state, signed }) => state !== 'left' && access.isAllowed(signed.record.peerId))
+    .map(({ signed: { record }, state }) => ({
+      peerId: record.peerId,
+      name: nameOf(record.peerId),
+      isUp: state !== 'failed',
+    }))
+}

@@ -1,0 +1,82 @@
+/**
+ * What direct pings say about a member, whoever sends them: probes, watches, or relays for others.
+ * Each outcome feeds the round-trip estimate, this node's own loss ratio and the path book.
+ *
+ * The ack timeout is max(floor, 3 · (smoothed + 4 · deviation)), at most `ackTimeoutMs`, and
+ * exactly that while nothing is known. Smoothing follows RFC 6298 §2.3, with gains of 1/8 and 1/4;
+ * the factor 3 and the use for probes are extensions.
+ */
+import type { Coordinate } from '../../../latency/core/coordinate.ts'
+import { isActive, type MemberEntry } from '../members/member-table.ts'
+import type { MembershipOptions } from '../options.ts'
+import type { SharedState } from '../shared-state.ts'
+import { DirectLoss } from './direct-loss.ts'
+import { PathBook, type PathChange, tellPathChange } from './paths.ts'
+
+/** Periods for which a ping counts in this node's own loss. */
+const LOSS_WINDOW_PERIODS = 10
+
+export function ackTimeoutMs(
+  options: Pick<MembershipOptions, 'ackTimeoutMs' | 'ackTimeoutFloorMs'>,
+  rtt: MemberEntry['rtt'],
+): number {
+  if (rtt === null) return options.ackTimeoutMs
+  return Math.min(
+    options.ackTimeoutMs,
+    Math.max(options.ackTimeoutFloorMs, 3 * (rtt.smoothedMs + 4 * rtt.deviationMs)),
+  )
+}
+
+export class DirectPings {
+  readonly loss: DirectLoss
+  readonly paths = new PathBook()
+  readonly #shared: SharedState
+  #sequence: number
+
+  constructor(shared: SharedState) {
+    this.#shared = shared
+    this.loss = new DirectLoss({ windowMs: LOSS_WINDOW_PERIODS * shared.options.probeIntervalMs })
+    // A random start, so that an ack for an earlier run of this node matches no ping.
+    this.#sequence = Math.floor(shared.random() * 2 ** 32)
+  }
+
+  /** Probes, watches and relays share 32-bit sequence numbers. */
+  nextSequence(): number {
+    this.#sequence = (this.#sequence + 1) % 2 ** 32
+    return this.#sequence
+  }
+
+  noteAnswered(
+    nowMs: number,
+    target: MemberEntry,
+    rttMs: number,
+    coordinate: Coordinate | null,
+  ): void {
+    const { peerId, rtt } = target
+    this.loss.note(nowMs, peerId, false)
+    this.tellPath(nowMs, target, this.paths.noteAck(nowMs, peerId))
+    target.rtt =
+      rtt === null
+        ? { smoothedMs: rttMs, deviationMs: rttMs / 2 }
+        : {
+            smoothedMs: rtt.smoothedMs + (rttMs - rtt.smoothedMs) / 8,
+            deviationMs: rtt.deviationMs + (Math.abs(rttMs - rtt.smoothedMs) - rtt.deviationMs) / 4,
+          }
+    this.#shared.emit({ kind: 'rtt', peerId, rttMs, coordinate })
+  }
+
+  noteLost(nowMs: number, target: MemberEntry): void {
+    const { peerId } = target
+    this.loss.note(nowMs, peerId, true)
+    const lossRatio = this.loss.ratio(nowMs, peerId)
+    this.tellPath(nowMs, target, this.paths.noteLost(nowMs, peerId, lossRatio))
+  }
+
+  /** Reports a path that broke or was restored, if the member is still up. */
+  tellPath(nowMs: number, target: MemberEntry, change: PathChange | null): void {
+    const told = change === null || !isActive(target) ? null : tellPathChange(change)
+    if (told === null) return
+    const { type, reason } = told
+    this.#shared.emitEvent(nowMs, type, target, { from: this.#shared.selfId, reason })
+  }
+}

@@ -1,0 +1,164 @@
+/**
+ * What this node says to others, and by which way.
+ *
+ * A packet carries, as far as it has room:
+ *   1. the probe or report that it is sent for;
+ *   2. this node's doubt about the reader, if it holds the reader for suspect, failed or removed,
+ *      so that a wrongly accused member can answer at first contact (Lifeguard's buddy system;
+ *      extension: beyond suspects);
+ *   3. this node's own record, if the packet's cause made it refute something;
+ *   4. queued news, least-sent first (dissemination.ts).
+ *
+ * Extension: news goes out on gossipsub at once as well. A verdict, a farewell or a newcomer that
+ * this node is the first to meet also goes to up to `MEMBERS_TOLD_AT_ONCE_MAX` members by datagram:
+ * in a small mesh that is everybody. There gossipsub only makes up for lost datagrams, so it
+ * follows with the next gossip tick, when members have dealt with the news.
+ */
+import type { Coordinate } from '../../../latency/core/coordinate.ts'
+import type { MemberEntry } from '../members/member-table.ts'
+import type { SharedState } from '../shared-state.ts'
+import type { LoadDigest, Probe, Report, Update } from '../types.ts'
+import {
+  BroadcastQueue,
+  COORDINATE_BYTES,
+  LOAD_BYTES,
+  PACKET_OVERHEAD_BYTES,
+  PING_REQUEST_BYTES,
+  PROBE_BYTES,
+  REPORT_BYTES,
+  retransmitLimit,
+  updateBytes,
+  updateSubject,
+} from './dissemination.ts'
+
+/** Members that hear a verdict, a farewell or a newcomer by datagram at once. */
+export const MEMBERS_TOLD_AT_ONCE_MAX = 32
+
+export class Outbox {
+  readonly queue = new BroadcastQueue()
+  load: LoadDigest | null = null
+  coordinate: Coordinate | null = null
+  readonly #shared: SharedState
+  readonly #roomBytes: number
+  /** The latest news by subject that the next gossip tick publishes. */
+  readonly #followUps = new Map<string, Update>()
+
+  /** `packetBudgetBytes`: what one datagram carries beside header and seal. */
+  constructor(shared: SharedState, packetBudgetBytes: number) {
+    this.#shared = shared
+    this.#roomBytes = packetBudgetBytes - PACKET_OVERHEAD_BYTES
+  }
+
+  /** True if the mesh is so small that urgent news goes to all members by datagram. */
+  get tellsAllAtOnce(): boolean {
+    const { features, table } = this.#shared
+    return features.observers && table.active.size <= MEMBERS_TOLD_AT_ONCE_MAX
+  }
+
+  /** True if a gossip tick has something to send. */
+  get hasNews(): boolean {
+    return this.queue.size > 0 || this.#followUps.size > 0
+  }
+
+  /** Queues news for the packets to come. */
+  enqueue(update: Update): void {
+    const room = this.#roomBytes - PING_REQUEST_BYTES - LOAD_BYTES - COORDINATE_BYTES
+    if (updateBytes(update) > room) this.#shared.counters.updatesOversized++
+    else this.queue.push(update)
+  }
+
+  /** Publishes news over gossipsub. */
+  announce(update: Update): void {
+    this.#shared.emit({ kind: 'announce', updates: [update] })
+  }
+
+  /**
+   * Publishes news over gossipsub that is not urgent, because datagrams carry it, too. In a small
+   * mesh it waits for the next gossip tick, and later news of the same member replaces it.
+   */
+  announceSoon(update: Update): void {
+    if (this.tellsAllAtOnce && this.#shared.table.active.size > 0)
+      this.#followUps.set(updateSubject(update), update)
+    else this.announce(update)
+  }
+
+  /** Publishes news over gossipsub and, at once, by datagrams of its own. */
+  announceUrgently(update: Update): void {
+    const { features, table, random, counters } = this.#shared
+    if (!features.observers || updateBytes(update) > this.#roomBytes) return this.announce(update)
+    this.announceSoon(update)
+    const readers = table.active.sample(random, MEMBERS_TOLD_AT_ONCE_MAX)
+    counters.updatesSent += readers.length
+    const packet = { probe: null, updates: [update], load: null, reports: [], coordinate: null }
+    for (const { peerId } of readers) this.#shared.emit({ kind: 'send', to: peerId, packet })
+  }
+
+  /** Publishes the news that waits for a gossip tick. */
+  announceFollowUps(): void {
+    for (const update of this.#followUps.values()) this.announce(update)
+    this.#followUps.clear()
+  }
+
+  send(to: string, probe: Probe | null, reports: readonly Report[] = []): void {
+    const { options, table, counters } = this.#shared
+    const limit = retransmitLimit(options.retransmitMultiplier, table.active.size + 1)
+    const { load } = this
+    const coordinate = probe?.kind === 'ack' ? this.coordinate : null
+    let room = this.#roomBytes - reports.length * REPORT_BYTES
+    if (probe !== null) room -= probe.kind === 'ping-request' ? PING_REQUEST_BYTES : PROBE_BYTES
+    if (load !== null) room -= LOAD_BYTES
+    if (coordinate !== null) room -= COORDINATE_BYTES
+    const updates: Update[] = []
+    for (const update of this.urgentFor(table.get(to))) {
+      const bytes = updateBytes(update)
+      if (bytes > room) continue
+      room -= bytes
+      updates.push(update)
+    }
+    if (this.queue.size > 0) {
+      const urgentSubjects = updates.map(updateSubject)
+      for (const update of this.queue.take(room, limit, urgentSubjects)) updates.push(update)
+      for (const subject of urgentSubjects) this.queue.markSent(subject, limit)
+    }
+    counters.updatesSent += updates.length
+    this.#shared.emit({
+      kind: 'send',
+      to,
+      packet: { probe, updates, load, reports, coordinate },
+    })
+  }
+
+  /** Updates that a member must hear before anything else; see 2 and 3 above. */
+  urgentFor(entry: MemberEntry | undefined): Update[] {
+    const { phase, features, selfId, self, isSelfFresh } = this.#shared
+    const urgent: Update[] = []
+    if (phase === 'left') return urgent
+    if (entry !== undefined) {
+      const { peerId, incarnation, state, suspicion } = entry
+      if (state === 'suspect' && features.buddy)
+        urgent.push({
+          kind: 'suspect',
+          peerId,
+          incarnation,
+          from: suspicion?.accusers[0] ?? selfId,
+          evidence: suspicion?.evidence ?? 'probe',
+        })
+      else if (state === 'failed' && entry.probationUntilMs === null)
+        urgent.push({
+          kind: 'failed',
+          peerId,
+          incarnation,
+          from: selfId,
+          evidence: 'probe',
+          suspectedBy: entry.accusers[0] ?? selfId,
+          confirmedBy: [],
+          probeMs: 0,
+          suspicionMs: 0,
+        })
+      else if (state === 'left' && entry.removedBy !== null)
+        urgent.push({ kind: 'removed', peerId, incarnation, from: entry.removedBy })
+    }
+    if (isSelfFresh) urgent.push({ kind: 'record', signed: self })
+    return urgent
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * What the log, `rdb monitor` and `rdb members --watch` say after a member's name: "joined the
+ * mesh", "refuted the suspicion". src/monitoring/events/event-text.ts adds who suspected it, and when.
+ */
+import { labelTexts } from '../labels.ts'
+import type { Evidence, FailedUpdate, MemberRecord } from '../types.ts'
+
+export const EVIDENCE_REASONS: Readonly<Record<Evidence, string>> = {
+  probe: 'it does not answer',
+  closed: 'its connection closed, and it does not answer',
+  refused: 'its port refuses connections',
+  silent: 'its host does not answer',
+  lossy: 'it loses far more packets than others do',
+  table: 'another member reports it as suspect or failed',
+  operator: 'was removed by an operator',
+}
+
+/** Reasons of events that need no evidence. `changes` is what `describeChanges` found. */
+export const REASONS = {
+  joined: 'joined the mesh',
+  left: 'left the mesh',
+  readmitted: 'was well throughout its probation after a failure',
+  settled: 'has not failed again for long enough',
+  updated: (changes: string): string =>
+    changes === '' ? 'raised its incarnation, nothing else changed' : changes,
+  refuted: (changes: string): string =>
+    withChanges('refuted the suspicion with a higher incarnation', changes),
+  returned: (state: 'left' | 'failed', changes: string): string =>
+    withChanges(
+      `came back after it ${state === 'left' ? 'had left' : 'was declared failed'}`,
+      changes,
+    ),
+  flapping: (penalty: number): string =>
+    `fails and returns repeatedly (penalty ${penalty.toFixed(1)})`,
+  returning: (awayMs: number, waitMs: number): string =>
+    `answers again after ${seconds(awayMs)}; taken back once it has been well for ${seconds(waitMs)}`,
+} as const
+
+function withChanges(reason: string, changes: string): string {
+  return changes === '' ? reason : `${reason}; ${changes}`
+}
+
+/** "no ack within 500 ms, nor through 2 helpers (1 of them got no answer either)". */
+export function unreachableReason({
+  evidence,
+  ackTimeoutMs,
+  helpers,
+  nacks,
+}: {
+  readonly evidence: Evidence | null
+  readonly ackTimeoutMs: number
+  readonly helpers: number
+  readonly nacks: number
+}): string {
+  const through =
+    helpers === 0
+      ? 'and there was no helper to ask'
+      : `nor through ${helpers} ${helpers === 1 ? 'helper' : 'helpers'} (${nacks} of them got no answer either)`
+  const waited = `no ack within ${Math.round(ackTimeoutMs)} ms, ${through}`
+  if (evidence === null || evidence === 'probe') return waited
+  const found =
+    evidence === 'closed' ? 'its connection closed without a goodbye' : EVIDENCE_REASONS[evidence]
+  return `${found}; ${waited}`
+}
+
+export function failureReason({
+  evidence,
+  suspicionMs,
+}: Pick<FailedUpdate, 'evidence' | 'suspicionMs'>): string {
+  return evidence === 'probe'
+    ? `it did not answer or refute the suspicion within ${seconds(suspicionMs)}`
+    : EVIDENCE_REASONS[evidence]
+}
+
+function seconds(ms: number): string {
+  return `${(ms / 1000).toFixed(1)} s`
+}
+
+/** Values are cut here: records come from peers, and reasons go to logs and terminals. */
+const VALUE_CHARACTERS_MAX = 80
+
+function quote(value: string): string {
+  const printable = value.replace(/[^\x20-\x7e\u00a0-\u024f]/g, '?')
+  return printable.length > VALUE_CHARACTERS_MAX
+    ? `${printable.slice(0, VALUE_CHARACTERS_MAX)}…`
+    : printable
+}
+
+const RECORD_ASPECTS: Readonly<Record<string, (record: MemberRecord) => string>> = {
+  name: ({ name }) => name,
+  TCP: ({ tcpMultiaddrs }) => tcpMultiaddrs.join(', '),
+  UDP: ({ udpHost, udpPort }) => `${udpHost}:${udpPort}`,
+  databases: ({ databases }) =>
+    databases.map(({ name, role, engine }) => `${name} (${role}, ${engine})`).join(', ') || 'none',
+  datacenter: ({ datacenter }) => datacenter,
+  rack: ({ rack }) => rack,
+  capacity: ({ capacity }) => String(capacity),
+  labels: ({ labels }) => labelTexts(labels).join(', ') || 'none',
+  software: ({ softwareVersion }) => softwareVersion,
+  'wire version': ({ wireVersion }) => String(wireVersion),
+}
+
+/** "restarted; name old → new", or "" when only the incarnation rose. */
+export function describeChanges(before: MemberRecord, after: MemberRecord): string {
+  const changes = Object.entries(RECORD_ASPECTS).flatMap(([aspect, valueOf]) => {
+    const [was, is] = [valueOf(before), valueOf(after)]
+    return was === is ? [] : [`${aspect} ${quote(was)} → ${quote(is)}`]
+  })
+  if (after.datagramEpoch !== before.datagramEpoch) changes.unshift('restarted')
+  return changes.join('; ')
+}

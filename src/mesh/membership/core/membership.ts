@@ -1,0 +1,350 @@
+/**
+ * Which nodes are in the mesh, and which of them still answer. SWIM (Das, Gupta, Motivala, DSN
+ * 2002): in each period every node probes one other, so the load of a node and the time to first
+ * detection do not grow with the mesh, and news travels on the probes themselves. A member that
+ * does not answer is first suspected, and may refute that with a higher incarnation, before it is
+ * declared failed.
+ *
+ * This is a pure machine: its driver tells it the time, gives it randomness and receives effects.
+ * The driver
+ *   1. performs the effects of a call in order, before the next call;
+ *   2. calls `handleTimeout` when `nextDeadlineMs` has come;
+ *   3. verifies the signatures of records and leaves, and authenticates the sender of packets;
+ *   4. drops the machine after `stop`.
+ *
+ *   created ─start─▶ joining ─becomeAlive─▶ alive ─leave─▶ left ─stop─▶ stopped
+ *
+ * While joining, the node learns and answers but accuses nobody. After `leave` it answers pings and
+ * spreads its farewell, nothing else.
+ *
+ * `detection/` finds out who answers, `members/` decides what to believe and keeps the table, and
+ * `gossip/` spreads news and repairs tables.
+ */
+import type { Coordinate } from '../../latency/core/coordinate.ts'
+import type { MembershipCounters } from './counters.ts'
+import type { ConnectResult } from './detection/watch.ts'
+import type { SyncAnswer, SyncRequest } from './gossip/sync-messages.ts'
+import { Inbox } from './inbox.ts'
+import { isActive } from './members/member-table.ts'
+import type { Digest } from './members/table-digest.ts'
+import { type MembershipInit, Parts } from './parts.ts'
+import type { SharedState } from './shared-state.ts'
+import { Timeouts } from './timeouts.ts'
+import type {
+  LoadDigest,
+  Member,
+  MemberRecord,
+  MemberState,
+  MembershipEffect,
+  Packet,
+  Path,
+  SignedRecord,
+  SyncEntry,
+  Update,
+} from './types.ts'
+
+export type RecordPatch = Partial<Omit<MemberRecord, 'peerId' | 'incarnation'>>
+
+export class Membership {
+  readonly #parts: Parts
+  readonly #shared: SharedState
+  readonly #inbox: Inbox
+  readonly #timeouts: Timeouts
+
+  constructor(init: MembershipInit) {
+    this.#parts = new Parts(init)
+    this.#shared = this.#parts.shared
+    this.#inbox = new Inbox(this.#parts)
+    this.#timeouts = new Timeouts(this.#parts, init.wallOffsetMs ?? 0)
+  }
+
+  // --- getters
+
+  get self(): SignedRecord {
+    return this.#shared.self
+  }
+
+  get selfState(): MemberState {
+    const { phase } = this.#shared
+    if (phase === 'alive') return 'alive'
+    return phase === 'created' || phase === 'joining' ? 'joining' : 'left'
+  }
+
+  /** The known members without this node, the failed and the left included. O(N). */
+  members(): Member[] {
+    const { table } = this.#shared
+    return Array.from(table.entries(), (entry) => table.view(entry))
+  }
+
+  member(peerId: string): Member | undefined {
+    const entry = this.#shared.table.get(peerId)
+    return entry === undefined ? undefined : this.#shared.table.view(entry)
+  }
+
+  /** The state alone, without building the member's view. */
+  stateOf(peerId: string): MemberState | undefined {
+    return this.#shared.table.get(peerId)?.state
+  }
+
+  get memberCount(): number {
+    return this.#shared.table.size
+  }
+
+  /** Number of other members in this state. */
+  countOf(state: Exclude<MemberState, 'joining'>): number {
+    return this.#shared.table.count(state)
+  }
+
+  get aliveCount(): number {
+    return this.countOf('alive')
+  }
+
+  /** How each member is reached from here. */
+  paths(): Path[] {
+    return this.#parts.pings.paths.paths()
+  }
+
+  /** Digest of what syncs offer, this node included. */
+  get tableDigest(): Digest {
+    return this.#parts.pushPull.digest
+  }
+
+  /** The first request of a push-pull exchange; `salt` is 32 random bits, new for each one. */
+  syncRequest(nowMs: number, salt: number): SyncRequest {
+    return this.#parts.pushPull.request(nowMs, salt)
+  }
+
+  /** Answers a request after `handleSync` took in its entries, even if there were none. */
+  syncAnswer(nowMs: number, from: string, request: SyncRequest): SyncAnswer {
+    return this.#parts.pushPull.answer(nowMs, from, request)
+  }
+
+  /** The next request, after `handleSync` took in the answer's entries; null ends the exchange. */
+  syncNext(nowMs: number, request: SyncRequest, answer: SyncAnswer): SyncRequest | null {
+    return this.#parts.pushPull.next(nowMs, request, answer)
+  }
+
+  /** True when the farewell was sent as often as any update, or nobody is there to hear it. */
+  get isLeaveTransmitted(): boolean {
+    const { farewell, table, selfId } = this.#shared
+    return farewell !== null && (table.active.size === 0 || !this.#parts.outbox.queue.has(selfId))
+  }
+
+  /** Updates still waiting to be spread. */
+  get queuedUpdates(): number {
+    return this.#parts.outbox.queue.size
+  }
+
+  /** Lifeguard's score, from 0 (healthy) to `localHealthMax`. */
+  get localHealth(): number {
+    return this.#shared.health.score
+  }
+
+  /** True when this node is cut off: it pinged several members and has heard nobody for a while. */
+  isIsolated(nowMs: number): boolean {
+    return this.#shared.isIsolated(nowMs)
+  }
+
+  get counters(): MembershipCounters {
+    return { ...this.#shared.counters }
+  }
+
+  nextDeadlineMs(): number | null {
+    return this.#shared.deadlines.nextMs()
+  }
+
+  // --- commands
+
+  /** From now on the node answers and learns; it does not probe yet. */
+  start(nowMs: number): MembershipEffect[] {
+    const { phase } = this.#shared
+    if (phase !== 'created') throw new Error(`Membership.start in phase ${phase}`)
+    this.#shared.phase = 'joining'
+    return this.#finish(nowMs)
+  }
+
+  /** Announces this node and begins to probe: after the first sync, or alone if no seed answers. */
+  becomeAlive(nowMs: number): MembershipEffect[] {
+    const { phase } = this.#shared
+    if (phase === 'created') throw new Error('Membership.becomeAlive before start')
+    if (phase !== 'joining') return []
+    this.#shared.phase = 'alive'
+    this.#shared.noteHeard(nowMs)
+    this.#parts.own.publish()
+    this.#timeouts.start(nowMs)
+    return this.#finish(nowMs)
+  }
+
+  /** Publishes changes to this node's record under a higher incarnation. */
+  updateSelf(nowMs: number, patch: RecordPatch): MembershipEffect[] {
+    if (this.selfState === 'left') return []
+    this.#parts.own.change(patch)
+    return this.#finish(nowMs)
+  }
+
+  /**
+   * Says farewell. Keep driving the machine until `isLeaveTransmitted`, or for a time of your
+   * choice, then call `stop`.
+   */
+  leave(nowMs: number): MembershipEffect[] {
+    if (this.selfState === 'left') return []
+    this.#quieten('left')
+    this.#parts.own.sayFarewell()
+    return this.#finish(nowMs)
+  }
+
+  /** Ends the machine: no effects and no deadlines follow. */
+  stop(_nowMs: number): MembershipEffect[] {
+    this.#quieten('stopped')
+    return []
+  }
+
+  /** Call it at each interval of push-pull exchanges. Returns false if this one is skipped. */
+  takeSyncTurn(nowMs: number): boolean {
+    return this.#parts.pushPull.takeTurn(nowMs)
+  }
+
+  /** Sets the load that the next packets report. */
+  setLoad(load: LoadDigest): MembershipEffect[] {
+    this.#parts.outbox.load = load
+    return []
+  }
+
+  /** Sets the network coordinate that the next acks report. */
+  setCoordinate(coordinate: Coordinate): MembershipEffect[] {
+    this.#parts.outbox.coordinate = coordinate
+    return []
+  }
+
+  /** Reports how late the event loop runs, about once a second; part of the local health. */
+  setLoopDelay(delayMs: number): MembershipEffect[] {
+    this.#shared.health.setLoopDelay(delayMs)
+    return []
+  }
+
+  /**
+   * Removes a member that an operator does not expect back; a living one refutes it. Does nothing
+   * for a member that is unknown or has left.
+   */
+  removeMember(nowMs: number, peerId: string): MembershipEffect[] {
+    const { table, selfId, isJudging } = this.#shared
+    const entry = table.get(peerId)
+    if (!isJudging || entry === undefined || entry.state === 'left') return []
+    const { incarnation } = entry
+    this.#parts.beliefs.remove(nowMs, entry, selfId)
+    this.#parts.outbox.announceUrgently({ kind: 'removed', peerId, incarnation, from: selfId })
+    return this.#finish(nowMs)
+  }
+
+  // --- inputs
+
+  /** A datagram from an authenticated sender. */
+  handlePacket(nowMs: number, from: string, packet: Packet): MembershipEffect[] {
+    if (!this.#isListening()) return []
+    this.#inbox.handlePacket(nowMs, from, packet)
+    return this.#finish(nowMs)
+  }
+
+  /** Updates that arrived over gossipsub. */
+  handleUpdates(
+    nowMs: number,
+    { from, updates }: { readonly from: string; readonly updates: readonly Update[] },
+  ): MembershipEffect[] {
+    if (!this.#isListening()) return []
+    this.#inbox.handleUpdates(nowMs, from, updates)
+    return this.#finish(nowMs)
+  }
+
+  /**
+   * The entries of a push-pull message, even if there are none: the message also shows that its
+   * sender is alive.
+   */
+  handleSync(
+    nowMs: number,
+    { from, entries }: { readonly from: string; readonly entries: readonly SyncEntry[] },
+  ): MembershipEffect[] {
+    if (!this.#isListening()) return []
+    this.#inbox.handleSync(nowMs, from, entries)
+    return this.#finish(nowMs)
+  }
+
+  /**
+   * A member may be gone: its connection closed without a goodbye, or it refused a dial. Its
+   * observers look at it now, all other members only if it is still held for alive a little later.
+   */
+  handleEvidence(
+    nowMs: number,
+    peerId: string,
+    evidence: 'closed' | 'refused',
+  ): MembershipEffect[] {
+    const { prober, watches } = this.#parts
+    const { table, features, isJudging } = this.#shared
+    const entry = table.get(peerId)
+    if (!isJudging || !features.evidence || entry === undefined || !isActive(entry)) return []
+    if (!features.observers) prober.startOnEvidence(nowMs, entry, evidence)
+    else if (!watches.startAnew(nowMs, entry, evidence)) prober.startLater(nowMs, entry, evidence)
+    return this.#finish(nowMs)
+  }
+
+  /** The outcome of a `stream-ping` effect. */
+  handleStreamPing(
+    nowMs: number,
+    input: { readonly peerId: string; readonly sequence: number; readonly answered: boolean },
+  ): MembershipEffect[] {
+    if (!this.#shared.isJudging) return []
+    if (input.answered) {
+      this.#shared.noteHeard(nowMs)
+      this.#parts.prober.handleStreamAck(nowMs, input.peerId, input.sequence)
+      this.#parts.watches.handleStreamAck(nowMs, input.peerId)
+    }
+    return this.#finish(nowMs)
+  }
+
+  /** The outcome of a `connect` effect: accepted, refused by the host, or no answer in time. */
+  handleConnect(
+    nowMs: number,
+    input: { readonly peerId: string; readonly result: ConnectResult },
+  ): MembershipEffect[] {
+    if (!this.#shared.isJudging) return []
+    this.#parts.watches.handleConnect(nowMs, input.peerId, input.result)
+    return this.#finish(nowMs)
+  }
+
+  /**
+   * The partition monitor's state: members that fail during a partition were cut off, and return
+   * without probation.
+   */
+  handlePartition(nowMs: number, isOpen: boolean): MembershipEffect[] {
+    this.#parts.lifecycle.setPartition(nowMs, isOpen)
+    return this.#finish(nowMs)
+  }
+
+  // --- time
+
+  handleTimeout(nowMs: number): MembershipEffect[] {
+    const nextMs = this.nextDeadlineMs()
+    if (nextMs === null || nextMs > nowMs) return []
+    this.#timeouts.handleDue(nowMs)
+    return this.#finish(nowMs)
+  }
+
+  #isListening(): boolean {
+    return this.#shared.phase !== 'created' && this.#shared.phase !== 'stopped'
+  }
+
+  /** Ends everything under way, and drops the queue: the other members carry the news on. */
+  #quieten(phase: 'left' | 'stopped'): void {
+    const { prober, relays, watches, outbox } = this.#parts
+    this.#shared.phase = phase
+    prober.clear()
+    relays.clear()
+    watches.clear()
+    this.#shared.deadlines.clear()
+    outbox.queue.clear()
+  }
+
+  #finish(nowMs: number): MembershipEffect[] {
+    this.#timeouts.setGossip(nowMs)
+    return this.#shared.takeEffects()
+  }
+}

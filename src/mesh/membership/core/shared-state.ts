@@ -1,0 +1,148 @@
+/**
+ * The state that the parts of the membership machine share: the member table, the deadlines, this
+ * node's signed record, and the effects of the current call.
+ */
+import { Deadlines } from '../../../base/core/deadlines.ts'
+import type { Random } from '../../../base/core/random.ts'
+import { createCounters } from './counters.ts'
+import { Hearing, LocalHealth } from './detection/local-health.ts'
+import { ALL_FEATURES, type MembershipFeatures } from './features.ts'
+import { type MemberEntry, MemberTable } from './members/member-table.ts'
+import type { MembershipOptions } from './options.ts'
+import type {
+  MemberEvent,
+  MemberEventType,
+  MembershipEffect,
+  SignedLeave,
+  SignedRecord,
+} from './types.ts'
+
+/** See membership.ts for the transitions. */
+export type Phase = 'created' | 'joining' | 'alive' | 'left' | 'stopped'
+
+/** Names of deadlines. A colon precedes a ping's sequence number or a PeerId. */
+export type DeadlineName =
+  | 'period'
+  | 'gossip'
+  | 'reconnect'
+  | 'appeal'
+  | `probe:${number}`
+  | `relay:${number}`
+  | `watch:${string}`
+  | `evidence:${string}`
+  | `suspect:${string}`
+  | `probation:${string}`
+  | `settle:${string}`
+  | `forget:${string}`
+
+/** Ping periods for which a member counts as busy after an overload or a refuted suspicion. */
+const BUSY_PERIODS = 60
+
+const TOPOLOGY_CHANGES: ReadonlySet<MemberEventType> = new Set([
+  'member-joined',
+  'member-failed',
+  'member-left',
+  'member-returning',
+])
+
+export class SharedState {
+  readonly selfId: string
+  readonly options: MembershipOptions
+  readonly features: MembershipFeatures
+  readonly random: Random
+  readonly table = new MemberTable()
+  readonly deadlines = new Deadlines<DeadlineName>()
+  readonly counters = createCounters()
+  readonly health: LocalHealth
+  readonly hearing: Hearing
+  phase: Phase = 'created'
+  self: SignedRecord
+  /** This node's farewell, once it leaves. */
+  farewell: SignedLeave | null = null
+  /** The current call raised this node's incarnation, so its packets carry the new record first. */
+  isSelfFresh = false
+  /** Rises with each change that a sync would tell. */
+  version = 0
+  #effects: MembershipEffect[] = []
+
+  constructor(init: {
+    readonly options: MembershipOptions
+    readonly features?: Partial<MembershipFeatures>
+    readonly random: Random
+    readonly self: SignedRecord
+  }) {
+    this.options = init.options
+    this.features = { ...ALL_FEATURES, ...init.features }
+    this.random = init.random
+    this.self = init.self
+    this.selfId = init.self.record.peerId
+    this.health = new LocalHealth({
+      scoreMax: this.features.localHealth ? init.options.localHealthMax : 0,
+      delayStepMs: init.options.ackTimeoutFloorMs,
+    })
+    this.hearing = new Hearing(init.options)
+  }
+
+  /** False while joining and after leaving: then this node accuses nobody and passes nothing on. */
+  get isJudging(): boolean {
+    return this.phase === 'alive'
+  }
+
+  /** True when this node has heard nobody for a while, so it is this node that is cut off. */
+  isIsolated(nowMs: number): boolean {
+    return (
+      this.isJudging &&
+      this.table.active.size > 0 &&
+      this.hearing.isSilent(nowMs, this.counters.pingsSent)
+    )
+  }
+
+  /** A message from another member has arrived. */
+  noteHeard(nowMs: number): void {
+    this.hearing.note(nowMs, this.counters.pingsSent)
+  }
+
+  /**
+   * Marks a member as busy: it is overloaded, or answered so late that it had to refute a
+   * suspicion.
+   */
+  noteBusy(nowMs: number, entry: MemberEntry): void {
+    entry.busyUntilMs = nowMs + BUSY_PERIODS * this.options.probeIntervalMs
+  }
+
+  emit(effect: MembershipEffect): void {
+    this.#effects.push(effect)
+  }
+
+  emitEvent(
+    nowMs: number,
+    type: MemberEventType,
+    { signed: { record } }: MemberEntry,
+    facts: Pick<MemberEvent, 'from' | 'reason'> & Partial<MemberEvent>,
+  ): void {
+    if (TOPOLOGY_CHANGES.has(type)) this.counters.topologyChanges++
+    this.emit({
+      kind: 'event',
+      event: {
+        type,
+        atMs: nowMs,
+        record,
+        sinceProbeMs: null,
+        evidence: null,
+        suspectedBy: null,
+        confirmedBy: [],
+        probeMs: null,
+        suspicionMs: null,
+        ...facts,
+      },
+    })
+  }
+
+  /** Ends a call: hands its effects over. */
+  takeEffects(): MembershipEffect[] {
+    const effects = this.#effects
+    this.#effects = []
+    this.isSelfFresh = false
+    return effects
+  }
+}

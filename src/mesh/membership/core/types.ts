@@ -1,0 +1,315 @@
+/** The shapes that membership exchanges with its owner and its peers. */
+import type { Coordinate } from '../../latency/core/coordinate.ts'
+import type { PrimaryInUse, ServerReport } from '../../../databases/writer/core/primary-choice.ts'
+import type { Labels } from './labels.ts'
+
+export type MemberState = 'joining' | 'alive' | 'suspect' | 'failed' | 'left'
+
+export interface DatabaseOffer {
+  readonly name: string
+  /** `primary`: the copy takes writes. */
+  readonly role: 'primary' | 'replica'
+  readonly engine: string
+  /** Absent where no server fails over by itself, and in records of version 0.2. */
+  readonly server?: CopyServer
+}
+
+/** The server behind a copy (copies/primary-choice.ts). */
+export interface CopyServer {
+  /** Null while the server does not answer. */
+  readonly report: ServerReport | null
+  /** A replica that has lost its primary. */
+  readonly isOrphaned: boolean
+  /** The primary in use, as far as the member knows. */
+  readonly inUse: PrimaryInUse | null
+}
+
+/** A node's description of itself. Only its own key can sign it, and so raise its incarnation. */
+export interface MemberRecord {
+  readonly peerId: string
+  readonly name: string
+  /**
+   * Starts at the unix milliseconds of the node's start, so that a restart outranks earlier claims;
+   * rises by one with each refutation or change.
+   */
+  readonly incarnation: number
+  readonly tcpMultiaddrs: readonly string[]
+  readonly udpHost: string
+  readonly udpPort: number
+  readonly datagramPublicKey: Uint8Array
+  /** Unix milliseconds of the start that made the datagram key. */
+  readonly datagramEpoch: number
+  readonly datacenter: string
+  readonly rack: string
+  /** Relative weight, 1 by default. */
+  readonly capacity: number
+  readonly databases: readonly DatabaseOffer[]
+  readonly softwareVersion: string
+  readonly wireVersion: number
+  /** Unix milliseconds since when this identity bears its name, across restarts; see names.ts. */
+  readonly nameSinceMs: number
+  /** Empty in records of version 0.2. */
+  readonly labels: Labels
+  /** Marks of the receivers that the node posts alerts to; absent without any. */
+  readonly alertReceivers?: readonly number[]
+  /**
+   * What the node agrees through: the first 8 digits of its coordination group, or `etcd`. Absent
+   * without either, and in records of version 0.2.
+   */
+  readonly coordination?: string
+}
+
+/** A record with the exact bytes that its subject signed; other members pass those bytes on. */
+export interface SignedRecord {
+  readonly record: MemberRecord
+  readonly envelope: Uint8Array
+}
+
+/** A farewell signed by its subject, so that nobody else can make a member leave. */
+export interface SignedLeave {
+  readonly peerId: string
+  readonly incarnation: number
+  readonly envelope: Uint8Array
+}
+
+/**
+ * The grounds for a claim against a member:
+ * - `probe`: no ack, neither directly nor through helpers;
+ * - `closed`: its connection closed without a goodbye, and it has answered no ping since;
+ * - `refused`: its host refuses connections to its port;
+ * - `silent`: its host does not answer a TCP connect;
+ * - `lossy`: it answers, but loses far more packets than other members do;
+ * - `table`: another member's table lists it as failed;
+ * - `operator`: an operator removed it.
+ */
+export type Evidence = 'probe' | 'closed' | 'refused' | 'silent' | 'lossy' | 'table' | 'operator'
+
+/** The content of gossip. The owner verifies signatures before the machine sees an update. */
+export type Update =
+  | { readonly kind: 'record'; readonly signed: SignedRecord }
+  | SuspectUpdate
+  | FailedUpdate
+  | { readonly kind: 'left'; readonly leave: SignedLeave }
+  | RemovedUpdate
+
+export interface SuspectUpdate {
+  readonly kind: 'suspect'
+  readonly peerId: string
+  readonly incarnation: number
+  /** The accuser. */
+  readonly from: string
+  readonly evidence: Evidence
+}
+
+/** An operator removed a member that is not expected back (`rdb members:force-leave`). */
+export interface RemovedUpdate {
+  readonly kind: 'removed'
+  readonly peerId: string
+  readonly incarnation: number
+  /** The node where the operator said so. */
+  readonly from: string
+}
+
+/** The verdict that a member has failed, with the facts that each member's event reports. */
+export interface FailedUpdate {
+  readonly kind: 'failed'
+  readonly peerId: string
+  readonly incarnation: number
+  /** The member that declared the failure. */
+  readonly from: string
+  readonly evidence: Evidence
+  readonly suspectedBy: string
+  /** At most `CONFIRMERS_TOLD_MAX`, without the first accuser. */
+  readonly confirmedBy: readonly string[]
+  /** From the start of the probe to the suspicion, at the declaring member. */
+  readonly probeMs: number
+  /** From the suspicion to the verdict, at the declaring member. */
+  readonly suspicionMs: number
+}
+
+export const CONFIRMERS_TOLD_MAX = 4
+
+/** An observer's finding about a subject, sent to the subject's other observers (watches.ts). */
+export interface Report {
+  readonly peerId: string
+  readonly incarnation: number
+  readonly verdict: 'dead' | 'lossy' | 'well'
+  readonly evidence: Evidence
+}
+
+/** A member's load in a few bytes; see core/load. */
+export interface LoadDigest {
+  readonly cpuPercent: number
+  readonly memoryPercent: number
+  readonly inFlight: number
+  readonly overloaded: boolean
+  /** The figures come from a fire drill, not from measurement. */
+  readonly drill: boolean
+  /** Rises at the reporter, so that an older digest never replaces a newer one. */
+  readonly sequence: number
+  /**
+   * Expected time of a query that arrives now, if the node serves a single database; null or absent
+   * when it serves several or does not know.
+   */
+  readonly serviceMs?: number | null
+}
+
+/** The probe part of a datagram. */
+export type Probe =
+  | { readonly kind: 'ping'; readonly sequence: number }
+  | { readonly kind: 'ack'; readonly sequence: number }
+  | { readonly kind: 'ping-request'; readonly sequence: number; readonly target: string }
+  /** A helper's answer that the target has not acked in time (Lifeguard §IV-A). */
+  | { readonly kind: 'nack'; readonly sequence: number }
+
+/** One datagram, before encoding and sealing. */
+export interface Packet {
+  readonly probe: Probe | null
+  readonly updates: readonly Update[]
+  readonly load: LoadDigest | null
+  readonly reports: readonly Report[]
+  /** The sender's network coordinate; only on acks. */
+  readonly coordinate: Coordinate | null
+}
+
+/** One line of a member table in a push-pull sync. */
+export interface SyncEntry {
+  readonly signed: SignedRecord
+  readonly state: Exclude<MemberState, 'joining'>
+  /** Present when `state` is left, unless an operator removed the member. */
+  readonly leave: SignedLeave | null
+  /**
+   * Time since the member failed or left, at the sender. A stranger's tombstone without it is kept
+   * but not passed on.
+   */
+  readonly ageMs?: number
+}
+
+/** A member as the owner sees it. */
+export interface Member {
+  readonly signed: SignedRecord
+  readonly state: MemberState
+  readonly stateSinceMs: number
+  /** The accusers while suspect or failed, the first one first; empty otherwise. */
+  readonly suspectedBy: readonly string[]
+  /**
+   * End of the probation of a member that returned after a failure, unless it fails again; null
+   * when it is not on probation.
+   */
+  readonly probationUntilMs: number | null
+  /** It fails and returns repeatedly; see flap-damping.ts. */
+  readonly flapping: boolean
+  /** The node where an operator removed it; its state is then left, without a signed leave. */
+  readonly removedBy: string | null
+  /** It has been alive here, and is not known from tombstones alone. */
+  readonly wasMet?: boolean
+}
+
+/** How this node's packets reach a member; see paths.ts. */
+export type PathFinding =
+  /** Not probed yet. */
+  | 'unknown'
+  | 'direct'
+  /** Its packets arrive here, but it does not answer ours: it does not receive them. */
+  | 'inbound-only'
+  /** Helpers reach it, this node does not. */
+  | 'indirect-only'
+  /** It answers over its libp2p connection, but not over UDP. */
+  | 'stream-only'
+  | 'none'
+
+export interface Path {
+  readonly peerId: string
+  readonly finding: PathFinding
+  readonly sinceMs: number
+  /** The last direct ack; null when there was none. */
+  readonly lastAckMs: number | null
+  /** The last datagram of any kind from the member. */
+  readonly lastHeardMs: number | null
+  readonly lastIndirectMs: number | null
+  readonly lastStreamMs: number | null
+  /** Direct pings without an ack since the last ack. */
+  readonly lostInARow: number
+}
+
+export type MemberEventType =
+  | 'member-joined'
+  | 'member-updated'
+  | 'member-suspected'
+  | 'member-refuted'
+  | 'member-failed'
+  | 'member-left'
+  /** A failed member answers again, and is watched before it is taken back. */
+  | 'member-returning'
+  | 'member-flapping'
+  | 'member-settled'
+  | 'path-degraded'
+  | 'path-restored'
+
+export interface MemberEvent {
+  readonly type: MemberEventType
+  readonly atMs: number
+  readonly record: MemberRecord
+  /** PeerId of the member whose word it was, or of the local node. */
+  readonly from: string
+  /** One clause for people: "no ack within 500 ms, nor through 2 helpers". */
+  readonly reason: string
+  /**
+   * Time since this node's own probe that led to a suspicion, refutation or failure; null for other
+   * events, and when this node did not probe.
+   */
+  readonly sinceProbeMs: number | null
+  /** For suspected, failed and removed members; otherwise null. */
+  readonly evidence: Evidence | null
+  /** The first accuser, for suspected, refuted and failed; otherwise null. */
+  readonly suspectedBy: string | null
+  /** Members that came to the same finding independently. */
+  readonly confirmedBy: readonly string[]
+  /**
+   * For failed: from the first probe to the suspicion, at the declaring member; null if unknown.
+   */
+  readonly probeMs: number | null
+  /** For failed and refuted: how long the suspicion lasted, at the declaring member or here. */
+  readonly suspicionMs: number | null
+}
+
+export type MembershipEffect =
+  | { readonly kind: 'send'; readonly to: string; readonly packet: Packet }
+  | { readonly kind: 'event'; readonly event: MemberEvent }
+  /** Publish the updates to every member over gossipsub; datagrams carry them as well. */
+  | { readonly kind: 'announce'; readonly updates: readonly Update[] }
+  /** A direct ping was acked, with the coordinate of the answering member if it sent one. */
+  | {
+      readonly kind: 'rtt'
+      readonly peerId: string
+      readonly rttMs: number
+      readonly coordinate: Coordinate | null
+    }
+  /**
+   * Ping the member over its libp2p connection if there is one (never dial), and report the outcome
+   * to `handleStreamPing`.
+   */
+  | {
+      readonly kind: 'stream-ping'
+      readonly peerId: string
+      readonly sequence: number
+      readonly timeoutMs: number
+    }
+  /** Open and close a plain TCP connection to its address; report the result to `handleConnect`. */
+  | { readonly kind: 'connect'; readonly peerId: string; readonly timeoutMs: number }
+  /** A direct ping went unanswered; for the latency window. */
+  | { readonly kind: 'lost'; readonly peerId: string }
+  | { readonly kind: 'load'; readonly peerId: string; readonly load: LoadDigest }
+  /**
+   * Push-pull with this failed member over libp2p now, if it can be dialled; a failed dial needs no
+   * report. This heals a partition that outlasted every timer, at a bounded rate for the whole
+   * mesh.
+   */
+  | { readonly kind: 'sync'; readonly peerId: string }
+  /** The member has left the table: drop everything kept about it. */
+  | { readonly kind: 'forgotten'; readonly peerId: string }
+  /**
+   * Another process with this node's identity signed a later record: the data folder was copied, or
+   * the clock went back between two starts.
+   */
+  | { readonly kind: 'twin'; readonly record: MemberRecord }

@@ -1,0 +1,345 @@
+/**
+ * Drives the membership machine: feeds it datagrams, announcements, syncs and connection events,
+ * and performs its effects. Messages are decoded and verified here, so the machine sees only
+ * well-formed and signed input.
+ */
+import type { Membership, RecordPatch } from './core/membership.ts'
+import type { LoadDigest, MemberEvent, MemberRecord, MembershipEffect } from './core/types.ts'
+import type { GossipVerdict } from '../transport/libp2p/gossip.ts'
+import type { Mesh } from '../transport/libp2p/mesh.ts'
+import type { Coordinate } from '../latency/core/coordinate.ts'
+import type { Datagrams } from '../transport/datagrams.ts'
+import type { PortProbe } from '../transport/port-probe.ts'
+import { decodeAnnouncement, decodePacket, encodeAnnouncement, encodePacket } from './wire/codec.ts'
+import type { Listeners } from '../../base/listeners.ts'
+import { MachineTimer } from '../../base/machine-timer.ts'
+import { discreetPacket, discreetUpdates } from './access/denied-peer-filter.ts'
+import { countRecipients, relayVerdict } from './relaying.ts'
+import { permittedUpdates } from './access/removals.ts'
+import { SyncDriver, type SyncDriverParts } from './sync.ts'
+
+const farewellCheckMs = 20
+/** An older announcement is a replay; one from further ahead has a wrong clock. */
+const announcementAgeMsMax = 120_000
+const warningIntervalMs = 60_000
+
+/** Called in the order in which the planes opened. */
+export interface MemberListener {
+  /** A member joined, changed its record or its state, or the path to it changed. */
+  handleEvent?(event: MemberEvent): void
+  /** A member failed or is denied here: queries under way to it are lost. */
+  handleUnreachable?(peerId: string): void
+  /** A member failed, left or was forgotten. */
+  handleGone?(peerId: string): void
+  /** The member table dropped a member that had left or failed long ago. */
+  handleForgotten?(peerId: string): void
+  /** A datagram was acknowledged. `coordinate`: the sender's, if it sent one. */
+  handleRtt?(peerId: string, rttMs: number, coordinate: Coordinate | null): void
+  /** A datagram was not acknowledged in time. */
+  handleLost?(peerId: string): void
+  handleLoad?(peerId: string, load: LoadDigest): void
+}
+
+export interface MembershipDriverParts extends Omit<SyncDriverParts, 'perform'> {
+  readonly membership: Membership
+  readonly datagrams: Datagrams
+  readonly mesh: Pick<
+    Mesh,
+    | 'setMembers'
+    | 'publish'
+    | 'subscribers'
+    | 'request'
+    | 'onRequest'
+    | 'onConnection'
+    | 'ping'
+    | 'connectedPeers'
+    | 'hangUp'
+  >
+  readonly probePort: PortProbe
+  readonly listeners: Listeners<MemberListener>
+}
+
+export class MembershipDriver {
+  readonly #parts: MembershipDriverParts
+  readonly #membership: Membership
+  readonly #timer: MachineTimer
+  readonly #syncs: SyncDriver
+  #isStopped = false
+  #clockWarnedAtMs = -Infinity
+  #twinWarnedAtMs = -Infinity
+  readonly #counters = {
+    updatesUnverified: 0,
+    announcementsStale: 0,
+    announcementsMalformed: 0,
+    announcementsFromStrangers: 0,
+    announcementsSent: 0,
+    announcementsReceived: 0,
+  }
+
+  constructor(parts: MembershipDriverParts) {
+    this.#parts = parts
+    this.#membership = parts.membership
+    const perform = (effects: readonly MembershipEffect[]): void => {
+      this.#perform(effects)
+    }
+    this.#timer = new MachineTimer(parts.clock, parts.membership, (nowMs) => {
+      perform(parts.membership.handleTimeout(nowMs))
+    })
+    this.#syncs = new SyncDriver({ ...parts, perform })
+  }
+
+  get counters(): Readonly<Record<string, number>> {
+    return { ...this.#counters, ...this.#syncs.counters }
+  }
+
+  get #nowMs(): number {
+    return this.#parts.clock.nowMs()
+  }
+
+  async start(): Promise<void> {
+    const { datagrams, mesh, verifier } = this.#parts
+    datagrams.onReceive((from, payload) => {
+      const decoded = decodePacket(payload, verifier)
+      if (!decoded.ok) return false
+      this.#counters.updatesUnverified += decoded.unverified
+      const { updates, ...packet } = decoded.value
+      const permitted = permittedUpdates(updates, from, this.#parts.mayRemove)
+      this.#perform(
+        this.#membership.handlePacket(this.#nowMs, from, { ...packet, updates: permitted }),
+      )
+      return true
+    })
+    await this.#syncs.start()
+    mesh.onConnection(({ peerId, kind, clean }) => {
+      if (this.#isStopped) return
+      if (kind === 'refused' || (kind === 'closed' && !clean))
+        this.#perform(this.#membership.handleEvidence(this.#nowMs, peerId, kind))
+      // After a partition heals, a new connection is the moment to exchange what each side missed.
+      // One of the two asks.
+      else if (kind === 'opened' && this.#membership.self.record.peerId < peerId)
+        void this.sync(peerId)
+    })
+    this.#perform(this.#membership.start(this.#nowMs))
+  }
+
+  becomeAlive(): void {
+    this.#perform(this.#membership.becomeAlive(this.#nowMs))
+    this.#syncs.startAsking()
+  }
+
+  /** Changes this node's own record, under a higher incarnation. */
+  updateSelf(patch: RecordPatch): void {
+    this.#perform(this.#membership.updateSelf(this.#nowMs, patch))
+  }
+
+  /** An operator says that a member will not come back. */
+  removeMember(peerId: string): void {
+    this.#perform(this.#membership.removeMember(this.#nowMs, peerId))
+  }
+
+  handlePartition(isOpen: boolean): void {
+    this.#perform(this.#membership.handlePartition(this.#nowMs, isOpen))
+  }
+
+  leave(): void {
+    this.#perform(this.#membership.leave(this.#nowMs))
+  }
+
+  /** Waits until the farewell of `leave` has been sent often enough, at most for `timeoutMs`. */
+  async farewell(timeoutMs: number): Promise<void> {
+    const endMs = this.#nowMs + timeoutMs
+    while (!this.#membership.isLeaveTransmitted && this.#nowMs < endMs)
+      await new Promise<void>((resolve) => {
+        this.#parts.clock.setTimer(farewellCheckMs, resolve)
+      })
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer.stop()
+    this.#syncs.stop()
+  }
+
+  /** Exchanges member tables with a peer. Returns false when it did not answer; never rejects. */
+  sync(peerId: string): Promise<boolean> {
+    return this.#syncs.sync(peerId)
+  }
+
+  /** Validates gossip on the members topic. Only accepted messages are passed on. */
+  handleAnnouncement(from: string, bytes: Uint8Array): GossipVerdict {
+    const decoded = decodeAnnouncement(bytes, this.#parts.verifier)
+    if (!decoded.ok) {
+      this.#counters.announcementsMalformed++
+      return 'reject'
+    }
+    if (decoded.unverified > 0) {
+      // Do not blame the relay: the author's version may have other bounds.
+      this.#counters.updatesUnverified += decoded.unverified
+      return 'ignore'
+    }
+    const { updates, atWallMs, recipients } = decoded.value
+    const aheadMs = atWallMs - this.#parts.clock.wallMs()
+    if (Math.abs(aheadMs) > announcementAgeMsMax) {
+      this.#counters.announcementsStale++
+      this.#warnOfClock(from, aheadMs)
+      return 'ignore'
+    }
+    // A newcomer becomes a member here by its own signed record.
+    const introducesItself = updates.some(
+      (update) => update.kind === 'record' && update.signed.record.peerId === from,
+    )
+    if (!introducesItself && (this.#membership.stateOf(from) ?? 'left') === 'left') {
+      this.#counters.announcementsFromStrangers++
+      return 'ignore'
+    }
+    this.#counters.announcementsReceived++
+    const permitted = permittedUpdates(updates, from, this.#parts.mayRemove)
+    this.#perform(this.#membership.handleUpdates(this.#nowMs, { from, updates: permitted }))
+    return relayVerdict(this.#membership, from, recipients)
+  }
+
+  #warnOfClock(from: string, aheadMs: number): void {
+    if (this.#nowMs - this.#clockWarnedAtMs < warningIntervalMs) return
+    this.#clockWarnedAtMs = this.#nowMs
+    this.#parts.log.warn(
+      { peerId: from, skewMs: Math.round(aheadMs) },
+      `ignored an announcement ${Math.round(Math.abs(aheadMs) / 1000)} s ${aheadMs > 0 ? 'ahead of' : 'behind'} this node's clock; compare the clocks of both hosts`,
+    )
+  }
+
+  #warnOfTwin({ name, udpHost, udpPort, peerId }: MemberRecord): void {
+    if (this.#nowMs - this.#twinWarnedAtMs < warningIntervalMs) return
+    this.#twinWarnedAtMs = this.#nowMs
+    this.#parts.log.error(
+      { peerId, name, udpHost, udpPort },
+      `another process uses this node's identity, as ${name} at ${udpHost}:${udpPort}: its data folder is a copy of this one. Stop one of the two and delete identity.key from its data folder. (Harmless if seen once after a restart with the clock set back.)`,
+    )
+  }
+
+  #perform(effects: readonly MembershipEffect[]): void {
+    const { listeners, datagrams } = this.#parts
+    let isTableChanged = false
+    for (const effect of effects) {
+      switch (effect.kind) {
+        case 'send':
+          datagrams.send(
+            effect.to,
+            encodePacket(discreetPacket(effect.packet, this.#parts.isAllowed)),
+          )
+          break
+        case 'event':
+          this.#handleEvent(effect.event)
+          isTableChanged = true
+          break
+        case 'announce':
+          this.#announce(discreetUpdates(effect.updates, this.#parts.isAllowed))
+          break
+        case 'rtt':
+          listeners.tell((listener) =>
+            listener.handleRtt?.(effect.peerId, effect.rttMs, effect.coordinate),
+          )
+          break
+        case 'stream-ping':
+          void this.#streamPing(effect)
+          break
+        case 'connect':
+          void this.#connect(effect)
+          break
+        case 'lost':
+          listeners.tell((listener) => listener.handleLost?.(effect.peerId))
+          break
+        case 'load':
+          listeners.tell((listener) => listener.handleLoad?.(effect.peerId, effect.load))
+          break
+        case 'sync':
+          void this.sync(effect.peerId)
+          break
+        case 'forgotten':
+          datagrams.removePeer(effect.peerId)
+          listeners.tell((listener) => listener.handleGone?.(effect.peerId))
+          listeners.tell((listener) => listener.handleForgotten?.(effect.peerId))
+          break
+        case 'twin':
+          this.#warnOfTwin(effect.record)
+          break
+      }
+    }
+    if (isTableChanged) this.#updateMesh()
+    this.#timer.rearm()
+  }
+
+  /** Pings over the open connection. Does not dial, because the question is whether it works. */
+  async #streamPing({
+    peerId,
+    sequence,
+    timeoutMs,
+  }: Extract<MembershipEffect, { kind: 'stream-ping' }>): Promise<void> {
+    const { mesh, log } = this.#parts
+    let answered = false
+    try {
+      if (mesh.connectedPeers().includes(peerId)) {
+        await mesh.ping(peerId, AbortSignal.timeout(Math.ceil(timeoutMs)))
+        answered = true
+      }
+    } catch (error) {
+      log.debug({ peerId, err: error }, 'no answer over the connection either')
+    }
+    if (!this.#isStopped)
+      this.#perform(this.#membership.handleStreamPing(this.#nowMs, { peerId, sequence, answered }))
+  }
+
+  async #connect({
+    peerId,
+    timeoutMs,
+  }: Extract<MembershipEffect, { kind: 'connect' }>): Promise<void> {
+    const { tcpMultiaddrs = [] } = this.#membership.member(peerId)?.signed.record ?? {}
+    const result = await this.#parts.probePort(tcpMultiaddrs, timeoutMs)
+    if (result !== null && !this.#isStopped)
+      this.#perform(this.#membership.handleConnect(this.#nowMs, { peerId, result }))
+  }
+
+  #announce(updates: Parameters<typeof encodeAnnouncement>[0]['updates']): void {
+    if (this.#isStopped || updates.length === 0) return
+    const { mesh, clock, log } = this.#parts
+    this.#counters.announcementsSent++
+    const recipients = countRecipients(this.#membership, mesh.subscribers('members'))
+    mesh
+      .publish('members', encodeAnnouncement({ updates, atWallMs: clock.wallMs(), recipients }))
+      .catch((error: unknown) => {
+        log.debug({ err: error }, 'announcement not published; piggyback carries it')
+      })
+  }
+
+  #handleEvent(event: MemberEvent): void {
+    const { datagrams, listeners, mesh, log } = this.#parts
+    const { type, record } = event
+    const { peerId, udpHost: host, udpPort: port, datagramPublicKey, datagramEpoch: epoch } = record
+    if (type === 'member-left') datagrams.removePeer(peerId)
+    // A failed member keeps its keys here: without them its refutation could not be read.
+    else if (peerId !== this.#membership.self.record.peerId)
+      datagrams.setPeer({ peerId, host, port, publicKey: datagramPublicKey, epoch })
+    listeners.tell((listener) => listener.handleEvent?.(event))
+    if (type === 'member-failed') {
+      listeners.tell((listener) => listener.handleUnreachable?.(peerId))
+      // A host that vanished without a FIN would keep its connection open for minutes, and new
+      // queries would be sent into it.
+      mesh.hangUp(peerId).catch((error: unknown) => {
+        log.debug({ peerId, err: error }, 'the connection to a failed member did not close')
+      })
+    }
+    if (type === 'member-failed' || type === 'member-left')
+      listeners.tell((listener) => listener.handleGone?.(peerId))
+  }
+
+  #updateMesh(): void {
+    this.#parts.mesh.setMembers(
+      this.#membership
+        .members()
+        .filter(({ state }) => state !== 'left')
+        .map(({ signed: { record } }) => ({
+          peerId: record.peerId,
+          multiaddrs: record.tcpMultiaddrs,
+        })),
+    )
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * Joins at the start of a node, before its sockets open: redeems the invitation, which brings the
+ * cluster keys, and chooses the address to listen on.
+ */
+import { readJoined, writeJoined } from './joined-file.ts'
+import { loadKeyring, saveKeyring } from '../keys/keyring-file.ts'
+import { hostPort, parseAddress } from '../../transport/libp2p/connections/address.ts'
+import { invitationId } from '../../transport/libp2p/handshake/invitations.ts'
+import type { MeshOptions } from '../../transport/libp2p/mesh-options.ts'
+import { ownAddressTowards } from '../../transport/udp/own-address.ts'
+import type { Log } from '../../../base/log.ts'
+import { keyFingerprint } from '../../transport/cluster.ts'
+import { type InvitationText, isInvitation } from './wire/invitation.ts'
+import type { KeysAnswer } from '../keys/wire/keys.ts'
+import type { NodeOptions } from '../../../node/config/options.ts'
+import { LOCAL_TARGET } from '../../../base/options/values.ts'
+import { isLoopback } from '../../transport/sockets.ts'
+import { inviteFromLocalNode } from './local-node.ts'
+import {
+  addressTarget,
+  checkInvitation,
+  joinRings,
+  type JoinTarget,
+  redeem,
+  targetOf,
+} from './target.ts'
+
+interface StartNeeds {
+  readonly options: NodeOptions
+  readonly dataDir: string
+  readonly identity: MeshOptions['privateKey']
+  readonly log: Log
+}
+
+interface JoinedStart {
+  /** The options, with the address that the joined node reaches. */
+  readonly options: NodeOptions
+  /** Null when this node joins through its seeds alone. */
+  readonly target: JoinTarget | null
+}
+
+/**
+ * @throws MeshError ERR_INVITATION, ERR_CLUSTER_KEY, ERR_PEER_UNREACHABLE when the inviting node
+ * does not answer, ERR_NO_NODE when `local` finds none
+ */
+export async function joinAtStart(needs: StartNeeds): Promise<JoinedStart> {
+  const target = await targetAtStart(needs)
+  const { options, log } = needs
+  const [address] = target?.addresses ?? []
+  if (address === undefined || options.isListenGiven) return { options, target }
+  const where = hostPort(parseAddress(address.replace(/^dns:/, '')))
+  const host = where === null ? null : await ownAddressTowards(where.host, where.port)
+  if (host === null || isLoopback(host)) return { options, target }
+  log.info(
+    { host, address },
+    `listens on ${host}, where ${where?.host ?? address} reaches this node; set --listen for another address`,
+  )
+  return { options: { ...options, listen: { ...options.listen, host } }, target }
+}
+
+async function targetAtStart(needs: StartNeeds): Promise<JoinTarget | null> {
+  const { options, dataDir, log } = needs
+  const { join, cluster } = options
+  if (join === null) return null
+  if (join !== LOCAL_TARGET && !isInvitation(join)) return addressTarget(join)
+  const joined = await readJoined(dataDir)
+  if (join !== LOCAL_TARGET) return await redeemOnce(checkInvitation(join, cluster), joined, needs)
+  const text = await inviteFromLocalNode(dataDir, { isNeeded: joined === null })
+  if (text !== null) return await redeemOnce(checkInvitation(text, cluster), joined, needs)
+  log.info({}, 'no other node of yours runs on this host; this one joins the members it knows')
+  return null
+}
+
+/** Passes over an invitation that this node has used already, as after a restart. */
+async function redeemOnce(
+  invitation: InvitationText,
+  joined: string | null,
+  { dataDir, identity, log }: StartNeeds,
+): Promise<JoinTarget> {
+  const id = invitationId(invitation.secret, invitation.label)
+  if (joined === id) return targetOf(invitation)
+  const target = await redeem(invitation, {
+    identity,
+    accept: async (keys) => {
+      await storeKeys(dataDir, keys)
+      await writeJoined(dataDir, id)
+    },
+  })
+  log.info({ peerId: invitation.peerId }, `invited by the node at ${invitation.addresses[0] ?? ''}`)
+  return target
+}
+
+async function storeKeys(dataDir: string, answer: KeysAnswer): Promise<void> {
+  const { keys, removed, useVersion } = await loadKeyring(dataDir)
+  const own = keys.map((key) => ({ key, fingerprint: keyFingerprint(key) }))
+  const ring = joinRings(own.length === 0 ? null : { keys: own, removed, useVersion }, answer)
+  if (ring !== null) await saveKeyring(dataDir, { ...ring, keys: ring.keys.map(({ key }) => key) })
+}

@@ -1,0 +1,80 @@
+/** Joins the nodes of the same cluster that answer on the local network. */
+import type { FoundNode, LocalNetwork } from '../../transport/libp2p/local-network.ts'
+import type { Clock, Timer } from '../../../base/clock.ts'
+import type { Log } from '../../../base/log.ts'
+
+/** Nodes that are being joined at the same time. Others are found again later. */
+const joinsAtOnceMax = 8
+/** Time after which a change of the cluster keys changes what is announced. */
+const refreshMs = 30_000
+
+interface DiscoveryParts {
+  readonly keys: () => readonly Uint8Array[]
+  readonly open: (
+    keys: readonly Uint8Array[],
+    onFound: (node: FoundNode) => void,
+  ) => Promise<LocalNetwork>
+  readonly selfPeerId: string
+  readonly isMember: (peerId: string) => boolean
+  /** Dials and syncs. Rejects when the node does not answer. */
+  readonly join: (node: FoundNode) => Promise<void>
+  readonly clock: Clock
+  readonly log: Log
+}
+
+export class Discovery {
+  readonly #parts: DiscoveryParts
+  readonly #joining = new Set<string>()
+  #network: Promise<LocalNetwork> | null = null
+  #keys: readonly Uint8Array[] = []
+  #timer: Timer | null = null
+  #isStopped = false
+  readonly counters = { nodesFound: 0, nodesFoundJoined: 0 }
+
+  constructor(parts: DiscoveryParts) {
+    this.#parts = parts
+  }
+
+  /** Resolves when the first query is on its way. */
+  async start(): Promise<void> {
+    if (this.#isStopped) return
+    const { keys, open, clock } = this.#parts
+    const current = keys()
+    if (this.#network === null || current !== this.#keys) {
+      const before = await this.#network
+      await before?.stop()
+      this.#keys = current
+      this.#network = open(current, (node) => void this.#handleFound(node))
+      await this.#network
+    }
+    if (!this.#isStopped) this.#timer = clock.setTimer(refreshMs, () => void this.start())
+  }
+
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    this.#timer?.cancel()
+    const network = await this.#network
+    await network?.stop()
+  }
+
+  async #handleFound(node: FoundNode): Promise<void> {
+    const { selfPeerId, isMember, join, log } = this.#parts
+    const { peerId, addresses } = node
+    const isKnown = peerId === selfPeerId || isMember(peerId) || this.#joining.has(peerId)
+    if (isKnown || this.#isStopped || this.#joining.size >= joinsAtOnceMax) return
+    this.#joining.add(peerId)
+    this.counters.nodesFound++
+    try {
+      await join(node)
+      this.counters.nodesFoundJoined++
+      log.info(
+        { peerId, addresses },
+        `joined ${addresses[0] ?? peerId}, found on the local network`,
+      )
+    } catch (error) {
+      log.debug({ peerId, addresses, err: error }, 'a node on the local network did not answer')
+    } finally {
+      this.#joining.delete(peerId)
+    }
+  }
+}

@@ -1,0 +1,93 @@
+/** Opens what lets nodes join this one, and this one join others while it runs. */
+import type { MeshOptions } from '../../transport/libp2p/mesh-options.ts'
+import type { Mesh } from '../../transport/libp2p/mesh.ts'
+import type { Membership } from '../core/membership.ts'
+import type { Datagrams } from '../../transport/datagrams.ts'
+import type { Closers } from '../../../base/closers.ts'
+import type { NodeContext } from '../../../node/context.ts'
+import type { MembershipDriver } from '../driver.ts'
+import type { KeyringService } from '../keys/keyring.ts'
+import type { PeerAccess } from '../access/peer-access.ts'
+import type { Seeds } from './seeds.ts'
+import { Discovery } from './discovery.ts'
+import { InvitationService } from './invitations.ts'
+import { Joiner } from './running.ts'
+
+interface JoiningNeeds extends NodeContext {
+  readonly identity: MeshOptions['privateKey']
+}
+
+interface JoiningParts {
+  readonly mesh: Mesh
+  readonly datagrams: Datagrams
+  readonly members: Membership
+  readonly access: PeerAccess
+  readonly keys: KeyringService
+  readonly driver: MembershipDriver
+  readonly seeds: Seeds
+  readonly nameOf: (peerId: string) => string
+}
+
+export interface Joining {
+  readonly invitations: InvitationService
+  readonly joiner: Joiner
+  /** Null unless the node looks for others on the local network. */
+  readonly discovery: Discovery | null
+  counters(): Readonly<Record<string, number>>
+}
+
+export function openJoining(
+  { options, dataDir, identity, clock, log }: JoiningNeeds,
+  closers: Closers,
+  { mesh, datagrams, members, access, keys, driver, seeds, nameOf }: JoiningParts,
+): Joining {
+  const { cluster, insecure } = options
+  const invitations = new InvitationService({
+    mesh,
+    cluster,
+    isInsecure: insecure,
+    keys: () => keys.invitationKeys(),
+    isAllowed: access.isAllowed,
+    clock,
+    log,
+  })
+  const joiner = new Joiner({
+    dataDir,
+    cluster,
+    identity,
+    mesh,
+    keyring: keys,
+    seeds,
+    sync: (peerId) => driver.sync(peerId),
+    ownHost: datagrams.local.host,
+    nameOf,
+    aliveCount: () => members.aliveCount,
+  })
+  const discovery = options.discover
+    ? closers.keep(
+        'discovery',
+        new Discovery({
+          keys: () => mesh.clusterKeys,
+          open: async (clusterKeys, onFound) => {
+            const { openLocalNetwork } = await import('../../transport/libp2p/local-network.ts')
+            const multiaddrs = (): readonly string[] => mesh.multiaddrs()
+            return await openLocalNetwork({ clusterKeys, cluster, multiaddrs, onFound, log })
+          },
+          selfPeerId: mesh.peerId,
+          isMember: (peerId) => {
+            const state = members.stateOf(peerId)
+            return state === 'alive' || state === 'suspect'
+          },
+          join: (node) => joiner.joinFound(node),
+          clock,
+          log,
+        }),
+      )
+    : null
+  return {
+    invitations: closers.keep('invitations', invitations),
+    joiner,
+    discovery,
+    counters: () => ({ ...invitations.counters, ...discovery?.counters }),
+  }
+}

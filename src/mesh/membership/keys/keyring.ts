@@ -1,0 +1,389 @@
+/**
+ * Rotates the cluster keys over the whole mesh. Members that connect compare their keyrings
+ * (core/keyring/ring.ts), so a member that missed a step catches up as long as it shares one key
+ * with the ring.
+ *
+ * As in Serf, any member that proved a current key on its connection may change keys. Rotation is
+ * therefore hygiene. Replace a leaked key by hand: whoever has it would receive the next one too.
+ */
+import { keysMax } from './core/ring.ts'
+import type { Mesh } from '../../transport/libp2p/mesh.ts'
+import {
+  mergeRing,
+  removeKey,
+  type RingKey,
+  type RingSummary,
+  summarize,
+  useKey,
+} from './core/ring.ts'
+import { type Random, randomInteger } from '../../../base/core/random.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { Clock, Timer } from '../../../base/clock.ts'
+import type { KeysMemberView, KeysView } from '../../../node/control/control.ts'
+import {
+  decodeKeysAnswer,
+  decodeKeysQuestion,
+  encodeKeysAnswer,
+  encodeKeysQuestion,
+  KEYS_MESSAGE_BYTES_MAX,
+  KEYS_PROTOCOL,
+  type KeysAnswer,
+  type KeysQuestion,
+} from './wire/keys.ts'
+import { askMembers, REQUEST_TIMEOUT_MS, ROUND_MS_MAX } from '../ask-members.ts'
+import { joinRings } from '../joining/target.ts'
+import { EMPTY_RING, KeyringStore, type KeyringStoreParts, RING_BOUNDS } from './keyring-store.ts'
+
+/** Repairs what the comparison at the start of a connection missed. */
+const compareIntervalMs = 30_000
+const nothingToTell: KeysQuestion = { ring: null, keys: [], wanted: [] }
+
+interface KeyringMember {
+  readonly peerId: string
+  readonly name: string
+  /** A member that is down cannot confirm a change, so nobody waits for it. */
+  readonly isUp: boolean
+}
+
+interface KeyringServiceParts extends KeyringStoreParts {
+  readonly self: { readonly peerId: string }
+  readonly mesh: Pick<
+    Mesh,
+    | 'request'
+    | 'onRequest'
+    | 'onConnection'
+    | 'connectedPeers'
+    | 'setClusterKeys'
+    | 'hasCurrentKey'
+    | 'renew'
+  >
+  /** Members other than this node that have not left. */
+  readonly members: () => readonly KeyringMember[]
+  /** Whether the peer may change the keys of this node. */
+  readonly mayChange: (peerId: string) => boolean
+  readonly clock: Clock
+  readonly random: Random
+}
+
+interface MemberAnswer {
+  readonly member: KeyringMember
+  readonly ring: RingSummary | null
+  readonly problem: string | null
+}
+
+export class KeyringService {
+  readonly #parts: KeyringServiceParts
+  readonly #store: KeyringStore
+  #timer: Timer | null = null
+  #isStopped = false
+  readonly #counters = {
+    comparisons: 0,
+    comparisonFailures: 0,
+    malformed: 0,
+    /** Requests on connections whose key is no longer in the ring. */
+    strangers: 0,
+  }
+
+  constructor(parts: KeyringServiceParts) {
+    this.#parts = parts
+    this.#store = new KeyringStore(parts)
+  }
+
+  get counters() {
+    return { ...this.#counters, changes: this.#store.changes }
+  }
+
+  async start(): Promise<void> {
+    const { mesh, self } = this.#parts
+    await mesh.onRequest(KEYS_PROTOCOL, KEYS_MESSAGE_BYTES_MAX, (from, bytes) =>
+      this.#answer(from, bytes),
+    )
+    mesh.onConnection(({ peerId, kind }) => {
+      // One of the two asks, and tells the other what it lacks.
+      if (kind === 'opened' && self.peerId < peerId) void this.#compare(peerId)
+    })
+    this.#armComparison()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+  }
+
+  /** This node's keyring; with `ofMesh` also that of every member that answers. */
+  async list(ofMesh: boolean): Promise<KeysView> {
+    return this.#view(ofMesh ? await this.#askAll() : [])
+  }
+
+  /**
+   * Loads the keys that were added to the file, and gives every key to every member.
+   * @throws MeshError ERR_KEYRING_DAMAGED, ERR_KEY_UNKNOWN, ERR_DATA_DIR_UNUSABLE
+   */
+  async install(): Promise<KeysView> {
+    this.#store.require()
+    const added = await this.#store.keysInFile()
+    await this.#store.change((ring) => {
+      const merged = mergeRing(ring, { ...summarize(ring), removed: [] }, added, RING_BOUNDS)
+      if (merged.ok) return merged.ring
+      throw new MeshError('ERR_KEYRING_DAMAGED', `a keyring holds at most ${keysMax} keys`, {
+        nextStep: 'Take one out first, with rdb keys:remove.',
+      })
+    })
+    return await this.#tellAll()
+  }
+
+  /**
+   * Makes every member use this key for new connections and datagrams.
+   * @throws MeshError ERR_KEY_UNKNOWN, ERR_DATA_DIR_UNUSABLE
+   */
+  async use(fingerprint: string): Promise<KeysView> {
+    const known = this.#store.find(fingerprint)
+    await this.#store.change((ring) => useKey(ring, known) ?? ring)
+    return await this.#tellAll()
+  }
+
+  /**
+   * Removes a key from every member, once no member that is up uses it.
+   * @throws MeshError ERR_KEY_UNKNOWN, ERR_KEY_IN_USE, ERR_KEYS_INCOMPLETE, ERR_DATA_DIR_UNUSABLE
+   */
+  async remove(fingerprint: string, { force }: { readonly force: boolean }): Promise<KeysView> {
+    const known = this.#store.find(fingerprint)
+    const inUseHere = this.#store.ring?.keys[0]?.fingerprint === known
+    const { members } = this.#view(await this.#askAll())
+    const namesOf = (isMeant: (member: KeysMemberView) => boolean): string =>
+      members
+        .filter(isMeant)
+        .map(({ name }) => name)
+        .join(', ')
+    const users = namesOf(({ fingerprints }) => fingerprints?.[0] === known)
+    if (inUseHere || users !== '')
+      throw new MeshError(
+        'ERR_KEY_IN_USE',
+        `the key ${known} is in use at ${users === '' ? 'this node' : users}`,
+        {
+          details: { fingerprint: known, members: users },
+        },
+      )
+    const silent = namesOf(({ fingerprints, isUp }) => fingerprints === null && isUp)
+    if (silent !== '' && !force)
+      throw new MeshError(
+        'ERR_KEYS_INCOMPLETE',
+        `the key was not removed: ${silent} did not say which key is in use there`,
+        {
+          nextStep:
+            'Wait until rdb keys:list --mesh shows every member, or pass --force and copy the keyring to those that are refused later.',
+          details: { members: silent },
+        },
+      )
+    await this.#store.change((ring) => removeKey(ring, known, RING_BOUNDS) ?? ring)
+    return await this.#tellAll()
+  }
+
+  /** The whole keyring, for a node that an invitation admits. */
+  invitationKeys(): Uint8Array {
+    const { ring } = this.#store
+    return encodeKeysAnswer(
+      ring === null
+        ? { ring: EMPTY_RING, keys: [], refused: null }
+        : { ring: summarize(ring), keys: ring.keys, refused: null },
+    )
+  }
+
+  /**
+   * Takes over the keyring of the mesh that this node is about to join.
+   * @throws MeshError ERR_CLUSTER_KEY, ERR_KEYRING_DAMAGED, ERR_DATA_DIR_UNUSABLE
+   */
+  async join(keys: KeysAnswer, { isAlone }: { readonly isAlone: boolean }): Promise<void> {
+    if (this.#store.ring === null && keys.keys.length > 0 && !isAlone)
+      throw new MeshError(
+        'ERR_CLUSTER_KEY',
+        'this node and its members have no cluster key, and the mesh to join has one',
+        { nextStep: 'Start each of them again with --join and an invitation of its own.' },
+      )
+    await this.#store.replace((ring) => joinRings(ring, keys))
+  }
+
+  async #answer(from: string, bytes: Uint8Array): Promise<Uint8Array> {
+    const decoded = decodeKeysQuestion(bytes)
+    if (!decoded.ok || this.#store.ring === null) {
+      this.#counters.malformed++
+      throw new MeshError(
+        'ERR_PROTOCOL',
+        decoded.ok ? 'this node has no keyring' : `a request about keys is ${decoded.reason}`,
+      )
+    }
+    if (!this.#parts.mesh.hasCurrentKey(from)) {
+      this.#counters.strangers++
+      return encodeKeysAnswer({ ring: EMPTY_RING, keys: [], refused: 'stranger' })
+    }
+    const { ring: theirs, keys, wanted } = decoded.value
+    const refused = theirs === null ? null : await this.#accept(from, theirs, keys)
+    const ring = this.#store.require()
+    return encodeKeysAnswer({
+      ring: summarize(ring),
+      refused,
+      keys: ring.keys.filter(({ fingerprint }) => wanted.includes(fingerprint)),
+    })
+  }
+
+  async #accept(
+    from: string,
+    theirs: RingSummary,
+    keys: readonly RingKey[],
+  ): Promise<KeysAnswer['refused']> {
+    let refused: KeysAnswer['refused'] = null
+    try {
+      await this.#store.change((ring) => {
+        const merged = mergeRing(ring, theirs, keys, RING_BOUNDS)
+        const isForbidden = merged.ok && merged.changed && !this.#parts.mayChange(from)
+        if (merged.ok && !isForbidden) return merged.ring
+        refused = merged.ok ? 'forbidden' : merged.refused
+        return ring
+      })
+    } catch (error) {
+      this.#parts.log.error({ peerId: from, err: error }, 'storing a keyring change failed')
+      refused = error instanceof MeshError && error.code === 'ERR_OVERLOADED' ? 'busy' : 'failed'
+    }
+    return refused
+  }
+
+  #armComparison(): void {
+    const { clock, random, mesh } = this.#parts
+    this.#timer = clock.setTimer(compareIntervalMs * (0.75 + 0.5 * random()), () => {
+      const peers = mesh.connectedPeers()
+      const chosen = peers[randomInteger(random, peers.length)]
+      if (chosen !== undefined) void this.#compare(chosen)
+      if (!this.#isStopped) this.#armComparison()
+    })
+  }
+
+  async #compare(peerId: string): Promise<void> {
+    if (this.#store.ring === null || this.#isStopped) return
+    try {
+      await this.#reconcile(peerId, AbortSignal.timeout(ROUND_MS_MAX))
+      this.#counters.comparisons++
+    } catch (error) {
+      this.#counters.comparisonFailures++
+      this.#parts.log.debug({ peerId, err: error }, 'comparing keyrings failed')
+    }
+  }
+
+  /** Gives each side the keys that it lacks. Returns the other's ring after that. */
+  async #reconcile(peerId: string, signal: AbortSignal): Promise<RingSummary> {
+    const first = await this.#exchange(peerId, { keys: [], wanted: [] }, signal)
+    const { keys, removed } = this.#store.require()
+    const lackedThere = keys.filter(({ fingerprint }) => !first.fingerprints.includes(fingerprint))
+    const lackedHere = first.fingerprints.filter(
+      (fingerprint) =>
+        !keys.some((key) => key.fingerprint === fingerprint) && !removed.includes(fingerprint),
+    )
+    return lackedThere.length === 0 && lackedHere.length === 0
+      ? first
+      : await this.#exchange(peerId, { keys: lackedThere, wanted: lackedHere }, signal)
+  }
+
+  async #exchange(
+    peerId: string,
+    question: Omit<KeysQuestion, 'ring'>,
+    signal: AbortSignal,
+  ): Promise<RingSummary> {
+    const ring = summarize(this.#store.require())
+    const answer = await this.#ask(peerId, { ...question, ring }, signal)
+    if (this.#parts.mesh.hasCurrentKey(peerId)) await this.#accept(peerId, answer.ring, answer.keys)
+    return answer.ring
+  }
+
+  /** Renews the connection first: right after a removal none may prove a current key. */
+  async #ask(peerId: string, question: KeysQuestion, signal: AbortSignal): Promise<KeysAnswer> {
+    const { mesh } = this.#parts
+    const details = { peerId }
+    await mesh.renew(peerId, signal)
+    if (question.keys.length > 0 && !mesh.hasCurrentKey(peerId))
+      throw new MeshError(
+        'ERR_PEER_UNREACHABLE',
+        `no connection to ${peerId} proves a current cluster key`,
+        { details },
+      )
+    const bytes = await mesh.request(peerId, KEYS_PROTOCOL, encodeKeysQuestion(question), {
+      timeoutMs: REQUEST_TIMEOUT_MS,
+      responseBytesMax: KEYS_MESSAGE_BYTES_MAX,
+      signal,
+    })
+    const answer = decodeKeysAnswer(bytes)
+    if (!answer.ok)
+      throw new MeshError('ERR_PROTOCOL', `the response of ${peerId} is ${answer.reason}`, {
+        details,
+      })
+    const { refused } = answer.value
+    if (refused !== null)
+      throw new MeshError(
+        'ERR_PROTOCOL',
+        refused === 'forbidden'
+          ? 'its option peers.keys does not allow this node to change its keys'
+          : `${peerId} refused: ${refused}`,
+        { details: { peerId, refused } },
+      )
+    return answer.value
+  }
+
+  async #tellAll(): Promise<KeysView> {
+    return this.#view(await this.#all((peerId, signal) => this.#reconcile(peerId, signal)))
+  }
+
+  async #askAll(): Promise<readonly MemberAnswer[]> {
+    return await this.#all(
+      async (peerId, signal) => (await this.#ask(peerId, nothingToTell, signal)).ring,
+    )
+  }
+
+  async #all(
+    ask: (peerId: string, signal: AbortSignal) => Promise<RingSummary>,
+  ): Promise<readonly MemberAnswer[]> {
+    const answers = await askMembers(
+      this.#parts.members(),
+      async (member, signal): Promise<MemberAnswer> => {
+        if (!member.isUp) return { member, ring: null, problem: 'down' }
+        try {
+          return { member, ring: await ask(member.peerId, signal), problem: null }
+        } catch (error) {
+          return { member, ring: null, problem: problemOf(error) }
+        }
+      },
+    )
+    return answers.sort((one, other) => (one.member.name < other.member.name ? -1 : 1))
+  }
+
+  #view(answers: readonly MemberAnswer[]): KeysView {
+    const own = this.#store.ring === null ? EMPTY_RING : summarize(this.#store.ring)
+    return {
+      fingerprints: own.fingerprints,
+      removed: own.removed,
+      members: answers.map(({ member: { peerId, name, isUp }, ring, problem }) => ({
+        peerId,
+        name,
+        isUp,
+        fingerprints: ring?.fingerprints ?? null,
+        problem,
+        agrees: ring !== null && isSameOffer(ring, own),
+      })),
+    }
+  }
+}
+
+/** Begins with the kind of problem, for tables; the cause follows after a colon. */
+function problemOf(error: unknown): string {
+  const message = error instanceof Error ? error.message : String(error)
+  if (!(error instanceof MeshError) || error.code !== 'ERR_PROTOCOL') return `no answer: ${message}`
+  const { refused } = error.details
+  return typeof refused === 'string'
+    ? `refused (${refused}): ${message}`
+    : `no usable answer: ${message}`
+}
+
+function isSameOffer(one: RingSummary, other: RingSummary): boolean {
+  return (
+    one.fingerprints[0] === other.fingerprints[0] &&
+    one.fingerprints.length === other.fingerprints.length &&
+    one.fingerprints.every((fingerprint) => other.fingerprints.includes(fingerprint))
+  )
+}

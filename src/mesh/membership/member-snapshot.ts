@@ -1,0 +1,239 @@
+/**
+ * `members.json`: the addresses of known members, so that a node finds the mesh again without a
+ * seed, and the time since when it has its name. The file need not be right: members prove their
+ * identity in the handshake, and a node starts without it.
+ */
+import { readFile, stat } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import { cleanShownName } from '../../base/name-forms.ts'
+import { isMissing, writeFileAtomically } from '../../base/files/atomic-write.ts'
+
+const fileName = 'members.json'
+const version = 1
+/** Room for 64 members with 8 addresses of 256 characters. */
+const bytesMax = 256 << 10
+export const SNAPSHOT_MEMBERS_MAX = 64
+/** Time after which a member is forgotten. */
+export const SNAPSHOT_AGE_MS_MAX = 7 * 24 * 3_600_000
+const addressesMax = 8
+const charactersMax = 256
+/** Shortest time between two writes. */
+const writeIntervalMs = 10_000
+/** Time to wait for more changes, which come in bursts. */
+const settleMs = 1_000
+/** Time after which the file is written without a change, to update its times. */
+const refreshIntervalMs = 3_600_000
+/** Tolerance for a clock that was ahead when the file was written. */
+const futureMsMax = 24 * 3_600_000
+
+export interface SnapshotMember {
+  readonly peerId: string
+  readonly name: string
+  readonly tcpMultiaddrs: readonly string[]
+  /** Unix milliseconds when the member was last considered alive. */
+  readonly lastSeenWallMs: number
+  /** The member left deliberately. It may return, but is not expected. */
+  readonly hasLeft: boolean
+}
+
+export interface MemberSnapshot {
+  /** Name of this node. */
+  readonly name: string
+  /** Unix milliseconds since when it has this name. */
+  readonly nameSinceWallMs: number
+  readonly members: readonly SnapshotMember[]
+}
+
+/**
+ * Reads the file. Null without one, or with a warning for an invalid one. Leaves out members that
+ * were last seen more than 7 days ago. Never throws.
+ */
+export async function loadMemberSnapshot(
+  folderPath: string,
+  { wallMs, log }: { readonly wallMs: number; readonly log: Log },
+): Promise<MemberSnapshot | null> {
+  const path = join(folderPath, fileName)
+  try {
+    if ((await stat(path)).size > bytesMax) throw new Error('it is far too long')
+    const snapshot = parse(await readFile(path, 'utf8'))
+    return {
+      ...snapshot,
+      members: newestMembers(snapshot.members.filter((member) => isFresh(member, wallMs))),
+    }
+  } catch (error) {
+    if (!isMissing(error))
+      log.warn(
+        { path, err: error },
+        `${path} is ignored, for it cannot be read: ${(error as Error).message}. This node has to find the mesh by its seeds, or be found`,
+      )
+    return null
+  }
+}
+
+/**
+ * Replaces the file atomically.
+ * @throws MeshError ERR_DATA_DIR_UNUSABLE
+ */
+export async function saveMemberSnapshot(
+  folderPath: string,
+  { name, nameSinceWallMs, members }: MemberSnapshot,
+): Promise<void> {
+  await writeFileAtomically(
+    join(folderPath, fileName),
+    `${JSON.stringify({ version, name, nameSinceWallMs, members: newestMembers(members) }, null, 1)}\n`,
+    { mode: 'replace' },
+  )
+}
+
+export interface SnapshotWriterParts {
+  /** Returns the content to write, including members from earlier runs. */
+  readonly collect: () => MemberSnapshot
+  readonly save: (snapshot: MemberSnapshot) => Promise<void>
+  readonly clock: Clock
+  readonly log: Log
+}
+
+/** Writes the snapshot after changes, at most every 10 s, and at the end. */
+export class SnapshotWriter {
+  readonly #parts: SnapshotWriterParts
+  #timer: Timer | null = null
+  #timerAtMs = Infinity
+  /** Time of the last comparison with the written file. */
+  #lastLookMs = -Infinity
+  #lastWriteMs = -Infinity
+  #written = ''
+  #writing: Promise<void> | null = null
+  #closed = false
+  readonly counters = { snapshotsWritten: 0, snapshotFailures: 0 }
+
+  constructor(parts: SnapshotWriterParts) {
+    this.#parts = parts
+  }
+
+  /** Call it when a member has come, changed or gone. */
+  handleChange(): void {
+    this.#arm(Math.max(this.#parts.clock.nowMs() + settleMs, this.#lastLookMs + writeIntervalMs))
+  }
+
+  /** Writes the current state, then nothing more. */
+  async close(): Promise<void> {
+    this.#closed = true
+    this.#timer?.cancel()
+    await this.#writing
+    await this.#write(this.#parts.collect())
+  }
+
+  #arm(atMs: number): void {
+    if (this.#closed || this.#timerAtMs <= atMs) return
+    this.#timer?.cancel()
+    this.#timerAtMs = atMs
+    this.#timer = this.#parts.clock.setTimer(atMs - this.#parts.clock.nowMs(), () => {
+      this.#timer = null
+      this.#timerAtMs = Infinity
+      this.#look()
+    })
+  }
+
+  #look(): void {
+    const nowMs = this.#parts.clock.nowMs()
+    this.#lastLookMs = nowMs
+    // The last write has not finished.
+    if (this.#writing !== null) return this.#arm(nowMs + writeIntervalMs)
+    const snapshot = this.#parts.collect()
+    if (identityOf(snapshot) !== this.#written || nowMs - this.#lastWriteMs >= refreshIntervalMs) {
+      this.#writing = this.#write(snapshot).finally(() => {
+        this.#writing = null
+      })
+    }
+    this.#arm(nowMs + refreshIntervalMs)
+  }
+
+  /** Never throws, so that a node with a full disk goes on. */
+  async #write(snapshot: MemberSnapshot): Promise<void> {
+    const { save, clock, log } = this.#parts
+    this.#lastWriteMs = clock.nowMs()
+    try {
+      await save(snapshot)
+      this.#written = identityOf(snapshot)
+      this.counters.snapshotsWritten++
+    } catch (error) {
+      // Logs one in 60 failures. The next change or the next hour tries again.
+      if (this.counters.snapshotFailures++ % 60 === 0)
+        log.warn(
+          { err: error },
+          'the addresses of the members could not be written; after a restart this node needs a seed',
+        )
+    }
+  }
+}
+
+/** The content without the times, which always change. */
+function identityOf({ name, nameSinceWallMs, members }: MemberSnapshot): string {
+  return JSON.stringify([
+    name,
+    nameSinceWallMs,
+    members
+      .map(({ peerId, name: memberName, tcpMultiaddrs, hasLeft }) => [
+        peerId,
+        memberName,
+        tcpMultiaddrs,
+        hasLeft,
+      ])
+      .sort(),
+  ])
+}
+
+/** The members to keep: those that have not left, then the most recently seen. */
+export function newestMembers(members: readonly SnapshotMember[]): SnapshotMember[] {
+  return [...members]
+    .sort((a, b) => Number(a.hasLeft) - Number(b.hasLeft) || b.lastSeenWallMs - a.lastSeenWallMs)
+    .slice(0, SNAPSHOT_MEMBERS_MAX)
+}
+
+function isFresh({ lastSeenWallMs }: SnapshotMember, wallMs: number): boolean {
+  const ageMs = wallMs - lastSeenWallMs
+  return ageMs <= SNAPSHOT_AGE_MS_MAX && ageMs >= -futureMsMax
+}
+
+function parse(text: string): MemberSnapshot {
+  const value = JSON.parse(text) as unknown
+  if (!isObject(value) || value['version'] !== version) throw new Error('it is not of version 1')
+  const { name, nameSinceWallMs, members } = value
+  if (!isShortText(name) || !isTime(nameSinceWallMs))
+    throw new Error('the name of this node is malformed')
+  if (!Array.isArray(members) || members.length > SNAPSHOT_MEMBERS_MAX || !members.every(isMember))
+    throw new Error('a member is malformed')
+  return {
+    name,
+    nameSinceWallMs,
+    members: members.map((member) => ({ ...member, name: cleanShownName(member.name) })),
+  }
+}
+
+function isMember(value: unknown): value is SnapshotMember {
+  if (!isObject(value)) return false
+  const { peerId, name, tcpMultiaddrs, lastSeenWallMs, hasLeft } = value
+  return (
+    isShortText(peerId) &&
+    isShortText(name) &&
+    isTime(lastSeenWallMs) &&
+    typeof hasLeft === 'boolean' &&
+    Array.isArray(tcpMultiaddrs) &&
+    tcpMultiaddrs.length <= addressesMax &&
+    tcpMultiaddrs.every(isShortText)
+  )
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null
+}
+
+function isShortText(value: unknown): value is string {
+  return typeof value === 'string' && value !== '' && value.length <= charactersMax
+}
+
+function isTime(value: unknown): value is number {
+  return Number.isSafeInteger(value) && (value as number) >= 0
+}

@@ -1,0 +1,78 @@
+/** Claims names for members as they come and go, and reports conflicts. */
+import type { NameBook, NameEffect } from './core/members/names.ts'
+import type { MemberEvent, MemberRecord } from './core/types.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { NameConflictEventView } from '../../node/control/control.ts'
+
+/**
+ * Minimum time between two reports about one name: a peer that takes a name a thousand times must
+ * not fill the log.
+ */
+const reportIntervalMs = 1_000
+
+export interface NameWatchParts {
+  readonly names: NameBook
+  readonly clock: Clock
+  readonly publish: (event: NameConflictEventView) => void
+}
+
+export class NameWatch {
+  readonly #parts: NameWatchParts
+  /** Names reported within the interval, with the latest news that waits for its end. */
+  readonly #recent = new Map<string, { readonly told: NameEffect; waiting: NameEffect | null }>()
+
+  constructor(parts: NameWatchParts) {
+    this.#parts = parts
+  }
+
+  handleSelf(record: MemberRecord): void {
+    this.#claim(record, true)
+  }
+
+  handleEvent({ type, record }: MemberEvent): void {
+    if (type === 'member-joined' || type === 'member-updated' || type === 'member-refuted')
+      this.#claim(record, true)
+    if (type === 'member-failed' || type === 'member-returning') this.#claim(record, false)
+    if (type === 'member-left') this.forget(record.peerId)
+  }
+
+  forget(peerId: string): void {
+    this.#perform(this.#parts.names.forget(this.#parts.clock.nowMs(), peerId))
+  }
+
+  #claim({ peerId, name, nameSinceMs: heldSinceMs }: MemberRecord, isLiving: boolean): void {
+    const claim = { peerId, name, heldSinceMs, isLiving }
+    this.#perform(this.#parts.names.handleClaim(this.#parts.clock.nowMs(), claim))
+  }
+
+  #perform(effects: readonly NameEffect[]): void {
+    for (const effect of effects) {
+      const recent = this.#recent.get(effect.name)
+      if (recent === undefined) this.#report(effect)
+      else recent.waiting = effect
+    }
+  }
+
+  #report(effect: NameEffect): void {
+    const { clock, names, publish } = this.#parts
+    const { kind: type, name, keeper } = effect
+    this.#recent.set(name, { told: effect, waiting: null })
+    clock.setTimer(reportIntervalMs, () => {
+      this.#reportWaiting(name)
+    })
+    const others = type === 'name-conflict' ? effect.others : []
+    const reason =
+      type === 'name-conflict'
+        ? `${others.length + 1} members are called ${name}; ${keeper} has had the name longest and keeps it, the others are shown as ${others.map((peerId) => names.shownName(peerId, name)).join(', ')}; give each node its own --name`
+        : `${keeper === null ? 'no member' : 'only one member'} is called ${name} now`
+    publish({ type, atWallMs: Math.round(clock.wallMs()), reason, name, keeper, others })
+  }
+
+  #reportWaiting(name: string): void {
+    const { told, waiting = null } = this.#recent.get(name) ?? {}
+    this.#recent.delete(name)
+    // Skip a conflict that began and ended within the interval.
+    const isOver = told?.kind === 'name-conflict-ended' && waiting?.kind === 'name-conflict-ended'
+    if (waiting !== null && !isOver) this.#report(waiting)
+  }
+}

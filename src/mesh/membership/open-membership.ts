@@ -1,0 +1,352 @@
+/**
+ * The plane that knows who is in the mesh: sockets, the member table, names, partitions, keys and
+ * which peers this node accepts. Later planes subscribe to `listeners` before `start`.
+ */
+import { receiverMark } from '../../monitoring/alerts/receiver-option.ts'
+import { lookup } from 'node:dns/promises'
+import { loadKeyring } from './keys/keyring-file.ts'
+import {
+  loadMemberSnapshot,
+  saveMemberSnapshot,
+  type SnapshotMember,
+  SnapshotWriter,
+} from './member-snapshot.ts'
+import type { Mesh } from '../transport/libp2p/mesh.ts'
+import { probePort } from '../transport/tcp-port-probe.ts'
+import { NameBook } from './core/members/names.ts'
+import { PartitionMonitor } from './partitions/core/partition.ts'
+import { QuorumWatch } from './partitions/core/quorum.ts'
+import { NetworkCoordinates } from '../latency/core/network-coordinates.ts'
+import { Membership } from './core/membership.ts'
+import type { Datagrams } from '../transport/datagrams.ts'
+import { createRecordSigner, createRecordVerifier } from './wire/signatures.ts'
+import { type Closers, openPlane, type Stoppable } from '../../base/closers.ts'
+import type { Engines } from '../../databases/local/open-engines.ts'
+import { Listeners } from '../../base/listeners.ts'
+import { memberEventView } from '../../monitoring/views.ts'
+import { softwareVersion } from '../../base/version.ts'
+import { MembershipDriver, type MemberListener } from './driver.ts'
+import { MemberMemory } from './member-memory.ts'
+import { NameWatch } from './names.ts'
+import { expectedMembers, PartitionDriver } from './partitions/partitions.ts'
+import { type Admission, openAdmission } from './access/open-access.ts'
+import { Seeds } from './joining/seeds.ts'
+import type { NodeContext } from '../../node/context.ts'
+import { joinAtStart } from './joining/at-start.ts'
+import { type Joining, openJoining } from './joining/open-joining.ts'
+import type { JoinTarget } from './joining/target.ts'
+import { openSockets, reachableUdp } from '../transport/sockets.ts'
+
+const wireVersion = 1
+
+interface MembershipNeeds extends NodeContext {
+  readonly identity: Parameters<typeof createRecordSigner>[0]
+  readonly engines: Engines
+}
+
+export interface MembershipPlane extends Admission, Stoppable, Omit<Joining, 'counters'> {
+  readonly self: { readonly peerId: string; readonly name: string }
+  readonly mesh: Mesh
+  readonly datagrams: Datagrams
+  readonly members: Membership
+  readonly listeners: Listeners<MemberListener>
+  readonly driver: MembershipDriver
+  readonly coordinates: NetworkCoordinates
+  readonly names: NameBook
+  readonly partitions: PartitionDriver
+  /** The name shown to operators. It ends with part of the PeerId where members share a name. */
+  nameOf(peerId: string): string
+  /** The last known TCP addresses of a member, also if it was last seen in an earlier run. */
+  addressesOf(peerId: string): readonly string[]
+  /** Begins to answer peers and to learn from them. */
+  start(): Promise<void>
+  /** Joins through the seeds, or runs alone when none answers. */
+  join(): Promise<void>
+  leave(): void
+  counters(): object
+}
+
+interface Table {
+  readonly mesh: Mesh
+  readonly datagrams: Datagrams
+  readonly memory: MemberMemory
+  readonly members: Membership
+  readonly names: NameBook
+  readonly nameOf: (peerId: string) => string
+  readonly addressesOf: (peerId: string) => readonly string[]
+}
+
+/**
+ * @throws MeshError ERR_KEYRING_DAMAGED, ERR_INSECURE_LISTEN, ERR_PORT_BUSY,
+ * ERR_ADDRESS_UNAVAILABLE, ERR_DATA_DIR_UNUSABLE
+ */
+export async function openMembership(given: MembershipNeeds): Promise<MembershipPlane> {
+  const { dataDir, identity, engines, clock, random, log } = given
+  return await openPlane(log, async (closers) => {
+    const { options, target } = await joinAtStart(given)
+    const needs = { ...given, options }
+    const keyring = await loadKeyring(dataDir)
+    const { mesh, datagrams } = await openSockets(options, {
+      identity,
+      clusterKeys: keyring.keys,
+      clock,
+      log,
+      random,
+      metrics: needs.plugins.libp2pMetrics,
+    })
+    closers.keep('libp2p', mesh)
+    closers.add('datagrams', () => datagrams.close())
+    const table = await openTable(needs, { mesh, datagrams })
+    const listeners = new Listeners<MemberListener>(log)
+    const admission = await openAdmission(needs, closers, { ...table, loaded: keyring, listeners })
+    const { access, keyring: keys } = admission
+    const { members } = table
+    const driver = createDriver(needs, { ...table, ...admission, listeners })
+    const watches = watchMembers(needs, closers, { ...table, listeners, driver })
+    closers.keep('membership', driver)
+    const seeds = closers.keep('seeds', createSeeds(needs, { ...table, driver, target }))
+    const { peerId } = mesh
+    const joining = openJoining(needs, closers, { ...table, access, keys, driver, seeds })
+    return {
+      self: { peerId, name: options.name },
+      ...table,
+      ...watches,
+      listeners,
+      driver,
+      ...admission,
+      ...joining,
+      start: async () => {
+        mesh.onGossip('members', (from, bytes) => driver.handleAnnouncement(from, bytes))
+        await driver.start()
+        await keys.start()
+      },
+      join: async () => {
+        const { host, port } = datagrams.local
+        const databases = [...engines.engines.keys()]
+        log.info(
+          { peerId, tcpMultiaddrs: mesh.multiaddrs(), databases, keys: keyring.keys.length },
+          `${options.name} listens on ${host}:${port} (TCP and UDP)`,
+        )
+        await seeds.join()
+        driver.becomeAlive()
+        await joining.discovery?.start()
+        engines.primaries.handleJoined()
+        watches.start()
+      },
+      leave: () => {
+        seeds.stop()
+        driver.leave()
+      },
+      counters: () => ({
+        datagrams: datagrams.counters(),
+        mesh: mesh.counters(),
+        gossip: driver.counters,
+        membership: { ...members.counters, localHealth: members.localHealth },
+        keyring: keys.counters,
+        seeds: seeds.counters,
+        joining: joining.counters(),
+        ...watches.counters(),
+      }),
+    }
+  })
+}
+
+async function openTable(
+  { options, dataDir, identity, engines, clock, random, log }: MembershipNeeds,
+  { mesh, datagrams }: Pick<Table, 'mesh' | 'datagrams'>,
+): Promise<Table> {
+  const memory = new MemberMemory({
+    loaded: await loadMemberSnapshot(dataDir, { wallMs: clock.wallMs(), log }),
+    selfName: options.name,
+    clock,
+  })
+  const signer = createRecordSigner(identity)
+  const members = new Membership({
+    record: {
+      peerId: mesh.peerId,
+      name: options.name,
+      incarnation: clock.wallMs(),
+      tcpMultiaddrs: mesh.multiaddrs(),
+      ...(await reachableUdp(options, datagrams.local)),
+      datagramPublicKey: datagrams.local.publicKey,
+      datagramEpoch: datagrams.local.epoch,
+      datacenter: options.datacenter,
+      rack: options.rack,
+      capacity: options.capacity,
+      labels: options.labels,
+      alertReceivers: options.alerts.receivers.map(receiverMark),
+      databases: engines.states.offers,
+      softwareVersion,
+      wireVersion,
+      nameSinceMs: memory.nameSinceWallMs,
+    },
+    options: options.membership,
+    random,
+    packetBudgetBytes: datagrams.payloadBytesMax,
+    wallOffsetMs: clock.wallMs() - clock.nowMs(),
+    signRecord: (unsigned) => signer.signRecord(unsigned),
+    signLeave: (_peerId, incarnation) => signer.signLeave(incarnation),
+  })
+  const names = new NameBook()
+  const lastKnown = (peerId: string): Pick<SnapshotMember, 'name' | 'tcpMultiaddrs'> | undefined =>
+    (peerId === mesh.peerId ? members.self : members.member(peerId)?.signed)?.record ??
+    memory.lastKnown(peerId)
+  const nameOf = (peerId: string): string => {
+    const known = lastKnown(peerId)
+    return known === undefined ? peerId : names.shownName(peerId, known.name)
+  }
+  const addressesOf = (peerId: string): readonly string[] => lastKnown(peerId)?.tcpMultiaddrs ?? []
+  return { mesh, datagrams, memory, members, names, nameOf, addressesOf }
+}
+
+function createDriver(
+  { engines, clock, random, log }: MembershipNeeds,
+  {
+    mesh,
+    datagrams,
+    members,
+    access,
+    permissions,
+    listeners,
+  }: Table & Pick<MembershipPlane, 'access' | 'permissions' | 'listeners'>,
+): MembershipDriver {
+  const driver = new MembershipDriver({
+    membership: members,
+    datagrams,
+    mesh,
+    probePort,
+    verifier: createRecordVerifier(),
+    clock,
+    random,
+    log,
+    isAllowed: access.isAllowed,
+    mayRemove: (peerIds) => permissions.allows('settings', peerIds),
+    listeners,
+  })
+  engines.listeners.add({
+    handleOffers: (databases) => {
+      driver.updateSelf({ databases })
+    },
+  })
+  return driver
+}
+
+function createSeeds(
+  { options, clock, random, log }: MembershipNeeds,
+  {
+    mesh,
+    memory,
+    members,
+    driver,
+    target,
+  }: Table & Pick<MembershipPlane, 'driver'> & { readonly target: JoinTarget | null },
+): Seeds {
+  return new Seeds({
+    seeds: options.seeds,
+    target,
+    remembered: memory.remembered,
+    retryMsMax: options.seedRetryMaxMs,
+    selfPeerId: mesh.peerId,
+    clock,
+    random,
+    log,
+    dial: (address, signal) => mesh.dial(address, signal),
+    resolve: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
+    sync: (peerId) => driver.sync(peerId),
+    aliveCount: () => members.aliveCount,
+    isMember: (peerId) => members.stateOf(peerId) !== undefined,
+  })
+}
+
+/** Everything in this plane that follows member events. It hears them before later planes. */
+function watchMembers(
+  needs: MembershipNeeds,
+  closers: Closers,
+  {
+    memory,
+    members,
+    names,
+    nameOf,
+    listeners,
+    driver,
+  }: Table & Pick<MembershipPlane, 'listeners' | 'driver'>,
+) {
+  const { options, dataDir, observation, clock, random, log } = needs
+  const { publish } = observation
+  const snapshots = new SnapshotWriter({
+    collect: () => memory.collect(members.members()),
+    save: (snapshot) => saveMemberSnapshot(dataDir, snapshot),
+    clock,
+    log,
+  })
+  closers.add('member snapshot', () => snapshots.close())
+  const nameWatch = new NameWatch({ names, clock, publish })
+  nameWatch.handleSelf(members.self.record)
+  const partitions = createPartitions(needs, { members, driver })
+  closers.keep('partitions', partitions)
+  const coordinates = new NetworkCoordinates(random)
+  // Send it from the first ack on: peers without a coordinate learn theirs from it.
+  members.setCoordinate(coordinates.self)
+  listeners.add({
+    handleEvent: (event) => {
+      nameWatch.handleEvent(event)
+      snapshots.handleChange()
+      const partition = partitions.handleEvent(event)
+      publish(memberEventView(event, { clock, nameOf }), partition)
+      if (event.type === 'member-left') coordinates.forget(event.record.peerId)
+    },
+    handleForgotten: (peerId) => {
+      nameWatch.forget(peerId)
+      coordinates.forget(peerId)
+    },
+    handleRtt: (peerId, rttMs, coordinate) => {
+      if (coordinate !== null && coordinates.handleSample(peerId, rttMs, coordinate))
+        members.setCoordinate(coordinates.self)
+    },
+  })
+  return {
+    partitions,
+    coordinates,
+    start: () => {
+      // Tombstones live twice as long, so a member that has left since is known to have.
+      partitions.remember(memory.expected(options.membership.tombstoneRetentionMs / 2))
+      partitions.start()
+      // Stores since when this node has had its name, even when nobody else is there.
+      snapshots.handleChange()
+    },
+    counters: () => ({
+      coordinates: coordinates.counters,
+      ...partitions.counters,
+      snapshots: snapshots.counters,
+    }),
+  }
+}
+
+function createPartitions(
+  { options, engines, observation, clock, log }: MembershipNeeds,
+  { members, driver }: Pick<MembershipPlane, 'members' | 'driver'>,
+): PartitionDriver {
+  const { probeIntervalMs, tombstoneRetentionMs } = options.membership
+  return new PartitionDriver({
+    monitor: new PartitionMonitor({
+      windowMs: 10 * probeIntervalMs,
+      settleMs: probeIntervalMs,
+      dwellMs: 2 * probeIntervalMs,
+      forgetMs: tombstoneRetentionMs,
+    }),
+    quorum: new QuorumWatch({ quorumMin: options.quorumMin, dwellMs: 2 * probeIntervalMs }),
+    policy: options.minorityPolicy,
+    selfName: options.name,
+    clock,
+    log,
+    members: () => expectedMembers(members, clock.nowMs()),
+    publish: observation.publish,
+    onSpreading: (isSpreading) => {
+      driver.handlePartition(isSpreading)
+    },
+    // Peers then stop sending queries that this node would refuse.
+    onRefusing: (isRefusing) => {
+      engines.states.setRefusing(isRefusing)
+    },
+  })
+}

@@ -1,0 +1,254 @@
+/**
+ * Watches member events for network partitions and lost quorum, reports both, and applies the
+ * minority policy: which queries this node refuses without a quorum, and why.
+ */
+import type { PartitionEffect, PartitionMonitor, PartitionSizes } from './core/partition.ts'
+import type {
+  Expected,
+  MinorityPolicy,
+  QuorumCount,
+  QuorumEffect,
+  QuorumWatch,
+} from './core/quorum.ts'
+import type { Membership } from '../core/membership.ts'
+import type { MemberEvent } from '../core/types.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { Clock, Timer } from '../../../base/clock.ts'
+import type { Log } from '../../../base/log.ts'
+import type {
+  PartitionEventView,
+  PartitionStatusView,
+  QuorumEventView,
+  QuorumStatusView,
+} from '../../../node/control/control.ts'
+import { MachineTimer } from '../../../base/machine-timer.ts'
+import { wallOf } from '../../../monitoring/views.ts'
+
+/** One census covers all events of a burst. */
+const censusDelayMs = 20
+/** Catches changes without an event: tombstones that a sync brought, and forgotten members. */
+const censusIntervalMs = 5_000
+
+export interface PartitionDriverParts {
+  readonly monitor: PartitionMonitor
+  readonly quorum: QuorumWatch
+  readonly policy: MinorityPolicy
+  readonly selfName: string
+  /** All members but this node. */
+  readonly members: () => readonly Expected[]
+  readonly clock: Clock
+  readonly log: Log
+  readonly publish: (event: PartitionEventView | QuorumEventView) => void
+  /** Called when lost members begin or cease to count as one partition. */
+  readonly onSpreading: (isSpreading: boolean) => void
+  /** Called when the policy begins or ceases to refuse every query. */
+  readonly onRefusing: (isRefusing: boolean) => void
+}
+
+export class PartitionDriver {
+  readonly #parts: PartitionDriverParts
+  readonly #monitorTimer: MachineTimer
+  readonly #quorumTimer: MachineTimer
+  #censusTimer: Timer | null = null
+  #isCensusSoon = false
+  #isStarted = false
+  #isSpreading = false
+  #isStopped = false
+  readonly counters = {
+    partitionsSuspected: 0,
+    partitionsHealed: 0,
+    quorumLosses: 0,
+    minorityRefusals: 0,
+  }
+
+  constructor(parts: PartitionDriverParts) {
+    this.#parts = parts
+    const { clock, monitor, quorum } = parts
+    this.#monitorTimer = new MachineTimer(clock, monitor, (nowMs) => {
+      this.#performPartition(monitor.handleTimeout(nowMs))
+    })
+    this.#quorumTimer = new MachineTimer(clock, quorum, (nowMs) => {
+      this.#performQuorum(quorum.handleTimeout(nowMs))
+    })
+  }
+
+  /** Adds members from an earlier run, which may still be there. */
+  remember(members: ReadonlyArray<Pick<Expected, 'peerId' | 'name'>>): void {
+    this.#parts.quorum.remember(this.#parts.clock.nowMs(), members)
+  }
+
+  /** Begins to judge the quorum. Call it after the attempt to join. */
+  start(): void {
+    this.#isStarted = true
+    this.#parts.quorum.start(this.#parts.clock.nowMs())
+    this.#takeCensus()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#monitorTimer.stop()
+    this.#quorumTimer.stop()
+    this.#censusTimer?.cancel()
+  }
+
+  /** Returns the partition that the event belongs to; null when it stands alone. */
+  handleEvent({ type, record: { peerId } }: MemberEvent): string | null {
+    const { monitor, clock } = this.#parts
+    const nowMs = clock.nowMs()
+    this.#performPartition(monitor.handleEvent(nowMs, { type, peerId }))
+    if (this.#isStarted && !this.#isCensusSoon) {
+      this.#isCensusSoon = true
+      this.#armCensus(censusDelayMs)
+    }
+    const isPart =
+      type === 'member-failed'
+        ? monitor.partitionOf(peerId) !== null
+        : type === 'member-suspected' && monitor.isSpreading(nowMs)
+    return isPart && monitor.open !== null ? partitionName(monitor.open.id) : null
+  }
+
+  partitionStatus(): PartitionStatusView | null {
+    const { open } = this.#parts.monitor
+    if (open === null) return null
+    const { id, sinceMs, reachable, away, lost } = open
+    const sinceWallMs = wallOf(this.#parts.clock, sinceMs)
+    return { partition: partitionName(id), sinceWallMs, reachable, away, lost }
+  }
+
+  quorumStatus(): QuorumStatusView {
+    const { quorum, policy } = this.#parts
+    return { hasQuorum: quorum.hasQuorum, ...quorum.count, policy }
+  }
+
+  /**
+   * Returns why this node must refuse such a query now, or null. `unknown` access counts as a
+   * write.
+   */
+  refusalOf(access: 'read' | 'write' | 'unknown'): MeshError | null {
+    const { quorum, policy, selfName } = this.#parts
+    if (quorum.hasQuorum || policy === 'serve' || (policy === 'read-only' && access === 'read'))
+      return null
+    this.counters.minorityRefusals++
+    return new MeshError(
+      'ERR_QUORUM_LOST',
+      `${selfName} ${describeCount(quorum.count)}; its minority policy "${policy}" refuses ${policy === 'refuse' ? 'queries' : 'writes'}`,
+      { details: { started: 'no', ...quorum.count, policy } },
+    )
+  }
+
+  #performPartition(effects: readonly PartitionEffect[]): void {
+    for (const effect of effects) {
+      const { kind, reachable, lost, away } = effect
+      const partition = partitionName(effect.id)
+      if (kind === 'partition-grown') {
+        this.#parts.log.info(
+          { partition, reachable, lost },
+          `${partition} grew: ${away} of ${reachable + away} members are lost`,
+        )
+        continue
+      }
+      if (kind === 'partition-suspected') this.counters.partitionsSuspected++
+      if (kind === 'partition-healed') this.counters.partitionsHealed++
+      this.#parts.publish({
+        type: kind,
+        atWallMs: Math.round(this.#parts.clock.wallMs()),
+        reason:
+          kind === 'partition-suspected'
+            ? `${lost} of ${reachable + away} members were lost within ${seconds(effect.withinMs)}; ${reachable} ${reachable === 1 ? 'is' : 'are'} on this side, which has ${this.#parts.quorum.hasQuorum ? 'a' : 'no'} quorum`
+            : describeEnd(effect),
+        partition,
+        reachable,
+        lost,
+        durationMs: kind === 'partition-suspected' ? null : effect.durationMs,
+      })
+    }
+    this.#reportSpreading()
+    this.#monitorTimer.rearm()
+  }
+
+  #performQuorum(effects: readonly QuorumEffect[]): void {
+    const { clock, publish, onRefusing, policy } = this.#parts
+    for (const { kind: type, ...count } of effects) {
+      const isLost = type === 'quorum-lost'
+      if (isLost) this.counters.quorumLosses++
+      if (policy === 'refuse') onRefusing(isLost)
+      publish({
+        type,
+        atWallMs: Math.round(clock.wallMs()),
+        reason: `this node ${describeCount(count)}${isLost ? `; policy ${policy}: ${consequences[policy]}` : ''}`,
+        ...count,
+      })
+    }
+    this.#quorumTimer.rearm()
+  }
+
+  #reportSpreading(): void {
+    const isSpreading = this.#parts.monitor.isSpreading(this.#parts.clock.nowMs())
+    if (isSpreading === this.#isSpreading) return
+    this.#isSpreading = isSpreading
+    this.#parts.onSpreading(isSpreading)
+  }
+
+  #takeCensus(): void {
+    if (!this.#isStarted || this.#isStopped) return
+    const { quorum, clock, members, selfName } = this.#parts
+    this.#isCensusSoon = false
+    this.#reportSpreading()
+    this.#performQuorum(quorum.handleCensus(clock.nowMs(), { selfName, members: members() }))
+    this.#armCensus(censusIntervalMs)
+  }
+
+  #armCensus(afterMs: number): void {
+    this.#censusTimer?.cancel()
+    if (!this.#isStopped)
+      this.#censusTimer = this.#parts.clock.setTimer(afterMs, () => {
+        this.#takeCensus()
+      })
+  }
+}
+
+/**
+ * Members as this node sees them for the census. A node that hears nobody is itself cut off: it
+ * counts all others as failed at once, long before it has given them up one by one.
+ */
+export function expectedMembers(
+  members: Pick<Membership, 'members' | 'isIsolated'>,
+  nowMs: number,
+): Expected[] {
+  const isAlone = members.isIsolated(nowMs)
+  return members.members().map(({ state, wasMet = false, signed: { record } }) => ({
+    peerId: record.peerId,
+    name: record.name,
+    wasMet,
+    state: isAlone && state !== 'left' ? 'failed' : state,
+  }))
+}
+
+const consequences: Readonly<Record<MinorityPolicy, string>> = {
+  serve: 'this node still takes queries; writes on both sides make the copies differ',
+  'read-only': 'this node refuses writes',
+  refuse: 'this node refuses queries',
+}
+
+function describeCount({ reachable, known, needed }: QuorumCount): string {
+  return `sees ${reachable} of ${known} expected members, itself included, and needs ${needed}`
+}
+
+function describeEnd({
+  kind,
+  durationMs,
+  lost,
+  away,
+}: PartitionSizes & { readonly kind: string; readonly durationMs: number }): string {
+  if (kind === 'partition-ended')
+    return `given up after ${seconds(durationMs)}: none of the ${lost} lost members is expected back`
+  return `healed after ${seconds(durationMs)}: ${away === 0 ? `all ${lost} lost members are back` : `${away} of the ${lost} lost members ${away === 1 ? 'is' : 'are'} still away`}`
+}
+
+function partitionName(id: number): string {
+  return `partition-${id}`
+}
+
+function seconds(ms: number): string {
+  return `${(ms / 1000).toFixed(1)} s`
+}

@@ -1,0 +1,193 @@
+/**
+ * Answers `rdb reachability`: how this node reaches every member by datagrams and, for the whole
+ * mesh, which paths the members themselves report as degraded. Only one end sees a path that works
+ * one way, so only all reports together show where packets are lost.
+ */
+import type { Mesh } from '../transport/libp2p/mesh.ts'
+import type { Member, Path, PathFinding } from './core/types.ts'
+import type { Clock } from '../../base/clock.ts'
+import type {
+  DegradedPathView,
+  MeshReachabilityView,
+  PathView,
+} from '../../node/control/control.ts'
+import {
+  decodeReachability,
+  encodeReachability,
+  REACHABILITY_ANSWER_BYTES_MAX,
+  REACHABILITY_PROTOCOL,
+  type ReachabilityAnswer,
+  type TroubledPath,
+} from './wire/reachability.ts'
+import { askMembers, REQUEST_TIMEOUT_MS, ROUND_MS_MAX } from './ask-members.ts'
+import { pathView } from '../../monitoring/views.ts'
+
+/** The answer to a command is one line of at most 1 MiB. */
+const pairsMax = 4_096
+const silentMax = 1_024
+
+/** The worst first. */
+const order: readonly PathFinding[] = [
+  'none',
+  'inbound-only',
+  'stream-only',
+  'indirect-only',
+  'unknown',
+  'direct',
+]
+
+interface ReachabilityParts {
+  readonly selfPeerId: string
+  readonly mesh: Pick<Mesh, 'request' | 'onRequest'>
+  readonly paths: () => readonly Path[]
+  readonly members: () => readonly Member[]
+  readonly isAllowed: (peerId: string) => boolean
+  readonly nameOf: (peerId: string) => string
+  readonly clock: Clock
+}
+
+interface Report extends ReachabilityAnswer {
+  readonly peerId: string
+}
+
+export class ReachabilityService {
+  readonly counters = { asked: 0, answered: 0, malformed: 0 }
+  readonly #parts: ReachabilityParts
+
+  constructor(parts: ReachabilityParts) {
+    this.#parts = parts
+  }
+
+  async start(): Promise<void> {
+    await this.#parts.mesh.onRequest(REACHABILITY_PROTOCOL, 0, () => {
+      this.counters.answered++
+      return encodeReachability(this.#troubled())
+    })
+  }
+
+  /** Paths to every member that has not left: degraded ones first, failed members last. */
+  paths(): PathView[] {
+    const { members, clock, nameOf, isAllowed } = this.#parts
+    const known = new Map(this.#parts.paths().map((path) => [path.peerId, path]))
+    return members()
+      .filter(({ state }) => state !== 'left')
+      .map(({ state, stateSinceMs, signed: { record } }) =>
+        pathView(
+          known.get(record.peerId) ?? unprobed(record.peerId, stateSinceMs),
+          { record, state, denied: !isAllowed(record.peerId) },
+          { clock, nameOf },
+        ),
+      )
+      .sort((one, other) => urgency(one) - urgency(other) || (one.name < other.name ? -1 : 1))
+  }
+
+  /** Asks every member that is up. Never rejects: the view names members that did not answer. */
+  async askMesh(): Promise<MeshReachabilityView> {
+    const { selfPeerId, isAllowed, nameOf } = this.#parts
+    const up = this.#up()
+    const answers = await askMembers(up.filter(isAllowed), (peerId, signal) =>
+      this.#ask(peerId, signal),
+    )
+    const own: Report = { peerId: selfPeerId, troubled: this.#troubled(), omitted: 0 }
+    const troubled = [own]
+    const silent: Array<{ peerId: string; name: string; problem: string }> = []
+    for (const answer of answers)
+      if ('problem' in answer) silent.push({ ...answer, name: nameOf(answer.peerId) })
+      else troubled.push(answer)
+    const upOrHere = new Set([...up, selfPeerId])
+    const degraded = troubled.flatMap(({ peerId: from, troubled: paths }): DegradedPathView[] =>
+      paths
+        .filter(
+          ({ peerId, finding }) => upOrHere.has(peerId) && isTroubled(finding) && peerId !== from,
+        )
+        .map(({ peerId, ...path }) => ({ from: nameOf(from), to: nameOf(peerId), ...path })),
+    )
+    const omitted = troubled.reduce((sum, answer) => sum + answer.omitted, 0)
+    return {
+      answered: troubled.length,
+      silent: silent.sort((a, b) => (a.name < b.name ? -1 : 1)).slice(0, silentMax),
+      degraded: degraded.slice(0, pairsMax).sort(byPair),
+      omitted: omitted + Math.max(0, degraded.length - pairsMax),
+    }
+  }
+
+  async #ask(
+    peerId: string,
+    signal: AbortSignal,
+  ): Promise<Report | { readonly peerId: string; readonly problem: string }> {
+    this.counters.asked++
+    try {
+      const bytes = await this.#parts.mesh.request(
+        peerId,
+        REACHABILITY_PROTOCOL,
+        new Uint8Array(0),
+        {
+          timeoutMs: REQUEST_TIMEOUT_MS,
+          responseBytesMax: REACHABILITY_ANSWER_BYTES_MAX,
+          signal,
+        },
+      )
+      const decoded = decodeReachability(bytes)
+      if (decoded.ok) return { peerId, ...decoded.value }
+      this.counters.malformed++
+      return { peerId, problem: `its answer is ${decoded.reason}` }
+    } catch (error) {
+      const message = error instanceof Error ? error.message : String(error)
+      return {
+        peerId,
+        problem: signal.aborted ? `no time was left after ${ROUND_MS_MAX / 1000} s` : message,
+      }
+    }
+  }
+
+  /** Degraded paths from here to members that are up. Packets to a denied peer say nothing. */
+  #troubled(): TroubledPath[] {
+    const { paths, clock, isAllowed } = this.#parts
+    const up = new Set(this.#up().filter(isAllowed))
+    return paths()
+      .filter(({ peerId, finding }) => up.has(peerId) && isTroubled(finding))
+      .map(({ peerId, finding, sinceMs, lostInARow }) => ({
+        peerId,
+        finding,
+        forMs: Math.max(0, Math.round(clock.nowMs() - sinceMs)),
+        lostInARow,
+      }))
+  }
+
+  #up(): string[] {
+    return this.#parts
+      .members()
+      .filter(isUp)
+      .map(({ signed }) => signed.record.peerId)
+  }
+}
+
+function isUp({ state }: Pick<PathView, 'state'>): boolean {
+  return state === 'alive' || state === 'suspect'
+}
+
+function isTroubled(finding: PathFinding): boolean {
+  return finding !== 'direct' && finding !== 'unknown'
+}
+
+/** A failed or denied member says nothing about a path. */
+function urgency(path: PathView): number {
+  return isUp(path) && !path.denied ? order.indexOf(path.finding) : order.length
+}
+
+function unprobed(peerId: string, sinceMs: number): Path {
+  return {
+    peerId,
+    finding: 'unknown',
+    sinceMs,
+    lastAckMs: null,
+    lastHeardMs: null,
+    lastIndirectMs: null,
+    lastStreamMs: null,
+    lostInARow: 0,
+  }
+}
+
+function byPair(one: DegradedPathView, other: DegradedPathView): number {
+  return one.to === other.to ? (one.from < other.from ? -1 : 1) : one.to < other.to ? -1 : 1
+}

@@ -1,0 +1,91 @@
+/**
+ * The server behind a copy in a member record. What follows from the rest of the record is left
+ * out: a mesh with many databases of one server still fits the records of version 0.2.
+ */
+import type { PrimaryInUse, ServerReport } from '../../../databases/writer/core/primary-choice.ts'
+import type { CopyServer } from '../core/types.ts'
+import { labelForm } from '../../../base/name-forms.ts'
+import type * as wire from './generated/membership.ts'
+import { isCount } from './decoding.ts'
+import { peerIdOfPublicKey, publicKeyOfPeerId } from './peer-id.ts'
+
+interface Author {
+  readonly peerId: string
+  readonly name: string
+}
+
+const states = ['', 'primary', 'standby', 'recovering'] as const
+/** PostgreSQL's system identifiers have up to 20 digits. */
+const systemForm = /^[0-9A-Za-z-]{1,40}$/
+const timelineMax = 0xffff_ffff
+
+export function copyServerToWire(
+  { report, isOrphaned, inUse }: CopyServer,
+  author: Author,
+): wire.CopyServer {
+  return {
+    state: report === null ? 0 : states.indexOf(report.state),
+    system: report?.system ?? '',
+    timeline: report?.timeline ?? 0,
+    startedUs: report?.startedUs ?? 0,
+    orphaned: isOrphaned,
+    ...(inUse === null ? {} : { inUse: inUseToWire(inUse, report, author) }),
+  }
+}
+
+function inUseToWire(
+  { peerId, name, system, ...inUse }: PrimaryInUse,
+  report: ServerReport | null,
+  author: Author,
+): wire.PrimaryInUse {
+  const isAuthor = peerId === author.peerId && name === author.name
+  return {
+    ...inUse,
+    system: system === report?.system ? '' : system,
+    publicKey: isAuthor ? new Uint8Array(0) : new Uint8Array(publicKeyOfPeerId(peerId)),
+    name: isAuthor ? '' : name,
+  }
+}
+
+/** Null for a malformed one. */
+export function copyServerFromWire(
+  { state, system, timeline, startedUs, orphaned, inUse: told }: wire.CopyServer,
+  author: Author,
+): CopyServer | null {
+  const name = states[state]
+  const isOrphaned = orphaned
+  // A later version may know more states.
+  const report =
+    name === undefined || name === '' ? null : { state: name, system, timeline, startedUs }
+  if (report !== null && !isLine(report)) return null
+  if (report !== null && !isCount(startedUs)) return null
+  if (told === undefined) return { report, isOrphaned, inUse: null }
+  const inUse = inUseFromWire(told, system, author)
+  return inUse === null ? null : { report, isOrphaned, inUse }
+}
+
+function inUseFromWire(
+  { publicKey, name, system, ...told }: wire.PrimaryInUse,
+  reported: string,
+  author: Author,
+): PrimaryInUse | null {
+  const isAuthor = publicKey.length === 0
+  const peerId = isAuthor ? author.peerId : peerIdOfPublicKey(publicKey)
+  if (peerId === null) return null
+  const inUse = {
+    ...told,
+    peerId,
+    name: isAuthor ? author.name : name,
+    system: system === '' ? reported : system,
+  }
+  return isLine(inUse) &&
+    labelForm.test(inUse.name) &&
+    isCount(inUse.sinceMs) &&
+    isCount(inUse.foundedMs)
+    ? inUse
+    : null
+}
+
+function isLine({ system, timeline }: Pick<ServerReport, 'system' | 'timeline'>): boolean {
+  return systemForm.test(system) && timeline >= 1 && timeline <= timelineMax
+}

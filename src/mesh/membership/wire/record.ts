@@ -1,0 +1,230 @@
+/**
+ * Member records and farewells as bytes (`MemberRecord` and `MemberLeave` in membership.proto), and
+ * the bounds that both sides check.
+ */
+import { BlockList, isIP } from 'node:net'
+import { type Label, LABELS_MAX, labelsFault, labelTexts, readLabel } from '../core/labels.ts'
+import type { MemberRecord } from '../core/types.ts'
+import * as wire from './generated/membership.ts'
+import { contain, type Decoded, isCount, refuse } from './decoding.ts'
+import { copyServerFromWire, copyServerToWire } from './copy-server.ts'
+import { peerIdOfPublicKey, publicKeyBytes, publicKeyOfPeerId } from './peer-id.ts'
+import {
+  databaseNameForm,
+  engineForm,
+  labelForm,
+  softwareVersionForm,
+} from '../../../base/name-forms.ts'
+
+/**
+ * Bounds of a member record. A record that outgrows a datagram travels by gossipsub and sync only.
+ */
+export const recordBounds = {
+  recordBytesMax: 32 << 10,
+  /** Members of version 0.2 take no more. Some 250 databases with short names fit. */
+  firstBytesMax: 8 << 10,
+  multiaddrsMax: 8,
+  multiaddrCharactersMax: 256,
+  databasesMax: 256,
+  /** The first ones are all that members of version 0.2 know. */
+  firstDatabases: 64,
+  alertReceiversMax: 16,
+  capacityMax: 1_000_000,
+  /** A datagram's header has 48 bits for it. */
+  epochMax: 2 ** 48 - 1,
+} as const
+
+const coordinationForm = /^(?:etcd|[0-9a-f]{8})$/
+
+/** Segments of visible ASCII. The dialler checks whether they form a known address. */
+const multiaddrForm = /^(?:\/[\x21-\x2e\x30-\x7e]+)+$/
+
+/**
+ * Unspecified, broadcast and multicast addresses, at which a ping would reach this host or many.
+ * Compared as bytes, because each has many spellings.
+ */
+const noHosts = new BlockList()
+for (const [network, prefix] of [
+  ['0.0.0.0', 8],
+  ['224.0.0.0', 4],
+  ['255.255.255.255', 32],
+] as const)
+  noHosts.addSubnet(network, prefix, 'ipv4')
+for (const [network, prefix] of [
+  ['::', 128],
+  ['ff00::', 8],
+  ['::ffff:0.0.0.0', 104],
+  ['::ffff:224.0.0.0', 100],
+  ['::ffff:255.255.255.255', 128],
+] as const)
+  noHosts.addSubnet(network, prefix, 'ipv6')
+
+function isReachableHost(host: string): boolean {
+  const family = isIP(host)
+  // A zone names an interface of the reading host.
+  if (family === 0 || host.length > 64 || host.includes('%')) return false
+  return !noHosts.check(host, family === 4 ? 'ipv4' : 'ipv6')
+}
+
+/** Why a record is invalid, or null. */
+export function findFault(record: MemberRecord): string | null {
+  const { tcpMultiaddrs, udpPort, capacity, wireVersion } = record
+  for (const field of ['name', 'datacenter', 'rack'] as const)
+    if (!labelForm.test(record[field]) && (field === 'name' || record[field] !== ''))
+      return `the ${field} is not up to 63 letters, digits, dots, hyphens and underscores`
+  if (!isCount(record.incarnation)) return 'the incarnation is out of range'
+  if (tcpMultiaddrs.length > recordBounds.multiaddrsMax) return 'more than 8 multiaddrs'
+  if (
+    tcpMultiaddrs.some(
+      (address) =>
+        address.length > recordBounds.multiaddrCharactersMax || !multiaddrForm.test(address),
+    )
+  )
+    return 'a multiaddr is malformed'
+  if (!isReachableHost(record.udpHost)) return 'the UDP host is not the IP address of one host'
+  if (!isCount(udpPort) || udpPort < 1 || udpPort > 65_535) return 'the UDP port is out of range'
+  if (record.datagramPublicKey.length !== 32) return 'the datagram key is not 32 bytes'
+  if (!isCount(record.datagramEpoch) || record.datagramEpoch > recordBounds.epochMax)
+    return 'the datagram epoch is out of range'
+  if (!isCount(record.nameSinceMs) || record.nameSinceMs > recordBounds.epochMax)
+    return 'the age of the name is out of range'
+  if (!(capacity > 0 && capacity <= recordBounds.capacityMax)) return 'the capacity is out of range'
+  if (!softwareVersionForm.test(record.softwareVersion)) return 'the software version is malformed'
+  if (!isCount(wireVersion) || wireVersion > 65_535) return 'the wire version is out of range'
+  if (!record.databases.every(({ engine }) => engineForm.test(engine)))
+    return 'a database engine is malformed'
+  if (!coordinationForm.test(record.coordination ?? 'etcd'))
+    return 'the coordination group is malformed'
+  const names = record.databases.map(({ name }) => name)
+  return (
+    labelsFault(Object.entries(record.labels)) ??
+    databasesFault(names) ??
+    (new Set(names).size === names.length ? null : 'a database is offered twice')
+  )
+}
+
+/** Why a list of database names is invalid, or null. */
+export function databasesFault(names: readonly string[]): string | null {
+  if (names.length > recordBounds.databasesMax) return 'more than 256 databases'
+  return names.every((name) => databaseNameForm.test(name))
+    ? null
+    : 'a database name is not up to 63 letters, digits, underscores and hyphens'
+}
+
+/** @throws RangeError when the record exceeds the bounds, which only a bug can cause */
+export function encodeRecord(record: MemberRecord): Uint8Array {
+  const fault = findFault(record)
+  if (fault !== null) throw new RangeError(`a record that no member would accept: ${fault}`)
+  // So that members of version 0.2 accept the record, it leaves out servers, the last ones first.
+  let bytes = encodeWithServers(record, record.databases.length)
+  for (let count = record.databases.length >> 1; bytes.length > recordBounds.firstBytesMax;) {
+    bytes = encodeWithServers(record, count)
+    if (count === 0) break
+    count >>= 1
+  }
+  if (bytes.length > recordBounds.recordBytesMax)
+    throw new RangeError('a record that no member would accept: it is longer than 32 KiB')
+  return bytes
+}
+
+function encodeWithServers(record: MemberRecord, serversMax: number): Uint8Array {
+  const { peerId, ...fields } = record
+  const databases = record.databases.map(({ name, role, engine, server }, index) => ({
+    name,
+    primary: role === 'primary',
+    engine,
+    ...(server === undefined || index >= serversMax
+      ? {}
+      : { server: copyServerToWire(server, record) }),
+  }))
+  return wire.MemberRecord.encode({
+    ...fields,
+    publicKey: toWire(publicKeyOfPeerId(peerId)),
+    tcpMultiaddrs: [...record.tcpMultiaddrs],
+    datagramPublicKey: toWire(record.datagramPublicKey),
+    databases: databases.slice(0, recordBounds.firstDatabases),
+    moreDatabases: databases.slice(recordBounds.firstDatabases),
+    labels: [...labelTexts(record.labels)],
+    alertReceivers: [...(record.alertReceivers ?? [])],
+    coordination: record.coordination ?? '',
+  })
+}
+
+export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
+  if (bytes.length > recordBounds.recordBytesMax) return refuse('the record is longer than 32 KiB')
+  const message = contain(() =>
+    wire.MemberRecord.decode(bytes, {
+      limits: {
+        tcpMultiaddrs: recordBounds.multiaddrsMax,
+        databases: recordBounds.firstDatabases,
+        moreDatabases: recordBounds.databasesMax - recordBounds.firstDatabases,
+        labels: LABELS_MAX,
+        alertReceivers: recordBounds.alertReceiversMax,
+      },
+    }),
+  )
+  if (!message.ok) return message
+  const {
+    publicKey,
+    databases,
+    moreDatabases,
+    labels: labelled,
+    alertReceivers,
+    coordination,
+    ...fields
+  } = message.value
+  const peerId = peerIdOfPublicKey(publicKey)
+  if (peerId === null) return refuse('the public key is not 32 bytes')
+  const labels = labelled.map(readLabel)
+  // Found here, because an object keeps only one of two equal keys.
+  const labelFault = labels.every((label): label is Label => label !== null)
+    ? labelsFault(labels)
+    : 'a label is malformed'
+  if (labelFault !== null) return refuse(labelFault)
+  const record: MemberRecord = {
+    peerId,
+    ...fields,
+    databases: [...databases, ...moreDatabases].map(({ name, primary, engine, server: sent }) => {
+      const server =
+        sent === undefined ? null : copyServerFromWire(sent, { peerId, name: fields.name })
+      const role = primary ? 'primary' : 'replica'
+      return server === null ? { name, role, engine } : { name, role, engine, server }
+    }),
+    labels: Object.fromEntries(labels as readonly Label[]),
+    ...(alertReceivers.length === 0 ? {} : { alertReceivers }),
+    ...(coordination === '' ? {} : { coordination }),
+  }
+  const fault = findFault(record)
+  return fault === null ? { ok: true, value: record } : refuse(fault)
+}
+
+export interface Leave {
+  readonly peerId: string
+  readonly incarnation: number
+}
+
+/** @throws RangeError when the incarnation is out of range */
+export function encodeLeave(leave: Leave): Uint8Array {
+  if (!isCount(leave.incarnation)) throw new RangeError('the incarnation is out of range')
+  return wire.MemberLeave.encode({
+    publicKey: toWire(publicKeyOfPeerId(leave.peerId)),
+    incarnation: leave.incarnation,
+  })
+}
+
+export function decodeLeave(bytes: Uint8Array): Decoded<Leave> {
+  if (bytes.length > 2 * publicKeyBytes) return refuse('the farewell is too long')
+  const message = contain(() => wire.MemberLeave.decode(bytes))
+  if (!message.ok) return message
+  const peerId = peerIdOfPublicKey(message.value.publicKey)
+  if (peerId === null) return refuse('the public key is not 32 bytes')
+  if (!isCount(message.value.incarnation)) return refuse('the incarnation is out of range')
+  return { ok: true, value: { peerId, incarnation: message.value.incarnation } }
+}
+
+/** Satisfies the generated types, which exclude shared memory. */
+export function toWire(bytes: Uint8Array): Uint8Array<ArrayBuffer> {
+  return bytes.buffer instanceof ArrayBuffer
+    ? (bytes as Uint8Array<ArrayBuffer>)
+    : new Uint8Array(bytes)
+}

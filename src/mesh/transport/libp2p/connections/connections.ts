@@ -1,0 +1,332 @@
+/**
+ * Keeps this node connected: dials members by the addresses they announce, replaces connections
+ * that were made with a removed key, and hangs up the ones that nobody uses.
+ */
+import { randomInt } from 'node:crypto'
+import type { Connection } from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { createRandom } from '../../../../base/core/random.ts'
+import { MeshError } from '../../../../base/errors.ts'
+import type { Timer } from '../../../../base/clock.ts'
+import { keyFingerprint } from '../../cluster.ts'
+import { DIRECT_PROTOCOL, type DirectStreams } from '../../direct/direct-streams.ts'
+import { notRunning, toError, unreachable } from '../errors.ts'
+import { GOSSIP_PROTOCOL_PREFIX } from '../gossip.ts'
+import { GossipRepair } from '../gossip-repair.ts'
+import type { MeshParts } from '../mesh-parts.ts'
+import { ADDRESSES_PER_PEER_MAX } from '../network.ts'
+import { withDeadline } from '../streams/deadline.ts'
+import { PING_PROTOCOL } from '../streams/ping.ts'
+import { parseAddress } from './address.ts'
+import { type ConnectionEvent, ConnectionTable } from './connection-table.ts'
+import { explainDialError, isRefused } from './dial-error.ts'
+import { type PeerAddresses, Redial } from './redial.ts'
+import { Rekeying } from './rekeying.ts'
+
+/** A request of this protocol announces that the next close of the connection is deliberate. */
+export const GOODBYE_PROTOCOL = '/reedbase/goodbye/1.0'
+
+/** Protocols that belong to every connection, so that their streams do not count as use. */
+const systemProtocols = [
+  PING_PROTOCOL,
+  DIRECT_PROTOCOL,
+  GOODBYE_PROTOCOL,
+  GOSSIP_PROTOCOL_PREFIX,
+  '/ipfs/id/',
+]
+const sweepIntervalMs = 5_000
+
+export interface ConnectionsParts extends MeshParts {
+  readonly direct: DirectStreams
+  readonly isRunning: () => boolean
+  /** Sends a goodbye request; rejects when the peer does not answer it. */
+  readonly sayGoodbye: (connection: Connection) => Promise<unknown>
+  /** Whether the peer answers on this connection in time. Never rejects. */
+  readonly isAnswering: (connection: Connection) => Promise<boolean>
+}
+
+interface DialOptions {
+  readonly signal?: AbortSignal | undefined
+  /** Dials even when a connection exists. */
+  readonly force?: boolean
+}
+
+export class Connections {
+  readonly #parts: ConnectionsParts
+  readonly #table: ConnectionTable
+  readonly #rekeying: Rekeying
+  readonly #redial: Redial
+  readonly #gossipRepair: GossipRepair
+  readonly #handlers: Array<(event: ConnectionEvent) => void> = []
+  /** Null until `setMembers` is called, as in a client. */
+  #members: readonly PeerAddresses[] | null = null
+  #sweepTimer: Timer | null = null
+
+  constructor(parts: ConnectionsParts) {
+    this.#parts = parts
+    const { network, limits, options, direct } = parts
+    const { clock, log } = options
+    const self = network.peerId.toString()
+    this.#table = new ConnectionTable({
+      self,
+      clock,
+      counters: parts.counters,
+      onEvent: (event) => {
+        if (event.kind === 'opened') this.#redial.handleOpened(event.peerId)
+        else this.#redial.handleClosed(event.peerId)
+        this.#report(event)
+      },
+      onDuplicateClosed: (survivor) => this.#restoreGossip(survivor),
+      isSystemProtocol: (protocol) => systemProtocols.some((system) => protocol.startsWith(system)),
+      isRetiring: (connection) => !this.#isCurrent(connection),
+      isCarrying: (connection) => direct.isUsed(connection),
+      isAnswering: parts.isAnswering,
+    })
+    this.#rekeying = new Rekeying({
+      self,
+      clock,
+      log,
+      connections: this.#table,
+      isCurrent: (connection) => this.#isCurrent(connection),
+      dial: (peerId) => this.renew(peerId),
+      hangUp: (peerId) =>
+        this.#hangUpSoon(peerId, 'Hanging up a connection that was made with a removed key.'),
+    })
+    this.#gossipRepair = new GossipRepair({
+      clock,
+      connections: (peerId) => this.#table.all(peerId),
+      announce: (peerId) => {
+        const connection = this.#table.best(peerId)
+        if (connection !== null) this.#restoreGossip(connection)
+      },
+      reconnect: (peerId) =>
+        this.#hangUpSoon(peerId, 'Reconnecting to a member that has lost its gossip stream.'),
+    })
+    this.#redial = new Redial({
+      self,
+      clock,
+      log,
+      random: options.random ?? createRandom(randomInt(2 ** 32)),
+      connectionsMax: limits.connectionsMax,
+      baseMs: limits.redialBaseMs,
+      maxMs: limits.redialMaxMs,
+      isConnected: (peerId) => this.#table.best(peerId) !== null,
+      dial: (peer) => this.#dialMember(peer),
+    })
+    network.addEventListener('connection:open', ({ detail }) => this.#table.handleOpened(detail))
+    network.addEventListener('connection:close', ({ detail }) => {
+      this.#table.handleClosed(detail)
+      direct.handleClosed(detail)
+    })
+  }
+
+  get peers(): string[] {
+    return this.#table.peers
+  }
+
+  start(): void {
+    const { options, limits } = this.#parts
+    this.#sweepTimer = options.clock.setTimer(sweepIntervalMs, () => {
+      const isKept = (peerId: string): boolean => this.#redial.isKept(peerId)
+      for (const peerId of this.#table.idlePeers(limits.idleMs))
+        if (this.#members !== null && !isKept(peerId))
+          this.#hangUpSoon(peerId, 'Hanging up an idle connection.')
+      this.#gossipRepair.look(this.peers, isKept)
+      this.start()
+    })
+  }
+
+  /** Stops dialling and says goodbye to every peer. */
+  async stop(): Promise<void> {
+    this.#sweepTimer?.cancel()
+    this.#redial.stop()
+    this.#rekeying.stop()
+    await Promise.all(this.peers.map((peerId) => this.#sayGoodbye(peerId)))
+    this.#table.stop()
+  }
+
+  onConnection(handler: (event: ConnectionEvent) => void): void {
+    this.#handlers.push(handler)
+  }
+
+  handleGoodbye(peerId: string): void {
+    this.#table.handleGoodbye(peerId)
+  }
+
+  setMembers(members: readonly PeerAddresses[]): void {
+    this.#members = members
+    this.#redial.setMembers(members.filter(({ peerId }) => this.#parts.gate.isAllowed(peerId)))
+  }
+
+  setAllowed(isAllowed: (peerId: string) => boolean): void {
+    this.#parts.gate.isAllowed = isAllowed
+    for (const peerId of this.peers) {
+      if (isAllowed(peerId)) continue
+      this.#parts.direct.cut(peerId)
+      for (const connection of this.#table.all(peerId))
+        connection.abort(new Error('The peer is denied.'))
+    }
+    if (this.#members !== null) this.setMembers(this.#members)
+  }
+
+  setClusterKeys(keys: readonly Uint8Array[]): void {
+    const { encrypters } = this.#parts
+    const before = encrypters.protocols
+    encrypters.setKeys(keys)
+    if (before.some((protocol) => !encrypters.protocols.includes(protocol))) this.#rekeying.start()
+  }
+
+  hasCurrentKey(peerId: string): boolean {
+    return this.#table.all(peerId).some((connection) => this.#isCurrent(connection))
+  }
+
+  async renew(peerId: string, signal?: AbortSignal): Promise<void> {
+    const peer = this.hasCurrentKey(peerId) ? null : this.#redial.addresses(peerId)
+    if (peer !== null) await this.#dialMember(peer, { signal, force: true })
+  }
+
+  /** Dials `host:port` or a multiaddr, whoever answers there. */
+  async dial(address: string, signal?: AbortSignal): Promise<Connection> {
+    return await this.#dial([parseAddress(address)], address, { signal })
+  }
+
+  /** The best open connection to a peer, or a new one. */
+  async connect(peerId: string, signal: AbortSignal): Promise<Connection> {
+    const connection = this.#table.best(peerId)
+    if (connection !== null) return connection
+    const peer = this.#redial.addresses(peerId)
+    if (peer === null)
+      throw unreachable(`There is no connection to ${peerId}, and no address of it is known.`, {
+        peerId,
+      })
+    return await this.#dialMember(peer, { signal })
+  }
+
+  async hangUp(peerId: string): Promise<void> {
+    if (this.#table.all(peerId).length === 0) return
+    await this.#sayGoodbye(peerId)
+    await this.#table.close(peerId)
+  }
+
+  /**
+   * Where the peer of a connection listens: the address dialled, or those that the member gives.
+   */
+  addressesOf(connection: Connection): Multiaddr[] {
+    if (connection.direction === 'outbound') return [connection.remoteAddr]
+    const member = this.#redial.addresses(connection.remotePeer.toString())
+    return member === null ? [] : memberAddresses(member)
+  }
+
+  /** Other open connections to the same peer that were made with the same key. */
+  siblings(connection: Connection): Connection[] {
+    return this.#table
+      .all(connection.remotePeer.toString())
+      .filter(
+        (other) =>
+          other !== connection &&
+          other.status === 'open' &&
+          other.encryption === connection.encryption,
+      )
+  }
+
+  async #dialMember(peer: PeerAddresses, options: DialOptions = {}): Promise<Connection> {
+    const { peerId } = peer
+    const addresses = memberAddresses(peer)
+    if (addresses.length === 0)
+      throw unreachable(`${peerId} gives no address that can be dialled.`, { peerId })
+    try {
+      return await this.#dial(addresses, peerId, options)
+    } catch (reason) {
+      if (isRefused(reason)) this.#report({ peerId, kind: 'refused', clean: false })
+      throw reason
+    }
+  }
+
+  async #dial(
+    addresses: Multiaddr[],
+    target: string,
+    { signal, force = false }: DialOptions,
+  ): Promise<Connection> {
+    const { network, options, limits, counters, isRunning, encrypters } = this.#parts
+    if (!isRunning()) throw notRunning()
+    const timeoutMs = limits.dialTimeoutMs
+    const timeoutError = (): Error =>
+      unreachable(`${target} did not answer within ${timeoutMs} ms.`, { target })
+    counters.dials += 1
+    try {
+      return await withDeadline(
+        { clock: options.clock, timeoutMs, signal, timeoutError },
+        async (inner) =>
+          await network.dial(addresses, { signal: inner, ...(force ? { force } : {}) }),
+      )
+    } catch (reason) {
+      counters.dialFailures += 1
+      if (signal?.aborted === true && reason === signal.reason) throw reason
+      const [inUse] = encrypters.keys
+      const fingerprint = inUse === undefined ? null : keyFingerprint(inUse)
+      throw explainDialError(reason, { target, fingerprint })
+    }
+  }
+
+  /** Whether the connection was made with a key that is still in the ring. */
+  #isCurrent({ encryption }: Connection): boolean {
+    const { keys, protocols } = this.#parts.encrypters
+    return keys.length === 0 || (encryption !== undefined && protocols.includes(encryption))
+  }
+
+  #report(event: ConnectionEvent): void {
+    if (this.#parts.isRunning()) for (const handler of this.#handlers) handler(event)
+  }
+
+  async #sayGoodbye(peerId: string): Promise<void> {
+    this.#table.handleGoodbye(peerId)
+    const connection = this.#table.best(peerId)
+    try {
+      if (connection !== null) await this.#parts.sayGoodbye(connection)
+    } catch (reason) {
+      // The peer takes the close for a failure and probes this node.
+      this.#parts.options.log.debug(
+        { peerId, error: toError(reason).message },
+        'A peer did not answer the goodbye.',
+      )
+    }
+  }
+
+  #hangUpSoon(peerId: string, why: string): void {
+    const { log } = this.#parts.options
+    log.debug({ peerId }, why)
+    this.hangUp(peerId).catch((error: unknown) =>
+      log.warn({ peerId, error: toError(error).message }, 'A connection could not be hung up.'),
+    )
+  }
+
+  /** Identifies the peer again, which makes gossipsub open the streams that it lacks. */
+  #restoreGossip(connection: Connection): void {
+    const { network, options, isRunning } = this.#parts
+    if (!isRunning()) return
+    network.services.identify
+      .identify(connection)
+      .catch((error: unknown) =>
+        options.log.debug(
+          { peerId: connection.remotePeer.toString(), error: toError(error).message },
+          'A peer could not be identified again.',
+        ),
+      )
+  }
+}
+
+/** The addresses of a member that can be dialled, in its own order. */
+function memberAddresses({ peerId, multiaddrs }: PeerAddresses): Multiaddr[] {
+  return multiaddrs.slice(0, ADDRESSES_PER_PEER_MAX).flatMap((text) => {
+    try {
+      const address = parseAddress(text)
+      const named = address.getComponents().find(({ name }) => name === 'p2p')?.value
+      if (named === undefined) return [address.encapsulate(`/p2p/${peerId}`)]
+      return named === peerId ? [address] : []
+    } catch (error) {
+      // A member may announce anything: its signature does not vouch for the content.
+      if (error instanceof MeshError) return []
+      throw error
+    }
+  })
+}

@@ -1,0 +1,192 @@
+/**
+ * Keeps connections to the chosen members. libp2p's own keep-alive gives up after five retries, so
+ * this retries without end: with exponential backoff and jitter, one dial to a peer at a time and a
+ * bounded number of dials at once.
+ */
+import type { Random } from '../../../../base/core/random.ts'
+import type { Clock, Timer } from '../../../../base/clock.ts'
+import type { Log } from '../../../../base/log.ts'
+import { toError } from '../errors.ts'
+import { choosePeers } from './choose-peers.ts'
+
+export interface PeerAddresses {
+  readonly peerId: string
+  readonly multiaddrs: readonly string[]
+}
+
+export interface RedialInit {
+  readonly self: string
+  readonly clock: Clock
+  readonly random: Random
+  readonly log: Log
+  readonly connectionsMax: number
+  readonly baseMs: number
+  readonly maxMs: number
+  readonly isConnected: (peerId: string) => boolean
+  /** Rejects when the dial fails. */
+  readonly dial: (peer: PeerAddresses) => Promise<unknown>
+}
+
+interface Target {
+  peer: PeerAddresses
+  failures: number
+  timer: Timer | null
+  dialling: boolean
+}
+
+const parallelDialsMax = 16
+
+/**
+ * First dials in a large mesh are spread over this time per member, at most over two seconds. A new
+ * member that everybody dials at once is busy with handshakes, and so is everybody else. A node
+ * that has something to send to a member connects at once.
+ */
+const firstDialSpreadMsPerMember = 25
+const firstDialSpreadMsMax = 2_000
+/** Members up to which first dials are not spread. */
+const dialledAtOnceMax = 8
+
+export class Redial {
+  readonly #init: RedialInit
+  readonly #targets = new Map<string, Target>()
+  #known = new Map<string, PeerAddresses>()
+  #dialling = 0
+  #stopped = false
+
+  constructor(init: RedialInit) {
+    this.#init = init
+  }
+
+  /** Addresses of any member, chosen or not. */
+  addresses(peerId: string): PeerAddresses | null {
+    return this.#known.get(peerId) ?? null
+  }
+
+  /** Whether the connection to the peer is kept even when it is unused. */
+  isKept(peerId: string): boolean {
+    return this.#targets.has(peerId)
+  }
+
+  setMembers(members: readonly PeerAddresses[]): void {
+    if (this.#stopped) return
+    const { self, connectionsMax } = this.#init
+    this.#known = new Map(
+      members.filter(({ peerId }) => peerId !== self).map((member) => [member.peerId, member]),
+    )
+    const chosen = new Set(choosePeers(self, [...this.#known.keys()], connectionsMax))
+    for (const [peerId, target] of this.#targets) {
+      if (chosen.has(peerId)) continue
+      target.timer?.cancel()
+      this.#targets.delete(peerId)
+    }
+    for (const peer of this.#known.values()) {
+      if (!chosen.has(peer.peerId)) continue
+      const target = this.#targets.get(peer.peerId)
+      if (target === undefined) this.#add(peer)
+      else this.#update(target, peer)
+    }
+  }
+
+  handleOpened(peerId: string): void {
+    const target = this.#targets.get(peerId)
+    if (target === undefined) return
+    target.failures = 0
+    target.timer?.cancel()
+    target.timer = null
+  }
+
+  handleClosed(peerId: string): void {
+    const target = this.#targets.get(peerId)
+    if (target !== undefined)
+      this.#schedule(target, this.#firstDelayMs(peerId) + this.#init.baseMs * this.#init.random())
+  }
+
+  stop(): void {
+    this.#stopped = true
+    for (const target of this.#targets.values()) target.timer?.cancel()
+    this.#targets.clear()
+  }
+
+  #add(peer: PeerAddresses): void {
+    const target: Target = { peer, failures: 0, timer: null, dialling: false }
+    this.#targets.set(peer.peerId, target)
+    if (this.#init.isConnected(peer.peerId)) return
+    const members = this.#known.size
+    const spreadMs =
+      members <= dialledAtOnceMax
+        ? 0
+        : Math.min(firstDialSpreadMsMax, firstDialSpreadMsPerMember * members)
+    const firstMs = this.#firstDelayMs(peer.peerId)
+    // The larger PeerId dials only after the time over which the smaller one spreads its dials.
+    this.#schedule(target, firstMs + spreadMs * ((firstMs > 0 ? 1 : 0) + this.#init.random()))
+  }
+
+  #update(target: Target, peer: PeerAddresses): void {
+    const hasMoved = peer.multiaddrs.join() !== target.peer.multiaddrs.join()
+    target.peer = peer
+    if (!hasMoved || target.dialling || this.#init.isConnected(peer.peerId)) return
+    // The failures were at its former address.
+    target.failures = 0
+    this.#schedule(target, this.#firstDelayMs(peer.peerId))
+  }
+
+  /** The smaller PeerId dials at once and the other waits, so that both rarely dial together. */
+  #firstDelayMs(peerId: string): number {
+    return this.#init.self < peerId ? 0 : this.#init.baseMs * (0.5 + this.#init.random())
+  }
+
+  #schedule(target: Target, delayMs: number): void {
+    if (this.#stopped) return
+    target.timer?.cancel()
+    target.timer = this.#init.clock.setTimer(delayMs, () => {
+      target.timer = null
+      void this.#dial(target)
+    })
+  }
+
+  #isWanted(target: Target): boolean {
+    const { peerId } = target.peer
+    return !this.#stopped && this.#targets.get(peerId) === target && !this.#init.isConnected(peerId)
+  }
+
+  async #dial(target: Target): Promise<void> {
+    if (target.dialling || !this.#isWanted(target)) return
+    if (this.#dialling >= parallelDialsMax) {
+      this.#schedule(target, this.#init.baseMs * (0.5 + this.#init.random()))
+      return
+    }
+    target.dialling = true
+    this.#dialling += 1
+    let failure: unknown = null
+    try {
+      await this.#init.dial(target.peer)
+    } catch (error) {
+      failure = error
+    }
+    this.#dialling -= 1
+    target.dialling = false
+    if (!this.#isWanted(target)) return
+    target.failures += 1
+    const delayMs = backoffMs(target.failures, this.#init)
+    if (failure !== null)
+      this.#init.log.debug(
+        {
+          peerId: target.peer.peerId,
+          failures: target.failures,
+          delayMs: Math.round(delayMs),
+          error: toError(failure).message,
+        },
+        'Dial failed; waiting before the next.',
+      )
+    this.#schedule(target, delayMs)
+  }
+}
+
+/** `baseMs` × 2^(failures − 1), at most `maxMs`, of which a random 50 to 100 %. */
+export function backoffMs(
+  failures: number,
+  { baseMs, maxMs, random }: Pick<RedialInit, 'baseMs' | 'maxMs' | 'random'>,
+): number {
+  const ceilingMs = Math.min(maxMs, baseMs * 2 ** Math.min(30, Math.max(0, failures - 1)))
+  return ceilingMs * (0.5 + random() / 2)
+}

@@ -1,0 +1,81 @@
+/** Refuses denied peers, and counts and reports inbound connections that fail their handshake. */
+import type { Clock } from '../../../../base/clock.ts'
+import type { Log } from '../../../../base/log.ts'
+import type { MeshCounters } from '../counters.ts'
+import { isSettledInvitation } from './invitations.ts'
+import { type Knock, strangerReason } from './stranger.ts'
+
+/**
+ * Time between two warnings: a caller that fails a hundred times a second must not fill the log.
+ */
+const warningIntervalMs = 60_000
+
+type RefusalReason = keyof MeshCounters['refused']
+
+const texts: Readonly<Record<RefusalReason, string>> = {
+  version: 'from nodes of another wire version',
+  cluster: 'from nodes of another cluster (another --cluster label)',
+  key: 'without a cluster key that this node holds',
+  denied: 'from denied peers',
+  junk: 'whose handshake was not finished (the caller gave up, stalled or is not a node)',
+}
+
+export interface GateParts {
+  readonly clock: Clock
+  readonly log: Log
+  readonly counters: MeshCounters
+}
+
+export class Gate {
+  isAllowed: (peerId: string) => boolean = () => true
+  readonly #parts: GateParts
+  #warnedAtMs = -Infinity
+  #warned: Partial<Record<RefusalReason, number>> = {}
+  #lastKnock: Knock | null = null
+
+  constructor(parts: GateParts) {
+    this.#parts = parts
+  }
+
+  /** Whether the peer is denied; counts it if so. */
+  isDenied(peerId: string): boolean {
+    if (this.isAllowed(peerId)) return false
+    this.#parts.counters.denied++
+    return true
+  }
+
+  /** Keeps what a refused dialler says about itself, unauthenticated, for the next warning. */
+  handleKnock(knock: Knock): void {
+    this.#lastKnock = knock
+  }
+
+  /** Counts a failed handshake. Warns at once, then at most once a minute, with the sums since. */
+  handleFailedHandshake(error: unknown): void {
+    if (isSettledInvitation(error)) return
+    const { clock, log, counters } = this.#parts
+    const { refused } = counters
+    counters.handshakesFailed++
+    refused[reasonOf(error)]++
+    const nowMs = clock.nowMs()
+    if (nowMs - this.#warnedAtMs < warningIntervalMs) return
+    const since = (Object.keys(texts) as RefusalReason[])
+      .map((reason) => [reason, refused[reason] - (this.#warned[reason] ?? 0)] as const)
+      .filter(([, count]) => count !== 0)
+    log.warn(
+      {
+        err: error,
+        handshakesFailed: counters.handshakesFailed,
+        since: Object.fromEntries(since),
+        lastKnock: this.#lastKnock,
+      },
+      `Refused inbound connections: ${since.map(([reason, count]) => `${count} ${texts[reason]}`).join('; ')}.`,
+    )
+    this.#warnedAtMs = nowMs
+    this.#warned = { ...refused }
+  }
+}
+
+function reasonOf(error: unknown): RefusalReason {
+  if (error instanceof Error && error.name === 'ConnectionInterceptedError') return 'denied'
+  return strangerReason(error) ?? 'junk'
+}

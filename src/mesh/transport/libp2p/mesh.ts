@@ -1,0 +1,348 @@
+/** The libp2p mesh of one node: streams, requests, pings and gossip over its connections. */
+import { MeshError } from '../../../base/errors.ts'
+import type { ByteStream, PeerStreams, StreamLimits } from '../../../base/streams/streams.ts'
+import { defaultClusterLabel } from '../cluster.ts'
+import {
+  DIRECT_PROTOCOL,
+  DIRECT_REQUEST_BYTES_MAX,
+  DirectStreams,
+} from '../direct/direct-streams.ts'
+import { TICKET_BYTES } from '../direct/handshake.ts'
+import { listenError } from '../../../base/streams/listen-error.ts'
+import { hostPort, parseAddress } from './connections/address.ts'
+import type { ConnectionEvent } from './connections/connection-table.ts'
+import { Connections, GOODBYE_PROTOCOL } from './connections/connections.ts'
+import type { PeerAddresses } from './connections/redial.ts'
+import { createCounters } from './counters.ts'
+import { notRunning, toError } from './errors.ts'
+import { Gossip, type GossipHandler, type GossipTopic } from './gossip.ts'
+import { Encrypters, type OpenInvitations } from './handshake/encrypters.ts'
+import { Gate } from './handshake/gate.ts'
+import { MESH_LIMITS, type MeshLimits } from './limits.ts'
+import type { MeshOptions } from './mesh-options.ts'
+import type { MeshParts } from './mesh-parts.ts'
+import { createNetwork } from './network.ts'
+import { withDeadline } from './streams/deadline.ts'
+import { answerPings, PING_INBOUND_STREAMS_MAX, PING_PROTOCOL, PingClient } from './streams/ping.ts'
+import type { RequestHandler, RequestOptions } from './streams/request.ts'
+import { Streams } from './streams/streams.ts'
+
+export type { MeshOptions } from './mesh-options.ts'
+
+const noBytes = new Uint8Array(0)
+
+/** Creates a mesh that does not listen yet: register handlers, then call `start()`. */
+export async function createMesh(options: MeshOptions): Promise<Mesh> {
+  const limits: MeshLimits = { ...MESH_LIMITS, ...options.limits }
+  const counters = createCounters()
+  const gate = new Gate({ clock: options.clock, log: options.log, counters })
+  const encrypters = new Encrypters({
+    keys: options.clusterKeys,
+    label: options.cluster ?? defaultClusterLabel,
+    onKnock: (knock) => gate.handleKnock(knock),
+  })
+  const network = await createNetwork(options, limits, {
+    encrypters: encrypters.factories(),
+    gate,
+    acceptDirect: (socket) => mesh.direct.accept(socket),
+  })
+  const mesh = new Mesh({ options, limits, counters, gate, encrypters, network })
+  await mesh.register()
+  return mesh
+}
+
+export class Mesh implements PeerStreams {
+  readonly peerId: string
+  readonly direct: DirectStreams
+  readonly #parts: MeshParts
+  readonly #connections: Connections
+  readonly #streams: Streams
+  readonly #gossip: Gossip
+  readonly #pings: PingClient
+  #port = 0
+  #phase: 'created' | 'started' | 'stopped' = 'created'
+
+  constructor(parts: MeshParts) {
+    const { options, limits, counters, gate, network } = parts
+    this.#parts = parts
+    this.peerId = network.peerId.toString()
+    const isRunning = (): boolean => this.#phase === 'started'
+    this.#streams = new Streams({
+      ...parts,
+      isRunning,
+      connect: (peerId, signal) => this.#connections.connect(peerId, signal),
+    })
+    this.direct = new DirectStreams({
+      clock: options.clock,
+      log: options.log,
+      isAllowed: (peerId) => gate.isAllowed(peerId),
+      ask: (connection, question, signal) =>
+        this.#streams.requestOn(connection, DIRECT_PROTOCOL, question, {
+          timeoutMs: limits.openTimeoutMs,
+          responseBytesMax: TICKET_BYTES,
+          signal,
+        }),
+      addresses: (connection) =>
+        this.#connections
+          .addressesOf(connection)
+          .map(hostPort)
+          .filter((address) => address !== null),
+      siblings: (connection) => this.#connections.siblings(connection),
+    })
+    this.#connections = new Connections({
+      ...parts,
+      direct: this.direct,
+      isRunning,
+      sayGoodbye: (connection) =>
+        this.#streams.requestOn(connection, GOODBYE_PROTOCOL, noBytes, {
+          timeoutMs: limits.goodbyeTimeoutMs,
+          responseBytesMax: 0,
+        }),
+      isAnswering: (connection) => this.#streams.isAccepted(connection, PING_PROTOCOL),
+    })
+    this.#gossip = new Gossip({
+      service: network.services.gossip ?? null,
+      counters,
+      gate,
+      bytesMax: limits.gossipBytesMax,
+    })
+    this.#pings = new PingClient({
+      clock: options.clock,
+      timeoutMs: limits.pingTimeoutMs,
+      counters,
+      open: (peerId, signal) => this.#streams.open(peerId, PING_PROTOCOL, signal),
+    })
+  }
+
+  /** Registers the protocols of the mesh itself; for `createMesh` alone. */
+  async register(): Promise<void> {
+    const { options, limits, counters, network } = this.#parts
+    network.addEventListener('transport:listening', (event) => {
+      for (const address of event.detail.getAddrs())
+        this.#port = hostPort(address)?.port ?? this.#port
+    })
+    await this.#streams.handle(PING_PROTOCOL, PING_INBOUND_STREAMS_MAX, (stream) =>
+      answerPings(stream, { clock: options.clock, idleMs: limits.pingIdleMs, counters }),
+    )
+    await this.#streams.onRequest(
+      DIRECT_PROTOCOL,
+      DIRECT_REQUEST_BYTES_MAX,
+      (connection) => (_from, question) => this.direct.answer(connection, question),
+    )
+    await this.onRequest(GOODBYE_PROTOCOL, 0, (from) => {
+      this.#connections.handleGoodbye(from)
+      return noBytes
+    })
+  }
+
+  /** The TCP port of the listener; 0 before `start()` and for a client. */
+  get port(): number {
+    return this.#port
+  }
+
+  /** Addresses for other nodes, each with `/p2p/…` at the end. */
+  multiaddrs(): string[] {
+    const announced = this.#parts.options.announce ?? []
+    const addresses =
+      announced.length > 0
+        ? announced.map((address) => address.replace(/\/tcp\/0(?=\/|$)/, `/tcp/${this.#port}`))
+        : this.#parts.network.getMultiaddrs().map((address) => address.toString())
+    return addresses.map((address) =>
+      address.includes('/p2p/') ? address : `${address}/p2p/${this.peerId}`,
+    )
+  }
+
+  /** @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE, ERR_OPTION_INVALID */
+  async start(): Promise<void> {
+    if (this.#phase !== 'created') throw notRunning()
+    const { announce = [], host, port } = this.#parts.options
+    announce.forEach(parseAddress)
+    this.#phase = 'started'
+    try {
+      await this.#parts.network.start()
+    } catch (reason) {
+      this.#phase = 'stopped'
+      const address = `${host}:${port}`
+      const cause = toError(reason)
+      throw (
+        listenError('TCP', address, cause) ??
+        new MeshError('ERR_INTERNAL', `libp2p cannot start on ${address}: ${cause.message}`, {
+          cause,
+          details: { address },
+        })
+      )
+    }
+    this.#gossip.start()
+    this.#connections.start()
+  }
+
+  /** Says goodbye and closes everything within `limits.stopTimeoutMs`. The mesh cannot restart. */
+  async stop(): Promise<void> {
+    const wasStarted = this.#phase === 'started'
+    this.#phase = 'stopped'
+    if (wasStarted) this.direct.stop()
+    await this.#connections.stop()
+    if (!wasStarted) return
+    this.#pings.stop()
+    const { network, options, limits } = this.#parts
+    const { clock, log } = options
+    const timeoutMs = limits.stopTimeoutMs
+    const timeoutError = (): Error => new Error(`libp2p did not stop within ${timeoutMs} ms.`)
+    try {
+      await withDeadline({ clock, timeoutMs, timeoutError }, async () => {
+        await network.stop()
+      })
+    } catch (reason) {
+      log.warn(
+        { error: toError(reason).message },
+        'The mesh did not stop in time; cutting its connections.',
+      )
+      for (const connection of network.getConnections()) connection.abort(toError(reason))
+    }
+  }
+
+  /**
+   * Connects to `host:port` or a multiaddr and returns the PeerId that answers.
+   * @throws MeshError ERR_OPTION_INVALID, ERR_PEER_UNREACHABLE, ERR_CLUSTER_KEY
+   */
+  async dial(address: string, signal?: AbortSignal): Promise<string> {
+    return (await this.#connections.dial(address, signal)).remotePeer.toString()
+  }
+
+  /** Says goodbye to a peer and closes its connections, if there are any. */
+  async hangUp(peerId: string): Promise<void> {
+    await this.#connections.hangUp(peerId)
+  }
+
+  /**
+   * Sets the members to stay connected to. Of more than `limits.connectionsMax`, every node chooses
+   * some by the same rule.
+   */
+  setMembers(members: readonly PeerAddresses[]): void {
+    this.#connections.setMembers(members)
+  }
+
+  connectedPeers(): string[] {
+    return this.#connections.peers
+  }
+
+  onConnection(handler: (event: ConnectionEvent) => void): void {
+    this.#connections.onConnection(handler)
+  }
+
+  /** @throws RangeError above `limits.gossipBytesMax` */
+  async publish(topic: GossipTopic, bytes: Uint8Array): Promise<void> {
+    if (this.#phase !== 'started') throw notRunning()
+    await this.#gossip.publish(topic, bytes)
+  }
+
+  /** The peers that get a message directly from `publish`. */
+  subscribers(topic: GossipTopic): string[] {
+    return this.#gossip.subscribers(topic)
+  }
+
+  onGossip(topic: GossipTopic, handler: GossipHandler): void {
+    this.#gossip.handlers.set(topic, handler)
+  }
+
+  /**
+   * Measures one round trip in milliseconds, finer than 0.01. Concurrent calls for one peer share a
+   * measurement.
+   * @throws MeshError ERR_PEER_UNREACHABLE
+   */
+  async ping(peerId: string, signal?: AbortSignal): Promise<number> {
+    return await this.#pings.ping(peerId, signal)
+  }
+
+  /**
+   * Makes handshakes use these keys, the one in use first. Existing connections stay until they are
+   * replaced.
+   * @throws MeshError ERR_KEYRING_DAMAGED
+   */
+  setClusterKeys(keys: readonly Uint8Array[]): void {
+    this.#connections.setClusterKeys(keys)
+  }
+
+  /** The keys that handshakes use, the one in use first. */
+  get clusterKeys(): readonly Uint8Array[] {
+    return this.#parts.encrypters.keys
+  }
+
+  /** Lets nodes with one of these invitations ask for the cluster keys. */
+  setInvitations(invitations: OpenInvitations): void {
+    this.#parts.encrypters.setInvitations(invitations)
+  }
+
+  /**
+   * Whether a connection to the peer uses a key that is in the ring; true for any without a ring.
+   */
+  hasCurrentKey(peerId: string): boolean {
+    return this.#connections.hasCurrentKey(peerId)
+  }
+
+  /**
+   * Opens a connection with a current key, unless there is one or no address of the peer is known.
+   * @throws MeshError ERR_PEER_UNREACHABLE, ERR_CLUSTER_KEY
+   */
+  async renew(peerId: string, signal?: AbortSignal): Promise<void> {
+    await this.#connections.renew(peerId, signal)
+  }
+
+  /**
+   * Sets the check of peers before a dial, after an inbound handshake and for the author of each
+   * gossip message. Cuts connections to peers that it refuses, without a goodbye.
+   */
+  setAllowed(isAllowed: (peerId: string) => boolean): void {
+    this.#connections.setAllowed(isAllowed)
+  }
+
+  counters() {
+    const { counters } = this.#parts
+    return {
+      ...counters,
+      refused: { ...counters.refused },
+      direct: { ...this.direct.counters, ...this.direct.traffic },
+    }
+  }
+
+  /** @throws MeshError ERR_PEER_UNREACHABLE, ERR_NODE_STOPPED, or the signal's reason */
+  async open(peerId: string, protocol: string, signal?: AbortSignal): Promise<ByteStream> {
+    return await this.#streams.open(peerId, protocol, signal)
+  }
+
+  /** Opens a stream on a TCP connection of its own, or on libp2p's where that fails. */
+  async openDirect(peerId: string, protocol: string, signal?: AbortSignal): Promise<ByteStream> {
+    return await this.#streams.within(peerId, protocol, signal, async (connection, inner) => {
+      const direct = await this.direct.open(connection, protocol, inner)
+      if (inner.aborted) direct?.abort(toError(inner.reason))
+      return direct ?? (await this.#streams.openOn(connection, protocol, inner))
+    })
+  }
+
+  async handle(
+    protocol: string,
+    handler: (stream: ByteStream) => void,
+    { isDirect, inboundStreamsMax }: StreamLimits,
+  ): Promise<void> {
+    if (isDirect === true) this.direct.offer(protocol, handler, inboundStreamsMax)
+    await this.#streams.handle(protocol, inboundStreamsMax, handler)
+  }
+
+  /** @throws MeshError ERR_PEER_UNREACHABLE, ERR_PROTOCOL */
+  async request(
+    peerId: string,
+    protocol: string,
+    bytes: Uint8Array,
+    options: RequestOptions,
+  ): Promise<Uint8Array> {
+    return await this.#streams.request(peerId, protocol, bytes, options)
+  }
+
+  async onRequest(
+    protocol: string,
+    requestBytesMax: number,
+    handler: RequestHandler,
+  ): Promise<void> {
+    await this.#streams.onRequest(protocol, requestBytesMax, () => handler)
+  }
+}

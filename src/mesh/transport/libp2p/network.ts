@@ -1,0 +1,135 @@
+/** Composes libp2p with its bounds. It neither listens nor dials before it is started. */
+import { lookup } from 'node:dns/promises'
+import { isIP, type Socket } from 'node:net'
+import type { GossipSub } from '@chainsafe/libp2p-gossipsub'
+import { identify } from '@libp2p/identify'
+import type { Identify } from '@libp2p/identify'
+import type { Libp2p } from '@libp2p/interface'
+import { tcp } from '@libp2p/tcp'
+import { yamux } from '@libp2p/yamux'
+import { createLibp2p } from 'libp2p'
+import { MeshError } from '../../../base/errors.ts'
+import { upgradeUnlessDirect } from '../direct/divert.ts'
+import { tcpMultiaddr } from './connections/address.ts'
+import { createGossipService } from './gossip.ts'
+import type { EncrypterFactory } from './handshake/encrypter-factory.ts'
+import type { Gate } from './handshake/gate.ts'
+import { type MeshLimits, STREAM_OPTIONS } from './limits.ts'
+import type { MeshOptions } from './mesh-options.ts'
+import { silentLogger } from './silent-logger.ts'
+import { closeWithMuxer } from './transport/close-with-muxer.ts'
+import { joinWrites } from './transport/joined-writes.ts'
+import { PendingShare } from './transport/pending-share.ts'
+import { thinWindowUpdates } from './transport/thin-window-updates.ts'
+import { wrapTransport } from './transport/wrapped-transport.ts'
+
+type Services = { identify: Identify; gossip?: GossipSub }
+export type Network = Libp2p<Services>
+
+/** Addresses of one peer that a dial tries. */
+export const ADDRESSES_PER_PEER_MAX = 8
+
+/** Keeps the way through firewalls open for clients, which send nothing while they are idle. */
+const clientKeepAliveMs = 30_000
+/**
+ * Nodes ping each other anyway, to measure the latency. This is for long ping intervals: libp2p
+ * closes a connection after 120 s of silence.
+ */
+const nodeKeepAliveMs = 100_000
+
+export interface NetworkParts {
+  readonly encrypters: EncrypterFactory[]
+  readonly gate: Gate
+  /** Takes over a connection whose first byte starts a TLS handshake. */
+  readonly acceptDirect: (socket: Socket) => Promise<void>
+}
+
+/** @throws MeshError ERR_OPTION_INVALID */
+export async function createNetwork(
+  options: MeshOptions,
+  limits: MeshLimits,
+  { encrypters, gate, acceptDirect }: NetworkParts,
+): Promise<Network> {
+  const isClient = options.client === true
+  const listen = isClient
+    ? []
+    : [tcpMultiaddr(await resolveHost(options.host), options.port).toString()]
+  const pending = new PendingShare({
+    clock: options.clock,
+    perHostMax: limits.inboundPendingPerHostMax,
+    firstByteTimeoutMs: limits.firstByteTimeoutMs,
+  })
+  const transport = wrapTransport(tcp(), {
+    connection: joinWrites,
+    inbound: async (connection, upgrade) => {
+      const release = pending.admit(connection)
+      try {
+        await upgradeUnlessDirect(connection, upgrade, acceptDirect)
+      } catch (error) {
+        gate.handleFailedHandshake(error)
+        throw error
+      } finally {
+        release()
+      }
+    },
+  })
+  const muxer = yamux({
+    maxInboundStreams: limits.inboundStreamsMax,
+    // A busy node reads the end of a handshake together with the peer's first streams, which may be
+    // more than the default of 10.
+    maxEarlyStreams: limits.inboundStreamsMax,
+    maxOutboundStreams: 1_000,
+    keepAliveInterval: isClient ? clientKeepAliveMs : nodeKeepAliveMs,
+    streamOptions: STREAM_OPTIONS,
+  })
+  return await createLibp2p<Services>({
+    start: false,
+    privateKey: options.privateKey,
+    nodeInfo: { name: 'reedbase-mesh', userAgent: 'reedbase-mesh' },
+    addresses: { listen },
+    transports: [transport],
+    connectionEncrypters: encrypters,
+    streamMuxers: [closeWithMuxer(thinWindowUpdates(muxer))],
+    connectionGater: {
+      denyDialPeer: (peerId) => gate.isDenied(peerId.toString()),
+      denyInboundEncryptedConnection: (peerId) => gate.isDenied(peerId.toString()),
+    },
+    // It opens a stream per connection every 10 s and drops healthy peers under load. Membership
+    // watches the peers instead.
+    connectionMonitor: { enabled: false },
+    connectionManager: {
+      maxConnections: limits.connectionsTotalMax,
+      maxParallelDials: 32,
+      maxPeerAddrsToDial: ADDRESSES_PER_PEER_MAX,
+      dialTimeout: limits.dialTimeoutMs,
+      addressDialTimeout: Math.max(1, Math.floor(limits.dialTimeoutMs / 2)),
+      inboundUpgradeTimeout: limits.handshakeTimeoutMs,
+      inboundStreamProtocolNegotiationTimeout: limits.openTimeoutMs,
+      outboundStreamProtocolNegotiationTimeout: limits.openTimeoutMs,
+      inboundConnectionThreshold: limits.inboundPerSecondMax,
+      maxIncomingPendingConnections: limits.inboundPendingMax,
+      reconnectRetries: 0,
+      // Keeps the order in which the member gives its addresses. The default prefers public ones.
+      addressSorter: () => 0,
+    },
+    ...(process.env['DEBUG'] === undefined ? { logger: silentLogger } : {}),
+    ...(options.metrics === undefined ? {} : { metrics: options.metrics }),
+    services: {
+      identify: identify({ timeout: limits.openTimeoutMs, maxObservedAddresses: 1 }),
+      ...(isClient ? {} : { gossip: createGossipService() }),
+    },
+  })
+}
+
+async function resolveHost(host: string): Promise<string> {
+  if (isIP(host) !== 0) return host
+  try {
+    return (await lookup(host)).address
+  } catch (cause) {
+    throw new MeshError(
+      'ERR_OPTION_INVALID',
+      `The listening address "${host}" is no IP address and cannot be resolved.`,
+      { cause, details: { host } },
+    )
+  }
+}

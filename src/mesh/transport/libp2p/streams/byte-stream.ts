@@ -1,0 +1,233 @@
+/**
+ * A libp2p stream as a `ByteStream`. Four traits of libp2p 3 streams shape this file:
+ *
+ * 1. `pause()` called while `resume()` delivers is lost, because `resume()` grants window after the
+ *    handler returns. So bytes delivered by `resume()` are queued, and `#flow` pauses afterwards.
+ * 2. `pause()` before the first frame overwrites the state that must still carry SYN or ACK. So the
+ *    transport is paused only when bytes have arrived that nobody wants yet.
+ * 3. `onDrain()` works once per stream, and the `drain` event fires before the queue is sent. So
+ *    the queue is checked one microtask after the event.
+ * 4. A lost connection also causes `close` without an error. So a close is clean only when both
+ *    sides were seen to end.
+ */
+import type { Stream } from '@libp2p/interface'
+import type { Clock, Timer } from '../../../../base/clock.ts'
+import type { ByteStream, StreamRemote } from '../../../../base/streams/streams.ts'
+import { toError, unreachable } from '../errors.ts'
+
+export interface Libp2pByteStreamInit {
+  readonly stream: Stream
+  readonly remotePeerId: string
+  readonly clock: Clock
+  /** See `MeshLimits.halfOpenMs`. */
+  readonly halfOpenMs: number
+  readonly onReset: () => void
+}
+
+export class Libp2pByteStream implements ByteStream {
+  readonly remote: StreamRemote
+  readonly isAlone = false
+  readonly #init: Libp2pByteStreamInit
+  readonly #stream: Stream
+  /** Bytes that arrived and are not delivered; at most the transport's read buffer. */
+  #queue: Uint8Array[] = []
+  #bytesHandler: ((bytes: Uint8Array) => void) | null = null
+  #closeHandler: ((error: Error | null) => void) | null = null
+  #endHandler: (() => void) | null = null
+  #paused = false
+  #flowing = false
+  #localEnding = false
+  #remoteEnded: boolean
+  #endReported = false
+  #closed: { readonly error: Error | null } | null = null
+  #closeReported = false
+  #drain: PromiseWithResolvers<void> | null = null
+  #halfOpenTimer: Timer | null = null
+  #sentSinceTimer = false
+
+  constructor(init: Libp2pByteStreamInit) {
+    const { stream } = init
+    this.#init = init
+    this.#stream = stream
+    this.remote = { kind: 'peer', peerId: init.remotePeerId }
+    this.#remoteEnded = stream.remoteWriteStatus === 'closed'
+    stream.addEventListener('message', ({ data }) => {
+      if (data instanceof Uint8Array) this.#queue.push(data)
+      else this.#queue.push(...data)
+      this.#flow()
+    })
+    stream.addEventListener('remoteCloseWrite', () => {
+      this.#remoteEnded = true
+      this.#settle()
+    })
+    stream.addEventListener('drain', () =>
+      queueMicrotask(() => {
+        if (stream.writableNeedsDrain || this.#closed !== null) return
+        this.#drain?.resolve()
+        this.#drain = null
+      }),
+    )
+    stream.addEventListener('close', ({ error }) => this.#handleClose(error ?? null))
+    if (stream.status !== 'open' && stream.status !== 'closing') this.#handleClose(null)
+  }
+
+  /** Queues the bytes by reference, so they must not change. 8 MiB unsent break the stream. */
+  send(bytes: Uint8Array): boolean {
+    if (this.#closed !== null || this.#localEnding) return false
+    this.#sentSinceTimer = true
+    try {
+      return this.#stream.send(bytes)
+    } catch (reason) {
+      // libp2p throws on a stream that is going down; the sender learns of it through `onClose`.
+      this.abort(toError(reason))
+      return false
+    }
+  }
+
+  drained(): Promise<void> {
+    if (this.#closed !== null) return Promise.reject(this.#closed.error ?? this.#error('ended'))
+    if (this.#localEnding) return Promise.reject(this.#error('is being ended'))
+    if (!this.#stream.writableNeedsDrain) return Promise.resolve()
+    this.#drain ??= Promise.withResolvers<void>()
+    return this.#drain.promise
+  }
+
+  onBytes(handler: (bytes: Uint8Array) => void): void {
+    this.#bytesHandler = handler
+    this.#flow()
+  }
+
+  pause(): void {
+    this.#paused = true
+  }
+
+  resume(): void {
+    this.#paused = false
+    this.#flow()
+  }
+
+  onClose(handler: (error: Error | null) => void): void {
+    this.#closeHandler = handler
+    if (this.#closed !== null) queueMicrotask(() => this.#settle())
+  }
+
+  onEnd(handler: () => void): void {
+    this.#endHandler = handler
+    queueMicrotask(() => this.#settle())
+  }
+
+  /** Resolves when the end is queued or the stream is gone; `onClose` reports any error. */
+  async close(): Promise<void> {
+    if (this.#closed !== null || this.#localEnding) return
+    this.#localEnding = true
+    this.#rejectDrain(this.#error('is being ended'))
+    try {
+      await this.#stream.close()
+    } catch (reason) {
+      // Mostly the reason of the close event, after which `abort` does nothing.
+      this.abort(toError(reason))
+    }
+  }
+
+  abort(error: Error): void {
+    if (this.#closed !== null) return
+    this.#stream.abort(error)
+    // libp2p reports an abort through the close event, unless the stream had ended before.
+    this.#handleClose(error)
+  }
+
+  #error(what: string, cause?: Error | null): Error {
+    const peerId = this.#init.remotePeerId
+    return unreachable(`The stream to ${peerId} ${what}.`, { peerId }, cause ?? undefined)
+  }
+
+  #isReading(): boolean {
+    return this.#bytesHandler !== null && !this.#paused
+  }
+
+  /** Delivers queued bytes while someone reads, then pauses or resumes the transport to match. */
+  #flow(): void {
+    if (this.#flowing) return
+    this.#flowing = true
+    try {
+      for (;;) {
+        while (this.#isReading()) {
+          const bytes = this.#queue.shift()
+          if (bytes === undefined) break
+          this.#bytesHandler?.(bytes)
+        }
+        if (!this.#isReading() || this.#stream.readStatus !== 'paused') break
+        this.#resumeStream()
+        if (this.#queue.length === 0) break
+      }
+    } finally {
+      this.#flowing = false
+    }
+    if (this.#queue.length > 0 && this.#stream.readStatus === 'readable') this.#stream.pause()
+    this.#settle()
+  }
+
+  #resumeStream(): void {
+    try {
+      this.#stream.resume()
+    } catch (reason) {
+      // The buffered bytes were delivered before the window update failed. Only an open stream
+      // needs that update.
+      if (this.#stream.status === 'open') this.abort(toError(reason))
+    }
+  }
+
+  #rejectDrain(error: Error): void {
+    this.#drain?.reject(error)
+    this.#drain = null
+  }
+
+  #handleClose(reason: Error | null): void {
+    if (this.#closed !== null) return
+    const { status, writeBufferLength } = this.#stream
+    const isClean =
+      reason === null && this.#localEnding && this.#remoteEnded && writeBufferLength === 0
+    let error: Error | null = null
+    if (!isClean) {
+      const what = status === 'reset' ? 'was reset by the peer' : 'broke with its connection'
+      error = status === 'aborted' && reason !== null ? reason : this.#error(what, reason)
+      this.#queue = []
+    }
+    this.#closed = { error }
+    this.#halfOpenTimer?.cancel()
+    if (error !== null) this.#init.onReset()
+    this.#rejectDrain(error ?? this.#error('ended'))
+    this.#settle()
+  }
+
+  /** Reports the end of the remote side and the close, once each and after the last bytes. */
+  #settle(): void {
+    const isUnread = this.#queue.length > 0 || this.#stream.readBufferLength > 0
+    const error = this.#closed?.error ?? null
+    if (this.#remoteEnded && !isUnread && error === null && !this.#endReported) this.#reportEnd()
+    if (this.#closed === null || this.#closeReported || this.#closeHandler === null) return
+    if (error === null && isUnread) return
+    this.#closeReported = true
+    this.#closeHandler(error)
+  }
+
+  #reportEnd(): void {
+    if (this.#endHandler !== null) {
+      this.#endReported = true
+      this.#endHandler()
+    } else if (this.#closed === null && !this.#localEnding && this.#halfOpenTimer === null) {
+      this.#armHalfOpen()
+    }
+  }
+
+  /** Ends a stream whose owner does not listen for the remote end, unless the owner still sends. */
+  #armHalfOpen(): void {
+    this.#sentSinceTimer = false
+    this.#halfOpenTimer = this.#init.clock.setTimer(this.#init.halfOpenMs, () => {
+      this.#halfOpenTimer = null
+      if (this.#closed !== null || this.#localEnding || this.#endReported) return
+      if (this.#sentSinceTimer) this.#armHalfOpen()
+      else void this.close()
+    })
+  }
+}

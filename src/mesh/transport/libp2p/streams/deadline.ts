@@ -1,0 +1,42 @@
+import type { Clock } from '../../../../base/clock.ts'
+import { toError } from '../errors.ts'
+
+export interface Deadline {
+  readonly clock: Clock
+  readonly timeoutMs: number
+  readonly signal?: AbortSignal | undefined
+  /** Creates the error to reject with when the time is up. */
+  readonly timeoutError: () => Error
+}
+
+/**
+ * Runs work until it settles, its deadline passes or the caller's signal aborts. In the last two
+ * cases the promise rejects at once, and the signal given to the work aborts.
+ */
+export async function withDeadline<T>(
+  { clock, timeoutMs, signal, timeoutError }: Deadline,
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  signal?.throwIfAborted()
+  const deadline = new AbortController()
+  const timer = clock.setTimer(timeoutMs, () => deadline.abort(timeoutError()))
+  const either = signal === undefined ? deadline.signal : AbortSignal.any([signal, deadline.signal])
+  try {
+    return await untilAborted(work(either), either)
+  } finally {
+    timer.cancel()
+  }
+}
+
+/** Settles as the promise does, or rejects as soon as the signal aborts. */
+export async function untilAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
+  const aborted = Promise.withResolvers<never>()
+  const onAbort = (): void => aborted.reject(toError(signal.reason))
+
+  signal.addEventListener('abort', onAbort, { once: true })
+  try {
+    return await Promise.race([promise, aborted.promise])
+  } finally {
+    signal.removeEventListener('abort', onAbort)
+  }
+}

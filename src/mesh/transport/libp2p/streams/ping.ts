@@ -1,0 +1,184 @@
+/**
+ * Both sides of `/ipfs/ping/1.0.0`: 32 random bytes are echoed, any number of times on one stream.
+ * The stock client opens a stream for each ping and measures whole milliseconds. This one keeps a
+ * stream per peer and uses a finer clock, so that it can measure a LAN. Stock servers close a
+ * stream after 10 s; the next ping opens another.
+ */
+import { randomBytes } from 'node:crypto'
+import { MeshError } from '../../../../base/errors.ts'
+import type { Clock, Timer } from '../../../../base/clock.ts'
+import type { ByteStream } from '../../../../base/streams/streams.ts'
+import type { MeshCounters } from '../counters.ts'
+import { unreachable } from '../errors.ts'
+import { untilAborted, withDeadline } from './deadline.ts'
+
+export const PING_PROTOCOL = '/ipfs/ping/1.0.0'
+const pingBytes = 32
+/** Ping streams that one peer may have open here, as the libp2p ping specification recommends. */
+export const PING_INBOUND_STREAMS_MAX = 2
+
+export interface PingClientInit {
+  readonly clock: Clock
+  readonly timeoutMs: number
+  readonly counters: MeshCounters
+  readonly open: (peerId: string, signal: AbortSignal) => Promise<ByteStream>
+}
+
+export class PingClient {
+  readonly #init: PingClientInit
+  readonly #streams = new Map<string, PingStream>()
+  /** The ping in progress by peer, which concurrent callers share. */
+  readonly #rounds = new Map<string, Promise<number>>()
+
+  constructor(init: PingClientInit) {
+    this.#init = init
+  }
+
+  /** @throws MeshError ERR_PEER_UNREACHABLE */
+  async ping(peerId: string, signal?: AbortSignal): Promise<number> {
+    signal?.throwIfAborted()
+    let round = this.#rounds.get(peerId)
+    if (round === undefined) {
+      round = this.#round(peerId).finally(() => this.#rounds.delete(peerId))
+      this.#rounds.set(peerId, round)
+    }
+    return signal === undefined ? await round : await untilAborted(round, signal)
+  }
+
+  stop(): void {
+    for (const stream of this.#streams.values()) stream.abort(new Error('The node stops.'))
+    this.#streams.clear()
+  }
+
+  async #round(peerId: string): Promise<number> {
+    const { clock, counters, timeoutMs } = this.#init
+    const timeoutError = (): Error =>
+      unreachable(`${peerId} did not answer a ping within ${timeoutMs} ms.`, { peerId })
+    counters.pings += 1
+    try {
+      return await withDeadline({ clock, timeoutMs, timeoutError }, async (signal) => {
+        // The peer may have closed the kept stream, which says nothing about the connection.
+        const rttMs =
+          (await this.#streams.get(peerId)?.round()) ??
+          (await (await this.#openStream(peerId, signal)).round())
+        if (rttMs === null) throw unreachable(`The ping stream to ${peerId} broke.`, { peerId })
+        return rttMs
+      })
+    } catch (error) {
+      counters.pingFailures += 1
+      this.#streams.get(peerId)?.abort(new Error('The ping failed.'))
+      this.#streams.delete(peerId)
+      throw error
+    }
+  }
+
+  async #openStream(peerId: string, signal: AbortSignal): Promise<PingStream> {
+    const bytes = await this.#init.open(peerId, signal)
+    const stream = new PingStream(bytes, this.#init.clock, () => {
+      if (this.#streams.get(peerId) === stream) this.#streams.delete(peerId)
+    })
+    if (signal.aborted) stream.abort(new Error('The ping was aborted.'))
+    else this.#streams.set(peerId, stream)
+    return stream
+  }
+}
+
+/** The client side of one ping stream. */
+class PingStream {
+  readonly #stream: ByteStream
+  readonly #clock: Clock
+  #closed = false
+  #waiting: {
+    readonly expected: Buffer
+    readonly sentMs: number
+    received: Buffer
+    readonly settle: PromiseWithResolvers<number | null>
+  } | null = null
+
+  constructor(stream: ByteStream, clock: Clock, onClosed: () => void) {
+    this.#stream = stream
+    this.#clock = clock
+    const end = (): void => {
+      this.#closed = true
+      onClosed()
+      this.#waiting?.settle.resolve(null)
+      this.#waiting = null
+    }
+    stream.onBytes((bytes) => this.#handleBytes(bytes))
+    stream.onEnd(() => {
+      end()
+      void stream.close()
+    })
+    stream.onClose(end)
+  }
+
+  /** The round-trip time; null when the stream ended first. Rejects when the echo is wrong. */
+  async round(): Promise<number | null> {
+    if (this.#closed) return null
+    const expected = randomBytes(pingBytes)
+    const settle = Promise.withResolvers<number | null>()
+    const sentMs = this.#clock.nowMs()
+    this.#waiting = { expected, sentMs, received: Buffer.alloc(0), settle }
+    this.#stream.send(expected)
+    return await settle.promise
+  }
+
+  abort(error: Error): void {
+    this.#stream.abort(error)
+  }
+
+  #handleBytes(bytes: Uint8Array): void {
+    const nowMs = this.#clock.nowMs()
+    const waiting = this.#waiting
+    if (waiting === null || waiting.received.length + bytes.length > pingBytes) {
+      this.#stream.abort(new Error('More was echoed than was sent.'))
+      return
+    }
+    waiting.received = Buffer.concat([waiting.received, bytes])
+    if (waiting.received.length < pingBytes) return
+    this.#waiting = null
+    if (waiting.received.equals(waiting.expected)) {
+      waiting.settle.resolve(nowMs - waiting.sentMs)
+      return
+    }
+    const error = new MeshError('ERR_PROTOCOL', 'A ping was answered with the wrong bytes.')
+    waiting.settle.reject(error)
+    this.#stream.abort(error)
+  }
+}
+
+/** The server side: echoes until the client ends the stream or is silent for `idleMs`. */
+export function answerPings(
+  stream: ByteStream,
+  options: { readonly clock: Clock; readonly idleMs: number; readonly counters: MeshCounters },
+): void {
+  const { clock, idleMs, counters } = options
+  let heardMs = clock.nowMs()
+  let timer: Timer
+  const watch = (delayMs: number): void => {
+    timer = clock.setTimer(delayMs, () => {
+      const silentMs = clock.nowMs() - heardMs
+      if (silentMs >= idleMs) stream.abort(new Error('No ping came for a long time.'))
+      else watch(idleMs - silentMs)
+    })
+  }
+  watch(idleMs)
+  let pendingBytes = 0
+  stream.onBytes((bytes) => {
+    heardMs = clock.nowMs()
+    pendingBytes += bytes.length
+    counters.pingsAnswered += Math.floor(pendingBytes / pingBytes)
+    pendingBytes %= pingBytes
+    if (stream.send(bytes)) return
+    stream.pause()
+    // A rejection means that the stream has closed, which `onClose` handles.
+    stream.drained().then(
+      () => stream.resume(),
+      () => undefined,
+    )
+  })
+  stream.onEnd(() => {
+    void stream.close()
+  })
+  stream.onClose(() => timer.cancel())
+}

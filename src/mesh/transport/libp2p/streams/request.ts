@@ -1,0 +1,193 @@
+/**
+ * One request and one response on a stream of its own. Each side sends `length | bytes`, where the
+ * length is an unsigned 32-bit big-endian integer, and ends its half of the stream. A stream costs
+ * a protocol negotiation, so only rare exchanges use this (sync, keys, goodbye).
+ */
+import { pipe } from 'it-pipe'
+import { MeshError } from '../../../../base/errors.ts'
+import type { Clock } from '../../../../base/clock.ts'
+import type { ByteStream } from '../../../../base/streams/streams.ts'
+import type { MeshCounters } from '../counters.ts'
+import { toError, unreachable } from '../errors.ts'
+import { withDeadline } from './deadline.ts'
+
+const lengthBytes = 4
+
+type Source = AsyncIterable<Uint8Array> | Iterable<Uint8Array>
+type Stage = AsyncGenerator<Uint8Array, void, void>
+
+/** Prefixes each message with its length. */
+export async function* frame(messages: Source): Stage {
+  for await (const message of messages) {
+    const framed = Buffer.allocUnsafe(lengthBytes + message.length)
+    framed.writeUInt32BE(message.length)
+    framed.set(message, lengthBytes)
+    yield framed
+  }
+}
+
+/**
+ * Yields the one message that the chunks make up. Throws ERR_PROTOCOL for a length above
+ * `bytesMax`, for bytes after the message and for an end before it. Chunks are copied, because a
+ * chunk of one byte may hold on to a hundred; the buffer at most doubles with what has arrived.
+ */
+export function unframe(bytesMax: number, peerId: string): (chunks: Source) => Stage {
+  const refuse = (why: string): never => {
+    throw new MeshError(
+      'ERR_PROTOCOL',
+      `${peerId} sent a message that the protocol does not allow: ${why}.`,
+      { details: { peerId } },
+    )
+  }
+  return async function* (chunks) {
+    let buffer = Buffer.alloc(64)
+    let held = 0
+    for await (const chunk of chunks) {
+      if (held + chunk.length > buffer.length) {
+        const grown = Buffer.alloc(Math.max(2 * buffer.length, held + chunk.length))
+        grown.set(buffer.subarray(0, held))
+        buffer = grown
+      }
+      buffer.set(chunk, held)
+      held += chunk.length
+      if (held < lengthBytes) continue
+      const length = buffer.readUInt32BE()
+      if (length > bytesMax) refuse(`its ${length} bytes exceed the limit of ${bytesMax}`)
+      if (held > lengthBytes + length) refuse('bytes follow the message')
+      if (held < lengthBytes + length) continue
+      yield buffer.subarray(lengthBytes, held)
+      return
+    }
+    refuse('it ended before the message was complete')
+  }
+}
+
+/**
+ * Yields what arrives on a stream, and throws when the stream breaks. The stream is paused between
+ * chunks, so that a slow reader holds the sender back.
+ */
+async function* received(
+  stream: ByteStream,
+  onClose: (error: Error | null) => void = () => undefined,
+): Stage {
+  const chunks: Uint8Array[] = []
+  const state = { error: null as Error | null, isOver: false, isLeft: false }
+  let wake = (): void => undefined
+  const end = (error: Error | null): void => {
+    state.error ??= error
+    state.isOver = true
+    wake()
+  }
+  stream.onClose((error) => {
+    onClose(error)
+    end(error)
+  })
+  stream.onEnd(() => end(null))
+  stream.onBytes((bytes) => {
+    if (state.isLeft) return
+    stream.pause()
+    chunks.push(bytes)
+    wake()
+  })
+  try {
+    while (state.error === null) {
+      const chunk = chunks.shift()
+      if (chunk !== undefined) yield chunk
+      else if (state.isOver) return
+      else
+        await new Promise<void>((resolve) => {
+          wake = resolve
+          stream.resume()
+        })
+    }
+    throw state.error
+  } finally {
+    state.isLeft = true
+    stream.resume()
+  }
+}
+
+/** Sends what it is given, then ends this side of the stream. */
+function sendTo(stream: ByteStream): (frames: Source) => Promise<void> {
+  return async (frames) => {
+    for await (const bytes of frames) if (!stream.send(bytes)) await stream.drained()
+    void stream.close()
+  }
+}
+
+export interface RequestOptions {
+  readonly timeoutMs: number
+  readonly responseBytesMax: number
+  readonly signal?: AbortSignal
+}
+
+export type RequestHandler = (from: string, bytes: Uint8Array) => Promise<Uint8Array> | Uint8Array
+
+/** @throws MeshError ERR_PEER_UNREACHABLE, ERR_PROTOCOL (response too long or not framed) */
+export async function sendRequest(
+  open: (signal: AbortSignal) => Promise<ByteStream>,
+  clock: Clock,
+  peerId: string,
+  bytes: Uint8Array,
+  { timeoutMs, responseBytesMax, signal: callerSignal }: RequestOptions,
+): Promise<Uint8Array> {
+  const timeoutError = (): Error =>
+    unreachable(`${peerId} did not answer within ${Math.round(timeoutMs)} ms.`, { peerId })
+  return await withDeadline(
+    { clock, timeoutMs, signal: callerSignal, timeoutError },
+    async (signal) => {
+      const stream = await open(signal)
+      signal.addEventListener('abort', () => stream.abort(toError(signal.reason)))
+      const exchange = async function* (frames: Source): Stage {
+        await sendTo(stream)(frames)
+        yield* received(stream)
+      }
+      try {
+        return await pipe([bytes], frame, exchange, unframe(responseBytesMax, peerId), onlyMessage)
+      } catch (error) {
+        stream.abort(toError(error))
+        throw error
+      }
+    },
+  )
+}
+
+async function onlyMessage(messages: Stage): Promise<Uint8Array> {
+  const { value } = await messages.next()
+  await messages.return()
+  return value as Uint8Array
+}
+
+export interface RequestServer {
+  readonly requestBytesMax: number
+  readonly timeoutMs: number
+  readonly clock: Clock
+  readonly counters: MeshCounters
+  readonly handler: RequestHandler
+}
+
+/**
+ * Answers one request. A message that the protocol does not allow, a failing handler and a slow
+ * peer each reset the stream and count as a refused request.
+ */
+export function serveRequest(stream: ByteStream, server: RequestServer): void {
+  const { requestBytesMax, timeoutMs, clock, counters, handler } = server
+  const from = stream.remote.kind === 'peer' ? stream.remote.peerId : ''
+  const timer = clock.setTimer(timeoutMs, () =>
+    stream.abort(new Error('The request was not complete in time.')),
+  )
+  const requests = received(stream, (error) => {
+    timer.cancel()
+    if (error !== null) counters.requestsRefused += 1
+  })
+  const respond = async function* (messages: Source): Stage {
+    for await (const message of messages) {
+      counters.requests += 1
+      yield await handler(from, message)
+    }
+  }
+  pipe(requests, unframe(requestBytesMax, from), respond, frame, sendTo(stream)).then(
+    () => timer.cancel(),
+    (error: unknown) => stream.abort(toError(error)),
+  )
+}

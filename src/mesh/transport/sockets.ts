@@ -1,0 +1,172 @@
+/**
+ * Opens the sockets of a node: one port number for both TCP (libp2p) and UDP (datagrams), so that
+ * one address names the node and a firewall needs one rule. UDP is bound first, because it shows at
+ * once whether the number is free. With port 0 the system picks a free UDP port whose number may be
+ * taken for TCP: then another one is tried. So it is with the default port, unless the user named
+ * it.
+ */
+import { lookup } from 'node:dns/promises'
+import { isIP } from 'node:net'
+import { networkInterfaces } from 'node:os'
+import { tcpMultiaddr } from './libp2p/connections/address.ts'
+import { createMesh, type Mesh, type MeshOptions } from './libp2p/mesh.ts'
+import { readRestartNote } from '../../base/local/restart-note.ts'
+import { openDatagrams } from './udp/datagrams.ts'
+import type { Random } from '../../base/core/random.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Datagrams } from './datagrams.ts'
+import type { Log } from '../../base/log.ts'
+import type { NodeOptions } from '../../node/config/options.ts'
+
+type Identity = Parameters<typeof createMesh>[0]['privateKey']
+
+export interface SocketParts {
+  readonly identity: Identity
+  readonly clusterKeys: readonly Uint8Array[]
+  readonly clock: Clock
+  readonly log: Log
+  readonly random: Random
+  readonly metrics?: MeshOptions['metrics']
+}
+
+const freePortAttemptsMax = 8
+/** Ports tried above a taken default port, so that the nodes of one host have neighbouring ones. */
+const nearPortsMax = 20
+
+interface Sockets {
+  readonly mesh: Mesh
+  readonly datagrams: Datagrams
+}
+
+/** @throws MeshError ERR_INSECURE_LISTEN, ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE */
+export async function openSockets(options: NodeOptions, parts: SocketParts): Promise<Sockets> {
+  const { host, port } = options.listen
+  checkExposure(options, parts.clusterKeys.length)
+  const former = await readRestartNote(options.dataDir)
+  const ports = portsToTry(options, former?.meshPort ?? null)
+  for (let index = 0; ; index++) {
+    try {
+      const sockets = await openPair(options, parts, ports[index] as number)
+      const chosen = sockets.datagrams.local.port
+      if (port !== 0 && chosen !== port)
+        parts.log.info(
+          { port, chosen },
+          `Port ${port} is taken, so this node uses ${chosen}; --listen ${host}:PORT names another`,
+        )
+      return sockets
+    } catch (error) {
+      const isTaken = error instanceof MeshError && error.code === 'ERR_PORT_BUSY'
+      if (!isTaken || index === ports.length - 1) throw error
+    }
+  }
+}
+
+/** @throws MeshError ERR_INSECURE_LISTEN when strangers could join through the address */
+export function checkExposure(
+  { listen: { host }, insecure }: Pick<NodeOptions, 'listen' | 'insecure'>,
+  keyCount: number,
+): void {
+  if (keyCount > 0 || insecure || isLoopback(host)) return
+  throw new MeshError(
+    'ERR_INSECURE_LISTEN',
+    `this node has no cluster key, so anyone who reaches ${host} could join its mesh`,
+    { details: { host } },
+  )
+}
+
+/**
+ * Returns the ports to try: only the one that the user named, if any. Otherwise the port from
+ * before a restart, which others know, then the default port and its alternatives.
+ */
+function portsToTry(
+  { listen: { port }, isListenGiven }: NodeOptions,
+  formerPort: number | null,
+): readonly number[] {
+  if (port !== 0 && isListenGiven) return [port]
+  const near =
+    port === 0 ? [] : Array.from({ length: nearPortsMax + 1 }, (_, above) => port + above)
+  const anyPort = Array.from({ length: freePortAttemptsMax }, () => 0)
+  return [...(formerPort === null ? [] : [formerPort]), ...near, ...anyPort]
+}
+
+/** Opens UDP and TCP on one port. */
+async function openPair(
+  { listen: { host }, advertise, cluster, connectionsMax, pingTimeoutMs }: NodeOptions,
+  { identity, clusterKeys, clock, log, random, metrics }: SocketParts,
+  port: number,
+): Promise<Sockets> {
+  const datagrams = await openDatagrams({
+    host,
+    port,
+    peerId: identity.publicKey.toString(),
+    clusterKeys,
+    cluster,
+    clock,
+  })
+  try {
+    const mesh = await createMesh({
+      privateKey: identity,
+      host,
+      port: datagrams.local.port,
+      clusterKeys,
+      cluster,
+      ...(advertise === null
+        ? {}
+        : { announce: [tcpMultiaddr(advertise.host, advertise.port ?? 0).toString()] }),
+      limits: { connectionsMax, pingTimeoutMs },
+      log,
+      clock,
+      random,
+      ...(metrics === undefined ? {} : { metrics }),
+    })
+    await mesh.start()
+    return { mesh, datagrams }
+  } catch (error) {
+    await datagrams.close()
+    throw error
+  }
+}
+
+/**
+ * The address that peers send datagrams to: the advertised one, or the one listened on; when that
+ * means every address, the first that is not loopback. A record carries an IP address, never a
+ * name, so that checking it needs no name server.
+ * @throws MeshError ERR_ADDRESS_UNAVAILABLE for an advertised name that does not resolve
+ */
+export async function reachableUdp(
+  options: Pick<NodeOptions, 'advertise'>,
+  local: Pick<Datagrams['local'], 'host' | 'port'>,
+): Promise<{ readonly udpHost: string; readonly udpPort: number }> {
+  const { advertise } = options
+  if (advertise !== null)
+    return { udpHost: await resolveName(advertise.host), udpPort: advertise.port ?? local.port }
+  if (local.host !== '0.0.0.0' && local.host !== '::')
+    return { udpHost: local.host, udpPort: local.port }
+  const family = local.host === '::' ? 'IPv6' : 'IPv4'
+  const all = Object.values(networkInterfaces())
+    .flatMap((addresses) => addresses ?? [])
+    .filter((address) => address.family === family)
+  const outside =
+    all.find((address) => !address.internal && !address.address.startsWith('fe80:')) ?? all[0]
+  return {
+    udpHost: outside?.address ?? (family === 'IPv6' ? '::1' : '127.0.0.1'),
+    udpPort: local.port,
+  }
+}
+
+async function resolveName(host: string): Promise<string> {
+  if (isIP(host) !== 0) return host
+  try {
+    return (await lookup(host)).address
+  } catch (error) {
+    throw new MeshError('ERR_ADDRESS_UNAVAILABLE', `the advertised name ${host} does not resolve`, {
+      nextStep: 'Advertise an IP address, or a name that resolves on this host.',
+      cause: error,
+    })
+  }
+}
+
+export function isLoopback(host: string): boolean {
+  return host === 'localhost' || host === '::1' || /^127\.\d+\.\d+\.\d+$/.test(host)
+}

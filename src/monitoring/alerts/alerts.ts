@@ -1,0 +1,147 @@
+/**
+ * Connects the alert rules to a node: evaluates the signals every ten seconds and reports changes
+ * to the log, the receivers and subscribers.
+ */
+import { type Alert, AlertBook, type AlertEffect } from './core/alert-book.ts'
+import { summaryOf } from './core/alert-text.ts'
+import { ALERT_RULES, alertRulesOf } from './core/rules.ts'
+import { receiverMark } from './receiver-option.ts'
+import type { NodeOptions } from '../../node/config/options.ts'
+import { EventStream } from '../events/event-stream.ts'
+import type { NodeInspection } from '../inspection.ts'
+import { wallOf } from '../views.ts'
+import type { Timer } from '../../base/clock.ts'
+import type { AlertView } from '../operations-views.ts'
+import type { AlertsSource } from '../types.ts'
+import { AlertSignals, type SignalSources } from './signals.ts'
+import { Pager } from './pager.ts'
+
+const intervalMs = 10_000
+/** One evaluation covers all events of a burst. */
+const burstMs = 100
+
+export class Alerts implements AlertsSource {
+  readonly #inspection: NodeInspection
+  readonly #book: AlertBook
+  readonly #signals: AlertSignals
+  readonly #pager: Pager
+  readonly #changes = new EventStream<AlertView>()
+  readonly #unobserve: () => void
+  readonly #unlisten: () => void
+  #timer: Timer | null = null
+  #dueMs = 0
+
+  /** Starts at once. */
+  constructor(sources: SignalSources) {
+    const { inspection } = sources
+    this.#inspection = inspection
+    this.#book = new AlertBook(alertRulesOf(inspection.options.alerts.rules))
+    this.#signals = new AlertSignals(sources)
+    this.#pager = new Pager(inspection)
+    this.#unobserve = inspection.observe(this.#signals)
+    // Judge the news of the mesh at once, not with the next evaluation.
+    this.#unlisten = inspection.observe({
+      handleEvent: ({ type }) => {
+        if (type.startsWith('quorum-') || type.startsWith('partition-')) this.#evaluate()
+        else if (type.startsWith('member-')) this.#arm(burstMs)
+      },
+    })
+    inspection.onReload(['alerts.rules', 'alerts.webhook', 'alerts.receivers'], ({ alerts }) => ({
+      apply: () => {
+        this.#change(alerts)
+      },
+    }))
+    this.#arm(intervalMs)
+  }
+
+  #change({ rules, receivers }: NodeOptions['alerts']): void {
+    this.#book.changeRules(alertRulesOf(rules))
+    this.#pager.changeReceivers(receivers)
+    this.#inspection.announceAlertReceivers(receivers.map(receiverMark))
+    this.#evaluate()
+  }
+
+  list(): AlertView[] {
+    return this.#book.list(this.#inspection.clock.nowMs()).map((alert) => this.#view(alert))
+  }
+
+  changes(signal: AbortSignal): AsyncIterableIterator<AlertView> {
+    return this.#changes.subscribe([], signal)
+  }
+
+  async stop(): Promise<void> {
+    this.#timer?.cancel()
+    this.#unobserve()
+    this.#unlisten()
+    this.#pager.stop()
+    this.#changes.end()
+  }
+
+  /** Evaluates after the delay, unless that happens earlier anyway. */
+  #arm(delayMs: number): void {
+    const { clock } = this.#inspection
+    const dueMs = clock.nowMs() + delayMs
+    if (this.#timer !== null && this.#dueMs <= dueMs) return
+    this.#timer?.cancel()
+    this.#dueMs = dueMs
+    this.#timer = clock.setTimer(delayMs, () => {
+      this.#timer = null
+      this.#evaluate()
+      const nowMs = clock.nowMs()
+      const pendingMs = (this.#book.nextDeadlineMs() ?? Infinity) - nowMs
+      this.#arm(Math.min(intervalMs, Math.max(burstMs, pendingMs)))
+    })
+  }
+
+  #evaluate(): void {
+    // A node that leaves loses sight of the others.
+    if (this.#inspection.isDraining()) return
+    const nowMs = this.#inspection.clock.nowMs()
+    const changes = this.#book
+      .handleSignals(nowMs, this.#signals.read())
+      .map((effect) => this.#report(effect))
+    const firing = this.list().filter(({ state }) => state === 'firing')
+    this.#pager.handle(changes, firing)
+  }
+
+  #report({ kind, alert }: AlertEffect): AlertView {
+    const view = this.#view(alert)
+    const { log } = this.#inspection
+    const { remedy: nextStep } = ALERT_RULES[alert.rule]
+    const level =
+      kind === 'resolved' || alert.isDrill
+        ? 'info'
+        : alert.severity === 'critical'
+          ? 'error'
+          : 'warn'
+    log[level](
+      { alert: view, ...(kind === 'resolved' ? {} : { nextStep }) },
+      `alert ${kind}: ${view.summary}`,
+    )
+    this.#changes.publish(view)
+    return view
+  }
+
+  #view(alert: Alert): AlertView {
+    const { rule, severity, subject, node, isDrill, state, value, threshold } = alert
+    const { sinceMs, firedAtMs, resolvedAtMs } = alert
+    const { unit } = ALERT_RULES[rule]
+    const { clock } = this.#inspection
+    const isState = unit === 'state'
+    return {
+      rule,
+      severity,
+      subject,
+      node,
+      isDrill,
+      state,
+      value: isState ? null : value,
+      threshold: isState ? null : threshold,
+      unit: isState ? '' : unit,
+      summary: summaryOf(alert),
+      sinceWallMs: wallOf(clock, sinceMs),
+      firedAtWallMs: firedAtMs === null ? null : wallOf(clock, firedAtMs),
+      resolvedAtWallMs: resolvedAtMs === null ? null : wallOf(clock, resolvedAtMs),
+    }
+  }
+}

@@ -1,0 +1,265 @@
+/** The alert rules with their defaults and remedies. */
+import type { OptionRange } from '../../../base/options/core/ranges.ts'
+
+export type AlertSeverity = 'warning' | 'critical'
+
+interface RuleSpec {
+  /**
+   * `node`: a node judges itself and its own paths. `mesh`: every member sees the same, so one of
+   * them pages for all.
+   */
+  readonly scope: 'node' | 'mesh'
+  readonly severity: AlertSeverity
+  /** Unit of the values; `state` for a condition that is true or false. */
+  readonly unit: 'percent' | 'ms' | 'state'
+  /** Threshold; values above it start the condition. */
+  readonly above: number
+  /** Share of the threshold by which a value must fall below it to end the condition. */
+  readonly marginRatio: number
+  /** Minimum duration before the alert fires. */
+  readonly forMs: number
+  readonly title: string
+  /** Sentences without the full stop, where the title does not make a good one. */
+  readonly fired?: (subject: string) => string
+  readonly resolved?: (subject: string) => string
+  readonly remedy: string
+}
+
+const minuteMs = 60_000
+
+/** A state of the whole mesh that somebody must end. */
+const OUTAGE = {
+  scope: 'mesh',
+  severity: 'critical',
+  unit: 'state',
+  above: 0,
+  marginRatio: 0,
+  /** Lets a service manager restart a crashed process before anybody is paged. */
+  forMs: 10_000,
+} as const
+
+const SPECS = {
+  cpu: {
+    scope: 'node',
+    severity: 'critical',
+    unit: 'percent',
+    above: 90,
+    marginRatio: 0.05,
+    forMs: 5 * minuteMs,
+    title: 'CPU',
+    remedy:
+      'Look at the busiest queries (SELECT * FROM queries in the database reedbase), lower the CPU threshold so that more reads run on other nodes, or add a copy.',
+  },
+  memory: {
+    scope: 'node',
+    severity: 'critical',
+    unit: 'percent',
+    above: 95,
+    marginRatio: 0.02,
+    forMs: minuteMs,
+    title: 'Memory',
+    remedy:
+      'Lower the memory limits of the databases on this node, or move one of them: the host is about to kill processes.',
+  },
+  forwardRate: {
+    scope: 'node',
+    severity: 'critical',
+    unit: 'percent',
+    above: 50,
+    marginRatio: 0.1,
+    forMs: 10 * minuteMs,
+    title: 'Share of queries that are forwarded',
+    remedy:
+      'Most queries run on other nodes, because this one lacks CPU or a copy of the data. rdb db:explain-route shows why.',
+  },
+  peerLatency: {
+    scope: 'node',
+    severity: 'warning',
+    unit: 'ms',
+    above: 200,
+    marginRatio: 0.1,
+    forMs: 10 * minuteMs,
+    title: 'Round trip (p99)',
+    remedy: 'Check the network to that node with rdb db:latency and rdb reachability --mesh.',
+  },
+  decisionTime: {
+    scope: 'node',
+    severity: 'warning',
+    unit: 'ms',
+    above: 1,
+    marginRatio: 0.1,
+    forMs: 5 * minuteMs,
+    title: 'Time of a routing decision (p99)',
+    remedy: 'The process lacks CPU or knows very many copies. Check the event loop delay.',
+  },
+  measurementErrors: {
+    scope: 'node',
+    severity: 'warning',
+    unit: 'percent',
+    above: 20,
+    marginRatio: 0.1,
+    forMs: 5 * minuteMs,
+    title: 'Failed measurements',
+    remedy:
+      'Pings and datagrams go unanswered. rdb reachability shows to which nodes; rdb doctor checks this host.',
+  },
+  quorum: {
+    scope: 'mesh',
+    severity: 'critical',
+    unit: 'state',
+    above: 0,
+    marginRatio: 0,
+    forMs: 0,
+    title: 'Quorum lost',
+    remedy:
+      'Too few members are reachable. Bring them back, or remove those that are gone for good with rdb members:force-leave.',
+  },
+  partition: {
+    scope: 'mesh',
+    severity: 'critical',
+    unit: 'state',
+    above: 0,
+    marginRatio: 0,
+    forMs: 0,
+    title: 'Partition',
+    remedy:
+      'Many members were lost at once. Check the network between the sites; the mesh then heals by itself.',
+  },
+  disk: {
+    scope: 'node',
+    severity: 'critical',
+    unit: 'state',
+    above: 0,
+    marginRatio: 0,
+    forMs: 0,
+    title: 'Disk',
+    remedy:
+      'The tables in the data folder cannot be written. Free disk space or make the folder writable; the node keeps running without them.',
+  },
+  clock: {
+    scope: 'node',
+    severity: 'warning',
+    unit: 'ms',
+    above: 2_000,
+    marginRatio: 0.25,
+    forMs: minuteMs,
+    title: 'Clock skew',
+    remedy: 'The clock of this host differs from most others. Check its time service.',
+  },
+  primaries: {
+    scope: 'mesh',
+    severity: 'critical',
+    unit: 'state',
+    above: 0,
+    marginRatio: 0,
+    forMs: 0,
+    title: 'Second primary',
+    remedy: 'rdb doctor says what to do. Until then, programs may write to the wrong one.',
+  },
+  copies: {
+    scope: 'mesh',
+    severity: 'warning',
+    unit: 'state',
+    above: 0,
+    marginRatio: 0,
+    forMs: 10 * minuteMs,
+    title: 'Difference between the copies',
+    remedy:
+      'Run rdb db:tables with the name of the database on each of these nodes to see what they have, and copy the right data to the others.',
+  },
+  memberFailed: {
+    ...OUTAGE,
+    title: 'Failed member',
+    fired: (node) => `${node} has failed`,
+    resolved: (node) => `${node} is back, or was removed`,
+    remedy:
+      'Look at its host and its log, and start it again. If it is gone for good, remove it with rdb members:force-leave.',
+  },
+  noReadyCopy: {
+    ...OUTAGE,
+    title: 'No ready copy',
+    fired: (database) => `No node can answer queries on ${database}`,
+    resolved: (database) => `Queries on ${database} are answered again`,
+    remedy: 'Start one of its nodes again, or serve a copy on another one with rdb db:register.',
+  },
+  noPrimary: {
+    ...OUTAGE,
+    title: 'No primary',
+    fired: (database) => `${database} has no primary and takes no writes`,
+    resolved: (database) => `${database} has a primary again`,
+    remedy: 'Start the primary again, or promote a replica. Reads go on.',
+  },
+  lastCopy: {
+    ...OUTAGE,
+    severity: 'warning',
+    title: 'One copy left',
+    fired: (database) => `${database} has one copy left`,
+    resolved: (database) => `${database} no longer depends on one copy`,
+    remedy: 'Bring the others back before this one fails, too.',
+  },
+  noLeader: {
+    ...OUTAGE,
+    title: 'No agreement',
+    fired: () => 'The nodes cannot agree',
+    resolved: () => 'The nodes can agree again',
+    remedy:
+      'Leases end and shared settings cannot change; queries go on. Start the voters or etcd servers that rdb coordination:status shows as down.',
+  },
+  coordinationGroups: {
+    ...OUTAGE,
+    title: 'Several coordination groups',
+    fired: () => 'The nodes of this mesh agree through different groups',
+    resolved: () => 'All nodes of this mesh agree through the same group again',
+    remedy:
+      'Each group gives out its own leases, so a job may run twice. Keep one of them, as the guide to coordination says under "When voters fail".',
+  },
+  certificate: {
+    scope: 'node',
+    severity: 'warning',
+    unit: 'state',
+    above: 0,
+    marginRatio: 0,
+    forMs: 0,
+    title: 'Certificate',
+    fired: (path) => `The certificate ${path} must be renewed`,
+    resolved: (path) => `The certificate ${path} was renewed`,
+    remedy: 'Renew it, then let the node load it: clients refuse an expired one.',
+  },
+} as const satisfies Readonly<Record<string, RuleSpec>>
+
+export type AlertRuleName = keyof typeof SPECS
+export const ALERT_RULES: Readonly<Record<AlertRuleName, RuleSpec>> = SPECS
+export const ALERT_RULE_NAMES = Object.keys(SPECS) as AlertRuleName[]
+
+/** Settings of a rule that users can change. */
+export interface AlertRuleSettings {
+  readonly enabled: boolean
+  /** In the rule's unit; 0 for a `state`. */
+  readonly above: number
+  readonly forMs: number
+  readonly severity: AlertSeverity
+}
+
+export const ALERT_RANGES: Readonly<
+  Record<'percent' | 'ms' | 'for', Pick<OptionRange, 'min' | 'max'>>
+> = {
+  percent: { min: 0, max: 100 },
+  ms: { min: 0.001, max: 86_400_000 },
+  for: { min: 0, max: 86_400_000 },
+}
+
+export type AlertRuleOverrides = Readonly<
+  Partial<Record<AlertRuleName, Readonly<Partial<AlertRuleSettings>>>>
+>
+
+/** All rules, with defaults for missing settings. */
+export function alertRulesOf(
+  overrides: AlertRuleOverrides,
+): Readonly<Record<AlertRuleName, AlertRuleSettings>> {
+  return Object.fromEntries(
+    ALERT_RULE_NAMES.map((name) => {
+      const { above, forMs, severity } = ALERT_RULES[name]
+      return [name, { enabled: true, above, forMs, severity, ...overrides[name] }]
+    }),
+  ) as Record<AlertRuleName, AlertRuleSettings>
+}

@@ -1,0 +1,145 @@
+/**
+ * Requests that tell a receiver of alerts. Names and details are users' text: JSON quotes them, and
+ * Slack's markup is escaped. Keys and labels are the same from every node, so that receivers merge
+ * what two of them tell.
+ */
+import { createHash } from 'node:crypto'
+import { ALERT_RULES, type AlertRuleName } from './core/rules.ts'
+import type { AlertReceiver } from './receiver-option.ts'
+import type { AlertView } from '../operations-views.ts'
+
+export interface Notice {
+  /** The same in each repetition. */
+  readonly id: string
+  /** At least one; only one for receivers that do not take several. */
+  readonly alerts: readonly AlertView[]
+  readonly node: { readonly peerId: string; readonly name: string }
+  /** Label of the cluster, which tells two meshes apart. */
+  readonly cluster: string
+  readonly atWallMs: number
+}
+
+export interface AlertRequest {
+  readonly url: string
+  readonly headers: Readonly<Record<string, string>>
+  readonly body: string
+}
+
+/** Alertmanager ends an alert that was not repeated for so long. */
+export const ALERTMANAGER_LIFE_MS = 240_000
+
+/** PagerDuty refuses longer ones. */
+const pagerDutyMax = { key: 255, summary: 1_024 }
+const slackCharactersMax = 4_000
+
+export function takesSeveral({ format }: Pick<AlertReceiver, 'format'>): boolean {
+  return format === 'slack' || format === 'alertmanager'
+}
+
+export function requestOf({ format, url }: AlertReceiver, notice: Notice): AlertRequest {
+  const address = new URL(url)
+  const { username, password } = address
+  address.username = ''
+  address.password = ''
+  const headers = { 'content-type': 'application/json', 'user-agent': 'reedbase-mesh' }
+  if (format === 'pagerduty')
+    return {
+      url: address.href,
+      headers,
+      body: JSON.stringify(pagerDutyEvent(decodeURIComponent(username), notice)),
+    }
+  if (format === 'alertmanager' && !address.pathname.endsWith('/api/v2/alerts'))
+    address.pathname = `${address.pathname.replace(/\/$/, '')}/api/v2/alerts`
+  const credentials = `${decodeURIComponent(username)}:${decodeURIComponent(password)}`
+  return {
+    url: address.href,
+    headers:
+      credentials === ':'
+        ? headers
+        : { ...headers, authorization: `Basic ${Buffer.from(credentials).toString('base64')}` },
+    body: JSON.stringify(
+      format === 'slack'
+        ? slackMessage(notice)
+        : format === 'alertmanager'
+          ? notice.alerts.map((alert) => alertmanagerAlert(alert, notice))
+          : { version: 1, id: notice.id, node: notice.node, alert: notice.alerts[0] },
+    ),
+  }
+}
+
+function slackMessage({ alerts, cluster }: Notice): object {
+  const lines = alerts.map(
+    ({ state, severity, summary }) =>
+      `[${state === 'resolved' ? 'resolved' : severity}] ${cluster}: ${summary}`,
+  )
+  const text = lines.join('\n').slice(0, slackCharactersMax)
+  return {
+    text: text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;'),
+    mrkdwn: false,
+  }
+}
+
+function pagerDutyEvent(routingKey: string, { alerts, node, cluster }: Notice): object {
+  const [alert] = alerts
+  if (alert === undefined) throw new RangeError('a notice without an alert')
+  const { rule, severity, subject, state, summary, sinceWallMs } = alert
+  const key = Object.values(identityOf(alert, { node, cluster })).join('/')
+  return {
+    routing_key: routingKey,
+    event_action: state === 'resolved' ? 'resolve' : 'trigger',
+    dedup_key:
+      key.length <= pagerDutyMax.key ? key : createHash('sha256').update(key).digest('hex'),
+    client: 'ReedbaseMesh',
+    payload: {
+      summary: summary.slice(0, pagerDutyMax.summary).toWellFormed(),
+      source: alert.node ?? cluster,
+      severity,
+      timestamp: new Date(sinceWallMs).toISOString(),
+      component: subject === '' ? (alert.node ?? cluster) : subject,
+      group: cluster,
+      class: rule,
+      custom_details: alert,
+    },
+  }
+}
+
+function alertmanagerAlert(alert: AlertView, { node, cluster, atWallMs }: Notice): object {
+  const { rule, severity, state, summary, sinceWallMs, resolvedAtWallMs } = alert
+  const endsWallMs =
+    state === 'resolved' ? (resolvedAtWallMs ?? atWallMs) : atWallMs + ALERTMANAGER_LIFE_MS
+  return {
+    labels: {
+      alertname: `Reedbase${rule.charAt(0).toUpperCase()}${rule.slice(1)}`,
+      severity,
+      ...identityOf(alert, { node, cluster }),
+    },
+    annotations: {
+      summary: summary.toWellFormed(),
+      ...(alert.node === null ? {} : { node: alert.node }),
+    },
+    startsAt: new Date(sinceWallMs).toISOString(),
+    endsAt: new Date(endsWallMs).toISOString(),
+  }
+}
+
+/**
+ * Stays the same from the start of an alert to its end. Names the reporting node only where each
+ * one judges itself.
+ */
+function identityOf(
+  { rule, subject }: AlertView,
+  { node, cluster }: Pick<Notice, 'node' | 'cluster'>,
+): Record<string, string> {
+  const isOfMesh = ALERT_RULES[rule as AlertRuleName].scope === 'mesh'
+  const identity = {
+    cluster,
+    rule,
+    subject,
+    instance: isOfMesh ? '' : node.name,
+  }
+  return Object.fromEntries(
+    Object.entries(identity)
+      .filter(([, value]) => value !== '')
+      .map(([name, value]) => [name, value.toWellFormed()]),
+  )
+}

@@ -1,0 +1,199 @@
+/**
+ * Signals about the whole mesh: failed members, and databases that have lost copies. Every member
+ * computes them from its own view. Members that left or were removed count as if they had never
+ * been there.
+ */
+import type { Signal } from './core/alert-book.ts'
+import type { MemberView, PartitionStatusView } from '../../node/control/control.ts'
+import type { EventView } from '../events/views.ts'
+import type { DatabaseView } from '../operations-views.ts'
+
+export interface MeshFacts {
+  readonly members: readonly MemberView[]
+  readonly databases: readonly DatabaseView[]
+  /** Latest last. */
+  readonly events: readonly EventView[]
+  readonly partition: PartitionStatusView | null
+  /** Converts a wall-clock time to the time of the alert book. */
+  readonly monotonicOf: (wallMs: number) => number
+}
+
+/** Names of members or databases in one sentence. */
+const namesMax = 5
+
+export function meshSignals(facts: MeshFacts): Signal[] {
+  return [...groupSignals(facts.members), ...outageSignals(facts)]
+}
+
+/** Reports nodes that agree through different coordination groups, or some through etcd. */
+function groupSignals(members: readonly MemberView[]): Signal[] {
+  const present = members.filter(
+    ({ state, record }) =>
+      (state === 'alive' || state === 'suspect') && record.coordination !== undefined,
+  )
+  const groups = Map.groupBy(present, ({ record }) => record.coordination)
+  if (groups.size < 2) return []
+  const detail = [...groups]
+    .map(([group, nodes]) => `${group} on ${listOfNames(nodes.map(({ name }) => name))}`)
+    .toSorted()
+    .join('; ')
+  return [{ rule: 'coordinationGroups', value: 1, detail }]
+}
+
+function outageSignals(facts: MeshFacts): Signal[] {
+  const failed = facts.members.filter(({ state, denied }) => state === 'failed' && !denied)
+  // The alert about a partition stands for those of its members.
+  const cutOff = new Set(membersAway(facts))
+  const alone = failed.filter((member) => !cutOff.has(member))
+  const names = new Set([
+    ...facts.databases.map(({ name }) => name),
+    ...failed.flatMap(({ record }) => record.databases.map(({ name }) => name)),
+  ])
+  return [
+    ...alone.map((member) => failureSignal(member, facts)),
+    ...[...names].flatMap((name) => databaseSignal(name, { failed, alone }, facts) ?? []),
+  ]
+}
+
+/** Failed members that belong to the open partition. A later failure stands for itself. */
+export function membersAway({
+  members,
+  partition,
+}: Pick<MeshFacts, 'members' | 'partition'>): MemberView[] {
+  if (partition === null) return []
+  return members
+    .filter(
+      ({ state, stateSinceWallMs }) =>
+        state === 'failed' && stateSinceWallMs >= partition.sinceWallMs,
+    )
+    .sort((one, other) => one.stateSinceWallMs - other.stateSinceWallMs)
+    .slice(0, partition.away)
+}
+
+export function listOfNames(names: readonly string[]): string {
+  const shown = names.slice(0, namesMax)
+  const more = names.length - shown.length
+  if (more > 0) return `${shown.join(', ')} and ${more} more`
+  return new Intl.ListFormat('en', { type: 'conjunction' }).format(shown)
+}
+
+function failureSignal(
+  { name, record, stateSinceWallMs }: MemberView,
+  { events, monotonicOf }: MeshFacts,
+): Signal {
+  const event = events.findLast(
+    (told) => told.type === 'member-failed' && told.record.peerId === record.peerId,
+  )
+  return {
+    rule: 'memberFailed',
+    subject: name,
+    node: name,
+    value: 1,
+    detail: event?.reason ?? '',
+    sinceMs: monotonicOf(stateSinceWallMs),
+  }
+}
+
+/** The worst that holds for the database; null if all is well. */
+function databaseSignal(
+  database: string,
+  {
+    failed,
+    alone,
+  }: { readonly failed: readonly MemberView[]; readonly alone: readonly MemberView[] },
+  { members, databases, monotonicOf }: MeshFacts,
+): Signal | null {
+  const copies = databases.find(({ name }) => name === database)?.copies ?? []
+  const ready = copies.filter((copy) => copy.ready)
+  const unready = copies.filter((copy) => !copy.ready).map(({ node }) => node)
+  const lostIn = (lost: readonly MemberView[]): string[] =>
+    lost
+      .filter(({ record }) => record.databases.some(({ name }) => name === database))
+      .map(({ name }) => name)
+  const lost = lostIn(failed)
+  // An alert about the consequence fires together with the one about the cause.
+  const sinceMs =
+    unready.length > 0 || lost.length === 0
+      ? {}
+      : {
+          sinceMs: monotonicOf(
+            Math.max(
+              ...failed
+                .filter(({ name }) => lost.includes(name))
+                .map(({ stateSinceWallMs }) => stateSinceWallMs),
+            ),
+          ),
+        }
+  const signal = { subject: database, value: 1, ...sinceMs }
+  if (ready.length === 0)
+    return {
+      ...signal,
+      rule: 'noReadyCopy',
+      node: lost[0] ?? unready[0] ?? null,
+      detail: reasonOf(lost, unready),
+    }
+  const primary = ready.some(({ role }) => role === 'primary')
+    ? null
+    : lostPrimary(database, members, unready)
+  if (primary !== null)
+    return { ...signal, rule: 'noPrimary', node: primary.node, detail: primary.reason }
+  const missing = [...lostIn(alone), ...unready]
+  const [last] = ready
+  return ready.length > 1 || last === undefined || missing.length === 0
+    ? null
+    : {
+        ...signal,
+        rule: 'lastCopy',
+        node: missing[0] ?? null,
+        detail: `on ${last.node}; ${reasonOf(lostIn(alone), unready)}`,
+      }
+}
+
+/**
+ * Finds the primary that a database had. Null for a database that never had one in this mesh, and
+ * when the primary's node left on purpose.
+ */
+function lostPrimary(
+  database: string,
+  members: readonly MemberView[],
+  unready: readonly string[],
+): { readonly node: string; readonly reason: string } | null {
+  const offers = members.flatMap((member) => {
+    const offer = member.record.databases.find(({ name }) => name === database)
+    return offer === undefined || member.denied ? [] : [{ member, offer }]
+  })
+  const inUse = offers
+    .filter(({ member: { state } }) => state === 'alive' || state === 'suspect')
+    .flatMap(({ offer: { server } }) => server?.inUse ?? [])
+    .sort((one, other) => other.sinceMs - one.sinceMs)[0]
+  const had =
+    inUse === undefined
+      ? offers.find(({ member: { state }, offer }) => offer.role === 'primary' && state !== 'left')
+          ?.member
+      : members.find(({ record }) => record.peerId === inUse.peerId)
+  if (had?.state === 'left' && had.removedBy === null) return null
+  const node = had?.name ?? inUse?.name
+  if (node === undefined) return null
+  const reason =
+    had === undefined || had.state === 'left'
+      ? `${node}, its last one, was removed`
+      : had.state === 'failed'
+        ? `${node} has failed`
+        : unready.includes(node)
+          ? `the copy on ${node} is not ready`
+          : `the server of ${node} takes no writes`
+  return { node, reason }
+}
+
+function reasonOf(lost: readonly string[], unready: readonly string[]): string {
+  return [
+    lost.length === 0 ? [] : `${listOfNames(lost)} ${lost.length === 1 ? 'has' : 'have'} failed`,
+    unready.length === 0
+      ? []
+      : unready.length === 1
+        ? `the copy on ${unready.join()} is not ready`
+        : `the copies on ${listOfNames(unready)} are not ready`,
+  ]
+    .flat()
+    .join(', ')
+}

@@ -1,0 +1,32 @@
+/** Signals about databases with more than one primary. */
+import type { Signal } from './core/alert-book.ts'
+import { rivalPrimaries } from '../../databases/writer/rival-primaries.ts'
+import type { MemberView, NodeStatusView } from '../../node/control/control.ts'
+import { listOfNames } from './mesh-signals.ts'
+
+/** One for each database, whether the further primary gets writes or is refused. */
+export function primarySignals(
+  members: readonly MemberView[],
+  { refusedPrimaries = [] }: Pick<NodeStatusView, 'refusedPrimaries'>,
+): Signal[] {
+  const found = [
+    ...rivalPrimaries(members).map(({ database, nodes }) => ({
+      database,
+      // Nobody but the user knows which of them has the right data.
+      node: null,
+      text: `${listOfNames(nodes)} take writes, and their data drift apart`,
+    })),
+    ...refusedPrimaries.map(({ database, node, reason }) => ({
+      database,
+      node,
+      text: `the server of ${node} gets no writes: ${reason}`,
+    })),
+  ]
+  return [...Map.groupBy(found, ({ database }) => database)].map(([subject, problems]) => ({
+    rule: 'primaries',
+    subject,
+    node: problems[0]?.node ?? null,
+    value: 1,
+    detail: problems.map(({ text }) => text).join('; '),
+  }))
+}

@@ -1,0 +1,319 @@
+/**
+ * Computes the values for the alert rules from what a node observes, over windows, so that a single
+ * slow ping or busy second raises no alert.
+ */
+import type { Signal } from './core/alert-book.ts'
+import { Ring } from '../../base/core/ring.ts'
+import type { NodeInspection, NodeListener } from '../inspection.ts'
+import { wallOf } from '../views.ts'
+import type { GroupView } from '../../node/control/control.ts'
+import type { MemberView, NodeStatusView } from '../../node/control/control.ts'
+import type { TablesSource } from '../types.ts'
+import { certificateSignals, type ServedCertificate } from './certificate-signals.ts'
+import { listOfNames, membersAway, meshSignals } from './mesh-signals.ts'
+import { primarySignals } from './primary-signals.ts'
+
+/** Window for readings of CPU and memory. */
+const readingsWindowMs = 10_000
+/** Window for queries, decisions and measurements. */
+const windowMs = 60_000
+/** Items needed for a share or percentile. */
+const countMin = 20
+/** Maximum number of items per window, the latest ones. */
+const keptMax = 4_096
+/** One a second. */
+const readingsMax = 10
+
+interface Timed {
+  readonly atMs: number
+}
+
+export interface SignalSources {
+  readonly inspection: NodeInspection
+  /** Null if the node writes none. */
+  readonly tables: Pick<TablesSource, 'problem'> | null
+  readonly certificates: () => readonly ServedCertificate[]
+}
+
+export class AlertSignals implements NodeListener {
+  readonly #sources: SignalSources
+  readonly #inspection: NodeInspection
+  readonly #readings = new Ring<
+    Timed & { readonly cpuPercent: number; readonly memoryPercent: number }
+  >(readingsMax)
+  readonly #queries = new Ring<
+    Timed & {
+      readonly isForwarded: boolean
+      readonly isDrill: boolean
+      readonly decisionUs: number | null
+    }
+  >(keptMax)
+  readonly #measurements = new Ring<Timed & { readonly peerId: string; readonly isLost: boolean }>(
+    keptMax,
+  )
+  /** Databases with a copy on this node, as of the last `read`. */
+  #served: ReadonlySet<string>
+
+  constructor(sources: SignalSources) {
+    this.#sources = sources
+    this.#inspection = sources.inspection
+    this.#served = servedIn(sources.inspection.status())
+  }
+
+  handleReading({
+    cpuPercent,
+    memoryPercent,
+  }: Parameters<NonNullable<NodeListener['handleReading']>>[0]): void {
+    this.#readings.push({ atMs: this.#inspection.clock.nowMs(), cpuPercent, memoryPercent })
+  }
+
+  handleRtt(peerId: string): void {
+    this.#measurements.push({ atMs: this.#inspection.clock.nowMs(), peerId, isLost: false })
+  }
+
+  handleLost(peerId: string): void {
+    this.#measurements.push({ atMs: this.#inspection.clock.nowMs(), peerId, isLost: true })
+  }
+
+  handleQuery({
+    sentBy,
+    database,
+    decision,
+    decisionUs,
+  }: Parameters<NonNullable<NodeListener['handleQuery']>>[0]): void {
+    // Only queries for which this node had a choice: from its clients, and with a local copy.
+    if (sentBy === null && this.#served.has(database))
+      this.#queries.push({
+        atMs: this.#inspection.clock.nowMs(),
+        isForwarded: decision === 'forward',
+        isDrill: this.#inspection.load().drill,
+        decisionUs,
+      })
+  }
+
+  read(): Signal[] {
+    // Read these once: both go through all members, which takes longer than the rest.
+    const status = this.#inspection.status()
+    const members = this.#inspection.members()
+    this.#served = servedIn(status)
+    return [
+      ...this.#loadSignals(),
+      ...this.#querySignals(),
+      this.#measurementSignal(members),
+      ...this.#stateSignals(status, members),
+      this.#clockSignal(),
+      ...certificateSignals(this.#sources.certificates(), this.#inspection),
+      ...primarySignals(members, status),
+      ...this.#copySignals(),
+      ...peerSignals(members),
+      ...this.#meshSignals(status, members),
+    ]
+  }
+
+  /** Measured values, and beside them those that a fire drill reports. */
+  #loadSignals(): Signal[] {
+    const { clock, name: node } = this.#inspection
+    const load = this.#inspection.load()
+    const readings = since(this.#readings, clock.nowMs() - readingsWindowMs)
+    return (['cpu', 'memory'] as const).flatMap((rule) => {
+      const field = `${rule}Percent` as const
+      const measured: Signal = { rule, node, value: mean(readings.map((one) => one[field])) }
+      return load.drill ? [measured, { rule, node, value: load[field], isDrill: true }] : [measured]
+    })
+  }
+
+  /** A drill makes this node forward queries, which says nothing about its real load. */
+  #querySignals(): Signal[] {
+    const { clock, name: node } = this.#inspection
+    const queries = since(this.#queries, clock.nowMs() - windowMs)
+    const [simulated, real] = [true, false].map((isDrill) =>
+      queries.filter((query) => query.isDrill === isDrill),
+    ) as [typeof queries, typeof queries]
+    const isForwarded = (query: (typeof queries)[number]): boolean => query.isForwarded
+    const decisionsUs = queries.flatMap(({ decisionUs }) => decisionUs ?? [])
+    return [
+      {
+        rule: 'forwardRate',
+        node,
+        value: real.length === 0 && simulated.length > 0 ? null : sharePercent(real, isForwarded),
+      },
+      ...(simulated.length === 0
+        ? []
+        : [
+            {
+              rule: 'forwardRate',
+              node,
+              value: sharePercent(simulated, isForwarded),
+              isDrill: true,
+            } as const,
+          ]),
+      {
+        rule: 'decisionTime',
+        node,
+        value:
+          decisionsUs.length === 0
+            ? 0
+            : decisionsUs.length < countMin
+              ? null
+              : p99(decisionsUs) / 1_000,
+      },
+    ]
+  }
+
+  /** Without members that have failed or left: no answer is expected of them. */
+  #measurementSignal(views: readonly MemberView[]): Signal {
+    const { clock, name } = this.#inspection
+    const members = new Map(views.map((member) => [member.record.peerId, member]))
+    const measurements = since(this.#measurements, clock.nowMs() - windowMs).filter(
+      ({ peerId }) => !['failed', 'left'].includes(members.get(peerId)?.state ?? ''),
+    )
+    const lost = measurements.filter(({ isLost }) => isLost)
+    const [worst] = [...Map.groupBy(lost, ({ peerId }) => peerId)].sort(
+      ([, one], [, other]) => other.length - one.length,
+    )
+    const culprit =
+      worst !== undefined && worst[1].length * 2 > lost.length
+        ? (members.get(worst[0])?.name ?? null)
+        : null
+    return {
+      rule: 'measurementErrors',
+      node: culprit ?? name,
+      value: sharePercent(measurements, ({ isLost }) => isLost),
+      detail: culprit === null ? '' : `most of them to ${culprit}`,
+    }
+  }
+
+  #stateSignals(
+    { quorum, partition, coordination = null, etcd = null }: NodeStatusView,
+    members: readonly MemberView[],
+  ): Signal[] {
+    const problem = this.#sources.tables?.problem() ?? null
+    const away = membersAway({ members, partition })
+    return [
+      {
+        rule: 'quorum',
+        value: quorum.hasQuorum ? 0 : 1,
+        detail: `${quorum.reachable} of ${quorum.known} members are reachable, ${quorum.needed} are needed`,
+      },
+      {
+        rule: 'partition',
+        value: partition === null ? 0 : 1,
+        detail:
+          partition === null
+            ? ''
+            : `${partition.away} members are missing${away.length === 0 ? '' : ` (${listOfNames(away.map(({ name }) => name))})`}, ${partition.reachable} are reachable`,
+      },
+      agreementSignal({ coordination, etcd }),
+      {
+        rule: 'disk',
+        node: this.#inspection.name,
+        value: problem === null ? 0 : 1,
+        detail: problem?.message ?? '',
+      },
+    ]
+  }
+
+  #meshSignals({ partition }: NodeStatusView, members: readonly MemberView[]): Signal[] {
+    const { clock } = this.#inspection
+    const offsetMs = wallOf(clock, 0)
+    return meshSignals({
+      members,
+      databases: this.#inspection.databases(),
+      events: this.#inspection.recentEvents(),
+      partition,
+      monotonicOf: (wallMs) => wallMs - offsetMs,
+    })
+  }
+
+  /** One for each database with copies that differ. */
+  #copySignals(): Signal[] {
+    const differences = this.#inspection.differences()
+    return [...Map.groupBy(differences, ({ database }) => database)].map(([subject, found]) => {
+      const [first] = found
+      const others = found.length - 1
+      const more =
+        others < 1 ? '' : `, and ${others} more ${others === 1 ? 'table differs' : 'tables differ'}`
+      return {
+        rule: 'copies',
+        subject,
+        value: 1,
+        detail: first === undefined ? '' : `${first.summary}${more}`,
+      }
+    })
+  }
+
+  /** The median difference, so that one peer with a wrong clock raises no alert. */
+  #clockSignal(): Signal {
+    const aheadMs = this.#inspection
+      .clockOffsets()
+      .map(({ aheadMs: ms }) => ms)
+      .sort((one, other) => one - other)
+    const median = aheadMs[Math.floor(aheadMs.length / 2)]
+    if (median === undefined) return { rule: 'clock', value: 0 }
+    return {
+      rule: 'clock',
+      node: this.#inspection.name,
+      value: Math.abs(median),
+      detail: `the local clock is ${Math.round(Math.abs(median) / 100) / 10} s ${median > 0 ? 'ahead of' : 'behind'} those of most of ${aheadMs.length} peers`,
+    }
+  }
+}
+
+function agreementSignal({
+  coordination,
+  etcd,
+}: Required<Pick<NodeStatusView, 'coordination' | 'etcd'>>): Signal {
+  const problem =
+    etcd !== null
+      ? etcd.problem && `etcd fails (${etcd.problem})`
+      : coordination !== null && coordination.leader === null
+        ? `the coordination group has no leader, and ${downVoters(coordination)}`
+        : null
+  return { rule: 'noLeader', value: problem === null ? 0 : 1, detail: problem ?? '' }
+}
+
+function downVoters({ voters }: GroupView): string {
+  const down = voters.filter(({ isUp }) => !isUp).map(({ name }) => name)
+  return down.length === 0
+    ? 'its voters are up'
+    : `${listOfNames(down)} of its voters ${down.length === 1 ? 'is' : 'are'} down`
+}
+
+function servedIn({ databases }: NodeStatusView): Set<string> {
+  return new Set(databases.map(({ name }) => name))
+}
+
+/** Returns a signal for each problem of a peer. Failed members are left out: events report them. */
+function peerSignals(members: readonly MemberView[]): Signal[] {
+  return members
+    .filter(
+      ({ local, state, denied }) => !local && !denied && (state === 'alive' || state === 'suspect'),
+    )
+    .map(({ name, latency }) => ({
+      rule: 'peerLatency',
+      subject: name,
+      node: name,
+      value: latency === null || latency.samples === 0 ? null : latency.p99Ms,
+    }))
+}
+
+function since<T extends Timed>(items: Ring<T>, sinceMs: number): T[] {
+  return items.list().filter(({ atMs }) => atMs >= sinceMs)
+}
+
+function mean(figures: readonly number[]): number | null {
+  return figures.length === 0
+    ? null
+    : figures.reduce((sum, figure) => sum + figure, 0) / figures.length
+}
+
+/** 0 without items; null with too few. */
+function sharePercent<T>(items: readonly T[], is: (item: T) => boolean): number | null {
+  if (items.length === 0) return 0
+  return items.length < countMin ? null : (100 * items.filter(is).length) / items.length
+}
+
+function p99(figures: number[]): number {
+  figures.sort((one, other) => one - other)
+  return figures[Math.ceil(0.99 * figures.length) - 1] ?? 0
+}

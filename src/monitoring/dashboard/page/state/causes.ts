@@ -1,0 +1,186 @@
+/**
+ * The reasons why the mesh needs a person, each once. A failed node raises several alerts, and so
+ * does a lost network: each is one cause.
+ */
+import type { AlertView, LiveMemberView } from '../../../operations-views.ts'
+import type { DashboardState } from './dashboard-state.ts'
+import { asSentence } from './sentence.ts'
+
+/** The node or database to look at. */
+export interface Place {
+  readonly page: 'node' | 'database'
+  readonly name: string
+}
+
+export interface Cause {
+  readonly key: string
+  readonly weight: 'bad' | 'warning' | 'plain'
+  /** Null for the mesh as a whole. */
+  readonly place: Place | null
+  /** Follows the name of the place; empty when `detail` says it all. */
+  readonly title: string
+  readonly detail: string
+  readonly sinceWallMs: number | null
+  readonly isDrill: boolean
+  /** True if an operator ordered it, so nobody needs to act. */
+  readonly isPlanned?: true
+}
+
+type CauseSource = Pick<DashboardState, 'live' | 'alerts' | 'events'>
+
+/** A partition is noticed after its first members have failed. */
+const partitionNoticeMs = 60_000
+
+/**
+ * Returns the mesh's causes first, then failed nodes, other alerts by severity, and last what needs
+ * no action: drills and a restart.
+ */
+export function causesOf({ live, alerts, events }: CauseSource): Cause[] {
+  if (live === null) return []
+  const firing = alerts.filter(({ state }) => state === 'firing')
+  const failed = live.members.filter(({ state }) => state === 'failed')
+  const lost = failed.filter((member) => isBeyondPartition(member, live.partition))
+  const lostNames = new Set(lost.map(({ name }) => name))
+  const failedNames = new Set(failed.map(({ name }) => name))
+  const mesh = meshCause({ live, firing, lost })
+  const isMeshAlert = ({ rule }: AlertView): boolean => rule === 'quorum' || rule === 'partition'
+  const reasonOf = ({ peerId }: LiveMemberView): string =>
+    events.find(({ event }) => event.type === 'member-failed' && event.record.peerId === peerId)
+      ?.event.reason ?? ''
+  return [
+    ...(mesh === null ? [] : [mesh]),
+    ...failed
+      .filter(({ name }) => !lostNames.has(name))
+      .map((member) => failureCause(member, { firing, reason: reasonOf(member) })),
+    ...firing
+      .filter(
+        (alert) =>
+          alert.isDrill ||
+          !((mesh !== null && isMeshAlert(alert)) || failedNames.has(nodeOf(alert))),
+      )
+      .map((alert) => alertCause(alert, live.members)),
+    ...(live.restart === undefined ? [] : [restartCause(live.restart)]),
+  ].sort((one, other) => Number(needsNobody(one)) - Number(needsNobody(other)))
+}
+
+export function countCauses(causes: readonly Cause[]): number {
+  return causes.filter((cause) => !needsNobody(cause)).length
+}
+
+function needsNobody({ isDrill, isPlanned }: Cause): boolean {
+  return isDrill || isPlanned === true
+}
+
+function restartCause({
+  node,
+  restarted,
+  nodes,
+  startedWallMs,
+}: NonNullable<NonNullable<DashboardState['live']>['restart']>): Cause {
+  return {
+    key: 'restart',
+    weight: 'plain',
+    place: node === null ? null : { page: 'node', name: node },
+    title: node === null ? 'Rolling restart' : 'restarts',
+    detail: `${restarted} of ${nodes} nodes are back.`,
+    sinceWallMs: startedWallMs,
+    isDrill: false,
+    isPlanned: true,
+  }
+}
+
+function isBeyondPartition(
+  { stateSinceWallMs }: LiveMemberView,
+  partition: NonNullable<DashboardState['live']>['partition'],
+): boolean {
+  return partition !== null && stateSinceWallMs >= partition.sinceWallMs - partitionNoticeMs
+}
+
+function meshCause({
+  live: { hasQuorum, partition },
+  firing,
+  lost,
+}: {
+  readonly live: NonNullable<DashboardState['live']>
+  readonly firing: readonly AlertView[]
+  readonly lost: readonly LiveMemberView[]
+}): Cause | null {
+  if (hasQuorum && partition === null) return null
+  const alert = firing.find(({ rule }) => rule === (partition === null ? 'quorum' : 'partition'))
+  const names = lost.map(({ name }) => name)
+  const lostText =
+    names.length > 4
+      ? `${names.slice(0, 3).join(', ')} and ${names.length - 3} more`
+      : names.join(', ')
+  const detail = [
+    partition === null
+      ? 'This node reaches too few members.'
+      : `${partition.away} ${partition.away === 1 ? 'node' : 'nodes'} became unreachable together${lostText === '' ? '' : ` (${lostText})`}; ${partition.reachable} on this side, including this node.`,
+    hasQuorum ? '' : 'The minority policy decides which queries this node serves.',
+  ]
+  return {
+    key: 'mesh',
+    weight: 'bad',
+    place: null,
+    title: [
+      hasQuorum ? '' : 'No quorum',
+      partition === null ? '' : hasQuorum ? 'Partition' : 'partition',
+    ]
+      .filter((text) => text !== '')
+      .join(', '),
+    detail: detail.filter((text) => text !== '').join(' '),
+    sinceWallMs: partition?.sinceWallMs ?? alert?.sinceWallMs ?? null,
+    isDrill: false,
+  }
+}
+
+function failureCause(
+  { peerId, name, stateSinceWallMs }: LiveMemberView,
+  { firing, reason }: { readonly firing: readonly AlertView[]; readonly reason: string },
+): Cause {
+  const related = firing.filter((alert) => !alert.isDrill && nodeOf(alert) === name)
+  // Its databases may lack a copy or a primary, which matters more than why it failed.
+  const consequences = related.filter(({ subject }) => subject !== name && subject !== '')
+  return {
+    key: `node ${peerId}`,
+    weight: 'bad',
+    place: { page: 'node', name },
+    title: 'failed',
+    detail: [asSentence(reason), ...consequences.map(({ summary }) => summary)]
+      .filter((text) => text !== '')
+      .join(' '),
+    sinceWallMs: stateSinceWallMs,
+    isDrill: false,
+  }
+}
+
+function alertCause(alert: AlertView, members: readonly LiveMemberView[]): Cause {
+  const { rule, subject, severity, summary, sinceWallMs, isDrill } = alert
+  return {
+    key: `alert ${rule} ${subject} ${isDrill}`,
+    weight: isDrill ? 'plain' : severity === 'critical' ? 'bad' : 'warning',
+    place: placeOf(alert, members),
+    title: '',
+    detail: summary,
+    sinceWallMs,
+    isDrill,
+  }
+}
+
+/** Returns the node or database that the alert is about: by default the node that reports it. */
+function placeOf(alert: AlertView, members: readonly LiveMemberView[]): Place | null {
+  const node = nodeOf(alert)
+  const isDatabase = members.some(({ databases }) =>
+    databases.some(({ name }) => name === alert.subject),
+  )
+  if (isDatabase) return { page: 'database', name: alert.subject }
+  const name = members.some((member) => member.name === node)
+    ? node
+    : members.find(({ isLocal }) => isLocal)?.name
+  return name === undefined ? null : { page: 'node', name }
+}
+
+/** Rules about a peer name it as their subject. */
+function nodeOf({ subject, node }: AlertView): string {
+  return node ?? subject
+}

@@ -1,0 +1,73 @@
+/** Loads what the page of a node, a database or the settings shows beside the live state. */
+import type { MemberView, NodeView } from '../../../../node/control/control.ts'
+import type { SlowQueryView } from '../../../operations-views.ts'
+import type { Change, Details } from './dashboard-state.ts'
+import { getList, getSettings } from './node-requests.ts'
+import type { Route } from './route.ts'
+
+/** The live state comes each second; these change rarely. */
+const refreshMs = 5_000
+/** The node asks every member for its state of the settings. */
+const settingsRefreshMs = 15_000
+const slowestMax = 10
+
+type Place = Exclude<Route, { readonly page: 'overview' }>
+
+/** Returns a function that follows the route, and loads again while a page stays open. */
+export function createDetailsLoader({
+  change,
+}: {
+  readonly change: (change: Change) => void
+}): (route: Route) => void {
+  let timer: ReturnType<typeof setTimeout> | undefined
+  let opened = 0
+  const load = async (place: Place, turn: number): Promise<void> => {
+    const details = document.hidden ? null : await detailsOf(place)
+    // Another page was opened in the meantime.
+    if (turn !== opened) return
+    // Without an answer, the last known settings stay.
+    if (details !== null)
+      change((state) => ({
+        ...state,
+        details: { ...details, settings: details.settings ?? state.details?.settings ?? null },
+      }))
+    const hasSettings = details !== null && details.settings !== null
+    timer = setTimeout(() => void load(place, turn), hasSettings ? settingsRefreshMs : refreshMs)
+  }
+  return (route) => {
+    clearTimeout(timer)
+    opened += 1
+    change((state) => ({ ...state, details: null }))
+    if (route.page !== 'overview') void load(route, opened)
+  }
+}
+
+const none: Details = { members: [], copies: [], slowest: [], settings: null }
+
+async function detailsOf(place: Place): Promise<Details> {
+  if (place.page === 'settings') return { ...none, settings: await getSettings().catch(() => null) }
+  const { page, name } = place
+  if (page === 'database') {
+    const [copies, slowest] = await Promise.all([copiesOf(name), slowestOf(name)])
+    return { ...none, copies, slowest }
+  }
+  const members = await listOf<MemberView>('/api/v1/members', 'members')
+  const member = members.find((other) => other.name === name || other.record.peerId === name)
+  const database = member?.record.databases[0]?.name
+  const copies = database === undefined ? [] : await copiesOf(database)
+  return { ...none, members, copies }
+}
+
+async function copiesOf(database: string): Promise<readonly NodeView[]> {
+  return await listOf(`/api/v1/nodes?database=${encodeURIComponent(database)}`, 'nodes')
+}
+
+async function slowestOf(database: string): Promise<readonly SlowQueryView[]> {
+  const query = `database=${encodeURIComponent(database)}&order=slowest&limit=${slowestMax}`
+  return await listOf(`/api/v1/slow-queries?${query}`, 'queries')
+}
+
+/** A part that fails stays empty: the live state shows the rest. */
+async function listOf<T>(path: string, name: string): Promise<readonly T[]> {
+  return await getList<T>(path, name).catch(() => [])
+}

@@ -1,0 +1,148 @@
+/** The page of a database: its copies, how far they are behind, and its slowest queries. */
+import type { NodeView } from '../../../../../node/control/control.ts'
+import type { DatabaseCopyView, LiveMemberView, QueryRecord } from '../../../../operations-views.ts'
+import { conditionOf, conditionWord } from '../../state/condition.ts'
+import type { DashboardState } from '../../state/dashboard-state.ts'
+import { type DatabaseSummary, summaryOf } from '../../state/database-summary.ts'
+import { hrefOf } from '../../state/route.ts'
+import { asSentence } from '../../state/sentence.ts'
+import { type RowOfTexts, TextTable } from './changing-parts.ts'
+import { element, emptyNote, setText } from '../elements.ts'
+import {
+  formatCount,
+  formatMoment,
+  formatMs,
+  formatPercent,
+  formatRate,
+  UNKNOWN,
+} from '../format.ts'
+import { statementTitle } from '../summaries.ts'
+
+export class DatabasePage {
+  readonly #name = element('h2', { tabindex: '-1' })
+  readonly #state = element('span', { class: 'details-state' })
+  readonly #why = element('p', { class: 'details-why' })
+  readonly #copies = new TextTable('Copies', [
+    ['Node', 'name'],
+    ['Status', ''],
+    ['Role', ''],
+    ['Ready', ''],
+    ['Lag', 'number'],
+    ['Round trip', 'number'],
+    ['CPU', 'number'],
+    ['In flight', 'number'],
+    ['Reason', 'why'],
+  ])
+  readonly #slowest = new TextTable('Slowest queries', [
+    ['Duration', 'number'],
+    ['Statement', 'statement'],
+    ['Ran on', ''],
+    ['Rows', 'number'],
+    ['Ended', 'number'],
+  ])
+  readonly #noSlow = element('p', { class: 'quiet' }, 'No slow query is on record.')
+  readonly element = element(
+    'div',
+    { class: 'details' },
+    element('div', { class: 'details-head' }, this.#name, this.#state),
+    this.#why,
+    element('h3', {}, 'Copies'),
+    this.#copies.element,
+    element('h3', {}, 'Slowest queries'),
+    this.#slowest.element,
+    this.#noSlow,
+  )
+  readonly unknown = emptyNote(
+    'No node serves this database',
+    'Check its name; rdb db:databases shows the databases of the mesh.',
+  )
+
+  /** Returns whether the mesh has the database. */
+  draw(state: DashboardState, database: string): boolean {
+    const { live, details, databases, queries } = state
+    const summary = live === null ? null : summaryOf(database, live, queries)
+    if (live === null || summary === null) return false
+    setText(this.#name, database)
+    setText(this.#state, summaryText(summary))
+    const known = databases.find(({ name }) => name === database)
+    const differences = (known?.differences ?? []).map((difference) => difference.summary)
+    setText(this.#why, differences.map(asSentence).join(' '))
+    this.#why.hidden = differences.length === 0
+    const views = new Map(details?.copies.map((copy) => [copy.peerId, copy]))
+    const ready = new Map(known?.copies.map((copy) => [copy.peerId, copy]))
+    this.#copies.draw(
+      live.members
+        .filter((member) => member.databases.some(({ name }) => name === database))
+        .map((member) =>
+          copyRow(member, {
+            database,
+            view: views.get(member.peerId),
+            copy: ready.get(member.peerId),
+          }),
+        ),
+    )
+    const slowest = details?.slowest ?? []
+    this.#slowest.draw(slowest.map((query) => slowRow(query, live.atWallMs)))
+    this.#slowest.element.hidden = slowest.length === 0
+    this.#noSlow.hidden = slowest.length > 0
+    return true
+  }
+}
+
+/** Returns "3 copies, 2 up · primary paris-a · 12.4 queries/s from here". */
+export function summaryText({ copies, up, primaries, queriesPerSecond }: DatabaseSummary): string {
+  return [
+    `${copies === 1 ? '1 copy' : `${copies} copies`}${up === copies ? '' : `, ${up} up`}`,
+    // Databases of data files have none.
+    ...(primaries.length === 0
+      ? []
+      : [`${primaries.length === 1 ? 'primary' : 'primaries'} ${primaries.join(', ')}`]),
+    `${formatRate(queriesPerSecond)} queries/s from here`,
+  ].join(' · ')
+}
+
+function copyRow(
+  member: LiveMemberView,
+  {
+    database,
+    view,
+    copy,
+  }: {
+    readonly database: string
+    readonly view: NodeView | undefined
+    readonly copy: DatabaseCopyView | undefined
+  },
+): RowOfTexts {
+  const role = member.databases.find(({ name }) => name === database)?.role ?? ''
+  const isGone = member.state === 'failed' || member.state === 'left'
+  return {
+    key: member.peerId,
+    href: hrefOf({ page: 'node', name: member.name, query: '' }),
+    condition: conditionOf(member),
+    cells: [
+      member.name,
+      conditionWord(member),
+      role,
+      isGone ? 'no' : copy === undefined ? UNKNOWN : copy.ready ? 'yes' : 'no',
+      role === 'primary' ? UNKNOWN : formatMs(view?.lagMs ?? null),
+      member.isLocal ? 'here' : formatMs(member.latencyMs),
+      formatPercent(member.cpuPercent),
+      String(member.inFlight ?? UNKNOWN),
+      asSentence(view?.statusReason ?? ''),
+    ],
+  }
+}
+
+function slowRow(query: QueryRecord, nowMs: number): RowOfTexts {
+  const { id, startedWallMs, durationMs, rows, executedBy } = query
+  return {
+    key: `${startedWallMs}-${id}`,
+    cells: [
+      formatMs(durationMs),
+      statementTitle(query),
+      executedBy?.name ?? UNKNOWN,
+      formatCount(rows, 'row'),
+      formatMoment(startedWallMs + durationMs, nowMs),
+    ],
+  }
+}

@@ -1,0 +1,200 @@
+/** The page of a node: why and since when it is in its state, where it runs, and its databases. */
+import type { EventView, MemberView } from '../../../../../node/control/control.ts'
+import type { LiveMemberView, LiveStateView } from '../../../../operations-views.ts'
+import { conditionOf, conditionWord } from '../../state/condition.ts'
+import type { DashboardState } from '../../state/dashboard-state.ts'
+import { hrefOf } from '../../state/route.ts'
+import { FactSheet, TextTable } from './changing-parts.ts'
+import { conditionMark, element, emptyNote, setText } from '../elements.ts'
+import { entryItem } from '../feed-entry.ts'
+import { FeedList } from '../feed-list.ts'
+import {
+  formatMoment,
+  formatMs,
+  formatPercent,
+  formatPlace,
+  formatSince,
+  formatSpan,
+  UNKNOWN,
+} from '../format.ts'
+import { labelsText, whyText } from './node-texts.ts'
+import { describeEvent } from '../summaries.ts'
+
+const nearestShown = 4
+const eventsShown = 20
+
+export class NodePage {
+  readonly #mark = element('span')
+  readonly #name = element('h2', { tabindex: '-1' })
+  readonly #state = element('span', { class: 'details-state' })
+  readonly #why = element('p', { class: 'details-why' })
+  readonly #facts = new FactSheet()
+  readonly #databases = new TextTable('Databases of the node', [
+    ['Database', 'name'],
+    ['Role', ''],
+    ['Engine', ''],
+    ['Differs from', ''],
+  ])
+  readonly #noDatabase = element('p', { class: 'quiet' }, 'It serves no database.')
+  readonly #eventRegion = element('div', { class: 'details-events' })
+  readonly #events = new FeedList(this.#eventRegion, {
+    title: 'No events',
+    detail: 'Its joins, failures and returns will appear here.',
+  })
+  readonly element = element(
+    'div',
+    { class: 'details' },
+    element('div', { class: 'details-head' }, this.#mark, this.#name, this.#state),
+    this.#why,
+    this.#facts.element,
+    element('h3', {}, 'Databases'),
+    this.#databases.element,
+    this.#noDatabase,
+    element('h3', {}, 'Events'),
+    this.#eventRegion,
+  )
+  readonly unknown = emptyNote(
+    'This node is not a member',
+    'It may have another name, or have left long ago.',
+  )
+
+  /** Returns whether the mesh has the node. */
+  draw({ live, selected, details, events }: DashboardState): boolean {
+    const member = live?.members.find(({ peerId }) => peerId === selected)
+    if (live === null || member === undefined) return false
+    const known = details?.members.find(({ record }) => record.peerId === selected) ?? null
+    const own = events.filter(
+      ({ event }) => 'record' in event && event.record.peerId === member.peerId,
+    )
+    this.#drawHead(member, live)
+    setText(
+      this.#why,
+      whyText(member, {
+        events: own.map(({ event }) => event),
+        statusReason:
+          details?.copies.find(({ peerId }) => peerId === selected)?.statusReason ?? null,
+        suspectedBy: known?.suspectedBy ?? [],
+      }),
+    )
+    this.#why.hidden = this.#why.textContent === ''
+    this.#facts.draw(factsOf(member, { live, known, events: own.map(({ event }) => event) }))
+    this.#drawDatabases(member, known)
+    this.#events.draw(
+      own.slice(0, eventsShown).map(({ key, event }) => ({
+        key: String(key),
+        create: () =>
+          entryItem({
+            ...describeEvent(event),
+            atWallMs: event.atWallMs,
+            details:
+              event.reason === '' ? [] : [element('p', { class: 'entry-detail' }, event.reason)],
+          }),
+      })),
+    )
+    return true
+  }
+
+  #drawHead(member: LiveMemberView, { atWallMs }: LiveStateView): void {
+    const condition = conditionOf(member)
+    if (this.#mark.dataset['condition'] !== condition) {
+      this.#mark.dataset['condition'] = condition
+      this.#mark.replaceChildren(conditionMark(condition))
+    }
+    setText(this.#name, member.name)
+    const { stateSinceWallMs, state } = member
+    // A status may have changed later than the state.
+    const since =
+      stateSinceWallMs === undefined
+        ? ''
+        : state === 'alive'
+          ? `, up for ${formatSpan(atWallMs - stateSinceWallMs)}`
+          : ` ${formatSince(stateSinceWallMs, atWallMs)}`
+    setText(this.#state, `${conditionWord(member)}${since}`)
+  }
+
+  #drawDatabases({ databases }: LiveMemberView, known: MemberView | null): void {
+    this.#databases.element.hidden = databases.length === 0
+    this.#noDatabase.hidden = databases.length > 0
+    this.#databases.draw(
+      databases.map(({ name, role, differsFrom = [] }) => ({
+        key: name,
+        href: hrefOf({ page: 'database', name, query: '' }),
+        cells: [
+          name,
+          role,
+          known?.record.databases.find((offer) => offer.name === name)?.engine ?? UNKNOWN,
+          differsFrom.join(', ') || UNKNOWN,
+        ],
+      })),
+    )
+  }
+}
+
+interface Sources {
+  readonly live: LiveStateView
+  readonly known: MemberView | null
+  /** Events of this node, latest first. */
+  readonly events: readonly EventView[]
+}
+
+function lastSeenText({ state }: LiveMemberView, { live, known, events }: Sources): string {
+  const { atWallMs: nowMs } = live
+  if (state === 'failed') {
+    const failure = events.find((event) => event.type === 'member-failed')
+    const unansweredMs = failure !== undefined && 'record' in failure ? failure.sinceProbeMs : null
+    // The first unanswered probe came at most one probe interval after the last answer.
+    return failure === undefined || unansweredMs === null
+      ? ''
+      : `before ${formatMoment(failure.atWallMs - unansweredMs, nowMs)}`
+  }
+  const ageMs = known?.load?.ageMs ?? null
+  return ageMs === null ? '' : ageMs < 10_000 ? 'now' : `${formatSpan(ageMs)} ago`
+}
+
+function factsOf(
+  member: LiveMemberView,
+  { live, known, events }: Sources,
+): ReadonlyArray<readonly [string, string]> {
+  const { peerId, isLocal, latencyMs, cpuPercent, memoryPercent, inFlight, place } = member
+  const { clockAheadMs = null, record } = known ?? {}
+  return [
+    ['Last seen', lastSeenText(member, { live, known, events })],
+    ['Round trip', isLocal ? 'this node' : formatMs(latencyMs)],
+    ['CPU', `${formatPercent(cpuPercent)}${member.isDrill === true ? ' (drill)' : ''}`],
+    ['Memory', formatPercent(memoryPercent)],
+    ['Queries in flight', String(inFlight ?? UNKNOWN)],
+    ['Place', formatPlace(place)],
+    ['Coordination', voteText(member)],
+    ['Version', record?.softwareVersion ?? ''],
+    ['Labels', record === undefined ? '' : labelsText(record)],
+    [
+      'Clock',
+      clockAheadMs === null || Math.abs(clockAheadMs) < 1000
+        ? ''
+        : `${formatSpan(Math.abs(clockAheadMs))} ${clockAheadMs > 0 ? 'behind' : 'ahead of'} this node`,
+    ],
+    ['Nearest', nearestTo(peerId, live)],
+    ['Address', record?.tcpMultiaddrs.join('\n') ?? ''],
+    ['PostgreSQL', isLocal ? (live.postgres ?? '') : ''],
+    ['UDP', record === undefined ? '' : `${record.udpHost}:${record.udpPort}`],
+    ['PeerId', peerId],
+  ]
+}
+
+function voteText({ vote, voteProblem }: LiveMemberView): string {
+  if (voteProblem !== undefined) return `cannot vote: ${voteProblem}`
+  return vote === undefined ? '' : vote === 'leader' ? 'leads' : 'votes'
+}
+
+function nearestTo(peerId: string, { members, distances }: LiveStateView): string {
+  const names = new Map(members.map((member) => [member.peerId, member.name]))
+  return distances
+    .filter(({ from, to }) => from === peerId || to === peerId)
+    .sort((one, other) => one.rttMs - other.rttMs)
+    .slice(0, nearestShown)
+    .map(({ from, to, rttMs, isMeasured }) => {
+      const name = names.get(from === peerId ? to : from) ?? ''
+      return `${name} ${isMeasured ? '' : '≈ '}${formatMs(rttMs)}`
+    })
+    .join(', ')
+}

@@ -1,0 +1,126 @@
+/**
+ * Reads the tables on disk for charts. Pages that show the same range share one read, and its
+ * answer for a while, because a long range changes slowly.
+ */
+import { ClientQueryResult } from '../../client/query-result.ts'
+import { RecentMap } from '../../base/core/recent-map.ts'
+import { type TimeSteps, timeSteps } from '../../base/core/time-steps.ts'
+import type { NodeInspection } from '../inspection.ts'
+import type { QueryEngine } from '../../engines/engine.ts'
+import type { HistoryMetric, HistoryView } from './views.ts'
+import { historyLines, type HistoryRow } from './history-lines.ts'
+import { historyStatement } from './history-statements.ts'
+
+export interface HistoryQuestion {
+  readonly metric: HistoryMetric
+  readonly fromWallMs: number
+  readonly toWallMs: number
+  readonly pointsMax: number
+  /** PeerId of a member that gets a line of its own; null for none. */
+  readonly selected: string | null
+}
+
+export interface HistoryReaderParts {
+  /** The mesh database. */
+  readonly engine: Pick<QueryEngine, 'execute'>
+  readonly inspection: Pick<NodeInspection, 'clock' | 'members'>
+  /** False if the node writes no tables. */
+  readonly isRecorded: boolean
+}
+
+const UNITS = { latency: 'ms', cpu: 'percent', queries: 'per second' } as const
+const NO_TABLES =
+  'This node keeps no tables on disk (tables.write is off), so only the last 15 minutes are known.'
+
+/** Each answer has at most 8 lines, and about 100 kB. */
+const ANSWERS_MAX = 32
+const TIMEOUT_MS = 30_000
+/** The tables get a row each minute. */
+const KEPT_MS_MIN = 10_000
+const KEPT_MS_MAX = 300_000
+
+interface Answer {
+  readonly view: Promise<HistoryView>
+  readonly untilMs: number
+}
+
+export class HistoryReader {
+  readonly #parts: HistoryReaderParts
+  readonly #answers = new RecentMap<string, Answer>(ANSWERS_MAX)
+
+  constructor(parts: HistoryReaderParts) {
+    this.#parts = parts
+  }
+
+  /** @throws MeshError as the engine does */
+  read({
+    metric,
+    fromWallMs,
+    toWallMs,
+    pointsMax,
+    selected,
+  }: HistoryQuestion): Promise<HistoryView> {
+    const steps = timeSteps({ fromWallMs, toWallMs }, pointsMax)
+    const { clock } = this.#parts.inspection
+    const key = JSON.stringify([metric, steps, selected])
+    const known = this.#answers.get(key)
+    if (known !== undefined && clock.nowMs() < known.untilMs) return known.view
+    const view = this.#read(metric, steps, selected)
+    const keptMs = Math.min(KEPT_MS_MAX, Math.max(KEPT_MS_MIN, steps.stepMs / 4))
+    this.#answers.set(key, { view, untilMs: clock.nowMs() + keptMs })
+    // The next request tries again after a failure.
+    view.catch(() => {
+      if (this.#answers.get(key)?.view === view) this.#answers.delete(key)
+    })
+    return view
+  }
+
+  async #read(
+    metric: HistoryMetric,
+    steps: TimeSteps,
+    selected: string | null,
+  ): Promise<HistoryView> {
+    const { inspection, isRecorded } = this.#parts
+    const { fromWallMs, stepMs } = steps
+    const view = { metric, unit: UNITS[metric], fromWallMs, stepMs }
+    if (!isRecorded) return { ...view, lines: [], problem: NO_TABLES }
+    const rows = await this.#rows(historyStatement(metric, steps))
+    const members = inspection
+      .members()
+      .filter(({ state }) => state !== 'left')
+      .map(({ name, local, record: { peerId } }) => ({ name, peerId, isLocal: local }))
+    const lines = historyLines(metric, rows, { steps, members, selected })
+    return { ...view, lines, problem: null }
+  }
+
+  async #rows(sql: string): Promise<HistoryRow[]> {
+    const { engine, inspection } = this.#parts
+    const timeout = new AbortController()
+    const timer = inspection.clock.setTimer(TIMEOUT_MS, () => timeout.abort())
+    try {
+      const result = await engine.execute({ sql, parameters: [], signal: timeout.signal })
+      const rows: HistoryRow[] = []
+      for await (const batch of new ClientQueryResult({
+        ...result,
+        route: null,
+        trailer: () => null,
+      }))
+        for (let row = 0; row < batch.rowCount; row++)
+          rows.push({
+            step: Number(batch.value(row, 0)),
+            series: String(batch.value(row, 1)),
+            labels: String(batch.value(row, 2)),
+            value: Number(batch.value(row, 3)),
+            peak: Number(batch.value(row, 4)),
+            last: numberOrNull(batch.value(row, 5)),
+          })
+      return rows
+    } finally {
+      timer.cancel()
+    }
+  }
+}
+
+function numberOrNull(value: unknown): number | null {
+  return typeof value === 'number' ? value : null
+}

@@ -1,0 +1,92 @@
+/**
+ * Statements that read the tables on disk through the mesh database, one row for each step and
+ * series. They contain only numbers and names of this file, so that DuckDB opens no other files
+ * than those of the asked days: it does not skip any for a bound parameter.
+ */
+import { DAY_MS } from './core/retention.ts'
+import type { TimeSteps } from '../../base/core/time-steps.ts'
+import type { HistoryMetric } from './views.ts'
+import { dayText } from './recording/history-names.ts'
+
+/** Series of the `load` table, which has a row for each minute in which this node ran. */
+export const OWN_SERIES = 'own'
+
+export const PEER_CPU = 'reedbase_peer_cpu_ratio'
+export const PEER_UP = 'reedbase_peer_up'
+
+/**
+ * `succeeded` includes cancelled queries; `served` are those of peers, which the others include.
+ */
+export type QuerySeries = 'succeeded' | 'failed' | 'forwarded' | 'served'
+
+/**
+ * Columns of every statement: `step`, which is -1 before the range, `series`, `labels`, `value`
+ * (the mean), `peak` and `last`.
+ */
+export function historyStatement(metric: HistoryMetric, steps: TimeSteps): string {
+  return { latency: latencyStatement, cpu: cpuStatement, queries: queriesStatement }[metric](steps)
+}
+
+function latencyStatement(steps: TimeSteps): string {
+  return `SELECT ${stepOf(steps)} AS step, peer_id AS series, '' AS labels,
+    sum(mean_ms * count) / sum(count) AS value, max(max_ms) AS peak, NULL::DOUBLE AS last
+    FROM latency WHERE ${within(steps)} AND count > 0 GROUP BY ALL`
+}
+
+function cpuStatement(steps: TimeSteps): string {
+  return `${ownLoad(steps)} UNION ALL
+    SELECT ${stepOf(steps)}, metric, labels, avg(value), max(max_value), arg_max(value, timestamp)
+    FROM metrics WHERE ${within(steps)} AND metric IN ('${PEER_CPU}', '${PEER_UP}') GROUP BY ALL`
+}
+
+/**
+ * Differences of counters. A counter that is lower than before has started again at 0 with its
+ * node; one that appears after the others has started at 0, too.
+ */
+function queriesStatement(steps: TimeSteps): string {
+  const series = `CASE WHEN metric = 'reedbase_queries_total' THEN 'forwarded'
+    WHEN metric = 'reedbase_queries_served_for_peers_total' THEN 'served'
+    WHEN contains(labels, '"outcome":"error"') THEN 'failed' ELSE 'succeeded' END`
+  return `WITH counters AS (
+      SELECT timestamp, ${series} AS series, max_value,
+        lag(max_value) OVER (PARTITION BY metric, labels ORDER BY timestamp) AS before,
+        min(timestamp) OVER () AS first
+      FROM metrics WHERE ${within(steps)}
+        AND metric IN ('reedbase_database_queries_total', 'reedbase_queries_served_for_peers_total',
+          'reedbase_queries_total')
+        AND (metric <> 'reedbase_queries_total' OR labels = '{"decision":"forward"}')
+    ), minutes AS (
+      SELECT timestamp, series, sum(CASE
+        WHEN before IS NULL AND timestamp = first THEN 0
+        WHEN before IS NULL OR max_value < before THEN max_value
+        ELSE max_value - before END) AS queries
+      FROM counters GROUP BY ALL
+    )
+    ${ownLoad(steps)} UNION ALL
+    SELECT ${stepOf(steps)}, series, '', sum(queries) / ${steps.stepMs / 1000}, max(queries) / 60, NULL
+    FROM minutes GROUP BY ALL`
+}
+
+function ownLoad(steps: TimeSteps): string {
+  return `SELECT ${stepOf(steps)} AS step, '${OWN_SERIES}' AS series, '' AS labels,
+    sum(cpu_mean_percent * count) / sum(count) AS value, max(cpu_max_percent) AS peak,
+    NULL::DOUBLE AS last
+    FROM load WHERE ${within(steps)} AND count > 0 GROUP BY ALL`
+}
+
+function stepOf({ fromWallMs, stepMs }: TimeSteps): string {
+  return `greatest(floor((epoch_ms(timestamp) - ${fromWallMs}) / ${stepMs}), -1)::INTEGER`
+}
+
+/**
+ * Selects whole days from the first one: metrics have rows only for changed values, and all of them
+ * once a day.
+ */
+function within({ fromWallMs, stepMs, count }: TimeSteps): string {
+  const toWallMs = fromWallMs + count * stepMs
+  const [first, last] = [fromWallMs, toWallMs - 1].map((wallMs) =>
+    dayText(Math.floor(wallMs / DAY_MS)),
+  )
+  return `resolution = '1m' AND day BETWEEN DATE '${first}' AND DATE '${last}'
+    AND timestamp < make_timestamptz(${toWallMs}::BIGINT * 1000)`
+}

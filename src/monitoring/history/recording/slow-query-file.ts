@@ -1,0 +1,114 @@
+/**
+ * Keeps slow queries over restarts: a line of JSON for each, in a file that becomes the earlier one
+ * when it is full. Slow queries are few, and a disk that fails costs only them.
+ */
+import { join } from 'node:path'
+import { type TableFileSystem, tableFileSystem } from './csv-table.ts'
+import { isMissing } from '../../../base/files/atomic-write.ts'
+import type { NodeInspection } from '../../inspection.ts'
+import { SLOW_QUERIES_MAX } from '../../../queries/log/slow-queries.ts'
+import type { SlowQueryView } from '../../operations-views.ts'
+
+/** Relative to the data folder. */
+export const SLOW_QUERIES_FILE = 'slow-queries.jsonl'
+export const EARLIER_SLOW_QUERIES_FILE = 'slow-queries.1.jsonl'
+/** Both files together hold at least the queries that a node shows. */
+export const FILE_BYTES_MAX = 8 << 20
+/** Lines that wait for a slow disk; further ones are dropped. */
+const WAITING_MAX = 100
+
+export interface SlowQueryFileParts {
+  readonly inspection: Pick<
+    NodeInspection,
+    'dataDir' | 'log' | 'observe' | 'onClose' | 'restoreSlowQueries'
+  >
+  readonly files?: TableFileSystem
+  readonly bytesMax?: number
+}
+
+/** Restores the queries of earlier runs and appends those of this one. Never rejects. */
+export async function keepSlowQueries({
+  inspection: { dataDir, log, observe, onClose, restoreSlowQueries },
+  files = tableFileSystem,
+  bytesMax = FILE_BYTES_MAX,
+}: SlowQueryFileParts): Promise<void> {
+  const path = join(dataDir, SLOW_QUERIES_FILE)
+  const earlierPath = join(dataDir, EARLIER_SLOW_QUERIES_FILE)
+  let waiting: string[] = []
+  let hasFailed = false
+  const attempt = async (what: string, work: () => Promise<void>): Promise<void> => {
+    try {
+      await work()
+      hasFailed = false
+    } catch (error) {
+      if (!hasFailed) log.warn({ err: error }, `could not ${what} ${path}`)
+      hasFailed = true
+    }
+  }
+  const append = async (): Promise<void> => {
+    const lines = waiting.join('')
+    waiting = []
+    if (lines === '') return
+    const file = await files.open(path, 'a', 0o600)
+    let bytes: number
+    try {
+      // A newline first, because a crash may have left half a line.
+      await file.appendFile(`\n${lines}`)
+      bytes = (await file.stat()).size
+    } finally {
+      await file.close()
+    }
+    if (bytes >= bytesMax) await files.rename(path, earlierPath)
+  }
+
+  // Observes first, so that no query is lost while the files are read.
+  let writing = Promise.resolve()
+  const stopObserving = observe({
+    handleSlowQuery: (query) => {
+      if (waiting.length >= WAITING_MAX) return
+      waiting.push(`${JSON.stringify(query)}\n`)
+      if (waiting.length === 1) writing = writing.then(() => attempt('write', append))
+    },
+  })
+  onClose('slow queries', async () => {
+    stopObserving()
+    await writing
+  })
+  const read = attempt('read', async () => {
+    const texts = [await textOf(earlierPath, files), await textOf(path, files)]
+    restoreSlowQueries(texts.flatMap(queriesOf).slice(-SLOW_QUERIES_MAX))
+  })
+  writing = read
+  await read
+}
+
+async function textOf(path: string, files: TableFileSystem): Promise<string> {
+  try {
+    const file = await files.open(path, 'r')
+    try {
+      return await file.readFile('utf8')
+    } finally {
+      await file.close()
+    }
+  } catch (error) {
+    if (isMissing(error)) return ''
+    throw error
+  }
+}
+
+/** Skips damaged lines. */
+function queriesOf(text: string): SlowQueryView[] {
+  return text
+    .split('\n')
+    .slice(-2 * SLOW_QUERIES_MAX)
+    .flatMap((line) => {
+      try {
+        const query = JSON.parse(line) as Partial<SlowQueryView> | null
+        return typeof query?.startedWallMs === 'number' && typeof query.database === 'string'
+          ? [query as SlowQueryView]
+          : []
+      } catch {
+        return [] // An empty line, or half a line after a crash.
+      }
+    })
+}

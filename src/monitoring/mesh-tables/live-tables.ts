@@ -1,0 +1,254 @@
+/**
+ * The tables of the mesh database that show the running node, as it is when a query reads them.
+ * docs/guides/sql.md explains their columns.
+ */
+import { differencesOf } from '../../databases/copies/difference-views.ts'
+import { eventText } from '../events/event-text.ts'
+import type { NodeInspection } from '../inspection.ts'
+import type { LeaseView } from '../../coordination/coordination.ts'
+import { isMemberEvent, type NodeStatusView } from '../../node/control/control.ts'
+import type { QueryRecord } from '../operations-views.ts'
+import type { AlertsSource } from '../types.ts'
+import { summariseRoutes } from './route-summary.ts'
+
+export interface LiveSources {
+  readonly inspection: Pick<
+    NodeInspection,
+    'members' | 'databases' | 'recentEvents' | 'recentQueries' | 'slowQueries' | 'clock'
+  > & { status(): Pick<NodeStatusView, 'coordination'> }
+  /** All leases, read before a query of the table `leases`. */
+  readonly leases?: readonly LeaseView[]
+  readonly alerts: Pick<AlertsSource, 'list'> | null
+}
+
+/** Names of DuckDB types. */
+export type LiveType =
+  | 'VARCHAR'
+  | 'DOUBLE'
+  | 'BIGINT'
+  | 'BOOLEAN'
+  | 'TIMESTAMPTZ'
+  | 'VARCHAR[]'
+  | 'MAP(VARCHAR, VARCHAR)'
+
+/** Times are unix ms. */
+export type LiveValue =
+  string | number | boolean | readonly string[] | Readonly<Record<string, string>> | null
+
+/** Column names end in their unit. */
+type Column<Row> =
+  | readonly [name: string, type: 'VARCHAR', of: (row: Row) => string | null]
+  | readonly [
+      name: string,
+      type: 'DOUBLE' | 'BIGINT' | 'TIMESTAMPTZ',
+      of: (row: Row) => number | null,
+    ]
+  | readonly [name: string, type: 'BOOLEAN', of: (row: Row) => boolean | null]
+  | readonly [name: string, type: 'VARCHAR[]', of: (row: Row) => readonly string[]]
+  | readonly [
+      name: string,
+      type: 'MAP(VARCHAR, VARCHAR)',
+      of: (row: Row) => Readonly<Record<string, string>>,
+    ]
+
+export interface LiveTable {
+  readonly name: string
+  readonly columns: ReadonlyArray<{ readonly name: string; readonly type: LiveType }>
+  rows(sources: LiveSources): LiveValue[][]
+}
+
+function liveTable<Row>(
+  name: string,
+  rows: (sources: LiveSources) => readonly Row[],
+  columns: ReadonlyArray<Column<Row>>,
+): LiveTable {
+  return {
+    name,
+    columns: columns.map(([column, type]) => ({ name: column, type })),
+    rows: (sources) =>
+      rows(sources).map((row) => columns.map(([column, , of]) => rounded(column, of(row)))),
+  }
+}
+
+/** Rounds milliseconds to microseconds and percentages to hundredths. */
+function rounded(column: string, value: LiveValue): LiveValue {
+  const steps = column.endsWith('_ms') ? 1_000 : column.endsWith('_percent') ? 100 : null
+  return steps === null || typeof value !== 'number' ? value : Math.round(value * steps) / steps
+}
+
+const QUERY_COLUMNS: ReadonlyArray<Column<QueryRecord>> = [
+  ['id', 'BIGINT', ({ id }) => id],
+  ['started_at', 'TIMESTAMPTZ', ({ startedWallMs }) => startedWallMs],
+  ['duration_ms', 'DOUBLE', ({ durationMs }) => durationMs],
+  ['first_answer_ms', 'DOUBLE', ({ firstAnswerMs }) => firstAnswerMs],
+  ['database', 'VARCHAR', ({ database }) => database],
+  ['sql', 'VARCHAR', ({ sql }) => sql],
+  ['access', 'VARCHAR', ({ access }) => access],
+  ['priority', 'VARCHAR', ({ priority }) => priority],
+  ['sent_by', 'VARCHAR', ({ sentBy }) => sentBy],
+  ['decision', 'VARCHAR', ({ decision }) => decision],
+  ['executed_by', 'VARCHAR', ({ executedBy }) => executedBy?.name ?? null],
+  ['executed_by_peer_id', 'VARCHAR', ({ executedBy }) => executedBy?.peerId ?? null],
+  ['latency_ms', 'DOUBLE', ({ latencyMs }) => latencyMs],
+  ['reason', 'VARCHAR', ({ reason }) => reason],
+  ['strategy', 'VARCHAR', ({ strategy }) => strategy],
+  [
+    'failed_attempts',
+    'VARCHAR[]',
+    ({ failedAttempts }) => failedAttempts.map(({ name, code }) => `${name}: ${code}`),
+  ],
+  ['decision_us', 'DOUBLE', ({ decisionUs }) => decisionUs],
+  ['row_count', 'BIGINT', ({ rows }) => rows],
+  ['engine_ms', 'DOUBLE', ({ engineMs }) => engineMs],
+  ['outcome', 'VARCHAR', ({ outcome }) => outcome],
+  ['code', 'VARCHAR', ({ code }) => code],
+  ['trace_id', 'VARCHAR', ({ traceId }) => traceId],
+  ['is_slow', 'BOOLEAN', ({ isSlow }) => isSlow],
+  ['client', 'VARCHAR', ({ client }) => client ?? null],
+  ['application', 'VARCHAR', ({ application }) => application ?? null],
+]
+
+export const LIVE_TABLES: readonly LiveTable[] = [
+  liveTable(
+    'nodes',
+    ({ inspection: { clock, members } }) =>
+      members().map((view) => ({ ...view, wallOffsetMs: clock.wallMs() - clock.nowMs() })),
+    [
+      ['name', 'VARCHAR', ({ name }) => name],
+      ['peer_id', 'VARCHAR', ({ record }) => record.peerId],
+      ['is_local', 'BOOLEAN', ({ local }) => local],
+      ['state', 'VARCHAR', ({ state }) => state],
+      ['status', 'VARCHAR', ({ status }) => status],
+      ['latency_ms', 'DOUBLE', ({ latency }) => latency?.smoothedMs ?? null],
+      ['latency_p99_ms', 'DOUBLE', ({ latency }) => latency?.p99Ms ?? null],
+      ['loss_ratio', 'DOUBLE', ({ latency }) => latency?.lossRatio ?? null],
+      ['quality', 'DOUBLE', ({ latency }) => latency?.quality ?? null],
+      ['cpu_percent', 'DOUBLE', ({ load }) => load?.cpuPercent ?? null],
+      ['memory_percent', 'DOUBLE', ({ load }) => load?.memoryPercent ?? null],
+      ['in_flight', 'BIGINT', ({ load }) => load?.inFlight ?? null],
+      ['is_overloaded', 'BOOLEAN', ({ load }) => load?.overloaded ?? null],
+      ['load_age_ms', 'DOUBLE', ({ load }) => load?.ageMs ?? null],
+      ['datacenter', 'VARCHAR', ({ record }) => record.datacenter],
+      ['rack', 'VARCHAR', ({ record }) => record.rack],
+      ['databases', 'VARCHAR[]', ({ record }) => record.databases.map(({ name }) => name)],
+      [
+        'last_check',
+        'TIMESTAMPTZ',
+        ({ latency, wallOffsetMs }) =>
+          latency === null ? null : wallOffsetMs + latency.lastCheckMs,
+      ],
+      ['labels', 'MAP(VARCHAR, VARCHAR)', ({ record }) => record.labels ?? {}],
+    ],
+  ),
+  liveTable('members', ({ inspection }) => inspection.members(), [
+    ['name', 'VARCHAR', ({ name }) => name],
+    ['peer_id', 'VARCHAR', ({ record }) => record.peerId],
+    ['is_local', 'BOOLEAN', ({ local }) => local],
+    ['state', 'VARCHAR', ({ state }) => state],
+    ['state_since', 'TIMESTAMPTZ', ({ stateSinceWallMs }) => stateSinceWallMs],
+    ['suspected_by', 'VARCHAR[]', ({ suspectedBy }) => suspectedBy],
+    ['path', 'VARCHAR', ({ path }) => path],
+    ['incarnation', 'BIGINT', ({ record }) => record.incarnation],
+    ['software_version', 'VARCHAR', ({ record }) => record.softwareVersion],
+    ['wire_version', 'BIGINT', ({ record }) => record.wireVersion],
+    ['tcp_multiaddrs', 'VARCHAR[]', ({ record }) => record.tcpMultiaddrs],
+    ['udp', 'VARCHAR', ({ record }) => `${record.udpHost}:${record.udpPort}`],
+    ['datacenter', 'VARCHAR', ({ record }) => record.datacenter],
+    ['rack', 'VARCHAR', ({ record }) => record.rack],
+    ['capacity', 'DOUBLE', ({ record }) => record.capacity],
+    ['has_name_conflict', 'BOOLEAN', ({ nameConflict }) => nameConflict],
+    ['is_denied', 'BOOLEAN', ({ denied }) => denied],
+    ['is_flapping', 'BOOLEAN', ({ flapping }) => flapping],
+    ['probation_until', 'TIMESTAMPTZ', ({ probationUntilWallMs }) => probationUntilWallMs],
+    ['removed_by', 'VARCHAR', ({ removedBy }) => removedBy],
+    ['labels', 'MAP(VARCHAR, VARCHAR)', ({ record }) => record.labels ?? {}],
+  ]),
+  liveTable('events', ({ inspection }) => inspection.recentEvents(), [
+    ['occurred_at', 'TIMESTAMPTZ', ({ atWallMs }) => atWallMs],
+    ['type', 'VARCHAR', ({ type }) => type],
+    ['node', 'VARCHAR', (event) => (isMemberEvent(event) ? event.name : null)],
+    [
+      'peer_id',
+      'VARCHAR',
+      (event) =>
+        isMemberEvent(event) ? event.record.peerId : 'peerId' in event ? event.peerId : null,
+    ],
+    ['description', 'VARCHAR', (event) => eventText(event)],
+    ['details', 'VARCHAR', (event) => JSON.stringify(event)],
+  ]),
+  liveTable('voters', ({ inspection }) => inspection.status().coordination?.voters ?? [], [
+    ['node', 'VARCHAR', ({ name }) => name],
+    ['peer_id', 'VARCHAR', ({ peerId }) => peerId],
+    ['is_up', 'BOOLEAN', ({ isUp }) => isUp],
+    ['is_leader', 'BOOLEAN', ({ isLeader }) => isLeader],
+    ['problem', 'VARCHAR', ({ problem }) => problem ?? null],
+  ]),
+  liveTable('leases', ({ leases = [] }) => leases, [
+    ['name', 'VARCHAR', ({ name }) => name],
+    ['node', 'VARCHAR', ({ holder }) => holder.name],
+    ['peer_id', 'VARCHAR', ({ holder }) => holder.peerId],
+    ['purpose', 'VARCHAR', ({ holder }) => holder.purpose],
+    ['token', 'BIGINT', ({ token }) => token],
+    ['since', 'TIMESTAMPTZ', ({ sinceWallMs }) => sinceWallMs],
+    ['ttl_ms', 'DOUBLE', ({ ttlMs }) => ttlMs],
+    ['waiting', 'VARCHAR[]', ({ waiting }) => waiting.map(({ name }) => name)],
+  ]),
+  liveTable('queries', ({ inspection }) => inspection.recentQueries(), QUERY_COLUMNS),
+  liveTable('slow_queries', ({ inspection }) => inspection.slowQueries(), [
+    ...QUERY_COLUMNS,
+    ['plan', 'VARCHAR', ({ plan }) => plan],
+    ['plan_problem', 'VARCHAR', ({ planProblem }) => planProblem],
+  ]),
+  liveTable('routes', ({ inspection }) => summariseRoutes(inspection.recentQueries()), [
+    ['database', 'VARCHAR', ({ database }) => database],
+    ['target', 'VARCHAR', ({ target }) => target?.name ?? null],
+    ['target_peer_id', 'VARCHAR', ({ target }) => target?.peerId ?? null],
+    ['decision', 'VARCHAR', ({ decision }) => decision],
+    ['queries', 'BIGINT', ({ queries }) => queries],
+    ['failed', 'BIGINT', ({ failed }) => failed],
+    ['share', 'DOUBLE', ({ share }) => share],
+    ['mean_ms', 'DOUBLE', ({ meanMs }) => meanMs],
+    ['p99_ms', 'DOUBLE', ({ p99Ms }) => p99Ms],
+    ['last_reason', 'VARCHAR', ({ lastReason }) => lastReason],
+    ['last_at', 'TIMESTAMPTZ', ({ lastWallMs }) => lastWallMs],
+  ]),
+  liveTable(
+    'databases',
+    ({ inspection }) =>
+      inspection.databases().flatMap(({ name, path, copies, differences = [] }) =>
+        copies.map((copy) => ({
+          ...copy,
+          database: name,
+          path: copy.isLocal ? path : null,
+          differing: differencesOf(copy.node, name, differences),
+        })),
+      ),
+    [
+      ['name', 'VARCHAR', ({ database }) => database],
+      ['node', 'VARCHAR', ({ node }) => node],
+      ['peer_id', 'VARCHAR', ({ peerId }) => peerId],
+      ['is_local', 'BOOLEAN', ({ isLocal }) => isLocal],
+      ['role', 'VARCHAR', ({ role }) => role],
+      ['engine', 'VARCHAR', ({ engine }) => engine],
+      ['is_ready', 'BOOLEAN', ({ ready }) => ready],
+      ['path', 'VARCHAR', ({ path }) => path],
+      ['differing_tables', 'VARCHAR[]', ({ differing }) => differing.tables],
+      ['differs_from', 'VARCHAR[]', ({ differing }) => differing.nodes],
+    ],
+  ),
+  liveTable('alerts', ({ alerts }) => alerts?.list() ?? [], [
+    ['rule', 'VARCHAR', ({ rule }) => rule],
+    ['severity', 'VARCHAR', ({ severity }) => severity],
+    ['subject', 'VARCHAR', ({ subject }) => subject],
+    ['node', 'VARCHAR', ({ node }) => node],
+    ['is_drill', 'BOOLEAN', ({ isDrill }) => isDrill],
+    ['state', 'VARCHAR', ({ state }) => state],
+    ['value', 'DOUBLE', ({ value }) => value],
+    ['threshold', 'DOUBLE', ({ threshold }) => threshold],
+    ['unit', 'VARCHAR', ({ unit }) => unit],
+    ['summary', 'VARCHAR', ({ summary }) => summary],
+    ['since', 'TIMESTAMPTZ', ({ sinceWallMs }) => sinceWallMs],
+    ['fired_at', 'TIMESTAMPTZ', ({ firedAtWallMs }) => firedAtWallMs],
+    ['resolved_at', 'TIMESTAMPTZ', ({ resolvedAtWallMs }) => resolvedAtWallMs],
+  ]),
+]

@@ -1,0 +1,187 @@
+/**
+ * Serves the mesh database through the engine port. It lives in the memory of an engine process,
+ * which gets the current rows of a table before each query that reads it.
+ */
+import { MeshError } from '../../base/errors.ts'
+import type { EngineProcesses } from '../../engines/processes/engine-processes.ts'
+import { RemoteEngine } from '../../engines/processes/remote-engine.ts'
+import { unlessAborted } from '../../base/unless-aborted.ts'
+import type { NodeInspection } from '../inspection.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Access, EngineRequest, EngineResult, QueryEngine } from '../../engines/engine.ts'
+import { PassedBatches } from '../../query-protocol/passed-batches.ts'
+import { MESH_DATABASE } from '../operations-views.ts'
+import type { LiveSources } from './live-tables.ts'
+import { type AskedStatement, MemberTables } from './member-tables.ts'
+import {
+  currentFileStatements,
+  explainError,
+  liveStatements,
+  openingContent,
+  touchesFiles,
+} from './mesh-tables.ts'
+
+/** Sources of the tables; available once the node runs. */
+export interface MeshSources extends LiveSources {
+  readonly inspection: LiveSources['inspection'] & Pick<NodeInspection, 'askMember' | 'leases'>
+  readonly clock: Clock
+  readonly dataDir: string
+  readonly processes: EngineProcesses
+  /** Writes pending samples to the files. */
+  readonly flush: () => Promise<void>
+}
+
+const FLUSH_WAIT_MS = 2_000
+const MEMORY_BYTES_MAX = 256 * 2 ** 20
+const THREADS = 2
+const CONCURRENT_QUERIES_MAX = 4
+const noSignal = new AbortController().signal
+
+export class MeshEngine implements QueryEngine {
+  readonly database = MESH_DATABASE
+  readonly kind = 'mesh'
+  readonly role = 'replica'
+  readonly isReadOnly = true
+  readonly isPrivate = true
+  #sources: MeshSources | null = null
+  #engine: RemoteEngine | null = null
+  #members: MemberTables | null = null
+  readonly #started = Promise.withResolvers<void>()
+
+  /** Provides the data of the tables. Queries wait until then. */
+  bind(sources: MeshSources): void {
+    const { clock, processes } = sources
+    this.#sources = sources
+    this.#engine = new RemoteEngine(
+      {
+        database: this.database,
+        role: this.role,
+        isReadOnly: true,
+        bytes: 0,
+        options: () => ({
+          database: this.database,
+          path: ':memory:',
+          role: this.role,
+          memoryLimitBytes: MEMORY_BYTES_MAX,
+          threads: THREADS,
+          tempDir: null,
+          concurrentQueriesMax: CONCURRENT_QUERIES_MAX,
+          memory: openingContent(sources),
+        }),
+      },
+      { clock, processes },
+    )
+    this.#started.resolve()
+  }
+
+  isReady(): boolean {
+    return this.#engine?.isReady() === true
+  }
+
+  /** The data change all the time, so results must not be cached. */
+  dataVersion(): Promise<null> {
+    return Promise.resolve(null)
+  }
+
+  async classify(sql: string, signal: AbortSignal = noSignal): Promise<Access> {
+    // A node accepts queries a moment before its operations have started.
+    await unlessAborted(this.#started.promise, signal)
+    const access = await this.#open().engine.classify(sql, signal)
+    if (access === 'read') return 'read'
+    throw new MeshError(
+      'ERR_READ_ONLY',
+      `the database ${MESH_DATABASE} is read-only: it shows the state of the mesh`,
+      {
+        details: { database: MESH_DATABASE, started: 'no' },
+        nextStep: 'Change the mesh with the commands of rdb.',
+      },
+    )
+  }
+
+  /** Retries once if a file was moved or deleted after the views were made. */
+  async execute(request: EngineRequest): Promise<EngineResult> {
+    const { engine } = this.#open()
+    try {
+      await engine.classify(request.sql, request.signal)
+      const tables = engine.tablesOf(request.sql)
+      await this.#refresh(tables, request.signal)
+      const asked = touchesFiles(tables) ? await this.#askMembers(request) : null
+      if (asked !== null) return await this.#executeAsked(request, asked)
+      try {
+        return await engine.execute(request)
+      } catch (error) {
+        if (!isMissingFile(error) || !touchesFiles(tables)) throw error
+        await this.#refresh(tables, request.signal)
+        return await engine.execute(request)
+      }
+    } catch (error) {
+      throw explainError(error)
+    }
+  }
+
+  /** The condition on `node` may name any column of the table `nodes`. */
+  async #askMembers(request: EngineRequest): Promise<AskedStatement | null> {
+    // Spares most queries the look at their syntax tree.
+    if (!/\bnode\b/i.test(request.sql)) return null
+    const { engine, sources } = this.#open()
+    this.#members ??= new MemberTables({ engine, inspection: sources.inspection })
+    await engine.define(liveStatements(['nodes'], sources), request.signal)
+    return await this.#members.ask(request)
+  }
+
+  async #executeAsked(
+    request: EngineRequest,
+    { sql, release }: AskedStatement,
+  ): Promise<EngineResult> {
+    try {
+      const result = await this.#open().engine.execute({ ...request, sql })
+      return { ...result, batches: new PassedBatches(result.batches, { handleEnded: release }) }
+    } catch (error) {
+      release()
+      throw error
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#started.resolve()
+    await this.#engine?.close()
+  }
+
+  #open(): { readonly engine: RemoteEngine; readonly sources: MeshSources } {
+    if (this.#engine === null || this.#sources === null || !this.#engine.isReady())
+      throw new MeshError(
+        'ERR_NOT_SERVING',
+        `the database ${MESH_DATABASE} is not available while the node starts or stops`,
+        { details: { started: 'no' }, nextStep: 'Try again in a moment.' },
+      )
+    return { engine: this.#engine, sources: this.#sources }
+  }
+
+  async #refresh(tables: readonly string[], signal: AbortSignal): Promise<void> {
+    const { engine, sources } = this.#open()
+    const leases = tables.includes('leases') ? await sources.inspection.leases() : []
+    const statements = liveStatements(tables, { ...sources, leases })
+    if (touchesFiles(tables)) {
+      await this.#flushed(sources)
+      statements.push(...(await currentFileStatements(sources.dataDir, this.#nodeName(sources))))
+    }
+    if (statements.length > 0) await engine.define(statements, signal)
+  }
+
+  #nodeName({ inspection }: MeshSources): string {
+    return inspection.members().find(({ local }) => local)?.name ?? ''
+  }
+
+  /** Waits at most 2 s: with a hanging disk, older data are better than no answer. */
+  async #flushed({ clock, flush }: MeshSources): Promise<void> {
+    const { promise: timeout, resolve } = Promise.withResolvers<void>()
+    const timer = clock.setTimer(FLUSH_WAIT_MS, resolve)
+    await Promise.race([flush(), timeout])
+    timer.cancel()
+  }
+}
+
+/** DuckDB takes the path of a missing file for a folder, which the sandbox refuses. */
+function isMissingFile(error: unknown): boolean {
+  return error instanceof MeshError && ['IO', 'Permission'].includes(String(error.details['kind']))
+}

@@ -1,0 +1,137 @@
+/**
+ * Decides which members and databases have their own series. Their number is bounded, because every
+ * label value costs storage wherever the metrics are scraped.
+ */
+import type { MemberView } from '../../node/control/control.ts'
+
+export const LABELLED_PEERS_MAX = 256
+export const LABELLED_DATABASES_MAX = 64
+/** Label value of everything beyond the limit. */
+export const OTHER = 'other'
+
+export interface Site {
+  readonly datacenter: string
+  readonly rack: string
+}
+
+type KnownMember = Pick<MemberView, 'name'> & {
+  readonly record: Site & { readonly peerId: string }
+}
+
+interface Entry {
+  readonly name: string
+  readonly site: Site
+  readonly isLabelled: boolean
+}
+
+/** A peer keeps its series until it leaves or is forgotten, whoever joins later. */
+export class PeerLabels {
+  readonly #max: number
+  /** Called with a name whose series must be dropped. */
+  readonly #onGone: (name: string) => void
+  readonly #known = new Map<string, Entry>()
+  #labelled = 0
+
+  constructor({
+    max = LABELLED_PEERS_MAX,
+    onGone,
+  }: {
+    readonly max?: number
+    readonly onGone: (name: string) => void
+  }) {
+    this.#max = max
+    this.#onGone = onGone
+  }
+
+  /** Number of known members without series. */
+  get unlabelled(): number {
+    return this.#known.size - this.#labelled
+  }
+
+  /** Null for a peer without series. */
+  name(peerId: string): string | null {
+    const entry = this.#known.get(peerId)
+    return entry?.isLabelled === true ? entry.name : null
+  }
+
+  /** Null for an unknown peer. */
+  site(peerId: string): Site | null {
+    return this.#known.get(peerId)?.site ?? null
+  }
+
+  handlePresent({ name, record: { peerId, datacenter, rack } }: KnownMember): void {
+    const before = this.#known.get(peerId)
+    const isLabelled = before?.isLabelled ?? this.#labelled < this.#max
+    if (before?.isLabelled === true && before.name !== name) this.#onGone(before.name)
+    if (before === undefined && isLabelled) this.#labelled++
+    this.#known.set(peerId, { name, site: { datacenter, rack }, isLabelled })
+  }
+
+  handleGone(peerId: string): void {
+    const entry = this.#known.get(peerId)
+    if (entry === undefined) return
+    this.#known.delete(peerId)
+    if (!entry.isLabelled) return
+    this.#labelled--
+    this.#onGone(entry.name)
+  }
+
+  /**
+   * Updates the labels from all known members and returns the members with series. This node and
+   * members that left have none.
+   */
+  update(members: readonly MemberView[]): MemberView[] {
+    const present = members.filter(({ local, state }) => !local && state !== 'left')
+    const peerIds = new Set(present.map(({ record }) => record.peerId))
+    // Departed members first, because they make room.
+    for (const peerId of this.#known.keys()) if (!peerIds.has(peerId)) this.handleGone(peerId)
+    for (const [peerId, { isLabelled }] of this.#known)
+      if (!isLabelled && this.#labelled < this.#max) this.#known.delete(peerId)
+    for (const member of present) this.handlePresent(member)
+    return present.filter(({ record }) => this.#known.get(record.peerId)?.isLabelled)
+  }
+}
+
+/**
+ * Labels databases that exist. Clients can ask for any name, so a name takes a label only if a
+ * member announces it or a query on it has succeeded. When all labels are taken, those of databases
+ * that no member announces any more make room.
+ */
+export class DatabaseLabels {
+  readonly #announced: () => ReadonlySet<string>
+  /** Called with a name whose series must be dropped. */
+  readonly #onGone: (name: string) => void
+  /** Whether a member announced the database when it took its label. */
+  readonly #names = new Map<string, boolean>()
+
+  constructor({
+    announced,
+    onGone,
+  }: {
+    readonly announced: () => ReadonlySet<string>
+    readonly onGone: (name: string) => void
+  }) {
+    this.#announced = announced
+    this.#onGone = onGone
+  }
+
+  label(database: string, hasAnswered: boolean): string {
+    if (this.#names.has(database)) return database
+    const announced = this.#announced()
+    const isAnnounced = announced.has(database)
+    if (!isAnnounced && !hasAnswered) return OTHER
+    if (this.#names.size >= LABELLED_DATABASES_MAX) this.#forgetOne(announced)
+    if (this.#names.size >= LABELLED_DATABASES_MAX) return OTHER
+    this.#names.set(database, isAnnounced)
+    return database
+  }
+
+  #forgetOne(announced: ReadonlySet<string>): void {
+    for (const [name, wasAnnounced] of this.#names)
+      if (wasAnnounced && !announced.has(name)) {
+        this.#names.delete(name)
+        this.#onGone(name)
+        return
+      }
+  }
+}

@@ -1,0 +1,54 @@
+/**
+ * The plane that tells people and programs what happens in the node: its events, its log lines and
+ * its measurements. It opens first, so that every other plane can publish here.
+ */
+import { Ring } from '../base/core/ring.ts'
+import type { Clock } from '../base/clock.ts'
+import type { Log } from '../base/log.ts'
+import type { EventView } from '../node/control/control.ts'
+import type { Stoppable } from '../base/closers.ts'
+import { Listeners } from '../base/listeners.ts'
+import { EventStream } from './events/event-stream.ts'
+import { logEvent } from './events/event-text.ts'
+import type { NodeListener } from './inspection.ts'
+import { LogStream } from './events/log-stream.ts'
+
+const recentEventsMax = 1_000
+
+export interface Observation extends Stoppable {
+  /** The node's log. `rdb monitor` sees every line that goes through it. */
+  readonly log: Log
+  readonly logs: LogStream
+  readonly events: Pick<EventStream<EventView>, 'subscribe'>
+  /** The last 1,000 events. */
+  readonly recentEvents: Ring<EventView>
+  /** Metrics, tables, alerts and HTTP. The node never waits for them. */
+  readonly listeners: Listeners<NodeListener>
+  /** Logs the event and tells everybody. `partition`: the network partition that it belongs to. */
+  publish(event: EventView, partition?: string | null): void
+}
+
+export function openObservation(programLog: Log, clock: Clock): Observation {
+  const logs = new LogStream(clock)
+  const log = logs.tap(programLog)
+  const listeners = new Listeners<NodeListener>(log)
+  const recentEvents = new Ring<EventView>(recentEventsMax)
+  const events = new EventStream<EventView>()
+  return {
+    log,
+    logs,
+    events,
+    recentEvents,
+    listeners,
+    publish: (event, partition) => {
+      logEvent(log, event, partition)
+      logs.handleEvent(event)
+      recentEvents.push(event)
+      listeners.tell((listener) => listener.handleEvent?.(event))
+      events.publish(event)
+    },
+    stop: () => {
+      events.end()
+    },
+  }
+}

@@ -1,0 +1,75 @@
+/**
+ * Converts records, events and paths for operators: PeerIds to names, monotonic to wall-clock time.
+ */
+import type { MemberEvent, MemberRecord, Path } from '../mesh/membership/core/types.ts'
+import type { Clock } from '../base/clock.ts'
+import type { MemberEventView, MemberRecordView, PathView } from '../node/control/control.ts'
+
+interface ViewParts {
+  readonly clock: Clock
+  readonly nameOf: (peerId: string) => string
+}
+
+/**
+ * Jitter between the clocks: the wall clock has whole milliseconds, and the two are read one after
+ * the other. A larger difference means that the wall clock was set or has drifted.
+ */
+const offsetJitterMs = 2
+const offsetsMs = new WeakMap<Clock, number>()
+
+/** Keeps the order of two times, unless the wall clock was set between them. */
+export function wallOf(clock: Clock, monotonicMs: number): number {
+  const readMs = clock.wallMs() - clock.nowMs()
+  const heldMs = offsetsMs.get(clock)
+  const offsetMs =
+    heldMs !== undefined && Math.abs(readMs - heldMs) <= offsetJitterMs ? heldMs : readMs
+  offsetsMs.set(clock, offsetMs)
+  return Math.round(offsetMs + monotonicMs)
+}
+
+export function recordView(record: MemberRecord): MemberRecordView {
+  const { datagramPublicKey: _, ...rest } = record
+  return rest
+}
+
+export function memberEventView(event: MemberEvent, { clock, nameOf }: ViewParts): MemberEventView {
+  const { atMs, record, from, suspectedBy, confirmedBy, ...rest } = event
+  return {
+    ...rest,
+    atWallMs: wallOf(clock, atMs),
+    record: recordView(record),
+    name: nameOf(record.peerId),
+    from: nameOf(from),
+    suspectedBy: suspectedBy === null ? null : nameOf(suspectedBy),
+    confirmedBy: confirmedBy.map(nameOf),
+  }
+}
+
+export function pathView(
+  path: Path,
+  member: { readonly record: MemberRecord } & Pick<PathView, 'state' | 'denied'>,
+  { clock, nameOf }: ViewParts,
+): PathView {
+  const { peerId, udpHost, udpPort, tcpMultiaddrs } = member.record
+  const wall = (monotonicMs: number | null): number | null =>
+    monotonicMs === null ? null : wallOf(clock, monotonicMs)
+  return {
+    peerId,
+    name: nameOf(peerId),
+    state: member.state,
+    finding: path.finding,
+    sinceWallMs: wallOf(clock, path.sinceMs),
+    udp: hostPort(udpHost, udpPort),
+    tcp: tcpMultiaddrs[0] ?? null,
+    lastAckWallMs: wall(path.lastAckMs),
+    lastHeardWallMs: wall(path.lastHeardMs),
+    lastIndirectWallMs: wall(path.lastIndirectMs),
+    lastStreamWallMs: wall(path.lastStreamMs),
+    lostInARow: path.lostInARow,
+    denied: member.denied,
+  }
+}
+
+function hostPort(host: string, port: number): string {
+  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
+}

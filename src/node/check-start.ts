@@ -1,0 +1,136 @@
+/**
+ * Runs the checks that a start makes of its files and settings, by the functions that the start
+ * itself calls. Opens no port and changes nothing, so it may run beside the node.
+ */
+import { loadIdentity } from '../mesh/identity.ts'
+import { loadKeyring } from '../mesh/membership/keys/keyring-file.ts'
+import { loadMemberSnapshot } from '../mesh/membership/member-snapshot.ts'
+import { loadPeerLists } from '../mesh/membership/access/peer-lists-file.ts'
+import { loadPrimaryMemories } from '../databases/writer/primaries-file.ts'
+import { isUrl } from '../engines/postgres/connections/connection-target.ts'
+import { systemClock } from '../base/system-clock.ts'
+import { inspectDatabasePath } from '../engines/duckdb/database-path.ts'
+import { MeshError } from '../base/errors.ts'
+import type { DatabaseOptions } from '../databases/options.ts'
+import type { NodeOptions } from './config/options.ts'
+import { LOCAL_TARGET } from '../base/options/values.ts'
+import { checkInvitation } from '../mesh/membership/joining/target.ts'
+import { checkExposure, reachableUdp } from '../mesh/transport/sockets.ts'
+import type { Log } from '../base/log.ts'
+import { isInvitation } from '../mesh/membership/joining/wire/invitation.ts'
+import { loadProtection } from '../servers/http/protection/protection.ts'
+import { loadPostgresTls } from '../servers/postgres/protection.ts'
+
+export interface StartProblem {
+  readonly area: 'http' | 'postgres' | 'databases' | 'data folder' | 'ports' | 'reachability'
+  /** Only a refusal keeps the node from starting or a database from answering. */
+  readonly isRefusal: boolean
+  readonly text: string
+  /** Null for a warning whose text says what to do. */
+  readonly nextStep: string | null
+}
+
+interface Check {
+  readonly area: StartProblem['area']
+  readonly run: (log: Log) => Promise<unknown>
+}
+
+/** @param connects whether to connect to the PostgreSQL servers, as a start does */
+export async function checkStart(
+  options: NodeOptions,
+  { connects }: { readonly connects: boolean },
+): Promise<readonly StartProblem[]> {
+  const { dataDir, databases } = options
+  const checks: readonly Check[] = [
+    { area: 'http', run: (log) => checkHttp(options, log) },
+    { area: 'postgres', run: (log) => checkPostgres(options, log) },
+    ...databases.map((database): Check => ({
+      area: 'databases',
+      run: (log) => checkDatabase(database, { log, connects }),
+    })),
+    { area: 'data folder', run: () => loadIdentity(dataDir) },
+    { area: 'data folder', run: () => loadPeerLists(dataDir) },
+    { area: 'data folder', run: (log) => loadPrimaryMemories(dataDir, log) },
+    {
+      area: 'data folder',
+      run: (log) => loadMemberSnapshot(dataDir, { wallMs: systemClock.wallMs(), log }),
+    },
+    { area: 'ports', run: () => checkListen(options) },
+    { area: 'reachability', run: () => reachableUdp(options, options.listen) },
+    { area: 'reachability', run: () => checkJoin(options) },
+  ]
+  return (await Promise.all(checks.map(problemsOf))).flat()
+}
+
+async function problemsOf({ area, run }: Check): Promise<readonly StartProblem[]> {
+  const warnings: StartProblem[] = []
+  try {
+    await run(warningsTo((text) => warnings.push({ area, isRefusal: false, text, nextStep: null })))
+    return warnings
+  } catch (error) {
+    if (!(error instanceof MeshError)) throw error
+    const { message: text, nextStep } = error
+    return [...warnings, { area, isRefusal: true, text, nextStep }]
+  }
+}
+
+async function checkHttp({ http, dataDir }: NodeOptions, log: Log): Promise<void> {
+  if (http.listen !== 'off') await loadProtection(http, { dataDir, log })
+}
+
+async function checkPostgres(options: NodeOptions, log: Log): Promise<void> {
+  if (options.postgres.listen !== 'off') await loadPostgresTls(options, log)
+}
+
+async function checkDatabase(
+  { name, path, role }: DatabaseOptions,
+  { log, connects }: { readonly log: Log; readonly connects: boolean },
+): Promise<void> {
+  if (!isUrl(path)) {
+    await inspectDatabasePath(name, path, role)
+    return
+  }
+  if (!connects) return
+  const { openPostgres } = await import('../engines/postgres/open-postgres.ts')
+  const engine = await openPostgres({ database: name, url: path, log })
+  try {
+    const refusal = engine.refusal?.() ?? null
+    if (refusal !== null) throw refusal
+  } finally {
+    await engine.close()
+  }
+}
+
+async function checkListen(options: NodeOptions): Promise<void> {
+  const { join } = options
+  const bringsKeys = join !== null && (join === LOCAL_TARGET || isInvitation(join))
+  if (!bringsKeys) checkExposure(options, await keyCountIn(options.dataDir))
+}
+
+/** A damaged keyring is reported by the check of the data folder. */
+async function keyCountIn(dataDir: string): Promise<number> {
+  return await loadKeyring(dataDir).then(
+    ({ keys }) => keys.length,
+    () => Infinity,
+  )
+}
+
+function checkJoin({ join, cluster }: NodeOptions): Promise<void> {
+  if (join !== null && isInvitation(join)) checkInvitation(join, cluster)
+  return Promise.resolve()
+}
+
+function warningsTo(handleWarning: (text: string) => void): Log {
+  const log: Log = {
+    debug: () => undefined,
+    info: () => undefined,
+    warn: (_fields, message) => {
+      handleWarning(message)
+    },
+    error: (_fields, message) => {
+      handleWarning(message)
+    },
+    child: () => log,
+  }
+  return log
+}

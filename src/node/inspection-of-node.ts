@@ -1,0 +1,144 @@
+/** Gives operations its view of a running node. */
+import { toRequest } from '../client/request.ts'
+import { MESH_DATABASE } from '../monitoring/operations-views.ts'
+import type { Closers } from '../base/closers.ts'
+import type { Control } from './control/open-control.ts'
+import { servedNodes } from './control/service.ts'
+import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
+import type { ServerLinksPlane } from '../servers/postgres/links/open-server-links.ts'
+import type { StatusNeeds } from '../monitoring/status.ts'
+import type { NodeInspection } from '../monitoring/inspection.ts'
+
+export interface NodePlanes extends StatusNeeds {
+  readonly control: Control
+  readonly closers: Closers
+  readonly serverLinks: ServerLinksPlane
+  readonly messages: MessagesPlane
+}
+
+export function inspectNode(planes: NodePlanes): NodeInspection {
+  return { ...inspectMesh(planes), ...inspectQueries(planes) }
+}
+
+type QueryInspection = Pick<
+  NodeInspection,
+  | 'recentQueries'
+  | 'followRelayed'
+  | 'slowQueries'
+  | 'restoreSlowQueries'
+  | 'query'
+  | 'askMember'
+  | 'explain'
+>
+
+function inspectQueries({
+  membership: { self },
+  peers: { connections },
+  queries: { ownQueries, queryLog, relayed, slowQueries, service },
+}: NodePlanes): QueryInspection {
+  return {
+    recentQueries: () => queryLog.recent(),
+    followRelayed: (session) => relayed.follow(session),
+    slowQueries: () => slowQueries.recent(),
+    restoreSlowQueries: (queries) => {
+      slowQueries.restore(queries)
+    },
+    query: (request, signal, rights) => ownQueries.stream(request, signal, rights),
+    askMember: (peerId, { sql, timeoutMs }, signal) =>
+      connections.query(
+        peerId,
+        {
+          ...toRequest(sql, { database: MESH_DATABASE, timeoutMs }),
+          access: 'read',
+          visited: [self.peerId],
+        },
+        { signal },
+      ),
+    explain: async (request, signal) => await service.explain(request, signal),
+  }
+}
+
+function inspectMesh({
+  options,
+  dataDir,
+  startedWallMs,
+  clock,
+  log,
+  observation: { events, recentEvents, listeners, publish },
+  engines: { processes: engineProcesses, engines },
+  membership: { self, mesh, members, driver },
+  users: { directory: users },
+  coordination: { agreement, leases },
+  peers: { views, distances, latencies, latencyService, loads, loadDriver, reachability },
+  serverLinks,
+  control,
+  closers,
+}: NodePlanes): Omit<NodeInspection, keyof QueryInspection> {
+  return {
+    ...self,
+    startedWallMs,
+    options,
+    dataDir,
+    clock,
+    log,
+    agreement,
+    leases: async () => await leases.list().catch(() => []),
+    engineProcesses,
+    users,
+    engineOf: (database) => engines.get(database),
+    postgresServers: serverLinks.places,
+    distances,
+    status: control.status,
+    formerPorts: control.formerPorts,
+    announceHttp: control.announceHttp,
+    announcePostgres: control.announcePostgres,
+    announceAlerts: control.announceAlerts,
+    announceAlertReceivers: (alertReceivers) => {
+      driver.updateSelf({ alertReceivers })
+    },
+    isDraining: () => members.selfState === 'left',
+    members: () => views.memberViews(),
+    settings: control.meshSettings.service,
+    databases: () => views.databasesView(control.registry.list()),
+    differences: () => views.differences(),
+    nodes: (database) => servedNodes(views, database),
+    latency: (database, hours) => latencyService.view(servedNodes(views, database), hours),
+    restoreLatency: (minutes) => {
+      latencyService.restore(minutes)
+    },
+    pingIntervalMs: () => latencies.options.pingIntervalMs,
+    latencyTo: (peer) => latencies.summary(peer),
+    traffic: (peer) => latencyService.traffic(peer),
+    reachability: () => ({ ...views.self(), paths: reachability.paths(), mesh: null }),
+    clockOffsets: () => clockOffsets({ members, loads, clock }),
+    load: () => views.localLoad(),
+    reading: () => loadDriver.lastReading,
+    connectedPeers: () => mesh.connectedPeers(),
+    recentEvents: () => recentEvents.list(),
+    events: (signal) => events.subscribe([], signal),
+    publish: (event) => {
+      publish(event)
+    },
+    observe: (listener) => listeners.add(listener),
+    reload: () => control.reloading.run(),
+    onReload: (keys, prepare) => control.reloading.add(keys, prepare),
+    onDrain: (drain) => control.shutdown.onDrain(drain),
+    onClose: (what, close) => {
+      closers.add(what, close)
+    },
+  }
+}
+
+function clockOffsets({
+  members,
+  loads,
+  clock,
+}: Pick<NodePlanes['membership'], 'members'> &
+  Pick<NodePlanes['peers'], 'loads'> &
+  Pick<NodePlanes, 'clock'>): ReturnType<NodeInspection['clockOffsets']> {
+  return members.members().flatMap(({ state, signed: { record } }) => {
+    const aheadMs =
+      state === 'alive' ? loads.clockAheadMs(clock.nowMs(), clock.wallMs(), record.peerId) : null
+    return aheadMs === null ? [] : [{ peerId: record.peerId, aheadMs }]
+  })
+}

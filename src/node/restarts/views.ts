@@ -1,0 +1,59 @@
+/** Requests and views of `rdb restart`, `rdb stop` and `rdb leave`. */
+import type { NodeRestartState, RestartOutcome } from './core/plan.ts'
+
+export type RestartControl =
+  /** Restarts the local node. Returns a stream of `RestartStep`. */
+  | { readonly method: 'restart'; readonly upgrade: boolean }
+  /**
+   * Restarts the named nodes one after the other; null for all nodes. Each may be away for
+   * `awayMsMax`. Returns a `RollingRestartView`.
+   */
+  | {
+      readonly method: 'restart-nodes'
+      readonly nodes: readonly string[] | null
+      readonly pauseMs: number
+      readonly awayMsMax: number
+      readonly upgrade: boolean
+    }
+  /** Returns the `RollingRestartView` of the last restart, or null. */
+  | { readonly method: 'restart-status' }
+  /** Returns a `RollingRestartView`. */
+  | { readonly method: 'restart-cancel' }
+
+export interface LeavingView {
+  readonly pid: number
+  readonly name: string
+  /** Queries that the node finishes before it stops. */
+  readonly inFlight: number
+  readonly drainMs: number
+}
+
+/** Progress of a restart of the local node, until it stops. */
+export type RestartStep =
+  /** The upgrade command is running. */
+  | { readonly kind: 'upgrading' }
+  /** The node stops. `startedWallMs` identifies the process that ends. */
+  | ({ readonly kind: 'stopping'; readonly startedWallMs: number } & LeavingView)
+
+export interface RollingRestartView {
+  readonly id: string
+  /** Name of the node where the restart was ordered. */
+  readonly by: string
+  readonly startedWallMs: number
+  /** Null while it is running. */
+  readonly endedWallMs: number | null
+  readonly pauseMs: number
+  readonly upgrade: boolean
+  /** `stopped`: a node failed, so the following ones were not restarted. */
+  readonly outcome: RestartOutcome
+  /** In the order of their restarts. */
+  readonly nodes: ReadonlyArray<{
+    readonly peerId: string
+    readonly name: string
+    readonly state: NodeRestartState
+    /** Null while the node waits. */
+    readonly sinceWallMs: number | null
+    /** Why the restart of the node failed; null if it did not. */
+    readonly problem: string | null
+  }>
+}

@@ -1,0 +1,48 @@
+/** Checks shared by the messages and the plan of a restart. */
+import { databaseNameForm } from '../../../base/name-forms.ts'
+import { peerIdPattern } from '../../../mesh/transport/cluster.ts'
+
+const TEXT_CHARACTERS_MAX = 2_000
+
+export type Fields = Readonly<Record<string, unknown>>
+
+/**
+ * Removes control characters except line breaks: they could control the terminal that shows the
+ * text.
+ */
+export function cleanText(text: string): string {
+  return text.slice(0, TEXT_CHARACTERS_MAX).replaceAll(/[^\P{Cc}\n]/gu, ' ')
+}
+
+export function isPlanId(value: unknown): value is string {
+  return typeof value === 'string' && /^[0-9a-f]{16}$/.test(value)
+}
+
+export function isPeerId(value: unknown): value is string {
+  return typeof value === 'string' && peerIdPattern.test(value)
+}
+
+export function isDatabaseName(value: unknown): value is string {
+  return typeof value === 'string' && databaseNameForm.test(value)
+}
+
+export function isListOf<Item>(
+  value: unknown,
+  isItem: (item: unknown) => item is Item,
+  countMax: number,
+): value is Item[] {
+  return Array.isArray(value) && value.length <= countMax && value.every((item) => isItem(item))
+}
+
+/** Parses a JSON object. Other texts yield no fields, and the caller refuses the missing ones. */
+export function parseFields(text: string): Fields {
+  try {
+    return fieldsOf(JSON.parse(text))
+  } catch {
+    return {}
+  }
+}
+
+export function fieldsOf(value: unknown): Fields {
+  return typeof value === 'object' && value !== null ? (value as Fields) : {}
+}

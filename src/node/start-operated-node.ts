@@ -1,0 +1,177 @@
+/**
+ * Starts a node with its operations: metrics, tables, alerts, traces, HTTP and the mesh's own
+ * database. A failure of these parts never stops a running node, but a configured part that cannot
+ * start, such as HTTP on a busy port, makes the start fail.
+ */
+import { untestedSystem } from '../base/process/platform.ts'
+import { isTelemetryRegistered } from '../client/client-span.ts'
+import type { NodeOptions, OwnOptions } from './config/options.ts'
+import type { NodeOrigin } from './control/open-control.ts'
+import type { InspectedNode, MeshNode } from './mesh-node.ts'
+import { startNode } from './node.ts'
+import { NO_PLUGINS, type NodePlugins } from './plugins.ts'
+import type { Log } from '../base/log.ts'
+import type { Tracing } from '../base/tracing.ts'
+import { Alerts } from '../monitoring/alerts/alerts.ts'
+import type { ServedCertificate } from '../monitoring/alerts/certificate-signals.ts'
+import { loadProtection, type Protection } from '../servers/http/protection/protection.ts'
+import type { TlsFiles } from '../servers/listening/tls-files.ts'
+import type { MeshEngine } from '../monitoring/mesh-tables/mesh-engine.ts'
+import { withMeshDatabase } from '../monitoring/mesh-tables/with-mesh-database.ts'
+import type { ApplicationMetrics } from '../monitoring/metrics/program-metrics.ts'
+import type { Libp2pMetrics } from '../mesh/transport/libp2p-metrics.ts'
+import type { OpenTracing } from '../monitoring/traces/open-telemetry.ts'
+import type { Tables } from '../monitoring/history/recording/start-recording.ts'
+import { tracedLog } from '../monitoring/traces/traced-log.ts'
+import type { MetricsSource } from '../monitoring/types.ts'
+
+export interface OperatedNode extends MeshNode {
+  /** URL of the HTTP server; null if it is off. */
+  readonly http: string | null
+  /** Metrics of the program, which the node reports with its own. */
+  readonly metrics: ApplicationMetrics
+}
+
+/** @throws MeshError as `startNode` does, or when a configured part cannot start */
+export async function startOperatedNode(
+  options: NodeOptions,
+  {
+    log,
+    plugins = NO_PLUGINS,
+    origin = null,
+    own,
+  }: {
+    readonly log: Log
+    readonly plugins?: NodePlugins
+    readonly origin?: NodeOrigin | null
+    /** The program's options with their sources. */
+    readonly own?: OwnOptions
+  },
+): Promise<OperatedNode> {
+  const untested = untestedSystem()
+  if (untested !== null) log.warn({ platform: process.platform }, untested)
+  // Check the files of servers before anything opens.
+  const protection =
+    options.http.listen === 'off'
+      ? null
+      : await loadProtection(options.http, { dataDir: options.dataDir, log })
+  const postgresTls =
+    options.postgres.listen === 'off'
+      ? null
+      : await (await import('../servers/postgres/protection.ts')).loadPostgresTls(options, log)
+  const libp2pMetrics = (await import('../mesh/transport/libp2p-metrics.ts')).createLibp2pMetrics()
+  const { meshEngine, plugins: withMesh } = withMeshDatabase(plugins)
+  const traces = await openTraces(options)
+  const tracing = traces?.tracing ?? null
+  const node = await startNode(options, {
+    log: traces === null ? log : tracedLog(log, traces.traceId),
+    plugins: { ...withMesh, libp2pMetrics: libp2pMetrics.component, tracing: traces?.tracing },
+    origin,
+    ...(own === undefined ? {} : { own }),
+  })
+  if (traces !== null) node.inspection.onClose('traces', () => traces.stop())
+  try {
+    return await operate(node, { libp2pMetrics, meshEngine, protection, postgresTls, tracing })
+  } catch (error) {
+    await node.stop('its operations did not start')
+    throw error
+  }
+}
+
+/**
+ * Sends traces to the configured endpoint, or to the OpenTelemetry SDK that the program registered.
+ * Returns null, and loads no library, without either.
+ */
+async function openTraces({
+  traces: { endpoint, sampleRatio },
+  name,
+  cluster,
+}: NodeOptions): Promise<OpenTracing | null> {
+  if (endpoint === null && !isTelemetryRegistered()) return null
+  const { createTracing, openOtlp, programTracer } =
+    await import('../monitoring/traces/open-telemetry.ts')
+  return createTracing(
+    endpoint === null
+      ? programTracer()
+      : await openOtlp({ endpoint, sampleRatio, node: { name, cluster } }),
+  )
+}
+
+async function openTables(
+  inspection: InspectedNode['inspection'],
+  metrics: MetricsSource,
+): Promise<Tables> {
+  const { createHistoryPacker } = await import('../monitoring/history/recording/packing-engine.ts')
+  const { startTables } = await import('../monitoring/history/recording/start-recording.ts')
+  return startTables({ inspection, metrics, packer: createHistoryPacker(inspection) })
+}
+
+/** Starts the parts, which close themselves through `inspection.onClose`. */
+async function operate(
+  { inspection, ...node }: InspectedNode,
+  {
+    libp2pMetrics,
+    meshEngine,
+    protection,
+    postgresTls,
+    tracing,
+  }: {
+    readonly libp2pMetrics: Libp2pMetrics
+    readonly meshEngine: MeshEngine
+    readonly protection: Protection | null
+    readonly postgresTls: TlsFiles | null
+    readonly tracing: Tracing | null
+  },
+): Promise<OperatedNode> {
+  const { startMetrics } = await import('../monitoring/metrics/start-metrics.ts')
+  const { metrics, application, http, postgres } = startMetrics(inspection, libp2pMetrics)
+  const tables = inspection.options.tables.isWritten ? await openTables(inspection, metrics) : null
+  // Runs in the background.
+  if (tables !== null)
+    void (await import('../monitoring/history/recording/restored-latency.ts')).restoreLatency({
+      inspection,
+    })
+  let protectionInUse = (): Protection | null => protection
+  const certificates = (): ServedCertificate[] => {
+    const tls = protectionInUse()?.tls ?? null
+    return tls === null ? [] : [{ path: tls.certPath, pem: tls.cert }]
+  }
+  const alerts = new Alerts({ inspection, tables, certificates })
+  if (tables !== null && inspection.options.queryLog !== 'off')
+    void (await import('../monitoring/history/recording/slow-query-file.ts')).keepSlowQueries({
+      inspection,
+    })
+  inspection.announceAlerts(() => alerts.list())
+  inspection.onClose('alerts', () => alerts.stop())
+  metrics.tables = tables
+  metrics.alerts = alerts
+  meshEngine.bind({
+    inspection,
+    alerts,
+    clock: inspection.clock,
+    dataDir: inspection.dataDir,
+    processes: inspection.engineProcesses,
+    flush: async () => {
+      await tables?.flush()
+    },
+  })
+  if (protection !== null) {
+    const { startHttp } = await import('../servers/http/http-server.ts')
+    const { openHistory } = await import('../monitoring/history/open-history.ts')
+    const isRecorded = tables !== null
+    const history = openHistory({ engine: meshEngine, inspection, alerts, isRecorded })
+    const files = async () =>
+      await (await import('../monitoring/dashboard/dashboard-files.ts')).dashboardFiles()
+    protectionInUse = await startHttp(
+      { inspection, metrics, alerts, tables, history, observer: http, tracing, files },
+      protection,
+    )
+  }
+  if (inspection.options.postgres.listen !== 'off') {
+    const { startPostgresServer } = await import('../servers/postgres/start-postgres-server.ts')
+    const { usersOfMesh } = await import('../servers/postgres/login/users.ts')
+    const users = usersOfMesh(inspection.users)
+    await startPostgresServer({ inspection, tls: postgresTls, users, observer: postgres })
+  }
+  return { ...node, http: inspection.status().http, metrics: application }
+}

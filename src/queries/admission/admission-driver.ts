@@ -1,0 +1,239 @@
+/** The queue in front of the engines: a query holds a ticket while it runs, or waits for one. */
+import { MeshError } from '../../base/errors.ts'
+import type {
+  Finish,
+  GateCounters,
+  GateEffect,
+  QueryGate,
+  QueuePlace,
+  ShedReason,
+} from './core/admission.ts'
+import type { Priority } from '../routing/core/types.ts'
+import type { Clock } from '../../base/clock.ts'
+import { MachineTimer } from '../../base/machine-timer.ts'
+import { ServiceWatch } from '../routing/service-times.ts'
+
+export interface EnterOptions {
+  readonly signal: AbortSignal
+  /** Monotonic. */
+  readonly deadlineMs: number
+}
+
+interface WaitingQuery {
+  readonly priority: Priority
+  readonly enteredMs: number
+  readonly admit: (ticket: Ticket) => void
+  readonly refuse: (error: unknown) => void
+}
+
+/**
+ * V8 keeps what was in a Map alive for long after it was deleted (query/server/query-table.ts). So
+ * an entry that leaves lets go of its query.
+ */
+interface Waiter {
+  query: WaitingQuery | null
+}
+
+type Finished = (finish: Finish) => void
+
+/** A place in the gate. Its holder must finish it; further calls have no effect. */
+export class Ticket {
+  readonly #id: string
+  readonly #finished: Finished
+
+  constructor(id: string, finished: Finished) {
+    this.#id = id
+    this.#finished = finished
+  }
+
+  /**
+   * `serviceMs`: the engine's time, without waits for a slow reader. `kind`: see
+   * core/admission/query-kind.ts.
+   */
+  finish(outcome: Finish['outcome'], serviceMs: number, kind?: string): void {
+    this.#finished({ id: this.#id, outcome, serviceMs, ...(kind === undefined ? {} : { kind }) })
+  }
+}
+
+export class QueryGateDriver {
+  /** Service times of the queries that the gate admits. */
+  readonly services: ServiceWatch
+  readonly #gate: QueryGate
+  readonly #clock: Clock
+  readonly #timer: MachineTimer
+  readonly #waiters = new Map<string, Waiter>()
+  readonly #finished: Finished = (finish) => {
+    this.#perform(this.#gate.finish(this.#clock.nowMs(), finish))
+  }
+  #sequence = 0
+  #closedFor: MeshError | null = null
+
+  constructor(gate: QueryGate, clock: Clock, services = new ServiceWatch(clock)) {
+    this.#gate = gate
+    this.#clock = clock
+    this.services = services
+    this.#timer = new MachineTimer(clock, gate, (nowMs) => {
+      this.#perform(gate.handleTimeout(nowMs))
+    })
+  }
+
+  get running(): number {
+    return this.#gate.running
+  }
+
+  /** Admitted without a free place; see `QueryGate.admit`. */
+  get admitted(): number {
+    return this.#gate.admitted
+  }
+
+  get waitingTotal(): number {
+    return this.#gate.waitingTotal
+  }
+
+  get waiting(): Readonly<Record<Priority, number>> {
+    return this.#gate.waiting
+  }
+
+  get limit(): number {
+    return this.#gate.limit
+  }
+
+  /** Waiting queries for each place. */
+  get queueRatio(): number {
+    return this.#gate.waitingTotal / this.#gate.limit
+  }
+
+  placeOf(priority: Priority): QueuePlace {
+    return this.#gate.placeOf(priority)
+  }
+
+  get counters(): GateCounters {
+    return this.#gate.counters
+  }
+
+  /** Null when no place is free. The hot path: no promise, no timer. */
+  tryEnter(priority: Priority): Ticket | null {
+    if (!this.#gate.hasPlace || this.#closedFor !== null) return null
+    const id = String(this.#sequence++)
+    this.#gate.arrive(this.#clock.nowMs(), { id, priority, deadlineMs: Infinity })
+    return new Ticket(id, this.#finished)
+  }
+
+  /**
+   * Returns a ticket even when no place is free; see `QueryGate.admit`.
+   * @throws MeshError the reason given to `close`
+   */
+  admit(): Ticket {
+    if (this.#closedFor !== null) throw this.#closedFor
+    const id = String(this.#sequence++)
+    this.#gate.admit(id)
+    return new Ticket(id, this.#finished)
+  }
+
+  /**
+   * Waits for a place.
+   *
+   * @throws MeshError ERR_OVERLOADED when the queue is full or a query of a higher priority took
+   * the place, ERR_QUERY_TIMEOUT when the deadline passes first, both with details.started `no`;
+   * the signal's reason; the reason given to `close`
+   */
+  async enter(priority: Priority, { signal, deadlineMs }: EnterOptions): Promise<Ticket> {
+    signal.throwIfAborted()
+    if (this.#closedFor !== null) throw this.#closedFor
+    const nowMs = this.#clock.nowMs()
+    const ticket = deadlineMs > nowMs ? this.tryEnter(priority) : null
+    if (ticket !== null) return ticket
+    const id = String(this.#sequence++)
+    const onAbort = (): void => {
+      this.#settle(id)?.refuse(signal.reason)
+      this.#perform(this.#gate.cancel(this.#clock.nowMs(), id))
+    }
+    try {
+      return await new Promise<Ticket>((admit, refuse) => {
+        this.#waiters.set(id, { query: { priority, enteredMs: nowMs, admit, refuse } })
+        signal.addEventListener('abort', onAbort, { once: true })
+        this.#perform(this.#gate.arrive(nowMs, { id, priority, deadlineMs }))
+      })
+    } finally {
+      signal.removeEventListener('abort', onAbort)
+    }
+  }
+
+  /** Refuses waiting and new queries. Running ones keep their tickets. */
+  close(reason: MeshError): void {
+    this.#closedFor = reason
+    this.#timer.stop()
+    for (const id of [...this.#waiters.keys()]) {
+      this.#settle(id)?.refuse(reason)
+      this.#gate.cancel(this.#clock.nowMs(), id)
+    }
+  }
+
+  #perform(effects: readonly GateEffect[]): void {
+    for (const effect of effects) {
+      const waiter = this.#settle(effect.id)
+      switch (effect.kind) {
+        case 'start':
+          waiter?.admit(new Ticket(effect.id, this.#finished))
+          break
+        case 'shed':
+          waiter?.refuse(this.#overloaded(effect.reason, waiter.priority))
+          break
+        case 'expired':
+          waiter?.refuse(
+            new MeshError(
+              'ERR_QUERY_TIMEOUT',
+              `the query timed out after ${Math.round(this.#clock.nowMs() - waiter.enteredMs)} ms in the queue`,
+              {
+                details: { started: 'no' },
+                nextStep:
+                  'Allow more time with --timeout, or try again later; the query was not started.',
+              },
+            ),
+          )
+          break
+      }
+    }
+    this.#timer.rearm()
+  }
+
+  #settle(id: string): WaitingQuery | null {
+    const waiter = this.#waiters.get(id)
+    if (waiter === undefined) return null
+    this.#waiters.delete(id)
+    const { query } = waiter
+    waiter.query = null
+    return query
+  }
+
+  #overloaded(reason: ShedReason, priority: Priority): MeshError {
+    const { running, waitingTotal, waiting } = this.#gate
+    const why = {
+      'class-full': `${waiting[priority]} of priority ${priority} are waiting`,
+      'queue-full': `${waitingTotal} are waiting, none with a lower priority`,
+      displaced: 'one with a higher priority took its place in the queue',
+    }[reason]
+    return new MeshError('ERR_OVERLOADED', `${running} queries run here and ${why}`, {
+      details: { started: 'no', retryable: true, reason, priority },
+    })
+  }
+}
+
+/** Counters for the status of the node. */
+export function gateCounters(gate: QueryGateDriver): Readonly<Record<string, number>> {
+  const { started, shed, aged, expired } = gate.counters
+  const { running, admitted, waitingTotal: waiting, limit } = gate
+  return {
+    started,
+    shedCritical: shed.critical,
+    shedHigh: shed.high,
+    shedNormal: shed.normal,
+    shedLow: shed.low,
+    aged,
+    expired,
+    running,
+    admitted,
+    waiting,
+    limit: Math.floor(limit),
+  }
+}

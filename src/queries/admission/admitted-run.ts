@@ -1,0 +1,185 @@
+/**
+ * Runs one query on an engine. The query holds a place at the gate from the start of the engine to
+ * the end of its batches, and gives it back however it ends.
+ */
+import { queryKind } from './core/query-kind.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { EngineResult, QueryEngine } from '../../engines/engine.ts'
+import type { TraceSpan } from '../../base/tracing.ts'
+import { type BatchObserver, PassedBatches } from '../../query-protocol/passed-batches.ts'
+import type { QueryRequest, QueryWatch } from '../../query-protocol/types.ts'
+import type { QueryGateDriver, Ticket } from './admission-driver.ts'
+import type { ServiceRun } from '../routing/service-times.ts'
+import type { EngineUses } from '../../databases/local/uses.ts'
+
+export interface GatedEngineParts {
+  readonly gate: Pick<QueryGateDriver, 'tryEnter' | 'enter' | 'admit' | 'services'>
+  readonly clock: Clock
+  readonly uses?: EngineUses
+}
+
+export interface GatedRequest extends Pick<
+  QueryRequest,
+  | 'sql'
+  | 'parameters'
+  | 'priority'
+  | 'access'
+  | 'transaction'
+  | 'after'
+  | 'formats'
+  | 'timeZone'
+  | 'dividesIntegers'
+> {
+  readonly deadlineMs: number
+  readonly signal: AbortSignal
+  readonly watch?: QueryWatch | undefined
+}
+
+/** An engine, or one of its transactions. */
+type GatedEngine = Pick<QueryEngine, 'database' | 'execute'> &
+  Partial<Pick<QueryEngine, 'kind' | 'isPrivate'>>
+
+/** OpenTelemetry's names for systems, where they differ from the engine's kind. */
+const systemNames: Readonly<Record<string, string>> = { postgres: 'postgresql' }
+
+/**
+ * @throws MeshError ERR_OVERLOADED, ERR_QUERY_TIMEOUT before it starts, and what the engine throws
+ */
+export async function executeGated(
+  parts: GatedEngineParts,
+  engine: GatedEngine,
+  request: GatedRequest,
+): Promise<EngineResult> {
+  const { sql, parameters, deadlineMs, signal, formats, after, transaction, timeZone } = request
+  const { dividesIntegers } = request
+  const run = new EngineRun(parts, engine, request)
+  try {
+    if (!run.tryEnter()) await run.enter()
+    const result = await engine.execute({
+      sql,
+      parameters,
+      signal,
+      formats,
+      timeZone,
+      dividesIntegers,
+      wantsPosition: after !== undefined && transaction === undefined,
+      timeoutMs: Math.max(1, deadlineMs - parts.clock.nowMs()),
+    })
+    run.handleAnswer()
+    return { ...result, batches: new PassedBatches(result.batches, run) }
+  } catch (error) {
+    const explained = run.explain(error)
+    run.handleEnded()
+    throw explained
+  }
+}
+
+class EngineRun implements BatchObserver {
+  readonly #parts: GatedEngineParts
+  readonly #engine: GatedEngine
+  readonly #request: GatedRequest
+  readonly #span: TraceSpan | null
+  #ticket: Ticket | null = null
+  #service: ServiceRun | null = null
+  #isEnded = false
+  /** Since when the engine works; null while it waits for the reader. */
+  #sinceMs: number | null = null
+  #serviceMs = 0
+  readonly #onAbort = (): void => {
+    this.#end('cancelled')
+  }
+
+  constructor(parts: GatedEngineParts, engine: GatedEngine, request: GatedRequest) {
+    this.#parts = parts
+    this.#engine = engine
+    this.#request = request
+    const { database, kind = '' } = engine
+    this.#span =
+      request.watch?.startSpan('engine', 'client', {
+        'db.system.name': systemNames[kind] ?? kind,
+        'db.namespace': database,
+      }) ?? null
+    // A queued query counts too, so that the engine stays open for it.
+    parts.uses?.handleStart(database, 'queries')
+  }
+
+  /** False when the query has to wait at the gate. The hot path needs no promise. */
+  tryEnter(): boolean {
+    const { gate } = this.#parts
+    const { transaction, priority } = this.#request
+    // A private engine has the tables that explain an overload: they must not queue behind it. A
+    // transaction may hold the locks that all the running queries wait for.
+    if (this.#engine.isPrivate === true) return true
+    return this.#start(transaction === undefined ? gate.tryEnter(priority) : gate.admit())
+  }
+
+  async enter(): Promise<void> {
+    this.#start(await this.#parts.gate.enter(this.#request.priority, this.#request))
+  }
+
+  #start(ticket: Ticket | null): boolean {
+    this.#ticket = ticket
+    if (ticket === null) return false
+    const { access, transaction } = this.#request
+    // Writes and transactions may wait for locks, which would happen on every node.
+    if (access === 'read' && transaction === undefined)
+      this.#service = this.#parts.gate.services.start(this.#engine.database)
+    this.#sinceMs = this.#parts.clock.nowMs()
+    return true
+  }
+
+  /** From now on an abort frees the place, even if the reader keeps the batches. */
+  handleAnswer(): void {
+    this.#rest()
+    this.#service?.answered()
+    const { signal } = this.#request
+    if (signal.aborted) this.#end('cancelled')
+    else signal.addEventListener('abort', this.#onAbort, { once: true })
+  }
+
+  handleAsked(): void {
+    this.#service?.asked()
+    this.#sinceMs ??= this.#parts.clock.nowMs()
+  }
+
+  handleBatch(): void {
+    this.#rest()
+    this.#service?.end('completed', this.#serviceMs)
+  }
+
+  handleCompleted(): void {
+    this.#end('completed')
+  }
+
+  /** Names the reason when the engine was closed under the query. */
+  explain(error: unknown): unknown {
+    const explained = this.#request.signal.aborted
+      ? error
+      : (this.#parts.uses?.explain(this.#engine.database, error) ?? error)
+    this.#span?.end(explained)
+    return explained
+  }
+
+  handleEnded(): void {
+    this.#end('failed')
+    this.#span?.end()
+  }
+
+  #rest(): void {
+    if (this.#sinceMs !== null) this.#serviceMs += this.#parts.clock.nowMs() - this.#sinceMs
+    this.#sinceMs = null
+  }
+
+  #end(outcome: 'completed' | 'failed' | 'cancelled'): void {
+    if (this.#isEnded) return
+    this.#isEnded = true
+    const { signal, sql } = this.#request
+    const { database } = this.#engine
+    signal.removeEventListener('abort', this.#onAbort)
+    this.#rest()
+    const ended = signal.aborted ? 'cancelled' : outcome
+    this.#service?.end(ended, this.#serviceMs)
+    this.#ticket?.finish(ended, this.#serviceMs, queryKind(database, sql))
+    this.#parts.uses?.handleEnd(database, 'queries')
+  }
+}

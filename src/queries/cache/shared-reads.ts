@@ -1,0 +1,225 @@
+/**
+ * Answers reads without running them: from the result cache, or from the execution of an identical
+ * read (coalescing). Both are off by default, and exclude statements that may answer differently
+ * each time.
+ *
+ * All callers outside of transactions see the same data, so they may share results. Writes through
+ * this node invalidate the results. So do changes by others, if the engine reports versions of its
+ * data.
+ */
+import type { CachedResult, ResultCache } from './core/result-cache.ts'
+import { resultKey } from './core/result-key.ts'
+import { mayBeVolatile } from '../../sql/volatile-sql.ts'
+import type { Priority } from '../routing/core/types.ts'
+import type { Clock } from '../../base/clock.ts'
+import {
+  ALL_FORMATS,
+  type EngineBatch,
+  type EngineResult,
+  type QueryValue,
+  type ResultFormat,
+  takesServerRows,
+} from '../../engines/engine.ts'
+import type { QueryCoalescer } from './coalescing.ts'
+import { PassedBatches } from '../../query-protocol/passed-batches.ts'
+import { DataVersions, type DataVersionsParts } from './data-versions.ts'
+import { MachineTimer } from '../../base/machine-timer.ts'
+
+export interface SharedReadsParts {
+  readonly cache: ResultCache
+  /** Null if coalescing is off. */
+  readonly coalescer: QueryCoalescer | null
+  /** Asked for the versions of their data, if they report any. */
+  readonly engines?: DataVersionsParts['engines']
+  readonly clock: Clock
+}
+
+export interface SharedRead {
+  readonly database: string
+  readonly sql: string
+  readonly parameters: readonly QueryValue[]
+  readonly priority: Priority
+  readonly signal: AbortSignal
+  readonly formats?: number | undefined
+  readonly timeZone?: string | undefined
+  readonly dividesIntegers?: boolean | undefined
+  /** Runs the query under the given signal. */
+  readonly start: (signal: AbortSignal) => Promise<EngineResult>
+}
+
+export type AnsweredBy = 'engine' | 'another-run' | 'cache'
+
+export class SharedReads {
+  readonly #parts: SharedReadsParts
+  readonly #timer: MachineTimer
+  readonly #versions: DataVersions
+
+  constructor(parts: SharedReadsParts) {
+    this.#parts = parts
+    this.#versions = new DataVersions({
+      engines: parts.engines ?? new Map(),
+      clock: parts.clock,
+      onVersion: (database, version) => {
+        this.#handleVersion(database, version)
+      },
+    })
+    // Drop old results on time, not at the next lookup.
+    this.#timer = new MachineTimer(parts.clock, parts.cache, (nowMs) => {
+      parts.cache.handleTimeout(nowMs)
+    })
+  }
+
+  get counters(): Readonly<Record<string, number>> {
+    const { cache, coalescer } = this.#parts
+    return {
+      ...cache.counters,
+      cachedResults: cache.size,
+      cachedBytes: cache.bytes,
+      ...this.#versions.counters,
+      ...coalescer?.counters,
+    }
+  }
+
+  /**
+   * @throws MeshError what `start` throws; the reason of the signal; from the batches
+   * ERR_QUERY_BROKEN for a reader that fell too far behind those it shared with
+   */
+  async execute(read: SharedRead): Promise<EngineResult & { readonly answeredBy: AnsweredBy }> {
+    const { cache, coalescer, clock } = this.#parts
+    const { database, priority, signal, start } = read
+    const key = this.#keyOf(read)
+    if (key === null) return { ...(await start(signal)), answeredBy: 'engine' }
+    // Check the version first, so that a read after a commit never gets an older result. If the
+    // engine can't tell the version, it must answer itself.
+    if (
+      this.#versions.isNamed(database) &&
+      (await this.#versions.current(database, signal)) === null
+    )
+      return { ...(await start(signal)), answeredBy: 'engine' }
+    const held = cache.lookup(clock.nowMs(), key)
+    if (held !== null) return { ...replayed(held), answeredBy: 'cache' }
+    const run = async (runSignal: AbortSignal): Promise<EngineResult> => {
+      const generation = cache.generation(database)
+      const result = await start(runSignal)
+      const recording = cache.record({
+        key,
+        database,
+        generation,
+        format: result.format,
+        header: result.header,
+      })
+      return recording === null
+        ? result
+        : {
+            ...result,
+            batches: new PassedBatches(result.batches, {
+              handleBatch: (batch) => {
+                cache.add(recording, batch)
+              },
+              handleCompleted: () => {
+                cache.store(clock.nowMs(), recording)
+                this.#timer.rearm()
+              },
+              handleEnded: () => {
+                cache.abandon(recording)
+              },
+            }),
+          }
+    }
+    if (coalescer === null) return { ...(await run(signal)), answeredBy: 'engine' }
+    const { isShared, ...result } = await coalescer.run({
+      key,
+      database,
+      priority,
+      signal,
+      start: run,
+    })
+    return { ...result, answeredBy: isShared ? 'another-run' : 'engine' }
+  }
+
+  /**
+   * What such a read would share now. Changes nothing, and does not ask the engine for its version,
+   * so a held result may turn out to be outdated.
+   */
+  look(
+    read: Pick<SharedRead, 'database' | 'sql' | 'parameters' | 'priority'>,
+  ): 'held' | 'under-way' | null {
+    const { cache, coalescer, clock } = this.#parts
+    // Whatever formats the reader will take.
+    const keys = [undefined, ALL_FORMATS]
+      .map((formats) => this.#keyOf({ ...read, formats }))
+      .filter((key) => key !== null)
+    if (keys.some((key) => cache.isHeld(clock.nowMs(), key))) return 'held'
+    return keys.some((key) => coalescer?.isJoinable(key, read.priority) === true)
+      ? 'under-way'
+      : null
+  }
+
+  /** Null if the read must not be shared. */
+  #keyOf({
+    database,
+    sql,
+    parameters,
+    formats,
+    timeZone = '',
+    dividesIntegers = false,
+  }: Omit<SharedRead, 'priority' | 'signal' | 'start'>): string | null {
+    const { cache, coalescer } = this.#parts
+    return (cache.isOn || coalescer !== null) && !mayBeVolatile(sql)
+      ? resultKey({
+          database,
+          sql,
+          parameters,
+          scope: takesServerRows(formats)
+            ? 'server rows'
+            : `${timeZone}${dividesIntegers ? ' integers' : ''}`,
+        })
+      : null
+  }
+
+  /**
+   * Runs a write, and invalidates the results from before it. An aborted write may still take
+   * effect, so this happens both when the engine has answered and when the batches end.
+   */
+  async executeWrite(database: string, start: () => Promise<EngineResult>): Promise<EngineResult> {
+    try {
+      const result = await start()
+      return {
+        ...result,
+        batches: new PassedBatches(result.batches, {
+          handleEnded: () => {
+            this.handleWrite(database)
+          },
+        }),
+      }
+    } finally {
+      this.handleWrite(database)
+    }
+  }
+
+  /** The data changed in another way than by a write through this node. */
+  #handleVersion(database: string, version: string): void {
+    if (!this.#parts.cache.handleVersion(this.#parts.clock.nowMs(), database, version)) return
+    this.#parts.coalescer?.handleWrite(database)
+    this.#timer.rearm()
+  }
+
+  stop(): void {
+    this.#timer.stop()
+  }
+
+  /** Call it when a write has ended on any node, even if it failed. */
+  handleWrite(database: string): void {
+    this.#parts.cache.handleWrite(this.#parts.clock.nowMs(), database)
+    this.#parts.coalescer?.handleWrite(database)
+    this.#timer.rearm()
+  }
+}
+
+function replayed({ format, header, batches }: CachedResult): EngineResult {
+  return { format: format as ResultFormat, header, batches: each(batches) }
+}
+
+async function* each(batches: readonly EngineBatch[]): AsyncGenerator<EngineBatch, void, void> {
+  yield* batches
+}

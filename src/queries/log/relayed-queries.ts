@@ -1,0 +1,226 @@
+/**
+ * Statements that PostgreSQL clients send to a server through this node, as the query log has them.
+ * There may be tens of thousands a second: their records are made when somebody reads them.
+ */
+import { toRequest } from '../../client/request.ts'
+import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { QueryRequest, RouteReport } from '../../query-protocol/types.ts'
+import type { QueryRecord } from '../../monitoring/operations-views.ts'
+
+export const LOGGED_SQL_CHARS_MAX = 1_000
+/** Listeners get records of this many statements a second; of the others, their sums. */
+export const TOLD_PER_SECOND = 100
+/** Durations that are kept for the listeners at most. */
+const SUMMED_MAX = 1_000
+
+export interface StatementRun {
+  sql: string
+  readonly startedMs: number
+  durationMs: number
+  access: QueryRecord['access']
+  /** Rows that were returned. */
+  rows: number
+  outcome: QueryRecord['outcome']
+  /** SQLSTATE; null without an error. */
+  code: string | null
+}
+
+/** Facts that the statements of a session have in common. */
+export interface RelayedSession {
+  readonly database: string
+  readonly rights: ClientRights | null
+  /** Route of the session's current transaction. */
+  readonly route: RouteReport | null
+  /** Current `application_name` of the client. */
+  readonly application: string
+}
+
+/** Successful statements that have all but their times and rows in common. */
+export interface QuerySum extends Pick<
+  QueryRecord,
+  'database' | 'access' | 'decision' | 'executedBy' | 'sentBy' | 'outcome'
+> {
+  readonly durationsMs: readonly number[]
+  readonly rows: number
+}
+
+export interface RelayedQueriesParts {
+  readonly clock: Clock
+  readonly mode: 'full' | 'redacted' | 'off'
+  readonly self: { readonly peerId: string }
+  readonly isSlow: (
+    database: string,
+    facts: { readonly waitedMs: number; readonly rows: number },
+  ) => boolean
+  /** Keeps the query and returns its number. */
+  readonly keep: (query: RelayedQuery) => number
+  readonly onEnd: (record: QueryRecord, request: QueryRequest) => void
+  readonly onSum: (sum: QuerySum) => void
+  /** Statements under way on this node's own servers. */
+  readonly inFlightChanged: (inFlight: number) => void
+}
+
+interface OpenSum extends QuerySum {
+  readonly durationsMs: number[]
+  rows: number
+}
+
+export class RelayedQueries {
+  readonly #parts: RelayedQueriesParts
+  #told = 0
+  #sums: OpenSum[] = []
+  #inFlight = 0
+
+  constructor(parts: RelayedQueriesParts) {
+    this.#parts = parts
+  }
+
+  follow(session: RelayedSession): FollowedSession {
+    return new FollowedSession(session, {
+      countRunning: (change) => {
+        this.#inFlight += change
+        this.#parts.inFlightChanged(this.#inFlight)
+      },
+      isHere: ({ executedBy }) => executedBy.peerId === this.#parts.self.peerId,
+      handleEnd: (query) => this.#handleEnd(query),
+    })
+  }
+
+  /** Tells the listeners what they have not been told yet. Called once a second. */
+  flush(): void {
+    this.#told = 0
+    const sums = this.#sums
+    this.#sums = []
+    for (const sum of sums) this.#parts.onSum(sum)
+  }
+
+  #handleEnd(query: RelayedQuery): void {
+    const { mode, isSlow, keep, clock, onEnd } = this.#parts
+    const { run } = query
+    const { sql } = run
+    if (mode !== 'full') run.sql = ''
+    else if (sql.length > LOGGED_SQL_CHARS_MAX) run.sql = copied(sql.slice(0, LOGGED_SQL_CHARS_MAX))
+    query.id = keep(query)
+    query.isSlow = isSlow(query.database, { waitedMs: run.durationMs, rows: run.rows })
+    if (run.outcome === 'ok' && !query.isSlow && this.#told >= TOLD_PER_SECOND) {
+      this.#add(query)
+      return
+    }
+    this.#told++
+    onEnd(query.toRecord(clock), toRequest(sql, { database: query.database }))
+  }
+
+  #add({ database, route, run }: RelayedQuery): void {
+    const { access, rows, durationMs } = run
+    let sum = this.#sums.find(
+      (one) =>
+        one.access === access &&
+        one.database === database &&
+        one.executedBy?.peerId === route?.executedBy.peerId,
+    )
+    if (sum === undefined) {
+      const { decision = 'local', executedBy = null } = route ?? {}
+      const { outcome } = run
+      const common = { database, access, decision, executedBy, outcome, sentBy: null }
+      this.#sums.push((sum = { ...common, durationsMs: [], rows: 0 }))
+    }
+    sum.rows += rows
+    sum.durationsMs.push(durationMs)
+    if (sum.durationsMs.length < SUMMED_MAX) return
+    this.#parts.onSum(sum)
+    this.#sums.splice(this.#sums.indexOf(sum), 1)
+  }
+}
+
+interface FollowedParts {
+  readonly countRunning: (change: 1 | -1) => void
+  readonly isHere: (route: RouteReport) => boolean
+  readonly handleEnd: (query: RelayedQuery) => void
+}
+
+/** Gets the statements of one session. */
+export class FollowedSession {
+  readonly #session: RelayedSession
+  readonly #parts: FollowedParts
+  #isCounted = false
+
+  constructor(session: RelayedSession, parts: FollowedParts) {
+    this.#session = session
+    this.#parts = parts
+  }
+
+  /** The session has something to do. */
+  handleBusy(): void {
+    const { route } = this.#session
+    if (this.#isCounted || route === null || !this.#parts.isHere(route)) return
+    this.#isCounted = true
+    this.#parts.countRunning(1)
+  }
+
+  handleQuiet(): void {
+    if (!this.#isCounted) return
+    this.#isCounted = false
+    this.#parts.countRunning(-1)
+  }
+
+  handleEnd(run: StatementRun): void {
+    this.#parts.handleEnd(new RelayedQuery(this.#session, run))
+  }
+}
+
+/** Has what a record needs, by reference. */
+export class RelayedQuery {
+  readonly run: StatementRun
+  readonly database: string
+  readonly route: RouteReport | null
+  readonly #client: string | undefined
+  readonly #application: string
+  id = 0
+  isSlow = false
+
+  constructor({ database, rights, route, application }: RelayedSession, run: StatementRun) {
+    this.run = run
+    this.database = database
+    this.route = route
+    this.#client = rights?.client
+    this.#application = application
+  }
+
+  toRecord(clock: Pick<Clock, 'nowMs' | 'wallMs'>): QueryRecord {
+    const { run, route } = this
+    const { startedMs, durationMs, sql, access, rows, outcome, code } = run
+    return {
+      id: this.id,
+      startedWallMs: clock.wallMs() - (clock.nowMs() - startedMs),
+      durationMs,
+      firstAnswerMs: null,
+      database: this.database,
+      sql,
+      access,
+      priority: 'normal',
+      sentBy: null,
+      decision: route?.decision ?? 'failed',
+      executedBy: route?.executedBy ?? null,
+      latencyMs: route?.latencyMs ?? null,
+      reason: route?.reason ?? '',
+      strategy: route?.strategy ?? '',
+      failedAttempts: route?.failedAttempts ?? [],
+      // The decision was made for the session, not for the statement.
+      decisionUs: null,
+      rows,
+      engineMs: null,
+      outcome,
+      code,
+      traceId: null,
+      ...(this.#client === undefined ? {} : { client: this.#client }),
+      ...(this.#application === '' ? {} : { application: this.#application }),
+      isSlow: this.isSlow,
+    }
+  }
+}
+
+/** A slice would keep the whole text in memory. */
+function copied(text: string): string {
+  return Buffer.from(text).toString()
+}

@@ -1,0 +1,133 @@
+/** Keeps the slow queries that ended on this node lately, and logs them. */
+import { Ring } from '../../base/core/ring.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { QueryRequest } from '../../query-protocol/types.ts'
+import {
+  MESH_DATABASE,
+  type QueryRecord,
+  type SlowQueryView,
+} from '../../monitoring/operations-views.ts'
+import { formatDuration } from '../../base/duration-text.ts'
+
+/** Number of slow queries kept in memory. */
+export const SLOW_QUERIES_MAX = 1_000
+/**
+ * Bounds the slow queries that are kept: a burst, then some each minute. When every query is slow,
+ * a sample shows why, and the others still count as slow in the query log.
+ */
+const BURST_MAX = 100
+const KEPT_EACH_MS = 10_000
+const LINES_PER_MINUTE = 10
+const MINUTE_MS = 60_000
+const LOGGED_SQL_CHARS_MAX = 200
+
+export interface SlowLimits {
+  /** Time that the client waited, from which a query is slow. */
+  readonly afterMs: number
+  /** Returned rows from which a query is slow. */
+  readonly rows: number
+}
+
+/** Answer of `EXPLAIN` for a statement, or the reason why there is none. */
+export type Plan = Pick<SlowQueryView, 'plan' | 'planProblem'>
+
+export interface SlowQueriesParts {
+  readonly clock: Clock
+  readonly log: Log
+  readonly mode: 'full' | 'redacted' | 'off'
+  readonly limits: SlowLimits
+  /** Never rejects. */
+  readonly planOf: (record: QueryRecord, request: QueryRequest) => Promise<Plan>
+  /** Called when the plan of a kept query is known. */
+  readonly onKept: (query: SlowQueryView) => void
+}
+
+export class SlowQueries {
+  readonly #parts: SlowQueriesParts
+  readonly #ofDatabase = new Map<string, Readonly<Partial<SlowLimits>>>()
+  #kept = new Ring<SlowQueryView>(SLOW_QUERIES_MAX)
+  #places = BURST_MAX
+  #placesAtMs: number
+  #minuteAtMs = -Infinity
+  #lines = 0
+  #unlogged = 0
+
+  constructor(parts: SlowQueriesParts) {
+    this.#parts = parts
+    this.#placesAtMs = parts.clock.nowMs()
+  }
+
+  /** Limits that a database has for itself. */
+  setLimits(database: string, limits: Readonly<Partial<SlowLimits>>): void {
+    this.#ofDatabase.set(database, limits)
+  }
+
+  /** Oldest first. Empty with the mode `off`. */
+  recent(): SlowQueryView[] {
+    return this.#kept.list()
+  }
+
+  /** Queries about the mesh itself are never slow: they would hide those of its databases. */
+  isSlow(database: string, { waitedMs, rows }: { waitedMs: number; rows: number }): boolean {
+    if (database === MESH_DATABASE) return false
+    const { limits } = this.#parts
+    const own = this.#ofDatabase.get(database)
+    return waitedMs >= (own?.afterMs ?? limits.afterMs) || rows >= (own?.rows ?? limits.rows)
+  }
+
+  handleSlow(record: QueryRecord, request: QueryRequest): void {
+    if (this.#parts.mode === 'off') return
+    this.#log(record)
+    if (!this.#takePlace()) return
+    void this.#parts.planOf(record, request).then((plan) => {
+      const query = { ...record, ...plan }
+      this.#kept.push(query)
+      this.#parts.onKept(query)
+    })
+  }
+
+  /** Adds slow queries of earlier runs, the oldest first, before those of this one. */
+  restore(earlier: readonly SlowQueryView[]): void {
+    const isRedacted = this.#parts.mode === 'redacted'
+    const all = [
+      // Texts may have been kept before they were redacted.
+      ...earlier.map((query) => (isRedacted ? { ...query, sql: '', plan: null } : query)),
+      ...this.#kept.list(),
+    ]
+    this.#kept = new Ring(SLOW_QUERIES_MAX)
+    for (const query of all) this.#kept.push(query)
+  }
+
+  #takePlace(): boolean {
+    const nowMs = this.#parts.clock.nowMs()
+    this.#places = Math.min(BURST_MAX, this.#places + (nowMs - this.#placesAtMs) / KEPT_EACH_MS)
+    this.#placesAtMs = nowMs
+    if (this.#places < 1) return false
+    this.#places--
+    return true
+  }
+
+  #log({ sql, ...record }: QueryRecord): void {
+    const { clock, log } = this.#parts
+    if (clock.nowMs() - this.#minuteAtMs >= MINUTE_MS) {
+      if (this.#unlogged > 0)
+        log.warn({ queries: this.#unlogged }, `${this.#unlogged} more slow queries were not logged`)
+      this.#minuteAtMs = clock.nowMs()
+      this.#lines = 0
+      this.#unlogged = 0
+    }
+    if (this.#lines >= LINES_PER_MINUTE) {
+      this.#unlogged++
+      return
+    }
+    this.#lines++
+    const { database, durationMs, rows, executedBy, outcome, traceId } = record
+    const place = executedBy === null ? 'no node' : executedBy.name
+    const text = sql.replaceAll(/\s+/g, ' ').slice(0, LOGGED_SQL_CHARS_MAX)
+    log.warn(
+      { database, durationMs, rows, outcome, traceId },
+      `slow query on ${database}: ${formatDuration(durationMs)}, ${rows} ${rows === 1 ? 'row' : 'rows'}, ran on ${place}${text === '' ? '' : `: ${text}`}`,
+    )
+  }
+}

@@ -1,0 +1,109 @@
+/**
+ * Takes the plans of slow queries by `EXPLAIN`, which runs nothing. One at a time and with the
+ * lowest priority, so that plans never slow queries down, and once in ten minutes for a statement.
+ */
+import { ClientQueryResult } from '../../client/query-result.ts'
+import { RecentMap } from '../../base/core/recent-map.ts'
+import { SerialQueue } from '../../engines/duckdb/statements/serial-queue.ts'
+import type { QueryEngine } from '../../engines/engine.ts'
+import type { QueryRequest } from '../../query-protocol/types.ts'
+import type { QueryRecord } from '../../monitoring/operations-views.ts'
+import { executeGated, type GatedEngineParts } from '../admission/admitted-run.ts'
+import type { Plan } from './slow-queries.ts'
+
+export const PLAN_CHARS_MAX = 10_000
+const PLAN_TIMEOUT_MS = 10_000
+const WAITING_MAX = 16
+const PLANS_MAX = 64
+const PLAN_KEPT_MS = 600_000
+const ENGINES = ['duckdb', 'postgres']
+/**
+ * The first word of a statement that has a plan, after comments and parentheses. After others, such
+ * as ANALYZE, `EXPLAIN` could mean something else and run the statement.
+ */
+const explainable =
+  /^(?:\s|\(|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*(?:select|with|from|values|table|insert|update|delete|merge)\b/i
+
+export interface StatementPlansParts extends GatedEngineParts {
+  readonly self: { readonly peerId: string }
+  readonly engines: ReadonlyMap<string, QueryEngine>
+  readonly mode: 'full' | 'redacted' | 'off'
+}
+
+interface KeptPlan {
+  readonly plan: Promise<Plan>
+  readonly untilMs: number
+}
+
+export class StatementPlans {
+  readonly #parts: StatementPlansParts
+  readonly #queue = new SerialQueue(WAITING_MAX)
+  readonly #kept = new RecentMap<string, KeptPlan>(PLANS_MAX)
+
+  constructor(parts: StatementPlansParts) {
+    this.#parts = parts
+  }
+
+  /** Never rejects. */
+  async planOf({ executedBy, decision }: QueryRecord, request: QueryRequest): Promise<Plan> {
+    const { self, engines, mode, clock } = this.#parts
+    const { database, sql } = request
+    const engine = engines.get(database)
+    if (mode !== 'full') return noPlan('A plan shows values, and queryLog is redacted.')
+    if (executedBy !== null && executedBy.peerId !== self.peerId)
+      return noPlan(`${executedBy.name} ran the query: look into its own slow_queries.`)
+    // A query that failed before its first answer names no node, but was running here.
+    const isHere = executedBy !== null || decision === 'local' || decision === 'local-overloaded'
+    if (!isHere || engine === undefined) return noPlan('No node ran the query.')
+    if (!ENGINES.includes(engine.kind))
+      return noPlan(`The engine ${engine.kind} has no EXPLAIN known to this node.`)
+    if (!explainable.test(sql)) return noPlan('EXPLAIN takes only queries and changes of rows.')
+    const key = `${database}\n${sql}`
+    const kept = this.#kept.get(key)
+    if (kept !== undefined && clock.nowMs() < kept.untilMs) return await kept.plan
+    const plan = this.#explain(engine, request).catch((error: unknown) =>
+      noPlan(`EXPLAIN failed: ${error instanceof Error ? error.message : String(error)}`),
+    )
+    this.#kept.set(key, { plan, untilMs: clock.nowMs() + PLAN_KEPT_MS })
+    return await plan
+  }
+
+  async #explain(engine: QueryEngine, { sql, parameters }: QueryRequest): Promise<Plan> {
+    const { clock } = this.#parts
+    const timeout = new AbortController()
+    const timer = clock.setTimer(PLAN_TIMEOUT_MS, () => timeout.abort())
+    const { signal } = timeout
+    try {
+      return await this.#queue.run(async () => {
+        // Refuses whatever is not one whole statement.
+        await engine.classify(sql, signal)
+        const result = await executeGated(this.#parts, engine, {
+          sql: `EXPLAIN ${sql}`,
+          parameters,
+          access: 'unknown',
+          priority: 'low',
+          deadlineMs: clock.nowMs() + PLAN_TIMEOUT_MS,
+          signal,
+        })
+        return { plan: await textOf(result), planProblem: null }
+      }, signal)
+    } finally {
+      timer.cancel()
+    }
+  }
+}
+
+function noPlan(planProblem: string): Plan {
+  return { plan: null, planProblem }
+}
+
+/** The last column has the plan: in one row from DuckDB, line by line from PostgreSQL. */
+async function textOf(result: Awaited<ReturnType<QueryEngine['execute']>>): Promise<string> {
+  const read = new ClientQueryResult({ ...result, route: null, trailer: () => null })
+  const lines: string[] = []
+  for await (const batch of read)
+    for (let row = 0; row < batch.rowCount; row++)
+      lines.push(String(batch.value(row, read.columns.length - 1)))
+  const text = lines.join('\n').trimEnd()
+  return text.length <= PLAN_CHARS_MAX ? text : `${text.slice(0, PLAN_CHARS_MAX)}…`
+}

@@ -1,0 +1,244 @@
+/**
+ * Queries of the program that runs the node. They reach the router without a socket, under the same
+ * deadlines as those of clients, and count when the node drains.
+ */
+import { withClientSpan } from '../client/client-span.ts'
+import { openResult } from '../client/open-result.ts'
+import { toRequest } from '../client/request.ts'
+import { runTransaction } from '../client/transaction.ts'
+import type { QueryOptions, QueryResult, Transaction, TransactionOptions } from '../client/types.ts'
+import type { ClientRights } from '../query-protocol/core/client-rights.ts'
+import { MeshError, notStarted } from '../base/errors.ts'
+import type { Clock, Timer } from '../base/clock.ts'
+import type { Log } from '../base/log.ts'
+import type { StreamRemote } from '../base/streams/streams.ts'
+import type { EngineBatch } from '../engines/engine.ts'
+import type { QueryHandler, QueryRequest, QueryResponse } from '../query-protocol/types.ts'
+import { toMeshError } from '../query-protocol/wire/failures.ts'
+import { encodeValue } from '../query-protocol/wire/values.ts'
+
+export interface OwnQueriesParts {
+  readonly handler: QueryHandler
+  readonly clock: Clock
+  readonly log: Log
+}
+
+/** Queries of the program at a time. */
+export const OWN_QUERIES_MAX = 10_000
+
+/** One object for all queries, so that each can continue the program's transactions. */
+const self: StreamRemote = { kind: 'local-client' }
+
+export class OwnQueries {
+  readonly #parts: OwnQueriesParts
+  readonly #running = new Set<OwnQuery>()
+  #isDraining = false
+  #onIdle: (() => void) | null = null
+
+  constructor(parts: OwnQueriesParts) {
+    this.#parts = parts
+  }
+
+  /** Queries whose result has not ended. */
+  get inFlight(): number {
+    return this.#running.size
+  }
+
+  /** @throws MeshError */
+  async query(sql: string, options: QueryOptions = {}): Promise<QueryResult> {
+    return await openResult(this.#send(toRequest(sql, options), options.signal))
+  }
+
+  /** Answers a prepared request, with its batches undecoded. @throws MeshError */
+  async stream(
+    request: QueryRequest,
+    signal: AbortSignal,
+    rights: ClientRights | null = null,
+  ): Promise<QueryResponse> {
+    return await this.#admit(request, signal).start(rights)
+  }
+
+  /** @throws MeshError; what `work` throws */
+  async transaction<T>(
+    database: string,
+    work: (transaction: Transaction) => Promise<T>,
+    options: TransactionOptions = {},
+  ): Promise<T> {
+    const send = this.#send.bind(this)
+    return await runTransaction(send, database, work, options)
+  }
+
+  async #send(request: QueryRequest, signal: AbortSignal | undefined): Promise<QueryResponse> {
+    return await withClientSpan(request, async (spanned) => this.#admit(spanned, signal).start())
+  }
+
+  #admit(request: QueryRequest, signal: AbortSignal | undefined): OwnQuery {
+    const { parameters, transaction } = request
+    const isInside = transaction !== undefined && transaction.step !== 'begin'
+    if (this.#isDraining && !isInside)
+      throw notStarted('ERR_NODE_STOPPED', 'the node is stopping, or has stopped')
+    // A local engine gets the parameters without encoding. Refuse what a peer could not get.
+    parameters.forEach(encodeValue)
+    signal?.throwIfAborted()
+    if (this.#running.size >= OWN_QUERIES_MAX)
+      throw notStarted(
+        'ERR_OVERLOADED',
+        `${OWN_QUERIES_MAX} queries of this program are running, which is the limit`,
+      )
+    const query = new OwnQuery(this.#parts, request, signal, () => {
+      this.#running.delete(query)
+      if (this.#running.size === 0) this.#onIdle?.()
+    })
+    this.#running.add(query)
+    return query
+  }
+
+  /** Refuses new queries, gives the running ones up to `boundMs`, and ends the rest. */
+  async drain(boundMs: number): Promise<void> {
+    this.#isDraining = true
+    if (this.#running.size > 0) {
+      await new Promise<void>((resolve) => {
+        const timer = this.#parts.clock.setTimer(boundMs, resolve)
+        this.#onIdle = () => {
+          timer.cancel()
+          resolve()
+        }
+      })
+    }
+    for (const query of [...this.#running])
+      query.stop(
+        new MeshError('ERR_DRAINING', 'the node is shutting down and gave the query no more time'),
+      )
+  }
+}
+
+/** Ends for its reader as soon as it is stopped, without waiting for the engine. */
+class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
+  readonly #parts: OwnQueriesParts
+  readonly #request: QueryRequest
+  readonly #controller = new AbortController()
+  readonly #timer: Timer
+  readonly #signal: AbortSignal | undefined
+  readonly #onEnded: () => void
+  /** Rejects the pending step. One promise for all steps would keep each of them in memory. */
+  #reject: ((error: MeshError) => void) | null = null
+  #batches: AsyncIterator<EngineBatch> | null = null
+  #isEnded = false
+  #stopped: MeshError | null = null
+  readonly #onAbort = (): void => {
+    const cause: unknown = this.#signal?.reason
+    this.stop(new MeshError('ERR_QUERY_CANCELLED', 'the caller cancelled the query', { cause }))
+  }
+
+  constructor(
+    parts: OwnQueriesParts,
+    request: QueryRequest,
+    signal: AbortSignal | undefined,
+    onEnded: () => void,
+  ) {
+    this.#parts = parts
+    this.#request = request
+    this.#signal = signal
+    this.#onEnded = onEnded
+    const { timeoutMs } = request
+    this.#timer = parts.clock.setTimer(timeoutMs, () => {
+      const message = `the deadline passed after ${Math.round(timeoutMs)} ms`
+      this.stop(new MeshError('ERR_QUERY_TIMEOUT', message))
+    })
+    signal?.addEventListener('abort', this.#onAbort, { once: true })
+  }
+
+  /** @throws MeshError */
+  async start(rights: ClientRights | null = null): Promise<QueryResponse> {
+    const { signal } = this.#controller
+    const answering = this.#parts.handler(this.#request, { remote: self, signal, rights })
+    try {
+      const response = await this.#unlessStopped(answering)
+      this.#batches = response.batches[Symbol.asyncIterator]()
+      return { ...response, batches: this }
+    } catch (error) {
+      // Release an answer that comes too late.
+      answering.then(
+        ({ batches }) => {
+          this.#release(batches[Symbol.asyncIterator]())
+        },
+        () => undefined,
+      )
+      throw this.#failed(error)
+    }
+  }
+
+  stop(error: MeshError): void {
+    if (this.#isEnded) return
+    this.#end()
+    this.#stopped = error
+    this.#reject?.(error)
+    this.#controller.abort(error)
+    if (this.#batches !== null) this.#release(this.#batches)
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this
+  }
+
+  async next(): Promise<IteratorResult<EngineBatch, undefined>> {
+    try {
+      if (this.#stopped !== null) throw this.#stopped
+      const batches = this.#batches as AsyncIterator<EngineBatch>
+      const { done, value } = await this.#unlessStopped(batches.next())
+      if (done !== true) return { done: false, value }
+      this.#end()
+      return { done: true, value: undefined }
+    } catch (error) {
+      throw this.#failed(error)
+    }
+  }
+
+  async return(): Promise<IteratorResult<EngineBatch, undefined>> {
+    if (!this.#isEnded) {
+      this.#end()
+      // The batches may be a generator, which ignores `return` until it has started.
+      this.#controller.abort(
+        new MeshError('ERR_QUERY_CANCELLED', 'the reader of the result stopped'),
+      )
+    }
+    await this.#batches?.return?.()
+    return { done: true, value: undefined }
+  }
+
+  async #unlessStopped<T>(step: Promise<T>): Promise<T> {
+    try {
+      return await new Promise<T>((resolve, reject) => {
+        this.#reject = reject
+        step.then(resolve, reject)
+      })
+    } finally {
+      this.#reject = null
+    }
+  }
+
+  #failed(error: unknown): MeshError {
+    this.#end()
+    const failure = toMeshError(error)
+    if (failure.code === 'ERR_INTERNAL')
+      this.#parts.log.error(
+        { err: failure.cause ?? failure },
+        'a query failed because of a bug in this program',
+      )
+    return failure
+  }
+
+  #release(batches: AsyncIterator<EngineBatch>): void {
+    batches.return?.().catch((error: unknown) => {
+      this.#parts.log.debug({ err: error }, 'releasing a result failed')
+    })
+  }
+
+  #end(): void {
+    if (this.#isEnded) return
+    this.#isEnded = true
+    this.#timer.cancel()
+    this.#signal?.removeEventListener('abort', this.#onAbort)
+    this.#onEnded()
+  }
+}

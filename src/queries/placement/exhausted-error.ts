@@ -1,0 +1,69 @@
+/** The error of a query that no node could answer: it names what each of them said. */
+import { MeshError, type MeshErrorInit } from '../../base/errors.ts'
+import type { FailedAttempt, QueryRequest } from '../../query-protocol/types.ts'
+
+export interface Exhausted {
+  readonly failed: readonly FailedAttempt[]
+  /**
+   * Connections that broke while they carried a read. Null if another try is of no use, because no
+   * connection failed, or not allowed.
+   */
+  readonly breaks: number | null
+}
+
+export class ExhaustedError extends MeshError {
+  readonly breaks: Exhausted['breaks']
+
+  constructor(
+    code: MeshError['code'],
+    message: string,
+    { breaks, ...init }: MeshErrorInit & Pick<Exhausted, 'breaks'>,
+  ) {
+    super(code, message, init)
+    this.breaks = breaks
+  }
+}
+
+export function exhaustedError(
+  { transaction }: QueryRequest,
+  { failed, breaks }: Exhausted,
+  hasTime: boolean,
+): MeshError {
+  // The refusal names the node and its rule already.
+  if (hasTime && failed.length > 0 && failed.every(({ code }) => code === 'ERR_FORBIDDEN'))
+    return new MeshError('ERR_FORBIDDEN', failed.map(({ message }) => message).join('. '), {
+      details: { attempts: failed.length, started: 'no' },
+    })
+  const what = transaction === undefined ? 'answer' : 'begin the transaction'
+  return new ExhaustedError(
+    hasTime ? combinedCode(failed) : 'ERR_QUERY_TIMEOUT',
+    `no node could ${what}${hasTime ? '' : ' in time'}. Tried ${describeFailed(failed)}`,
+    {
+      details: {
+        attempts: failed.length,
+        ...(transaction === undefined ? {} : { started: 'no' }),
+      },
+      breaks,
+    },
+  )
+}
+
+/** Whether a connection broke or could not be opened, so that another try may succeed. */
+export function isBreak({ code }: Pick<FailedAttempt, 'code'>): boolean {
+  return code === 'ERR_PEER_UNREACHABLE' || code === 'ERR_QUERY_BROKEN'
+}
+
+export function describeFailed(failed: readonly FailedAttempt[]): string {
+  return failed.map((attempt) => `${attempt.name}: ${attempt.message} (${attempt.code})`).join('; ')
+}
+
+/** The code that sums up the failures of all peers. */
+function combinedCode(failed: readonly FailedAttempt[]): MeshError['code'] {
+  // Engines without transactions say nothing about the state of the others.
+  const able = failed.filter(({ code }) => code !== 'ERR_TRANSACTION_UNSUPPORTED')
+  if (able.length === 0) return 'ERR_TRANSACTION_UNSUPPORTED'
+  const isEvery = (wanted: string): boolean => able.every(({ code }) => code === wanted)
+  if (isEvery('ERR_OVERLOADED')) return 'ERR_OVERLOADED'
+  if (isEvery('ERR_NOT_PRIMARY')) return 'ERR_NO_PRIMARY'
+  return isEvery('ERR_QUORUM_LOST') ? 'ERR_QUORUM_LOST' : 'ERR_NO_HEALTHY_PEER'
+}

@@ -1,0 +1,403 @@
+/**
+ * Forwards a query along a chain of peers. It fails over to the next peer under one deadline and
+ * one retry budget, and may hedge a slow read at a second peer. The first row decides: before it
+ * has gone to the client, another peer may take over; after it, none may.
+ *
+ * A read also leaves a peer that hangs, whose answer may still come first. A write moves on only
+ * when the peer promises that it did not start.
+ */
+import type { Hedging } from '../routing/core/hedging.ts'
+import { BREAKS_MAX } from '../routing/core/reconnect-tries.ts'
+import type { RetryBudget } from '../routing/core/retry-budget.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { Timer } from '../../base/clock.ts'
+import { SilentPeers, type SilentPeersParts } from '../../query-protocol/client/silent-peers.ts'
+import type {
+  FailedAttempt,
+  QueryRequest,
+  QueryResponse,
+  QueryWatch,
+} from '../../query-protocol/types.ts'
+import { copyBehind } from './own-writes.ts'
+import { describeFailed, type Exhausted, isBreak } from './exhausted-error.ts'
+import { askPeer, type PeerAttemptParts, type PeerPlace } from './peer-attempt.ts'
+
+export interface ForwardingParts extends PeerAttemptParts, SilentPeersParts {
+  readonly peerName: (peerId: string) => string
+  /** The relay of the two-hop route to a peer; null when the direct connection is better. */
+  readonly routeTo: (peerId: string) => { readonly via: string } | null
+  readonly retryBudget: RetryBudget
+  readonly hedging: Hedging
+}
+
+export interface ForwardInput {
+  /** PeerIds in failover order, at least one. */
+  readonly chain: readonly string[]
+  readonly request: QueryRequest
+  readonly signal: AbortSignal
+  readonly deadlineMs: number
+  /** Ask the peers that refused because of their load once more, after all others have failed. */
+  readonly asksAgain: boolean
+  /** No other place exists for the query: the first peer must take it, even if overloaded. */
+  readonly hasNoBetter: boolean
+  /** The query can run on the local node if no peer answers. */
+  readonly mayStay: boolean
+  readonly watch?: QueryWatch | undefined
+  /** Replaces the way a peer is asked, for the begin of a transaction. */
+  readonly ask?: (
+    place: PeerPlace,
+    request: QueryRequest,
+    signals: { readonly signal: AbortSignal; readonly controller: AbortController },
+  ) => Promise<QueryResponse>
+}
+
+export type Forwarded =
+  | (PeerPlace & {
+      readonly kind: 'answered'
+      readonly response: QueryResponse
+      readonly failed: readonly FailedAttempt[]
+      readonly isHedge: boolean
+    })
+  /** No peer answered, and the query may run again: it reads, or has not started. */
+  | ({ readonly kind: 'exhausted' } & Exhausted)
+
+/** Failures before the first row after which another peer may do better. */
+const movesOn: ReadonlySet<string> = new Set([
+  'ERR_PEER_UNREACHABLE',
+  'ERR_QUERY_BROKEN',
+  'ERR_OVERLOADED',
+  'ERR_NOT_SERVING',
+  'ERR_NOT_PRIMARY',
+  'ERR_DRAINING',
+  'ERR_QUORUM_LOST',
+  'ERR_HOP_LIMIT',
+  'ERR_TOO_STALE',
+  'ERR_FORBIDDEN',
+  'ERR_PROTOCOL',
+  'ERR_INTERNAL',
+  'ERR_TRANSACTION_UNSUPPORTED',
+])
+
+interface Step {
+  readonly peerId: string
+  readonly lastResort: boolean
+}
+
+interface Attempt extends Step, PeerPlace {
+  readonly isHedge: boolean
+  readonly controller: AbortController
+  readonly settled: Promise<Settled>
+  /** The peer hangs, and the next one was asked. */
+  isSilent: boolean
+}
+
+interface Settled {
+  readonly attempt: Attempt
+  readonly result: QueryResponse | Error
+}
+
+interface Walk {
+  readonly input: ForwardInput
+  readonly steps: Step[]
+  readonly running: Set<Attempt>
+  readonly failed: FailedAttempt[]
+  /** Attempts at peers that hang, and that the walk has yet to leave. */
+  readonly silenced: Attempt[]
+  /** Interrupts the wait for the next answer. */
+  wake: (() => void) | null
+  breaks: number
+  /** Null when no hedge is due any more. */
+  hedgeDelayMs: number | null
+}
+
+export class Forwarding {
+  readonly #parts: ForwardingParts
+  /** Attempts that wait for a first row, by peer: if the peer fails, they end at once. */
+  readonly #waiting = new Map<string, Set<AbortController>>()
+  readonly #silent: SilentPeers
+  readonly counters = {
+    failovers: 0,
+    /** Reads that went on to another node because their peer hung. */
+    silences: 0,
+    retryBudgetExhausted: 0,
+    hedges: 0,
+    /** Hedges that answered first. */
+    hedgesWon: 0,
+    hedgesThrottled: 0,
+    /** Attempts that went through a relay. */
+    twoHop: 0,
+  }
+
+  constructor(parts: ForwardingParts) {
+    this.#parts = parts
+    this.#silent = new SilentPeers(parts)
+  }
+
+  /** Moves the queries that wait for this peer's first row on to the next peer. */
+  handlePeerDown(peerId: string): void {
+    for (const attempt of this.#waiting.get(peerId) ?? []) {
+      attempt.abort(
+        new MeshError(
+          'ERR_PEER_UNREACHABLE',
+          `${this.#parts.peerName(peerId)} failed while the query waited for its first row`,
+          { details: { started: 'unknown' } },
+        ),
+      )
+    }
+  }
+
+  /**
+   * @throws MeshError ERR_QUERY_TIMEOUT, ERR_QUERY_AMBIGUOUS, ERR_NO_HEALTHY_PEER, and whatever an
+   * engine answers
+   */
+  async along(input: ForwardInput): Promise<Forwarded> {
+    const { clock, retryBudget, hedging } = this.#parts
+    const { request, hasNoBetter: lastResort } = input
+    const chain = request.access === 'read' ? this.#silentLast(input.chain) : input.chain
+    const isHedged = request.access === 'read' && request.transaction === undefined
+    const walk: Walk = {
+      input,
+      steps: chain.map((peerId) => ({ peerId, lastResort })),
+      running: new Set(),
+      failed: [],
+      silenced: [],
+      wake: null,
+      breaks: 0,
+      hedgeDelayMs: isHedged ? hedging.delayMs : null,
+    }
+    const { running, failed } = walk
+    const startedMs = clock.nowMs()
+    retryBudget.recordRequest(startedMs)
+    if (walk.hedgeDelayMs !== null) hedging.handleRequest()
+    try {
+      for (;;) {
+        if (running.size === 0) {
+          const step = this.#nextStep(walk)
+          if (step === undefined) return { kind: 'exhausted', failed, breaks: breaksOf(walk) }
+          this.#start(walk, step, false)
+        }
+        const settled = await this.#nextSettled(walk)
+        if (settled === null) {
+          if (walk.silenced.length === 0) this.#hedge(walk)
+          else if (!this.#leaveSilent(walk)) return { kind: 'exhausted', failed, breaks: null }
+          continue
+        }
+        const { attempt, result: response } = settled
+        running.delete(attempt)
+        if (response instanceof Error) {
+          this.#handleFailure(walk, attempt, response)
+          continue
+        }
+        if (isHedged) hedging.handleAnswer(clock.nowMs() - startedMs)
+        const { peerId, via, isHedge } = attempt
+        if (isHedge) this.counters.hedgesWon++
+        const others = failed.filter((attempted) => attempted.peerId !== peerId)
+        return { kind: 'answered', peerId, via, response, failed: others, isHedge }
+      }
+    } finally {
+      for (const { controller } of running)
+        controller.abort(new MeshError('ERR_QUERY_CANCELLED', 'another node answered first'))
+    }
+  }
+
+  #nextStep({ steps, failed }: Walk): Step | undefined {
+    let step = steps.shift()
+    // When the retry budget is spent, return to a peer that refused only because of its load:
+    // waiting there costs the mesh no more than giving up.
+    if (step !== undefined && failed.length > 0 && !step.lastResort && !this.#mayRetry())
+      step = steps.find(({ lastResort }) => lastResort)
+    if (step?.lastResort === true) steps.splice(0, steps.indexOf(step) + 1)
+    return step
+  }
+
+  #mayRetry(): boolean {
+    const mayRetry = this.#parts.retryBudget.tryRetry(this.#parts.clock.nowMs())
+    this.counters[mayRetry ? 'failovers' : 'retryBudgetExhausted']++
+    return mayRetry
+  }
+
+  #silentLast(chain: readonly string[]): readonly string[] {
+    const isSilent = (peerId: string): boolean =>
+      this.#silent.isSilent(this.#parts.routeTo(peerId)?.via ?? peerId)
+    return chain.some(isSilent)
+      ? [...chain.filter((peerId) => !isSilent(peerId)), ...chain.filter(isSilent)]
+      : chain
+  }
+
+  /**
+   * Asks the next peer beside one that hangs. The retry budget does not count, since later queries
+   * avoid the peer. False if the query should rather run on the local node.
+   */
+  #leaveSilent(walk: Walk): boolean {
+    const { silenced, running, steps, failed, input } = walk
+    for (const { peerId } of silenced) {
+      const name = this.#parts.peerName(peerId)
+      failed.push({ peerId, name, code: 'ERR_PEER_UNREACHABLE', message: silenceOf(name) })
+    }
+    for (const attempt of silenced.splice(0)) attempt.isSilent = true
+    if ([...running].some(({ isSilent }) => !isSilent)) return true
+    this.counters.silences++
+    const next = steps.shift()
+    if (next !== undefined) this.#start(walk, next, false)
+    return next !== undefined || !input.mayStay
+  }
+
+  #hedge(walk: Walk): void {
+    walk.hedgeDelayMs = null
+    const [next] = walk.steps
+    if (next === undefined || next.lastResort) return
+    if (!this.#parts.hedging.tryHedge()) {
+      this.counters.hedgesThrottled++
+      return
+    }
+    this.counters.hedges++
+    walk.steps.shift()
+    this.#start(walk, next, true)
+  }
+
+  /** @throws the error, unless another peer may be asked */
+  #handleFailure(walk: Walk, attempt: Attempt, error: Error): void {
+    const { input, steps, failed } = walk
+    const { request, signal, asksAgain } = input
+    const { peerId, lastResort } = attempt
+    const name = this.#parts.peerName(peerId)
+    const isFinal = signal.aborted || copyBehind(error) !== null
+    if (!(error instanceof MeshError) || !movesOn.has(error.code) || isFinal) throw error
+    const { code, message, details } = error
+    if (request.access === 'unknown' && code === 'ERR_NOT_PRIMARY') throw error
+    failed.push({ peerId, name, code, message })
+    if (code === 'ERR_OVERLOADED' && !lastResort && asksAgain)
+      steps.push({ peerId, lastResort: true })
+    // A begin that broke has kept nothing.
+    if (details['started'] === 'no' || request.transaction !== undefined) return
+    if (request.access !== 'read')
+      throw new MeshError(
+        'ERR_QUERY_AMBIGUOUS',
+        `the connection to ${name} broke while the write was under way: ${message}`,
+        { cause: error },
+      )
+    if (isBreak(error) && ++walk.breaks === BREAKS_MAX)
+      throw new MeshError(
+        'ERR_NO_HEALTHY_PEER',
+        `the connections to ${BREAKS_MAX} nodes broke while they had the query, so no other node gets it: ${describeFailed(failed)}`,
+        {
+          details: { attempts: failed.length },
+          nextStep: 'Check the logs of those nodes before you send this query again.',
+        },
+      )
+  }
+
+  /** The first attempt that settles; null if a hedge is due, or a peer found to hang, before. */
+  async #nextSettled(walk: Walk): Promise<Settled | null> {
+    const { running, hedgeDelayMs, silenced } = walk
+    if (silenced.length > 0) return null
+    let timer: Timer | null = null
+    try {
+      return await new Promise<Settled | null>((resolve) => {
+        walk.wake = () => {
+          resolve(null)
+        }
+        for (const { settled } of running) void settled.then(resolve)
+        if (hedgeDelayMs !== null) timer = this.#parts.clock.setTimer(hedgeDelayMs, walk.wake)
+      })
+    } finally {
+      ;(timer as Timer | null)?.cancel()
+    }
+  }
+
+  /** @throws MeshError ERR_QUERY_TIMEOUT */
+  #start(walk: Walk, step: Step, isHedge: boolean): void {
+    const { input, running, failed } = walk
+    const { clock, peerName, routeTo } = this.#parts
+    const { peerId, lastResort } = step
+    const timeoutMs = Math.floor(input.deadlineMs - clock.nowMs())
+    if (timeoutMs <= 0)
+      throw new MeshError('ERR_QUERY_TIMEOUT', 'the deadline passed before a node answered', {
+        details: { attempts: failed.length },
+      })
+    const via = routeTo(peerId)?.via ?? null
+    if (via !== null) this.counters.twoHop++
+    input.watch?.handleAttempt(peerId)
+    const span =
+      input.watch?.startSpan('forward', 'client', {
+        'reedbase.peer.id': peerId,
+        'reedbase.peer.name': peerName(peerId),
+        'reedbase.hedge': isHedge,
+        ...(via === null ? {} : { 'reedbase.via': peerName(via) }),
+      }) ?? null
+    const controller = new AbortController()
+    const request = {
+      ...input.request,
+      timeoutMs,
+      lastResort,
+      ...(span === null ? {} : { traceparent: span.traceparent }),
+    }
+    const attempt: Attempt = {
+      ...step,
+      isHedge,
+      via,
+      isSilent: false,
+      controller,
+      settled: this.#ask(input, { peerId, via }, request, controller).then(
+        (result) => {
+          // The span ends at the first batch: the rest of the time is the reader's.
+          span?.end()
+          return { attempt, result }
+        },
+        (error: unknown) => {
+          span?.end(error)
+          return { attempt, result: error instanceof Error ? error : new Error(String(error)) }
+        },
+      ),
+    }
+    running.add(attempt)
+    this.#watch(walk, attempt)
+  }
+
+  /** Leaves the peer if it hangs, unless it may have run a write. */
+  #watch(walk: Walk, attempt: Attempt): void {
+    const { access, transaction } = walk.input.request
+    if (access !== 'read' && transaction === undefined) return
+    const { peerId, via, controller, settled } = attempt
+    const unwatch = this.#silent.watch(via ?? peerId, () => {
+      if (transaction === undefined) {
+        walk.silenced.push(attempt)
+        walk.wake?.()
+      } else if (walk.steps.length > 0 || walk.input.mayStay)
+        // Two peers must not begin one transaction.
+        controller.abort(
+          new MeshError('ERR_PEER_UNREACHABLE', silenceOf(this.#parts.peerName(peerId)), {
+            details: { started: 'unknown' },
+          }),
+        )
+    })
+    void settled.then(({ result }) => {
+      unwatch(!(result instanceof Error))
+    })
+  }
+
+  async #ask(
+    { signal, ask }: ForwardInput,
+    place: PeerPlace,
+    request: QueryRequest,
+    controller: AbortController,
+  ): Promise<QueryResponse> {
+    const { peerId } = place
+    const waiting = this.#waiting.get(peerId) ?? new Set()
+    this.#waiting.set(peerId, waiting.add(controller))
+    try {
+      return await (ask === undefined
+        ? askPeer(this.#parts, place, request, { signal, controller })
+        : ask(place, request, { signal, controller }))
+    } finally {
+      waiting.delete(controller)
+      if (waiting.size === 0) this.#waiting.delete(peerId)
+    }
+  }
+}
+
+/** Null for a begin: the peer that lost the connection may still know the transaction's id. */
+const breaksOf = ({ input: { request }, failed, breaks }: Walk): number | null =>
+  request.transaction === undefined && failed.some(isBreak) ? breaks : null
+
+const silenceOf = (name: string): string => `${name} does not answer pings`

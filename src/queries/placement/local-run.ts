@@ -1,0 +1,71 @@
+/** Answers a query on the local node, and counts it until its batches end or its caller leaves. */
+import type { LoadDigest } from '../../mesh/membership/core/types.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { EngineResult } from '../../engines/engine.ts'
+import { PassedBatches } from '../../query-protocol/passed-batches.ts'
+import type { QueryResponse, QueryTrailer, RouteReport } from '../../query-protocol/types.ts'
+
+export interface LocalRunParts {
+  readonly clock: Clock
+  readonly localLoad: () => LoadDigest
+}
+
+export interface LocalRunInput {
+  /** Runs the query on the engine, or takes the result from a shared read. */
+  readonly execute: () => Promise<EngineResult>
+  readonly route: RouteReport | null
+  readonly signal: AbortSignal
+  /** Position for the caller, unless the query writes. */
+  readonly position?: string | undefined
+  /** Called once, at the end. */
+  readonly release: () => void
+}
+
+export async function runLocally(
+  { clock, localLoad }: LocalRunParts,
+  { execute, route, signal, position: reached, release }: LocalRunInput,
+): Promise<QueryResponse> {
+  const startedMs = clock.nowMs()
+  let rows = 0
+  let trailer: QueryTrailer | null = null
+  let isFinished = false
+  const finish = (): void => {
+    if (isFinished) return
+    isFinished = true
+    signal.removeEventListener('abort', finish)
+    release()
+  }
+  try {
+    const result = await execute()
+    const { format, header, batches } = result
+    // From now on an abort ends the query, even if the reader keeps the batches.
+    if (signal.aborted) finish()
+    else signal.addEventListener('abort', finish, { once: true })
+    return {
+      format,
+      header,
+      route,
+      batches: new PassedBatches(batches, {
+        handleBatch: (batch) => {
+          rows += batch.rows
+        },
+        handleCompleted: () => {
+          // Release first: the reported load is what the next query will find.
+          finish()
+          const position = result.position?.() ?? reached
+          trailer = {
+            rows,
+            engineMs: clock.nowMs() - startedMs,
+            load: localLoad(),
+            ...(position === undefined ? {} : { position }),
+          }
+        },
+        handleEnded: finish,
+      }),
+      trailer: () => trailer,
+    }
+  } catch (error) {
+    finish()
+    throw error
+  }
+}

@@ -1,0 +1,230 @@
+/**
+ * Lets a session read its own writes on any copy. Each query of the session carries the position of
+ * its last write. A copy that does not have the write within a moment passes the query on, to the
+ * primary if there is one. If a failover lost the write, the session gets one error that says so.
+ */
+import { laterPosition } from '../../databases/copies/core/position.ts'
+import type { PeerView, RouteHints } from '../routing/core/types.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { QueryEngine } from '../../engines/engine.ts'
+import { PassedBatches } from '../../query-protocol/passed-batches.ts'
+import type { QueryRequest, QueryResponse } from '../../query-protocol/types.ts'
+import { unlessAborted } from '../../base/unless-aborted.ts'
+import { PRIMARY_WAIT_MS } from '../../databases/writer/primary-wait.ts'
+import type { Sessions } from './sessions.ts'
+
+export interface OwnWritesParts {
+  readonly sessions: Pick<Sessions, 'positionOf' | 'handlePosition'>
+  readonly clock: Clock
+}
+
+export interface SessionQuery {
+  readonly request: QueryRequest
+  readonly hints: Pick<RouteHints, 'session' | 'localOnly'>
+  readonly signal: AbortSignal
+  readonly deadlineMs: number
+  /** `lacking`: PeerIds of the copies that do not have the write. */
+  readonly place: (request: QueryRequest, lacking: ReadonlySet<string>) => Promise<QueryResponse>
+}
+
+const NONE: ReadonlySet<string> = new Set()
+/** Between two rounds over the copies: during a failover one may be about to become the primary. */
+const PAUSE_MS = 100
+/** Leaves time to tell the client before its deadline. */
+const ANSWER_MS = 100
+
+/** Errors that mean that no further copy can take the query. */
+const nobody: ReadonlySet<string> = new Set([
+  'ERR_DATABASE_UNKNOWN',
+  'ERR_NO_HEALTHY_PEER',
+  'ERR_NO_PRIMARY',
+  'ERR_NOT_SERVING',
+  'ERR_TOO_STALE',
+])
+
+export class OwnWrites {
+  readonly #parts: OwnWritesParts
+  readonly counters = {
+    /** Attempts at a copy that did not have the session's last write. */
+    copiesBehind: 0,
+    /** Losses that a session was told of. */
+    writesLost: 0,
+  }
+
+  constructor(parts: OwnWritesParts) {
+    this.#parts = parts
+  }
+
+  /** @throws MeshError ERR_WRITE_LOST, ERR_TOO_STALE, and what `place` throws */
+  run(query: SessionQuery): Promise<QueryResponse> {
+    const { request, hints, place } = query
+    // For a forwarded query the entry node does the rest.
+    const isPlain = hints.session === null && request.after === undefined
+    return isPlain || request.visited.length > 0 ? place(request, NONE) : this.#run(query)
+  }
+
+  async #run(query: SessionQuery): Promise<QueryResponse> {
+    const { request, hints } = query
+    const { database } = request
+    const { session } = hints
+    const known = session === null ? null : this.#parts.sessions.positionOf(database, session)
+    const given = request.after ?? ''
+    const after = known === null ? given : laterPosition(known, given)
+    try {
+      return this.learning(await this.#placeOnCopy(query, after), database, session)
+    } catch (error) {
+      const next = this.#handleLoss(database, session, after, error)
+      if (next === null) {
+        if (error instanceof MeshError && error.code === 'ERR_WRITE_LOST')
+          this.counters.writesLost++
+        throw error
+      }
+      return this.learning(await this.#placeOnCopy(query, next), database, session)
+    }
+  }
+
+  /** Remembers the position that the answer ends with. */
+  learning(response: QueryResponse, database: string, session: string | null): QueryResponse {
+    if (session === null) return response
+    const batches = new PassedBatches(response.batches, {
+      handleCompleted: () => {
+        const position = response.trailer()?.position
+        if (position !== undefined) this.#parts.sessions.handlePosition(database, session, position)
+      },
+    })
+    return { ...response, batches }
+  }
+
+  /** Returns the position to go on with if another query of the session has reported the loss. */
+  #handleLoss(
+    database: string,
+    session: string | null,
+    after: string,
+    error: unknown,
+  ): string | null {
+    if (!(error instanceof MeshError) || error.code !== 'ERR_WRITE_LOST' || session === null)
+      return null
+    const { sessions } = this.#parts
+    const known = sessions.positionOf(database, session)
+    const { position } = error.details
+    if (typeof position === 'string') sessions.handlePosition(database, session, position)
+    return known !== null && known !== after && laterPosition(after, known) === known ? known : null
+  }
+
+  async #placeOnCopy(query: SessionQuery, after: string): Promise<QueryResponse> {
+    const { clock } = this.#parts
+    const { hints, signal, place } = query
+    const request = { ...query.request, after }
+    let roundStartedMs = clock.nowMs()
+    const giveUpMs = Math.min(query.deadlineMs - ANSWER_MS, roundStartedMs + PRIMARY_WAIT_MS)
+    const lacking = new Set<string>()
+    let behind: MeshError | null = null
+    for (;;) {
+      try {
+        return await place(request, lacking)
+      } catch (error) {
+        const peerId = copyBehind(error)
+        if (peerId !== null) this.counters.copiesBehind++
+        if (peerId !== null && !lacking.has(peerId) && !hints.localOnly) {
+          lacking.add(peerId)
+          behind = error as MeshError
+          continue
+        }
+        if (behind === null || !(error instanceof MeshError) || !nobody.has(error.code)) throw error
+        // The next round takes as long as this one, because each copy waits for the write.
+        const tookMs = clock.nowMs() - roundStartedMs
+        if (clock.nowMs() + PAUSE_MS + tookMs >= giveUpMs) throw nowhereError(request, behind)
+        await pause(clock, signal)
+        roundStartedMs = clock.nowMs()
+        lacking.clear()
+      }
+    }
+  }
+}
+
+/** PeerId of the copy that refused the query because it does not have the session's write. */
+export function copyBehind(error: unknown): string | null {
+  if (!(error instanceof MeshError) || error.code !== 'ERR_TOO_STALE') return null
+  const { reason, copy } = error.details
+  return reason === 'position' && typeof copy === 'string' ? copy : null
+}
+
+/** Whether a query must see a write. An empty position only asks for that of the next write. */
+export function isAfterWrite(after: string | undefined): after is string {
+  return after !== undefined && after !== ''
+}
+
+/**
+ * Waits until the engine has the write that the query must see. Returns the position to tell the
+ * caller; undefined if its own is still valid.
+ * @throws MeshError ERR_TOO_STALE, for which `copyBehind` returns `peerId`; ERR_WRITE_LOST
+ */
+export async function awaitWrite(
+  engine: Pick<QueryEngine, 'database' | 'role' | 'awaitPosition'>,
+  after: string,
+  peerId: string,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  try {
+    if (engine.awaitPosition !== undefined) {
+      const position = await unlessAborted(engine.awaitPosition(after, signal), signal)
+      return position === after ? undefined : position
+    }
+  } catch (error) {
+    if (!(error instanceof MeshError) || error.details['reason'] !== 'position') throw error
+    const { code, message, nextStep, details } = error
+    throw new MeshError(code, message, { nextStep, details: { ...details, copy: peerId } })
+  }
+  if (engine.role === 'primary') return undefined
+  throw new MeshError(
+    'ERR_TOO_STALE',
+    `this copy of ${engine.database} does not know which writes it has`,
+    { details: { started: 'no', reason: 'position', copy: peerId } },
+  )
+}
+
+/**
+ * The copies that may have what the query must see. After some turned out to lack it, this is the
+ * primary if there is one.
+ */
+export function copiesWith(
+  peers: readonly PeerView[],
+  after: string | undefined,
+  lacking: ReadonlySet<string>,
+): readonly PeerView[] {
+  if (!isAfterWrite(after)) return peers
+  const able = peers.filter(
+    ({ peerId, role, hasPositions }) =>
+      !lacking.has(peerId) && (role === 'primary' || hasPositions !== false),
+  )
+  if (lacking.size === 0) return able
+  const primaries = able.filter(
+    ({ role, ready, state, status }) =>
+      role === 'primary' && ready && state === 'alive' && status !== 'unhealthy',
+  )
+  return primaries.length > 0 ? primaries : able
+}
+
+function nowhereError({ database }: QueryRequest, cause: MeshError): MeshError {
+  return new MeshError(
+    'ERR_TOO_STALE',
+    `no reachable copy of ${database} has the last write of the session`,
+    {
+      nextStep:
+        'Try again when the primary is back, or use another session to read without that write.',
+      details: { database, started: 'no', reason: 'position' },
+      cause,
+    },
+  )
+}
+
+async function pause(clock: Clock, signal: AbortSignal): Promise<void> {
+  const over = Promise.withResolvers<void>()
+  const timer = clock.setTimer(PAUSE_MS, over.resolve)
+  try {
+    await unlessAborted(over.promise, signal)
+  } finally {
+    timer.cancel()
+  }
+}

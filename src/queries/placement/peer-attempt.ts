@@ -1,0 +1,138 @@
+/** One attempt to get the answer of a query from a peer, up to and including its first batch. */
+import { MeshError } from '../../base/errors.ts'
+import type { Clock } from '../../base/clock.ts'
+import { PassedBatches } from '../../query-protocol/passed-batches.ts'
+import type { QueryRequest, QueryResponse } from '../../query-protocol/types.ts'
+
+/** How an attempt ended, as far as that tells something about the peer. */
+export type AttemptOutcome = 'answered' | 'refused' | 'broken' | 'cancelled'
+
+export interface AttemptEnd {
+  readonly database: string
+  readonly access: QueryRequest['access']
+  readonly outcome: AttemptOutcome
+  /** From the dispatch to the first batch, or to the failure. */
+  readonly firstRowMs: number
+  /** False if the answer is an error. */
+  readonly hasResult: boolean
+}
+
+/** A peer, and the way to it. */
+export interface PeerPlace {
+  readonly peerId: string
+  /** PeerId of the relay on a two-hop route; null for a direct connection. */
+  readonly via: string | null
+}
+
+export interface PeerAttemptParts {
+  readonly self: { readonly peerId: string }
+  /** Sends a query to a member. */
+  readonly forward: (
+    peerId: string,
+    request: QueryRequest,
+    options: { readonly signal: AbortSignal },
+  ) => Promise<QueryResponse>
+  readonly onDispatch: (peerId: string, request: Pick<QueryRequest, 'database' | 'access'>) => void
+  /** Called once for each dispatch. */
+  readonly onOutcome: (peerId: string, attempt: AttemptEnd) => void
+  /**
+   * Called when the answer has ended or was abandoned. Both times start at the dispatch and end at
+   * the first batch, and at the end.
+   */
+  readonly onDelivered: (
+    peerId: string,
+    traffic: { readonly roundTripMs: number; readonly bytes: number; readonly durationMs: number },
+  ) => void
+  readonly clock: Clock
+}
+
+/** Sends a request to the peer, through the relay if there is one. */
+export function sendTo(
+  { self, forward }: Pick<PeerAttemptParts, 'self' | 'forward'>,
+  { peerId, via }: PeerPlace,
+  request: QueryRequest,
+  signal: AbortSignal,
+): Promise<QueryResponse> {
+  return forward(
+    via ?? peerId,
+    {
+      ...request,
+      visited: [...request.visited, self.peerId],
+      finalPeerId: via === null ? '' : peerId,
+    },
+    { signal },
+  )
+}
+
+/** `signal` is the caller's; `controller` cancels this attempt alone. */
+export async function askPeer(
+  parts: PeerAttemptParts,
+  place: PeerPlace,
+  request: QueryRequest,
+  { signal, controller }: { readonly signal: AbortSignal; readonly controller: AbortController },
+): Promise<QueryResponse> {
+  const { clock, onDispatch, onOutcome, onDelivered } = parts
+  const { peerId } = place
+  const { database, access } = request
+  const abort = (): void => controller.abort(signal.reason)
+  if (signal.aborted) abort()
+  signal.addEventListener('abort', abort, { once: true })
+  const startedMs = clock.nowMs()
+  const elapsedMs = (): number => clock.nowMs() - startedMs
+  onDispatch(peerId, request)
+  try {
+    const response = await sendTo(parts, place, request, controller.signal)
+    let bytes = 0
+    let roundTripMs = 0
+    const batches = new PassedBatches(response.batches, {
+      handleBatch: (batch) => {
+        bytes += batch.bytes.length
+      },
+      handleEnded: () => {
+        signal.removeEventListener('abort', abort)
+        onDelivered(peerId, { roundTripMs, bytes, durationMs: elapsedMs() })
+      },
+    })
+    await batches.prefetch()
+    roundTripMs = elapsedMs()
+    const outcome = 'answered'
+    onOutcome(peerId, { database, access, outcome, firstRowMs: roundTripMs, hasResult: true })
+    return { ...response, batches }
+  } catch (error) {
+    signal.removeEventListener('abort', abort)
+    // The caller must learn why the attempt was aborted, whatever the stream made of it.
+    const reason: unknown =
+      controller.signal.aborted && controller.signal.reason instanceof MeshError
+        ? controller.signal.reason
+        : error
+    const outcome = signal.aborted ? 'cancelled' : outcomeOf(reason)
+    onOutcome(peerId, { database, access, outcome, firstRowMs: elapsedMs(), hasResult: false })
+    throw reason
+  }
+}
+
+/** A peer that reports a faulty statement has answered: the fault is the client's. */
+function outcomeOf(reason: unknown): AttemptOutcome {
+  if (!(reason instanceof MeshError)) return 'broken'
+  switch (reason.code) {
+    case 'ERR_QUERY_CANCELLED':
+      return 'cancelled'
+    case 'ERR_PEER_UNREACHABLE':
+    case 'ERR_QUERY_BROKEN':
+    case 'ERR_QUERY_TIMEOUT':
+    case 'ERR_PROTOCOL':
+    case 'ERR_INTERNAL':
+      return 'broken'
+    case 'ERR_OVERLOADED':
+    case 'ERR_DRAINING':
+    case 'ERR_NOT_SERVING':
+    case 'ERR_NOT_PRIMARY':
+    case 'ERR_TOO_STALE':
+    case 'ERR_HOP_LIMIT':
+    case 'ERR_QUORUM_LOST':
+    case 'ERR_FORBIDDEN':
+      return 'refused'
+    default:
+      return 'answered'
+  }
+}

@@ -1,0 +1,166 @@
+/**
+ * Keeps related queries on one node. The reads of a session go to the node that served the last
+ * one. After a write, the session remembers its position, and each copy can tell whether it has the
+ * write (own-writes.ts). Engines without positions, such as DuckDB, leave only a time window: for a
+ * while after the write, the session reads at the node that took it.
+ */
+import { laterPosition } from '../../databases/copies/core/position.ts'
+import { affinityKeyOf, type SessionAffinity, sessionKeyOf } from '../routing/core/affinity.ts'
+import type { PeerView, RouteHints } from '../routing/core/types.ts'
+import type { WarmPlaces } from '../routing/core/feedback/warm-peers.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { QueryRequest } from '../../query-protocol/types.ts'
+
+export interface SessionsParts {
+  readonly affinity: SessionAffinity
+  /** For how long after a write the session reads where it wrote. */
+  readonly readYourWritesMs: number
+  /** Whether forwarded reads of one table go to one peer, which then has the table in memory. */
+  readonly isTableAffine?: boolean
+  /** Which peers have read which tables for this node. Absent: unknown. */
+  readonly warmPlaces?: WarmPlaces
+  readonly clock: Clock
+}
+
+/** The node that a query is kept to. */
+export interface KeptTo {
+  /**
+   * `written`: there or nowhere, until the session's write is old. `session`: there while the node
+   * is healthy. `tables`: there first, if the query leaves this node.
+   */
+  readonly why: 'written' | 'session' | 'tables'
+  readonly peerId: string
+  /** Time left; null if time does not end it. */
+  readonly forMs: number | null
+}
+
+/** Sessions that wrote recently. Above this number the oldest is forgotten. */
+const WRITERS_MAX = 10_000
+
+export class Sessions {
+  readonly #parts: SessionsParts
+  /** The last write of each session, oldest first. */
+  readonly #writes = new Map<string, { readonly peerId: string; readonly untilMs: number }>()
+
+  /** Position of the last write of each session, the latest used last. */
+  readonly #positions = new Map<string, string>()
+  /** Databases whose engines tell positions. */
+  readonly #positioned = new Set<string>()
+
+  constructor(parts: SessionsParts) {
+    this.#parts = parts
+  }
+
+  get writers(): number {
+    return this.#writes.size
+  }
+
+  /** Returns the place of a query, or null if it may run anywhere. Changes nothing. */
+  placeOf(database: string, session: string | null, tables: readonly string[]): KeptTo | null {
+    const { affinity, isTableAffine, clock } = this.#parts
+    const nowMs = clock.nowMs()
+    if (session === null) {
+      if (isTableAffine !== true || tables.length === 0) return null
+      const peerId = affinity.peerOf(nowMs, tablesKeyOf(database, tables))
+      return peerId === null ? null : { why: 'tables', peerId, forMs: null }
+    }
+    const key = keyOf(database, session)
+    const write = this.#writes.get(key)
+    if (write !== undefined && write.untilMs > nowMs) {
+      const { peerId, untilMs } = write
+      // Without its position the write is under way, or its answer was lost. In a failover its node
+      // may be gone, and the session must go on elsewhere.
+      return this.#positioned.has(database)
+        ? { why: 'session', peerId, forMs: null }
+        : { why: 'written', peerId, forMs: untilMs - nowMs }
+    }
+    const peerId = affinity.peerOf(nowMs, key)
+    return peerId === null ? null : { why: 'session', peerId, forMs: null }
+  }
+
+  /** Records that a node ran, or may have run, a query. An unknown access counts as a write. */
+  handleQuery(
+    { database, access }: Pick<QueryRequest, 'database' | 'access'>,
+    session: string | null,
+    peerId: string,
+  ): void {
+    if (session === null) return
+    const { affinity, readYourWritesMs, clock } = this.#parts
+    const nowMs = clock.nowMs()
+    const key = keyOf(database, session)
+    if (access === 'read') {
+      // A read that had to follow its write binds nothing, or writers would stay with the primary.
+      if ((this.#writes.get(key)?.untilMs ?? 0) <= nowMs) affinity.bind(nowMs, key, peerId)
+      return
+    }
+    this.#writes.delete(key)
+    this.#writes.set(key, { peerId, untilMs: nowMs + readYourWritesMs })
+    for (const [oldest, { untilMs }] of this.#writes) {
+      if (untilMs > nowMs && this.#writes.size <= WRITERS_MAX) break
+      this.#writes.delete(oldest)
+    }
+  }
+
+  /** Null if the session wrote nothing, or its engine has no positions. */
+  positionOf(database: string, session: string): string | null {
+    return this.#positions.get(keyOf(database, session)) ?? null
+  }
+
+  /** Records where the session's last write is. From now on it may read on any copy. */
+  handlePosition(database: string, session: string, position: string): void {
+    const key = keyOf(database, session)
+    this.#positioned.add(database)
+    this.#writes.delete(key)
+    const known = this.#positions.get(key)
+    this.#positions.delete(key)
+    this.#positions.set(key, known === undefined ? position : laterPosition(known, position))
+    const [oldest] = this.#positions.keys()
+    if (this.#positions.size > WRITERS_MAX && oldest !== undefined) this.#positions.delete(oldest)
+  }
+
+  /** Records that a peer answered a read of those tables. */
+  handleTables(
+    database: string,
+    tables: readonly string[],
+    peerId: string,
+    session: string | null = null,
+  ): void {
+    const { affinity, isTableAffine, warmPlaces, clock } = this.#parts
+    const nowMs = clock.nowMs()
+    warmPlaces?.handleRead(nowMs, database, tables, peerId)
+    if (session === null && isTableAffine === true && tables.length > 0)
+      affinity.bind(nowMs, tablesKeyOf(database, tables), peerId)
+  }
+
+  /** Adds to each peer how much of those tables it has read recently. */
+  warmed(
+    peers: readonly PeerView[],
+    database: string,
+    tables: readonly string[],
+  ): readonly PeerView[] {
+    const { warmPlaces, clock } = this.#parts
+    const warmth =
+      tables.length === 0 ? null : (warmPlaces?.warmth(clock.nowMs(), database, tables) ?? null)
+    return warmth === null
+      ? peers
+      : peers.map((peer) => ({ ...peer, warmTables: warmth.get(peer.peerId) ?? 0 }))
+  }
+}
+
+export function withPlace(
+  hints: RouteHints,
+  place: Pick<KeptTo, 'why' | 'peerId'> | null,
+): RouteHints {
+  if (place === null) return hints
+  const hint = { written: 'pinnedTo', session: 'stickTo', tables: 'warmAt' } as const
+  return { ...hints, [hint[place.why]]: place.peerId }
+}
+
+function keyOf(database: string, session: string): string {
+  return sessionKeyOf(`${database}/${session}`)
+}
+
+/** The order of the tables in a statement does not matter. */
+function tablesKeyOf(database: string, tables: readonly string[]): string {
+  return affinityKeyOf(database, tables.toSorted().join('\n'))
+}

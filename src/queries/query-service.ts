@@ -1,0 +1,336 @@
+/**
+ * Handles every query that reaches this node, from clients and from peers: relays it, hands it to
+ * the transactions, or classifies and places it. Relayed results are passed on undecoded.
+ */
+import { relayDecision } from '../mesh/latency/core/relay-decision.ts'
+import { checkAccess, checkDatabase } from '../query-protocol/core/client-rights.ts'
+import type { RouteHints } from './routing/core/types.ts'
+import type { TransactionOptions } from './transactions/core/options.ts'
+import { MeshError, notStarted } from '../base/errors.ts'
+import { type EngineResult, type QueryEngine, readOnlyError } from '../engines/engine.ts'
+import type { StreamRemote } from '../base/streams/streams.ts'
+import { readHints } from '../sql/hint-comments.ts'
+import { onlyDatabase } from './only-database.ts'
+import type {
+  ExplainRequest,
+  QueryHandler,
+  QueryRequest,
+  QueryResponse,
+  QueryWatch,
+  RouteReport,
+} from '../query-protocol/types.ts'
+import type { ExplainView } from '../node/control/control.ts'
+import type { QueryGateDriver } from './admission/admission-driver.ts'
+import { executeGated } from './admission/admitted-run.ts'
+import type { EngineUses } from '../databases/local/uses.ts'
+import type { PeerPermissions } from '../mesh/membership/access/peer-permissions.ts'
+import type { HotspotDriver } from './routing/hotspots.ts'
+import { type LocalRunParts, runLocally } from './placement/local-run.ts'
+import { Placement, type PlacementParts } from './placement/placement.ts'
+import { explainRoute } from './routing/route-explainer.ts'
+import { awaitWrite, isAfterWrite, OwnWrites } from './placement/own-writes.ts'
+import { withPlace } from './placement/sessions.ts'
+import { Transactions } from './transactions/transactions.ts'
+
+export interface QueryServiceParts extends PlacementParts, LocalRunParts {
+  /** Absent: peers may do everything. */
+  readonly permissions?: Pick<PeerPermissions, 'check'>
+  /** Whether this node has a direct path to a member, for relaying. */
+  readonly isReachable: (peerId: string) => boolean
+  readonly inFlightChanged: (inFlight: number) => void
+  /** For a database without a local copy: `read` when that is certain, otherwise `unknown`. */
+  readonly classifyUnserved: (database: string, sql: string) => Promise<'read' | 'unknown'>
+  readonly hotspots: HotspotDriver
+  readonly gate: QueryGateDriver
+  /** Needed where databases can be unregistered while the node runs. */
+  readonly uses?: EngineUses
+  /** Bounds of open transactions. */
+  readonly transactions?: Readonly<Partial<TransactionOptions>>
+}
+
+interface RunContext {
+  readonly remote: StreamRemote
+  readonly hints: RouteHints
+  readonly signal: AbortSignal
+  readonly deadlineMs: number
+  /** Set at the entry node if the client named a session. */
+  readonly session: string | null
+  readonly watch?: QueryWatch | undefined
+}
+
+const NEVER = new AbortController().signal
+
+export class QueryService {
+  readonly #parts: QueryServiceParts
+  readonly #placement: Placement
+  readonly #ownWrites: OwnWrites
+  readonly #transactions: Transactions
+  #inFlight = 0
+  #servedForPeers = 0
+  #relayed = 0
+
+  constructor(parts: QueryServiceParts) {
+    this.#parts = parts
+    this.#placement = new Placement(parts)
+    this.#ownWrites = new OwnWrites(parts)
+    this.#transactions = new Transactions({
+      ...parts,
+      placement: this.#placement,
+      ownWrites: this.#ownWrites,
+      countRunning: (change) => {
+        this.#countRunning(change)
+      },
+    })
+  }
+
+  /** For sessions that speak a database's own protocol. */
+  get placement(): Placement {
+    return this.#placement
+  }
+
+  get sessions(): PlacementParts['sessions'] {
+    return this.#parts.sessions
+  }
+
+  get transactionCounters(): Transactions['counters'] {
+    return this.#transactions.counters
+  }
+
+  /** `relayed` counts the queries passed on for other nodes, on a two-hop route. */
+  get counters() {
+    return {
+      ...this.#placement.counters,
+      ...this.#ownWrites.counters,
+      servedForPeers: this.#servedForPeers,
+      relayed: this.#relayed,
+    }
+  }
+
+  get inFlight(): number {
+    return this.#inFlight
+  }
+
+  stop(): void {
+    this.#transactions.stop()
+  }
+
+  /**
+   * Tells where such a query would run now. Runs, counts and changes nothing.
+   * @throws MeshError ERR_SQL, ERR_READ_ONLY, ERR_OPTION_INVALID
+   */
+  async explain(request: ExplainRequest, signal: AbortSignal): Promise<ExplainView> {
+    const { sql, parameters } = request
+    const database =
+      request.database === '' ? onlyDatabase(this.#parts.databaseNames?.() ?? []) : request.database
+    const engine = this.#parts.engines.get(database)
+    const hints = readHints(sql, request.hints)
+    const asked = { database, sql, access: 'unknown', visited: [] } as const
+    const access = await this.#classify(engine, asked, signal)
+    return explainRoute(this.#parts, {
+      database,
+      sql,
+      parameters,
+      access,
+      tables: engine?.tablesOf?.(sql) ?? [],
+      priority: hints.priority ?? request.priority,
+      hints,
+      local: this.#parts.localView(database),
+    })
+  }
+
+  /** Whether a statement reads or writes, as far as this node can tell. @throws MeshError */
+  async accessOf(database: string, sql: string): Promise<QueryRequest['access']> {
+    const asked = { database, sql, access: 'unknown', visited: [] } as const
+    return await this.#classify(this.#parts.engines.get(database), asked, NEVER)
+  }
+
+  /** Moves the queries and transactions at a failed peer on, or ends them. */
+  handlePeerDown(peerId: string): void {
+    this.#placement.handlePeerDown(peerId)
+    this.#transactions.handlePeerDown(peerId)
+  }
+
+  readonly handle: QueryHandler = async (request, { signal, remote, watch, rights = null }) => {
+    const { database, sql, visited, transaction } = request
+    if (rights !== null) checkDatabase(rights, database)
+    const deadlineMs = this.#parts.clock.nowMs() + request.timeoutMs
+    const relay = relayDecision(request, this.#parts.self.peerId, this.#parts.isReachable)
+    if (relay.kind === 'refuse')
+      throw new MeshError(relay.code, relay.reason, { details: { started: 'no' } })
+    if (relay.kind === 'relay')
+      return await this.#relay(relay.to, { ...request, visited: relay.visited }, signal)
+    const isEntry = visited.length === 0
+    this.#parts.permissions?.check('queries', { remote, visited })
+    if (!isEntry) this.#servedForPeers++
+    // The engine holds a transaction to the access that it began with.
+    if (transaction?.step === 'begin' && rights !== null) checkAccess(rights, request.access)
+    if (transaction !== undefined)
+      return await this.#transactions.handle(request, transaction, { remote, signal })
+    const hints = readHints(sql, request.hints)
+    const engine = this.#parts.engines.get(database)
+    // Don't trust the sender's classification: the engine that runs the query decides.
+    const access = await this.#classify(engine, request, signal)
+    const priority = hints.priority ?? request.priority
+    watch?.handleClassified(access, priority)
+    if (rights !== null) checkAccess(rights, access)
+    const classified = { ...request, access, priority }
+    const context: RunContext = {
+      remote,
+      signal,
+      deadlineMs,
+      watch,
+      session: isEntry ? hints.session : null,
+      hints: isEntry ? this.#entryHints(hints, database, engine?.tablesOf?.(sql) ?? []) : hints,
+    }
+    try {
+      return await this.#place(classified, context)
+    } catch (error) {
+      const corrected = await this.#correctedAccess(error, request, access)
+      if (corrected === null) throw error
+      if (rights !== null) checkAccess(rights, corrected)
+      return await this.#place({ ...classified, access: corrected }, context)
+    }
+  }
+
+  /**
+   * Finds the access with which a failed query runs once more, because it was taken for something
+   * else. Null if the query must not run again.
+   */
+  async #correctedAccess(
+    error: unknown,
+    request: QueryRequest,
+    access: QueryRequest['access'],
+  ): Promise<'read' | 'write' | null> {
+    if (!(error instanceof MeshError)) return null
+    const isEntry = request.visited.length === 0
+    // No parser here knew the statement, and a replica found that it writes: ask the primary.
+    const isRefusedWrite = access === 'unknown' && error.code === 'ERR_NOT_PRIMARY'
+    // A read that the server found to write, as one of a view over a sequence. Only the entry
+    // node may repeat it as a write: others would leave the entry node to take it for a read.
+    const isMisjudgedRead =
+      access !== 'write' &&
+      error.details['writes'] === true &&
+      (isEntry || request.access === 'write')
+    if (isRefusedWrite || isMisjudgedRead) return 'write'
+    // A query that came before this node knew any copy could not be judged, and counted as a write
+    // when its connection broke. A read may run again.
+    if (!isEntry || access !== 'unknown' || error.code !== 'ERR_QUERY_AMBIGUOUS') return null
+    const { classifyUnserved, retryBudget, clock } = this.#parts
+    const found = await classifyUnserved(request.database, request.sql)
+    return found === 'read' && retryBudget.tryRetry(clock.nowMs()) ? 'read' : null
+  }
+
+  /** The entry node judges the answer and fails over, so the relay passes both on as they are. */
+  async #relay(to: string, request: QueryRequest, signal: AbortSignal): Promise<QueryResponse> {
+    this.#relayed++
+    const response = await this.#parts.forward(to, request, { signal })
+    return {
+      ...response,
+      // The entry node takes this load for the relay's, since the relay sent it.
+      trailer: () => {
+        const trailer = response.trailer()
+        return trailer === null ? null : { ...trailer, load: this.#parts.localLoad() }
+      },
+    }
+  }
+
+  /** Adds the node that the session or its tables prefer, and sends part of hot reads to peers. */
+  #entryHints(hints: RouteHints, database: string, tables: readonly string[]): RouteHints {
+    const { hotspots, sessions } = this.#parts
+    const isMoved = hotspots.handleQuery(database, tables) && !hints.localOnly
+    return withPlace(
+      isMoved ? { ...hints, preferRemote: true } : hints,
+      sessions.placeOf(database, hints.session, tables),
+    )
+  }
+
+  async #classify(
+    engine: QueryEngine | undefined,
+    {
+      database,
+      sql,
+      access,
+      visited,
+    }: Pick<QueryRequest, 'database' | 'sql' | 'access' | 'visited'>,
+    signal: AbortSignal,
+  ): Promise<QueryRequest['access']> {
+    const { uses, classifyUnserved } = this.#parts
+    if (engine === undefined) {
+      // A forwarded query is refused here anyway: its sender is wrong about what this node serves.
+      return visited.length > 0 || access === 'write'
+        ? access
+        : await classifyUnserved(database, sql)
+    }
+    uses?.handleStart(database, 'queries')
+    try {
+      const found = await engine.classify(sql, signal)
+      if (found === 'write' && engine.isReadOnly === true) throw readOnlyError(engine)
+      return found
+    } finally {
+      uses?.handleEnd(database, 'queries')
+    }
+  }
+
+  #place(asked: QueryRequest, context: RunContext): Promise<QueryResponse> {
+    return this.#ownWrites.run({
+      ...context,
+      request: asked,
+      place: (request, lacking) =>
+        this.#placement.place({
+          ...context,
+          request,
+          lacking,
+          runHere: (route) => this.#runHere(request, context, route),
+        }),
+    })
+  }
+
+  async #runHere(
+    request: QueryRequest,
+    { remote, signal, session, deadlineMs, hints, watch }: RunContext,
+    route: RouteReport,
+  ): Promise<QueryResponse> {
+    const { engines, self, sessions, sharedReads } = this.#parts
+    const { database, access, after } = request
+    const engine = engines.get(database)
+    if (engine === undefined)
+      throw notStarted('ERR_NOT_SERVING', `${self.name} does not serve ${database}`)
+    const isRead = access === 'read'
+    if (!isRead) this.#parts.permissions?.check('writes', { remote, visited: request.visited })
+    const noteWrite = (): void => {
+      if (!isRead) sessions.handleQuery(request, session, self.peerId)
+    }
+    const start = (own: AbortSignal): Promise<EngineResult> =>
+      executeGated(this.#parts, engine, { ...request, deadlineMs, signal: own, watch })
+    const position = isAfterWrite(after)
+      ? await awaitWrite(engine, after, self.peerId, signal)
+      : undefined
+    noteWrite()
+    this.#countRunning(1)
+    return await runLocally(this.#parts, {
+      route,
+      signal,
+      position,
+      execute: () => {
+        // A bound on staleness excludes shared results: their age is unknown. Whether they have the
+        // session's write is known only if the engine tells the version of its data.
+        const isBound =
+          hints.maxStalenessMs !== null || (isAfterWrite(after) && engine.dataVersion === undefined)
+        if (sharedReads === undefined || (isRead && isBound)) return start(signal)
+        return isRead
+          ? sharedReads.execute({ ...request, signal, start })
+          : sharedReads.executeWrite(database, () => start(signal))
+      },
+      release: () => {
+        // The session's time to read its own write starts at the end of the write.
+        noteWrite()
+        this.#countRunning(-1)
+      },
+    })
+  }
+
+  #countRunning(change: 1 | -1): void {
+    this.#inFlight += change
+    this.#parts.inFlightChanged(this.#inFlight)
+  }
+}

@@ -1,0 +1,364 @@
+/**
+ * Decides where a query runs. It is a pure function of the request and of what the node knows, so
+ * every decision can be replayed and explained.
+ *
+ * Local first: running here saves a hop, and while the node is below its thresholds no peer is even
+ * looked at. A read leaves an overloaded node only for a healthy peer that is not overloaded
+ * itself; otherwise it runs here with a warning (`local-overloaded`). The only copy warns nobody.
+ * Only a share of the reads leaves, which grows with the excess (load-sharing.ts). If the query
+ * cannot run here at all, degraded peers are better than none, then ejected ones, then overloaded
+ * ones.
+ *
+ * A replica that has lost its primary answers only if no other copy still follows one.
+ *
+ * A write runs on the primary of its database, however loaded that is, and warns nobody.
+ *
+ * A forwarded query runs here or is refused; it is never forwarded again. An overloaded node
+ * refuses a share of forwarded reads that grows with its excess: the sender chose by old figures
+ * and moves on to its next peer or runs the query itself. Refusing all of them above the threshold
+ * would make the senders alternate between flooding this node and leaving it idle. If the sender
+ * has no better place, it marks the query as a last resort, and the query runs.
+ */
+import type { Random } from '../../../base/core/random.ts'
+import {
+  eligibilityOf,
+  inOrder,
+  lastResortOf,
+  standingOf,
+  tiers,
+  type Eligibility,
+  type Tiers,
+} from './candidates.ts'
+import { explainCandidates, measuredLatencyMs } from './explain-candidates.ts'
+import { forwardedRatio, isRelief } from './load-sharing.ts'
+import { findObstacle, type Obstacle } from './local-obstacle.ts'
+import { parseRoutingOptions, type RoutingOptions } from './options.ts'
+import { lowest } from './strategies/choices.ts'
+import { nearest } from './strategies/nearest.ts'
+import { createStrategy } from './strategies/registry.ts'
+import type { RoutingStrategy } from './strategies/strategy.ts'
+import type {
+  Decision,
+  Explanation,
+  LoadShare,
+  LocalView,
+  PeerView,
+  RefusalCode,
+  RouteRequest,
+} from './types.ts'
+
+export type { RoutingOptions } from './options.ts'
+
+export interface DecideInput {
+  readonly nowMs: number
+  readonly request: RouteRequest
+  readonly local: LocalView
+  /** In any order. Called at most once, and not for an unexplained query that runs here. */
+  readonly peers: () => readonly PeerView[]
+  readonly random: Random
+  /** Partial options use defaults. A complete object (`parseRoutingOptions`) is faster. */
+  readonly options: Readonly<Partial<RoutingOptions>>
+  /** Strategy of the database; default `nearest`. */
+  readonly strategy?: RoutingStrategy
+  /** Finds the strategy that a hint names, with its cursor (`StrategySet`). */
+  readonly strategies?: { get(name: string): RoutingStrategy }
+  /** Fill `explanation.candidates`; an empty list costs nothing. Default false. */
+  readonly explain?: boolean
+}
+
+type Input = DecideInput & { readonly strategy: RoutingStrategy }
+
+/** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
+export function decide(given: DecideInput): Decision {
+  const input: Input = { ...given, strategy: strategyOf(given) }
+  const { request, local } = input
+  const obstacle = findObstacle(request, local)
+  // The hot path: nothing in it grows with the number of peers.
+  if (obstacle === null) return runHere(input, 'local', 'Local node is below its thresholds')
+  // Nobody can send a write elsewhere, so an overload is no reason for a warning.
+  if (request.access === 'write' && (obstacle.kind === 'overload' || obstacle.kind === 'draining'))
+    return runHere(
+      input,
+      'local',
+      `${obstacle.reason}, but writes to ${request.database} run on its primary`,
+    )
+  if (request.forwarded) {
+    const { pinnedTo } = request.hints
+    const mustRun = request.lastResort || pinnedTo === local.peerId
+    return decideHere(
+      input,
+      obstacle,
+      mustRun || (obstacle.kind === 'overload' && input.random() >= local.excessRatio),
+    )
+  }
+  if (obstacle.kind === 'overload') return decideOverloaded(input, obstacle)
+  return decideEntry(input, obstacle)
+}
+
+/** The only copy has nowhere to send a query, so an overload there is no reason for a warning. */
+function decideOverloaded(input: Input, obstacle: Obstacle): Decision {
+  const { database } = input.request
+  const peers = input.peers()
+  const known = { ...input, peers: () => peers }
+  return peers.some(({ role }) => role !== null)
+    ? decideEntry(known, obstacle)
+    : runHere(known, 'local', `${obstacle.reason}, and no other node serves ${database}`)
+}
+
+/** Decides at the node that a client asked. */
+function decideEntry(input: Input, obstacle: Obstacle): Decision {
+  const { request, local } = input
+  const { localOnly, pinnedTo } = request.hints
+  if (localOnly) return decideHere(input, obstacle, true, ', and the query must run here')
+  if (pinnedTo === local.peerId)
+    return decideHere(input, obstacle, true, ', and the session last wrote here')
+  return decideAmongPeers(input, obstacle)
+}
+
+/** Ignores the hint of a forwarded query: it may name a strategy that only the entry node has. */
+function strategyOf({
+  request: { forwarded, hints },
+  strategy = nearest,
+  strategies,
+}: DecideInput): RoutingStrategy {
+  if (hints.strategy === null || forwarded) return strategy
+  return strategies === undefined ? createStrategy(hints.strategy) : strategies.get(hints.strategy)
+}
+
+function runHere(input: Input, kind: 'local' | 'local-overloaded', reason: string): Decision {
+  return { kind, lastResort: null, explanation: explain(input, reason) }
+}
+
+/**
+ * Runs the query here or refuses it. `mustRun`: neither overload nor the shutdown is a reason to
+ * refuse.
+ */
+function decideHere(
+  input: Input,
+  { kind, code, reason }: Obstacle,
+  mustRun: boolean,
+  because = '',
+): Decision {
+  if (kind === 'preference' || kind === 'slow' || kind === 'orphaned')
+    return runHere(input, 'local', reason + because)
+  if (kind === 'draining' && mustRun) return runHere(input, 'local', reason + because)
+  if (kind === 'overload' && mustRun) return runHere(input, 'local-overloaded', reason + because)
+  const isReplica = input.request.access === 'write' && input.local.role === 'replica'
+  return {
+    kind: 'refuse',
+    code: code ?? (isReplica ? 'ERR_NOT_PRIMARY' : 'ERR_NOT_SERVING'),
+    lastResort: null,
+    explanation: explain(input, reason + because),
+  }
+}
+
+function decideAmongPeers(input: Input, found: Obstacle): Decision {
+  const { request, local } = input
+  const { preferRemote, stickTo, warmAt } = request.hints
+  const peers = input.peers()
+  const obstacle =
+    found.wroteOn === undefined ? found : { ...found, reason: describeWrite(found.wroteOn, peers) }
+  const { kind, reason } = obstacle
+  const options = complete(input.options)
+  const eligibility = eligibilityOf(request, local, options)
+  const usable = tiers(peers, eligibility)
+  if (kind === 'overload')
+    for (const peer of usable.overloaded)
+      if (isRelief(peer, local, options)) usable.fresh.push(peer)
+  const lastResort = kind === 'hard' || kind === 'overload' ? lastResortOf(usable) : null
+  const runsHereAs = kind === 'overload' ? 'local-overloaded' : 'local'
+  const stay = (because: string, share: LoadShare | null = null): Decision => ({
+    kind: runsHereAs,
+    lastResort,
+    explanation: explain(input, reason + because, { peers, chain: [], share }),
+  })
+
+  const sticky = healthyPeer(usable, request, stickTo)
+  if (kind === 'preference' && !preferRemote && sticky === undefined)
+    return stay(', which cannot take the query')
+  const isShared =
+    usable.fresh.length + usable.stale.length > 0 && !preferRemote && sticky === undefined
+  const ratio = isShared ? shareOf(local, kind, options) : null
+  if (ratio !== null && ratio < 1 && input.random() >= ratio)
+    return stay(`; ${Math.round(100 * ratio)}% of the reads go to peers, and this one stays here`, {
+      forwardedRatio: ratio,
+      isKept: true,
+    })
+
+  const first = sticky ?? healthyPeer(usable, request, warmAt)
+  const wanted = kind === 'hard' ? 'any' : kind === 'orphaned' ? 'following' : 'healthy'
+  const chain = buildChain(input, usable, { options, wanted, first })
+  const [chosen] = chain
+  if (chosen === undefined) {
+    if (kind === 'orphaned') return stay(', and neither does any other copy')
+    if (kind !== 'hard') return stay(', but no healthy peer can take the query')
+    const refusal = refusalOf(input, obstacle, { peers, eligibility })
+    const explanation = explain(input, refusal.reason, { peers, chain, share: null })
+    return { kind: 'refuse', code: refusal.code, lastResort, explanation }
+  }
+  const isForRelief = kind !== 'hard' && standingOf(chosen, eligibility) === 'overloaded'
+  return {
+    kind: 'forward',
+    chain: chain.map(({ peerId }) => peerId),
+    latencyMs: measuredLatencyMs(chosen),
+    isRelief: isForRelief,
+    ifNobody: kind === 'hard' ? null : runsHereAs,
+    lastResort,
+    explanation: explain(
+      input,
+      isForRelief && kind === 'overload' ? `${reason}; ${describeRelief(chosen, local)}` : reason,
+      { peers, chain, share: ratio === null ? null : { forwardedRatio: ratio, isKept: false } },
+    ),
+  }
+}
+
+function describeRelief({ name, serviceMs }: PeerView, { comparison }: LocalView): string {
+  return `${name} is overloaded too, but needs ${Math.round(serviceMs ?? 0)} ms for a query that takes ${Math.round(comparison?.hereMs ?? 0)} ms here`
+}
+
+/** The peer of a hint, if it is healthy. Writes have one place and follow no such hint. */
+function healthyPeer(
+  { fresh, stale }: Tiers,
+  { access }: RouteRequest,
+  wanted: string | null,
+): PeerView | undefined {
+  if (access === 'write' || wanted === null) return undefined
+  const isWanted = ({ peerId }: PeerView): boolean => peerId === wanted
+  return fresh.find(isWanted) ?? stale.find(isWanted)
+}
+
+/** Share of the reads that leaves for overload or slowness; null if neither is the reason. */
+function shareOf(local: LocalView, kind: Obstacle['kind'], options: RoutingOptions): number | null {
+  const slowRatio = local.comparison?.forwardedRatio ?? 0
+  if (kind === 'overload') return Math.max(forwardedRatio(local.excessRatio, options), slowRatio)
+  return kind === 'slow' ? slowRatio : null
+}
+
+/**
+ * The chosen peer and its successors, tier by tier. The strategy chooses in the best tier that has
+ * peers; those of later tiers follow by score, so that they take no turn of its cursor. `first`
+ * goes before all others.
+ */
+function buildChain(
+  { nowMs, local: { site }, random, strategy }: Input,
+  usable: Tiers,
+  {
+    options,
+    wanted,
+    first,
+  }: {
+    readonly options: RoutingOptions
+    readonly wanted: Parameters<typeof inOrder>[1]
+    readonly first: PeerView | undefined
+  },
+): PeerView[] {
+  const chain: PeerView[] = []
+  const total = 1 + options.failoverMax
+  for (const tier of inOrder(usable, wanted)) {
+    const places = total - chain.length
+    if (tier.length === 0 || places <= 0) continue
+    const order =
+      chain.length === 0
+        ? strategy.rank(tier, { options, random, nowMs, site, places }).order
+        : lowest(strategy.score(tier, { options, nowMs, site }), places, null)
+    for (const index of order) chain.push(tier[index] as PeerView)
+  }
+  return first === undefined
+    ? chain
+    : [first, ...chain.filter((peer) => peer !== first)].slice(0, total)
+}
+
+/** Why a query is refused that neither this node nor any peer can run. */
+function refusalOf(
+  { request: { database, access, hints }, local }: Input,
+  { code, reason }: Obstacle,
+  {
+    peers,
+    eligibility,
+  }: { readonly peers: readonly PeerView[]; readonly eligibility: Eligibility },
+): { readonly code: RefusalCode; readonly reason: string } {
+  const servedElsewhere = peers.some(({ role }) => role !== null)
+  const isAny = (standing: 'too-stale' | 'too-many-in-flight'): boolean =>
+    peers.some((peer) => standingOf(peer, eligibility) === standing)
+  if (code !== null) return { code, reason: `${reason}; no other node can take the query` }
+  if (local.role === null && !servedElsewhere)
+    return { code: 'ERR_DATABASE_UNKNOWN', reason: `No node of the mesh serves ${database}` }
+  if (hints.pinnedTo !== null)
+    return {
+      code: 'ERR_NO_HEALTHY_PEER',
+      reason: `${describeWrite(hints.pinnedTo, peers)}, which cannot take the query`,
+    }
+  const refusal = peers.find((peer) => standingOf(peer, eligibility) === 'forbidden')?.refusal
+  if (refusal) return { code: 'ERR_FORBIDDEN', reason: refusal.reason }
+  if (access === 'write')
+    return { code: 'ERR_NO_PRIMARY', reason: `No reachable node serves ${database} as its primary` }
+  if (hints.maxStalenessMs !== null && isAny('too-stale'))
+    return {
+      code: 'ERR_TOO_STALE',
+      reason: `${reason}; no other copy is known to be at most ${Math.round(hints.maxStalenessMs)} ms behind`,
+    }
+  if (hints.zone !== null)
+    return {
+      code: 'ERR_NO_HEALTHY_PEER',
+      reason: `No node in zone ${hints.zone} can take the query`,
+    }
+  if (hints.labels !== null)
+    return {
+      code: 'ERR_NO_HEALTHY_PEER',
+      reason: `No node labelled ${hints.labels.join(', ')} can take the query`,
+    }
+  if (isAny('too-many-in-flight'))
+    return {
+      code: 'ERR_OVERLOADED',
+      reason: `${reason}; the other copies already run as many queries from this node as allowed`,
+    }
+  return servedElsewhere
+    ? {
+        code: 'ERR_NO_HEALTHY_PEER',
+        reason: `${reason}; the nodes with the other copies are down, unhealthy or not ready`,
+      }
+    : { code: 'ERR_NOT_SERVING', reason: `${reason}; no other node serves ${database}` }
+}
+
+function describeWrite(peerId: string, peers: readonly PeerView[]): string {
+  const name = peers.find((peer) => peer.peerId === peerId)?.name
+  return `The session last wrote on ${name ?? 'a node that has left'}`
+}
+
+/** `seen` is absent if no peer was considered. */
+function explain(
+  input: Input,
+  reason: string,
+  seen?: {
+    readonly peers: readonly PeerView[]
+    readonly chain: readonly PeerView[]
+    readonly share: LoadShare | null
+  },
+): Explanation {
+  const { nowMs, request, local, strategy } = input
+  return {
+    strategy: strategy.name,
+    reason,
+    candidates:
+      input.explain === true
+        ? explainCandidates(seen?.peers ?? input.peers(), seen?.chain ?? [], {
+            request,
+            local,
+            strategy,
+            context: { nowMs, site: local.site, options: complete(input.options) },
+          })
+        : [],
+    share: seen?.share ?? null,
+  }
+}
+
+const completed = new WeakMap<object, RoutingOptions>()
+
+/** Parses each options object once. */
+function complete(options: Readonly<Partial<RoutingOptions>>): RoutingOptions {
+  const known = completed.get(options)
+  if (known !== undefined) return known
+  const parsed = parseRoutingOptions(options)
+  completed.set(options, parsed)
+  return parsed
+}

@@ -1,0 +1,360 @@
+/**
+ * Ejects peers for a while whose answers are much worse than those of the others (after Envoy's
+ * outlier detection). Three signs:
+ *
+ * - **consecutive failures**: several broken queries without an answer in between; checked at once;
+ * - **success rate**, checked each interval: more than 1.9 standard deviations (Envoy's
+ *   success_rate_stdev_factor) below the mean of all peers with enough queries;
+ * - **latency**, checked each interval. Extension: several times the median of the other peers of
+ *   the same database, and by a margin that distance alone does not explain. The figure of a peer
+ *   is the geometric mean of its answers, which one very slow query hardly moves.
+ *
+ * An ejection lasts 30 s times the number of recent ejections; each interval in service takes one
+ * of them back (Envoy). Extension: only an interval without a broken query does, or a sick peer
+ * with few queries would always be at its first ejection. Refused and cancelled queries are no
+ * sign: a peer that reports its overload is healthy.
+ *
+ * Ejecting helps only while other peers can carry the load. So at most a share of a database's
+ * peers is out, at least one may be, and never the only one. Extension: the share is counted per
+ * database, not per mesh, or both copies of a small database could be out at once. A peer that is
+ * the only one for any of its databases stays in.
+ */
+import { Deadlines } from '../../../../base/core/deadlines.ts'
+import type { QueryOutcome } from './feedback.ts'
+import { parseOutlierOptions, type OutlierOptions } from './outlier-options.ts'
+import { highLatencies, lowSuccessRates } from './outlier-signs.ts'
+
+export type EjectionReason = 'consecutive-failures' | 'success-rate' | 'latency'
+/**
+ * `time`: the ejection is over. `share`: peers left, and too many of the remaining ones are out.
+ */
+export type ReturnReason = 'time' | 'share'
+
+export type OutlierEffect =
+  /** `detail` is for people: "5 queries in a row failed". `ejections` includes this one. */
+  | {
+      readonly kind: 'ejected'
+      readonly peerId: string
+      readonly reason: EjectionReason
+      readonly detail: string
+      readonly forMs: number
+      readonly ejections: number
+    }
+  | { readonly kind: 'returned'; readonly peerId: string; readonly reason: ReturnReason }
+
+export interface OutlierInput {
+  readonly database: string
+  readonly durationMs: number
+  readonly outcome: QueryOutcome
+}
+
+export interface OutlierCounters {
+  ejected: number
+  returned: number
+  /** Ejections skipped because too many peers of a database would be out. */
+  spared: number
+  /** Outcomes of unknown peers or with an invalid duration. */
+  ignored: number
+  /** Answers not compared because `pairsMax` is reached. */
+  uncompared: number
+}
+
+/** Answers of one peer for one database in the current interval. */
+interface Answers {
+  count: number
+  /** Sum of ln(1 + ms). */
+  logSum: number
+}
+
+interface Peer {
+  databases: readonly string[]
+  consecutiveFailures: number
+  answered: number
+  broken: number
+  ejections: number
+  /** Start of service, or last return. Only whole intervals in service take an ejection back. */
+  inSinceMs: number
+  /** Null unless ejected. */
+  ejectedUntilMs: number | null
+}
+
+type Deadline = 'sweep' | `return:${string}`
+const returnPrefix = 'return:'
+/** Maximum number of peer and database pairs that are compared in one interval. */
+const pairsMax = 20_000
+
+export class Outliers {
+  readonly options: OutlierOptions
+  readonly counters: OutlierCounters = {
+    ejected: 0,
+    returned: 0,
+    spared: 0,
+    ignored: 0,
+    uncompared: 0,
+  }
+  readonly #peers = new Map<string, Peer>()
+  /** PeerIds by database. */
+  readonly #servers = new Map<string, Set<string>>()
+  /** Answers by database and PeerId; cleared by each sweep. */
+  #answers = new Map<string, Map<string, Answers>>()
+  #pairs = 0
+  readonly #deadlines = new Deadlines<Deadline>()
+
+  /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
+  constructor(options: Readonly<Partial<OutlierOptions>> = {}) {
+    this.options = parseOutlierOptions(options)
+  }
+
+  // --- getters
+
+  get size(): number {
+    return this.#peers.size
+  }
+
+  isEjected(peerId: string): boolean {
+    return (this.#peers.get(peerId)?.ejectedUntilMs ?? null) !== null
+  }
+
+  /** Number of ejected peers that serve the database. */
+  ejectedOf(database: string): number {
+    let ejected = 0
+    for (const peerId of this.#servers.get(database) ?? []) if (this.isEjected(peerId)) ejected++
+    return ejected
+  }
+
+  // --- inputs
+
+  handleOutcome(
+    nowMs: number,
+    peerId: string,
+    { database, durationMs, outcome }: OutlierInput,
+  ): OutlierEffect[] {
+    const peer = this.#peers.get(peerId)
+    if (peer === undefined || !(durationMs >= 0 && durationMs < Infinity)) {
+      this.counters.ignored++
+      return []
+    }
+    switch (outcome) {
+      case 'refused':
+      case 'cancelled':
+        return []
+      case 'answered':
+        peer.consecutiveFailures = 0
+        peer.answered++
+        this.#recordAnswer(database, peerId, durationMs)
+        this.#scheduleSweep(nowMs)
+        return []
+      case 'broken':
+        peer.broken++
+        peer.consecutiveFailures++
+        this.#scheduleSweep(nowMs)
+        if (peer.consecutiveFailures < this.options.consecutiveFailures) return []
+        return this.#eject(
+          nowMs,
+          peerId,
+          'consecutive-failures',
+          `${peer.consecutiveFailures} queries in a row failed`,
+        )
+    }
+  }
+
+  // --- commands
+
+  /** Sets the databases of a peer, each name once; an empty list removes the peer. */
+  setServed(nowMs: number, peerId: string, databases: readonly string[]): OutlierEffect[] {
+    const known = this.#peers.get(peerId)
+    if (databases.length === 0) return this.remove(nowMs, peerId)
+    if (known === undefined && this.#peers.size >= this.options.peersMax) {
+      this.counters.ignored++
+      return []
+    }
+    const before = known?.databases ?? []
+    for (const database of before) this.#unserve(database, peerId)
+    for (const database of databases) {
+      const servers = this.#servers.get(database)
+      if (servers === undefined) this.#servers.set(database, new Set([peerId]))
+      else servers.add(peerId)
+    }
+    if (known === undefined)
+      this.#peers.set(peerId, {
+        databases: [...databases],
+        consecutiveFailures: 0,
+        answered: 0,
+        broken: 0,
+        ejections: 0,
+        inSinceMs: nowMs,
+        ejectedUntilMs: null,
+      })
+    else known.databases = [...databases]
+    return this.#returnBeyondShare(nowMs, [...before, ...databases])
+  }
+
+  /** The peer left, failed or serves nothing. Its ejections are forgotten, a current one too. */
+  remove(nowMs: number, peerId: string): OutlierEffect[] {
+    const peer = this.#peers.get(peerId)
+    if (peer === undefined) return []
+    this.#peers.delete(peerId)
+    this.#deadlines.delete(`return:${peerId}`)
+    for (const database of peer.databases) this.#unserve(database, peerId)
+    for (const byPeer of this.#answers.values()) if (byPeer.delete(peerId)) this.#pairs--
+    return this.#returnBeyondShare(nowMs, peer.databases)
+  }
+
+  // --- time
+
+  nextDeadlineMs(): number | null {
+    return this.#deadlines.nextMs()
+  }
+
+  handleTimeout(nowMs: number): OutlierEffect[] {
+    const effects: OutlierEffect[] = []
+    for (const due of this.#deadlines.takeAllDue(nowMs)) {
+      if (due === 'sweep') effects.push(...this.#sweep(nowMs))
+      else effects.push(...this.#return(nowMs, due.slice(returnPrefix.length), 'time'))
+    }
+    return effects
+  }
+
+  // --- inside
+
+  #recordAnswer(database: string, peerId: string, durationMs: number): void {
+    // Ignore databases that the peer does not serve, so that they take no memory.
+    if (this.#servers.get(database)?.has(peerId) !== true) return
+    let byPeer = this.#answers.get(database)
+    if (byPeer === undefined) this.#answers.set(database, (byPeer = new Map()))
+    let answers = byPeer.get(peerId)
+    if (answers === undefined) {
+      if (this.#pairs >= pairsMax) {
+        this.counters.uncompared++
+        return
+      }
+      this.#pairs++
+      byPeer.set(peerId, (answers = { count: 0, logSum: 0 }))
+    }
+    answers.count++
+    answers.logSum += Math.log1p(durationMs)
+  }
+
+  /** Schedules a sweep only if there is something to check, so that an idle node sleeps. */
+  #scheduleSweep(nowMs: number): void {
+    if (this.#deadlines.atMs('sweep') === undefined)
+      this.#deadlines.set('sweep', nowMs + this.options.intervalMs)
+  }
+
+  #sweep(nowMs: number): OutlierEffect[] {
+    // Take ejections back first, so that a new one of this sweep counts in full.
+    for (const peer of this.#peers.values()) {
+      const wasIn =
+        peer.ejectedUntilMs === null && nowMs - peer.inSinceMs >= this.options.intervalMs
+      if (wasIn && peer.broken === 0 && peer.ejections > 0) peer.ejections--
+    }
+    const effects = [...this.#ejectBySuccessRate(nowMs), ...this.#ejectByLatency(nowMs)]
+    this.#answers = new Map()
+    this.#pairs = 0
+    let hasEjections = false
+    for (const peer of this.#peers.values()) {
+      peer.answered = 0
+      peer.broken = 0
+      hasEjections ||= peer.ejections > 0
+    }
+    if (hasEjections) this.#scheduleSweep(nowMs)
+    return effects
+  }
+
+  /** Worst peers first, as many as the share allows. */
+  #ejectBySuccessRate(nowMs: number): OutlierEffect[] {
+    const rates = [...this.#peers]
+      .filter(
+        ([, { answered, broken, ejectedUntilMs }]) =>
+          ejectedUntilMs === null && answered + broken >= this.options.successQueriesMin,
+      )
+      .map(([peerId, { answered, broken }]) => ({ peerId, rate: answered / (answered + broken) }))
+    return lowSuccessRates(rates, this.options).flatMap(({ peerId, detail }) =>
+      this.#eject(nowMs, peerId, 'success-rate', detail),
+    )
+  }
+
+  /** Slowest peers first, as many as the share allows. */
+  #ejectByLatency(nowMs: number): OutlierEffect[] {
+    return [...this.#answers].flatMap(([database, byPeer]) => {
+      const times = [...byPeer]
+        .filter(
+          ([peerId, { count }]) =>
+            count >= this.options.latencyQueriesMin &&
+            !this.isEjected(peerId) &&
+            this.#servers.get(database)?.has(peerId) === true,
+        )
+        .map(([peerId, { count, logSum }]) => ({ peerId, ms: Math.expm1(logSum / count) }))
+      return highLatencies(database, times, this.options).flatMap(({ peerId, detail }) =>
+        this.#eject(nowMs, peerId, 'latency', detail),
+      )
+    })
+  }
+
+  #eject(nowMs: number, peerId: string, reason: EjectionReason, detail: string): OutlierEffect[] {
+    const peer = this.#peers.get(peerId)
+    if (peer === undefined || peer.ejectedUntilMs !== null) return []
+    if (
+      !peer.databases.every((database) => this.ejectedOf(database) < this.#ejectedMax(database))
+    ) {
+      this.counters.spared++
+      return []
+    }
+    const { baseEjectionMs, ejectionMsMax } = this.options
+    // Ejections that no longer lengthen the time are not counted, or they would take longer to be
+    // taken back.
+    peer.ejections = Math.min(peer.ejections + 1, Math.ceil(ejectionMsMax / baseEjectionMs))
+    peer.consecutiveFailures = 0
+    const forMs = Math.min(ejectionMsMax, baseEjectionMs * peer.ejections)
+    peer.ejectedUntilMs = nowMs + forMs
+    this.#deadlines.set(`return:${peerId}`, nowMs + forMs)
+    this.counters.ejected++
+    return [{ kind: 'ejected', peerId, reason, detail, forMs, ejections: peer.ejections }]
+  }
+
+  #return(nowMs: number, peerId: string, reason: ReturnReason): OutlierEffect[] {
+    const peer = this.#peers.get(peerId)
+    if (peer === undefined || peer.ejectedUntilMs === null) return []
+    peer.ejectedUntilMs = null
+    peer.inSinceMs = nowMs
+    peer.consecutiveFailures = 0
+    this.#deadlines.delete(`return:${peerId}`)
+    // Sweeps take its ejections back, even without queries.
+    this.#scheduleSweep(nowMs)
+    this.counters.returned++
+    return [{ kind: 'returned', peerId, reason }]
+  }
+
+  /** Maximum number of ejected peers of the database. */
+  #ejectedMax(database: string): number {
+    const servers = this.#servers.get(database)?.size ?? 0
+    return servers < 2 ? 0 : Math.max(1, Math.floor(servers * this.options.ejectedShareMax))
+  }
+
+  /** Readmits ejected peers, the one with the least time left first, until the share is kept. */
+  #returnBeyondShare(nowMs: number, databases: readonly string[]): OutlierEffect[] {
+    const effects: OutlierEffect[] = []
+    for (const database of databases) {
+      const allowed = this.#ejectedMax(database)
+      while (this.ejectedOf(database) > allowed) {
+        let next: string | null = null
+        let nextAtMs = Infinity
+        for (const peerId of this.#servers.get(database) ?? []) {
+          const untilMs = this.#peers.get(peerId)?.ejectedUntilMs ?? null
+          if (untilMs === null || untilMs >= nextAtMs) continue
+          next = peerId
+          nextAtMs = untilMs
+        }
+        if (next === null) break
+        effects.push(...this.#return(nowMs, next, 'share'))
+      }
+    }
+    return effects
+  }
+
+  #unserve(database: string, peerId: string): void {
+    const servers = this.#servers.get(database)
+    servers?.delete(peerId)
+    if (servers?.size === 0) this.#servers.delete(database)
+  }
+}

@@ -1,0 +1,100 @@
+/**
+ * Decides when a read without an answer is also sent to a second peer (hedged requests; Dean and
+ * Barroso, "The Tail at Scale", CACM 2013).
+ *
+ * A hedge pays off only after the time within which nearly all answers arrive: the p99 of recent
+ * answers, or a fixed time if that is shorter. Its budget is a share of the requests, because
+ * hedges that multiply under load would make the load worse. A node that is slow with every peer
+ * runs out of budget. Queries that may write are never hedged.
+ */
+import { completeOptions, count, decimal, duration } from '../../../base/options/core/ranges.ts'
+
+export const HEDGING_OPTIONS = {
+  afterMs: duration(
+    0,
+    [0, 600_000],
+    'Send a read to a second peer if its first row takes longer than this, or than recent reads usually take; 0 turns this off. Set it to shorten the slowest reads.',
+  ),
+  quantile: decimal(
+    0.99,
+    [0.5, 1],
+    'Quantile of recent response times after which a read is hedged. Lower it to shorten more slow reads at the cost of extra queries.',
+  ),
+  requestRatio: decimal(
+    0.05,
+    [0, 1],
+    'Hedges earned by each forwarded read. Raise it to allow more extra queries.',
+  ),
+  tokensMax: count(
+    20,
+    [1, 10_000],
+    'Maximum number of saved hedges. Raise it to cover longer bursts of slow answers.',
+  ),
+}
+
+export type HedgingOptions = { readonly [Name in keyof typeof HEDGING_OPTIONS]: number }
+
+/** Response times from which the quantile is computed. */
+const TIMES_MAX = 512
+/** Response times needed for the quantile; until then only `afterMs` counts. */
+const TIMES_MIN = 64
+/** Answers between two computations of the quantile. */
+const RECOMPUTE_AFTER = 64
+
+export class Hedging {
+  readonly options: HedgingOptions
+  readonly #timesMs = new Float64Array(TIMES_MAX)
+  #count = 0
+  #sinceComputed = 0
+  #quantileMs = Infinity
+  #tokens: number
+
+  /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
+  constructor(options: Readonly<Partial<HedgingOptions>> = {}) {
+    this.options = completeOptions('hedging', HEDGING_OPTIONS, options)
+    this.#tokens = Math.min(1, this.options.tokensMax)
+  }
+
+  get isOn(): boolean {
+    return this.options.afterMs > 0
+  }
+
+  get tokens(): number {
+    return this.#tokens
+  }
+
+  /** Time from the dispatch of a read to its hedge; null without hedging. */
+  get delayMs(): number | null {
+    return this.isOn ? Math.min(this.options.afterMs, this.#quantileMs) : null
+  }
+
+  /** A read is sent to a peer. */
+  handleRequest(): void {
+    this.#tokens = Math.min(this.options.tokensMax, this.#tokens + this.options.requestRatio)
+  }
+
+  /** A first row arrived, `elapsedMs` after the dispatch of the first attempt. */
+  handleAnswer(elapsedMs: number): void {
+    if (!(elapsedMs >= 0 && elapsedMs < Infinity)) return
+    this.#timesMs[this.#count % TIMES_MAX] = elapsedMs
+    this.#count++
+    if (
+      this.#count < TIMES_MIN ||
+      (++this.#sinceComputed < RECOMPUTE_AFTER && this.#quantileMs !== Infinity)
+    )
+      return
+    this.#sinceComputed = 0
+    const sorted = this.#timesMs.slice(0, Math.min(this.#count, TIMES_MAX)).sort()
+    this.#quantileMs = sorted[
+      Math.min(sorted.length - 1, Math.floor(this.options.quantile * sorted.length))
+    ] as number
+  }
+
+  /** Takes a token; if there is none, returns false and the hedge must not be sent. */
+  tryHedge(): boolean {
+    // Sums of fractions may end just below 1.
+    if (!this.isOn || this.#tokens < 1 - 1e-9) return false
+    this.#tokens = Math.max(0, this.#tokens - 1)
+    return true
+  }
+}

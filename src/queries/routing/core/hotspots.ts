@@ -1,0 +1,346 @@
+/**
+ * Finds tables, and whether this node as a whole, that receive more queries than one node should
+ * bear: 1,000 queries a second over the last 60 s, until the rate falls below 80 % of that.
+ *
+ * Queries count on arrival, wherever they run. This measures the demand, which moving queries away
+ * does not change. Counted where they run, a hot table would cool down as soon as its queries move,
+ * and heat up again when they return.
+ *
+ * The window slides by thirtieths, so a steady rate reads up to 1/30 low, never high. Each
+ * thirtieth has its own table of counts (Space-Saving: Metwally et al., "Efficient Computation of
+ * Frequent and Top-k Elements in Data Streams", ICDT 2005), so ten thousand tables need no more
+ * memory than `tablesMax`. Only the guaranteed part of a count is used, count − error. With N
+ * queries in the window, the figure of a table is never above its true count and at most N /
+ * tablesMax below it. Nothing is reported hot that is not; with 128 counters at 10,000 queries/s, a
+ * hot table may read up to 78/s low.
+ */
+import { MeshError } from '../../../base/errors.ts'
+import {
+  completeOptions,
+  count,
+  decimal,
+  duration,
+  HOUR_MS,
+  rate,
+} from '../../../base/options/core/ranges.ts'
+import { Deadlines } from '../../../base/core/deadlines.ts'
+
+export const HOTSPOT_OPTIONS = {
+  queriesPerSecond: rate(
+    1_000,
+    [0.1, 1_000_000],
+    'Rate at which a table, or the whole node, counts as hot. Lower it to spread load sooner.',
+  ),
+  windowMs: duration(
+    60_000,
+    [300, HOUR_MS],
+    'Time over which the rate is measured. Raise it to ignore longer peaks.',
+  ),
+  coolRatio: decimal(
+    0.8,
+    [0.01, 1],
+    'A hotspot ends below this share of the rate. Lower it if hotspots begin and end repeatedly.',
+  ),
+  tablesMax: count(
+    128,
+    [1, 10_000],
+    'Tables counted in each thirtieth of the window. Raise it for exact rates with many tables.',
+  ),
+  shareToMoveMax: decimal(
+    0.9,
+    [0, 1],
+    "Maximum share of a hot table's queries that run on other nodes. Lower it to keep more queries local.",
+  ),
+}
+
+export type HotspotOptions = { readonly [Name in keyof typeof HOTSPOT_OPTIONS]: number }
+
+/** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
+export function parseHotspotOptions(input: Readonly<Partial<HotspotOptions>> = {}): HotspotOptions {
+  const options = completeOptions('hotspots', HOTSPOT_OPTIONS, input)
+  const { queriesPerSecond, windowMs } = options
+  if (queriesPerSecond * windowMs < 1_000)
+    throw new MeshError(
+      'ERR_OPTION_INVALID',
+      `hotspots.queriesPerSecond (${queriesPerSecond}) over hotspots.windowMs (${windowMs}) is less than one query: every table would be hot`,
+    )
+  return options
+}
+
+export interface HotspotInput {
+  readonly database: string
+  /** Distinct names. Empty if unknown: the query then counts for the table `null`. */
+  readonly tables: readonly string[]
+}
+
+export type HotspotSubject =
+  | { readonly scope: 'node' }
+  /** `table` is null for queries whose tables are unknown. */
+  | { readonly scope: 'table'; readonly database: string; readonly table: string | null }
+
+export type HotspotEffect = {
+  readonly kind: 'hotspot-detected' | 'hotspot-ended'
+  readonly subject: HotspotSubject
+  readonly ratePerSecond: number
+}
+
+const bucketCount = 30
+/** Further tables of a query are not counted; bounds the work that a client's SQL can cause. */
+const tablesPerQueryMax = 16
+const nameLengthMax = 512
+
+interface Total {
+  readonly subject: HotspotSubject
+  count: number
+  isHot: boolean
+}
+
+/** One thirtieth of the window: Space-Saving by subject key. */
+class Bucket {
+  readonly #places = new Map<string, number>()
+  readonly #keys: string[] = []
+  readonly #counts: Float64Array
+  readonly #errors: Float64Array
+  /** Number of queries. */
+  arrivals = 0
+
+  constructor(tablesMax: number) {
+    this.#counts = new Float64Array(tablesMax)
+    this.#errors = new Float64Array(tablesMax)
+  }
+
+  /**
+   * Returns the key that was evicted, if any, with its guaranteed count. O(1), or O(tablesMax) if
+   * one is evicted.
+   */
+  increment(key: string): { readonly key: string; readonly guaranteed: number } | null {
+    const place = this.#places.get(key)
+    if (place !== undefined) {
+      this.#counts[place] = (this.#counts[place] as number) + 1
+      return null
+    }
+    if (this.#keys.length < this.#counts.length) {
+      this.#put(key, this.#keys.length, 0)
+      return null
+    }
+    let least = 0
+    for (let i = 1; i < this.#counts.length; i++)
+      if ((this.#counts[i] as number) < (this.#counts[least] as number)) least = i
+    const leastCount = this.#counts[least] as number
+    const evicted = {
+      key: this.#keys[least] as string,
+      guaranteed: leastCount - (this.#errors[least] as number),
+    }
+    this.#places.delete(evicted.key)
+    this.#put(key, least, leastCount)
+    return evicted
+  }
+
+  /** Each key with its guaranteed count. */
+  *guaranteed(): Generator<readonly [string, number]> {
+    for (let i = 0; i < this.#keys.length; i++)
+      yield [this.#keys[i] as string, (this.#counts[i] as number) - (this.#errors[i] as number)]
+  }
+
+  clear(): void {
+    this.#places.clear()
+    this.#keys.length = 0
+    this.arrivals = 0
+  }
+
+  #put(key: string, place: number, error: number): void {
+    this.#places.set(key, place)
+    this.#keys[place] = key
+    this.#counts[place] = error + 1
+    this.#errors[place] = error
+  }
+}
+
+export class Hotspots {
+  readonly options: HotspotOptions
+  readonly #bucketMs: number
+  readonly #buckets: Bucket[]
+  /** Number of the current bucket: nowMs / bucketMs, rounded down. */
+  #current = -Infinity
+  /** Counts over the whole window, by key. */
+  readonly #totals = new Map<string, Total>()
+  readonly #node: Total = { subject: { scope: 'node' }, count: 0, isHot: false }
+  #hot = 0
+  readonly #deadlines = new Deadlines<'slide'>()
+
+  /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
+  constructor(options: Readonly<Partial<HotspotOptions>> = {}) {
+    this.options = parseHotspotOptions(options)
+    const { windowMs } = this.options
+    // Whole milliseconds, so that a deadline at the start of a bucket lies in it despite rounding.
+    this.#bucketMs = Math.ceil(windowMs / bucketCount)
+    this.#buckets = Array.from({ length: bucketCount }, () => new Bucket(this.options.tablesMax))
+  }
+
+  // --- getters
+
+  get nodeRatePerSecond(): number {
+    return this.#rate(this.#node.count)
+  }
+
+  /** Tables counted in the window; at most 30 × tablesMax. */
+  get tablesTracked(): number {
+    return this.#totals.size
+  }
+
+  /** `table` is null for queries whose tables are unknown. */
+  isHot(database: string, table: string | null): boolean {
+    return this.#totals.get(keyOf(database, table))?.isHot ?? false
+  }
+
+  /** Rate as of the last query or slide; never above the true rate. */
+  ratePerSecond(database: string, table: string | null): number {
+    return this.#rate(this.#totals.get(keyOf(database, table))?.count ?? 0)
+  }
+
+  /** Current hotspots, the node first, then tables by descending rate. */
+  hotspots(): ReadonlyArray<{ readonly subject: HotspotSubject; readonly ratePerSecond: number }> {
+    const tables = [...this.#totals.values()]
+      .filter(({ isHot }) => isHot)
+      .sort((a, b) => b.count - a.count)
+    return [...(this.#node.isHot ? [this.#node] : []), ...tables].map(({ subject, count }) => ({
+      subject,
+      ratePerSecond: this.#rate(count),
+    }))
+  }
+
+  /**
+   * Share, 0–1, of a table's queries that should run on other copies; 0 unless the table is hot. It
+   * starts at 0 and grows with the excess. Extension:
+   *
+   *     min(1 − threshold / rate, copies / (copies + 1), shareToMoveMax)
+   */
+  shareToMove(database: string, table: string | null, otherCopies: number): number {
+    const total = this.#totals.get(keyOf(database, table))
+    if (total === undefined || !total.isHot || !(otherCopies > 0)) return 0
+    const excess = 1 - this.options.queriesPerSecond / this.#rate(total.count)
+    return Math.max(
+      0,
+      Math.min(excess, otherCopies / (otherCopies + 1), this.options.shareToMoveMax),
+    )
+  }
+
+  // --- inputs
+
+  /** A query has arrived. */
+  handleQuery(nowMs: number, { database, tables }: HotspotInput): HotspotEffect[] {
+    const effects = this.#slide(nowMs)
+    const bucket = this.#bucketAt(this.#current)
+    bucket.arrivals++
+    this.#node.count++
+    this.#heat(this.#node, effects)
+    if (tables.length === 0) this.#count(bucket, database, null, effects)
+    else
+      for (let i = 0; i < Math.min(tables.length, tablesPerQueryMax); i++)
+        this.#count(bucket, database, tables[i] as string, effects)
+    return effects
+  }
+
+  // --- time
+
+  /** Null while nothing is hot; the window then slides with the next query. */
+  nextDeadlineMs(): number | null {
+    return this.#deadlines.nextMs()
+  }
+
+  handleTimeout(nowMs: number): HotspotEffect[] {
+    const isDue = this.#deadlines.takeDue(nowMs) !== null
+    const effects = this.#slide(nowMs)
+    if (isDue) this.#schedule()
+    return effects
+  }
+
+  // --- inside
+
+  #count(bucket: Bucket, database: string, table: string | null, effects: HotspotEffect[]): void {
+    if (database.length + (table ?? '').length > nameLengthMax) return
+    const key = keyOf(database, table)
+    const evicted = bucket.increment(key)
+    if (evicted !== null) this.#subtract(evicted.key, evicted.guaranteed, effects)
+    let total = this.#totals.get(key)
+    if (total === undefined)
+      this.#totals.set(
+        key,
+        (total = { subject: { scope: 'table', database, table }, count: 0, isHot: false }),
+      )
+    total.count++
+    this.#heat(total, effects)
+  }
+
+  #heat(total: Total, effects: HotspotEffect[]): void {
+    if (total.isHot || this.#rate(total.count) < this.options.queriesPerSecond) return
+    total.isHot = true
+    this.#hot++
+    effects.push({
+      kind: 'hotspot-detected',
+      subject: total.subject,
+      ratePerSecond: this.#rate(total.count),
+    })
+    this.#schedule()
+  }
+
+  #cool(total: Total, effects: HotspotEffect[]): void {
+    if (
+      !total.isHot ||
+      this.#rate(total.count) >= this.options.queriesPerSecond * this.options.coolRatio
+    )
+      return
+    total.isHot = false
+    this.#hot--
+    effects.push({
+      kind: 'hotspot-ended',
+      subject: total.subject,
+      ratePerSecond: this.#rate(total.count),
+    })
+    if (this.#hot === 0) this.#deadlines.clear()
+  }
+
+  #subtract(key: string, count: number, effects: HotspotEffect[]): void {
+    const total = this.#totals.get(key)
+    if (total === undefined) return
+    total.count -= count
+    this.#cool(total, effects)
+    if (total.count <= 0) this.#totals.delete(key)
+  }
+
+  /** Drops the buckets that left the window. */
+  #slide(nowMs: number): HotspotEffect[] {
+    const effects: HotspotEffect[] = []
+    const now = Math.floor(nowMs / this.#bucketMs)
+    // If the clock steps back, the current bucket goes on.
+    if (now <= this.#current) return effects
+    const passed = Math.min(bucketCount, now - this.#current)
+    for (let i = 0; i < passed; i++) this.#expire(this.#bucketAt(now - i), effects)
+    this.#current = now
+    this.#cool(this.#node, effects)
+    return effects
+  }
+
+  #expire(bucket: Bucket, effects: HotspotEffect[]): void {
+    for (const [key, guaranteed] of bucket.guaranteed()) this.#subtract(key, guaranteed, effects)
+    this.#node.count -= bucket.arrivals
+    bucket.clear()
+  }
+
+  #bucketAt(number: number): Bucket {
+    return this.#buckets[((number % bucketCount) + bucketCount) % bucketCount] as Bucket
+  }
+
+  #schedule(): void {
+    if (this.#hot > 0) this.#deadlines.set('slide', (this.#current + 1) * this.#bucketMs)
+  }
+
+  #rate(count: number): number {
+    return (count * 1_000) / (this.#bucketMs * bucketCount)
+  }
+}
+
+/** The key of an unknown table differs from that of any name. */
+function keyOf(database: string, table: string | null): string {
+  return table === null ? `-${database}` : `+${database.length}:${database}:${table}`
+}

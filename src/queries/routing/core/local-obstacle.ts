@@ -1,0 +1,84 @@
+/** Finds the reason not to run a query on the local node, and describes it for people. */
+import { hasLabels } from '../../../mesh/membership/core/labels.ts'
+import { isInZone, isTooStale, wantedLabels } from './hints.ts'
+import type { LocalView, RefusalCode, RouteRequest } from './types.ts'
+
+export interface Obstacle {
+  /**
+   * `hard`: the query cannot run here. The others give way if no better node is available:
+   * `draining` (the node stops, and refuses queries before they get here: this one was accepted
+   * earlier), `orphaned` (the local copy has lost its primary), `overload`, `slow` (other copies
+   * are much faster) and `preference` (of the query or session).
+   */
+  readonly kind: 'hard' | 'draining' | 'orphaned' | 'overload' | 'slow' | 'preference'
+  /** Error code if no peer can help either; null if that depends on the peers. */
+  readonly code: RefusalCode | null
+  readonly reason: string
+  /** PeerId of the node in the reason; its name is known only once the peers are looked at. */
+  readonly wroteOn?: string
+}
+
+/** The first obstacle that applies, hard ones first; null if the query runs here. */
+export function findObstacle(
+  { database, access, forwarded, hints }: RouteRequest,
+  local: LocalView,
+): Obstacle | null {
+  const isWrite = access === 'write'
+  const { pinnedTo, stickTo, zone, maxStalenessMs, preferRemote } = hints
+  if (local.role === null) return hard(`Local node does not serve ${database}`)
+  if (pinnedTo !== null && pinnedTo !== local.peerId)
+    return { ...hard('The session last wrote on another node'), wroteOn: pinnedTo }
+  if (isWrite && local.role !== 'primary') return hard(`Writes to ${database} go to its primary`)
+  if (!local.ready) return hard(`Local copy of ${database} is not ready`)
+  if (!isWrite && zone !== null && !isInZone(local.site, zone))
+    return hard(`Local node is not in zone ${zone}`)
+  if (!isWrite && hints.labels !== null && !hasLabels(wantedLabels(hints) ?? [], local.labels))
+    return hard(`Local node is not labelled ${hints.labels.join(', ')}`)
+  if (!isWrite && maxStalenessMs !== null && isTooStale(local, maxStalenessMs)) {
+    const lag =
+      local.lagMs === null ? 'has an unknown lag' : `is ${Math.round(local.lagMs)} ms behind`
+    return hard(
+      `Local copy of ${database} ${lag}, and the query allows ${Math.round(maxStalenessMs)} ms`,
+      'ERR_TOO_STALE',
+    )
+  }
+  if (local.inFlight >= local.inFlightMax)
+    return hard(
+      `Local node runs ${local.inFlight} queries, and its limit is ${local.inFlightMax}`,
+      'ERR_OVERLOADED',
+    )
+  if (local.draining)
+    return { kind: 'draining', code: 'ERR_DRAINING', reason: 'Local node is shutting down' }
+  if (local.isOrphaned === true && !isWrite && !forwarded && pinnedTo === null)
+    return { kind: 'orphaned', code: null, reason: describeOrphan(database, local) }
+  if (local.overloaded)
+    return {
+      kind: 'overload',
+      code: 'ERR_OVERLOADED',
+      reason: `Local ${local.overloadReason ?? 'node is above its thresholds'}`,
+    }
+  if (isWrite || forwarded) return null
+  if ((local.comparison?.forwardedRatio ?? 0) > 0)
+    return { kind: 'slow', code: null, reason: describeSlowness(local) }
+  if (stickTo !== null && stickTo !== local.peerId)
+    return { kind: 'preference', code: null, reason: 'The session uses another node' }
+  if (preferRemote)
+    return { kind: 'preference', code: null, reason: 'The query prefers another node' }
+  return null
+}
+
+function hard(reason: string, code: RefusalCode | null = null): Obstacle {
+  return { kind: 'hard', code, reason }
+}
+
+function describeOrphan(database: string, { lagMs }: LocalView): string {
+  const since = lagMs === null ? '' : ` for ${Math.round(lagMs / 1000)} s`
+  return `Local copy of ${database} has not followed the primary${since}`
+}
+
+function describeSlowness({ comparison }: LocalView): string {
+  const { hereMs = null, elsewhereMs = null, elsewhereName } = comparison ?? {}
+  if (hereMs === null || elsewhereMs === null) return 'Queries are slow here'
+  const ratio = hereMs / elsewhereMs
+  return `A query takes ${Math.round(hereMs)} ms here, ${ratio < 10 ? ratio.toFixed(1) : Math.round(ratio)} × as long as at ${elsewhereName ?? 'the other copies'}`
+}

@@ -1,0 +1,249 @@
+/** The input of the router, its view of the mesh, and its decisions. */
+import type { PeerStatus } from '../../../mesh/latency/core/peer-status.ts'
+import type { Labels } from '../../../mesh/membership/core/labels.ts'
+import type { MemberState } from '../../../mesh/membership/core/types.ts'
+
+export type Priority = 'critical' | 'high' | 'normal' | 'low'
+
+/**
+ * Routing wishes of a query, from a comment in its SQL or from client options. Zone, labels,
+ * staleness and `preferRemote` apply to reads only: a write has one place, the primary, and only
+ * `localOnly` and `pinnedTo` can keep it from there.
+ */
+export interface RouteHints {
+  /** Run on this node or fail. */
+  readonly localOnly: boolean
+  /** Prefer a healthy peer even if this node could run the query. */
+  readonly preferRemote: boolean
+  /** `datacenter` or `datacenter/rack`; nodes elsewhere are excluded, this one too. */
+  readonly zone: string | null
+  /** Labels that a node must have, as `gpu` or `gpu=a100`; others are excluded, this one too. */
+  readonly labels: readonly string[] | null
+  /** Maximum lag behind the primary. A copy with an unknown lag is too stale. */
+  readonly maxStalenessMs: number | null
+  /** Strategy to use instead of the database's. */
+  readonly strategy: string | null
+  /** Null to use the priority of the request. */
+  readonly priority: Priority | null
+  /** Name of the client's session. */
+  readonly session: string | null
+  /** PeerId of the node where the session wrote: run there, however loaded it is, or fail. */
+  readonly pinnedTo: string | null
+  /** PeerId of the node that serves the session's reads; used while that node is healthy. */
+  readonly stickTo: string | null
+  /** PeerId of the node that has the tables cached: first choice if the query leaves this node. */
+  readonly warmAt: string | null
+}
+
+export interface RouteRequest {
+  readonly database: string
+  /** `unknown`: not parsed here. The node that runs it decides, and a replica refuses a write. */
+  readonly access: 'read' | 'write' | 'unknown'
+  readonly priority: Priority
+  /** Another node forwarded this query: run it or refuse it (hop limit 1). */
+  readonly forwarded: boolean
+  /** The forwarding node has no better place, so overload is no reason to refuse. */
+  readonly lastResort: boolean
+  readonly hints: RouteHints
+}
+
+/** Location of a node; empty strings if not configured. */
+export interface Site {
+  readonly datacenter: string
+  readonly rack: string
+}
+
+/** Experience of this node with a peer, from queries and probes (feedback/feedback.ts). */
+export interface PeerFeedback {
+  /** Peak-sensitive response time, decayed to now; null before the first answer. */
+  readonly peakEwmaMs: number | null
+  /** Latest usable probe. */
+  readonly probe: {
+    readonly inFlight: number
+    readonly latencyMs: number
+    readonly ageMs: number
+  } | null
+  /** Time left until an ejected peer returns; 0 if it is not ejected. */
+  readonly ejectedForMs: number
+  /** Share, 0–1, of its fair load that a new or returning peer receives so far. */
+  readonly warmth: number
+}
+
+/** How long a query of the database takes here and on the other copies (comparison.ts). */
+export interface Comparison {
+  /** Includes queueing; null if unknown. */
+  readonly hereMs: number | null
+  /** Includes the round trip; null if no copy reports it. */
+  readonly elsewhereMs: number | null
+  /** A copy that takes about `elsewhereMs`. */
+  readonly elsewhereName: string | null
+  /** Share of reads, 0–1, that leaves because this node is slower. */
+  readonly forwardedRatio: number
+}
+
+export interface LocalView {
+  readonly peerId: string
+  readonly name: string
+  readonly site: Site
+  /** Absent without labels. */
+  readonly labels?: Labels
+  /** Null if this node does not serve the database. */
+  readonly role: 'primary' | 'replica' | null
+  readonly ready: boolean
+  readonly draining: boolean
+  readonly overloaded: boolean
+  /** The crossed threshold: "CPU 85% exceeds threshold 80%". */
+  readonly overloadReason: string | null
+  readonly cpuPercent: number
+  readonly memoryPercent: number
+  readonly inFlight: number
+  readonly inFlightMax: number
+  /** Position of the load, 0–1, between its threshold and 100 % (`excessRatio`). */
+  readonly excessRatio: number
+  /** Lag behind the primary; null if unknown. */
+  readonly lagMs: number | null
+  /** The copy no longer follows the primary, so that it misses what was written since. */
+  readonly isOrphaned?: boolean
+  /** The copy misses nothing that was written longer ago than this; at least `lagMs`. */
+  readonly stalenessMs?: number | null
+  /** Absent if there is nothing to compare. */
+  readonly comparison?: Comparison
+}
+
+export interface PeerView {
+  readonly peerId: string
+  readonly name: string
+  readonly site: Site
+  /** Absent without labels. */
+  readonly labels?: Labels
+  /** Relative capacity from the peer's record; above 0. */
+  readonly capacity: number
+  /** Null if this node never sent a query to the peer. */
+  readonly feedback: PeerFeedback | null
+  /** Lag behind the primary; null if unknown. */
+  readonly lagMs: number | null
+  /** The copy no longer follows the primary, so that it misses what was written since. */
+  readonly isOrphaned?: boolean
+  /**
+   * False for a copy that cannot tell which writes it has, as at a node of version 0.2. Absent: it
+   * can, or nobody asks.
+   */
+  readonly hasPositions?: boolean
+  readonly state: MemberState
+  readonly status: PeerStatus
+  /** Null if the peer does not serve the database. */
+  readonly role: 'primary' | 'replica' | null
+  readonly ready: boolean
+  /** Null if unmeasured. */
+  readonly latencyMs: number | null
+  readonly overloaded: boolean
+  readonly cpuPercent: number | null
+  readonly memoryPercent: number | null
+  /** Queries in flight, as the peer last reported. */
+  readonly inFlightThere: number
+  /** Time that a query of the database takes, as the peer last reported. */
+  readonly serviceMs?: number | null
+  /** Unfinished queries that this node sent to the peer. */
+  readonly inFlightFromHere: number
+  /** Age of the load report; null without one. */
+  readonly loadAgeMs: number | null
+  /** Absent or null: the peer has not refused this node lately. */
+  readonly refusal?: PeerRefusal | null
+  /** Share, 0–1, of the query's tables that the peer recently read for this node. */
+  readonly warmTables?: number
+}
+
+/** A peer that forbids queries of this node, or only those that write. */
+export interface PeerRefusal {
+  readonly action: 'queries' | 'writes'
+  /** Answer of the peer, which names the peer and its rule. */
+  readonly reason: string
+}
+
+/** Why a candidate was not chosen. `spare`: it could run the query but is not needed. */
+export type PassedOver =
+  | 'does-not-serve'
+  | 'not-ready'
+  | 'not-primary'
+  | 'not-alive'
+  | 'unhealthy'
+  | 'overloaded'
+  | 'stale-load'
+  | 'too-many-in-flight'
+  | 'spare'
+  | 'degraded'
+  | 'slow'
+  | 'ejected'
+  | 'orphaned'
+  | 'too-stale'
+  | 'other-zone'
+  | 'other-labels'
+  | 'forbidden'
+  | 'pinned-elsewhere'
+
+export interface CandidateExplanation {
+  readonly peerId: string
+  readonly name: string
+  readonly latencyMs: number | null
+  readonly cpuPercent: number | null
+  readonly memoryPercent: number | null
+  readonly inFlight: number
+  /** Figure of the strategy, lower is better; null if the candidate was not scored. */
+  readonly score: number | null
+  readonly verdict: 'chosen' | 'fallback' | PassedOver
+}
+
+export interface Explanation {
+  readonly strategy: string
+  /** One sentence for people: "Local CPU 85% exceeds threshold 80%". */
+  readonly reason: string
+  /** The failover chain, then by score, then by name. */
+  readonly candidates: readonly CandidateExplanation[]
+  /** Null unless the node shares its load with healthy peers. */
+  readonly share: LoadShare | null
+}
+
+export interface LoadShare {
+  /** Share of reads, 0–1, that goes to peers at this load. */
+  readonly forwardedRatio: number
+  /** True if this query stayed here. */
+  readonly isKept: boolean
+}
+
+/** No healthy or degraded peer was left: only ejected ones, or only overloaded ones. */
+export type LastResort = 'all-ejected' | 'all-overloaded'
+
+interface Decided {
+  /** Null also if no peer was left at all. Feeds counters. */
+  readonly lastResort: LastResort | null
+  readonly explanation: Explanation
+}
+
+export type Decision = Decided &
+  (
+    | { readonly kind: 'local' }
+    /** Runs here with a warning: no better peer, or this query belongs to the share that stays. */
+    | { readonly kind: 'local-overloaded' }
+    | {
+        readonly kind: 'forward'
+        /** PeerIds in failover order, the chosen one first; never empty. */
+        readonly chain: readonly string[]
+        readonly latencyMs: number | null
+        /** The chosen peer is overloaded too, but much faster than this node. */
+        readonly isRelief: boolean
+        /** How the query runs here if no peer answers; null if it cannot run here. */
+        readonly ifNobody: 'local' | 'local-overloaded' | null
+      }
+    | { readonly kind: 'refuse'; readonly code: RefusalCode }
+  )
+
+export type RefusalCode =
+  | 'ERR_DATABASE_UNKNOWN'
+  | 'ERR_NO_HEALTHY_PEER'
+  | 'ERR_NO_PRIMARY'
+  | 'ERR_OVERLOADED'
+  | 'ERR_DRAINING'
+  | 'ERR_NOT_SERVING'
+  | 'ERR_NOT_PRIMARY'
+  | 'ERR_TOO_STALE'
+  | 'ERR_FORBIDDEN'

@@ -1,0 +1,115 @@
+/** Detects hotspots, reports them as events, and sends a share of their queries to other copies. */
+import {
+  type HotspotEffect,
+  type HotspotOptions,
+  Hotspots,
+  type HotspotSubject,
+} from './core/hotspots.ts'
+import type { Random } from '../../base/core/random.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { RoutingEventView } from '../../node/control/control.ts'
+import { MachineTimer } from '../../base/machine-timer.ts'
+
+export interface HotspotDriverParts {
+  readonly options?: Readonly<Partial<HotspotOptions>>
+  /** Number of healthy copies of a database on other nodes. */
+  readonly otherCopies: (database: string) => number
+  readonly publish: (event: RoutingEventView) => void
+  readonly clock: Clock
+  readonly random: Random
+}
+
+export interface Hotspot {
+  readonly scope: 'node' | 'table'
+  /** Null for a whole node, or for queries whose tables are unknown. */
+  readonly table: string | null
+  readonly ratePerSecond: number
+}
+
+export class HotspotDriver {
+  readonly #parts: HotspotDriverParts
+  readonly #hotspots: Hotspots
+  readonly #timer: MachineTimer
+  #detected = 0
+  #moved = 0
+
+  constructor(parts: HotspotDriverParts) {
+    this.#parts = parts
+    this.#hotspots = new Hotspots(parts.options)
+    this.#timer = new MachineTimer(parts.clock, this.#hotspots, (nowMs) => {
+      this.#tell(this.#hotspots.handleTimeout(nowMs))
+    })
+  }
+
+  get counters(): { readonly detected: number; readonly moved: number; readonly hot: number } {
+    return { detected: this.#detected, moved: this.#moved, hot: this.#hotspots.hotspots().length }
+  }
+
+  /** Counts a query at its entry node. Returns true if it should run at another copy. */
+  handleQuery(database: string, tables: readonly string[]): boolean {
+    const { clock, random } = this.#parts
+    this.#tell(this.#hotspots.handleQuery(clock.nowMs(), { database, tables: [...tables] }))
+    const share = this.shareToMove(database, tables)
+    const isMoved = share > 0 && random() < share
+    if (isMoved) this.#moved++
+    return isMoved
+  }
+
+  /** Share of such queries, from 0 to 1, that should run at another copy. Changes nothing. */
+  shareToMove(database: string, tables: readonly string[]): number {
+    const hot = (tables.length === 0 ? [null] : tables).filter((table) =>
+      this.#hotspots.isHot(database, table),
+    )
+    if (hot.length === 0) return 0
+    const copies = this.#parts.otherCopies(database)
+    return Math.max(...hot.map((table) => this.#hotspots.shareToMove(database, table, copies)))
+  }
+
+  /** The hotspots that concern such a query. Changes nothing. */
+  hotOf(database: string, tables: readonly string[]): Hotspot[] {
+    const asked: ReadonlyArray<string | null> = tables.length === 0 ? [null] : tables
+    return this.#hotspots.hotspots().flatMap(({ subject, ratePerSecond }): Hotspot[] => {
+      if (subject.scope === 'node') return [{ scope: 'node', table: null, ratePerSecond }]
+      return subject.database === database && asked.includes(subject.table)
+        ? [{ scope: 'table', table: subject.table, ratePerSecond }]
+        : []
+    })
+  }
+
+  stop(): void {
+    this.#timer.stop()
+  }
+
+  #tell(effects: readonly HotspotEffect[]): void {
+    const { clock, publish } = this.#parts
+    const window = `the last ${Number((this.#hotspots.options.windowMs / 1_000).toFixed(1))} s`
+    for (const { kind, subject, ratePerSecond } of effects) {
+      const rate = `${Math.round(ratePerSecond)} queries/s over ${window}`
+      const reason =
+        kind === 'hotspot-detected'
+          ? `${nameOf(subject)} gets too many queries: ${rate}${this.#isRelieved(subject) ? '; a share of its reads goes to other copies' : ''}`
+          : `${nameOf(subject)} is no longer a hotspot: ${rate}`
+      const event: RoutingEventView = {
+        type: kind,
+        atWallMs: clock.wallMs(),
+        reason,
+        peerId: null,
+        database: subject.scope === 'table' ? subject.database : null,
+        table: subject.scope === 'table' ? subject.table : null,
+      }
+      if (kind === 'hotspot-detected') this.#detected++
+      publish(event)
+    }
+    this.#timer.rearm()
+  }
+
+  /** Only queries of hot tables and databases move. A hot node is only reported. */
+  #isRelieved(subject: HotspotSubject): boolean {
+    return subject.scope === 'table' && this.#parts.otherCopies(subject.database) > 0
+  }
+}
+
+function nameOf(subject: HotspotSubject): string {
+  if (subject.scope === 'node') return 'this node'
+  return subject.table === null ? subject.database : `${subject.database}.${subject.table}`
+}

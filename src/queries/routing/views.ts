@@ -1,0 +1,169 @@
+/** What a node reports about the copies of a database and the route of a query, over control. */
+import type { QueuePlace } from '../admission/core/admission.ts'
+import type { TrafficSummary } from '../../mesh/latency/core/traffic.ts'
+import type { PeerStatus } from '../../mesh/latency/core/peer-status.ts'
+import type { MemberState } from '../../mesh/membership/core/types.ts'
+import type { CandidateExplanation, Decision, Priority } from './core/types.ts'
+
+export interface NodesView {
+  readonly database: string
+  readonly pingIntervalMs: number
+  readonly thresholds: {
+    readonly cpuPercent: number
+    readonly memoryPercent: number
+    readonly latencyMs: number
+  }
+  readonly nodes: readonly NodeView[]
+}
+
+export interface NodeView {
+  readonly name: string
+  readonly peerId: string
+  readonly type: 'local' | 'remote'
+  readonly state: MemberState
+  readonly status: PeerStatus
+  /** Why the status is not healthy; null when it is. */
+  readonly statusReason: string | null
+  readonly role: string
+  /** How far the copy is behind the primary. Null for a primary, and if unknown. */
+  readonly lagMs: number | null
+  readonly cpuPercent: number | null
+  readonly memoryPercent: number | null
+  readonly inFlight: number | null
+  readonly overloaded: boolean
+  readonly drill: boolean
+  readonly latencyMs: number | null
+  /** Time of the peer's last answer or loss, or of the last load reading of the local node. */
+  readonly lastCheckWallMs: number | null
+  /** Whether the last check of the peer got no answer. Older nodes omit it. */
+  readonly timedOut?: boolean
+}
+
+export interface LatencyView {
+  readonly database: string
+  readonly hours: number
+  /** Start of the span, or of the first minute on record if that is later. */
+  readonly sinceWallMs: number
+  /** Latency at which a peer counts as degraded, and a path has half of its quality. */
+  readonly thresholdMs: number
+  /** Time that one of `points` covers: whole minutes, growing with the span and the nodes. */
+  readonly pointMs: number
+  /** The other nodes that serve the database. */
+  readonly nodes: readonly LatencyNodeView[]
+}
+
+export interface LatencyNodeView {
+  readonly name: string
+  readonly peerId: string
+  readonly state: MemberState
+  readonly status: PeerStatus
+  readonly statusReason: string | null
+  readonly role: string
+  /** The last round trip, however old. Null if there was none. */
+  readonly currentMs: number | null
+  readonly currentAtWallMs: number | null
+  /** Round trips of pings and datagrams. Null if none was measured in the span. */
+  readonly roundTrips: LatencySpanView | null
+  /** Round trips over the span, oldest first. At most 240 points. */
+  readonly points: readonly LatencyPointView[]
+  /** Time to the first byte of the queries that this node sent there. */
+  readonly firstBytes: LatencySpanView | null
+  /** Traffic of the last 10 s (packet loss: 15 s). Null if there was none. */
+  readonly traffic: TrafficSummary | null
+  /** Quality from 0 to 1 of that traffic, or of the last 100 outcomes if there was none. */
+  readonly quality: number | null
+}
+
+export interface LatencySpanView {
+  readonly samples: number
+  readonly meanMs: number
+  readonly minMs: number
+  readonly minAtWallMs: number
+  readonly maxMs: number
+  readonly maxAtWallMs: number
+}
+
+/** One point of the latency chart. Times have a resolution of 1 µs. */
+export interface LatencyPointView {
+  /** Start of the point. */
+  readonly atWallMs: number
+  readonly samples: number
+  readonly meanMs: number
+  readonly minMs: number
+  readonly maxMs: number
+}
+
+/** Where a query would run if it were sent now. */
+export interface ExplainView {
+  readonly database: string
+  /** `unknown` if this node cannot tell. The node that runs the query then decides. */
+  readonly access: 'read' | 'write' | 'unknown'
+  /** Tables in the statement, by the local engine. Empty if unknown. */
+  readonly tables: readonly string[]
+  readonly priority: Priority
+  readonly session: string | null
+  readonly decision: Decision['kind']
+  /** Error code of the refusal, or null. */
+  readonly code: string | null
+  readonly reason: string
+  readonly strategy: string
+  /** The node that explains. */
+  readonly node: { readonly peerId: string; readonly name: string }
+  /** The node that would run the query. Null if it would be refused. */
+  readonly target: {
+    readonly peerId: string
+    readonly name: string
+    readonly latencyMs: number | null
+    /** Name of the relay on a two-hop route. */ readonly via: string | null
+  } | null
+  /**
+   * Share of such reads, from 0 to 1, that goes to peers at this load. Null if load is not shared.
+   * The view shows a read that goes.
+   */
+  readonly forwardedRatio: number | null
+  /**
+   * Share of such reads, from 0 to 1, that leaves this node because of a hotspot. Above 0 the view
+   * shows a read that leaves.
+   */
+  readonly hotspotRatio: number
+  /**
+   * Hotspots of the query: this node, tables, or the database (`table` null) if tables are unknown.
+   */
+  readonly hotspots: ReadonlyArray<{
+    readonly scope: 'node' | 'table'
+    readonly table: string | null
+    readonly ratePerSecond: number
+  }>
+  /**
+   * The node that the query is kept to, or null. `written`: the session wrote there, and reads only
+   * there for `forMs`. `session`: the session reads there while that node is healthy. `tables`:
+   * that node has the tables in memory, and comes first among the peers.
+   */
+  readonly keptTo: {
+    readonly why: 'written' | 'session' | 'tables'
+    readonly peerId: string
+    readonly name: string
+    readonly forMs: number | null
+  } | null
+  /** How a read that stays here would be shared: by a cached result or a running identical read. */
+  readonly shared: 'held' | 'under-way' | null
+  /** Place in the queue of this node, if the query would run here on its own. */
+  readonly queue: QueuePlace | null
+  /** This node, the chosen peer, its successors, and the rest by score. */
+  readonly candidates: readonly ExplainCandidateView[]
+  /** Number of further candidates. */
+  readonly omitted: number
+}
+
+export interface ExplainCandidateView extends Omit<CandidateExplanation, 'verdict'> {
+  readonly isLocal: boolean
+  /** `datacenter/rack`. Empty if not configured. */
+  readonly place: string
+  readonly role: string
+  /** Name of the relay to this node. Null for a direct connection. */
+  readonly via: string | null
+  /** `passed-over` marks this node, if it was passed over for the reason of the decision. */
+  readonly verdict: CandidateExplanation['verdict'] | 'passed-over'
+  /** One sentence for people. */
+  readonly reason: string
+}

@@ -1,0 +1,96 @@
+/** Time limits for the begin and commit of an engine, and the errors of transactions. */
+import { MeshError, notStarted } from '../../base/errors.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { EngineTransaction, QueryEngine } from '../../engines/engine.ts'
+
+/** Twice as long as clients wait for a commit. */
+const COMMIT_TIMEOUT_MS = 60_000
+
+/** Errors of a statement that change nothing about its transaction. */
+const harmless: ReadonlySet<string> = new Set([
+  'ERR_TRANSACTION_BUSY',
+  'ERR_TRANSACTION_ABORTED',
+  'ERR_TRANSACTION_LOST',
+])
+
+/** If the engine begins too late, or the caller is gone, the transaction is rolled back. */
+export async function beginWithin(
+  clock: Clock,
+  boundMs: number,
+  signal: AbortSignal,
+  begin: (life: AbortSignal) => Promise<EngineTransaction>,
+): Promise<EngineTransaction> {
+  const late = new AbortController()
+  const life = AbortSignal.any([signal, late.signal])
+  const left = Promise.withResolvers<never>()
+  const onAbort = (): void => {
+    left.reject(life.reason)
+  }
+  if (life.aborted) onAbort()
+  life.addEventListener('abort', onAbort, { once: true })
+  const timer = clock.setTimer(Math.max(0, boundMs - clock.nowMs()), () => {
+    late.abort(notStarted('ERR_NOT_SERVING', 'the engine did not begin the transaction in time'))
+  })
+  const beginning = begin(life)
+  try {
+    return await Promise.race([beginning, left.promise])
+  } catch (error) {
+    beginning.then(
+      (transaction) => transaction.rollback(),
+      () => undefined,
+    )
+    throw error
+  } finally {
+    timer.cancel()
+    life.removeEventListener('abort', onAbort)
+  }
+}
+
+/** An engine that never answers must not hold its place for ever. */
+export async function commitWithin(clock: Clock, transaction: EngineTransaction): Promise<void> {
+  const late = Promise.withResolvers<never>()
+  const timer = clock.setTimer(COMMIT_TIMEOUT_MS, () => {
+    late.reject(
+      new MeshError(
+        'ERR_QUERY_AMBIGUOUS',
+        `the engine did not answer the commit for ${COMMIT_TIMEOUT_MS} ms`,
+      ),
+    )
+  })
+  try {
+    await Promise.race([transaction.commit(), late.promise])
+  } finally {
+    timer.cancel()
+  }
+}
+
+export function unsupportedError({ kind, database }: QueryEngine): MeshError {
+  return notStarted(
+    'ERR_TRANSACTION_UNSUPPORTED',
+    `the ${kind} engine of ${database} runs single statements only`,
+  )
+}
+
+export function noSuchTransaction(): MeshError {
+  return notStarted('ERR_TRANSACTION_LOST', 'this transaction is not open here')
+}
+
+export function goneError(): MeshError {
+  return new MeshError('ERR_TRANSACTION_LOST', 'the caller that began the transaction is gone')
+}
+
+/** Adds to the error of a statement that the earlier statements were not kept either. */
+export function withConsequence(error: unknown): unknown {
+  if (!(error instanceof MeshError)) return error
+  const { savepoint } = error.details
+  if (harmless.has(error.code) && typeof savepoint !== 'string') return error
+  const consequence =
+    typeof savepoint === 'string'
+      ? `Go on with ROLLBACK TO ${savepoint}, or nothing of the transaction is kept.`
+      : 'The transaction is broken: none of its other statements is kept either.'
+  return new MeshError(error.code, error.message, {
+    nextStep: `${error.nextStep} ${consequence}`,
+    details: { ...error.details, transaction: 'aborted' },
+    cause: error.cause,
+  })
+}

@@ -1,0 +1,396 @@
+/**
+ * Transactions that run on this node. Each holds a transaction of its engine, and lasts as long as
+ * the answer to its begin stays open at the client or peer. When that side is gone, the transaction
+ * is rolled back.
+ *
+ * Statements do not wait at the gate: their transaction may hold the locks that all the running
+ * queries wait for, and each would wait for the other. The number of open transactions is bounded
+ * instead: a begin waits for one of their places, then at the gate like any query.
+ */
+import type {
+  TransactionCounters,
+  TransactionEnd,
+  TransactionTable,
+} from './core/transaction-table.ts'
+import { MeshError, notStarted } from '../../base/errors.ts'
+import type { EngineTransaction, QueryEngine } from '../../engines/engine.ts'
+import { PassedBatches } from '../../query-protocol/passed-batches.ts'
+import type { QueryRequest, QueryResponse, RouteReport } from '../../query-protocol/types.ts'
+import { encodeColumnsHeader } from '../../query-protocol/results/columns-format.ts'
+import type { QueryGateDriver, Ticket } from '../admission/admission-driver.ts'
+import { executeGated } from '../admission/admitted-run.ts'
+import type { EngineUses } from '../../databases/local/uses.ts'
+import { MachineTimer } from '../../base/machine-timer.ts'
+import {
+  beginWithin,
+  commitWithin,
+  goneError,
+  noSuchTransaction,
+  unsupportedError,
+  withConsequence,
+} from './engine-transactions.ts'
+import { type LocalRunParts, runLocally } from '../placement/local-run.ts'
+import { TransactionPlaces } from './transaction-slots.ts'
+
+export interface OpenTransactionsParts extends LocalRunParts {
+  readonly table: TransactionTable
+  readonly engines: ReadonlyMap<string, QueryEngine>
+  readonly gate: QueryGateDriver
+  /** Needed where databases can be unregistered while the node runs. */
+  readonly uses?: EngineUses
+  /** Why a node in a minority partition must refuse the request; null when it may run it. */
+  readonly refusalOf: (access: QueryRequest['access']) => MeshError | null
+  readonly countRunning: (change: 1 | -1) => void
+  /** A transaction that wrote was committed, or may have been. */
+  readonly onWritten: (database: string, session: string | null) => void
+}
+
+export interface StepContext {
+  readonly signal: AbortSignal
+  readonly deadlineMs: number
+  readonly route: RouteReport | null
+}
+
+interface BeginContext extends StepContext {
+  readonly session: string | null
+}
+
+interface Open {
+  readonly id: string
+  readonly leavePlace: () => void
+  readonly database: string
+  readonly access: 'read' | 'write'
+  readonly session: string | null
+  readonly transaction: EngineTransaction
+  /** Settles when the transaction has ended. */
+  readonly lease: PromiseWithResolvers<void>
+  /** Set while a commit or rollback runs. */
+  ending: Promise<void> | null
+  /** The side that began the transaction is gone. */
+  isLeft: boolean
+}
+
+/** At the gate and the engine together. After this time another copy is worth a try. */
+const BEGIN_TIMEOUT_MS = 20_000
+
+export class OpenTransactions {
+  readonly #parts: OpenTransactionsParts
+  readonly #open = new Map<string, Open>()
+  /** Null when no transaction may be open here. */
+  readonly #places: TransactionPlaces | null
+  readonly #timer: MachineTimer
+
+  constructor(parts: OpenTransactionsParts) {
+    this.#parts = parts
+    const { openMax } = parts.table.options
+    this.#places = openMax === 0 ? null : new TransactionPlaces(parts.clock, openMax)
+    this.#timer = new MachineTimer(parts.clock, parts.table, (nowMs) => {
+      this.#handleTimeout(nowMs)
+    })
+  }
+
+  get counters(): TransactionCounters & { readonly open: number; readonly waiting: number } {
+    const { table } = this.#parts
+    return { open: table.open, waiting: this.#places?.waiting ?? 0, ...table.counters }
+  }
+
+  /**
+   * Answers as soon as the transaction is open. The batches of the answer end, without having held
+   * one, when the transaction does.
+   * @throws MeshError ERR_TRANSACTION_UNSUPPORTED, ERR_OVERLOADED, ERR_QUERY_TIMEOUT, and as
+   * `QueryEngine.begin`
+   */
+  async begin(id: string, request: QueryRequest, context: BeginContext): Promise<QueryResponse> {
+    const { uses } = this.#parts
+    uses?.handleStart(request.database, 'transactions')
+    try {
+      return this.#lease(await this.#beginAtEngine(id, request, context), context)
+    } catch (error) {
+      uses?.handleEnd(request.database, 'transactions')
+      throw error
+    }
+  }
+
+  async #beginAtEngine(id: string, request: QueryRequest, context: BeginContext): Promise<Open> {
+    const { table, engines } = this.#parts
+    const { database, access, priority, visited, lastResort } = request
+    const { signal, deadlineMs } = context
+    const engine = engines.get(database)
+    if (engine === undefined) throw notStarted('ERR_NOT_SERVING', `${database} is not served here`)
+    if (engine.begin === undefined) throw unsupportedError(engine)
+    if (this.#places === null) this.#register(id)
+    const leavePlace = await this.#places?.enter(
+      database,
+      engine.transactionsMax ?? table.options.openMax,
+      {
+        priority,
+        signal,
+        deadlineMs,
+        mayWait: access !== 'read' || visited.length === 0 || lastResort,
+      },
+    )
+    try {
+      return await this.#beginInPlace(id, request, context, {
+        begin: engine.begin.bind(engine),
+        leavePlace: leavePlace ?? (() => undefined),
+      })
+    } catch (error) {
+      leavePlace?.()
+      throw error
+    }
+  }
+
+  async #beginInPlace(
+    id: string,
+    request: QueryRequest,
+    { signal, deadlineMs, session }: BeginContext,
+    { begin, leavePlace }: { begin: NonNullable<QueryEngine['begin']>; leavePlace: () => void },
+  ): Promise<Open> {
+    const { table, clock } = this.#parts
+    const { database } = request
+    const boundMs = Math.min(deadlineMs, clock.nowMs() + BEGIN_TIMEOUT_MS)
+    const ticket = await this.#enter(request, signal, deadlineMs, boundMs)
+    const startedMs = clock.nowMs()
+    const access = request.access === 'read' ? 'read' : 'write'
+    let outcome: 'completed' | 'failed' = 'failed'
+    try {
+      this.#register(id)
+      const loss = Promise.withResolvers<MeshError>()
+      const { idleMs: idleTimeoutMs, lifetimeMs: timeoutMs } = table.options
+      const wantsPosition = request.after !== undefined
+      const limits = { idleTimeoutMs, timeoutMs }
+      const options = { access, ...limits, wantsPosition, onLost: loss.resolve } as const
+      const transaction = await beginWithin(clock, boundMs, signal, (life) =>
+        begin({ ...options, signal: life }),
+      ).catch((error: unknown) => {
+        this.#forget(id, 'lost')
+        throw error
+      })
+      outcome = 'completed'
+      const lease = Promise.withResolvers<void>()
+      // The reader of the lease may be gone before it ends.
+      lease.promise.catch(() => undefined)
+      const state = { lease, ending: null, isLeft: false }
+      const open: Open = { id, leavePlace, database, access, session, transaction, ...state }
+      this.#open.set(id, open)
+      void loss.promise.then((error) => this.#rollBack(open, 'lost', error))
+      table.handleFinish(clock.nowMs(), id)
+      this.#timer.rearm()
+      return open
+    } finally {
+      const ended = signal.aborted ? 'cancelled' : outcome
+      ticket.finish(ended, clock.nowMs() - startedMs, `${database} begin`)
+    }
+  }
+
+  /** The answer to the begin: the transaction lives until it ends or its reader leaves. */
+  #lease(open: Open, { signal, route }: StepContext): QueryResponse {
+    const { lease } = open
+    const onAbort = (): void => {
+      open.isLeft = true
+      void this.#rollBack(open, 'lost', goneError())
+    }
+    if (signal.aborted) onAbort()
+    signal.addEventListener('abort', onAbort, { once: true })
+    const done = { done: true, value: undefined } as const
+    const iterator = {
+      next: () => lease.promise.then(() => done),
+      return: async () => {
+        signal.removeEventListener('abort', onAbort)
+        open.isLeft = true
+        await this.#rollBack(open, 'rolled-back', null)
+        return done
+      },
+    }
+    return {
+      format: 'raw',
+      header: new Uint8Array(0),
+      route,
+      batches: { [Symbol.asyncIterator]: () => iterator },
+      trailer: () => null,
+    }
+  }
+
+  /**
+   * @throws MeshError ERR_TRANSACTION_LOST, ERR_TRANSACTION_BUSY, ERR_TRANSACTION_ABORTED, and as
+   * any query
+   */
+  async execute(id: string, request: QueryRequest, context: StepContext): Promise<QueryResponse> {
+    const { table, gate, clock, countRunning, refusalOf } = this.#parts
+    const { signal, deadlineMs, route } = context
+    const open = this.#find(id)
+    const { database, transaction } = open
+    const refusal = refusalOf(open.access)
+    if (refusal !== null) throw refusal
+    table.handleStart(clock.nowMs(), id)
+    countRunning(1)
+    return await runLocally(this.#parts, {
+      route,
+      signal,
+      execute: async () => {
+        try {
+          const result = await executeGated(
+            { gate, clock },
+            { database, execute: (asked) => transaction.execute(asked) },
+            { ...request, deadlineMs, signal },
+          )
+          const batches = new PassedBatches(result.batches, { explain: withConsequence })
+          return { ...result, batches }
+        } catch (error) {
+          if (error instanceof MeshError && error.code === 'ERR_TRANSACTION_LOST')
+            void this.#rollBack(open, 'lost', error)
+          throw withConsequence(error)
+        }
+      },
+      release: () => {
+        table.handleFinish(clock.nowMs(), id)
+        this.#timer.rearm()
+        countRunning(-1)
+      },
+    })
+  }
+
+  /** @throws MeshError as `EngineTransaction.commit` */
+  async commit(id: string, { route }: StepContext): Promise<QueryResponse> {
+    const { table, gate, clock, refusalOf, onWritten } = this.#parts
+    const open = this.#find(id)
+    const refusal = refusalOf(open.access)
+    if (refusal !== null) {
+      await this.#rollBack(open, 'rolled-back', null)
+      throw refusal
+    }
+    table.handleStart(clock.nowMs(), id)
+    const ticket = gate.admit()
+    const startedMs = clock.nowMs()
+    // From now on neither the client's departure nor a timeout changes the outcome.
+    const committing = commitWithin(clock, open.transaction)
+    open.ending = committing.catch(() => undefined)
+    let end: TransactionEnd | null = 'rolled-back'
+    let mayBeWritten = false
+    try {
+      await committing
+      end = 'committed'
+      mayBeWritten = true
+    } catch (error) {
+      if (error instanceof MeshError && error.code === 'ERR_TRANSACTION_BUSY') end = null
+      mayBeWritten = error instanceof MeshError && error.code === 'ERR_QUERY_AMBIGUOUS'
+      throw error
+    } finally {
+      const outcome = end === 'committed' ? 'completed' : 'failed'
+      ticket.finish(outcome, clock.nowMs() - startedMs, `${open.database} commit`)
+      table.handleFinish(clock.nowMs(), id)
+      if (end === null) {
+        open.ending = null
+        // The client left during the commit, and nothing was rolled back for it yet.
+        if (open.isLeft) await this.#rollBack(open, 'lost', goneError())
+      } else this.#settle(open, end, null)
+      if (mayBeWritten && open.access === 'write') onWritten(open.database, open.session)
+      this.#timer.rearm()
+    }
+    return this.#done(route, open.transaction.position?.())
+  }
+
+  async rollback(id: string, { route }: StepContext): Promise<QueryResponse> {
+    await this.#rollBack(this.#find(id), 'rolled-back', null)
+    return this.#done(route)
+  }
+
+  stop(): void {
+    this.#timer.stop()
+  }
+
+  /** @throws MeshError ERR_OVERLOADED, ERR_PROTOCOL */
+  #register(id: string): void {
+    const { table, clock } = this.#parts
+    const refusal = table.begin(clock.nowMs(), id)
+    if (refusal === 'full')
+      throw new MeshError(
+        'ERR_OVERLOADED',
+        `${table.open} transactions are open here, which is the limit`,
+        { details: { started: 'no', reason: 'transactions' } },
+      )
+    if (refusal === 'known')
+      throw notStarted('ERR_PROTOCOL', 'a transaction with this id is already open')
+    this.#timer.rearm()
+  }
+
+  /** The request's deadline is that of the whole transaction, so the wait has its own bound. */
+  async #enter(
+    { priority }: QueryRequest,
+    signal: AbortSignal,
+    deadlineMs: number,
+    boundMs: number,
+  ): Promise<Ticket> {
+    const { gate } = this.#parts
+    try {
+      return (
+        gate.tryEnter(priority) ?? (await gate.enter(priority, { signal, deadlineMs: boundMs }))
+      )
+    } catch (error) {
+      const isLate = error instanceof MeshError && error.code === 'ERR_QUERY_TIMEOUT'
+      if (!isLate || boundMs >= deadlineMs) throw error
+      throw new MeshError('ERR_OVERLOADED', `no place became free for ${BEGIN_TIMEOUT_MS} ms`, {
+        details: { started: 'no', reason: 'transactions' },
+      })
+    }
+  }
+
+  #find(id: string): Open {
+    const open = this.#open.get(id)
+    if (open?.ending === null) return open
+    throw noSuchTransaction()
+  }
+
+  #handleTimeout(nowMs: number): void {
+    const { table } = this.#parts
+    for (const { id, reason } of table.handleTimeout(nowMs)) {
+      const open = this.#open.get(id)
+      // A transaction that its engine has yet to begin ends by the bound of the begin.
+      if (open === undefined) continue
+      const bound =
+        reason === 'idle'
+          ? `had no statement for ${table.options.idleMs} ms`
+          : `was open for ${table.options.lifetimeMs} ms`
+      const message = `the transaction ${bound}, which is the limit, and was rolled back`
+      const error = new MeshError('ERR_TRANSACTION_LOST', message, { details: { reason } })
+      void this.#rollBack(open, reason, error)
+    }
+  }
+
+  #rollBack(open: Open, end: TransactionEnd, error: MeshError | null): Promise<void> {
+    return (open.ending ??= open.transaction.rollback().then(() => {
+      this.#settle(open, end, error)
+    }))
+  }
+
+  #settle(open: Open, end: TransactionEnd, error: MeshError | null): void {
+    this.#open.delete(open.id)
+    open.leavePlace()
+    this.#parts.uses?.handleEnd(open.database, 'transactions')
+    this.#forget(open.id, end)
+    if (error === null) open.lease.resolve()
+    else open.lease.reject(error)
+  }
+
+  #forget(id: string, end: TransactionEnd): void {
+    this.#parts.table.end(this.#parts.clock.nowMs(), id, end)
+    this.#timer.rearm()
+  }
+
+  #done(route: RouteReport | null, position: string | null = null): QueryResponse {
+    return {
+      format: 'columns',
+      header: encodeColumnsHeader([]),
+      route,
+      batches: (async function* () {
+        // A commit or rollback has no rows.
+      })(),
+      trailer: () => ({
+        rows: 0,
+        engineMs: 0,
+        load: this.#parts.localLoad(),
+        ...(position === null ? {} : { position }),
+      }),
+    }
+  }
+}

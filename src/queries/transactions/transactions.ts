@@ -1,0 +1,314 @@
+/**
+ * Transactions at the node where they enter the mesh. The begin is placed like a query: at the
+ * primary for writing, by the strategy for reading. Every further step goes to the same node by the
+ * same way, because one connection of one engine holds the transaction. Steps are never retried,
+ * hedged, cached or shared.
+ *
+ * The begin stays open beside the steps, as a query without rows that lasts as long as the
+ * transaction. Through it every node on the way learns at once when the sender is gone, and rolls
+ * back, or when the node with the transaction is gone, and reports the loss.
+ */
+import { NO_HINTS } from '../routing/core/hints.ts'
+import { MeshError, notStarted } from '../../base/errors.ts'
+import { readOnlyError } from '../../engines/engine.ts'
+import type { StreamRemote } from '../../base/streams/streams.ts'
+import { refuseHints } from '../../sql/hint-comments.ts'
+import { PassedBatches } from '../../query-protocol/passed-batches.ts'
+import { transactionLoss } from '../../query-protocol/transaction-loss.ts'
+import type {
+  QueryRequest,
+  QueryResponse,
+  RouteReport,
+  TransactionStep,
+} from '../../query-protocol/types.ts'
+import { TransactionTable } from './core/transaction-table.ts'
+import type { TransactionOptions } from './core/options.ts'
+import type { PeerPermissions } from '../../mesh/membership/access/peer-permissions.ts'
+import { OpenTransactions, type OpenTransactionsParts } from './open-transactions.ts'
+import { noSuchTransaction } from './engine-transactions.ts'
+import { awaitWrite, isAfterWrite, type OwnWrites } from '../placement/own-writes.ts'
+import { type PeerPlace, sendTo } from '../placement/peer-attempt.ts'
+import type { Placement, PlacementParts } from '../placement/placement.ts'
+import { withPlace } from '../placement/sessions.ts'
+
+export interface TransactionsParts
+  extends
+    Omit<OpenTransactionsParts, 'table' | 'onWritten'>,
+    Pick<PlacementParts, 'self' | 'peerName' | 'forward' | 'sessions'> {
+  readonly placement: Placement
+  readonly ownWrites: OwnWrites
+  /** Absent: peers may do everything. */
+  readonly permissions?: Pick<PeerPermissions, 'check'>
+  /** Bounds of the transactions that are open on this node. */
+  readonly transactions?: Readonly<Partial<TransactionOptions>>
+}
+
+interface Place extends PeerPlace {
+  /** Aborts everything that runs there. */
+  readonly lost: AbortController
+}
+
+interface Pinned {
+  /** The stream that brought the begin. Requests from other streams don't find the transaction. */
+  readonly owner: StreamRemote
+  readonly database: string
+  readonly access: 'read' | 'write'
+  readonly session: string | null
+  /** Null: the local node. */
+  readonly place: Place | null
+  readonly route: RouteReport | null
+}
+
+interface Context {
+  readonly remote: StreamRemote
+  readonly signal: AbortSignal
+}
+
+/** Transactions that entered at this node. The nodes that run them have bounds of their own. */
+const PINNED_MAX = 4_096
+const LOSSES_MAX = 256
+/** Longer than the node that runs the transaction takes to give up; see open-transactions.ts. */
+const BEGIN_ANSWER_TIMEOUT_MS = 30_000
+
+export class Transactions {
+  readonly #parts: TransactionsParts
+  readonly #open: OpenTransactions
+  readonly #pinned = new Map<string, Pinned>()
+  /** Why the latest transactions were lost, for steps that were on their way at that time. */
+  readonly #losses = new Map<string, { readonly owner: StreamRemote; readonly loss: unknown }>()
+
+  constructor(parts: TransactionsParts) {
+    this.#parts = parts
+    this.#open = new OpenTransactions({
+      ...parts,
+      table: new TransactionTable(parts.transactions ?? {}),
+      onWritten: (database, session) => {
+        parts.placement.handleWritten(database, session, parts.self.peerId)
+      },
+    })
+  }
+
+  /** `pinned` counts the transactions that entered here, wherever they run. */
+  get counters(): Readonly<Record<string, number>> {
+    return { pinned: this.#pinned.size, ...this.#open.counters }
+  }
+
+  /**
+   * @throws MeshError ERR_TRANSACTION_LOST, ERR_QUERY_AMBIGUOUS for a commit, and whatever an
+   * engine answers
+   */
+  async handle(
+    request: QueryRequest,
+    { id, step }: TransactionStep,
+    context: Context,
+  ): Promise<QueryResponse> {
+    if (step === 'begin') return await this.#begin(id, request, context)
+    const pinned = this.#pinned.get(id)
+    if (
+      pinned === undefined ||
+      pinned.owner !== context.remote ||
+      pinned.database !== request.database
+    ) {
+      const lost = this.#losses.get(id)
+      throw lost?.owner === context.remote ? lost.loss : noSuchTransaction()
+    }
+    refuseHints(request.sql)
+    const response = await this.#handleStep(id, pinned, step, request, context)
+    return step === 'commit'
+      ? this.#parts.ownWrites.learning(response, pinned.database, pinned.session)
+      : response
+  }
+
+  async #handleStep(
+    id: string,
+    pinned: Pinned,
+    step: Exclude<TransactionStep['step'], 'begin'>,
+    request: QueryRequest,
+    context: Context,
+  ): Promise<QueryResponse> {
+    const { place, route } = pinned
+    if (place !== null) return await this.#send(pinned, place, step, request, context.signal)
+    const deadlineMs = this.#parts.clock.nowMs() + request.timeoutMs
+    const here = { signal: context.signal, deadlineMs, route }
+    if (step === 'statement') return await this.#open.execute(id, request, here)
+    return step === 'commit'
+      ? await this.#open.commit(id, here)
+      : await this.#open.rollback(id, here)
+  }
+
+  /**
+   * Ends the transactions that run at a failed peer or go through it. Those that the peer has begun
+   * here end with its streams.
+   */
+  handlePeerDown(peerId: string): void {
+    for (const { place } of [...this.#pinned.values()]) {
+      if (place === null || (place.peerId !== peerId && place.via !== peerId)) continue
+      place.lost.abort(
+        new MeshError('ERR_PEER_UNREACHABLE', `${this.#parts.peerName(peerId)} failed`, {
+          details: { started: 'unknown' },
+        }),
+      )
+    }
+  }
+
+  stop(): void {
+    this.#open.stop()
+  }
+
+  async #begin(
+    id: string,
+    request: QueryRequest,
+    { remote, signal }: Context,
+  ): Promise<QueryResponse> {
+    const { clock, engines, placement, ownWrites, sessions, self } = this.#parts
+    const deadlineMs = clock.nowMs() + request.timeoutMs
+    this.#checkRoom(id)
+    const { database } = request
+    const access = request.access === 'read' ? 'read' : 'write'
+    const engine = engines.get(database)
+    if (access === 'write' && engine?.isReadOnly === true) throw readOnlyError(engine)
+    const hints = { ...NO_HINTS, ...request.hints }
+    const session = request.visited.length > 0 ? null : hints.session
+    const begin = { ...request, access, priority: hints.priority ?? request.priority } as const
+    const chosen: { place: Place | null } = { place: null }
+    const place = (covered: QueryRequest, lacking: ReadonlySet<string>): Promise<QueryResponse> =>
+      placement.place({
+        request: covered,
+        lacking,
+        hints: session === null ? hints : withPlace(hints, sessions.placeOf(database, session, [])),
+        session,
+        signal,
+        deadlineMs,
+        ask: async (peer, asked, { controller }) => {
+          const place = { ...peer, lost: new AbortController() }
+          const own = AbortSignal.any([signal, controller.signal])
+          const answer = await this.#askToBegin(place, asked, own).catch((error: unknown) => {
+            throw controller.signal.aborted ? controller.signal.reason : error
+          })
+          chosen.place = place
+          return answer
+        },
+        runHere: async (route) => {
+          const { after, visited } = covered
+          if (access === 'write') this.#parts.permissions?.check('writes', { remote, visited })
+          if (engine !== undefined && isAfterWrite(after))
+            await awaitWrite(engine, after, self.peerId, signal)
+          return await this.#open.begin(id, covered, { signal, deadlineMs, session, route })
+        },
+      })
+    const response = await ownWrites.run({ request: begin, hints, signal, deadlineMs, place })
+    const pinned = { owner: remote, database, access, session, place: chosen.place } as const
+    return this.#pin(id, { ...pinned, route: routeOfStep(response.route) }, response)
+  }
+
+  /** @throws MeshError ERR_PROTOCOL, ERR_OVERLOADED */
+  #checkRoom(id: string): void {
+    if (this.#pinned.has(id))
+      throw notStarted('ERR_PROTOCOL', 'a transaction with this id is already open')
+    if (this.#pinned.size >= PINNED_MAX)
+      throw notStarted(
+        'ERR_OVERLOADED',
+        `${PINNED_MAX} transactions that entered here are open, which is the limit`,
+      )
+  }
+
+  /** The request's own timeout is that of the whole transaction: too long to wait for an answer. */
+  async #askToBegin(
+    place: Place,
+    request: QueryRequest,
+    signal: AbortSignal,
+  ): Promise<QueryResponse> {
+    const { lost } = place
+    // Without another copy, wait in the peer's line for as long as that moves.
+    const limitMs = request.lastResort ? request.timeoutMs : BEGIN_ANSWER_TIMEOUT_MS
+    const timer = this.#parts.clock.setTimer(limitMs, () => {
+      lost.abort(
+        notStarted(
+          'ERR_PEER_UNREACHABLE',
+          `${this.#parts.peerName(place.peerId)} did not answer the begin for ${limitMs} ms`,
+        ),
+      )
+    })
+    try {
+      return await sendTo(this.#parts, place, request, AbortSignal.any([signal, lost.signal]))
+    } catch (error) {
+      if (lost.signal.aborted) throw lost.signal.reason
+      // A node of an older version takes the begin for a query with a statement it does not allow.
+      if (error instanceof MeshError && error.code === 'ERR_SQL')
+        throw new MeshError('ERR_TRANSACTION_UNSUPPORTED', error.message, {
+          details: { started: 'no' },
+          cause: error,
+        })
+      throw error
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  /** Remembers the transaction until its begin ends. */
+  #pin(id: string, pinned: Pinned, response: QueryResponse): QueryResponse {
+    const { place, owner } = pinned
+    this.#pinned.set(id, pinned)
+    const batches = new PassedBatches(response.batches, {
+      explain: (error) => {
+        const loss = place === null ? error : this.#lossAt(place, error, 'begin')
+        place?.lost.abort(error)
+        this.#losses.set(id, { owner, loss })
+        const [oldest] = this.#losses.keys()
+        if (this.#losses.size > LOSSES_MAX && oldest !== undefined) this.#losses.delete(oldest)
+        return loss
+      },
+      handleEnded: () => {
+        this.#pinned.delete(id)
+      },
+    })
+    return { ...response, batches }
+  }
+
+  async #send(
+    { database, access, session, route }: Pinned,
+    place: Place,
+    step: TransactionStep['step'],
+    request: QueryRequest,
+    signal: AbortSignal,
+  ): Promise<QueryResponse> {
+    const noteCommit = (): void => {
+      if (step === 'commit' && access === 'write')
+        this.#parts.placement.handleWritten(database, session, place.peerId)
+    }
+    const explain = (error: unknown): unknown => this.#lossAt(place, error, step)
+    try {
+      const lifetime = AbortSignal.any([signal, place.lost.signal])
+      const response = await sendTo(this.#parts, place, request, lifetime)
+      noteCommit()
+      const batches = new PassedBatches(response.batches, { explain })
+      return { ...response, route, batches }
+    } catch (error) {
+      const loss = explain(error)
+      if (loss instanceof MeshError && loss.code === 'ERR_QUERY_AMBIGUOUS') noteCommit()
+      throw loss
+    }
+  }
+
+  /** Explains the error of one step. If the way to the node is lost, all steps there end. */
+  #lossAt({ peerId, lost }: Place, error: unknown, step: TransactionStep['step']): unknown {
+    // The caller must learn why the step was aborted, whatever the stream made of it.
+    const { aborted, reason } = lost.signal
+    const cause: unknown = aborted && reason instanceof MeshError ? reason : error
+    const loss = transactionLoss(cause, step)
+    if (loss === error || !(loss instanceof MeshError)) return loss
+    lost.abort(error)
+    const node = this.#parts.peerName(peerId)
+    return new MeshError(loss.code, `${node} had the transaction: ${loss.message}`, {
+      nextStep: loss.nextStep,
+      details: { ...loss.details, node },
+    })
+  }
+}
+
+/** The begin has reported why the transaction runs where it does. */
+function routeOfStep(route: RouteReport | null): RouteReport | null {
+  if (route === null) return null
+  const reason = 'The transaction began there'
+  return { ...route, reason, failedAttempts: [], candidates: [], decisionUs: 0 }
+}

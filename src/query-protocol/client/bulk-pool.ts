@@ -1,0 +1,118 @@
+/** The bulk streams to one target. They open on demand, and carry one large result at a time. */
+import { MeshError } from '../../base/errors.ts'
+import type { ByteStream } from '../../base/streams/streams.ts'
+import { BulkReceiver } from './bulk-receiver.ts'
+import type { BulkOptions } from './options.ts'
+import type { ClientQuery } from './query.ts'
+import { openWithin } from '../../base/streams/stream-lifetime.ts'
+import { QUERY_PROTOCOL } from '../types.ts'
+
+export class BulkPool {
+  readonly #options: BulkOptions
+  readonly #idle: BulkReceiver[] = []
+  readonly #open = new Set<BulkReceiver>()
+  readonly #waiting: Array<{ readonly id: number; readonly query: ClientQuery }> = []
+  readonly #opening = new AbortController()
+  #openingCount = 0
+  #closed = false
+
+  constructor(options: BulkOptions) {
+    this.#options = options
+  }
+
+  /** Gives the query a bulk stream, now or when one is free. Fails the query if too many wait. */
+  attach(id: number, query: ClientQuery): void {
+    const receiver = this.#idle.pop()
+    if (receiver !== undefined) {
+      receiver.attach(id, query)
+      return
+    }
+    if (this.#waiting.length >= this.#options.bulkWaitersMax) {
+      query.stop(
+        new MeshError(
+          'ERR_OVERLOADED',
+          `${this.#waiting.length} large results from this node wait for a stream, which is the limit`,
+        ),
+      )
+      return
+    }
+    this.#waiting.push({ id, query })
+    if (this.#open.size + this.#openingCount >= this.#options.bulkStreamsMax) return
+    this.#openingCount++
+    this.#openOne()
+      .catch((error: unknown) => this.#failFirst(error))
+      .finally(() => {
+        this.#openingCount--
+      })
+  }
+
+  close(): void {
+    this.#closed = true
+    this.#opening.abort(new Error('the session of the bulk stream ended'))
+    for (const receiver of this.#open)
+      receiver.abort(new Error('the session of the bulk stream ended'))
+    this.#waiting.length = 0
+  }
+
+  async #openOne(): Promise<void> {
+    const { clock, open, openTimeoutMs, target } = this.#options
+    const timeout = new AbortController()
+    const timer = clock.setTimer(openTimeoutMs, () =>
+      timeout.abort(new Error(`no bulk stream within ${openTimeoutMs} ms`)),
+    )
+    let stream: ByteStream
+    try {
+      stream = await openWithin(
+        (signal) => open(target, QUERY_PROTOCOL, signal),
+        AbortSignal.any([timeout.signal, this.#opening.signal]),
+      )
+    } finally {
+      timer.cancel()
+    }
+    // The pool may have closed since the stream arrived.
+    if (this.#closed) {
+      stream.abort(new Error('the session of the bulk stream ended'))
+      return
+    }
+    const receiver: BulkReceiver = new BulkReceiver(stream, {
+      ...this.#options,
+      onFree: () => this.#lend(receiver),
+      onClosed: () => {
+        this.#open.delete(receiver)
+        const at = this.#idle.indexOf(receiver)
+        if (at >= 0) this.#idle.splice(at, 1)
+        this.#reopenForWaiting()
+      },
+    })
+    this.#open.add(receiver)
+    this.#lend(receiver)
+  }
+
+  #lend(receiver: BulkReceiver): void {
+    for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
+      if (next.query.ended) continue
+      receiver.attach(next.id, next.query)
+      return
+    }
+    this.#idle.push(receiver)
+  }
+
+  /** Opens a new stream for the waiting queries when the last one has closed. */
+  #reopenForWaiting(): void {
+    if (this.#closed || this.#waiting.length === 0 || this.#open.size + this.#openingCount > 0)
+      return
+    const next = this.#waiting.shift()
+    if (next !== undefined) this.attach(next.id, next.query)
+  }
+
+  #failFirst(error: unknown): void {
+    if (this.#closed) return
+    this.#options.log?.debug({ error: String(error) }, 'opening a bulk stream failed')
+    // Other streams are in use: the query can wait for one of them.
+    if (this.#open.size > 0) return
+    for (const { query } of this.#waiting.splice(0)) {
+      query.breakOff('no bulk stream could be opened', error)
+      query.connection?.cancel(query)
+    }
+  }
+}

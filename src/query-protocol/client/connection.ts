@@ -1,0 +1,351 @@
+/** The multiplexed stream to one target, with its queries by id and its pool of bulk streams. */
+import type { LoadDigest } from '../../mesh/membership/core/types.ts'
+import { MeshError, notStarted } from '../../base/errors.ts'
+import type { Timer } from '../../base/clock.ts'
+import type { ByteStream } from '../../base/streams/streams.ts'
+import { FRAME_BYTES_MAX, FrameReader, FrameWriter } from '../../base/streams/framing.ts'
+import type { Failure, Frame, Hello, Response } from '../wire/generated/query.ts'
+import {
+  decodeFrame,
+  decodeTrailer,
+  encodeFrame,
+  encodeRequest,
+  QUERY_WIRE_VERSION,
+  SESSION_TOKEN_BYTES,
+} from '../wire/messages.ts'
+import { decodeFailure, toMeshError } from '../wire/failures.ts'
+import { Alarm } from '../../base/alarm.ts'
+import { BulkPool } from './bulk-pool.ts'
+import type { ClientOptions } from './options.ts'
+import type { ClientQuery, QueryConnection } from './query.ts'
+import { INLINE_BYTES_MAX, QUEUED_BYTES_MAX, SESSION_SEND_BYTES } from '../limits.ts'
+import { QueryTable } from '../server/query-table.ts'
+import { closeWithFarSide, openWithin } from '../../base/streams/stream-lifetime.ts'
+import { QUERY_PROTOCOL, type QueryTrailer } from '../types.ts'
+
+export interface ClientConnectionOptions extends ClientOptions {
+  readonly target: string
+  readonly onLoad: (load: LoadDigest, inFlight: number) => void
+  readonly onClosed: () => void
+}
+
+const idMax = 0xffff_ffff
+/** Errors that pass unchanged to the queries, because they say more than "unreachable". */
+const passedOnAsIs: ReadonlySet<string> = new Set([
+  'ERR_NODE_STOPPED',
+  'ERR_PROTOCOL',
+  'ERR_CLUSTER_KEY',
+  'ERR_NO_NODE',
+])
+
+export class ClientConnection implements QueryConnection {
+  /** Rejects if the target does not answer, or breaks the protocol. */
+  readonly opened: Promise<void>
+  readonly #options: ClientConnectionOptions
+  readonly #queries = new QueryTable<ClientQuery>()
+  /** Queries that came while the stream was being opened. */
+  readonly #waiting = new Set<ClientQuery>()
+  /** Begins of open transactions. Each is a query that ends with its transaction. */
+  readonly #begun = new Set<ClientQuery>()
+  readonly #opening = new AbortController()
+  readonly #alarm: Alarm
+  #stream: ByteStream | null = null
+  #writer: FrameWriter | null = null
+  #bulk: BulkPool | null = null
+  #inFlightMax: number
+  #requestBytesMax = FRAME_BYTES_MAX
+  #lastId = 0
+  /** Requests sent so far, and at the last check for idleness. */
+  #requests = 0
+  #requestsSeen = 0
+  #idleTimer: Timer | null = null
+  #onHello: ((hello: Hello) => void) | null = null
+  #onClosedEarly: ((error: Error) => void) | null = null
+  #closed = false
+
+  constructor(options: ClientConnectionOptions) {
+    this.#options = options
+    this.#inFlightMax = options.inFlightPerTargetMax
+    this.#alarm = new Alarm(options.clock, (nowMs) => this.#handleDue(nowMs))
+    this.opened = this.#open()
+  }
+
+  get isClosed(): boolean {
+    return this.#closed
+  }
+
+  get inFlight(): number {
+    return this.#queries.size + this.#waiting.size
+  }
+
+  /** Queries in flight, without those that only wait for the end of a transaction. */
+  get working(): number {
+    return this.inFlight - this.#begun.size
+  }
+
+  get inFlightMax(): number {
+    return this.#inFlightMax
+  }
+
+  /** Opens the stream, exchanges Hello, and sends the waiting queries. */
+  async #open(): Promise<void> {
+    const { clock, target, openTimeoutMs } = this.#options
+    const tooSlow = new MeshError(
+      'ERR_PEER_UNREACHABLE',
+      `no query stream to ${target} within ${openTimeoutMs} ms`,
+    )
+    const timer = clock.setTimer(openTimeoutMs, () => {
+      this.#opening.abort(tooSlow)
+      this.#onClosedEarly?.(tooSlow)
+    })
+    try {
+      const stream = await openWithin(
+        (signal) => this.#options.open(target, QUERY_PROTOCOL, signal),
+        this.#opening.signal,
+      )
+      if (this.#isShut()) {
+        stream.abort(new Error('the query client was closed'))
+        return
+      }
+      const hello = await this.#exchangeHello(stream)
+      if (hello.wireVersion !== QUERY_WIRE_VERSION || hello.token.length !== SESSION_TOKEN_BYTES) {
+        throw notStarted(
+          'ERR_PROTOCOL',
+          `${target} speaks version ${hello.wireVersion} of the query protocol, this program version ${QUERY_WIRE_VERSION}`,
+        )
+      }
+      this.#ready(hello)
+    } finally {
+      timer.cancel()
+    }
+  }
+
+  /** Sends the query, now or as soon as the stream is open. */
+  start(query: ClientQuery): void {
+    query.connection = this
+    this.#alarm.set(query.deadlineMs)
+    if (this.#bulk !== null) {
+      // No time has passed since the query was created, so there is no need to ask the clock.
+      this.#send(query, query.request.timeoutMs)
+      return
+    }
+    this.#waiting.add(query)
+  }
+
+  cancel(query: ClientQuery): void {
+    if (query.id !== 0) this.#writer?.push(encodeFrame({ cancel: { id: query.id } }))
+  }
+
+  ended(query: ClientQuery): void {
+    if (query.id === 0) this.#waiting.delete(query)
+    else this.#queries.delete(query.id)
+    this.#begun.delete(query)
+  }
+
+  isSent(query: ClientQuery): boolean {
+    return query.id !== 0 && this.#writer?.isSent(query.frameNumber) === true
+  }
+
+  #handleDue(nowMs: number): number | null {
+    let nextMs = Infinity
+    for (const query of [...this.#waiting, ...this.#queries.values()]) {
+      if (query.deadlineMs <= nowMs) query.handleDue()
+      else nextMs = Math.min(nextMs, query.deadlineMs)
+    }
+    return nextMs === Infinity ? null : nextMs
+  }
+
+  /** Closes the stream and fails its queries with `error`. */
+  async close(error: MeshError): Promise<void> {
+    if (this.#closed) return
+    const stream = this.#stream
+    this.#shut(error, passedOnAsIs.has(error.code))
+    if (stream === null) return
+    if (error.code === 'ERR_NODE_STOPPED') await stream.close()
+    else stream.abort(error)
+  }
+
+  /** A method, because the type checker assumes that a field keeps its value across an await. */
+  #isShut(): boolean {
+    return this.#closed
+  }
+
+  #exchangeHello(stream: ByteStream): Promise<Hello> {
+    this.#stream = stream
+    const writer = new FrameWriter(stream)
+    writer.sendBytes = SESSION_SEND_BYTES
+    this.#writer = writer
+    return new Promise<Hello>((resolve, reject) => {
+      this.#onHello = resolve
+      this.#onClosedEarly = reject
+      const reader = new FrameReader((bytes) => {
+        if (this.#closed) return
+        const frame = decodeFrame(bytes)
+        if (frame === null || !this.#handleFrame(frame))
+          throw new Error('a frame does not decode or is not allowed here')
+      })
+      closeWithFarSide(stream)
+      stream.onClose((error) => {
+        reject(error ?? new Error('the stream was closed'))
+        this.#shut(error ?? new Error('the stream was closed'), false)
+      })
+      writer.push(
+        encodeFrame({
+          hello: { wireVersion: QUERY_WIRE_VERSION, token: new Uint8Array(0), inFlightMax: 0 },
+        }),
+      )
+      writer.flush()
+      stream.onBytes((chunk) => {
+        try {
+          if (!this.#closed) reader.push(chunk)
+        } catch (error) {
+          this.#options.log?.warn(
+            { target: this.#options.target, error: String(error) },
+            'query stream aborted: the server broke the protocol',
+          )
+          const broken = new MeshError(
+            'ERR_PROTOCOL',
+            `${this.#options.target} broke the query protocol`,
+            { cause: error },
+          )
+          reject(broken)
+          this.#shut(broken, false)
+          stream.abort(broken)
+        }
+      })
+    })
+  }
+
+  #ready(hello: Hello): void {
+    const { clock, idleMs } = this.#options
+    if (hello.inFlightMax > 0) this.#inFlightMax = Math.min(this.#inFlightMax, hello.inFlightMax)
+    this.#requestBytesMax = hello.requestBytesMax ?? FRAME_BYTES_MAX
+    this.#bulk = new BulkPool({
+      ...this.#options,
+      token: hello.token,
+      onEnd: (end) => this.#reportLoad(decodeTrailer(end), end.inFlight),
+    })
+    // One periodic check is cheaper than a timer that every query resets.
+    const lookWhetherIdle = (): void => {
+      const isIdle = this.inFlight === 0 && this.#requests === this.#requestsSeen
+      this.#requestsSeen = this.#requests
+      if (!isIdle) this.#idleTimer = clock.setTimer(idleMs, lookWhetherIdle)
+      else
+        this.close(new MeshError('ERR_NODE_STOPPED', 'the stream was idle')).catch(
+          (error: unknown) =>
+            this.#options.log?.debug(
+              { error: String(error) },
+              'closing an idle query stream failed',
+            ),
+        )
+    }
+    this.#idleTimer = clock.setTimer(idleMs, lookWhetherIdle)
+    for (const query of [...this.#waiting]) {
+      this.#waiting.delete(query)
+      this.#send(query, Math.max(1, query.deadlineMs - clock.nowMs()))
+    }
+  }
+
+  #send(query: ClientQuery, timeoutMs: number): void {
+    const writer = this.#writer as FrameWriter
+    if (this.#queries.size >= this.#inFlightMax || writer.queuedBytes > QUEUED_BYTES_MAX) {
+      query.stop(
+        new MeshError(
+          'ERR_OVERLOADED',
+          `${this.#queries.size} queries to this node are under way and ${writer.queuedBytes} bytes wait to be sent, which is the limit`,
+        ),
+      )
+      return
+    }
+    const id = this.#nextId()
+    let frame: Uint8Array
+    try {
+      frame = encodeRequest(
+        id,
+        query.request,
+        timeoutMs,
+        INLINE_BYTES_MAX,
+        query.compressions,
+        this.#requestBytesMax,
+      )
+    } catch (error) {
+      query.stop(toMeshError(error))
+      return
+    }
+    query.id = id
+    // Register the query first: `push` may send, and find the stream closed.
+    this.#queries.set(id, query)
+    this.#requests++
+    query.frameNumber = writer.push(frame)
+    // Send at once: no other request is under way that this one could share a send with.
+    if (this.#queries.size === 1) writer.flush()
+  }
+
+  #nextId(): number {
+    do this.#lastId = this.#lastId === idMax ? 1 : this.#lastId + 1
+    while (this.#queries.has(this.#lastId))
+    return this.#lastId
+  }
+
+  #handleFrame(frame: Frame): boolean {
+    if (frame.response !== undefined) return this.#handleResponse(frame.response)
+    if (frame.failure !== undefined) this.#handleFailure(frame.failure)
+    else if (frame.end !== undefined) {
+      const query = this.#queries.get(frame.end.id)
+      if (query === undefined) return true
+      query.handleEnd(frame.end)
+      this.#reportLoad(query.trailer, frame.end.inFlight)
+    } else if (frame.hello !== undefined) this.#onHello?.(frame.hello)
+    return frame.batch === undefined
+  }
+
+  #handleFailure(failure: Failure): void {
+    if (failure.id !== 0) return this.#queries.get(failure.id)?.fail(decodeFailure(failure))
+    // The server closes the stream, and has not begun any query without an answer. The next query
+    // opens another stream.
+    this.#options.onClosed()
+    for (const query of this.#queries.values())
+      if (!query.hasResponse) query.fail(decodeFailure(failure))
+  }
+
+  #handleResponse(response: Response): boolean {
+    const query = this.#queries.get(response.id)
+    // The query was cancelled or timed out while the answer was on its way.
+    if (query === undefined) return true
+    if (!query.handleResponse(response)) return false
+    if (response.end !== undefined) this.#reportLoad(query.trailer, response.end.inFlight)
+    // The answer to a begin brings only its end, so it needs no bulk stream.
+    if (response.end === undefined) {
+      if (query.request.transaction?.step !== 'begin') this.#bulk?.attach(response.id, query)
+      else if (this.#queries.has(response.id)) this.#begun.add(query)
+    }
+    return true
+  }
+
+  #reportLoad(trailer: QueryTrailer | null, inFlight: number): void {
+    if (trailer !== null && trailer.load !== null) this.#options.onLoad(trailer.load, inFlight)
+  }
+
+  /**
+   * With `asIs` the queries get the error itself, otherwise one that tells whether they may have
+   * run.
+   */
+  #shut(error: Error, asIs: boolean): void {
+    if (this.#closed) return
+    this.#closed = true
+    this.#idleTimer?.cancel()
+    this.#alarm.cancel()
+    this.#opening.abort(error)
+    this.#writer?.close()
+    this.#bulk?.close()
+    this.#options.onClosed()
+    for (const query of [...this.#waiting, ...this.#queries.values()]) {
+      if (asIs) query.stop(error as MeshError)
+      else
+        query.breakOff(
+          `the query stream to ${this.#options.target} failed (${error.message})`,
+          error,
+        )
+    }
+  }
+}

@@ -1,0 +1,144 @@
+/**
+ * The client of `/reedbase/query/1.0`. The first query opens a multiplexed stream to its target,
+ * which stays open; a few bulk streams beside it carry large results. The client neither retries
+ * nor fails over: only the router knows which queries may run twice.
+ */
+import { systemClock } from '../../base/system-clock.ts'
+import type { LoadDigest } from '../../mesh/membership/core/types.ts'
+import { MeshError, notStarted } from '../../base/errors.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import { toMeshError } from '../wire/failures.ts'
+import { ClientConnection } from './connection.ts'
+import { CLIENT_LIMITS, type ClientLimits, type ClientOptions } from './options.ts'
+import { ClientQuery } from './query.ts'
+import type { Compression } from '../compression.ts'
+import type { QueryRequest, QueryResponse } from '../types.ts'
+
+export interface QueryConnectionsOptions extends Partial<ClientLimits> {
+  /** Opens a stream to a peer, or to a local socket. */
+  readonly open: ClientOptions['open']
+  /** Absent: requests no compressed batches. */
+  readonly compression?: Compression
+  readonly clock?: Clock
+  readonly log?: Log
+}
+
+export type PeerLoadHandler = (target: string, load: LoadDigest, inFlight: number) => void
+
+export class QueryConnections {
+  readonly #options: ClientOptions
+  readonly #compression: Compression | null
+  readonly #connections = new Map<string, ClientConnection>()
+  readonly #loadHandlers: PeerLoadHandler[] = []
+  #closed = false
+
+  constructor({ compression, clock, log, ...options }: QueryConnectionsOptions) {
+    this.#compression = compression ?? null
+    this.#options = { ...CLIENT_LIMITS, ...options, clock: clock ?? systemClock, log: log ?? null }
+  }
+
+  /**
+   * Resolves with the head of the answer. Until then a broken stream is ERR_PEER_UNREACHABLE, with
+   * `details.started` 'no' if the request cannot have reached the target, otherwise 'unknown';
+   * afterwards `batches` throws ERR_QUERY_BROKEN with `details.rowsDelivered`. An error of the
+   * target comes as it is, with `details.started` 'no' when the target promises that nothing was
+   * executed.
+   * @throws MeshError also ERR_OVERLOADED, ERR_QUERY_TIMEOUT, ERR_QUERY_CANCELLED,
+   * ERR_QUERY_TOO_LARGE, ERR_OPTION_INVALID, ERR_PROTOCOL
+   */
+  query(
+    target: string,
+    request: QueryRequest,
+    options: { readonly signal?: AbortSignal } = {},
+  ): Promise<QueryResponse> {
+    if (this.#closed)
+      return Promise.reject(notStarted('ERR_NODE_STOPPED', 'the query client is closed'))
+    if (!(request.timeoutMs > 0))
+      return Promise.reject(notStarted('ERR_QUERY_TIMEOUT', 'no time was left to send the query'))
+    const { signal } = options
+    if (signal?.aborted === true)
+      return Promise.reject(notStarted('ERR_QUERY_CANCELLED', 'the caller cancelled the query'))
+    const connection = this.#connection(target)
+    if (connection.inFlight >= connection.inFlightMax) {
+      return Promise.reject(
+        notStarted(
+          'ERR_OVERLOADED',
+          `${connection.inFlight} queries to this node are under way, which is the limit`,
+        ),
+      )
+    }
+    // A relayed request already names the codecs of its sender, which decompresses the answer.
+    const receiver =
+      (request.compressions ?? 0) === 0 ? (this.#compression?.receiver(target) ?? null) : null
+    const query = new ClientQuery(this.#options.clock, request, signal ?? null, receiver)
+    connection.start(query)
+    return query.response
+  }
+
+  /**
+   * Opens the stream to a target ahead of the first query.
+   * @throws MeshError as `query`
+   */
+  async warm(target: string, signal?: AbortSignal): Promise<void> {
+    const cancelled = (): MeshError =>
+      notStarted('ERR_QUERY_CANCELLED', 'the caller cancelled the connection')
+    if (signal?.aborted === true) throw cancelled()
+    const opened = this.#connection(target).opened.catch((error: unknown) => {
+      if (error instanceof MeshError) throw error
+      throw new MeshError(
+        'ERR_PEER_UNREACHABLE',
+        `no query stream to ${target}: ${String(error)}`,
+        { details: { started: 'no' }, cause: error },
+      )
+    })
+    if (signal === undefined) return await opened
+    let onAbort = (): void => {}
+    const aborted = new Promise<never>((_resolve, reject) => {
+      onAbort = () => reject(cancelled())
+      signal.addEventListener('abort', onAbort)
+    })
+    try {
+      await Promise.race([opened, aborted])
+    } finally {
+      signal.removeEventListener('abort', onAbort)
+    }
+  }
+
+  /** Queries to a target that have not ended. Open transactions count only during a statement. */
+  inFlight(target: string): number {
+    return this.#connections.get(target)?.working ?? 0
+  }
+
+  /** Calls the handler with the load that an answer reports of the node that ran the query. */
+  onPeerLoad(handler: PeerLoadHandler): void {
+    this.#loadHandlers.push(handler)
+  }
+
+  /** Fails the running queries: with ERR_NODE_STOPPED, or as when the far side is lost. */
+  async close(
+    reason = new MeshError('ERR_NODE_STOPPED', 'the query client was closed'),
+  ): Promise<void> {
+    this.#closed = true
+    await Promise.all([...this.#connections.values()].map((connection) => connection.close(reason)))
+    this.#connections.clear()
+  }
+
+  #connection(target: string): ClientConnection {
+    const known = this.#connections.get(target)
+    if (known !== undefined && !known.isClosed) return known
+    const connection: ClientConnection = new ClientConnection({
+      target,
+      ...this.#options,
+      onLoad: (load, inFlight) => {
+        for (const handler of this.#loadHandlers) handler(target, load, inFlight)
+      },
+      onClosed: () => {
+        if (this.#connections.get(target) === connection) this.#connections.delete(target)
+      },
+    })
+    this.#connections.set(target, connection)
+    connection.opened.catch((error: unknown) => connection.close(toMeshError(error)))
+    return connection
+  }
+}

@@ -1,0 +1,49 @@
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { ByteStream } from '../../base/streams/streams.ts'
+import type { End } from '../wire/generated/query.ts'
+import {
+  BULK_STREAMS_MAX,
+  BULK_WAITERS_MAX,
+  HELLO_TIMEOUT_MS,
+  IN_FLIGHT_PER_STREAM_MAX,
+  WINDOW_BYTES,
+} from '../limits.ts'
+
+export interface ClientLimits {
+  /** Queries to one target at a time. Refuses more with ERR_OVERLOADED. The target may set less. */
+  readonly inFlightPerTargetMax: number
+  /** Maximum time to open a stream and receive Hello. */
+  readonly openTimeoutMs: number
+  /** Interval of the checks that close a connection without new queries. */
+  readonly idleMs: number
+  /** Large results from one target at a time. More have to wait. */
+  readonly bulkStreamsMax: number
+  readonly bulkWaitersMax: number
+  /** Unread bytes of one result. More is faster over long distances, and costs memory. */
+  readonly windowBytes: number
+}
+
+export const CLIENT_LIMITS: ClientLimits = {
+  inFlightPerTargetMax: IN_FLIGHT_PER_STREAM_MAX,
+  openTimeoutMs: HELLO_TIMEOUT_MS,
+  idleMs: 300_000,
+  bulkStreamsMax: BULK_STREAMS_MAX,
+  bulkWaitersMax: BULK_WAITERS_MAX,
+  windowBytes: WINDOW_BYTES,
+}
+
+/** Shared by the connections of a client with their bulk streams. */
+export interface ClientOptions extends ClientLimits {
+  readonly open: (target: string, protocol: string, signal: AbortSignal) => Promise<ByteStream>
+  readonly clock: Clock
+  readonly log: Log | null
+}
+
+/** Shared by the bulk streams of one connection. */
+export interface BulkOptions extends ClientOptions {
+  readonly target: string
+  /** Token of the session, from Hello. */
+  readonly token: Uint8Array
+  readonly onEnd: (end: End) => void
+}

@@ -1,0 +1,35 @@
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { Compression } from '../compression.ts'
+import type { QueryHandler } from '../types.ts'
+
+export interface QueryServerCounters {
+  streamsAccepted: number
+  streamsMalformed: number
+  streamsVersionRefused: number
+  requests: number
+  requestsRefused: number
+  succeeded: number
+  failed: number
+  cancelled: number
+  timedOut: number
+  stalled: number
+  bulkTransfers: number
+  bulkRefused: number
+}
+
+/** Shared by a server with its sessions, queries and bulk streams. */
+export interface ServerContext {
+  readonly handler: QueryHandler
+  readonly inFlightPerStreamMax: number
+  readonly stallMs: number
+  /** Null: this node compresses no batches. */
+  readonly compression: Compression | null
+  readonly clock: Clock
+  readonly log: Log | null
+  readonly counters: QueryServerCounters
+  isDraining(): boolean
+  inFlight(): number
+  queryStarted(): void
+  queryEnded(): void
+}

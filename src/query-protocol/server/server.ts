@@ -1,0 +1,361 @@
+/**
+ * The server of `/reedbase/query/1.0`. The first frame of a stream tells its purpose: Hello opens a
+ * session that multiplexes requests and small results; Attach makes the stream the bulk stream of
+ * one query of a session.
+ */
+import { randomBytes } from 'node:crypto'
+import { systemClock } from '../../base/system-clock.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { Clock } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { ByteStream } from '../../base/streams/streams.ts'
+import type { Attach, Frame } from '../wire/generated/query.ts'
+import { FrameReader, FrameWriter, REQUEST_FRAME_BYTES_MAX } from '../../base/streams/framing.ts'
+import {
+  decodeFrame,
+  encodeFrame,
+  QUERY_WIRE_VERSION,
+  SESSION_TOKEN_BYTES,
+} from '../wire/messages.ts'
+import type { Compression } from '../compression.ts'
+import {
+  HELLO_TIMEOUT_MS,
+  IN_FLIGHT_PER_STREAM_MAX,
+  SESSION_SEND_BYTES,
+  STALL_MS,
+} from '../limits.ts'
+import { closeWithFarSide } from '../../base/streams/stream-lifetime.ts'
+import type { QueryHandler } from '../types.ts'
+import { BulkSender } from './bulk-sender.ts'
+import type { QueryServerCounters, ServerContext } from './context.ts'
+import { refuseSession } from './refused-session.ts'
+import { ServerSession } from './session.ts'
+
+export interface QueryServerOptions {
+  readonly handler: QueryHandler
+  /** Queries of one stream at a time. Refuses more with ERR_OVERLOADED. Default 16,384. */
+  readonly inFlightPerStreamMax?: number
+  /** A consumer that takes nothing for this long loses its query. Default 30,000. */
+  readonly stallMs?: number
+  /** Default 10,000. */
+  readonly helloTimeoutMs?: number
+  /** Programs with a client on the local socket. Refuses the queries of more. Default: no limit. */
+  readonly localClientsMax?: number
+  /** Absent: this node compresses no batches. */
+  readonly compression?: Compression
+  readonly clock?: Clock
+  readonly log?: Log
+}
+
+interface OpenBulk {
+  readonly writer: FrameWriter
+  /** Resolves when both sides have closed the stream, or it broke. */
+  readonly closed: Promise<void>
+}
+
+/** Least time that clients have to take the last frames when the node stops. */
+const LAST_FRAMES_MS = 500
+/** Maximum time for the clients to close their streams at the very end. */
+const CLOSE_MS = 2_000
+
+interface StreamHandler {
+  /** Returns false for a frame that is not allowed. */
+  readonly onFrame: (frame: Frame, frameBytes: number) => boolean
+  readonly onClosed: () => void
+  readonly onUnblocked: () => void
+}
+
+/** Handles a stream that this side has closed. */
+const closedStream: StreamHandler = {
+  onFrame: () => true,
+  onClosed: () => undefined,
+  onUnblocked: () => undefined,
+}
+
+export class QueryServer {
+  readonly #context: ServerContext
+  readonly #helloTimeoutMs: number
+  readonly #localClientsMax: number
+  #localClients = 0
+  /** Sessions by token, in hex. */
+  readonly #sessions = new Map<string, ServerSession>()
+  readonly #bulkStreams = new Map<ByteStream, OpenBulk>()
+  #inFlight = 0
+  #draining = false
+  #closed = false
+  #onIdle: (() => void) | null = null
+
+  constructor(options: QueryServerOptions) {
+    this.#helloTimeoutMs = options.helloTimeoutMs ?? HELLO_TIMEOUT_MS
+    this.#localClientsMax = options.localClientsMax ?? Infinity
+    this.#context = {
+      handler: options.handler,
+      inFlightPerStreamMax: options.inFlightPerStreamMax ?? IN_FLIGHT_PER_STREAM_MAX,
+      stallMs: options.stallMs ?? STALL_MS,
+      compression: options.compression ?? null,
+      clock: options.clock ?? systemClock,
+      log: options.log ?? null,
+      counters: {
+        streamsAccepted: 0,
+        streamsMalformed: 0,
+        streamsVersionRefused: 0,
+        requests: 0,
+        requestsRefused: 0,
+        succeeded: 0,
+        failed: 0,
+        cancelled: 0,
+        timedOut: 0,
+        stalled: 0,
+        bulkTransfers: 0,
+        bulkRefused: 0,
+      },
+      isDraining: () => this.#draining,
+      inFlight: () => this.#inFlight,
+      queryStarted: () => {
+        this.#inFlight++
+      },
+      queryEnded: () => {
+        this.#inFlight--
+        if (this.#inFlight === 0) this.#onIdle?.()
+      },
+    }
+  }
+
+  /** Queries whose handler or result has not ended. */
+  get inFlight(): number {
+    return this.#inFlight
+  }
+
+  counters(): Readonly<QueryServerCounters> {
+    return { ...this.#context.counters }
+  }
+
+  /**
+   * Serves a stream until it closes. Never throws, whatever the other side sends. `hasOwnPlace`: it
+   * does not count as a local client.
+   */
+  accept(stream: ByteStream, hasOwnPlace = stream.remote.kind !== 'local-client'): void {
+    const { clock, counters, log } = this.#context
+    counters.streamsAccepted++
+    let handler: StreamHandler | null = null
+    let isBroken = false
+    const abort = (why: string): void => {
+      if (isBroken) return
+      isBroken = true
+      counters.streamsMalformed++
+      log?.warn({ remote: stream.remote, why }, 'query stream aborted: the peer broke the protocol')
+      stream.abort(new MeshError('ERR_PROTOCOL', why))
+    }
+    const writer = new FrameWriter(stream, () => handler?.onUnblocked())
+    const timer = clock.setTimer(this.#helloTimeoutMs, () =>
+      abort(`no first frame within ${this.#helloTimeoutMs} ms`),
+    )
+    const isAllowed = (frame: Frame, frameBytes: number): boolean => {
+      if (handler !== null) return handler.onFrame(frame, frameBytes)
+      timer.cancel()
+      handler = this.#open(stream, writer, frame, hasOwnPlace)
+      return handler !== null
+    }
+    const reader = new FrameReader((bytes) => {
+      if (isBroken) return
+      const frame = decodeFrame(bytes)
+      if (frame === null) abort('a frame does not decode')
+      else if (!isAllowed(frame, bytes.length))
+        abort('a frame is not allowed here or has a value out of range')
+    }, REQUEST_FRAME_BYTES_MAX)
+    closeWithFarSide(stream)
+    stream.onClose(() => {
+      isBroken = true
+      timer.cancel()
+      writer.close()
+      handler?.onClosed()
+    })
+    stream.onBytes((chunk) => {
+      if (isBroken) return
+      try {
+        reader.push(chunk)
+      } catch (error) {
+        abort(error instanceof Error ? error.message : String(error))
+      }
+    })
+  }
+
+  /**
+   * Refuses new queries with ERR_DRAINING, gives the running ones up to `boundMs`, fails the rest,
+   * and closes the streams once their last frames are out.
+   */
+  async drain(boundMs: number): Promise<void> {
+    const { clock } = this.#context
+    const endMs = clock.nowMs() + boundMs
+    this.#draining = true
+    if (this.#inFlight > 0) {
+      await new Promise<void>((resolve) => {
+        const timer = clock.setTimer(boundMs, resolve)
+        this.#onIdle = () => {
+          timer.cancel()
+          resolve()
+        }
+      })
+    }
+    const sessions = [...this.#sessions.values()]
+    for (const session of sessions)
+      session.failAll(
+        new MeshError('ERR_DRAINING', 'the node is shutting down and gave the query no more time'),
+      )
+    // A client that reads nothing must not hold up the shutdown.
+    await this.#within(
+      Math.max(endMs - clock.nowMs(), LAST_FRAMES_MS),
+      this.#closeStreams(sessions),
+    )
+  }
+
+  /**
+   * Closes the streams that clients have opened since the drain, and waits until they have read
+   * that none of their requests has begun. Call it after `drain`, before the connections are cut.
+   */
+  async close(): Promise<void> {
+    this.#closed = true
+    await this.#within(
+      CLOSE_MS,
+      Promise.all(
+        [...this.#sessions.values()].map(async (session) => {
+          await session.close()
+          await session.closed
+        }),
+      ),
+    )
+  }
+
+  async #within(boundMs: number, work: Promise<unknown>): Promise<void> {
+    await new Promise<void>((resolve, reject) => {
+      const timer = this.#context.clock.setTimer(boundMs, resolve)
+      work.then(() => {
+        timer.cancel()
+        resolve()
+      }, reject)
+    })
+  }
+
+  /**
+   * Closes the bulk streams first, and waits until their clients have read them: a client gives up
+   * the bulk transfers of a session that ends.
+   */
+  async #closeStreams(sessions: readonly ServerSession[]): Promise<void> {
+    await Promise.all(
+      [...this.#bulkStreams].map(async ([stream, { writer, closed }]) => {
+        await writer.flushed()
+        await stream.close()
+        await closed
+      }),
+    )
+    await Promise.all(sessions.map((session) => session.close()))
+  }
+
+  #open(
+    stream: ByteStream,
+    writer: FrameWriter,
+    frame: Frame,
+    hasOwnPlace: boolean,
+  ): StreamHandler | null {
+    if (frame.hello !== undefined)
+      return this.#openSession(stream, writer, frame.hello.wireVersion, hasOwnPlace)
+    if (frame.attach !== undefined) return this.#openBulk(stream, writer, frame.attach)
+    return null
+  }
+
+  #openSession(
+    stream: ByteStream,
+    writer: FrameWriter,
+    wireVersion: number,
+    hasOwnPlace: boolean,
+  ): StreamHandler {
+    const { log, counters, inFlightPerStreamMax: inFlightMax } = this.#context
+    if (this.#closed) {
+      // Without a Hello, the client knows that its requests were not read.
+      stream.abort(new MeshError('ERR_NODE_STOPPED', 'the node has stopped'))
+      return closedStream
+    }
+    const token = randomBytes(SESSION_TOKEN_BYTES)
+    // Answered even if the version is refused, so that the other side can name both versions.
+    const requestBytesMax = REQUEST_FRAME_BYTES_MAX
+    writer.push(
+      encodeFrame({
+        hello: { wireVersion: QUERY_WIRE_VERSION, token, inFlightMax, requestBytesMax },
+      }),
+    )
+    writer.flush()
+    if (wireVersion !== QUERY_WIRE_VERSION) {
+      counters.streamsVersionRefused++
+      log?.warn(
+        { remote: stream.remote, wireVersion },
+        'query stream refused: the peer uses another wire version',
+      )
+      stream.close().catch((error: unknown) => {
+        log?.debug({ error: String(error) }, 'closing a refused query stream failed')
+      })
+      return closedStream
+    }
+    if (!hasOwnPlace && this.#localClients >= this.#localClientsMax)
+      return refuseSession(this.#context, stream, writer, tooManyClients(this.#localClients))
+    if (!hasOwnPlace) this.#localClients++
+    writer.sendBytes = SESSION_SEND_BYTES
+    const session = new ServerSession(this.#context, stream, writer)
+    const key = token.toString('hex')
+    this.#sessions.set(key, session)
+    return {
+      onFrame: (next, frameBytes) => session.handleFrame(next, frameBytes),
+      onClosed: () => {
+        this.#sessions.delete(key)
+        if (!hasOwnPlace) this.#localClients--
+        session.handleClosed()
+      },
+      onUnblocked: () => session.handleUnblocked(),
+    }
+  }
+
+  #openBulk(stream: ByteStream, writer: FrameWriter, first: Attach): StreamHandler | null {
+    let sender: BulkSender | null = null
+    const attach = ({ wireVersion, token, id, credit }: Attach): boolean => {
+      // One query at a time: the client sees its end before it sends the next Attach.
+      if (wireVersion !== QUERY_WIRE_VERSION || sender?.ended === false) return false
+      const session = this.#sessions.get(Buffer.from(token).toString('hex'))
+      sender = new BulkSender(this.#context, stream, writer, id, credit)
+      if (session?.attach(id, sender) === true) this.#context.counters.bulkTransfers++
+      else {
+        // The query may have ended meanwhile. The session's stream has told the client.
+        this.#context.counters.bulkRefused++
+        sender.finish(encodeFrame({ cancel: { id } }))
+      }
+      return true
+    }
+    if (!attach(first)) return null
+    const closed = Promise.withResolvers<void>()
+    this.#bulkStreams.set(stream, { writer, closed: closed.promise })
+    return {
+      onFrame: ({ attach: next, credit, cancel }) => {
+        if (next !== undefined) return attach(next)
+        if (credit !== undefined) sender?.handleCredit(credit.id, credit.bytes)
+        else if (cancel !== undefined) sender?.handleCancel(cancel.id)
+        return true
+      },
+      onClosed: () => {
+        this.#bulkStreams.delete(stream)
+        closed.resolve()
+        sender?.handleClosed()
+      },
+      onUnblocked: () => sender?.handleUnblocked(),
+    }
+  }
+}
+
+function tooManyClients(clients: number): MeshError {
+  return new MeshError(
+    'ERR_OVERLOADED',
+    `${clients} programs are connected to the local socket of this node, which is the limit`,
+    {
+      nextStep:
+        'Close clients that are not used, or share one in each program: a client carries many queries at once.',
+      details: { started: 'no', reason: 'clients' },
+    },
+  )
+}

@@ -1,0 +1,42 @@
+/** Tells what the failure of one step means for the whole transaction. */
+import { MeshError } from '../base/errors.ts'
+import type { TransactionStep } from './types.ts'
+
+/** The connection to the transaction is lost. */
+const wayLost: ReadonlySet<string> = new Set([
+  'ERR_PEER_UNREACHABLE',
+  'ERR_QUERY_BROKEN',
+  'ERR_NO_NODE',
+  'ERR_NODE_STOPPED',
+  'ERR_DRAINING',
+])
+/** Errors after which a commit may have taken effect or not. */
+const unanswered: ReadonlySet<string> = new Set([
+  ...wayLost,
+  'ERR_QUERY_TIMEOUT',
+  'ERR_QUERY_CANCELLED',
+  'ERR_PROTOCOL',
+  'ERR_INTERNAL',
+])
+
+/**
+ * Returns ERR_TRANSACTION_LOST if the connection is lost, in which case nothing was kept, and
+ * ERR_QUERY_AMBIGUOUS for a commit that was sent but not answered. Other errors stay as they are.
+ */
+export function transactionLoss(error: unknown, step: TransactionStep['step']): unknown {
+  if (!(error instanceof MeshError)) return error
+  const { code, message, details } = error
+  if (step === 'commit' && details['started'] !== 'no' && unanswered.has(code)) {
+    return new MeshError(
+      'ERR_QUERY_AMBIGUOUS',
+      `the commit was sent and not answered: ${message}`,
+      {
+        nextStep: 'Check whether the transaction took effect before you repeat it.',
+        cause: error,
+      },
+    )
+  }
+  return wayLost.has(code)
+    ? new MeshError('ERR_TRANSACTION_LOST', message, { details, cause: error })
+    : error
+}

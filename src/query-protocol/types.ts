@@ -1,0 +1,67 @@
+/**
+ * The interface between the query protocol and what answers queries. A server passes each request
+ * to one `QueryHandler`, and a client returns the same `QueryResponse`. So a node forwards a query
+ * with a handler that calls a client, and the results pass through undecoded.
+ */
+import type { ClientRights } from './core/client-rights.ts'
+import type { Decision, Explanation, Priority } from '../queries/routing/core/types.ts'
+import type { StreamRemote } from '../base/streams/streams.ts'
+import type { EngineResult } from '../engines/engine.ts'
+import type { SpanAttributes, SpanKind, TraceSpan } from '../base/tracing.ts'
+import type { QueryRequest, QueryTrailer, RouteReport } from './wire/types.ts'
+import type { Codec } from './compression.ts'
+
+export type {
+  FailedAttempt,
+  QueryRequest,
+  QueryTrailer,
+  RouteReport,
+  TransactionStep,
+} from './wire/types.ts'
+
+export const QUERY_PROTOCOL = '/reedbase/query/1.0'
+/**
+ * The same for `rdb` on the local socket, where it has places of its own: operators must get in
+ * when programs have taken all others.
+ */
+export const COMMAND_LINE_QUERY_PROTOCOL = '/reedbase/query/1.0/command-line'
+
+/** Returning the iterator of `batches` cancels the query down to the engine. */
+export interface QueryResponse extends EngineResult {
+  readonly route: RouteReport | null
+  /** Codec of the compressed batches. Absent or null if none is compressed. */
+  readonly compression?: Codec | null
+  /** Null until `batches` has been read to the end. */
+  trailer(): QueryTrailer | null
+}
+
+/** A query to explain instead of to run. */
+export type ExplainRequest = Pick<
+  QueryRequest,
+  'database' | 'sql' | 'parameters' | 'hints' | 'priority'
+>
+
+/** Observes what the handler finds out about a query, even if it never gets an answer. */
+export interface QueryWatch {
+  handleClassified(access: QueryRequest['access'], priority: Priority): void
+  handleDecision(
+    kind: Decision['kind'],
+    decisionUs: number,
+    explanation: Pick<Explanation, 'reason' | 'strategy'>,
+  ): void
+  /** The query is sent to that peer. */
+  handleAttempt(peerId: string): void
+  /** Starts the span of one stage of the query. Null if nothing is traced. */
+  startSpan(name: string, kind: SpanKind, attributes: SpanAttributes): TraceSpan | null
+}
+
+export interface QueryContext {
+  readonly remote: StreamRemote
+  readonly signal: AbortSignal
+  readonly watch?: QueryWatch
+  /** Rights of a client with credentials. Null or absent allows everything. */
+  readonly rights?: ClientRights | null
+}
+
+/** @throws MeshError, which reaches the client with its code, message, next step and details */
+export type QueryHandler = (request: QueryRequest, context: QueryContext) => Promise<QueryResponse>

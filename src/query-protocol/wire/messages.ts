@@ -1,0 +1,355 @@
+/**
+ * Encodes and decodes the frames of the query protocol. Decoders never throw: they return null for
+ * what the protocol does not allow.
+ */
+import type { LoadDigest } from '../../mesh/membership/core/types.ts'
+import type { Priority } from '../../queries/routing/core/types.ts'
+import { MeshError } from '../../base/errors.ts'
+import {
+  type EngineBatch,
+  type QueryValue,
+  RESULT_FORMATS,
+  type ResultFormat,
+} from '../../engines/engine.ts'
+import { Frame, type End, type Load, type Request, type Value } from './generated/query.ts'
+import { FRAME_BYTES_MAX } from '../../base/streams/framing.ts'
+import { decodeHints, encodeHints } from '../../sql/hints.ts'
+import { ProtobufWriter } from '../../base/protobuf/writer.ts'
+import { decodeFrequentFrame, decodeLimits } from './decoders.ts'
+import { writeEnd, writeRoute, writeValue } from './encoders.ts'
+import { decodeValue, encodeValue } from './values.ts'
+import { serviceTimeCode, serviceTimeMs } from '../../mesh/membership/wire/load.ts'
+import { encodeRoute } from './routes.ts'
+import { readTraceparent } from './traceparent.ts'
+import type { QueryRequest, QueryTrailer, RouteReport } from './types.ts'
+
+export const QUERY_WIRE_VERSION = 1
+export const SESSION_TOKEN_BYTES = 16
+export const TRANSACTION_ID_BYTES = 16
+/** A position of PostgreSQL has at most 50. */
+export const POSITION_CHARACTERS_MAX = 128
+/** Names of the time zone database, such as `America/Port-au-Prince` or `Etc/GMT+2`. */
+const timeZoneForm = /^[\w+/-]{1,64}$/
+/** A PeerId has 52 characters. */
+const finalPeerIdCharactersMax = 128
+
+/** Shared by the frames that carry queries and results: no encoder awaits while it writes. */
+const writer = new ProtobufWriter()
+const noValues: readonly Value[] = []
+const { parameters: parametersMax, visited: visitedMax } = decodeLimits.limits.request
+/** Field numbers of query.proto, held equal by test/unit/query-protocol/wire/messages.test.ts. */
+const field = { request: 1, response: 2, batch: 3 } as const
+
+/** The index is what travels: append only. */
+const accesses = ['read', 'write', 'unknown'] as const
+const priorities: readonly Priority[] = ['critical', 'high', 'normal', 'low']
+/** The index plus 1 travels; 0 means no transaction. */
+const steps = ['begin', 'statement', 'commit', 'rollback'] as const
+
+/** Requests with a longer timeout are refused. */
+export const TIMEOUT_MS_MAX = 24 * 3_600_000
+
+export function encodeFrame(frame: Frame): Uint8Array {
+  return Frame.encode(frame)
+}
+
+/** Null if the bytes are not a frame. */
+export function decodeFrame(bytes: Uint8Array): Frame | null {
+  const frequent = decodeFrequentFrame(bytes)
+  if (frequent !== undefined) return frequent
+  try {
+    return Frame.decode(bytes, decodeLimits)
+  } catch {
+    return null
+  }
+}
+
+/**
+ * `frameBytesMax`: what the receiver takes.
+ * @throws MeshError ERR_QUERY_TOO_LARGE when SQL and parameters exceed it
+ * @throws MeshError ERR_OPTION_INVALID when a parameter has no form on the wire
+ */
+export function encodeRequest(
+  id: number,
+  request: QueryRequest,
+  timeoutMs: number,
+  inlineBytes: number,
+  compressions = request.compressions ?? 0,
+  frameBytesMax = FRAME_BYTES_MAX,
+): Uint8Array {
+  const { parameters, visited } = request
+  // Above these limits the receiver would abort the stream, with all other queries on it.
+  if (parameters.length > parametersMax)
+    throw new MeshError(
+      'ERR_QUERY_TOO_LARGE',
+      `the statement has ${parameters.length} parameters; at most ${parametersMax} fit a request`,
+    )
+  if (visited.length > visitedMax)
+    throw new MeshError(
+      'ERR_PROTOCOL',
+      `the query has been through ${visited.length} nodes; at most ${visitedMax} fit a request`,
+      { details: { started: 'no' } },
+    )
+  // Encode the values before the writer starts: one may be invalid, and a getter of the caller's
+  // object may send another query.
+  const values = parameters.length === 0 ? noValues : encodeValues(parameters)
+  const hints = encodeHints(request.hints)
+  writer.start()
+  writer.uint32(1, id)
+  writer.string(2, request.database)
+  writer.string(3, request.sql)
+  for (let i = 0; i < values.length; i++) writeValue(writer, values[i] as Value)
+  const access = accesses.indexOf(request.access)
+  if (access > 0) writer.uint32(5, access)
+  const priority = priorities.indexOf(request.priority)
+  if (priority > 0) writer.uint32(6, priority)
+  writer.double(7, timeoutMs)
+  for (const peerId of visited) writer.string(8, peerId)
+  if (request.explain) writer.uint32(9, 1)
+  if (inlineBytes > 0) writer.uint32(10, inlineBytes)
+  if (request.lastResort) writer.uint32(11, 1)
+  if (request.finalPeerId !== '') writer.string(12, request.finalPeerId)
+  if (hints !== '') writer.string(13, hints)
+  if (request.transaction !== undefined) {
+    writer.bytes(14, Buffer.from(request.transaction.id, 'hex'))
+    writer.uint32(15, 1 + steps.indexOf(request.transaction.step))
+  }
+  if (compressions > 0) writer.uint32(16, compressions)
+  if (request.traceparent !== undefined) writer.string(17, request.traceparent)
+  if (request.formats !== undefined) writer.uint32(18, request.formats)
+  if (request.after !== undefined) writer.string(19, request.after)
+  if (request.timeZone !== undefined) writer.string(20, request.timeZone)
+  if (request.dividesIntegers === true) writer.uint32(21, 1)
+  const bytes = writer.finishAs(field.request)
+  if (bytes.length > frameBytesMax) {
+    throw new MeshError(
+      'ERR_QUERY_TOO_LARGE',
+      `the statement with its parameters takes ${bytes.length} bytes; the other side takes at most ${frameBytesMax}`,
+    )
+  }
+  return bytes
+}
+
+export function decodeRequest(wire: Request): QueryRequest | null {
+  const access = accesses[wire.access]
+  const priority = priorities[wire.priority]
+  if (
+    access === undefined ||
+    priority === undefined ||
+    !(wire.timeoutMs > 0 && wire.timeoutMs <= TIMEOUT_MS_MAX) ||
+    // Only clients may leave the database out.
+    (wire.database === '' && wire.visited.length > 0) ||
+    wire.finalPeerId.length > finalPeerIdCharactersMax ||
+    (wire.after?.length ?? 0) > POSITION_CHARACTERS_MAX ||
+    (wire.timeZone !== undefined && !timeZoneForm.test(wire.timeZone))
+  )
+    return null
+  // Avoid the index -1: V8 would look for a property of that name, which is slow.
+  const step = wire.transactionStep === 0 ? undefined : steps[wire.transactionStep - 1]
+  if (
+    wire.transaction.length !== (wire.transactionStep === 0 ? 0 : TRANSACTION_ID_BYTES) ||
+    (step === undefined) !== (wire.transactionStep === 0)
+  )
+    return null
+  const parameters = wire.parameters.map(decodeValue)
+  if (!parameters.every(isKnown)) return null
+  const hints = readHints(wire.hints)
+  if (hints instanceof MeshError) return null
+  return {
+    database: wire.database,
+    sql: wire.sql,
+    parameters,
+    access,
+    priority,
+    timeoutMs: wire.timeoutMs,
+    visited: wire.visited,
+    explain: wire.explain,
+    lastResort: wire.lastResort,
+    finalPeerId: wire.finalPeerId,
+    hints,
+    compressions: wire.compressions,
+    formats: wire.formats,
+    // An invalid traceparent is dropped: it is no reason to refuse the query.
+    traceparent:
+      wire.traceparent === undefined || readTraceparent(wire.traceparent) === null
+        ? undefined
+        : wire.traceparent,
+    after: wire.after,
+    timeZone: wire.timeZone,
+    dividesIntegers: wire.dividesIntegers,
+    transaction:
+      step === undefined ? undefined : { id: Buffer.from(wire.transaction).toString('hex'), step },
+  }
+}
+
+function isKnown(value: QueryValue | undefined): value is QueryValue {
+  return value !== undefined
+}
+
+function readHints(text: string): QueryRequest['hints'] | MeshError {
+  try {
+    return decodeHints(text)
+  } catch (error) {
+    if (error instanceof MeshError) return error
+    throw error
+  }
+}
+
+/**
+ * The error for a request that fails to decode only because of its hints or a parameter. A newer
+ * version may send some that this one does not know, and its other queries must go on. Null if more
+ * is wrong with the request.
+ */
+export function refusalOfRequest(wire: Request): MeshError | null {
+  const index = wire.parameters.findIndex((value) => decodeValue(value) === undefined)
+  const hints = readHints(wire.hints)
+  if (
+    (index < 0 && !(hints instanceof MeshError)) ||
+    decodeRequest({ ...wire, parameters: [], hints: '' }) === null
+  )
+    return null
+  if (hints instanceof MeshError) return hints
+  return new MeshError(
+    'ERR_PROTOCOL',
+    `parameter ${index + 1} has a type that this node does not know, or is out of range`,
+    {
+      nextStep: 'Update the node, or write the value as text and cast it in the statement.',
+      details: { parameter: index + 1 },
+    },
+  )
+}
+
+interface ResponseHead {
+  readonly format: ResultFormat
+  readonly header: Uint8Array
+  readonly route: RouteReport | null
+  /** Number of the codec of compressed batches. Absent or 0: none is compressed. */
+  readonly compression?: number
+}
+
+/** The head of a result with its first batches. With `end`, the frame is the whole result. */
+export function encodeResponse(
+  id: number,
+  response: ResponseHead,
+  parts: readonly EngineBatch[],
+  end: End | null,
+): Uint8Array {
+  writer.start()
+  writer.uint32(1, id)
+  const format = RESULT_FORMATS.indexOf(response.format)
+  if (format > 0) writer.uint32(2, format)
+  if (response.header.length > 0) writer.bytes(3, response.header)
+  if (response.route !== null) writeRoute(writer, encodeRoute(response.route))
+  for (const { rows, bytes, rawBytes } of parts) {
+    const part = writer.begin(5)
+    if (rows > 0) writer.uint32(1, rows)
+    if (bytes.length > 0) writer.bytes(2, bytes)
+    if (rawBytes !== undefined) writer.uint32(3, rawBytes)
+    writer.end(part)
+  }
+  if (end !== null) {
+    const nested = writer.begin(6)
+    writeEnd(writer, end)
+    writer.end(nested)
+  }
+  if (response.compression !== undefined && response.compression > 0)
+    writer.uint32(7, response.compression)
+  return writer.finishAs(field.response)
+}
+
+function encodeValues(parameters: readonly QueryValue[]): readonly Value[] {
+  const values: Value[] = []
+  // Loop by index, so that a hole in the array is refused as undefined instead of skipped.
+  for (let i = 0; i < parameters.length; i++)
+    values.push(encodeValue(parameters[i] as QueryValue, i))
+  return values
+}
+
+export function encodeBatch(
+  id: number,
+  rows: number,
+  data: Uint8Array,
+  more: boolean,
+  rawBytes?: number,
+): Uint8Array {
+  writer.start()
+  writer.uint32(1, id)
+  if (rows > 0) writer.uint32(2, rows)
+  if (data.length > 0) writer.bytes(3, data)
+  if (more) writer.uint32(4, 1)
+  if (rawBytes !== undefined) writer.uint32(5, rawBytes)
+  return writer.finishAs(field.batch)
+}
+
+/** A batch frame up to its data. The data follows separately, so that it need not be copied. */
+export function encodeBatchHead(
+  id: number,
+  rows: number,
+  dataBytes: number,
+  more: boolean,
+  rawBytes?: number,
+): Uint8Array {
+  writer.reset()
+  writer.uint32(1, id)
+  if (rows > 0) writer.uint32(2, rows)
+  if (more) writer.uint32(4, 1)
+  if (rawBytes !== undefined) writer.uint32(5, rawBytes)
+  writer.announce(3, dataBytes)
+  const batch = writer.finish()
+  writer.announce(field.batch, batch.length + dataBytes)
+  return Buffer.concat([writer.finish(), batch])
+}
+
+export function decodeFormat(format: number): ResultFormat | null {
+  return RESULT_FORMATS[format] ?? null
+}
+
+export function encodeEnd(id: number, trailer: QueryTrailer, inFlight: number): End {
+  const end: End = { id, rows: trailer.rows, engineMs: trailer.engineMs, inFlight }
+  if (trailer.load !== null) end.load = encodeLoad(trailer.load)
+  if (trailer.position !== undefined) end.position = trailer.position
+  return end
+}
+
+export function decodeTrailer(end: End): QueryTrailer {
+  const { rows, engineMs, position } = end
+  const load = end.load === undefined ? null : decodeLoad(end.load)
+  return position === undefined ? { rows, engineMs, load } : { rows, engineMs, load, position }
+}
+
+function encodeLoad({
+  cpuPercent,
+  memoryPercent,
+  inFlight,
+  overloaded,
+  drill,
+  sequence,
+  serviceMs,
+}: LoadDigest): Load {
+  return {
+    cpuPercent,
+    memoryPercent,
+    inFlight,
+    overloaded,
+    drill,
+    sequence,
+    serviceCode: serviceTimeCode(serviceMs),
+  }
+}
+
+function decodeLoad({
+  cpuPercent,
+  memoryPercent,
+  inFlight,
+  overloaded,
+  drill,
+  sequence,
+  serviceCode,
+}: Load): LoadDigest {
+  const serviceMs = serviceTimeMs(serviceCode)
+  // Not spread: that makes V8 call its runtime, which took 2 % of a client's time for small
+  // queries.
+  if (serviceMs === null)
+    return { cpuPercent, memoryPercent, inFlight, overloaded, drill, sequence }
+  return { cpuPercent, memoryPercent, inFlight, overloaded, drill, sequence, serviceMs }
+}

@@ -1,0 +1,97 @@
+/** The shapes of a query that travel between nodes, and between a client and its node. */
+import type { LoadDigest } from '../../mesh/membership/core/types.ts'
+import type {
+  CandidateExplanation,
+  Priority,
+  RouteHints,
+} from '../../queries/routing/core/types.ts'
+import type { QueryValue } from '../../engines/engine.ts'
+
+/** Marks a request as part of a transaction. */
+export interface TransactionStep {
+  /** 32 hexadecimal digits, chosen by the client. */
+  readonly id: string
+  /**
+   * A `begin` is answered at once, but its result ends only with the transaction. Giving up the
+   * result rolls the transaction back. The access of the begin is that of the transaction.
+   */
+  readonly step: 'begin' | 'statement' | 'commit' | 'rollback'
+}
+
+export interface QueryRequest {
+  readonly database: string
+  readonly sql: string
+  readonly parameters: readonly QueryValue[]
+  readonly access: 'read' | 'write' | 'unknown'
+  readonly priority: Priority
+  /** Time left until the deadline. */
+  readonly timeoutMs: number
+  /** PeerIds of the nodes that have had this query, entry node first. Empty from a client. */
+  readonly visited: readonly string[]
+  /** Fill `RouteReport.candidates`. */
+  readonly explain: boolean
+  /** The sender has no better place: run the query even above the thresholds. */
+  readonly lastResort: boolean
+  /** On a two-hop route the PeerId of the node that runs the query; otherwise empty. */
+  readonly finalPeerId: string
+  /** Route hints from the client's options. They override those in comments of the SQL. */
+  readonly hints: Partial<RouteHints>
+  /** Bit mask of the batch codecs that the requester supports. Absent or 0: none. */
+  readonly compressions?: number | undefined
+  /** Bit mask of the result formats that the requester can decode. Absent: those of version 0.2. */
+  readonly formats?: number | undefined
+  readonly transaction?: TransactionStep | undefined
+  /** W3C Trace Context of the caller's span. Absent if nothing is traced. */
+  readonly traceparent?: string | undefined
+  /**
+   * Position of a write that the answer must include, from the trailer of an earlier query. Empty
+   * before the first write. Absent: the caller does not want positions.
+   */
+  readonly after?: string | undefined
+  /**
+   * Time zone in which the statement computes with points in time, such as `Europe/Berlin`. Absent:
+   * UTC. PostgreSQL servers and nodes of version 0.2 ignore it.
+   */
+  readonly timeZone?: string | undefined
+  /** `7 / 2` is 3, as PostgreSQL has it. Absent: as the engine has it. */
+  readonly dividesIntegers?: boolean | undefined
+  /**
+   * Rows after which the client leaves on purpose, so that the query log does not call the query
+   * cancelled. Not sent to other nodes.
+   */
+  readonly rowsWanted?: number | undefined
+}
+
+export interface FailedAttempt {
+  readonly peerId: string
+  readonly name: string
+  readonly code: string
+  readonly message: string
+}
+
+/** Where the query ran and why, as reported by the entry node. */
+export interface RouteReport {
+  readonly decision: 'local' | 'forward' | 'local-overloaded'
+  readonly executedBy: { readonly peerId: string; readonly name: string }
+  /** Round-trip time to that node at the decision. Null if local or unmeasured. */
+  readonly latencyMs: number | null
+  /** One sentence for people. */
+  readonly reason: string
+  readonly strategy: string
+  readonly failedAttempts: readonly FailedAttempt[]
+  readonly candidates: readonly CandidateExplanation[]
+  readonly decisionUs: number
+}
+
+export interface QueryTrailer {
+  readonly rows: number
+  /** From the start of the engine to its last batch. */
+  readonly engineMs: number
+  /** Load of the node that ran the query, at its end. */
+  readonly load: LoadDigest | null
+  /**
+   * Position of the last write, for `after` of later queries. Absent if the caller did not want it,
+   * if the engine has none, and if `after` is still valid.
+   */
+  readonly position?: string
+}

@@ -1,0 +1,266 @@
+/**
+ * Keeps the users the same at every node. A change is sent to every member that is up; members that
+ * connect, and a random pair now and then, compare their users and exchange what one of them lacks
+ * (core/users).
+ *
+ * As with cluster keys, any member may change users, unless the rule `peers.keys` of the receiving
+ * node forbids it.
+ */
+import { randomBytes } from 'node:crypto'
+import type { Mesh } from '../../../mesh/transport/libp2p/mesh.ts'
+import { applyUserCommand, type UserCommand } from './core/commands.ts'
+import { compareUsers, recordsOf, USER_ROUNDS_MAX, type UserDifference } from './core/exchange.ts'
+import { mergeUsers, type UserRecord } from './core/users.ts'
+import { type Random, randomInteger } from '../../../base/core/random.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { Clock, Timer } from '../../../base/clock.ts'
+import type { Coordination } from '../../../coordination/coordination.ts'
+import type { Log } from '../../../base/log.ts'
+import {
+  decodeUsersAnswer,
+  decodeUsersQuestion,
+  encodeUsersAnswer,
+  encodeUsersQuestion,
+  USERS_MESSAGE_BYTES_MAX,
+  USERS_PROTOCOL,
+  type UsersAnswer,
+  type UsersAnswerRefusal,
+  type UsersQuestion,
+} from './wire/users.ts'
+import type { UserChangeView, UsersMemberView } from '../../../node/control/control.ts'
+import {
+  askMembers,
+  REQUEST_TIMEOUT_MS,
+  ROUND_MS_MAX,
+} from '../../../mesh/membership/ask-members.ts'
+import { agreeOnChange } from './agreed-change.ts'
+import type { UserStore } from './user-store.ts'
+
+/** Repairs what the comparison at the start of a connection missed. */
+const COMPARE_INTERVAL_MS = 30_000
+const NO_DIFFERENCE: UserDifference = { lackedThere: [], lackedHere: [] }
+
+interface UserMember {
+  readonly peerId: string
+  readonly name: string
+  readonly isUp: boolean
+}
+
+export interface UserServiceParts {
+  readonly self: { readonly peerId: string }
+  readonly store: UserStore
+  readonly mesh: Pick<
+    Mesh,
+    'request' | 'onRequest' | 'onConnection' | 'connectedPeers' | 'hasCurrentKey' | 'renew'
+  >
+  /** Members other than this node that have not left. */
+  readonly members: () => readonly UserMember[]
+  /** Whether the peer may change users of this node. */
+  readonly mayChange: (peerId: string) => boolean
+  readonly clock: Clock
+  readonly random: Random
+  readonly log: Log
+}
+
+type UserAgreement = Pick<Coordination, 'values' | 'change'> & { readonly isOpen: boolean }
+
+export class UserService {
+  readonly counters = { comparisons: 0, comparisonFailures: 0, malformed: 0, changes: 0 }
+  readonly #parts: UserServiceParts
+  #agreement: UserAgreement | null = null
+  /** Settles when every change that the nodes may have agreed on is stored. */
+  #committing: Promise<unknown> = Promise.resolve()
+  #timer: Timer | null = null
+  #isStopped = false
+
+  constructor(parts: UserServiceParts) {
+    this.#parts = parts
+  }
+
+  /**
+   * @param agreement lets the nodes agree on each change first, once there is a coordination group
+   */
+  async start(agreement: UserAgreement | null = null): Promise<void> {
+    const { mesh, self } = this.#parts
+    this.#agreement = agreement
+    await mesh.onRequest(USERS_PROTOCOL, USERS_MESSAGE_BYTES_MAX, (from, bytes) =>
+      this.#answer(from, bytes),
+    )
+    mesh.onConnection(({ peerId, kind }) => {
+      // One of the two asks, and tells the other what it lacks.
+      if (kind === 'opened' && self.peerId < peerId) void this.#compare(peerId)
+    })
+    this.#armComparison()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+  }
+
+  /**
+   * Changes a user here, then at every member that answers.
+   * @throws MeshError ERR_OPTION_INVALID, ERR_DATA_DIR_UNUSABLE, ERR_OVERLOADED,
+   * ERR_VALUE_CHANGED, ERR_NO_COORDINATION
+   */
+  async change(command: UserCommand): Promise<UserChangeView> {
+    const { store, clock, log, self } = this.#parts
+    const moment = () => ({ nowWallMs: clock.wallMs(), tag: randomBytes(4).toString('hex') })
+    if (this.#agreement?.isOpen === true) {
+      await agreeOnChange(command, {
+        agreement: this.#agreement,
+        selfPeerId: self.peerId,
+        users: () => store.users,
+        store: (record) =>
+          store.change((users) => mergeUsers(users, [record], clock.wallMs()).users),
+        learnFrom: (peerId) => this.#compare(peerId),
+        handleCommitting: (committing) => {
+          this.#committing = Promise.allSettled([this.#committing, committing])
+        },
+        moment,
+      })
+    } else await store.change((users) => applyUserCommand(users, command, moment()))
+    this.counters.changes++
+    log.info({ user: command.name, action: command.action }, 'a user was changed')
+    const members = await askMembers(this.#parts.members(), (member, signal) =>
+      this.#tell(member, signal),
+    )
+    return { members: members.sort((one, other) => (one.name < other.name ? -1 : 1)) }
+  }
+
+  async #tell(member: UserMember, signal: AbortSignal): Promise<UsersMemberView> {
+    if (!member.isUp) return { ...member, agrees: false, problem: 'down' }
+    try {
+      await this.#reconcile(member.peerId, signal)
+      return { ...member, agrees: true, problem: null }
+    } catch (error) {
+      return { ...member, agrees: false, problem: (error as Error).message }
+    }
+  }
+
+  async #answer(from: string, bytes: Uint8Array): Promise<Uint8Array> {
+    const { store, mesh } = this.#parts
+    const question = decodeUsersQuestion(bytes)
+    if (!question.ok) {
+      this.counters.malformed++
+      throw new MeshError('ERR_PROTOCOL', `a question about users is ${question.reason}`)
+    }
+    if (!mesh.hasCurrentKey(from))
+      return encodeUsersAnswer({
+        digest: '0'.repeat(64),
+        versions: null,
+        users: [],
+        refused: 'stranger',
+      })
+    const { digest, users, wanted } = question.value
+    await this.#committing
+    const refused = await this.#accept(from, users)
+    return encodeUsersAnswer({
+      digest: store.digest,
+      versions: digest === store.digest ? null : [...store.users.values()],
+      users: recordsOf(store.users, wanted),
+      refused,
+    })
+  }
+
+  /** Returns why a record was not kept, or null. */
+  async #accept(from: string, records: readonly UserRecord[]): Promise<UsersAnswerRefusal | null> {
+    const { store, clock, log, mayChange } = this.#parts
+    let refused: UsersAnswerRefusal | null = null
+    if (records.length === 0) return refused
+    try {
+      await store.change((users) => {
+        const merge = mergeUsers(users, records, clock.wallMs())
+        refused = merge.refused
+        if (merge.changed.length === 0) return users
+        if (!mayChange(from)) {
+          refused = 'forbidden'
+          return users
+        }
+        this.counters.changes++
+        log.info({ users: merge.changed, peerId: from }, 'users changed at another node')
+        return merge.users
+      })
+    } catch (error) {
+      log.error({ peerId: from, err: error }, 'storing changed users failed')
+      return error instanceof MeshError && error.code === 'ERR_OVERLOADED' ? 'busy' : 'failed'
+    }
+    return refused
+  }
+
+  #armComparison(): void {
+    const { clock, random, mesh } = this.#parts
+    this.#timer = clock.setTimer(COMPARE_INTERVAL_MS * (0.75 + 0.5 * random()), () => {
+      const peers = mesh.connectedPeers()
+      const chosen = peers[randomInteger(random, peers.length)]
+      if (chosen !== undefined) void this.#compare(chosen)
+      if (!this.#isStopped) this.#armComparison()
+    })
+  }
+
+  async #compare(peerId: string): Promise<void> {
+    if (this.#isStopped) return
+    try {
+      await this.#reconcile(peerId, AbortSignal.timeout(ROUND_MS_MAX))
+      this.counters.comparisons++
+    } catch (error) {
+      // Members of an earlier version do not know the protocol.
+      this.counters.comparisonFailures++
+      this.#parts.log.debug({ peerId, err: error }, 'comparing users failed')
+    }
+  }
+
+  /** Exchanges records until both know the same users. @throws MeshError */
+  async #reconcile(peerId: string, signal: AbortSignal): Promise<void> {
+    const { store, mesh } = this.#parts
+    await mesh.renew(peerId, signal)
+    let difference = NO_DIFFERENCE
+    for (let round = 0; round < USER_ROUNDS_MAX; round++) {
+      const { digest, versions, users, refused } = await this.#ask(peerId, difference, signal)
+      const refusedHere = mesh.hasCurrentKey(peerId)
+        ? await this.#accept(peerId, users)
+        : 'stranger'
+      if (digest === store.digest) return
+      const problem = refused ?? refusedHere
+      if (problem !== null) throw refusal(peerId, problem, refused !== null)
+      difference = versions === null ? NO_DIFFERENCE : compareUsers(store.users, versions)
+    }
+    throw new MeshError('ERR_PROTOCOL', `${peerId} and this node do not agree on their users`)
+  }
+
+  async #ask(
+    peerId: string,
+    { lackedThere, lackedHere }: UserDifference,
+    signal: AbortSignal,
+  ): Promise<UsersAnswer> {
+    const { store, mesh } = this.#parts
+    if (lackedThere.length > 0 && !mesh.hasCurrentKey(peerId))
+      throw refusal(peerId, 'stranger', false)
+    const question: UsersQuestion = { digest: store.digest, users: lackedThere, wanted: lackedHere }
+    const bytes = await mesh.request(peerId, USERS_PROTOCOL, encodeUsersQuestion(question), {
+      timeoutMs: REQUEST_TIMEOUT_MS,
+      responseBytesMax: USERS_MESSAGE_BYTES_MAX,
+      signal,
+    })
+    const answer = decodeUsersAnswer(bytes)
+    if (answer.ok) return answer.value
+    throw new MeshError('ERR_PROTOCOL', `the answer of ${peerId} about users is ${answer.reason}`)
+  }
+}
+
+const refusalTexts: Readonly<Record<UsersAnswerRefusal, string>> = {
+  full: 'it has too many',
+  ahead: 'its clock is more than a day behind',
+  stranger: 'no connection proves a current cluster key',
+  failed: 'it could not store them',
+  busy: 'other changes wait there',
+  forbidden: 'its option peers.keys does not allow the sender to change them',
+}
+
+function refusal(peerId: string, reason: UsersAnswerRefusal, isTheirs: boolean): MeshError {
+  return new MeshError(
+    'ERR_PROTOCOL',
+    `${isTheirs ? peerId : 'this node'} refused the users: ${refusalTexts[reason]}`,
+    { details: { peerId, refused: reason } },
+  )
+}

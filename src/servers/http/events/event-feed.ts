@@ -1,0 +1,83 @@
+/**
+ * Numbers the events of the local node: mesh events, ended queries and alerts. Keeps the last
+ * thousand, so that a client can resume after a lost connection. Numbers start anew when the node
+ * restarts.
+ */
+import { Ring } from '../../../base/core/ring.ts'
+import type { NodeInspection } from '../../../monitoring/inspection.ts'
+import type { AlertsSource } from '../../../monitoring/types.ts'
+
+export const FEED_KEPT = 1_000
+/** Further queries of the same second are only counted. */
+export const FEED_QUERIES_PER_SECOND = 100
+
+export interface FeedItem {
+  readonly sequence: number
+  readonly id: string
+  readonly kind: 'mesh' | 'query' | 'alert' | 'skipped'
+  readonly data: unknown
+}
+
+export class EventFeed {
+  readonly #epoch: string
+  readonly #kept = new Ring<FeedItem>(FEED_KEPT)
+  readonly #readers = new Set<(item: FeedItem) => void>()
+  readonly #nowMs: () => number
+  #sequence = 0
+  #second = -1
+  #queries = 0
+
+  constructor(inspection: Pick<NodeInspection, 'clock' | 'startedWallMs' | 'observe'>) {
+    this.#epoch = Math.round(inspection.startedWallMs).toString(36)
+    this.#nowMs = () => inspection.clock.nowMs()
+    inspection.observe({
+      handleEvent: (event) => this.#add('mesh', event),
+      handleQuerySum: ({ durationsMs }) => this.#countQueries(durationsMs.length),
+      handleQuery: (query) => {
+        this.#countQueries(1)
+        if (this.#queries <= FEED_QUERIES_PER_SECOND) this.#add('query', query)
+      },
+    })
+  }
+
+  /** Adds alerts until the signal aborts. */
+  async followAlerts(alerts: AlertsSource, signal: AbortSignal): Promise<void> {
+    for await (const alert of alerts.changes(signal)) this.#add('alert', alert)
+  }
+
+  subscribe(reader: (item: FeedItem) => void): void {
+    this.#readers.add(reader)
+  }
+
+  /** Returns the items after `lastId`; `isBroken` when some of them are gone. */
+  since(lastId: string): { readonly items: readonly FeedItem[]; readonly isBroken: boolean } {
+    const [epoch, number = ''] = lastId.split('-')
+    const sequence = epoch === this.#epoch && /^\d{1,15}$/.test(number) ? Number(number) : -1
+    if (sequence < 0 || sequence > this.#sequence) return { items: [], isBroken: true }
+    const items = this.#kept.list().filter((item) => item.sequence > sequence)
+    return { items, isBroken: items.length < this.#sequence - sequence }
+  }
+
+  /** Returns the newest items, oldest first. */
+  last(count: number): readonly FeedItem[] {
+    return count === 0 ? [] : this.#kept.list().slice(-count)
+  }
+
+  #countQueries(queries: number): void {
+    const second = Math.floor(this.#nowMs() / 1_000)
+    if (second !== this.#second) {
+      const skipped = this.#queries - FEED_QUERIES_PER_SECOND
+      if (skipped > 0) this.#add('skipped', { queries: skipped })
+      this.#second = second
+      this.#queries = 0
+    }
+    this.#queries += queries
+  }
+
+  #add(kind: FeedItem['kind'], data: unknown): void {
+    const sequence = ++this.#sequence
+    const item: FeedItem = { sequence, id: `${this.#epoch}-${sequence}`, kind, data }
+    this.#kept.push(item)
+    for (const reader of this.#readers) reader(item)
+  }
+}

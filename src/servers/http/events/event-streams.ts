@@ -1,0 +1,187 @@
+/** Open event streams (server-sent events). All share one timer for heartbeats and live states. */
+import { Readable } from 'node:stream'
+import type { Clock, Timer } from '../../../base/clock.ts'
+import type { Log } from '../../../base/log.ts'
+import type { LiveStateView } from '../../../monitoring/operations-views.ts'
+import type { EventFeed, FeedItem } from './event-feed.ts'
+
+const stateIntervalMs = 1_000
+const heartbeatIntervalMs = 15_000
+/** Queries of this time go out together: a busy node ends hundreds a second. */
+const queriesIntervalMs = 250
+/** Most bytes queued for a client here; its connection may buffer as many again. */
+export const EVENT_BYTES_MAX = 4 << 20
+
+export interface EventStreamsParts {
+  readonly feed: EventFeed
+  readonly live: { view(): LiveStateView }
+  readonly clock: Clock
+  readonly log: Log
+}
+
+export interface Subscription {
+  /** Sends the live state, and again in each second in which it changed. */
+  readonly withState: boolean
+  /** Resumes after this event; null to start with `recent` events. */
+  readonly lastId: string | null
+  readonly recent: number
+}
+
+interface Stream {
+  readonly body: EventBody
+  readonly withState: boolean
+  /** Last state sent, without its time. */
+  state: string
+}
+
+export class EventStreams {
+  readonly #parts: EventStreamsParts
+  readonly #streams = new Set<Stream>()
+  #timer: Timer | null = null
+  #queriesTimer: Timer | null = null
+  #heartbeatAtMs = 0
+  /** Last item as JSON, made once for all streams. */
+  #lastItem: FeedItem | null = null
+  #lastJson = ''
+
+  constructor(parts: EventStreamsParts) {
+    this.#parts = parts
+    parts.feed.subscribe((item) => {
+      for (const { body } of this.#streams) this.#sendItem(body, item)
+      if (this.#streams.size > 0 && item.kind === 'query') this.#sendQueriesSoon()
+    })
+  }
+
+  open({ withState, lastId, recent }: Subscription): EventBody {
+    const { feed, log, clock } = this.#parts
+    const body = new EventBody(() =>
+      log.warn({}, 'Closed an event stream: its client reads too slowly'),
+    )
+    const stream: Stream = { body, withState, state: '' }
+    this.#streams.add(stream)
+    body.once('close', () => {
+      this.#streams.delete(stream)
+      if (this.#streams.size === 0) this.#stopTimer()
+    })
+    body.comment('open')
+    const { items, isBroken } =
+      lastId === null ? { items: feed.last(recent), isBroken: false } : feed.since(lastId)
+    if (isBroken) body.send('lost', '{}')
+    for (const item of items) this.#sendItem(body, item)
+    body.flush()
+    if (withState) this.#sendState([stream])
+    if (this.#timer === null) {
+      this.#heartbeatAtMs = clock.nowMs() + heartbeatIntervalMs
+      this.#startTimer()
+    }
+    return body
+  }
+
+  /** Sends a last event, which tells clients that the connection did not break. */
+  close(): void {
+    for (const { body } of this.#streams) {
+      body.send('end', '{}')
+      body.finish()
+    }
+    this.#stopTimer()
+  }
+
+  #sendItem(body: EventBody, item: FeedItem): void {
+    if (this.#lastItem !== item) {
+      this.#lastItem = item
+      this.#lastJson = JSON.stringify(item.data)
+    }
+    const { kind, id } = item
+    if (kind === 'query') body.hold(kind, this.#lastJson, id)
+    else body.send(kind, this.#lastJson, id)
+  }
+
+  #sendQueriesSoon(): void {
+    this.#queriesTimer ??= this.#parts.clock.setTimer(queriesIntervalMs, () => {
+      this.#queriesTimer = null
+      for (const { body } of this.#streams) body.flush()
+    })
+  }
+
+  /** Sends the live state to the streams for which more than its time has changed. */
+  #sendState(streams: readonly Stream[]): void {
+    const { atWallMs, ...rest } = this.#parts.live.view()
+    const state = JSON.stringify(rest)
+    const json = `{"atWallMs":${atWallMs},${state.slice(1)}`
+    for (const stream of streams) {
+      if (stream.state === state) continue
+      stream.state = state
+      stream.body.send('state', json)
+    }
+  }
+
+  #startTimer(): void {
+    this.#timer = this.#parts.clock.setTimer(stateIntervalMs, () => {
+      this.#startTimer()
+      this.#handleSecond()
+    })
+  }
+
+  #handleSecond(): void {
+    const nowMs = this.#parts.clock.nowMs()
+    if (nowMs >= this.#heartbeatAtMs) {
+      this.#heartbeatAtMs = nowMs + heartbeatIntervalMs
+      for (const { body } of this.#streams) body.comment('')
+    }
+    const viewers = [...this.#streams].filter(({ withState }) => withState)
+    if (viewers.length > 0) this.#sendState(viewers)
+  }
+
+  #stopTimer(): void {
+    this.#timer?.cancel()
+    this.#timer = null
+  }
+}
+
+/** Response body of one event stream. It fails when its client reads too slowly. */
+export class EventBody extends Readable {
+  readonly #onSlow: () => void
+  #held = ''
+
+  constructor(onSlow: () => void) {
+    super({ highWaterMark: EVENT_BYTES_MAX })
+    this.#onSlow = onSlow
+  }
+
+  override _read(): void {
+    // Events are pushed when they happen.
+  }
+
+  send(name: string, json: string, id: string | null = null): void {
+    this.#push(textOf(name, json, id))
+  }
+
+  /** Sends the event with the next one, or with `flush`. */
+  hold(name: string, json: string, id: string): void {
+    this.#held += textOf(name, json, id)
+  }
+
+  flush(): void {
+    if (this.#held !== '') this.#push('')
+  }
+
+  comment(text: string): void {
+    this.#push(`: ${text}\n\n`)
+  }
+
+  finish(): void {
+    if (!this.destroyed) this.push(null)
+  }
+
+  #push(text: string): void {
+    const all = this.#held + text
+    this.#held = ''
+    if (this.destroyed || this.readableEnded || this.push(all)) return
+    this.#onSlow()
+    this.destroy(new Error('the client of an event stream reads too slowly'))
+  }
+}
+
+function textOf(name: string, json: string, id: string | null): string {
+  return `${id === null ? '' : `id: ${id}\n`}event: ${name}\ndata: ${json}\n\n`
+}

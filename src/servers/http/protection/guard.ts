@@ -1,0 +1,166 @@
+/**
+ * Decides which requests the server accepts. Without a token, every local user may send requests,
+ * but no web page of another site: such a page could reach loopback through a name that resolves to
+ * it (DNS rebinding), or send requests whose responses it cannot read.
+ */
+import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
+import type { IncomingHttpHeaders } from 'node:http'
+import { isIP } from 'node:net'
+import type { ClientRights } from '../../../query-protocol/core/client-rights.ts'
+import { MeshError } from '../../../base/errors.ts'
+import { isLoopback } from '../../listening/client-address.ts'
+import { fileToken, findToken, type KnownToken, namedToken } from './known-tokens.ts'
+import type { Protection } from './protection.ts'
+
+export const SESSION_COOKIE = 'reedbase_session'
+export const SESSION_MS = 12 * 3_600_000
+
+/** Sent with every response, errors included. */
+export const SECURITY_HEADERS = {
+  'content-security-policy':
+    "default-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'; object-src 'none'",
+  'x-content-type-options': 'nosniff',
+  'referrer-policy': 'no-referrer',
+  'x-frame-options': 'DENY',
+  'cross-origin-resource-policy': 'same-origin',
+  'cross-origin-opener-policy': 'same-origin',
+} as const
+
+export class Guard {
+  #tokens: readonly KnownToken[] = []
+  #isSecure = false
+  /** Signs sessions; new in each process, so a restart ends all of them. */
+  readonly #secret = randomBytes(32)
+  readonly #wallMs: () => number
+
+  constructor(protection: Protection, wallMs: () => number) {
+    this.#wallMs = wallMs
+    this.use(protection)
+  }
+
+  /** Replaces the tokens. Sessions of tokens that are gone end. */
+  use({ token, tokens = [], tls }: Protection): void {
+    this.#tokens = [...(token === null ? [] : [fileToken(token)]), ...tokens.map(namedToken)]
+    this.#isSecure = tls !== null
+  }
+
+  get asksForToken(): boolean {
+    return this.#tokens.length > 0
+  }
+
+  /**
+   * Checks the Host header of a server without a token. With one, the name may be a proxy's, and a
+   * page of another site has neither token nor cookie.
+   * @throws MeshError ERR_CROSS_SITE
+   */
+  checkHost({ host }: IncomingHttpHeaders): void {
+    // HTTP/1.0 needs no Host header, and browsers don't use it.
+    if (this.asksForToken || host === undefined) return
+    if (!isLoopbackName(host))
+      throw new MeshError(
+        'ERR_CROSS_SITE',
+        `the request has the Host header ${JSON.stringify(host.slice(0, 300))}; without a token this node accepts only loopback names`,
+      )
+  }
+
+  /**
+   * Refuses requests that pages of other sites send.
+   * @throws MeshError ERR_CROSS_SITE
+   */
+  checkOrigin({ host, origin, 'sec-fetch-site': site }: IncomingHttpHeaders): void {
+    // Prefer Sec-Fetch-Site: behind a proxy, Host differs from the page's. Older browsers send only
+    // Origin.
+    const isForeign =
+      site === undefined
+        ? origin !== undefined && hostOf(origin) !== host
+        : site !== 'same-origin' && site !== 'none'
+    if (isForeign)
+      throw new MeshError(
+        'ERR_CROSS_SITE',
+        `a page of another site sent the request${origin === undefined ? '' : `, ${JSON.stringify(String(origin).slice(0, 300))}`}`,
+      )
+  }
+
+  /**
+   * Returns the rights of the client, or null if the server asks for no token. A token that nobody
+   * knows is refused even then: its client was once given rights, which have ended.
+   * @throws MeshError ERR_TOKEN
+   */
+  checkToken({ authorization, cookie }: IncomingHttpHeaders): ClientRights | null {
+    if (!this.asksForToken) {
+      if (!/^Bearer\b/i.test(authorization ?? '')) return null
+      throw new MeshError('ERR_TOKEN', 'this node does not know the token', {
+        nextStep:
+          'Create one with rdb tokens:add, or send no Authorization header: this node has no tokens.',
+      })
+    }
+    const known =
+      authorization === undefined
+        ? this.#ofSession(cookieOf(cookie, SESSION_COOKIE))
+        : this.find(/^Bearer +(\S+)$/i.exec(authorization)?.[1] ?? '')
+    if (known !== null) return known.rights
+    throw new MeshError(
+      'ERR_TOKEN',
+      authorization === undefined ? 'the request has no token' : 'the token is wrong',
+    )
+  }
+
+  find(token: string): KnownToken | null {
+    return findToken(this.#tokens, token)
+  }
+
+  /**
+   * Returns a Set-Cookie header for a session of 12 hours, or until the node restarts. The cookie
+   * does not contain the token.
+   */
+  sessionCookie(token: KnownToken): string {
+    const endMs = String(Math.round(this.#wallMs()) + SESSION_MS)
+    return this.#cookie(`${endMs}.${this.#sign(endMs, token)}`, SESSION_MS / 1_000)
+  }
+
+  endedCookie(): string {
+    return this.#cookie('', 0)
+  }
+
+  #cookie(value: string, maxAgeSeconds: number): string {
+    return `${SESSION_COOKIE}=${value}; Path=/; Max-Age=${maxAgeSeconds}; HttpOnly; SameSite=Strict${this.#isSecure ? '; Secure' : ''}`
+  }
+
+  #sign(endMs: string, { digest }: KnownToken): string {
+    return createHmac('sha256', this.#secret).update(endMs).update(digest).digest('hex')
+  }
+
+  #ofSession(value: string | null): KnownToken | null {
+    const [, endMs, signature] = /^(\d{1,16})\.([0-9a-f]{64})$/.exec(value ?? '') ?? []
+    if (endMs === undefined || signature === undefined || Number(endMs) <= this.#wallMs())
+      return null
+    const isOf = (token: KnownToken): boolean =>
+      timingSafeEqual(Buffer.from(signature), Buffer.from(this.#sign(endMs, token)))
+    return this.#tokens.find(isOf) ?? null
+  }
+}
+
+function cookieOf(header: string | undefined, name: string): string | null {
+  for (const pair of header?.split(';') ?? []) {
+    const at = pair.indexOf('=')
+    if (pair.slice(0, at).trim() === name) return pair.slice(at + 1).trim()
+  }
+  return null
+}
+
+function hostOf(origin: string): string | null {
+  return URL.canParse(origin) ? new URL(origin).host : null
+}
+
+function isLoopbackName(host: string): boolean {
+  // The URL class would accept 0x7f.1 and similar forms as addresses.
+  const name = /^(?:\[([^\]]*)\]|([^:]*))(?::\d{1,5})?$/.exec(host)
+  const [, bracketed, bare] = name ?? []
+  if (bracketed !== undefined) return isIP(bracketed) === 6 && isLoopback(bracketed)
+  const lower = (bare ?? '').toLowerCase().replace(/\.$/, '')
+  return (
+    lower === 'localhost' ||
+    lower.endsWith('.localhost') ||
+    (isIP(lower) === 4 && isLoopback(lower))
+  )
+}

@@ -1,0 +1,49 @@
+/** Replaces the tokens and certificate of the running server. Open connections go on. */
+import { isDeepStrictEqual } from 'node:util'
+import { HTTP_TOKENS_FILE } from '../../access/tokens/tokens-file.ts'
+import type { HttpOptions } from '../../../node/config/options.ts'
+import type { PreparedReload } from '../../../node/control/reloading.ts'
+import { loadProtection, type Protection, type ProtectionNeeds } from './protection.ts'
+
+export const RELOADED_PROTECTION = ['http.tokenFile', 'http.tlsCert', 'http.tlsKey'] as const
+
+export class ProtectionReload {
+  #inUse: Protection
+  readonly #needs: ProtectionNeeds
+  readonly #apply: (next: Protection) => void
+
+  constructor(inUse: Protection, needs: ProtectionNeeds, apply: (next: Protection) => void) {
+    this.#inUse = inUse
+    this.#needs = needs
+    this.#apply = apply
+  }
+
+  get inUse(): Protection {
+    return this.#inUse
+  }
+
+  /**
+   * Reads and checks the files of the options.
+   * @throws MeshError as `loadProtection`
+   */
+  async prepare(options: HttpOptions): Promise<PreparedReload> {
+    const inUse = this.#inUse
+    const loaded = await loadProtection(options, this.#needs)
+    // A port speaks either HTTP or HTTPS until the node restarts.
+    const isSwitched = (loaded.tls === null) !== (inUse.tls === null)
+    const next = isSwitched ? { ...loaded, tls: inUse.tls } : loaded
+    return {
+      changed: [
+        ...(next.token === inUse.token ? [] : ['http.tokenFile']),
+        ...(isDeepStrictEqual(next.tokens, inUse.tokens) ? [] : [HTTP_TOKENS_FILE]),
+        ...(isDeepStrictEqual(next.tls?.cert, inUse.tls?.cert) ? [] : ['http.tlsCert']),
+        ...(isDeepStrictEqual(next.tls?.key, inUse.tls?.key) ? [] : ['http.tlsKey']),
+      ],
+      needsRestart: isSwitched ? ['http.tlsCert', 'http.tlsKey'] : [],
+      apply: () => {
+        this.#inUse = next
+        this.#apply(next)
+      },
+    }
+  }
+}

@@ -1,0 +1,70 @@
+/** Loads the token and TLS files of the HTTP server, and checks them before a port opens. */
+import { type HttpToken, loadHttpTokens } from '../../access/tokens/tokens-file.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { HttpOptions } from '../../../node/config/options.ts'
+import type { Log } from '../../../base/log.ts'
+import { isLoopback } from '../../listening/client-address.ts'
+import { readSecretFile } from '../../listening/option-files.ts'
+import { loadTls, type LoadedTls } from '../../listening/tls-files.ts'
+
+export const TOKEN_CHARACTERS_MIN = 16
+const tokenCharactersMax = 4_096
+
+export interface Protection {
+  /** Token of `http.tokenFile`; null without one. */
+  readonly token: string | null
+  /** Further tokens, with their rights. The server asks for a token if there is any. */
+  readonly tokens?: readonly HttpToken[]
+  readonly tls: LoadedTls | null
+}
+
+export interface ProtectionNeeds {
+  readonly dataDir: string
+  readonly log: Log
+}
+
+/**
+ * Warns about secrets that other users can read.
+ * @throws MeshError ERR_HTTP_UNPROTECTED beyond loopback without a token and TLS;
+ * ERR_OPTION_INVALID for an unusable file
+ */
+export async function loadProtection(
+  { listen, tokenFile, tlsCert, tlsKey }: HttpOptions,
+  { dataDir, log }: ProtectionNeeds,
+): Promise<Protection> {
+  const tokens = await loadHttpTokens(dataDir)
+  if (typeof listen === 'object' && !isLoopback(listen.host)) {
+    const missing = Object.entries({ tokenFile, tlsCert, tlsKey })
+      .filter(([key, path]) => path === null && (key !== 'tokenFile' || tokens.length === 0))
+      .map(([key]) => `http.${key}`)
+    if (missing.length > 0)
+      throw new MeshError(
+        'ERR_HTTP_UNPROTECTED',
+        `HTTP cannot listen on ${listen.host}, which other hosts can reach, without ${missing.join(', ')}`,
+        { details: { host: listen.host } },
+      )
+  }
+  return {
+    tokens,
+    token: tokenFile === null ? null : await readToken(tokenFile, log),
+    tls: await loadTls('http', { tlsCert, tlsKey }, log),
+  }
+}
+
+async function readToken(path: string, log: Log): Promise<string> {
+  const token = (await readSecretFile('http.tokenFile', path, log)).toString('utf8').trim()
+  const problem =
+    token.length < TOKEN_CHARACTERS_MIN
+      ? `has ${token.length} characters; a token needs at least ${TOKEN_CHARACTERS_MIN}`
+      : token.length > tokenCharactersMax
+        ? `has more than ${tokenCharactersMax} characters`
+        : /^[\x21-\x7e]+$/.test(token)
+          ? null
+          : 'must hold one line of ASCII letters, digits and punctuation'
+  if (problem !== null)
+    throw new MeshError('ERR_OPTION_INVALID', `the token file ${path} ${problem}`, {
+      nextStep: 'Create a token with: (umask 077; openssl rand -hex 32 > token).',
+      details: { path },
+    })
+  return token
+}

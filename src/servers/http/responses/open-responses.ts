@@ -1,0 +1,41 @@
+/** Knows the responses under way, so that a stopping node lets its clients read them to the end. */
+import type { ServerResponse } from 'node:http'
+import type { Clock } from '../../../base/clock.ts'
+
+type Response = Pick<ServerResponse, 'getHeader' | 'once'>
+
+export class OpenResponses {
+  readonly #open = new Set<Response>()
+  #onClosed: (() => void) | null = null
+
+  add(response: Response): void {
+    this.#open.add(response)
+    response.once('close', () => {
+      this.#open.delete(response)
+      this.#onClosed?.()
+    })
+  }
+
+  /** Responses that end by themselves: event streams do not. */
+  get finite(): number {
+    return [...this.#open].filter((response) => !isEventStream(response)).length
+  }
+
+  /** Resolves when all responses but event streams have ended, at the latest after `boundMs`. */
+  async ended(clock: Pick<Clock, 'setTimer'>, boundMs: number): Promise<void> {
+    if (this.finite === 0) return
+    await new Promise<void>((resolve) => {
+      const timer = clock.setTimer(boundMs, resolve)
+      this.#onClosed = () => {
+        if (this.finite > 0) return
+        timer.cancel()
+        resolve()
+      }
+    })
+    this.#onClosed = null
+  }
+}
+
+export function isEventStream(response: Pick<ServerResponse, 'getHeader'>): boolean {
+  return String(response.getHeader('content-type')).startsWith('text/event-stream')
+}

@@ -1,0 +1,66 @@
+/** Sessions of browsers, whose event streams cannot send an Authorization header. */
+import type { FastifyInstance, FastifyRequest } from 'fastify'
+import * as z from 'zod'
+import { checkAllDatabases, type ClientRights } from '../../../query-protocol/core/client-rights.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { HttpContext } from '../http-context.ts'
+
+const credentials = z.strictObject({ token: z.string() })
+
+/**
+ * Checks the token or session of a request, and returns the client's rights; null if the server
+ * asks for no token. Only requests with a token count as guesses.
+ * @throws MeshError ERR_TOKEN, ERR_TOKEN_THROTTLED
+ */
+export function checkToken(
+  { guard, attempts }: Pick<HttpContext, 'guard' | 'attempts'>,
+  { headers, ip }: Pick<FastifyRequest, 'headers' | 'ip'>,
+): ClientRights | null {
+  const check = (): ClientRights | null => guard.checkToken(headers)
+  return headers.authorization === undefined ? check() : attempts.judge(ip, check)
+}
+
+export function addSessionRoutes(app: FastifyInstance, context: HttpContext): void {
+  const { guard, attempts } = context
+  const isOpen = (request: FastifyRequest): boolean => {
+    try {
+      checkToken(context, request)
+      return true
+    } catch (error) {
+      if (error instanceof MeshError && error.code === 'ERR_TOKEN') return false
+      throw error
+    }
+  }
+  app.addHook('onRequest', async ({ headers }, reply) => {
+    guard.checkOrigin(headers)
+    void reply.header('cache-control', 'no-store')
+  })
+
+  app.get('/api/v1/session', (request, reply) =>
+    reply.send({ tokenRequired: guard.asksForToken, open: isOpen(request) }),
+  )
+  app.post('/api/v1/session', (request, reply) => {
+    const outcome = credentials.safeParse(request.body)
+    if (!outcome.success)
+      throw new MeshError('ERR_REQUEST_INVALID', 'the body must be {"token": "…"}')
+    const tokenRequired = guard.asksForToken
+    if (tokenRequired) {
+      const token = attempts.judge(request.ip, () => {
+        const found = guard.find(outcome.data.token)
+        if (found !== null) return found
+        throw new MeshError('ERR_TOKEN', 'the token is wrong', {
+          nextStep: 'Copy it from the file that http.tokenFile names, on the node.',
+        })
+      })
+      // The dashboard shows the whole mesh.
+      checkAllDatabases(token.rights, 'open the dashboard')
+      void reply.header('set-cookie', guard.sessionCookie(token))
+    }
+    return reply.send({ tokenRequired, open: true })
+  })
+  app.delete('/api/v1/session', (_request, reply) =>
+    reply
+      .header('set-cookie', guard.endedCookie())
+      .send({ tokenRequired: guard.asksForToken, open: !guard.asksForToken }),
+  )
+}

@@ -1,0 +1,54 @@
+/** Opens the port of a server for clients. */
+import type { AddressInfo } from 'node:net'
+import { MeshError } from '../../base/errors.ts'
+import type { HostPort } from '../../base/options/values.ts'
+import type { Log } from '../../base/log.ts'
+
+export interface ListenNeeds {
+  /** Name of the server in errors and the log, such as `HTTP`. */
+  readonly what: string
+  readonly flag: string
+  /** `auto`: the default place, or a free port there if that is taken. */
+  readonly listen: HostPort | 'auto'
+  readonly defaultPlace: HostPort
+  readonly log: Log
+  open(place: HostPort): Promise<unknown>
+  /** What `address()` of the open server returns. */
+  address(): AddressInfo | string | null
+}
+
+/** @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE */
+export async function listenForClients(needs: ListenNeeds): Promise<HostPort> {
+  const { what, listen, defaultPlace, log, open, address } = needs
+  const { host, port } = listen === 'auto' ? defaultPlace : listen
+  try {
+    await open({ host, port })
+  } catch (error) {
+    const isTaken = (error as NodeJS.ErrnoException).code === 'EADDRINUSE'
+    if (listen !== 'auto') throw explain(error as Error, isTaken, needs, listen)
+    if (!isTaken) throw error
+    await open({ host, port: 0 })
+    log.info({ port }, `Port ${port} is in use, so ${what} listens on a free port`)
+  }
+  const bound = address()
+  return { host, port: typeof bound === 'object' && bound !== null ? bound.port : port }
+}
+
+function explain(
+  cause: Error,
+  isTaken: boolean,
+  { what, flag }: ListenNeeds,
+  { host, port }: HostPort,
+): MeshError {
+  const init = { details: { host, port }, cause }
+  return isTaken
+    ? new MeshError('ERR_PORT_BUSY', `${what} cannot listen on ${host}:${port}: port in use`, {
+        ...init,
+        nextStep: `Stop the program that uses the port, or choose another with ${flag}; port 0 picks a free one, off disables ${what}.`,
+      })
+    : new MeshError(
+        'ERR_ADDRESS_UNAVAILABLE',
+        `${what} cannot listen on ${host}:${port}: ${cause.message}`,
+        init,
+      )
+}

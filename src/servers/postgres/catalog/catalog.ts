@@ -1,0 +1,135 @@
+/**
+ * PostgreSQL's catalogue for databases without a PostgreSQL server. It lives in the memory of an
+ * engine process, beside the database itself, so that copies on any node and of any version have
+ * it.
+ */
+import { StatementParser } from '../../../engines/postgres/statements/statement-parser.ts'
+import { LruMap } from '../../../base/core/lru-map.ts'
+import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { NodeInspection } from '../../../monitoring/inspection.ts'
+import type { QueryResponse } from '../../../query-protocol/types.ts'
+import { CatalogEngine } from './catalog-engine.ts'
+import { checkNumberedColumns } from './rewriting/numbered-columns.ts'
+import { mentionsPostgres, planStatement } from './rewriting/plan-statement.ts'
+import type { Catalog, CatalogSession, StatementPlan } from './types.ts'
+
+const PLANS_MAX = 1024
+/** Longer ones are parsed each time rather than kept. */
+const KEPT_CHARACTERS_MAX = 16_384
+/** A longer statement carries data, and no client writes one about the catalogue. */
+const PARSED_CHARACTERS_MAX = 131_072
+const VERSION = '15.0'
+const PUBLIC = /\bpublic\b/i
+const CHANGE = /^\s*(?:create|alter|drop|comment)\b/i
+/** The plan of such a statement holds values of its session. */
+const ABOUT_SESSION = /\b(?:user|current_role|session_user|current_user|current_setting)\b/i
+
+/** Parts that the sessions of a node share. */
+interface SharedCatalogs {
+  readonly parser: StatementParser
+  readonly engines: Map<string, CatalogEngine>
+  readonly plans: LruMap<StatementPlan>
+}
+
+const shared = new WeakMap<NodeInspection, SharedCatalogs>()
+
+/** Costs nothing until the first statement that names something of PostgreSQL's. */
+export function openCatalog(
+  inspection: NodeInspection,
+  database: string,
+  session: CatalogSession,
+): Catalog {
+  const kind = inspection.engineOf(database)?.kind
+  const isDuckDb = kind === undefined || kind === 'duckdb' || kind === 'mesh'
+  return new SessionCatalog({ ...sharedOf(inspection), inspection, database, session, isDuckDb })
+}
+
+interface SessionCatalogNeeds extends SharedCatalogs {
+  readonly inspection: NodeInspection
+  readonly database: string
+  readonly session: CatalogSession
+  /** Engines of other kinds get statements as they are. */
+  readonly isDuckDb: boolean
+}
+
+class SessionCatalog implements Catalog {
+  readonly #needs: SessionCatalogNeeds
+
+  constructor(needs: SessionCatalogNeeds) {
+    this.#needs = needs
+  }
+
+  async plan(sql: string): Promise<StatementPlan> {
+    const { engines, database, isDuckDb, plans } = this.#needs
+    if (CHANGE.test(sql)) {
+      if (isDuckDb) checkNumberedColumns(sql)
+      engines.get(database)?.handleChange()
+    }
+    if (sql.length > PARSED_CHARACTERS_MAX || !mentionsPostgres(sql)) return { kind: 'mesh', sql }
+    const publicSchema =
+      isDuckDb && PUBLIC.test(sql) ? await this.#ask((engine) => engine.publicSchema()) : 'main'
+    const isKept = sql.length <= KEPT_CHARACTERS_MAX && !ABOUT_SESSION.test(sql)
+    const key = JSON.stringify([database, publicSchema, sql])
+    const known = isKept ? plans.get(key) : undefined
+    if (known !== undefined) return known
+    const plan = await this.#plan(sql, publicSchema)
+    if (isKept) plans.set(key, plan)
+    return plan
+  }
+
+  async #plan(sql: string, publicSchema: string): Promise<StatementPlan> {
+    const { parser, database, session, isDuckDb } = this.#needs
+    const tree = await parser.tree(sql).catch(ignoreSyntax)
+    if (tree === null) return { kind: 'mesh', sql }
+    const { user, setting } = session
+    const facts = { user, database, version: VERSION, publicSchema, setting }
+    const plan = planStatement(sql, tree, facts)
+    return plan.kind === 'mesh' && !isDuckDb ? { kind: 'mesh', sql } : plan
+  }
+
+  async query(
+    sql: string,
+    parameters: readonly QueryValue[],
+    signal: AbortSignal,
+  ): Promise<QueryResponse> {
+    return await this.#ask((engine) => engine.query(sql, parameters, signal))
+  }
+
+  /** Keeps no engine for a database that the mesh does not have: clients may name any. */
+  async #ask<T>(question: (engine: CatalogEngine) => Promise<T>): Promise<T> {
+    const { engines, inspection, database } = this.#needs
+    const engine = engines.get(database) ?? new CatalogEngine(inspection, database)
+    engines.set(database, engine)
+    try {
+      return await question(engine)
+    } catch (error) {
+      if (error instanceof MeshError && error.code === 'ERR_DATABASE_UNKNOWN')
+        engines.delete(database)
+      throw error
+    }
+  }
+}
+
+/** The engine of the database explains its own syntax better. */
+function ignoreSyntax(error: unknown): null {
+  if (error instanceof MeshError && ['ERR_SQL', 'ERR_QUERY_TOO_LARGE'].includes(error.code))
+    return null
+  throw error
+}
+
+function sharedOf(inspection: NodeInspection): SharedCatalogs {
+  const known = shared.get(inspection)
+  if (known !== undefined) return known
+  const catalogs: SharedCatalogs = {
+    parser: new StatementParser(),
+    engines: new Map(),
+    plans: new LruMap(PLANS_MAX),
+  }
+  shared.set(inspection, catalogs)
+  inspection.onClose('PostgreSQL catalogue', async () => {
+    catalogs.parser.close()
+    await Promise.all([...catalogs.engines.values()].map((engine) => engine.close()))
+  })
+  return catalogs
+}

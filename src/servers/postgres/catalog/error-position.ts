@@ -1,0 +1,14 @@
+/** Errors of rewritten statements name places in the statement of the client. */
+import { MeshError } from '../../../base/errors.ts'
+import type { StatementPlan } from './types.ts'
+
+export function placeError(error: unknown, { originOf }: StatementPlan): unknown {
+  if (!(error instanceof MeshError) || originOf === undefined) return error
+  const { position } = error.details
+  if (typeof position !== 'number') return error
+  return new MeshError(error.code, error.message, {
+    nextStep: error.nextStep,
+    details: { ...error.details, position: originOf(position) },
+    cause: error,
+  })
+}

@@ -1,0 +1,122 @@
+/** Writes calls of functions as DuckDB spells them. */
+import { sqlString } from '../../../../sql/quoting.ts'
+import { FUNCTION_SPELLINGS, ROW_FUNCTIONS } from './spellings.ts'
+import type { StatementText } from './statement-text.ts'
+import { constantText, type Fields, listOf, locationOf, namesOf, unwrap } from './syntax-tree.ts'
+import { timeFormat } from './time-formats.ts'
+
+export interface RewriteOptions {
+  readonly isCatalog: boolean
+  /** SQL of values of the session such as `current_user`, by the name of the function. */
+  readonly constants: ReadonlyMap<string, string>
+  /** Name of the schema `public` in the database. */
+  readonly publicSchema: string
+  readonly setting: (name: string) => string | undefined
+  /** Tables by their alias. */
+  readonly aliases: ReadonlyMap<string, string>
+}
+
+/** Privileges and visibility: what a statement on tables of the database asks is always so. */
+const TRUE_CALL = /^(?:has_\w+_privilege|pg_\w+_is_visible)$/
+const OWN_SCHEMA = /^(?:pg_catalog|information_schema)$/
+
+/**
+ * Returns true when a constant has replaced the whole call, so that its arguments need no look.
+ * @param fields of a `FuncCall`
+ */
+export function spellCall(text: StatementText, fields: Fields, options: RewriteOptions): boolean {
+  const names = namesOf(fields['funcname'])
+  const name = names.at(-1) as string
+  const at = text.at(locationOf(fields))
+  const last = at + 2 * (names.length - 1)
+  // Some functions have a syntax of their own: `EXTRACT(year FROM at)`.
+  if (at < 0 || text.text(last + 1) !== '(' || text.text(last) !== name) return false
+  const end = text.matching(last + 1)
+  const args = listOf(fields['args'])
+  const constant = constantOf(name, args, options)
+  if (constant !== undefined) {
+    text.replace(at, end, constant)
+    return true
+  }
+  // As a table the function takes no columns of other tables; its list does.
+  const isList =
+    name === 'generate_series'
+      ? !isRowSource(text, at) || JSON.stringify(args).includes('"ColumnRef"')
+      : options.isCatalog && ROW_FUNCTIONS.has(name)
+  if (isList) {
+    text.before(at, 'unnest(')
+    text.after(end, ')')
+  }
+  const spelled =
+    spellTime(text, name, args, end) ??
+    spellFormat(text, name, args) ??
+    FUNCTION_SPELLINGS.get(name)
+  if (spelled !== undefined || OWN_SCHEMA.test(names.length === 2 ? (names[0] as string) : ''))
+    text.replace(at, last, spelled ?? name)
+  return false
+}
+
+function constantOf(
+  name: string,
+  args: readonly unknown[],
+  { isCatalog, constants, setting }: RewriteOptions,
+): string | undefined {
+  if (args.length === 0) return constants.get(name)
+  if (!isCatalog && TRUE_CALL.test(name)) return 'true'
+  if (name !== 'current_setting') return undefined
+  const asked = constantText(args[0])
+  const value = asked === null ? undefined : setting(asked)
+  return value === undefined ? undefined : sqlString(value)
+}
+
+/** Whether the call stands in FROM. */
+function isRowSource(text: StatementText, at: number): boolean {
+  const before = text.text(at - 1)
+  return before === 'from' || before === 'join' || before === 'lateral' || isInFromList(text, at)
+}
+
+/** Whether the comma before the call separates tables: its list begins with FROM. */
+function isInFromList(text: StatementText, at: number): boolean {
+  if (text.text(at - 1) !== ',') return false
+  for (let index = at - 1; index >= 0; index--) {
+    const word = text.text(index)
+    if (word === ')') index = text.matching(index)
+    else if (word === 'from') return true
+    else if (word === '(' || word === 'select' || word === 'by') return false
+  }
+  return false
+}
+
+/** `to_char` and its like with a constant format. */
+function spellTime(
+  text: StatementText,
+  name: string,
+  args: readonly unknown[],
+  end: number,
+): string | undefined {
+  if (name !== 'to_char' && name !== 'to_date' && name !== 'to_timestamp') return undefined
+  const given = constantText(args[1])
+  const format = given === null ? null : timeFormat(given)
+  const at = text.at(locationOf(unwrap(args[1])[1]))
+  if (format === null || at < 0) return undefined
+  text.replace(at, at, sqlString(format))
+  if (name === 'to_date') text.after(end, '::DATE')
+  return name === 'to_char' ? 'strftime' : 'strptime'
+}
+
+/** `format('%s', a)` is `format('{}', a)` in DuckDB. */
+function spellFormat(
+  text: StatementText,
+  name: string,
+  args: readonly unknown[],
+): string | undefined {
+  const pattern = name === 'format' ? constantText(args[0]) : null
+  const at = text.at(locationOf(unwrap(args[0])[1]))
+  if (pattern === null || at < 0 || !pattern.includes('%')) return undefined
+  const spelled = pattern
+    .replaceAll('{', '{{')
+    .replaceAll('}', '}}')
+    .replace(/%(?:[sIL]|%)/g, (mark) => (mark === '%%' ? '%' : '{}'))
+  text.replace(at, at, sqlString(spelled))
+  return 'format'
+}

@@ -1,0 +1,159 @@
+/** Decides who answers a statement of a PostgreSQL client, and writes it as DuckDB spells it. */
+import { sqlString } from '../../../../sql/quoting.ts'
+import { MeshError } from '../../../../base/errors.ts'
+import { CATALOG_FUNCTIONS } from '../functions.ts'
+import { SETTINGS } from '../facts/settings.ts'
+import { CATALOG_IDS, linesOf } from '../server-tables.ts'
+import type { StatementPlan } from '../types.ts'
+import { putNullsFirst } from './clauses.ts'
+import { Rewriter } from './rewriter.ts'
+import { FUNCTION_SPELLINGS, TYPE_SPELLINGS } from './spellings.ts'
+import { StatementText } from './statement-text.ts'
+import { type Fields, findNames, listOf, type NamedThings, unwrap } from './syntax-tree.ts'
+
+/** Values of `current_user` and similar names in this session. */
+export interface SessionFacts {
+  readonly user: string
+  readonly database: string
+  readonly version: string
+  /** Name of the schema `public` in the database; `main` if absent. */
+  readonly publicSchema?: string
+  /** Current value of a setting. */
+  readonly setting?: ((name: string) => string | undefined) | undefined
+}
+
+const WORDS = [
+  ...FUNCTION_SPELLINGS.keys(),
+  ...['to_char', 'to_date', 'to_timestamp', 'generate_series', 'unnest', 'regexp_split_to_table'],
+  ...['current_user', 'session_user', 'current_role', 'current_catalog', 'current_schema'],
+  ...['current_schemas', 'current_database', 'current_setting', 'set_config', 'information_schema'],
+  ...[
+    'version',
+    'format',
+    'format_type',
+    'obj_description',
+    'col_description',
+    'shobj_description',
+  ],
+  ...['collate', 'operator', 'explain', 'any', 'all', 'similar', 'desc'],
+]
+/** Most statements name nothing of PostgreSQL's, and pass after this look at their text. */
+const MENTION = new RegExp(
+  `\\b(?:pg_\\w+|reg[a-z]+|to_reg\\w+|has_\\w+_privilege|inet_\\w+|txid_\\w+|${WORDS.join('|')})\\b|"?public"?\\s*\\.|(?:::|\\bas)\\s*(?:${[...TYPE_SPELLINGS.keys()].join('|')})\\b|\\bu&['"]|~|'\\{|\\bfor\\s+(?:update|share|no|key)\\b`,
+  'i',
+)
+/** Results that DuckDB names as PostgreSQL does: columns and aliases. */
+const PLAIN_RESULT = String.raw`(?!(?:not|null|true|false|current_\w+|localtime\w*)\b)(?:\*|[a-z_"][\w".]*(?:\.\*)?)(?:\s+(?:as\s+)?[a-z_"][\w"]*)?`
+/** A query with one list of results, all of them plain. */
+const PLAIN_QUERY = new RegExp(
+  String.raw`^\s*select\s+(?:distinct\s+)?${PLAIN_RESULT}(?:\s*,\s*${PLAIN_RESULT})*\s+from\b(?![\s\S]*\bselect\b)`,
+  'i',
+)
+
+/** PostgreSQL turns such a name into lower case. */
+const CAPITAL_ALIAS = /\b[aA][sS]\s+\w*[A-Z]/
+
+export function mentionsPostgres(sql: string): boolean {
+  if (MENTION.test(sql) || CAPITAL_ALIAS.test(sql)) return true
+  return /^\s*(?:select|with|\()/i.test(sql) && !PLAIN_QUERY.test(sql)
+}
+
+/** Values that differ between sessions, as SQL. */
+export function sessionConstants({ user, database, version }: SessionFacts): Map<string, string> {
+  const name = sqlString(user)
+  return new Map([
+    ['current_user', name],
+    ['session_user', name],
+    ['current_role', name],
+    ['user', name],
+    ['current_database', sqlString(database)],
+    ['current_catalog', sqlString(database)],
+    ['current_schema', "'public'"],
+    ['version', sqlString(`PostgreSQL ${version} (ReedBase Mesh)`)],
+    ['pg_backend_pid', '0'],
+    ['pg_is_in_recovery', 'false'],
+    ['inet_server_addr', 'NULL::VARCHAR'],
+    ['inet_server_port', 'NULL::INTEGER'],
+    ['inet_client_addr', 'NULL::VARCHAR'],
+    ['inet_client_port', 'NULL::INTEGER'],
+    ['txid_current', '0::BIGINT'],
+  ])
+}
+
+const defaults = new Map(
+  linesOf(SETTINGS).map(([name = '', value = '']) => [name.toLowerCase(), value]),
+)
+
+function defaultSetting(name: string): string | undefined {
+  return defaults.get(name.toLowerCase())
+}
+
+/** @throws MeshError ERR_SQL when it joins the catalogue with tables of the database */
+export function planStatement(sql: string, tree: unknown, session: SessionFacts): StatementPlan {
+  const named = findNames(tree)
+  const catalogued = named.relations.filter(isOfCatalog)
+  const constants = sessionConstants(session)
+  const setting = session.setting ?? defaultSetting
+  const isCatalog =
+    catalogued.length > 0 || (named.relations.length === 0 && asksCatalog(named, constants))
+  const other = named.relations.find((relation) => !isOfCatalog(relation))
+  if (isCatalog && other !== undefined)
+    throw new MeshError(
+      'ERR_SQL',
+      `${catalogued[0]?.name} is in PostgreSQL's catalogue, and cannot be queried together with ${other.name}`,
+      {
+        details: { kind: 'Not implemented', started: 'no' },
+        nextStep: 'Send two statements, or use the duckdb_…() functions.',
+      },
+    )
+  const text = new StatementText(sql)
+  const root = unwrap((listOf((tree as Fields)['stmts'])[0] as Fields | undefined)?.['stmt'])
+  if (root[0] === 'ExplainStmt') spellExplain(text, root[1])
+  const { publicSchema = 'main' } = session
+  const options = { isCatalog, constants, publicSchema, setting, aliases: named.aliases }
+  new Rewriter(text, options).visit(tree, 'output')
+  // An index has no order of nulls in DuckDB.
+  if (root[0] !== 'IndexStmt') putNullsFirst(text)
+  return {
+    kind: isCatalog ? 'catalog' : 'mesh',
+    ...(text.isChanged ? { sql: text.toString(), originOf: text.origins() } : { sql }),
+    ...(named.lists.size === 0 ? {} : { lists: named.lists }),
+  }
+}
+
+function isOfCatalog({ schema, name }: NamedThings['relations'][number]): boolean {
+  if (schema === '') return CATALOG_IDS.has(name)
+  return schema === 'pg_catalog' || schema === 'information_schema'
+}
+
+/** A statement without tables that only the catalogue can answer. */
+function asksCatalog(
+  { functions, types, values }: NamedThings,
+  constants: Map<string, string>,
+): boolean {
+  const isAsked = (name: string): boolean => CATALOG_FUNCTIONS.has(name) || constants.has(name)
+  return (
+    [...functions].some(isAsked) ||
+    [...types].some((type) => type.startsWith('reg')) ||
+    [...values].some((value) => /USER|ROLE|CATALOG|SCHEMA/.test(value))
+  )
+}
+
+/** DuckDB knows the options ANALYZE and FORMAT only. */
+function spellExplain(text: StatementText, explain: Fields): void {
+  const options = new Map(
+    listOf(explain['options']).map((option) => {
+      const [, { defname: name, arg }] = unwrap(option)
+      return [String(name), JSON.stringify(arg ?? '').toLowerCase()]
+    }),
+  )
+  let last = 0
+  if (text.text(1) === '(' && text.text(2) !== 'select') last = text.matching(1)
+  while (/^(?:analyze|analyse|verbose)$/.test(text.text(last + 1))) last++
+  if (last === 0) return
+  const analyze = options.get('analyze')
+  const isAnalyzed = analyze !== undefined && !/false|off|"ival":\{\}/.test(analyze)
+  const isJson = options.get('format')?.includes('json') === true
+  const spelled = [isAnalyzed ? 'ANALYZE' : '', isJson ? 'FORMAT JSON' : ''].filter(Boolean)
+  text.replace(1, last, spelled.length === 0 ? '' : `(${spelled.join(', ')})`)
+}

@@ -1,0 +1,254 @@
+/** One client: its socket from the first packet to the end, and the session behind it. */
+import type { Socket } from 'node:net'
+import { ClientMessages, MESSAGE_HEAD_BYTES, ProtocolViolation } from './wire/client-messages.ts'
+import { type ReportFields, ServerMessages } from './wire/server-messages.ts'
+import type { CancelKeys } from './cancel-keys.ts'
+import type { DoorEnd } from './connection-metrics.ts'
+import { reportError } from './engine-session/sql-states.ts'
+import type { MessageHolder, MessageMemory } from './limits/message-memory.ts'
+import type { Guest } from './limits/connection-slots.ts'
+import { type LoginEffect, LoginMachine, type LoginRules } from './login/login-machine.ts'
+import type { ClientOutput, ClientSession, Login, SessionNeeds } from './session.ts'
+
+/** Before the login, when anybody can send. */
+const LOGIN_MESSAGE_BYTES_MAX = 10_000
+const MESSAGE_BYTES_MAX = 64 << 20
+const NO_BYTES = Buffer.alloc(0)
+/** The first byte of TLS, when the client does not ask for it first. */
+const TLS_HANDSHAKE = 0x16
+/** Time for a client to read its last message and to close the connection. */
+const CLOSE_MS = 5_000
+
+/** The severity comes first in each report. */
+const FATAL: ReportFields = { S: 'FATAL', V: 'FATAL' }
+const STOPPING: ReportFields = {
+  C: '57P01',
+  M: 'terminating connection because the node stops',
+  H: 'Connect again, or to another node.',
+}
+
+export interface SecuredSocket {
+  readonly socket: Socket
+  /** For channel binding; null if the certificate allows none. */
+  readonly certificateHash: Buffer | null
+}
+
+export interface ConnectionParts {
+  readonly rules: LoginRules
+  readonly cancelKeys: CancelKeys
+  readonly memory: MessageMemory
+  /** Returns why there is no place for the session; null if there is one. */
+  admit(connection: ClientConnection, login: Login): ReportFields | null
+  openSession(needs: Pick<SessionNeeds, 'login' | 'output' | 'processId'>): ClientSession
+  /** Takes the socket over. `isDirect`: the client has not asked for TLS in PostgreSQL's way. */
+  secure(socket: Socket, isDirect: boolean): Promise<SecuredSocket>
+  handleEnd(reason: DoorEnd, text: string): void
+  handleWrongPassword(): void
+  handleClosed(connection: ClientConnection): void
+}
+
+export class ClientConnection implements ClientOutput, Guest, MessageHolder {
+  readonly #parts: ConnectionParts
+  readonly #messages = new ClientMessages(LOGIN_MESSAGE_BYTES_MAX)
+  #socket: Socket
+  /** Null after the login. */
+  #machine: LoginMachine | null
+  #login: Login | null = null
+  #session: ClientSession | null = null
+  #processId = 0
+  #hasReceived = false
+  #isEnding = false
+
+  constructor(socket: Socket, parts: ConnectionParts) {
+    this.#parts = parts
+    this.#machine = new LoginMachine(parts.rules)
+    this.#socket = socket
+    this.#follow(socket)
+    socket.once('close', () => this.#handleClosed())
+  }
+
+  get socket(): Socket {
+    return this.#socket
+  }
+
+  /** Null until the client has logged in. */
+  get login(): Login | null {
+    return this.#login
+  }
+
+  write(messages: Buffer): boolean {
+    return this.#socket.write(messages)
+  }
+
+  end(messages: Buffer = NO_BYTES): void {
+    if (this.#isEnding) return
+    this.#isEnding = true
+    this.#socket.end(messages)
+    this.#socket.resume()
+    this.#socket.setTimeout(CLOSE_MS, () => this.#socket.destroy())
+  }
+
+  setReading(isReading: boolean): void {
+    if (isReading || this.#isEnding) this.#socket.resume()
+    else this.#socket.pause()
+  }
+
+  /** Ends the connection after the current transaction, or when the signal aborts. */
+  async drain(signal: AbortSignal): Promise<void> {
+    await this.#session?.drain(signal)
+    this.stop()
+  }
+
+  stop(fields: ReportFields = STOPPING): void {
+    if (!this.#isEnding) this.#refuse('stopped', fields)
+  }
+
+  drop(reason: 'refused' | 'unauthenticated' | 'stalled'): void {
+    this.#isEnding = true
+    this.#parts.handleEnd(reason, 'closed')
+    this.#socket.destroy()
+  }
+
+  dropMessages(): void {
+    this.#refuse('memory', {
+      C: '53200',
+      M: 'clients hold back the rest of too many large messages',
+      H: 'Send large values one after the other.',
+    })
+  }
+
+  readonly #handleData = (chunk: Buffer): void => {
+    if (this.#isEnding) return
+    try {
+      if (this.#session === null) this.#logIn(chunk)
+      else {
+        const messages = this.#messages.push(chunk)
+        this.#parts.memory.hold(this, this.#messages.heldBytes)
+        if (messages !== null) this.#session.receive(messages)
+      }
+    } catch (error) {
+      if (!(error instanceof ProtocolViolation)) throw error
+      this.#refuse('junk', { C: '08P01', M: error.message })
+    }
+  }
+
+  #follow(socket: Socket): void {
+    socket.on('data', this.#handleData)
+    socket.on('drain', () => this.#session?.handleDrained())
+    // `close` follows.
+    socket.on('error', () => undefined)
+  }
+
+  #handleClosed(): void {
+    this.#isEnding = true
+    this.#parts.cancelKeys.delete(this.#processId)
+    this.#parts.memory.hold(this, 0)
+    this.#session?.close()
+    this.#parts.handleClosed(this)
+  }
+
+  #logIn(received: Buffer): void {
+    const isFirst = !this.#hasReceived
+    this.#hasReceived = true
+    if (isFirst && received[0] === TLS_HANDSHAKE && this.#parts.rules.offersTls) {
+      void this.#secure(received)
+      return
+    }
+    let chunk = received
+    while (this.#machine !== null) {
+      const packet = this.#machine.isAuthenticating
+        ? this.#messages.pushOne(chunk)
+        : this.#messages.pushStartup(chunk)
+      if (packet === null) return
+      const effects = this.#machine.isAuthenticating
+        ? this.#machine.handleMessage(
+            String.fromCharCode(packet[0] as number),
+            packet.subarray(MESSAGE_HEAD_BYTES),
+          )
+        : this.#machine.handlePacket(packet)
+      for (const effect of effects) this.#perform(effect)
+      chunk = NO_BYTES
+    }
+  }
+
+  #perform(effect: LoginEffect): void {
+    switch (effect.kind) {
+      case 'send':
+        this.write(effect.bytes)
+        break
+      case 'secure':
+        // Bytes that came before the encryption could be somebody else's.
+        if (this.#messages.heldBytes > 0)
+          throw new ProtocolViolation('received unencrypted data after SSL request')
+        this.write(Buffer.from('S'))
+        void this.#secure(null)
+        break
+      case 'cancel':
+        this.#machine = null
+        this.#parts.cancelKeys.cancel(effect)
+        this.end()
+        break
+      case 'logged-in':
+        this.#machine = null
+        void this.#begin(effect.login, effect.minor)
+        break
+      case 'wrong-password':
+        this.#parts.handleWrongPassword()
+        break
+      case 'end':
+        this.#machine = null
+        this.#parts.handleEnd(effect.isJunk ? 'junk' : 'unauthenticated', effect.reason)
+        this.end(effect.bytes)
+        break
+    }
+  }
+
+  /** `begun`: the first bytes of TLS, if the client has not asked for it before. */
+  async #secure(begun: Buffer | null): Promise<void> {
+    const plain = this.#socket
+    plain.off('data', this.#handleData)
+    plain.pause()
+    if (begun !== null) plain.unshift(begun)
+    try {
+      const { socket, certificateHash } = await this.#parts.secure(plain, begun !== null)
+      this.#socket = socket
+      this.#machine?.handleSecured(certificateHash)
+      this.#follow(socket)
+    } catch (error) {
+      this.#parts.handleEnd('junk', (error as Error).message)
+      plain.destroy()
+    }
+  }
+
+  async #begin(login: Login, minor: number): Promise<void> {
+    const { cancelKeys, admit, openSession } = this.#parts
+    const refusal = admit(this, login)
+    if (refusal !== null) {
+      this.#refuse('refused', refusal)
+      return
+    }
+    this.#login = login
+    this.setReading(false)
+    const { processId, key } = cancelKeys.add(minor, () => this.#session?.cancel())
+    this.#processId = processId
+    try {
+      const session = openSession({ login, output: this, processId })
+      this.#session = session
+      const reply = new ServerMessages()
+      for (const [name, value] of Object.entries(await session.begin()))
+        reply.parameterStatus(name, value)
+      this.write(reply.backendKey(processId, key).readyForQuery('I').take())
+      this.#messages.allow(MESSAGE_BYTES_MAX)
+      this.setReading(true)
+      if (this.#messages.heldBytes > 0) this.#handleData(NO_BYTES)
+    } catch (error) {
+      this.#refuse('refused', reportError(error, 0))
+    }
+  }
+
+  #refuse(reason: DoorEnd, fields: ReportFields): void {
+    if (this.#isEnding) return
+    this.#parts.handleEnd(reason, fields['M'] ?? '')
+    this.end(new ServerMessages().error({ ...FATAL, ...fields, ...FATAL }).take())
+  }
+}

@@ -1,0 +1,171 @@
+/** The connected PostgreSQL clients of a node. Loaded when the first one comes. */
+import { createHmac, randomBytes } from 'node:crypto'
+import type { Socket } from 'node:net'
+import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
+import type { NodeInspection } from '../../monitoring/inspection.ts'
+import type { ReportFields } from './wire/server-messages.ts'
+import { isLoopback, sourceOf } from '../listening/client-address.ts'
+import { Guesses } from '../listening/guesses.ts'
+import type { TlsFiles } from '../listening/tls-files.ts'
+import { WarningDigest } from '../listening/warning-digest.ts'
+import { CancelKeys } from './cancel-keys.ts'
+import { ClientConnection, type ConnectionParts } from './client-connection.ts'
+import type { DoorEnd, DoorObserver } from './connection-metrics.ts'
+import { MessageMemory } from './limits/message-memory.ts'
+import { Places } from './limits/connection-slots.ts'
+import type { LoginRules } from './login/login-machine.ts'
+import { databaseRefusal, type PostgresUsers } from './login/users.ts'
+import { openSession } from './open-session.ts'
+import type { Login } from './session.ts'
+import { TlsUpgrade } from './tls-upgrade.ts'
+
+const NONCE_BYTES = 18
+
+export interface ClientsNeeds {
+  readonly inspection: NodeInspection
+  readonly users: PostgresUsers
+  readonly observer: DoorObserver
+}
+
+export class Clients {
+  readonly #needs: ClientsNeeds
+  readonly #connections = new Set<ClientConnection>()
+  readonly #cancelKeys = new CancelKeys()
+  readonly #memory = new MessageMemory()
+  readonly #places: Places
+  readonly #guesses: Guesses
+  readonly #decoySecret: Uint8Array
+  readonly #warnings: WarningDigest
+  #unlogged: Partial<Record<DoorEnd, number>> = {}
+  #tls: TlsUpgrade | null = null
+  #isDraining = false
+
+  constructor(needs: ClientsNeeds) {
+    const { inspection, users } = needs
+    const { clock, log, options } = inspection
+    this.#needs = needs
+    this.#places = new Places({ max: options.postgres.connectionsMax, clock })
+    this.#guesses = new Guesses(clock)
+    this.#decoySecret = users.decoySecret ?? randomBytes(32)
+    this.#warnings = new WarningDigest(clock, () => {
+      log.warn(
+        { ...this.#unlogged, open: this.#connections.size },
+        'Closed connections of PostgreSQL clients; docs/METRICS.md explains the reasons at reedbase_postgres_connections_closed',
+      )
+      this.#unlogged = {}
+    })
+    users.observe?.({ handleRightsChanged: (user) => this.#endSessionsOf(user) })
+  }
+
+  /** Offers the certificate to further connections; null: none. */
+  useTls(files: TlsFiles | null): void {
+    this.#tls = files === null ? null : new TlsUpgrade(files)
+  }
+
+  accept(socket: Socket): void {
+    // The client has disconnected already.
+    if (socket.remoteAddress === undefined) {
+      socket.destroy()
+      return
+    }
+    const { inspection } = this.#needs
+    const source = sourceOf(socket.remoteAddress)
+    const tls = this.#tls
+    const parts: ConnectionParts = {
+      rules: this.#rulesFor(source),
+      cancelKeys: this.#cancelKeys,
+      memory: this.#memory,
+      admit: (connection, login) => this.#admit(connection, login, source),
+      openSession: (needs) =>
+        openSession({ ...needs, inspection, rights: this.#rightsOf(needs.login) }),
+      secure: async (plain, isDirect) => await (tls as TlsUpgrade).secure(plain, isDirect),
+      handleEnd: (reason, text) => this.#handleEnd(reason, text, source),
+      handleWrongPassword: () => this.#guesses.handleWrong(source),
+      handleClosed: (connection) => this.#forget(connection),
+    }
+    const connection = new ClientConnection(socket, parts)
+    this.#connections.add(connection)
+    this.#places.add(connection)
+  }
+
+  /** Waits up to `boundMs` for the transactions under way, then ends the sessions. */
+  async drain(boundMs: number): Promise<void> {
+    this.#isDraining = true
+    const signal = AbortSignal.timeout(boundMs)
+    await Promise.all([...this.#connections].map((connection) => connection.drain(signal)))
+  }
+
+  close(): void {
+    this.#isDraining = true
+    for (const connection of this.#connections) connection.stop()
+    this.#places.close()
+    this.#warnings.close()
+  }
+
+  #admit(connection: ClientConnection, login: Login, source: string): ReportFields | null {
+    if (this.#isDraining)
+      return { C: '57P03', M: 'the node is shutting down', H: 'Connect to another node.' }
+    const refusal = databaseRefusal(this.#needs.users, login)
+    if (refusal !== null) return refusal
+    const application = applicationOf(login)
+    if (!this.#places.admit(connection, `${source} ${login.user} ${application}`))
+      return {
+        C: '53300',
+        M: 'sorry, too many clients already',
+        H: 'Close connections that are not used, or raise postgres.connectionsMax of the node. One program may have half of them.',
+      }
+    this.#needs.observer.handleLogin(application)
+    return null
+  }
+
+  #forget(connection: ClientConnection): void {
+    this.#connections.delete(connection)
+    this.#places.delete(connection)
+    if (connection.login !== null)
+      this.#needs.observer.handleLogout(applicationOf(connection.login))
+  }
+
+  #handleEnd(reason: DoorEnd, text: string, source: string): void {
+    const { inspection, observer } = this.#needs
+    observer.handleEnd(reason)
+    inspection.log.debug({ reason, text, source }, 'closed the connection of a PostgreSQL client')
+    if (reason === 'stopped') return
+    this.#unlogged[reason] = (this.#unlogged[reason] ?? 0) + 1
+    this.#warnings.handleEvent()
+  }
+
+  /** Names the client in the query log also where everybody may do everything. */
+  #rightsOf(login: Login): ClientRights {
+    const { user } = login
+    const application = applicationOf(login)
+    return {
+      ...(this.#needs.users.rightsOf(user) ?? { client: user, databases: 'all', writes: true }),
+      ...(application === '' ? {} : { application }),
+    }
+  }
+
+  #endSessionsOf(user: string): void {
+    for (const connection of this.#connections)
+      if (connection.login?.user === user)
+        connection.stop({ C: '57P01', M: `the rights of user "${user}" have changed` })
+  }
+
+  /** Once there are users, everybody needs a password, also on this host. */
+  #rulesFor(source: string): LoginRules {
+    const { users } = this.#needs
+    const isLocal = isLoopback(source)
+    return {
+      offersTls: this.#tls !== null,
+      needsTls: !isLocal,
+      verifierOf: isLocal && users.isEmpty ? null : (user) => users.verifierOf(user),
+      // A proxy there may stand for all clients, and one guesser would lock out the others.
+      waitMs: () => (isLocal ? null : this.#guesses.waitMs(source)),
+      createNonce: () => randomBytes(NONCE_BYTES).toString('base64'),
+      decoySaltOf: (user) => createHmac('sha256', this.#decoySecret).update(user).digest(),
+    }
+  }
+}
+
+function applicationOf({ settings }: Login): string {
+  return settings.get('application_name') ?? ''
+}

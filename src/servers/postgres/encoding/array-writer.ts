@@ -1,0 +1,72 @@
+/** Writes lists as arrays of one dimension. */
+import type { ColumnData, ColumnField } from '../../../query-protocol/results/column-field.ts'
+import type { ByteWriter } from './byte-writer.ts'
+import type { RowWriter } from './row-writer.ts'
+import { TYPE_IDS, type TypeName } from './types.ts'
+
+export interface ArrayItems {
+  readonly field: ColumnField
+  readonly column: ColumnData
+  /** Row of the first item of a list; that of the next list is its end. */
+  start(row: number): number
+}
+
+export function arrayItems({ layout, children }: ColumnField, column: ColumnData): ArrayItems {
+  const { offsets } = column
+  return {
+    field: children[0] as ColumnField,
+    column: column.children[0] as ColumnData,
+    start: (row) =>
+      layout.kind === 'fixed-list' ? row * layout.size : ((offsets as Int32Array)[row] as number),
+  }
+}
+
+/** Dimensions, a flag for nulls, the type of the items, length and first index, then the items. */
+export function binaryArray(
+  items: ArrayItems,
+  item: RowWriter,
+  name: TypeName,
+  out: ByteWriter,
+): RowWriter {
+  return (row) => {
+    const [start, end] = [items.start(row), items.start(row + 1)]
+    out.int32(end > start ? 1 : 0)
+    const flagAt = out.at
+    out.int32(0)
+    out.int32(TYPE_IDS[name])
+    if (end === start) return
+    out.int32(end - start)
+    out.int32(1)
+    for (let index = start; index < end; index++) {
+      const at = out.at
+      item(index)
+      if (out.bytes.readInt32BE(at) < 0) out.putInt32(1, flagAt)
+    }
+  }
+}
+
+const [OPEN, CLOSE, COMMA] = [0x7b, 0x7d, 0x2c]
+
+export function textArray(items: ArrayItems, item: RowWriter, out: ByteWriter): RowWriter {
+  return (row) => {
+    const [start, end] = [items.start(row), items.start(row + 1)]
+    out.byte(OPEN)
+    for (let index = start; index < end; index++) {
+      if (index > start) out.byte(COMMA)
+      const at = out.at
+      item(index)
+      // The item is written behind its length, and then again where it belongs.
+      const isNull = out.bytes.readInt32BE(at) < 0
+      const text = isNull ? 'NULL' : quoted(out.bytes.toString('utf8', at + 4, out.at))
+      out.at = at
+      out.text(text)
+    }
+    out.byte(CLOSE)
+  }
+}
+
+function quoted(text: string): string {
+  return text === '' || /["\\{},\s]/.test(text) || /^null$/i.test(text)
+    ? `"${text.replaceAll(/["\\]/g, '\\$&')}"`
+    : text
+}

@@ -1,0 +1,64 @@
+/** Writes the values of a column, each behind its length, as rows and arrays have them. */
+import type { ColumnData, ColumnField } from '../../../query-protocol/results/column-field.ts'
+import { createValueReader } from '../../../query-protocol/results/column-values.ts'
+import type { ResultValue } from '../../../query-protocol/results/types.ts'
+import { toJson } from '../../../query-protocol/results/value-text.ts'
+import { arrayItems, binaryArray, textArray } from './array-writer.ts'
+import { binaryValue } from './binary-writer.ts'
+import type { ByteWriter } from './byte-writer.ts'
+import { plainText } from './plain-text.ts'
+import type { RowWriter, WriterNeeds } from './row-writer.ts'
+import { typeOfField } from './types.ts'
+
+const NULL_LENGTH = -1
+
+export function createColumnWriter(
+  field: ColumnField,
+  column: ColumnData,
+  needs: WriterNeeds,
+): RowWriter {
+  const { out } = needs
+  const write = valueWriter(field, column, needs)
+  if (write === null) return jsonWriter(field, column, out)
+  const { validity } = column
+  return (row) => {
+    if (validity !== null && (((validity[row >> 3] as number) >> (row & 7)) & 1) === 0) {
+      out.int32(NULL_LENGTH)
+      return
+    }
+    const start = out.at
+    out.int32(0)
+    write(row)
+    out.putInt32(out.at - start - 4, start)
+  }
+}
+
+/** Null for values that are written as JSON. */
+function valueWriter(field: ColumnField, column: ColumnData, needs: WriterNeeds): RowWriter | null {
+  const type = typeOfField(field)
+  if (type.isArray) {
+    const items = arrayItems(field, column)
+    const item = createColumnWriter(items.field, items.column, needs)
+    return needs.isBinary
+      ? binaryArray(items, item, type.name, needs.out)
+      : textArray(items, item, needs.out)
+  }
+  if (['null', 'list', 'fixed-list', 'struct', 'map', 'union'].includes(field.layout.kind))
+    return null
+  return needs.isBinary
+    ? binaryValue(field, column, type.name, needs)
+    : plainText(field, column, needs)
+}
+
+/** Writes nested values, and nulls of columns without a bitmap for them. */
+function jsonWriter(field: ColumnField, column: ColumnData, out: ByteWriter): RowWriter {
+  const read: (row: number) => ResultValue = createValueReader(field, column, 'number')
+  return (row) => {
+    const value = read(row)
+    const start = out.at
+    out.int32(NULL_LENGTH)
+    if (value === null) return
+    out.text(toJson(value))
+    out.putInt32(out.at - start - 4, start)
+  }
+}

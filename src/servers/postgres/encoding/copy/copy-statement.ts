@@ -1,0 +1,191 @@
+/** Reads COPY statements, in today's syntax and in the one before PostgreSQL 9.0. */
+import type { SqlToken } from '../../../../engines/duckdb/statements/sql-outline.ts'
+import { SessionError } from '../../engine-session/session-error.ts'
+import { type CopyFormat, copyFormat, type OptionValue } from './copy-format.ts'
+
+export interface CopyStatement {
+  readonly direction: 'in' | 'out'
+  /** The query whose rows are sent, or the table that gets rows, with its schema and quoted. */
+  readonly source:
+    | { readonly kind: 'query'; readonly sql: string; readonly offset: number }
+    | { readonly kind: 'table'; readonly name: string; readonly columns: readonly string[] }
+  readonly format: CopyFormat
+}
+
+/** `tokens` of one statement that begins with COPY. @throws SessionError */
+export function readCopyStatement(sql: string, tokens: readonly SqlToken[]): CopyStatement {
+  return new CopyReader(sql, tokens).read()
+}
+
+class CopyReader {
+  readonly #sql: string
+  readonly #tokens: readonly SqlToken[]
+  #at = 1
+
+  constructor(sql: string, tokens: readonly SqlToken[]) {
+    this.#sql = sql
+    this.#tokens = tokens
+  }
+
+  read(): CopyStatement {
+    const options = new Map<string, OptionValue>()
+    if (this.#take('BINARY')) options.set('format', 'binary')
+    const source = this.#text === '(' ? this.#query() : this.#table()
+    const direction = this.#take('TO') ? 'out' : 'in'
+    if (direction === 'in' && !this.#take('FROM')) throw this.#syntaxError()
+    if (!this.#take('STDOUT', 'STDIN')) {
+      const isPlace = this.#text === 'PROGRAM' || this.#tokens[this.#at]?.kind === 'value'
+      if (!isPlace) throw this.#syntaxError()
+      throw new SessionError('42501', 'COPY to or from a file of the server is not possible here', {
+        hint: "Use COPY TO STDOUT or COPY FROM STDIN. psql's \\copy command also works for anyone.",
+      })
+    }
+    const isWith = this.#take('WITH')
+    if (this.#take('(')) this.#options(options)
+    else this.#oldOptions(options, isWith)
+    if (this.#text === 'WHERE')
+      throw new SessionError('0A000', 'COPY with WHERE is not supported', {
+        hint: 'Copy all rows to a table, and insert from there.',
+      })
+    if (this.#at < this.#tokens.length || (direction === 'in' && source.kind === 'query'))
+      throw this.#syntaxError()
+    return { direction, source, format: copyFormat(options, direction) }
+  }
+
+  #query(): CopyStatement['source'] {
+    this.#at++
+    const first = this.#start
+    let depth = 1
+    while (depth > 0) {
+      if (this.#at >= this.#tokens.length) throw this.#syntaxError()
+      depth += this.#text === '(' ? 1 : this.#text === ')' ? -1 : 0
+      this.#at++
+    }
+    const end = (this.#tokens[this.#at - 1] as SqlToken).start
+    return { kind: 'query', sql: this.#sql.slice(first, end), offset: first }
+  }
+
+  #table(): CopyStatement['source'] {
+    const parts = [this.#name()]
+    while (this.#take('.')) parts.push(this.#name())
+    const columns = this.#take('(') ? this.#names() : []
+    return { kind: 'table', name: parts.map(quoteName).join('.'), columns }
+  }
+
+  /** `(FORMAT csv, HEADER, FORCE_QUOTE (a, b))`; the parenthesis is open. */
+  #options(options: Map<string, OptionValue>): void {
+    do {
+      const name = this.#name()
+      if (options.has(name)) throw new SessionError('42601', 'conflicting or redundant options')
+      const isBare = this.#text === ',' || this.#text === ')'
+      options.set(name, isBare ? undefined : this.#take('(') ? this.#names() : this.#value())
+    } while (this.#take(','))
+    if (!this.#take(')')) throw this.#syntaxError()
+  }
+
+  /** `CSV HEADER DELIMITER AS ';' FORCE QUOTE a, b` */
+  #oldOptions(options: Map<string, OptionValue>, isWith: boolean): void {
+    const first = this.#at
+    for (;;) {
+      if (this.#take('CSV')) options.set('format', 'csv')
+      else if (this.#take('BINARY')) options.set('format', 'binary')
+      else if (this.#take('HEADER')) options.set('header', undefined)
+      else if (this.#take('FORCE')) {
+        const name = this.#take('QUOTE') ? 'force_quote' : this.#forcedNull()
+        options.set(name, this.#take('*') ? '*' : this.#nameList())
+      } else if (['DELIMITER', 'NULL', 'QUOTE', 'ESCAPE', 'ENCODING'].includes(this.#text)) {
+        const name = this.#name()
+        this.#take('AS')
+        options.set(name, this.#value())
+      } else break
+    }
+    if (isWith && this.#at === first) throw this.#syntaxError()
+  }
+
+  #forcedNull(): string {
+    const isNot = this.#take('NOT')
+    if (!this.#take('NULL')) throw this.#syntaxError()
+    return isNot ? 'force_not_null' : 'force_null'
+  }
+
+  /** A text, a number, a word or `*`. */
+  #value(): string {
+    const token = this.#tokens[this.#at]
+    if (token?.kind === 'word' && token.text === 'E' && this.#sql[token.start + 1] === "'") {
+      this.#at++
+      return unescaped(this.#literal(/^'((?:[^'\\]|''|\\[^])*)'/))
+    }
+    if (token?.kind === 'value') return this.#literal(/^(?:'((?:[^']|'')*)'|[\d.]+)/)
+    return this.#take('*') ? '*' : this.#name()
+  }
+
+  #literal(form: RegExp): string {
+    const { start } = this.#tokens[this.#at++] as SqlToken
+    const text = form.exec(this.#sql.slice(start))
+    if (text === null) throw this.#syntaxError()
+    return text[1]?.replaceAll("''", "'") ?? text[0]
+  }
+
+  #names(): string[] {
+    const names = this.#nameList()
+    if (!this.#take(')')) throw this.#syntaxError()
+    return names
+  }
+
+  #nameList(): string[] {
+    const names = [this.#name()]
+    while (this.#take(',')) names.push(this.#name())
+    return names
+  }
+
+  /** Names without quotes in lower case. */
+  #name(): string {
+    const token = this.#tokens[this.#at]
+    if (token?.kind !== 'name' && token?.kind !== 'word') throw this.#syntaxError()
+    this.#at++
+    return token.kind === 'name' ? token.text : token.text.toLowerCase()
+  }
+
+  get #text(): string {
+    const token = this.#tokens[this.#at]
+    if (token?.kind === 'name') return ''
+    // NULL is a value among the tokens' words.
+    return token?.text ?? ''
+  }
+
+  #take(...texts: readonly string[]): boolean {
+    if (!texts.includes(this.#text)) return false
+    this.#at++
+    return true
+  }
+
+  get #start(): number {
+    return this.#tokens[this.#at]?.start ?? this.#sql.length
+  }
+
+  #syntaxError(): SessionError {
+    const near = /^\w+|^\S/.exec(this.#sql.slice(this.#start))?.[0]
+    return new SessionError(
+      '42601',
+      near === undefined ? 'syntax error at end of input' : `syntax error at or near "${near}"`,
+      { position: this.#start },
+    )
+  }
+}
+
+export function quoteName(name: string): string {
+  return `"${name.replaceAll('"', '""')}"`
+}
+
+const ESCAPES: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' }
+
+/** The text of `E'…'`. */
+function unescaped(text: string): string {
+  return text.replaceAll(
+    /\\(?:x([\da-fA-F]{1,2})|([0-7]{1,3})|([^]))/g,
+    (_, hex?: string, octal?: string, other?: string) =>
+      other === undefined
+        ? String.fromCharCode(hex === undefined ? parseInt(octal ?? '0', 8) : parseInt(hex, 16))
+        : (ESCAPES[other] ?? other),
+  )
+}

@@ -1,0 +1,150 @@
+/**
+ * Lets DuckDB write the lines of COPY itself. Each row becomes one text, so that the node passes on
+ * what the engine wrote without looking at a value.
+ */
+import type { ColumnField } from '../../../../query-protocol/results/column-field.ts'
+import type { CopyFormat } from './copy-format.ts'
+
+/** Stands in front of each line; the node puts the length of the message there. */
+export const MESSAGE_HEAD = 'd0000'
+
+/** The query for the lines of `sql`, or null where the engine writes a type in another way. */
+export function lineQuery(
+  sql: string,
+  fields: readonly ColumnField[],
+  format: CopyFormat,
+): string | null {
+  const isSingle = fields.length === 1
+  const parts: string[] = []
+  for (const [index, field] of fields.entries()) {
+    const column = `c${index}`
+    const written = textOf(field, column)
+    if (written === null) return null
+    const isForced = format.forceQuote === '*' || format.forceQuote.includes(field.name)
+    const text =
+      isForced || mayNeedQuotes(field, format)
+        ? quoted(written, format, { isForced, isSingle })
+        : written
+    // concat() leaves nulls out.
+    parts.push(format.nullText === '' ? text : `coalesce(${text}, ${literal(format.nullText)})`)
+  }
+  const line = parts.join(`, ${literal(format.delimiter)}, `)
+  const names = fields.map((_, index) => `c${index}`).join(', ')
+  // A comment may end the query.
+  return `SELECT concat('${MESSAGE_HEAD}', ${line}, chr(10)) FROM (${sql}\n) AS t(${names})`
+}
+
+/** Names of engine types that travel as text and look the same in PostgreSQL. */
+const SAME_TEXT = /^(?:VARCHAR|JSON|UUID|U?HUGEINT|ENUM\b.*)$/s
+const FIRST_DAY = "'0001-01-01'"
+
+/** The value of a column as PostgreSQL writes it; null if that takes more than an expression. */
+function textOf({ layout, sqlType }: ColumnField, column: string): string | null {
+  switch (layout.kind) {
+    case 'int':
+    case 'decimal':
+      return `${column}::VARCHAR`
+    case 'utf8':
+      return SAME_TEXT.test(sqlType) ? `${column}::VARCHAR` : null
+    case 'bool':
+      return `CASE WHEN ${column} THEN 't' WHEN NOT ${column} THEN 'f' END`
+    case 'float':
+      return floatText(column, layout.bits === 64 ? '1e15' : '1e6')
+    case 'date':
+      return yearsBeforeChrist(column, `${column} < DATE ${FIRST_DAY}`)
+    case 'timestamp':
+      if (layout.zoned || layout.unit === 'nanosecond') return null
+      return yearsBeforeChrist(
+        `${column}::TIMESTAMP`,
+        `${column}::TIMESTAMP < TIMESTAMP ${FIRST_DAY}`,
+      )
+    default:
+      return null
+  }
+}
+
+/** DuckDB writes the era behind the day, PostgreSQL at the end. */
+function yearsBeforeChrist(value: string, isBefore: string): string {
+  const moved = String.raw`regexp_replace(${value}::VARCHAR, '^(.*) \(BC\)(.*)$', '\1\2 BC')`
+  return `CASE WHEN ${isBefore} THEN ${moved} ELSE ${value}::VARCHAR END`
+}
+
+/**
+ * DuckDB writes whole numbers with `.0`, and an exponent from 1e16 on; PostgreSQL has one from
+ * `exponentFrom` on.
+ */
+function floatText(value: string, exponentFrom: string): string {
+  const size = `abs(${value})::VARCHAR`
+  const digits = `rtrim(replace(${size}, '.', ''), '0')`
+  const exponent = `lpad((strpos(${size}, '.') - 2)::VARCHAR, 2, '0')`
+  const fraction = `CASE WHEN strlen(${digits}) > 1 THEN '.' ELSE '' END, substr(${digits}, 2)`
+  const sign = `CASE WHEN ${value} < 0 THEN '-' ELSE '' END`
+  return [
+    `CASE WHEN ${value} IS NULL THEN NULL`,
+    `WHEN isnan(${value}) THEN 'NaN'`,
+    `WHEN isinf(${value}) THEN CASE WHEN ${value} > 0 THEN 'Infinity' ELSE '-Infinity' END`,
+    `WHEN abs(${value}) >= ${exponentFrom} AND abs(${value}) < 1e16`,
+    `THEN concat(${sign}, ${digits}[1], ${fraction}, 'e+', ${exponent})`,
+    `WHEN ${value} = trunc(${value}) AND abs(${value}) < 1e16 THEN replace(${value}::VARCHAR, '.0', '')`,
+    `ELSE ${value}::VARCHAR END`,
+  ].join(' ')
+}
+
+/** Numbers and dates need no look at each value unless the options use their characters. */
+function mayNeedQuotes({ layout, sqlType }: ColumnField, format: CopyFormat): boolean {
+  if (layout.kind === 'utf8' && !/^(?:UUID|U?HUGEINT)$/.test(sqlType)) return true
+  const { delimiter, quote, nullText } = format
+  const marks = format.kind === 'csv' ? `${delimiter}${quote}` : delimiter
+  return /[\w+\-.: ]/.test(marks) || (format.kind === 'csv' && /^[\w+\-.: ]+$/.test(nullText))
+}
+
+function quoted(
+  text: string,
+  format: CopyFormat,
+  { isForced, isSingle }: { readonly isForced: boolean; readonly isSingle: boolean },
+): string {
+  if (format.kind === 'text') return escaped(text, format.delimiter)
+  const { delimiter, quote, escape, nullText } = format
+  const doubled = escape === quote ? text : replaced(text, escape, escape + escape)
+  const inQuotes = `concat(${literal(quote)}, ${replaced(doubled, quote, escape + quote)}, ${literal(quote)})`
+  if (isForced) return `CASE WHEN ${text} IS NOT NULL THEN ${inQuotes} END`
+  const reasons = [delimiter, quote, '\n', '\r'].map((mark) => contains(text, mark))
+  reasons.push(`${text} = ${literal(nullText)}`)
+  // Alone on its line it would end the data.
+  if (isSingle) reasons.push(`${text} = '\\.'`)
+  return `CASE WHEN ${reasons.join(' OR ')} THEN ${inQuotes} ELSE ${text} END`
+}
+
+/** Control characters that the text format writes as letters. The backslash must be the first. */
+export const TEXT_ESCAPES: ReadonlyArray<readonly [string, string]> = [
+  ['\\', '\\\\'],
+  ['\b', '\\b'],
+  ['\t', '\\t'],
+  ['\n', '\\n'],
+  ['\v', '\\v'],
+  ['\f', '\\f'],
+  ['\r', '\\r'],
+]
+
+function escaped(text: string, delimiter: string): string {
+  const escapes =
+    delimiter === '\t' ? TEXT_ESCAPES : [...TEXT_ESCAPES, [delimiter, `\\${delimiter}`]]
+  const all = escapes.reduce(
+    (inner, [mark = '', written = '']) => replaced(inner, mark, written),
+    text,
+  )
+  const reasons = escapes.map(([mark = '']) => contains(text, mark))
+  return `CASE WHEN ${reasons.join(' OR ')} THEN ${all} ELSE ${text} END`
+}
+
+function contains(text: string, mark: string): string {
+  return `contains(${text}, ${literal(mark)})`
+}
+
+function replaced(text: string, mark: string, written: string): string {
+  return `replace(${text}, ${literal(mark)}, ${literal(written)})`
+}
+
+function literal(text: string): string {
+  return `'${text.replaceAll("'", "''")}'`
+}

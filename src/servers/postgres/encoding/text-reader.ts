@@ -1,0 +1,199 @@
+/** Reads values in PostgreSQL's text format, as results of the mesh have them. */
+import type { PlainValue } from '../../../query-protocol/core/query-value.ts'
+import { SessionError } from '../engine-session/session-error.ts'
+import { intervalText, parseInterval } from './interval.ts'
+import type { TypeName } from './types.ts'
+import type { ZoneOffsets } from './zone-offsets.ts'
+
+/** Names in messages, where they differ. */
+const SHOWN: Readonly<Partial<Record<TypeName, string>>> = {
+  bool: 'boolean',
+  int2: 'smallint',
+  int4: 'integer',
+  int8: 'bigint',
+  float4: 'real',
+  float8: 'double precision',
+  timestamptz: 'timestamp with time zone',
+  timetz: 'time with time zone',
+}
+const INTEGER_BITS: Readonly<Partial<Record<TypeName, bigint>>> = {
+  int2: 16n,
+  int4: 32n,
+  int8: 64n,
+}
+const NUMBER = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i
+const BOOLEANS: ReadonlyArray<readonly [RegExp, boolean]> = [
+  [/^(?:t|tr|tru|true|y|ye|yes|on|1)$/i, true],
+  [/^(?:f|fa|fal|fals|false|n|no|of|off|0)$/i, false],
+]
+
+/** @throws SessionError 22P02, 22003, 22007 */
+export function readText(name: TypeName, text: string, zone: ZoneOffsets): PlainValue {
+  const trimmed = text.trim()
+  switch (name) {
+    case 'text':
+    case 'char':
+    case 'varchar':
+    case 'json':
+      return text
+    case 'bool': {
+      const found = BOOLEANS.find(([form]) => form.test(trimmed))
+      if (found === undefined) throw wrongSyntax(name, text)
+      return found[1]
+    }
+    case 'int2':
+    case 'int4':
+    case 'int8':
+    case 'oid':
+      return readInteger(name, trimmed)
+    case 'float4':
+    case 'float8':
+      return readReal(name, trimmed)
+    case 'numeric':
+      return readNumericText(trimmed)
+    case 'bytea':
+      return readBytes(text)
+    case 'uuid': {
+      const digits = trimmed.replaceAll(/[{}-]/g, '').toLowerCase()
+      if (!/^[\da-f]{32}$/.test(digits)) throw wrongSyntax(name, text)
+      return digits.replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
+    }
+    case 'varbit':
+      if (!/^[01]+$/.test(trimmed)) throw wrongSyntax(name, text)
+      return trimmed
+    case 'interval':
+      try {
+        return engineInterval(intervalText(parseInterval(trimmed)))
+      } catch (error) {
+        if (!(error instanceof RangeError)) throw error
+        throw wrongSyntax(name, text, '22007')
+      }
+    default:
+      return readMoment(name, trimmed, zone)
+  }
+}
+
+/** DuckDB reads a plus sign as no part of a number. */
+function engineInterval(text: string): string {
+  return text.replaceAll('+', '')
+}
+
+function wrongSyntax(name: TypeName, text: string, code = '22P02'): SessionError {
+  const shown = text.length > 200 ? `${text.slice(0, 200)}…` : text
+  return new SessionError(code, `invalid input syntax for type ${SHOWN[name] ?? name}: "${shown}"`)
+}
+
+function outOfRange(name: TypeName, text: string): SessionError {
+  return new SessionError(
+    '22003',
+    `value "${text.slice(0, 200)}" is out of range for type ${SHOWN[name] ?? name}`,
+  )
+}
+
+function readInteger(name: TypeName, text: string): number | bigint {
+  if (!/^[+-]?\d+$/.test(text)) throw wrongSyntax(name, text)
+  // More digits take ever longer to read, and are out of range anyway.
+  if (text.replace(/^[+-]?0*/, '').length > 19) throw outOfRange(name, text)
+  const value = BigInt(text.replace('+', ''))
+  const bits = INTEGER_BITS[name]
+  const isOut =
+    bits === undefined
+      ? value < 0n || value >= 2n ** 32n
+      : BigInt.asIntN(Number(bits), value) !== value
+  if (isOut) throw outOfRange(name, text)
+  return Number.isSafeInteger(Number(value)) ? Number(value) : value
+}
+
+function readReal(name: TypeName, text: string): number {
+  const special = /^([+-]?)(inf|infinity|nan)$/i.exec(text)
+  if (special !== null)
+    return /^n/i.test(special[2] as string) ? Number.NaN : special[1] === '-' ? -Infinity : Infinity
+  if (!NUMBER.test(text)) throw wrongSyntax(name, text)
+  const value = Number(text)
+  const isOut = !Number.isFinite(name === 'float4' ? Math.fround(value) : value)
+  if (isOut) throw outOfRange(name, text)
+  return value
+}
+
+function readNumericText(text: string): string {
+  if (/^(?:nan|[+-]?inf(?:inity)?)$/i.test(text)) return String(readReal('numeric', text))
+  if (!NUMBER.test(text)) throw wrongSyntax('numeric', text)
+  // An exponent may stand for any number of zeros.
+  if (/e/i.test(text)) return text
+  const [whole = '', fraction = ''] = text.replace(/^[+-]/, '').split('.')
+  const digits = whole.replace(/^0+(?=\d)/, '') || '0'
+  return `${text.startsWith('-') ? '-' : ''}${digits}${fraction === '' ? '' : `.${fraction}`}`
+}
+
+/** `\x` and hexadecimal digits, or the older form with octal escapes. */
+function readBytes(text: string): Uint8Array {
+  if (text.startsWith('\\x')) {
+    const digits = text.slice(2).replaceAll(/\s/g, '')
+    if (digits.length % 2 === 1 || /[^\da-f]/i.test(digits)) throw wrongSyntax('bytea', text)
+    return new Uint8Array(Buffer.from(digits, 'hex'))
+  }
+  const parts = text.split(/(\\(?:\\|[0-3][0-7]{2}))/)
+  if (parts.some((part, index) => index % 2 === 0 && part.includes('\\')))
+    throw wrongSyntax('bytea', text)
+  return new Uint8Array(
+    Buffer.concat(
+      parts.map((part, index) => {
+        if (index % 2 === 0) return Buffer.from(part)
+        return Buffer.of(part === '\\\\' ? 0x5c : parseInt(part.slice(1), 8))
+      }),
+    ),
+  )
+}
+
+const MOMENT =
+  /^(?:(\d{4,6})-(\d\d?)-(\d\d?))?(?:[T ]?(\d\d?):(\d\d)(?::(\d\d)(?:\.(\d+))?)?)?\s*(Z|UTC|[+-]\d\d?(?::?\d\d(?::\d\d)?)?)?( BC)?$/i
+
+/** Dates, times and timestamps: `2024-06-01 10:00:00.5+02`, with `BC` behind years before 1. */
+function readMoment(name: TypeName, text: string, zone: ZoneOffsets): string {
+  const hasDay = !name.startsWith('time') || name.startsWith('timestamp')
+  if (hasDay && /^[+-]?infinity$/i.test(text)) return text.toLowerCase().replace('+', '')
+  const [found, year, month, day, hour, minute = '00', second = '00', fraction, offset, era] =
+    MOMENT.exec(text) ?? []
+  const hasTime = name !== 'date'
+  if (found === undefined || (hasDay && year === undefined) || (!hasDay && hour === undefined))
+    throw wrongSyntax(name, text, '22007')
+  const two = (part: string | undefined): string => (part ?? '0').padStart(2, '0')
+  const isoYear = era === undefined ? (year ?? '') : String(1 - Number(year))
+  const date = hasDay ? `${expandedYear(isoYear)}-${two(month)}-${two(day)}` : ''
+  if (!hasTime) return date
+  const micros = (fraction ?? '').slice(0, 6).replace(/0+$/, '')
+  const clock = `${two(hour)}:${two(minute)}:${two(second)}${micros === '' ? '' : `.${micros}`}`
+  const local = hasDay ? `${date}T${clock}` : clock
+  if (name === 'time' || name === 'timestamp') return local
+  const isUtc = offset !== undefined && /^[ZU]/i.test(offset)
+  return (
+    local +
+    (isUtc ? '+00' : offset === undefined ? sessionOffset(date, clock, zone) : isoOffset(offset))
+  )
+}
+
+function expandedYear(year: string): string {
+  const number = Number(year)
+  if (number >= 0 && number <= 9_999) return String(number).padStart(4, '0')
+  return `${number < 0 ? '-' : '+'}${String(Math.abs(number)).padStart(6, '0')}`
+}
+
+/** `+2`, `+0230` and `+02:30` as `+02:00` and `+02:30`. */
+function isoOffset(text: string): string {
+  const digits = text.slice(1).replaceAll(':', '')
+  const even = digits.length % 2 === 0 ? digits : `0${digits}`
+  return text.slice(0, 1) + (even.match(/../g) ?? []).join(':')
+}
+
+/** The offset of the session's zone at a local time. */
+function sessionOffset(date: string, clock: string, zone: ZoneOffsets): string {
+  const ms = Date.parse(`${date === '' ? '2000-01-01' : date}T${clock.slice(0, 8)}Z`)
+  const local = Number.isNaN(ms) ? 0 : ms / 1_000
+  // The offset at the instant itself decides, which is an offset away.
+  const offset = zone.at(local - zone.at(local))
+  const size = Math.abs(offset)
+  const parts = [size / 3_600, (size / 60) % 60, size % 60].map((part) =>
+    String(Math.floor(part)).padStart(2, '0'),
+  )
+  return `${offset < 0 ? '-' : '+'}${parts.slice(0, size % 60 === 0 ? 2 : 3).join(':')}`
+}

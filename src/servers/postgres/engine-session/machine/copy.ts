@@ -1,0 +1,55 @@
+/** COPY TO STDOUT and COPY FROM STDIN. The work knows the formats. */
+import type { CopyStatement } from '../../encoding/copy/copy-statement.ts'
+import { MessageBody } from '../../wire/message-body.ts'
+import { SessionError } from '../session-error.ts'
+import type { SessionState } from './session-state.ts'
+import { nextMessage, perform, type Steps } from './work.ts'
+
+/** @throws SessionError, MeshError */
+export function* copy(state: SessionState, statement: CopyStatement): Steps<void> {
+  yield* state.block.enter('COPY', statement.direction === 'in')
+  const rows = yield* statement.direction === 'out'
+    ? copyOut(state, statement)
+    : copyIn(state, statement)
+  state.out.commandComplete(`COPY ${rows}`)
+}
+
+function* copyOut(state: SessionState, statement: CopyStatement): Steps<number> {
+  const { out } = state
+  const cursor = state.nextCursor()
+  const { columnCount, isBinary } = yield* perform({ kind: 'copy-out', cursor, statement })
+  out.copyResponse('H', isBinary, columnCount)
+  let rows = 0
+  for (;;) {
+    const portion = yield* perform({ kind: 'fetch', cursor, rowsMax: Infinity, formats: [] })
+    out.raw(portion.messages)
+    rows += portion.rows
+    if (portion.isAtEnd) break
+  }
+  yield* perform({ kind: 'close', cursor })
+  out.signal('c')
+  return rows
+}
+
+function* copyIn(state: SessionState, statement: CopyStatement): Steps<number> {
+  // All rows or none.
+  const isOwn = state.block.isNone
+  if (isOwn) {
+    state.block.beginImplicit()
+    yield* state.block.enter('COPY', true)
+  }
+  const { columnCount, isBinary } = yield* perform({ kind: 'copy-in', statement })
+  state.out.copyResponse('G', isBinary, columnCount)
+  for (;;) {
+    const { type, body } = yield* nextMessage()
+    if (type === 'd') yield* perform({ kind: 'copy-push', data: Buffer.from(body) })
+    else if (type === 'c') break
+    else if (type === 'f')
+      throw new SessionError('57014', `COPY from stdin failed: ${new MessageBody(body).text()}`)
+    else if (type !== 'H' && type !== 'S')
+      throw new SessionError('08P01', `unexpected message type ${type} during COPY from stdin`)
+  }
+  const rows = yield* perform({ kind: 'copy-end' })
+  if (isOwn) yield* state.block.endImplicit()
+  return rows
+}

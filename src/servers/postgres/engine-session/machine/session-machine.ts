@@ -1,0 +1,209 @@
+/**
+ * A session in PostgreSQL's protocol (manual, "Message Flow"), pure: messages and the results of
+ * work go in, bytes and the next piece of work come out. One piece of work is under way at a time.
+ */
+import { MESSAGE_HEAD_BYTES, ProtocolViolation } from '../../wire/client-messages.ts'
+import { MessageBody } from '../../wire/message-body.ts'
+import type { SessionSettings } from '../../settings/session-settings.ts'
+import { bind, closeNamed, describeNamed, execute, parse } from './extended-queries.ts'
+import { runSimpleQuery } from './simple-query.ts'
+import { SessionError } from '../session-error.ts'
+import { SessionState } from './session-state.ts'
+import { isBug, reportError } from '../sql-states.ts'
+import { type ClientMessage, nextMessage, type Steps, type Wish, type Work } from './work.ts'
+
+export type SessionEffect =
+  | { readonly kind: 'send'; readonly bytes: Buffer }
+  | { readonly kind: 'work'; readonly work: Work }
+  | { readonly kind: 'log-bug'; readonly error: unknown }
+  /** The client has said goodbye. */
+  | { readonly kind: 'end' }
+
+/** Answers are collected up to this size, unless the client waits for them. */
+const COLLECTED_BYTES = 16 << 10
+
+export class SessionMachine {
+  readonly #state: SessionState
+  readonly #steps: Steps<void>
+  /** Messages that wait for their turn, from `#at` on in the first piece. */
+  readonly #queue: Buffer[] = []
+  #at = 0
+  #queuedBytes = 0
+  /** The wish for a message that has yet to come; null while work is under way, and at the end. */
+  #awaited: IteratorResult<Wish, void> | null
+  /** An error of the extended protocol makes the server skip to the next Sync. */
+  #isSkipping = false
+  readonly #bugs: unknown[] = []
+
+  constructor(settings: SessionSettings) {
+    this.#state = new SessionState(settings)
+    this.#steps = this.#serve()
+    this.#awaited = this.#steps.next()
+  }
+
+  /** Bytes of the messages that wait. */
+  get queuedBytes(): number {
+    return this.#queuedBytes
+  }
+
+  /** Nothing runs, and no transaction is open. */
+  get isIdle(): boolean {
+    return this.#awaited !== null && this.#queuedBytes === 0 && this.#state.block.isNone
+  }
+
+  /** Takes whole messages. The bytes are copied if they have to wait. */
+  handleMessages(messages: Buffer): SessionEffect[] {
+    if (this.#awaited === null) {
+      this.#add(Buffer.from(messages))
+      return []
+    }
+    this.#add(messages)
+    const effects = this.#proceed(this.#awaited)
+    const last = this.#queue.at(-1)
+    if (last === messages) {
+      const isFirst = this.#queue.length === 1
+      this.#queue[this.#queue.length - 1] = Buffer.from(isFirst ? last.subarray(this.#at) : last)
+      if (isFirst) this.#at = 0
+    }
+    return effects
+  }
+
+  handleResult(result: unknown): SessionEffect[] {
+    return this.#proceed(this.#steps.next(result))
+  }
+
+  handleFailure(error: unknown): SessionEffect[] {
+    return this.#proceed(this.#steps.throw(error))
+  }
+
+  #add(messages: Buffer): void {
+    this.#queue.push(messages)
+    this.#queuedBytes += messages.length
+  }
+
+  /** Fulfils wishes until one takes the client or the mesh. */
+  #proceed(first: IteratorResult<Wish, void>): SessionEffect[] {
+    let step = first
+    while (step.done !== true) {
+      const wish = step.value
+      if (wish.kind !== 'message' && wish.kind !== 'peek') {
+        this.#awaited = null
+        const sent = this.#state.out.length >= COLLECTED_BYTES ? this.#flush() : []
+        return [...sent, { kind: 'work', work: wish }]
+      }
+      const message = this.#message(wish.kind === 'message')
+      if (message === null) {
+        this.#awaited = step
+        return this.#flush()
+      }
+      step = this.#steps.next(wish.kind === 'peek' ? message.type : message)
+    }
+    this.#awaited = null
+    return [...this.#flush(), { kind: 'end' }]
+  }
+
+  #message(isTaken: boolean): ClientMessage | null {
+    const [piece] = this.#queue
+    if (piece === undefined) return null
+    const end = this.#at + 1 + piece.readInt32BE(this.#at + 1)
+    const type = String.fromCharCode(piece[this.#at] as number)
+    const body = piece.subarray(this.#at + MESSAGE_HEAD_BYTES, end)
+    if (isTaken) {
+      this.#queuedBytes -= end - this.#at
+      this.#at = end
+      if (end === piece.length) {
+        this.#queue.shift()
+        this.#at = 0
+      }
+    }
+    return { type, body }
+  }
+
+  #flush(): SessionEffect[] {
+    const { out } = this.#state
+    const bugs = this.#bugs.splice(0).map((error) => ({ kind: 'log-bug', error }) as const)
+    return out.length === 0 ? bugs : [...bugs, { kind: 'send', bytes: out.take() }]
+  }
+
+  /** Serves the client until it says goodbye. */
+  *#serve(): Steps<void> {
+    for (;;) {
+      const { type, body } = yield* nextMessage()
+      if (type === 'X') return
+      if (this.#isSkipping && type !== 'S') continue
+      try {
+        yield* this.#handle(type, new MessageBody(body))
+      } catch (error) {
+        yield* this.#fail(error)
+        this.#isSkipping = true
+      }
+    }
+  }
+
+  *#handle(type: string, body: MessageBody): Steps<void> {
+    const state = this.#state
+    switch (type) {
+      case 'Q': {
+        const text = body.text()
+        body.end()
+        yield* this.#query(text)
+        return
+      }
+      case 'P':
+        return parse(state, body)
+      case 'B':
+        return yield* bind(state, body)
+      case 'D':
+        return yield* describeNamed(state, body)
+      case 'E':
+        return yield* execute(state, body)
+      case 'C':
+        return yield* closeNamed(state, body)
+      case 'S':
+        return yield* this.#sync()
+      case 'H':
+        // Whatever is there is sent before the next message is awaited.
+        return
+      case 'F':
+        throw new SessionError('0A000', 'function calls are not supported', {
+          hint: 'Call the function in a SELECT.',
+        })
+      case 'd':
+      case 'c':
+      case 'f':
+        // The rest of a COPY that has failed.
+        return
+      default:
+        throw new ProtocolViolation(`invalid frontend message type ${type.charCodeAt(0)}`)
+    }
+  }
+
+  *#query(text: string): Steps<void> {
+    try {
+      yield* runSimpleQuery(this.#state, text)
+    } catch (error) {
+      yield* this.#fail(error)
+    }
+    this.#state.ready()
+  }
+
+  /** Ends what the messages since the last Sync have begun. */
+  *#sync(): Steps<void> {
+    const { block } = this.#state
+    this.#isSkipping = false
+    try {
+      yield* block.endImplicit()
+      if (block.isNone) yield* this.#state.closePortals()
+    } catch (error) {
+      yield* this.#fail(error)
+    }
+    this.#state.ready()
+  }
+
+  *#fail(error: unknown): Steps<void> {
+    const { block, out } = this.#state
+    if (isBug(error)) this.#bugs.push(error)
+    out.error(reportError(error, this.#state.textOffset))
+    yield* block.fail()
+  }
+}

@@ -1,0 +1,54 @@
+/** Finds the types of a statement's parameters and columns before it runs. */
+import { MeshError } from '../../../../base/errors.ts'
+import { TYPE_IDS } from '../../encoding/types.ts'
+import type { Command } from '../statements/commands.ts'
+import type { Statement } from '../statements/statements.ts'
+import type { PreparedStatement } from './portal.ts'
+import type { SessionState } from './session-state.ts'
+import { type Description, perform, type Steps } from './work.ts'
+
+type QueryCommand = Extract<Command, { readonly kind: 'query' }>
+
+/** The columns are null for a statement without rows. @throws MeshError */
+export function* describe(state: SessionState, prepared: PreparedStatement): Steps<Description> {
+  if (prepared.description !== null) return prepared.description
+  const { command, sql, parameters } = prepared.statement as Statement
+  const { returnsRows } = command as QueryCommand
+  // Nothing that the engine could tell.
+  if (!returnsRows && parameters === 0) return { parameters: [], columns: null }
+  const { descriptions } = state
+  const described = descriptions.get(sql) ?? (yield* ask(state, prepared.statement as Statement))
+  descriptions.set(sql, described)
+  prepared.description = returnsRows ? described : { ...described, columns: null }
+  return prepared.description
+}
+
+function* ask(state: SessionState, statement: Statement): Steps<Description> {
+  try {
+    return yield* perform({ kind: 'describe', sql: statement.sql })
+  } catch (error) {
+    const { returnsRows, mayWrite } = statement.command as QueryCommand
+    if (!isUnknownQuestion(error) || (returnsRows && mayWrite)) throw error
+    const parameters = Array.from({ length: statement.parameters }, () => TYPE_IDS.text)
+    return { parameters, columns: returnsRows ? yield* columnsByRunning(state, statement) : null }
+  }
+}
+
+/** Nodes of older versions refuse the question, and engines of other makers do not know it. */
+function isUnknownQuestion(error: unknown): boolean {
+  if (!(error instanceof MeshError) || error.code !== 'ERR_SQL') return false
+  const { kind } = error.details
+  return kind === undefined || (kind === 'Permission' && error.message.includes('PREPARE'))
+}
+
+/** Starts a read for its columns, with nulls for its parameters. */
+function* columnsByRunning(
+  state: SessionState,
+  { sql, parameters: count }: Statement,
+): Steps<Description['columns']> {
+  const cursor = state.nextCursor()
+  const parameters = Array.from({ length: count }, () => null)
+  const { columns } = yield* perform({ kind: 'open', cursor, sql, parameters })
+  yield* perform({ kind: 'close', cursor })
+  return columns
+}

@@ -1,0 +1,160 @@
+/** Runs queries, whichever way they came: as a simple query, by a portal, or by a cursor. */
+import type { RowColumn } from '../../wire/server-messages.ts'
+import { MeshError } from '../../../../base/errors.ts'
+import { TYPE_IDS } from '../../encoding/types.ts'
+import { readParameter } from '../../encoding/parameters.ts'
+import type { Command } from '../statements/commands.ts'
+import { type Portal, type Rows, withFormats } from './portal.ts'
+import { describe } from './statement-description.ts'
+import { countOf } from '../mesh/result-cursor.ts'
+import { SessionError } from '../session-error.ts'
+import type { SessionState } from './session-state.ts'
+import type { Statement } from '../statements/statements.ts'
+import { type Fetched, type Opened, perform, type Steps } from './work.ts'
+
+type QueryCommand = Extract<Command, { readonly kind: 'query' }>
+
+/** The rows of a query that runs in the mesh. */
+class QueryRows implements Rows {
+  readonly #cursor: number
+  readonly columns: readonly RowColumn[]
+
+  constructor(cursor: number, columns: readonly RowColumn[]) {
+    this.#cursor = cursor
+    this.columns = columns
+  }
+
+  fetch(rowsMax: number, formats: readonly number[]): Steps<Fetched> {
+    return perform({ kind: 'fetch', cursor: this.#cursor, rowsMax, formats })
+  }
+
+  *close(): Steps<void> {
+    yield* perform({ kind: 'close', cursor: this.#cursor })
+  }
+}
+
+/** The columns that the portal will return; null for none. A read starts for that. */
+export function* columnsOf(
+  state: SessionState,
+  portal: Portal,
+  { returnsRows, mayWrite }: QueryCommand,
+): Steps<readonly RowColumn[] | null> {
+  if (!returnsRows) return null
+  const { columns } = mayWrite
+    ? yield* describe(state, portal.prepared)
+    : yield* open(state, portal)
+  return columns === null ? null : withFormats(columns, portal.formats)
+}
+
+/** Sends up to `rowsMax` rows, and what follows them. */
+export function* runQuery(
+  state: SessionState,
+  portal: Portal,
+  command: QueryCommand,
+  rowsMax: number,
+): Steps<void> {
+  const { out } = state
+  if (portal.isDone) {
+    if (!command.returnsRows) throw cannotRunAgain()
+    out.commandComplete(tagOf(command, 0))
+    return
+  }
+  const rows = yield* open(state, portal)
+  if (!command.returnsRows) {
+    const fetched = yield* rows.fetch(Infinity, [])
+    portal.isDone = true
+    yield* rows.close()
+    // It may have changed the columns of a table.
+    if (!CHANGES.has(command.tag)) state.descriptions.clear()
+    out.commandComplete(tagOf(command, countOf(fetched) ?? 0))
+    return
+  }
+  const sent = yield* sendRows(state, portal, rows, rowsMax)
+  if (portal.isDone) out.commandComplete(tagOf(command, sent))
+  else out.signal('s')
+}
+
+export function cannotRunAgain(): SessionError {
+  return new SessionError('55000', 'portal cannot be run')
+}
+
+interface SendOptions {
+  readonly formats?: readonly number[]
+  /** Only counts the rows. */
+  readonly isSilent?: boolean
+}
+
+/** Returns how many rows were sent. The portal is done once there are no more. */
+export function* sendRows(
+  { out }: SessionState,
+  portal: Portal,
+  rows: Rows,
+  rowsMax: number,
+  { formats = portal.formats, isSilent = false }: SendOptions = {},
+): Steps<number> {
+  for (let sent = 0; ;) {
+    const fetched = yield* rows.fetch(rowsMax - sent, formats)
+    if (!isSilent) out.raw(fetched.messages)
+    sent += fetched.rows
+    // As PostgreSQL, which does not look whether a further row would come.
+    if (sent >= rowsMax) return sent
+    if (!fetched.isAtEnd) continue
+    portal.isDone = true
+    return sent
+  }
+}
+
+/** Starts the query of a portal once. @throws MeshError, SessionError */
+export function* open(state: SessionState, portal: Portal): Steps<Rows> {
+  if (portal.rows !== null) return portal.rows
+  const { command } = portal.statement as Statement
+  const { tag = '', mayWrite = false, locksRows } = command.kind === 'query' ? command : {}
+  yield* state.block.enter(tag, mayWrite, locksRows)
+  const cursor = state.nextCursor()
+  const { columns, notice } = yield* openTyped(state, portal, cursor)
+  if (notice !== null) state.out.notice(notice)
+  portal.rows = new QueryRows(cursor, columns)
+  return portal.rows
+}
+
+/** The engine finds a function only by the types of its arguments. */
+const NEEDS_TYPES = /no function matches|best candidate|explicit type cast|unnest/i
+
+/**
+ * Clients may leave the types of their values to the server. The text alone does for most
+ * statements; for the others the engine is asked first.
+ */
+function* openTyped(state: SessionState, portal: Portal, cursor: number): Steps<Opened> {
+  const { parameters, untyped, prepared } = portal
+  const { sql } = portal.statement as Statement
+  // A failed attempt would end the transaction.
+  const mayTry = untyped.length === 0 || !state.block.isInEngine
+  if (mayTry) {
+    try {
+      return yield* perform({ kind: 'open', cursor, sql, parameters })
+    } catch (error) {
+      if (untyped.length === 0 || !(error instanceof MeshError)) throw error
+      if (error.code !== 'ERR_SQL' || !NEEDS_TYPES.test(error.message)) throw error
+    }
+  }
+  const { parameters: typeIds } = yield* describe(state, prepared)
+  const typed = parameters.map((value, index) => {
+    if (typeof value !== 'string' || !untyped.includes(index)) return value
+    // Where any number fits, the engine says that it takes a whole one.
+    const isWhole = !mayTry || typeIds[index] !== TYPE_IDS.int8 || /^\s*[-+]?\d+\s*$/.test(value)
+    return readParameter(
+      isWhole ? (typeIds[index] ?? 0) : TYPE_IDS.float8,
+      false,
+      Buffer.from(value),
+      { timeZone: state.settings.get('TimeZone') },
+    )
+  })
+  return yield* perform({ kind: 'open', cursor, sql, parameters: typed })
+}
+
+const CHANGES: ReadonlySet<string> = new Set(['INSERT', 'UPDATE', 'DELETE', 'MERGE'])
+
+function tagOf({ tag }: QueryCommand, rows: number): string {
+  if (tag === 'INSERT') return `INSERT 0 ${rows}`
+  return tag === 'SELECT' || CHANGES.has(tag) ? `${tag} ${rows}` : tag
+}

@@ -1,0 +1,206 @@
+/**
+ * The transaction of a session, as its client sees it. Engines get one only when a statement needs
+ * it: many drivers begin a transaction before every statement, and one that only reads must work on
+ * replicas and data files too. Until the first write each read runs by itself, as READ COMMITTED
+ * allows. A read that locks rows begins one as a write does: engines lock nothing, but refuse to
+ * change a row that somebody else has changed since their transaction began.
+ */
+import { MeshError } from '../../../../base/errors.ts'
+import type { SessionSettings, TransactionModes } from '../../settings/session-settings.ts'
+import type { Command, SavepointStep } from '../statements/commands.ts'
+import { SessionError } from '../session-error.ts'
+import { perform, type Steps } from './work.ts'
+
+interface Savepoint {
+  readonly name: string
+  /** Writes in the engine's transaction by then; null if there was none. */
+  readonly engineWrites: number | null
+}
+
+const SAVEPOINTS_MAX = 1_000
+/** Levels at which all statements see one state of the data. */
+const SNAPSHOT_LEVELS: ReadonlySet<string> = new Set(['repeatable read', 'serializable'])
+
+export class TransactionBlock {
+  /** `implicit`: several statements without BEGIN, which succeed or fail together. */
+  #kind: 'none' | 'implicit' | 'explicit' = 'none'
+  #isFailed = false
+  readonly #settings: SessionSettings
+  /** Writes in the engine's transaction; null without one. */
+  #engineWrites: number | null = null
+  #savepoints: Savepoint[] = []
+
+  constructor(settings: SessionSettings) {
+    this.#settings = settings
+  }
+
+  /** As ReadyForQuery reports it. */
+  get status(): 'I' | 'T' | 'E' {
+    if (this.#kind !== 'explicit') return 'I'
+    return this.#isFailed ? 'E' : 'T'
+  }
+
+  get modes(): TransactionModes {
+    return {
+      isReadOnly: this.#settings.get('transaction_read_only') === 'on',
+      isolation: this.#settings.get('transaction_isolation'),
+    }
+  }
+
+  get isExplicit(): boolean {
+    return this.#kind === 'explicit'
+  }
+
+  /** A transaction of the engine is open. */
+  get isInEngine(): boolean {
+    return this.#engineWrites !== null
+  }
+
+  get isNone(): boolean {
+    return this.#kind === 'none'
+  }
+
+  /** @throws SessionError while the transaction is failed and the command does not end it */
+  check(command: Command | null): void {
+    if (!this.#isFailed) return
+    if (command?.kind === 'end') return
+    if (command?.kind === 'savepoint' && command.step === 'rollback') return
+    throw new SessionError(
+      '25P02',
+      'current transaction is aborted, commands ignored until end of transaction block',
+    )
+  }
+
+  /** The following statements succeed or fail together, until `endImplicit`. */
+  beginImplicit(): void {
+    if (this.#kind === 'none') this.#kind = 'implicit'
+  }
+
+  *endImplicit(): Steps<void> {
+    if (this.#kind === 'implicit') yield* this.end(true)
+  }
+
+  /** Returns whether there was none yet. */
+  begin(modes: TransactionModes): boolean {
+    const isNew = this.#kind !== 'explicit'
+    this.#kind = 'explicit'
+    if (isNew) this.#settings.handleBegin(modes)
+    return isNew
+  }
+
+  /**
+   * Begins a transaction of the engine if the statement needs it.
+   * @throws SessionError, MeshError
+   */
+  *enter(tag: string, mayWrite: boolean, locksRows = false): Steps<void> {
+    const isExplicit = this.#kind === 'explicit'
+    const { isReadOnly = false, isolation = '' } = this.modes
+    const mode = isExplicit
+      ? isReadOnly
+      : this.#settings.get('default_transaction_read_only') === 'on'
+    if (mayWrite && mode)
+      throw new SessionError('25006', `cannot execute ${tag} in a read-only transaction`)
+    if (this.#kind === 'none') return
+    const needsSnapshot = isExplicit && SNAPSHOT_LEVELS.has(isolation)
+    // No write can follow a lock in a transaction that only reads.
+    const needsLock = locksRows && !mode
+    if (this.#engineWrites === null && (mayWrite || needsLock || needsSnapshot)) {
+      const isRequired = isExplicit && (mayWrite || needsSnapshot)
+      yield* this.#beginAtEngine(!isReadOnly, mayWrite, isRequired)
+    }
+    if (this.#engineWrites !== null && mayWrite) this.#engineWrites++
+  }
+
+  /** `isRequired`: fails at an engine without transactions. */
+  *#beginAtEngine(mayComeToWrite: boolean, mayWrite: boolean, isRequired: boolean): Steps<void> {
+    try {
+      yield* perform({ kind: 'begin', access: mayComeToWrite ? 'write' : 'read' })
+    } catch (error) {
+      if (!(error instanceof MeshError)) throw error
+      // One statement by itself is a transaction anyway, and no write can follow a lock there.
+      if (error.code === 'ERR_TRANSACTION_UNSUPPORTED' && !isRequired) return
+      const isReadOnly = error.code === 'ERR_READ_ONLY' || error.code === 'ERR_NO_PRIMARY'
+      if (mayWrite || !mayComeToWrite || !isReadOnly) throw error
+      yield* perform({ kind: 'begin', access: 'read' })
+    }
+    this.#engineWrites = 0
+  }
+
+  /** A statement failed. Engines keep nothing of a transaction after that. */
+  *fail(): Steps<void> {
+    if (this.#kind === 'none') return
+    if (this.#kind === 'explicit') this.#isFailed = true
+    else this.#kind = 'none'
+    if (this.#engineWrites === null) return
+    this.#engineWrites = null
+    // Nothing that came before the transaction of the engine is lost.
+    this.#savepoints = this.#savepoints.filter(({ engineWrites }) => engineWrites === null)
+    yield* perform({ kind: 'rollback' })
+  }
+
+  /** Returns whether the changes were kept. @throws MeshError */
+  *end(isCommit: boolean): Steps<boolean> {
+    const isKept = isCommit && !this.#isFailed
+    const isOpen = this.#engineWrites !== null
+    this.#kind = 'none'
+    this.#isFailed = false
+    this.#engineWrites = null
+    this.#savepoints = []
+    try {
+      if (isOpen) yield* perform({ kind: isKept ? 'commit' : 'rollback' })
+    } catch (error) {
+      this.#settings.handleEnd(false)
+      throw error
+    }
+    this.#settings.handleEnd(isKept)
+    return isKept
+  }
+
+  /** @throws SessionError */
+  *savepoint(step: SavepointStep, name: string): Steps<void> {
+    if (this.#kind !== 'explicit')
+      throw new SessionError(
+        '25P01',
+        `${{ set: 'SAVEPOINT', release: 'RELEASE SAVEPOINT', rollback: 'ROLLBACK TO SAVEPOINT' }[step]} can only be used in transaction blocks`,
+      )
+    if (step !== 'rollback') this.#settings.handleSavepoint(step, name)
+    if (step === 'set') {
+      if (this.#savepoints.length >= SAVEPOINTS_MAX)
+        throw new SessionError('54000', `a transaction has at most ${SAVEPOINTS_MAX} savepoints`)
+      this.#savepoints.push({ name, engineWrites: this.#engineWrites })
+      return
+    }
+    const at = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name)
+    const found = this.#savepoints[at]
+    if (found === undefined) throw this.#unknownSavepoint(name)
+    if (step === 'release') this.#savepoints.length = at
+    else {
+      yield* this.#rollBackTo(found, at)
+      this.#settings.handleSavepoint(step, name)
+    }
+  }
+
+  *#rollBackTo({ engineWrites }: Savepoint, at: number): Steps<void> {
+    if (engineWrites !== this.#engineWrites) {
+      if (engineWrites !== null)
+        throw new SessionError(
+          '0A000',
+          'the engine of this database cannot undo a part of a transaction',
+          { hint: 'Roll back the whole transaction.' },
+        )
+      this.#engineWrites = null
+      yield* perform({ kind: 'rollback' })
+    }
+    this.#savepoints.length = at + 1
+    this.#isFailed = false
+  }
+
+  #unknownSavepoint(name: string): SessionError {
+    return this.#isFailed
+      ? new SessionError('0A000', `savepoint "${name}" was lost with the failed statement`, {
+          detail: 'The engine of this database keeps nothing of a transaction after an error.',
+          hint: 'Roll back the whole transaction.',
+        })
+      : new SessionError('3B001', `savepoint "${name}" does not exist`)
+  }
+}

@@ -1,0 +1,104 @@
+/**
+ * The work that a session needs done, one piece at a time. A machine yields it and is resumed with
+ * the result, so that it reads like ordinary code and needs neither a clock nor a promise.
+ */
+import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
+import type { CopyStatement } from '../../encoding/copy/copy-statement.ts'
+import type { ReportFields, RowColumn } from '../../wire/server-messages.ts'
+
+/** The parameters and columns of a statement that did not run. */
+export interface Description {
+  /** PostgreSQL's type ids. */
+  readonly parameters: readonly number[]
+  /** Null for a statement without rows. */
+  readonly columns: readonly RowColumn[] | null
+}
+
+export interface Opened {
+  readonly columns: readonly RowColumn[]
+  /** Tells the client where its query runs, if it wants to know. */
+  readonly notice: ReportFields | null
+}
+
+export interface Fetched {
+  /** Whole DataRow messages. */
+  readonly messages: Buffer
+  readonly rows: number
+  readonly isAtEnd: boolean
+}
+
+/** `cursor` numbers the results of a session. */
+export type Work =
+  | { readonly kind: 'describe'; readonly sql: string }
+  | {
+      readonly kind: 'open'
+      readonly cursor: number
+      readonly sql: string
+      readonly parameters: readonly QueryValue[]
+    }
+  /** Ends early when there are enough bytes for one write. `formats` as in Bind. */
+  | {
+      readonly kind: 'fetch'
+      readonly cursor: number
+      readonly rowsMax: number
+      readonly formats: readonly number[]
+    }
+  | { readonly kind: 'close'; readonly cursor: number }
+  /** Makes a cursor whose messages are CopyData. */
+  | { readonly kind: 'copy-out'; readonly cursor: number; readonly statement: CopyStatement }
+  | { readonly kind: 'copy-in'; readonly statement: CopyStatement }
+  | { readonly kind: 'copy-push'; readonly data: Buffer }
+  | { readonly kind: 'copy-end' }
+  /** From here to `commit` or `rollback` all queries are part of one transaction of the engine. */
+  | { readonly kind: 'begin'; readonly access: 'read' | 'write' }
+  | { readonly kind: 'commit' }
+  | { readonly kind: 'rollback' }
+
+export type WorkKind = Work['kind']
+
+export interface CopyColumns {
+  readonly columnCount: number
+  readonly isBinary: boolean
+}
+
+export interface WorkResults {
+  readonly describe: Description
+  readonly open: Opened
+  readonly fetch: Fetched
+  readonly close: null
+  readonly 'copy-out': CopyColumns
+  readonly 'copy-in': CopyColumns
+  readonly 'copy-push': null
+  /** How many rows were added. */
+  readonly 'copy-end': number
+  readonly begin: null
+  readonly commit: null
+  readonly rollback: null
+}
+
+export interface ClientMessage {
+  readonly type: string
+  /** Valid until the next piece of work; copy what is kept. */
+  readonly body: Buffer
+}
+
+/** `message` takes the client's next message, `peek` looks at its type. */
+export type Wish = Work | { readonly kind: 'message' } | { readonly kind: 'peek' }
+
+/** A part of a session that returns T once its wishes are fulfilled. */
+export type Steps<T> = Generator<Wish, T, unknown>
+
+/** @throws MeshError */
+export function* perform<Kind extends WorkKind>(
+  work: Extract<Work, { readonly kind: Kind }>,
+): Steps<WorkResults[Kind]> {
+  return (yield work) as WorkResults[Kind]
+}
+
+export function* nextMessage(): Steps<ClientMessage> {
+  return (yield { kind: 'message' }) as ClientMessage
+}
+
+export function* peekMessageType(): Steps<string> {
+  return (yield { kind: 'peek' }) as string
+}

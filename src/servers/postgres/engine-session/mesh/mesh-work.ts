@@ -1,0 +1,236 @@
+/** Does the work of a session: runs its queries in the mesh, and holds their results. */
+import { toRequest } from '../../../../client/request.ts'
+import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
+import type { Timer } from '../../../../base/clock.ts'
+import { decodeDescription, toDescription } from '../../../../query-protocol/description.ts'
+import type { QueryRequest, QueryResponse } from '../../../../query-protocol/types.ts'
+import type { RowColumn } from '../../wire/server-messages.ts'
+import { TIMEOUT_MS_MAX } from '../../../../query-protocol/wire/messages.ts'
+import type { ColumnField } from '../../../../query-protocol/results/column-field.ts'
+import { openCatalog } from '../../catalog/catalog.ts'
+import { placeError } from '../../catalog/error-position.ts'
+import { toListText } from '../../catalog/rewriting/operators.ts'
+import type { Catalog, StatementPlan } from '../../catalog/types.ts'
+import { type CopyIn, openCopyIn } from '../../encoding/copy/copy-in.ts'
+import { openCopyOut, type RunQuery } from '../../encoding/copy/copy-out.ts'
+import { typeOfField } from '../../encoding/types.ts'
+import type { SessionNeeds } from '../../session.ts'
+import type { SessionSettings } from '../../settings/session-settings.ts'
+import type { CopyColumns, Description, Fetched, Opened, Work } from '../machine/work.ts'
+import { SessionError } from '../session-error.ts'
+import { MeshTransaction, type SendRequest } from './mesh-transaction.ts'
+import { SessionCopy } from './session-copy.ts'
+import { ResultCursor } from './result-cursor.ts'
+
+type WorkOf<Kind extends Work['kind']> = Extract<Work, { readonly kind: Kind }>
+
+const KEEP_ALIVE_MS = 10_000
+
+interface Cursor {
+  fetch(rowsMax: number, formats: readonly number[]): Promise<Fetched>
+  close(): Promise<void>
+  /** Reads what is left, so that the transaction can run another statement. */
+  hold?(): Promise<void>
+  keepAlive?(): void
+}
+
+export class MeshWork {
+  readonly #needs: SessionNeeds
+  readonly #settings: SessionSettings
+  readonly #catalog: Catalog
+  readonly #copy: SessionCopy
+  readonly #closed = new AbortController()
+  readonly #cursors = new Map<number, Cursor>()
+  #transaction: MeshTransaction | null = null
+  #running = new AbortController()
+  #keeping: Timer | null = null
+  /** Takes the data of COPY FROM STDIN. */
+  #incoming: CopyIn | null = null
+  readonly #ask: RunQuery = (sql, parameters) => this.#run(sql, parameters)
+
+  constructor(needs: SessionNeeds, settings: SessionSettings) {
+    this.#needs = needs
+    this.#settings = settings
+    const { inspection, login } = needs
+    this.#copy = new SessionCopy(inspection, login.database)
+    this.#catalog = openCatalog(inspection, login.database, {
+      user: login.user,
+      setting: (name) => settings.get(name),
+    })
+  }
+
+  get #timeZone(): { readonly timeZone: string } {
+    return { timeZone: this.#settings.get('TimeZone') }
+  }
+
+  /** @throws MeshError, SessionError */
+  async perform(work: Work): Promise<unknown> {
+    switch (work.kind) {
+      case 'describe':
+        return await this.#describe(work.sql)
+      case 'open':
+        return await this.#open(work)
+      case 'fetch':
+        return await this.#fetch(work)
+      case 'close':
+        await this.#cursors.get(work.cursor)?.close()
+        this.#drop(work.cursor)
+        return null
+      case 'copy-out':
+        return await this.#copyOut(work)
+      case 'copy-in':
+        this.#incoming = await openCopyIn(work.statement, this.#ask, this.#timeZone)
+        return this.#incoming
+      case 'copy-push':
+        await this.#incoming?.push(work.data)
+        return null
+      case 'copy-end':
+        return await this.#incoming?.end()
+      case 'begin':
+        await this.#begin(work.access)
+        return null
+      case 'commit':
+      case 'rollback':
+        await this.#end(work.kind)
+        return null
+    }
+  }
+
+  /** Ends the statement that runs. */
+  cancel(): void {
+    this.#running.abort()
+  }
+
+  /** Ends everything, and rolls back what is open. */
+  close(): void {
+    this.#closed.abort()
+    this.#keeping?.cancel()
+  }
+
+  async #describe(sql: string): Promise<Description> {
+    const response = await this.#run(sql, [], toDescription)
+    const { parameters, columns } = decodeDescription(response)
+    const batches = response.batches[Symbol.asyncIterator]()
+    while ((await batches.next()).done !== true);
+    return {
+      parameters: parameters.map((field) => typeOfField(field).typeId),
+      columns: columnsOf(columns),
+    }
+  }
+
+  async #open({ cursor, sql, parameters }: WorkOf<'open'>): Promise<Opened> {
+    const response = await this.#run(sql, parameters)
+    const opened = new ResultCursor(response, this.#timeZone)
+    this.#cursors.set(cursor, opened)
+    if (this.#cursors.size === 1) this.#keepAlive()
+    const { route } = response
+    if (route === null) return { columns: opened.columns, notice: null }
+    this.#copy.handleRoute(route)
+    return { columns: opened.columns, notice: this.#settings.handleRoute(route) }
+  }
+
+  async #copyOut({ cursor, statement }: WorkOf<'copy-out'>): Promise<CopyColumns> {
+    const { inspection, login } = this.#needs
+    const isDuckDb = inspection.engineOf(login.database)?.kind === 'duckdb'
+    const opened = await openCopyOut(statement, this.#ask, { ...this.#timeZone, isDuckDb })
+    this.#cursors.set(cursor, opened)
+    return opened
+  }
+
+  async #fetch({ cursor, rowsMax, formats }: WorkOf<'fetch'>): Promise<Fetched> {
+    const found = this.#cursors.get(cursor)
+    if (found === undefined) throw new SessionError('34000', 'the result was closed')
+    const fetched = await found.fetch(rowsMax, formats)
+    if (fetched.isAtEnd && fetched.rows < rowsMax) this.#drop(cursor)
+    return fetched
+  }
+
+  #drop(cursor: number): void {
+    this.#cursors.delete(cursor)
+    if (this.#cursors.size === 0) this.#keeping?.cancel()
+  }
+
+  /** Keeps results open whose client pauses. */
+  #keepAlive(): void {
+    this.#keeping?.cancel()
+    this.#keeping = this.#needs.inspection.clock.setTimer(KEEP_ALIVE_MS, () => {
+      for (const cursor of this.#cursors.values()) cursor.keepAlive?.()
+      this.#keepAlive()
+    })
+  }
+
+  async #begin(access: 'read' | 'write'): Promise<void> {
+    const request = { ...this.#request('BEGIN', []), access }
+    this.#transaction = await MeshTransaction.begin(this.#send, request, this.#closed.signal)
+  }
+
+  async #end(step: 'commit' | 'rollback'): Promise<void> {
+    const transaction = this.#transaction
+    if (step === 'commit') await this.#holdCursors()
+    this.#transaction = null
+    await transaction?.end(step, this.#request(step.toUpperCase(), []))
+  }
+
+  /** `ask` turns the statement into a question about it. */
+  async #run(
+    sql: string,
+    values: readonly QueryValue[],
+    ask: (sql: string) => string = (asked) => asked,
+  ): Promise<QueryResponse> {
+    this.#running = new AbortController()
+    const signal = AbortSignal.any([this.#closed.signal, this.#running.signal])
+    const plan = await this.#catalog.plan(sql)
+    const parameters = withLists(values, plan)
+    try {
+      if (plan.kind === 'catalog')
+        return await this.#catalog.query(ask(plan.sql), parameters, signal)
+      const request = this.#request(ask(plan.sql), parameters)
+      if (this.#transaction === null)
+        return await this.#send({ ...request, hints: this.#settings.hintsOf(sql) }, signal)
+      await this.#holdCursors()
+      return await this.#transaction.execute(request, signal)
+    } catch (error) {
+      throw placeError(error, plan)
+    }
+  }
+
+  /** A transaction runs one statement at a time. */
+  async #holdCursors(): Promise<void> {
+    if (this.#transaction === null) return
+    for (const cursor of this.#cursors.values()) await cursor.hold?.()
+  }
+
+  readonly #send: SendRequest = (request, signal) =>
+    this.#needs.inspection.query(request, signal, this.#needs.rights)
+
+  #request(sql: string, parameters: readonly QueryValue[]): QueryRequest {
+    const timeoutMs = this.#settings.statementTimeoutMs ?? TIMEOUT_MS_MAX
+    const request = toRequest(sql, { database: this.#needs.login.database, parameters, timeoutMs })
+    const timeZone = engineZone(this.#settings.get('TimeZone'))
+    return { ...request, dividesIntegers: true, ...(timeZone === null ? {} : { timeZone }) }
+  }
+}
+
+/** Null for UTC, and for offsets that no zone has. `<+02>-02` is two hours ahead of UTC. */
+function engineZone(timeZone: string): string | null {
+  if (/^(?:Etc\/)?UTC$/i.test(timeZone)) return null
+  const [, sign, hours] = /^<([+-])(\d\d)(?::00)?>/.exec(timeZone) ?? []
+  // The signs of these names are the other way round.
+  if (hours !== undefined) return `Etc/GMT${sign === '+' ? '-' : '+'}${Number(hours)}`
+  return /^[A-Za-z][\w+/-]*$/.test(timeZone) ? timeZone : null
+}
+
+/** Clients send arrays as texts, which PostgreSQL writes otherwise than the engine. */
+function withLists(values: readonly QueryValue[], { lists }: StatementPlan): readonly QueryValue[] {
+  if (lists === undefined) return values
+  return values.map((value, index) =>
+    typeof value === 'string' && lists.has(index + 1) ? toListText(value) : value,
+  )
+}
+
+function columnsOf(fields: readonly ColumnField[]): RowColumn[] {
+  return fields.map((field) => {
+    const { typeId, typeBytes, typeModifier } = typeOfField(field)
+    return { name: field.name, typeId, typeBytes, typeModifier, isBinary: false }
+  })
+}

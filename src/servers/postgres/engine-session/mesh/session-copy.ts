@@ -1,0 +1,38 @@
+/** Follows which node answers a session, and reports when it moves because that node is gone. */
+import type { NodeInspection } from '../../../../monitoring/inspection.ts'
+import type { RouteReport } from '../../../../query-protocol/types.ts'
+
+type CopyInspection = Pick<NodeInspection, 'peerId' | 'clock' | 'connectedPeers' | 'publish'>
+
+export class SessionCopy {
+  readonly #inspection: CopyInspection
+  readonly #database: string
+  #last: RouteReport['executedBy'] | null = null
+
+  constructor(inspection: CopyInspection, database: string) {
+    this.#inspection = inspection
+    this.#database = database
+  }
+
+  handleRoute({ executedBy, failedAttempts }: RouteReport): void {
+    const last = this.#last
+    this.#last = executedBy
+    if (last === null || last.peerId === executedBy.peerId) return
+    const hasFailed = failedAttempts.some(({ peerId }) => peerId === last.peerId)
+    // Most moves follow the load.
+    if (!hasFailed && this.#isReachable(last.peerId)) return
+    this.#inspection.publish({
+      type: 'session-moved',
+      atWallMs: this.#inspection.clock.wallMs(),
+      reason: `A PostgreSQL client's session on ${this.#database} continues on ${executedBy.name}, because ${last.name} failed.`,
+      peerId: last.peerId,
+      database: this.#database,
+      table: null,
+    })
+  }
+
+  #isReachable(peerId: string): boolean {
+    const { peerId: own } = this.#inspection
+    return peerId === own || this.#inspection.connectedPeers().includes(peerId)
+  }
+}

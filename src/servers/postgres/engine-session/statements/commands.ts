@@ -1,0 +1,347 @@
+/**
+ * Reads the commands that a session answers itself, because engines keep no state between queries:
+ * transactions, cursors, prepared statements, settings. Everything else is a query.
+ */
+import type { SqlToken } from '../../../../engines/duckdb/statements/sql-outline.ts'
+import { type CopyStatement, readCopyStatement } from '../../encoding/copy/copy-statement.ts'
+import type { TransactionModes } from '../../settings/session-settings.ts'
+import { SessionError } from '../session-error.ts'
+
+export type Command =
+  | {
+      readonly kind: 'query'
+      /** `SELECT`, `INSERT`, `CREATE TABLE`, … */
+      readonly tag: string
+      readonly returnsRows: boolean
+      /** Judged by its first word. Only the engine knows for certain. */
+      readonly mayWrite: boolean
+      /** `SELECT … FOR UPDATE` and its like. */
+      readonly locksRows?: boolean
+    }
+  | { readonly kind: 'begin'; readonly tag: string; readonly options: TransactionModes }
+  | { readonly kind: 'end'; readonly isCommit: boolean; readonly isChained: boolean }
+  | { readonly kind: 'savepoint'; readonly step: SavepointStep; readonly name: string }
+  | {
+      readonly kind: 'prepare'
+      readonly name: string
+      readonly types: string
+      readonly sql: string
+    }
+  | { readonly kind: 'execute'; readonly name: string; readonly values: string }
+  /** Without a name: all. */
+  | { readonly kind: 'deallocate'; readonly name: string | null }
+  | {
+      readonly kind: 'declare'
+      readonly name: string
+      readonly isHeld: boolean
+      readonly isBinary: boolean
+      readonly sql: string
+      /** Characters in front of `sql`. */
+      readonly offset: number
+    }
+  | {
+      readonly kind: 'fetch'
+      readonly name: string
+      readonly rowsMax: number
+      readonly isMove: boolean
+    }
+  | { readonly kind: 'close'; readonly name: string | null }
+  | { readonly kind: 'discard'; readonly what: string }
+  | { readonly kind: 'copy'; readonly copy: CopyStatement }
+  /** SET, SHOW and RESET. */
+  | { readonly kind: 'setting' }
+  | { readonly kind: 'unlisten' }
+
+export type SavepointStep = 'set' | 'release' | 'rollback'
+
+/** `tokens` of one statement, at least one. @throws SessionError */
+export function readCommand(sql: string, tokens: readonly SqlToken[]): Command {
+  const reader = new CommandReader(sql, tokens)
+  const first = tokens[0]?.kind === 'word' ? tokens[0].text : ''
+  const read = COMMANDS[first]
+  return read === undefined ? readQuery(tokens) : read(reader)
+}
+
+class CommandReader {
+  readonly sql: string
+  readonly tokens: readonly SqlToken[]
+  /** After the first word. */
+  at = 1
+
+  constructor(sql: string, tokens: readonly SqlToken[]) {
+    this.sql = sql
+    this.tokens = tokens
+  }
+
+  get text(): string {
+    const token = this.tokens[this.at]
+    return token?.kind === 'word' || token?.kind === 'mark' ? token.text : ''
+  }
+
+  take(...texts: readonly string[]): boolean {
+    if (!texts.includes(this.text)) return false
+    this.at++
+    return true
+  }
+
+  /** The SQL from here on. */
+  get rest(): string {
+    return this.sql.slice(this.start)
+  }
+
+  get start(): number {
+    return this.tokens[this.at]?.start ?? this.sql.length
+  }
+
+  /** @throws SessionError */
+  name(): string {
+    const token = this.tokens[this.at++]
+    if (token?.kind === 'name') return token.text
+    if (token?.kind === 'word') return token.text.toLowerCase()
+    throw this.syntaxError()
+  }
+
+  /** A whole number with its sign, or null. */
+  count(): number | null {
+    const found = /^([+-]?)\s*(\d{1,15})\b/.exec(this.rest)
+    if (found === null) return null
+    this.at += found[1] === '' ? 1 : 2
+    return Number(`${found[1]}${found[2]}`)
+  }
+
+  /** The text within the parentheses that open here, or none. */
+  parenthesized(): string {
+    if (!this.take('(')) return ''
+    const { start } = this
+    let depth = 1
+    while (this.at < this.tokens.length && depth > 0) {
+      if (this.text === '(') depth++
+      if (this.text === ')') depth--
+      this.at++
+    }
+    if (depth > 0) throw this.syntaxError()
+    return this.sql.slice(start, (this.tokens[this.at - 1] as SqlToken).start)
+  }
+
+  /** @throws SessionError unless the statement ends here */
+  end<T>(command: T): T {
+    if (this.at < this.tokens.length) throw this.syntaxError()
+    return command
+  }
+
+  syntaxError(): SessionError {
+    const token = this.tokens[Math.min(this.at, this.tokens.length - 1)] as SqlToken
+    const isOver = this.at >= this.tokens.length
+    const near = /^\S+/.exec(this.sql.slice(token.start))?.[0] ?? ''
+    return new SessionError(
+      '42601',
+      isOver ? 'syntax error at end of input' : `syntax error at or near "${near}"`,
+      { position: isOver ? this.sql.length : token.start },
+    )
+  }
+}
+
+type ReadCommand = (reader: CommandReader) => Command
+
+const COMMANDS: Readonly<Record<string, ReadCommand>> = {
+  BEGIN: (reader) => {
+    reader.take('WORK', 'TRANSACTION')
+    return { kind: 'begin', tag: 'BEGIN', options: readModes(reader) }
+  },
+  START: (reader) => {
+    if (!reader.take('TRANSACTION')) throw reader.syntaxError()
+    return { kind: 'begin', tag: 'START TRANSACTION', options: readModes(reader) }
+  },
+  COMMIT: (reader) => readEnd(reader, true),
+  END: (reader) => readEnd(reader, true),
+  ABORT: (reader) => readEnd(reader, false),
+  ROLLBACK: (reader) => {
+    const { at } = reader
+    reader.take('WORK', 'TRANSACTION')
+    if (!reader.take('TO')) {
+      reader.at = at
+      return readEnd(reader, false)
+    }
+    reader.take('SAVEPOINT')
+    return reader.end({ kind: 'savepoint', step: 'rollback', name: reader.name() })
+  },
+  SAVEPOINT: (reader) => reader.end({ kind: 'savepoint', step: 'set', name: reader.name() }),
+  RELEASE: (reader) => {
+    if (reader.tokens.length > 2) reader.take('SAVEPOINT')
+    return reader.end({ kind: 'savepoint', step: 'release', name: reader.name() })
+  },
+  PREPARE: (reader) => {
+    const name = reader.name()
+    const types = reader.parenthesized()
+    if (!reader.take('AS') || reader.rest === '') throw reader.syntaxError()
+    return { kind: 'prepare', name, types, sql: reader.rest }
+  },
+  EXECUTE: (reader) => {
+    const name = reader.name()
+    return reader.end({ kind: 'execute', name, values: reader.parenthesized() })
+  },
+  DEALLOCATE: (reader) => {
+    if (reader.tokens.length > 2) reader.take('PREPARE')
+    return reader.end({ kind: 'deallocate', name: reader.take('ALL') ? null : reader.name() })
+  },
+  DECLARE: readDeclare,
+  FETCH: (reader) => readFetch(reader, false),
+  MOVE: (reader) => readFetch(reader, true),
+  CLOSE: (reader) => reader.end({ kind: 'close', name: reader.take('ALL') ? null : reader.name() }),
+  DISCARD: (reader) => {
+    const { text } = reader
+    if (!reader.take('ALL', 'PLANS', 'SEQUENCES', 'TEMP', 'TEMPORARY')) throw reader.syntaxError()
+    return reader.end({ kind: 'discard', what: text === 'TEMPORARY' ? 'TEMP' : text })
+  },
+  COPY: ({ sql, tokens }) => ({ kind: 'copy', copy: readCopyStatement(sql, tokens) }),
+  SET: () => ({ kind: 'setting' }),
+  RESET: () => ({ kind: 'setting' }),
+  SHOW: () => ({ kind: 'setting' }),
+  UNLISTEN: () => ({ kind: 'unlisten' }),
+  LISTEN: refuseNotifications,
+  NOTIFY: refuseNotifications,
+}
+
+function refuseNotifications({ tokens }: CommandReader): never {
+  throw new SessionError('0A000', `${tokens[0]?.text} is not supported by this database`, {
+    hint: 'Notifications need a database of a PostgreSQL server.',
+  })
+}
+
+function readModes(reader: CommandReader): TransactionModes {
+  let options: TransactionModes = {}
+  while (reader.at < reader.tokens.length) {
+    if (reader.take('READ')) {
+      const isRead = reader.take('ONLY')
+      if (!isRead && !reader.take('WRITE')) throw reader.syntaxError()
+      options = { ...options, isReadOnly: isRead }
+    } else if (reader.take('ISOLATION')) {
+      if (!reader.take('LEVEL')) throw reader.syntaxError()
+      const words = [reader.name()]
+      if (words[0] !== 'serializable') words.push(reader.name())
+      options = { ...options, isolation: words.join(' ') }
+    } else {
+      reader.take('NOT')
+      if (!reader.take('DEFERRABLE', ',')) throw reader.syntaxError()
+    }
+  }
+  return options
+}
+
+function readEnd(reader: CommandReader, isCommit: boolean): Command {
+  reader.take('WORK', 'TRANSACTION')
+  let isChained = false
+  if (reader.take('AND')) {
+    isChained = !reader.take('NO')
+    if (!reader.take('CHAIN')) throw reader.syntaxError()
+  }
+  return reader.end({ kind: 'end', isCommit, isChained })
+}
+
+function readDeclare(reader: CommandReader): Command {
+  const name = reader.name()
+  let isBinary = false
+  while (!reader.take('CURSOR')) {
+    if (reader.take('BINARY')) isBinary = true
+    else if (reader.take('SCROLL') && reader.tokens[reader.at - 2]?.text !== 'NO')
+      throw new SessionError('0A000', 'cursors that scroll back are not supported', {
+        hint: 'Declare it with NO SCROLL.',
+      })
+    else if (!reader.take('INSENSITIVE', 'ASENSITIVE', 'NO')) {
+      if (reader.tokens[reader.at - 1]?.text !== 'SCROLL') throw reader.syntaxError()
+    }
+  }
+  const isHeld = reader.take('WITH')
+  if ((isHeld || reader.take('WITHOUT')) && !reader.take('HOLD')) throw reader.syntaxError()
+  if (!reader.take('FOR') || reader.rest === '') throw reader.syntaxError()
+  return { kind: 'declare', name, isHeld, isBinary, sql: reader.rest, offset: reader.start }
+}
+
+function readFetch(reader: CommandReader, isMove: boolean): Command {
+  let rowsMax = 1
+  const isForward = reader.take('FORWARD')
+  if (reader.take('ALL')) rowsMax = Infinity
+  else {
+    const isRelative = !isForward && reader.take('RELATIVE')
+    if (!isRelative) reader.take('NEXT')
+    if (['PRIOR', 'BACKWARD', 'FIRST', 'LAST', 'ABSOLUTE'].includes(reader.text)) {
+      // They may be names of cursors.
+      if (reader.at + 1 < reader.tokens.length) throw cannotScroll()
+    } else rowsMax = reader.count() ?? 1
+  }
+  if (rowsMax < 0) throw cannotScroll()
+  reader.take('FROM', 'IN')
+  return reader.end({ kind: 'fetch', name: reader.name(), rowsMax, isMove })
+}
+
+function cannotScroll(): SessionError {
+  return new SessionError('55000', 'cursor can only scan forward', {
+    hint: 'Read the rows in their order, or declare the cursor again.',
+  })
+}
+
+const READS: ReadonlySet<string> = new Set([
+  'SELECT',
+  'VALUES',
+  'TABLE',
+  'FROM',
+  'EXPLAIN',
+  'DESCRIBE',
+  'DESC',
+  'SUMMARIZE',
+  'PIVOT',
+  'UNPIVOT',
+])
+const CHANGES: ReadonlySet<string> = new Set(['INSERT', 'UPDATE', 'DELETE', 'MERGE'])
+/** Words between CREATE, ALTER or DROP and the kind of object. */
+const MODIFIERS: ReadonlySet<string> = new Set([
+  'OR',
+  'REPLACE',
+  'TEMP',
+  'TEMPORARY',
+  'PERSISTENT',
+  'UNIQUE',
+  'LOCAL',
+  'GLOBAL',
+  'RECURSIVE',
+])
+
+function readQuery(tokens: readonly SqlToken[]): Command {
+  const top = outerWords(tokens)
+  const first = tokens[0]?.text === '(' ? 'SELECT' : (top[0] ?? '')
+  const verb =
+    first === 'WITH' ? (top.find((word) => READS.has(word) || CHANGES.has(word)) ?? '') : first
+  if (READS.has(verb)) {
+    const tag = verb === 'EXPLAIN' ? verb : 'SELECT'
+    const changes = verb === 'EXPLAIN' && top.includes('ANALYZE') && top.some((w) => CHANGES.has(w))
+    const query = { kind: 'query', tag, returnsRows: true, mayWrite: changes } as const
+    return tag === 'SELECT' && locksRows(tokens) ? { ...query, locksRows: true } : query
+  }
+  const query = { kind: 'query', returnsRows: false, mayWrite: true } as const
+  if (CHANGES.has(verb)) return { ...query, tag: verb, returnsRows: top.includes('RETURNING') }
+  if (verb === 'CREATE' || verb === 'ALTER' || verb === 'DROP') {
+    const object = top.slice(1).find((word) => !MODIFIERS.has(word)) ?? ''
+    // PostgreSQL counts the rows of a table that is made from a query.
+    const isFilled = verb === 'CREATE' && object === 'TABLE' && top.includes('AS')
+    return { ...query, tag: isFilled ? 'SELECT' : `${verb} ${object}` }
+  }
+  return { ...query, tag: verb === 'TRUNCATE' ? 'TRUNCATE TABLE' : verb }
+}
+
+/** A query around the locking one may stand in parentheses, too. */
+function locksRows(tokens: readonly SqlToken[]): boolean {
+  const words = tokens.map(({ kind, text }) => (kind === 'word' ? text : ','))
+  return / FOR (?:(?:NO KEY )?UPDATE|(?:KEY )?SHARE)\b/.test(words.join(' '))
+}
+
+/** Words outside of parentheses, in upper case. */
+function outerWords(tokens: readonly SqlToken[]): string[] {
+  const words: string[] = []
+  let depth = 0
+  for (const { kind, text } of tokens) {
+    if (kind === 'mark' && text === '(') depth++
+    else if (kind === 'mark' && text === ')') depth--
+    else if (kind === 'word' && depth === 0) words.push(text)
+  }
+  return words
+}

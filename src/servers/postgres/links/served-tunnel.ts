@@ -1,0 +1,207 @@
+/**
+ * Lends connections of the local PostgreSQL server to sessions at one peer, one after the other. A
+ * session finds a connection without traces of others, and leaves none.
+ */
+import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
+import type {
+  LinkLoss,
+  LinkReceiver,
+  ServerLink,
+} from '../../../engines/postgres/links/server-link.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { Clock } from '../../../base/clock.ts'
+import type { ByteStream } from '../../../base/streams/streams.ts'
+import { closeWithFarSide } from '../../../base/streams/stream-lifetime.ts'
+import {
+  failureFrame,
+  readTake,
+  type TakeBody,
+  takenFrame,
+  tunnelFrame,
+  type TunnelHandler,
+  TunnelKind,
+  TunnelReader,
+} from '../wire/tunnel-frames.ts'
+import { toMeshError } from '../../../query-protocol/wire/failures.ts'
+import { discardAll, isFresh } from './discard.ts'
+
+export interface ServedTunnelParts {
+  /** Finds the engine, unless the peer may not use it. @throws MeshError */
+  readonly engineFor: (take: TakeBody) => PostgresEngine
+  readonly clock: Clock
+  /** The session has given its connection back, or lost it. */
+  readonly handleFree: () => void
+  readonly handleClosed: () => void
+}
+
+/** Begins the message with which the server ends its answer. */
+const READY = Buffer.of(0x5a, 0, 0, 0, 5)
+
+export class ServedTunnel implements TunnelHandler {
+  readonly #parts: ServedTunnelParts
+  readonly #stream: ByteStream
+  readonly #reader = new TunnelReader()
+  readonly #closed = new AbortController()
+  #link: ServerLink | null = null
+  /** What the session at the peer has asked for, while it has the connection. */
+  #taken: TakeBody | null = null
+  /** Takes and releases, one after the other. */
+  #work: Promise<void> = Promise.resolve()
+  /** Gets what the server sends while the session does not have the connection. */
+  #ownReader: LinkReceiver | null = null
+  #isQuiet = true
+  /** Somebody waits for the connection. */
+  #isWanted = false
+
+  constructor(stream: ByteStream, parts: ServedTunnelParts) {
+    this.#parts = parts
+    this.#stream = stream
+    closeWithFarSide(stream)
+    stream.onClose(() => this.#close())
+    stream.onBytes((bytes) => {
+      try {
+        this.#reader.push(bytes, this)
+      } catch (error) {
+        stream.abort(error as Error)
+      }
+    })
+  }
+
+  get taken(): TakeBody | null {
+    return this.#taken
+  }
+
+  /** Asks the session to give the connection back after its transaction. */
+  recall(): void {
+    if (this.#taken !== null) this.#stream.send(tunnelFrame(TunnelKind.wanted))
+  }
+
+  /** Takes the connection back at once, for example because the peer may not use it any more. */
+  end(error: MeshError): void {
+    this.#stream.send(failureFrame(this.#taken?.id ?? 0, error, true))
+    void this.#stream.close()
+  }
+
+  /** The session's messages for the server. */
+  handleData(bytes: Buffer): void {
+    // After a loss, the session's messages are under way until it knows.
+    if (this.#taken === null) return
+    this.#isQuiet = false
+    if (this.#link?.write(bytes) === false) this.#stream.pause()
+  }
+
+  handleControl(kind: number, body: Buffer): void {
+    if (kind === TunnelKind.take) {
+      const take = readTake(body)
+      if (take === null) this.#stream.abort(new MeshError('ERR_PROTOCOL', 'no valid request'))
+      else this.#work = this.#work.then(() => this.#take(take))
+    } else if (kind === TunnelKind.release) {
+      this.#free()
+      this.#work = this.#work.then(() => this.#giveBack())
+    } else if (kind === TunnelKind.cancel && this.#taken !== null) this.#link?.cancel()
+    else if (kind === TunnelKind.pin && this.#taken !== null) {
+      if (body[0] === 1) this.#link?.pin()
+      else this.#link?.unpin()
+    }
+  }
+
+  readonly #receiver: LinkReceiver = {
+    handleData: (chunk) => {
+      if (this.#taken === null) {
+        this.#ownReader?.handleData(chunk)
+        return
+      }
+      this.#isQuiet = READY.equals(chunk.subarray(-1 - READY.length, -1))
+      if (this.#stream.send(tunnelFrame(TunnelKind.data, chunk))) return
+      this.#link?.pause()
+      this.#stream.drained().then(
+        () => this.#link?.resume(),
+        () => undefined, // The stream is closed, which ends the tunnel.
+      )
+    },
+    handleDrained: () => this.#stream.resume(),
+    handleLost: (loss) => this.#handleLost(loss),
+    handleWanted: () => {
+      this.#isWanted = true
+      this.recall()
+    },
+    isQuiet: () => this.#isQuiet,
+  }
+
+  #handleLost(loss: LinkLoss): void {
+    this.#link = null
+    this.#stream.resume()
+    const taken = this.#taken
+    if (taken !== null) {
+      this.#free()
+      const message =
+        loss === 'idle'
+          ? 'the session let others wait for its connection for too long'
+          : 'the connection to the PostgreSQL server ended'
+      const error = new MeshError('ERR_QUERY_BROKEN', message, { details: { loss } })
+      this.#stream.send(failureFrame(taken.id, error, true))
+    } else this.#ownReader?.handleLost(loss)
+  }
+
+  #free(): void {
+    if (this.#taken === null) return
+    this.#taken = null
+    this.#parts.handleFree()
+  }
+
+  async #take(take: TakeBody): Promise<void> {
+    if (this.#closed.signal.aborted) return
+    if (this.#link !== null) {
+      this.#stream.abort(new MeshError('ERR_PROTOCOL', 'the stream has a connection already'))
+      return
+    }
+    try {
+      const engine = this.#parts.engineFor(take)
+      this.#isWanted = false
+      const link = await engine.lend(this.#receiver, this.#closed.signal, take.access)
+      this.#link = link
+      if (!isFresh(link.state)) await this.#discard(link)
+      this.#closed.signal.throwIfAborted()
+      this.#isQuiet = true
+      this.#taken = take
+      this.#stream.send(takenFrame({ id: take.id, reported: link.state.reported }))
+      if (this.#isWanted) this.recall()
+    } catch (error) {
+      this.#link?.release('broken')
+      this.#link = null
+      this.#stream.send(failureFrame(take.id, toMeshError(error), false))
+    }
+  }
+
+  async #giveBack(): Promise<void> {
+    const link = this.#link
+    if (link === null) return
+    const state = await this.#discard(link).then(
+      () => 'clean' as const,
+      () => 'broken' as const, // The pool opens another connection.
+    )
+    if (this.#link !== link) return
+    this.#link = null
+    link.release(state)
+  }
+
+  async #discard(link: ServerLink): Promise<void> {
+    try {
+      await discardAll(link, this.#parts.clock, (reader) => {
+        this.#ownReader = reader
+      })
+    } finally {
+      this.#ownReader = null
+    }
+  }
+
+  #close(): void {
+    this.#closed.abort()
+    this.#free()
+    const link = this.#link
+    this.#link = null
+    // A statement of the session may still run.
+    link?.release('broken')
+    this.#parts.handleClosed()
+  }
+}

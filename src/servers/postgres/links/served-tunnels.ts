@@ -1,0 +1,94 @@
+/** Lends the local PostgreSQL servers to sessions at peers, as far as these may use them. */
+import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
+import { type MeshError, notStarted } from '../../../base/errors.ts'
+import type { Clock } from '../../../base/clock.ts'
+import type { ByteStream } from '../../../base/streams/streams.ts'
+import type { QueryEngine } from '../../../engines/engine.ts'
+import type { TakeBody } from '../wire/tunnel-frames.ts'
+import { toMeshError } from '../../../query-protocol/wire/failures.ts'
+import type { PeerPermissions } from '../../../mesh/membership/access/peer-permissions.ts'
+import { ServedTunnel } from './served-tunnel.ts'
+
+export interface ServedTunnelsParts {
+  readonly engines: ReadonlyMap<string, QueryEngine>
+  readonly permissions: Pick<PeerPermissions, 'check'>
+  /** Why a node in a minority partition must refuse the session; null when it may have it. */
+  readonly refusalOf: (access: TakeBody['access']) => MeshError | null
+  readonly selfName: string
+  readonly clock: Clock
+}
+
+export class ServedTunnels {
+  readonly #parts: ServedTunnelsParts
+  readonly #open = new Map<ServedTunnel, ByteStream>()
+  #isDraining = false
+  #whenFree: (() => void) | null = null
+
+  constructor(parts: ServedTunnelsParts) {
+    this.#parts = parts
+  }
+
+  /** Connections that sessions at peers have. */
+  get lent(): number {
+    let lent = 0
+    for (const tunnel of this.#open.keys()) if (tunnel.taken !== null) lent++
+    return lent
+  }
+
+  accept(stream: ByteStream): void {
+    const tunnel: ServedTunnel = new ServedTunnel(stream, {
+      clock: this.#parts.clock,
+      engineFor: (take) => this.#engineFor(take, stream),
+      handleFree: () => {
+        if (this.lent === 0) this.#whenFree?.()
+      },
+      handleClosed: () => this.#open.delete(tunnel),
+    })
+    this.#open.set(tunnel, stream)
+  }
+
+  /** Ends the sessions that would be refused by now, for example after a promotion. */
+  recheck(): void {
+    for (const [tunnel, stream] of this.#open) {
+      if (tunnel.taken === null) continue
+      try {
+        this.#engineFor(tunnel.taken, stream)
+      } catch (error) {
+        tunnel.end(toMeshError(error))
+      }
+    }
+  }
+
+  /** Lets the transactions under way end, for at most this long. */
+  async drain(boundMs: number): Promise<void> {
+    this.#isDraining = true
+    if (this.lent === 0) return
+    const free = Promise.withResolvers<void>()
+    this.#whenFree = free.resolve
+    const timer = this.#parts.clock.setTimer(boundMs, free.resolve)
+    for (const tunnel of this.#open.keys()) tunnel.recall()
+    await free.promise
+    timer.cancel()
+  }
+
+  stop(): void {
+    const error = notStarted('ERR_DRAINING', `${this.#parts.selfName} has stopped`)
+    for (const tunnel of [...this.#open.keys()]) tunnel.end(error)
+  }
+
+  /** @throws MeshError */
+  #engineFor({ database, access }: TakeBody, { remote }: ByteStream): PostgresEngine {
+    const { engines, permissions, refusalOf, selfName } = this.#parts
+    const sender = { remote, visited: [] }
+    permissions.check('queries', sender)
+    const engine = engines.get(database)
+    if (engine?.kind !== 'postgres')
+      throw notStarted('ERR_NOT_SERVING', `${selfName} has no PostgreSQL server for ${database}`)
+    // Only a standby keeps a session from writing, whatever that says that it wants.
+    if (engine.role === 'primary') permissions.check('writes', sender)
+    const refusal = refusalOf(access)
+    if (refusal !== null) throw refusal
+    if (this.#isDraining) throw notStarted('ERR_DRAINING', `${selfName} is shutting down`)
+    return engine as PostgresEngine
+  }
+}

@@ -1,0 +1,317 @@
+/**
+ * The near end of a stream to a peer's PostgreSQL server. It serves one session after the other,
+ * each with a `TunnelLink` that the session uses like a local connection.
+ */
+import {
+  freshState,
+  type LinkLoss,
+  type LinkReceiver,
+  type LinkState,
+  type ServerLink,
+} from '../../../engines/postgres/links/server-link.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { Clock, Timer } from '../../../base/clock.ts'
+import type { ByteStream } from '../../../base/streams/streams.ts'
+import {
+  readFailure,
+  readTaken,
+  type TakeBody,
+  type TakenBody,
+  takeFrame,
+  tunnelFrame,
+  type TunnelHandler,
+  TunnelKind,
+  TunnelReader,
+} from '../wire/tunnel-frames.ts'
+import {
+  type Asking,
+  useOf,
+  type WaitingSession,
+  type WaitingSessions,
+} from './waiting-sessions.ts'
+
+/** A session keeps its connection for this long between transactions, unless others wait for it. */
+const PARKED_MS = 1_000
+/** After this time a session's next transaction is placed anew, so that it follows the load. */
+const PLACED_MS = 5_000
+/** Sessions here pass a connection on for this long while others wait for it at the peer. */
+const TURN_MS = 50
+
+export class Tunnel implements TunnelHandler, Asking {
+  readonly #stream: ByteStream
+  readonly #clock: Clock
+  readonly #reader = new TunnelReader()
+  readonly #handleIdle: (tunnel: Tunnel) => void
+  readonly #others: WaitingSessions<Tunnel>
+  /** Whether the peer has yet to answer a request. */
+  #isAsking = false
+  #request: WaitingSession | null = null
+  use = ''
+  /** When the peer lent the connection. */
+  #lentMs = 0
+  #link: TunnelLink | null = null
+  #isClosed = false
+  #sessions = 0
+
+  /** `handleIdle`: the stream is free for another session, or closed. */
+  constructor(
+    stream: ByteStream,
+    { clock, others }: { readonly clock: Clock; readonly others: WaitingSessions<Tunnel> },
+    handleIdle: (tunnel: Tunnel) => void,
+  ) {
+    this.#others = others
+    this.#stream = stream
+    this.#clock = clock
+    this.#handleIdle = handleIdle
+    stream.onClose((error) => this.#close(error))
+    stream.onEnd(() => stream.abort(new Error('the peer has closed the stream')))
+    stream.onBytes((bytes) => {
+      try {
+        this.#reader.push(bytes, this)
+      } catch (error) {
+        stream.abort(error as Error)
+      }
+    })
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
+  /** @throws MeshError as the peer's engine; ERR_PEER_UNREACHABLE */
+  async take(
+    body: Omit<TakeBody, 'id'>,
+    receiver: LinkReceiver,
+    signal: AbortSignal,
+  ): Promise<ServerLink> {
+    const answer = Promise.withResolvers<ServerLink>()
+    this.#request = { receiver, answer }
+    this.#others.add(this)
+    const onAbort = (): void => this.abort(signal.reason as Error)
+    if (signal.aborted) onAbort()
+    signal.addEventListener('abort', onAbort, { once: true })
+    if (!this.#isAsking) {
+      this.#isAsking = true
+      this.use = useOf(body)
+      this.#stream.send(takeFrame({ ...body, id: ++this.#sessions }))
+    }
+    try {
+      return await answer.promise
+    } finally {
+      signal.removeEventListener('abort', onAbort)
+    }
+  }
+
+  leave(): WaitingSession | null {
+    const request = this.#request
+    this.#request = null
+    return request
+  }
+
+  abort(error: Error): void {
+    this.#stream.abort(error)
+    this.#close(error)
+  }
+
+  handleData(bytes: Buffer): void {
+    // What still comes after a release belongs to nobody.
+    this.#link?.receiver.handleData(bytes)
+  }
+
+  handleControl(kind: number, body: Buffer): void {
+    if (kind === TunnelKind.taken) this.#handleTaken(readTaken(body))
+    else if (kind === TunnelKind.failure) this.#handleFailure(readFailure(body))
+    else if (kind === TunnelKind.wanted) this.#link?.handleWanted()
+  }
+
+  #handleTaken({ id, reported }: TakenBody): void {
+    if (!this.#isAsking || id !== this.#sessions) return
+    const request = this.#endRequest()
+    this.#lentMs = this.#clock.nowMs()
+    if (request !== null) this.#lend(request, freshState(new Map(reported)), false)
+    else {
+      this.#stream.send(tunnelFrame(TunnelKind.release))
+      this.#handleIdle(this)
+    }
+  }
+
+  #endRequest(): WaitingSession | null {
+    this.#isAsking = false
+    this.#others.delete(this)
+    return this.leave()
+  }
+
+  #lend({ receiver, answer }: WaitingSession, state: LinkState, isWanted: boolean): void {
+    const link: TunnelLink = new TunnelLink({
+      receiver,
+      state,
+      isWanted,
+      stream: this.#stream,
+      clock: this.#clock,
+      release: (isClean) => this.#release(link, isClean),
+      giveBack: () => this.#giveBack(link),
+      isWantedHere: () => this.#others.isWaiting(this.use),
+    })
+    this.#link = link
+    answer.resolve(link)
+  }
+
+  /** The session may be without its connection for now. */
+  #giveBack(link: TunnelLink): void {
+    const isTurnOver = link.isWanted && this.#clock.nowMs() - this.#lentMs > TURN_MS
+    const next = isTurnOver || link.isCancelled ? null : this.#others.next(this.use)
+    if (next === null) this.#release(link, true)
+    else {
+      this.#stream.resume()
+      this.#lend(next, link.state, link.isWanted)
+    }
+  }
+
+  #handleFailure({ id, error }: ReturnType<typeof readFailure>): void {
+    const link = this.#link
+    if (id !== this.#sessions || (!this.#isAsking && link === null)) return
+    const request = this.#endRequest()
+    this.#link = null
+    this.#handleIdle(this)
+    request?.answer.reject(error)
+    link?.handleLost(error.details['loss'] === 'idle' ? 'idle' : 'failed')
+  }
+
+  #release(link: TunnelLink, isClean: boolean): void {
+    if (this.#link !== link) return
+    this.#link = null
+    this.#stream.resume()
+    if (isClean) {
+      this.#stream.send(tunnelFrame(TunnelKind.release))
+      this.#handleIdle(this)
+    } else this.abort(new Error('the session has left work behind'))
+  }
+
+  #close(cause: Error | null): void {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    const request = this.#endRequest()
+    const link = this.#link
+    this.#link = null
+    this.#handleIdle(this)
+    const message = `the way to the PostgreSQL server broke: ${cause?.message ?? 'it was closed'}`
+    const details = { started: 'no' }
+    request?.answer.reject(
+      cause instanceof MeshError
+        ? cause
+        : new MeshError('ERR_PEER_UNREACHABLE', message, { details }),
+    )
+    link?.handleLost('failed')
+  }
+}
+
+interface TunnelLinkParts {
+  readonly receiver: LinkReceiver
+  readonly state: LinkState
+  readonly stream: ByteStream
+  readonly clock: Clock
+  /** Others wait for the connection at the peer. */
+  readonly isWanted: boolean
+  readonly release: (isClean: boolean) => void
+  readonly giveBack: () => void
+  /** Whether another session here waits for such a connection. */
+  readonly isWantedHere: () => boolean
+}
+
+class TunnelLink implements ServerLink {
+  readonly #parts: TunnelLinkParts
+  readonly state: LinkState
+  readonly receiver: LinkReceiver
+  #isOver = false
+  isWanted: boolean
+  /** A request to stop what runs may be under way, and would meet the next session. */
+  isCancelled = false
+  readonly #takenMs: number
+  /** Gives the connection back when the session does not return in time. */
+  #parked: Timer | null = null
+
+  constructor(parts: TunnelLinkParts) {
+    this.#parts = parts
+    this.state = parts.state
+    this.receiver = parts.receiver
+    this.isWanted = parts.isWanted
+    this.#takenMs = parts.clock.nowMs()
+  }
+
+  write(messages: Buffer): boolean {
+    const { stream } = this.#parts
+    if (stream.send(tunnelFrame(TunnelKind.data, messages))) return true
+    stream.drained().then(
+      () => {
+        if (!this.#isOver) this.receiver.handleDrained()
+      },
+      () => undefined, // The stream is closed, and the session hears of that by `handleLost`.
+    )
+    return false
+  }
+
+  pause(): void {
+    this.#parts.stream.pause()
+  }
+
+  resume(): void {
+    this.#parts.stream.resume()
+  }
+
+  cancel(): void {
+    this.isCancelled = true
+    this.#parts.stream.send(tunnelFrame(TunnelKind.cancel))
+  }
+
+  park(): void {
+    if (this.isWanted || this.#parts.isWantedHere()) this.#giveBack()
+    else this.#parked = this.#parts.clock.setTimer(PARKED_MS, () => this.#giveBack())
+  }
+
+  unpark(): boolean {
+    this.#parked?.cancel()
+    this.#parked = null
+    if (this.#parts.clock.nowMs() - this.#takenMs > PLACED_MS) this.release('clean')
+    return !this.#isOver
+  }
+
+  pin(): boolean {
+    this.#parts.stream.send(tunnelFrame(TunnelKind.pin, Buffer.of(1)))
+    return true
+  }
+
+  unpin(): void {
+    this.#parts.stream.send(tunnelFrame(TunnelKind.pin, Buffer.of(0)))
+  }
+
+  handleWanted(): void {
+    this.isWanted = true
+    if (this.#parked !== null) this.#giveBack()
+  }
+
+  handleLost(loss: LinkLoss): void {
+    if (this.#isOver) return
+    this.#end()
+    this.receiver.handleLost(loss)
+  }
+
+  release(state: 'clean' | 'dirty' | 'broken'): void {
+    if (this.#isOver) return
+    this.#end()
+    // The peer resets the connection anyway.
+    this.#parts.release(state !== 'broken')
+  }
+
+  #giveBack(): void {
+    if (this.#isOver) return
+    this.#end()
+    this.#parts.giveBack()
+    this.receiver.handleLost('taken')
+  }
+
+  #end(): void {
+    this.#isOver = true
+    this.#parked?.cancel()
+    this.#parked = null
+  }
+}

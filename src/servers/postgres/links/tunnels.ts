@@ -1,0 +1,144 @@
+/** Streams to the PostgreSQL servers of peers. Those that no session needs wait for the next. */
+import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
+import { MeshError, notStarted } from '../../../base/errors.ts'
+import type { Clock, Timer } from '../../../base/clock.ts'
+import type { PeerStreams } from '../../../base/streams/streams.ts'
+import { type TakeBody, TUNNEL_PROTOCOL } from '../wire/tunnel-frames.ts'
+import { Tunnel } from './tunnel.ts'
+import { useOf, WaitingSessions } from './waiting-sessions.ts'
+
+/** Sessions of one node that use the servers of one peer at a time. */
+export const TUNNELS_MAX = 100
+const IDLE_MS = 60_000
+
+export interface TunnelsParts {
+  readonly streams: Pick<PeerStreams, 'open' | 'openDirect'>
+  readonly nameOf: (peerId: string) => string
+  readonly clock: Clock
+}
+
+interface Peer {
+  readonly open: Set<Tunnel>
+  /** The one that was used last is at the end. */
+  readonly idle: Tunnel[]
+  readonly waiting: WaitingSessions<Tunnel>
+  /** Streams that are being opened. */
+  opening: number
+  /** Resolves when the peer has shown that it knows the protocol. */
+  speaks: Promise<void> | null
+  timer: Timer | null
+}
+
+export class Tunnels {
+  readonly #parts: TunnelsParts
+  readonly #peers = new Map<string, Peer>()
+  readonly counters = { opened: 0, taken: 0 }
+
+  constructor(parts: TunnelsParts) {
+    this.#parts = parts
+  }
+
+  /**
+   * @throws MeshError ERR_NOT_SERVING, ERR_PEER_UNREACHABLE, ERR_OVERLOADED, and as the peer's
+   * engine
+   */
+  async take(
+    peerId: string,
+    body: Omit<TakeBody, 'id'>,
+    receiver: LinkReceiver,
+    signal: AbortSignal,
+  ): Promise<ServerLink> {
+    const peer = this.#peer(peerId)
+    const tunnel =
+      peer.waiting.takeLeft(useOf(body)) ??
+      peer.idle.pop() ??
+      (await this.#open(peerId, peer, signal))
+    const link = await tunnel.take(body, receiver, signal)
+    this.counters.taken++
+    return link
+  }
+
+  /** Ends the sessions' use of a failed peer. */
+  handlePeerDown(peerId: string): void {
+    const peer = this.#peers.get(peerId)
+    if (peer === undefined) return
+    this.#peers.delete(peerId)
+    peer.timer?.cancel()
+    const error = new MeshError('ERR_PEER_UNREACHABLE', `${this.#parts.nameOf(peerId)} failed`, {
+      details: { started: 'unknown' },
+    })
+    for (const tunnel of [...peer.open]) tunnel.abort(error)
+  }
+
+  stop(): void {
+    for (const peerId of [...this.#peers.keys()]) this.handlePeerDown(peerId)
+  }
+
+  #peer(peerId: string): Peer {
+    let peer = this.#peers.get(peerId)
+    if (peer === undefined) {
+      const waiting = new WaitingSessions<Tunnel>()
+      peer = { open: new Set(), idle: [], waiting, opening: 0, speaks: null, timer: null }
+      this.#peers.set(peerId, peer)
+    }
+    return peer
+  }
+
+  async #open(peerId: string, peer: Peer, signal: AbortSignal): Promise<Tunnel> {
+    const { streams, clock, nameOf } = this.#parts
+    if (peer.open.size + peer.opening >= TUNNELS_MAX)
+      throw notStarted(
+        'ERR_OVERLOADED',
+        `${TUNNELS_MAX} sessions use the servers of ${nameOf(peerId)} from here, which is the limit`,
+      )
+    peer.opening++
+    try {
+      await (peer.speaks ??= this.#checkProtocol(peerId))
+      const stream = await streams.openDirect(peerId, TUNNEL_PROTOCOL, signal)
+      this.counters.opened++
+      const others = peer.waiting
+      const tunnel: Tunnel = new Tunnel(stream, { clock, others }, () =>
+        this.#handleIdle(peer, tunnel),
+      )
+      peer.open.add(tunnel)
+      return tunnel
+    } catch (error) {
+      peer.speaks = null
+      throw error
+    } finally {
+      peer.opening--
+    }
+  }
+
+  /**
+   * Opens an ordinary stream first: a node without the protocol refuses a direct one like any that
+   * fails, after which queries would do without direct streams for a while.
+   */
+  async #checkProtocol(peerId: string): Promise<void> {
+    const { streams, nameOf } = this.#parts
+    try {
+      await (await streams.open(peerId, TUNNEL_PROTOCOL)).close()
+    } catch (error) {
+      const cause = error instanceof Error ? error.cause : undefined
+      if (!(cause instanceof Error) || cause.name !== 'UnsupportedProtocolError') throw error
+      throw notStarted(
+        'ERR_NOT_SERVING',
+        `${nameOf(peerId)} runs an older version, which does not lend its PostgreSQL server to other nodes`,
+      )
+    }
+  }
+
+  #handleIdle(peer: Peer, tunnel: Tunnel): void {
+    if (tunnel.isClosed) {
+      peer.open.delete(tunnel)
+      const at = peer.idle.indexOf(tunnel)
+      if (at >= 0) peer.idle.splice(at, 1)
+      return
+    }
+    peer.idle.push(tunnel)
+    peer.timer?.cancel()
+    peer.timer = this.#parts.clock.setTimer(IDLE_MS, () => {
+      for (const idle of peer.idle.splice(0)) idle.abort(new Error('no session needs the stream'))
+    })
+  }
+}

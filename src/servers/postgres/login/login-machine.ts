@@ -1,0 +1,214 @@
+/**
+ * Takes a client from its first packet to a login (manual, "Start-up"). Pure: the connection feeds
+ * it with packets and performs the effects.
+ */
+import { readStartupPacket, readText, type StartupPacket } from '../wire/client-messages.ts'
+import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
+import type { Login } from '../session.ts'
+import { SCRAM, SCRAM_PLUS, ScramError, ScramServer, type ScramVerifier } from './scram.ts'
+
+/** The newest minor version of protocol 3. */
+const MINOR_MAX = 2
+const AUTHENTICATION = { ok: 0, sasl: 10, saslContinue: 11, saslFinal: 12 } as const
+
+export type LoginEffect =
+  | { readonly kind: 'send'; readonly bytes: Buffer }
+  /** Sends the byte that accepts TLS, then secures the connection. */
+  | { readonly kind: 'secure' }
+  | { readonly kind: 'cancel'; readonly processId: number; readonly key: Buffer }
+  /** Open a session, and send its parameters. */
+  | { readonly kind: 'logged-in'; readonly login: Login; readonly minor: number }
+  | { readonly kind: 'wrong-password' }
+  | {
+      readonly kind: 'end'
+      readonly bytes: Buffer
+      readonly reason: string
+      /** The client does not speak the protocol, or none that this server does. */
+      readonly isJunk: boolean
+    }
+
+export interface LoginRules {
+  /** Whether the server has a certificate. */
+  readonly offersTls: boolean
+  /** Other hosts may only enter encrypted. */
+  readonly needsTls: boolean
+  /** Null: everyone who reaches the port may enter, which holds for loopback only. */
+  readonly verifierOf: ((user: string) => ScramVerifier | null) | null
+  /** Time until the client's address may try a password again; null if it may now. */
+  readonly waitMs: () => number | null
+  /** Secret of this node, for the salts of unknown users. */
+  readonly decoySaltOf: (user: string) => Buffer
+  /** Random text of printable ASCII characters without commas. */
+  readonly createNonce: () => string
+}
+
+type StartupRequest = Extract<StartupPacket, { kind: 'startup' }>
+
+export class LoginMachine {
+  readonly #rules: LoginRules
+  readonly #asked = { tls: false, gss: false }
+  #certificateHash: Buffer | null = null
+  #isSecure = false
+  #request: StartupRequest | null = null
+  #scram: ScramServer | null = null
+
+  constructor(rules: LoginRules) {
+    this.#rules = rules
+  }
+
+  /** The startup packet is over: the client sends typed messages. */
+  get isAuthenticating(): boolean {
+    return this.#request !== null
+  }
+
+  /** The connection is encrypted. `certificateHash`: for channel binding. */
+  handleSecured(certificateHash: Buffer | null): void {
+    this.#isSecure = true
+    this.#certificateHash = certificateHash
+  }
+
+  /** @throws ProtocolViolation */
+  handlePacket(bytes: Buffer): LoginEffect[] {
+    const packet = readStartupPacket(bytes)
+    switch (packet.kind) {
+      case 'tls':
+        if (this.#asked.tls || this.#isSecure) return [refuse('08P01', 'a second request for TLS')]
+        this.#asked.tls = true
+        return this.#rules.offersTls ? [{ kind: 'secure' }] : [decline()]
+      case 'gss':
+        if (this.#asked.gss) return [refuse('08P01', 'a second request for GSSAPI encryption')]
+        this.#asked.gss = true
+        return [decline()]
+      case 'cancel':
+        return [{ kind: 'cancel', processId: packet.processId, key: packet.key }]
+      case 'startup':
+        return this.#start(packet)
+    }
+  }
+
+  /** Handles a message of the client during the authentication. @throws ProtocolViolation */
+  handleMessage(type: string, body: Buffer): LoginEffect[] {
+    const request = this.#request
+    if (type !== 'p' || request === null)
+      return [refuse('08P01', `expected a password message, got ${JSON.stringify(type)}`)]
+    try {
+      if (this.#scram === null) return this.#beginScram(request, body)
+      const proof = this.#scram.final(body.toString('utf8'))
+      const sent = new ServerMessages()
+        .authentication(AUTHENTICATION.saslFinal, Buffer.from(proof))
+        .authentication(AUTHENTICATION.ok)
+      return [{ kind: 'send', bytes: sent.take() }, loggedIn(request)]
+    } catch (error) {
+      if (!(error instanceof ScramError)) throw error
+      const user = request.parameters.get('user') ?? ''
+      return [
+        { kind: 'wrong-password' },
+        refuse('28P01', `password authentication failed for user "${user}"`, error.message),
+      ]
+    }
+  }
+
+  #start(request: StartupRequest): LoginEffect[] {
+    const { major, minor, parameters } = request
+    if (major !== 3)
+      return [
+        refuse(
+          '0A000',
+          `unsupported frontend protocol ${major}.${minor}: server supports 3.0 to 3.${MINOR_MAX}`,
+        ),
+      ]
+    const { needsTls, verifierOf } = this.#rules
+    if (needsTls && !this.#isSecure)
+      return [
+        refuse('28000', 'this node takes clients of other hosts only with TLS', undefined, {
+          H: 'Connect with sslmode=require, or better verify-full.',
+        }),
+      ]
+    if ((parameters.get('user') ?? '') === '')
+      return [refuse('28000', 'no PostgreSQL user name specified in startup packet')]
+    if (!['', 'false', 'off', 'no', '0'].includes(parameters.get('replication') ?? ''))
+      return [refuse('0A000', 'replication connections are not supported: ask the server itself')]
+    this.#request = request
+    const negotiated = negotiate(request)
+    if (verifierOf === null) {
+      const sent = new ServerMessages().raw(negotiated).authentication(AUTHENTICATION.ok)
+      return [{ kind: 'send', bytes: sent.take() }, loggedIn(request)]
+    }
+    const waitMs = this.#rules.waitMs()
+    if (waitMs !== null) {
+      const seconds = Math.ceil(waitMs / 1_000)
+      return [refuse('28000', `too many wrong passwords came from your address: wait ${seconds} s`)]
+    }
+    const mechanisms = this.#certificateHash === null ? [SCRAM] : [SCRAM_PLUS, SCRAM]
+    const list = Buffer.from(`${mechanisms.join('\0')}\0\0`)
+    const sent = new ServerMessages().raw(negotiated).authentication(AUTHENTICATION.sasl, list)
+    return [{ kind: 'send', bytes: sent.take() }]
+  }
+
+  #beginScram({ parameters }: StartupRequest, body: Buffer): LoginEffect[] {
+    const { verifierOf, decoySaltOf, createNonce } = this.#rules
+    const { text: mechanism, end } = readText(body, 0)
+    const isOffered =
+      mechanism === SCRAM || (mechanism === SCRAM_PLUS && this.#certificateHash !== null)
+    if (!isOffered) return [refuse('28000', 'the client chose an authentication not offered')]
+    const user = parameters.get('user') ?? ''
+    const scram = new ScramServer({
+      verifier: verifierOf?.(user) ?? null,
+      decoySalt: decoySaltOf(user),
+      mechanism,
+      certificateHash: this.#certificateHash,
+      nonce: createNonce(),
+    })
+    // After the length of the text, which reaches to the end of the message.
+    const answer = scram.first(body.toString('utf8', end + 4))
+    this.#scram = scram
+    const sent = new ServerMessages().authentication(
+      AUTHENTICATION.saslContinue,
+      Buffer.from(answer),
+    )
+    return [{ kind: 'send', bytes: sent.take() }]
+  }
+}
+
+/** Offers an older version to a client that knows a newer one, or options that nobody here does. */
+function negotiate({ minor, parameters }: StartupRequest): Buffer {
+  const options = [...parameters.keys()].filter((name) => name.startsWith('_pq_.'))
+  return minor <= MINOR_MAX && options.length === 0
+    ? Buffer.alloc(0)
+    : new ServerMessages().negotiateVersion(Math.min(minor, MINOR_MAX), options).take()
+}
+
+function loggedIn({ minor, parameters }: StartupRequest): LoginEffect {
+  const settings = new Map(parameters)
+  const user = settings.get('user') as string
+  const database = settings.get('database') ?? ''
+  for (const name of parameters.keys())
+    if (name.startsWith('_pq_.') || ['user', 'database', 'replication'].includes(name))
+      settings.delete(name)
+  return {
+    kind: 'logged-in',
+    login: { user, database: database === '' ? user : database, settings },
+    minor: Math.min(minor, MINOR_MAX),
+  }
+}
+
+/** TLS or GSSAPI encryption is not available here. */
+function decline(): LoginEffect {
+  return { kind: 'send', bytes: Buffer.from('N') }
+}
+
+/** `reason`: for the node's log, where the client must not learn it. */
+function refuse(
+  sqlState: string,
+  message: string,
+  reason = message,
+  more: ReportFields = {},
+): LoginEffect {
+  const fields = { S: 'FATAL', V: 'FATAL', C: sqlState, M: message, ...more }
+  return {
+    kind: 'end',
+    bytes: new ServerMessages().error(fields).take(),
+    reason,
+    isJunk: !sqlState.startsWith('28'),
+  }
+}

@@ -1,0 +1,137 @@
+/**
+ * The server's side of SCRAM-SHA-256 (RFC 5802, RFC 7677), with channel binding to the server's
+ * certificate (RFC 5929, tls-server-end-point). The server keeps a verifier, from which neither the
+ * password nor a login can be made.
+ */
+import { createHash, createHmac, pbkdf2Sync, randomBytes, timingSafeEqual } from 'node:crypto'
+import { scramVerifierForm } from '../../access/users/wire/users.ts'
+
+export const SCRAM = 'SCRAM-SHA-256'
+export const SCRAM_PLUS = 'SCRAM-SHA-256-PLUS'
+const ITERATIONS = 4_096
+const SALT_BYTES = 16
+const KEY_BYTES = 32
+
+export interface ScramVerifier {
+  readonly iterations: number
+  readonly salt: Buffer
+  readonly storedKey: Buffer
+  readonly serverKey: Buffer
+}
+
+/** Fails a login. The client learns no more than that. */
+export class ScramError extends Error {}
+
+/** `password` is prepared by SASLprep. */
+export function createVerifier(
+  password: string,
+  salt: Buffer = randomBytes(SALT_BYTES),
+): ScramVerifier {
+  const salted = pbkdf2Sync(password, salt, ITERATIONS, KEY_BYTES, 'sha256')
+  return {
+    iterations: ITERATIONS,
+    salt,
+    storedKey: sha256(hmac(salted, 'Client Key')),
+    serverKey: hmac(salted, 'Server Key'),
+  }
+}
+
+/** Writes a verifier as PostgreSQL keeps it in `pg_authid`, so that it can move in either way. */
+export function writeVerifier({ iterations, salt, storedKey, serverKey }: ScramVerifier): string {
+  const [saltText, stored, server] = [salt, storedKey, serverKey].map((key) =>
+    key.toString('base64'),
+  )
+  return `${SCRAM}$${iterations}:${saltText}$${stored}:${server}`
+}
+
+export function readVerifier(text: string): ScramVerifier | null {
+  const [, iterations, ...keys] = scramVerifierForm.exec(text) ?? []
+  const [salt, storedKey, serverKey] = keys.map((key) => Buffer.from(key, 'base64'))
+  if (salt === undefined || storedKey === undefined || serverKey === undefined) return null
+  return { iterations: Number(iterations), salt, storedKey, serverKey }
+}
+
+export interface ScramOptions {
+  /** Null for a user that does not exist: the exchange takes its usual course, and fails. */
+  readonly verifier: ScramVerifier | null
+  /** Makes the salt of an unknown user the same each time, as that of a real one is. */
+  readonly decoySalt: Buffer
+  readonly mechanism: string
+  /** SHA-256 of the server's certificate; null without TLS. */
+  readonly certificateHash: Buffer | null
+  /** The server's part: random text of printable ASCII characters without commas. */
+  readonly nonce: string
+}
+
+/** One login: `first`, then `final`. */
+export class ScramServer {
+  readonly #options: ScramOptions
+  readonly #verifier: ScramVerifier
+  #header = ''
+  #nonce = ''
+  #transcript = ''
+
+  constructor(options: ScramOptions) {
+    this.#options = options
+    this.#verifier = options.verifier ?? {
+      iterations: ITERATIONS,
+      salt: options.decoySalt.subarray(0, SALT_BYTES),
+      storedKey: randomBytes(KEY_BYTES),
+      serverKey: randomBytes(KEY_BYTES),
+    }
+  }
+
+  /** Answers the client's first message. @throws ScramError */
+  first(message: string): string {
+    const [, header = '', binding = '', bare = '', nonce = ''] =
+      /^((n|y|p=[^,]+),(?:a=[^,]*)?,)(n=[^,]*,r=([^,]+)(?:,.*)?)$/.exec(message) ?? []
+    this.#checkBinding(binding)
+    this.#header = header
+    this.#nonce = nonce + this.#options.nonce
+    const { salt, iterations } = this.#verifier
+    const answer = `r=${this.#nonce},s=${salt.toString('base64')},i=${iterations}`
+    this.#transcript = `${bare},${answer}`
+    return answer
+  }
+
+  /** Checks the proof, and returns that of the server. @throws ScramError */
+  final(message: string): string {
+    const [, start = '', binding = '', nonce, proof = ''] =
+      /^(c=([^,]+),r=([^,]+)),p=([^,]+)$/.exec(message) ?? []
+    const { verifier, mechanism, certificateHash } = this.#options
+    const bound = mechanism === SCRAM_PLUS ? certificateHash : null
+    const expected = Buffer.concat([Buffer.from(this.#header), bound ?? Buffer.alloc(0)])
+    if (nonce !== this.#nonce || binding !== expected.toString('base64'))
+      throw new ScramError('the final message does not continue the first')
+    const { storedKey, serverKey } = this.#verifier
+    const transcript = `${this.#transcript},${start}`
+    const given = Buffer.from(proof, 'base64')
+    const signature = hmac(storedKey, transcript)
+    if (given.length !== KEY_BYTES) throw new ScramError('the proof has a wrong length')
+    const clientKey = Buffer.from(given.map((byte, index) => byte ^ (signature[index] as number)))
+    const isRight = timingSafeEqual(sha256(clientKey), storedKey)
+    if (!isRight || verifier === null) throw new ScramError('the password is wrong')
+    return `v=${hmac(serverKey, transcript).toString('base64')}`
+  }
+
+  #checkBinding(binding: string): void {
+    const { mechanism, certificateHash } = this.#options
+    if (binding === '') throw new ScramError('the first message is malformed')
+    const isPlus = mechanism === SCRAM_PLUS
+    if (isPlus !== binding.startsWith('p='))
+      throw new ScramError('channel binding and mechanism do not fit')
+    if (isPlus && binding !== 'p=tls-server-end-point')
+      throw new ScramError('the type of channel binding is unknown')
+    // The client could bind, and was told that the server cannot: somebody stands in between.
+    if (binding === 'y' && certificateHash !== null)
+      throw new ScramError('the client was not offered channel binding')
+  }
+}
+
+function hmac(key: Buffer, text: string): Buffer {
+  return createHmac('sha256', key).update(text).digest()
+}
+
+function sha256(bytes: Buffer): Buffer {
+  return createHash('sha256').update(bytes).digest()
+}

@@ -1,0 +1,62 @@
+/** Users of PostgreSQL clients, as the login needs them. */
+import { checkDatabase, type ClientRights } from '../../../query-protocol/core/client-rights.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { UserDirectory } from '../../access/users/user-directory.ts'
+import type { ReportFields } from '../wire/server-messages.ts'
+import type { Login } from '../session.ts'
+import { readVerifier, type ScramVerifier } from './scram.ts'
+
+export interface PostgresUsers {
+  /** Without users, everybody on this host may enter, and nobody else. */
+  readonly isEmpty: boolean
+  verifierOf(user: string): ScramVerifier | null
+  /** Null: the user may do everything. */
+  rightsOf(user: string): ClientRights | null
+  /** For the made-up salts of unknown users. Absent: they change with each start. */
+  readonly decoySecret?: Uint8Array
+  /**
+   * Calls the listener when a user is removed or may do other things than before, so that open
+   * sessions end. Returns a function that unsubscribes it.
+   */
+  observe?(listener: { handleRightsChanged(user: string): void }): () => void
+}
+
+export const NO_USERS: PostgresUsers = {
+  isEmpty: true,
+  verifierOf: () => null,
+  rightsOf: () => null,
+}
+
+/** Null if the user may use the database that the session is for. */
+export function databaseRefusal(users: PostgresUsers, login: Login): ReportFields | null {
+  const rights = users.rightsOf(login.user)
+  try {
+    if (rights !== null) checkDatabase(rights, login.database)
+    return null
+  } catch (error) {
+    if (!(error instanceof MeshError)) throw error
+    return { C: '42501', M: error.message }
+  }
+}
+
+/** The users that the whole mesh knows. */
+export function usersOfMesh(directory: UserDirectory): PostgresUsers {
+  return {
+    get isEmpty() {
+      return directory.isEmpty
+    },
+    verifierOf: (user) => {
+      const access = directory.accessOf(user)
+      return access === null ? null : readVerifier(access.verifier)
+    },
+    rightsOf: (user) => {
+      const access = directory.accessOf(user)
+      if (access !== null)
+        return { client: user, databases: access.databases, writes: access.writes }
+      // A user who was removed during the login gets nothing.
+      return directory.isEmpty ? null : { client: user, databases: 'none', writes: false }
+    },
+    decoySecret: directory.decoySecret,
+    observe: (listener) => directory.observe(listener),
+  }
+}

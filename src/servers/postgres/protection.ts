@@ -1,0 +1,55 @@
+/** Loads the certificate for PostgreSQL clients, and replaces it at a reload. */
+import { isDeepStrictEqual } from 'node:util'
+import { MeshError } from '../../base/errors.ts'
+import type { NodeOptions } from '../../node/config/options.ts'
+import type { PreparedReload } from '../../node/control/reloading.ts'
+import type { Log } from '../../base/log.ts'
+import { isLoopback } from '../listening/client-address.ts'
+import { loadTls, type TlsFiles, type TlsPaths } from '../listening/tls-files.ts'
+
+export const RELOADED_TLS = ['postgres.tlsCert', 'postgres.tlsKey', 'http.tlsCert', 'http.tlsKey']
+
+type Options = Pick<NodeOptions, 'http' | 'postgres'>
+
+/**
+ * Returns null without a certificate: clients of this host need none.
+ * @throws MeshError ERR_POSTGRES_UNPROTECTED beyond loopback without one; ERR_OPTION_INVALID for an
+ * unusable file
+ */
+export async function loadPostgresTls(options: Options, log: Log): Promise<TlsFiles | null> {
+  const { listen } = options.postgres
+  const tls = await loadTls(...namedFiles(options), log)
+  if (tls === null && typeof listen === 'object' && !isLoopback(listen.host))
+    throw new MeshError(
+      'ERR_POSTGRES_UNPROTECTED',
+      `PostgreSQL clients cannot be served on ${listen.host}, which other hosts can reach, without a TLS certificate`,
+      {
+        nextStep: 'Set postgres.tlsCert and postgres.tlsKey, or listen on 127.0.0.1.',
+        details: { host: listen.host },
+      },
+    )
+  return tls
+}
+
+/** @throws MeshError as `loadPostgresTls` */
+export async function prepareTls(
+  next: Options,
+  inUse: TlsFiles | null,
+  { log, apply }: { readonly log: Log; readonly apply: (tls: TlsFiles | null) => void },
+): Promise<PreparedReload> {
+  const tls = await loadPostgresTls(next, log)
+  const [group] = namedFiles(next)
+  return {
+    changed: [
+      ...(isDeepStrictEqual(tls?.cert, inUse?.cert) ? [] : [`${group}.tlsCert`]),
+      ...(isDeepStrictEqual(tls?.key, inUse?.key) ? [] : [`${group}.tlsKey`]),
+    ],
+    apply: () => apply(tls),
+  }
+}
+
+/** Those of HTTP, unless there are others for PostgreSQL clients. */
+function namedFiles({ http, postgres }: Options): [group: 'http' | 'postgres', files: TlsPaths] {
+  const hasOwn = postgres.tlsCert !== null || postgres.tlsKey !== null
+  return hasOwn ? ['postgres', postgres] : ['http', http]
+}

@@ -1,0 +1,103 @@
+/**
+ * Counts batches: messages up to one that the server answers with ReadyForQuery. Between those of
+ * the client are batches of the relay's own, whose answers the client does not see.
+ */
+import type { ReportFields } from '../wire/server-messages.ts'
+import type { LostBatches } from './refusals.ts'
+
+export interface OwnBatch {
+  readonly batch: number
+  /** The client's messages wait for its end. */
+  readonly isAwaited: boolean
+  /** The last value that it returned. */
+  value: string | null
+  error: ReportFields | null
+  readonly finish: (batch: OwnBatch) => void
+}
+
+export class Batches {
+  #sent = 0
+  #ended = 0
+  /** The latest batch that is a simple query. */
+  #query = -1
+  #own: OwnBatch[] = []
+  /** The batch of the relay's own that the server answers; null while it answers the client. */
+  hidden: OwnBatch | null = null
+  /** The client has begun a batch. */
+  isOpen = false
+  /** The server takes data of COPY, and ignores Sync. */
+  isCopying = false
+
+  /** Number of the batch that the next message belongs to. */
+  get current(): number {
+    return this.#sent
+  }
+
+  /** Batches that the server has answered. */
+  get ended(): number {
+    return this.#ended
+  }
+
+  /** Whether the server has done everything, and waits for the client. */
+  get isQuiet(): boolean {
+    return this.#sent === this.#ended && !this.isOpen
+  }
+
+  /** Whether the client's messages have to wait. */
+  get isAwaited(): boolean {
+    return this.#own.length > 0 && this.#own.some(({ isAwaited }) => isAwaited)
+  }
+
+  end(): void {
+    this.isOpen = false
+    this.#sent++
+  }
+
+  endQuery(): void {
+    this.#query = this.#sent++
+  }
+
+  /** Begins and ends a batch of the relay's own before the client's present one. */
+  addOwn(isAwaited: boolean, finish: OwnBatch['finish']): void {
+    this.#own.push({ batch: this.#sent++, isAwaited, value: null, error: null, finish })
+    this.#findHidden()
+  }
+
+  #findHidden(): void {
+    const [next] = this.#own
+    this.hidden = next?.batch === this.#ended ? next : null
+  }
+
+  handleCopyIn(): void {
+    this.isCopying = true
+    if (this.#query === this.#ended) return
+    // The server ignores the Sync that has followed already.
+    this.#sent = this.#ended
+    this.isOpen = true
+  }
+
+  /** Returns the number of the batch that has ended. */
+  handleReady(): number {
+    this.isCopying = false
+    const batch = this.#ended++
+    if (this.#own.length > 0) {
+      const { hidden } = this
+      if (hidden !== null) this.#own.shift()
+      this.#findHidden()
+      hidden?.finish(hidden)
+    }
+    return batch
+  }
+
+  /** Returns what the client waits for on a connection that has ended. */
+  handleLost(): LostBatches {
+    const { isOpen, isCopying } = this
+    const ended = this.#sent - this.#ended - this.#own.length
+    this.#ended = this.#sent
+    this.#own = []
+    this.hidden = null
+    this.isOpen = false
+    this.isCopying = false
+    return { ended, isOpen, isCopying }
+  }
+}

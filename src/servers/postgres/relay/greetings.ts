@@ -1,0 +1,95 @@
+/**
+ * Remembers what a server reported at clients' logins. While all its connections are in use, others
+ * enter with that, and need a connection only for their first statement.
+ */
+import type { SessionNeeds } from '../session.ts'
+import { startSettingsOf } from './start-settings.ts'
+import type { StatementAccess } from './statement-access.ts'
+import type { ToldSettings } from './reported-settings.ts'
+
+/** A login waits this long for a connection if it can do without. */
+const LOGIN_WAIT_MS = 250
+/** Logins with other settings that are remembered for a database. The oldest is forgotten. */
+const LOGINS_MAX = 100
+/** Settings that every client needs to know, as most servers have them. */
+const DEFAULTS: ReadonlyMap<string, string> = new Map([
+  ['client_encoding', 'UTF8'],
+  ['datestyle', 'ISO, MDY'],
+  ['application_name', ''],
+])
+
+type Settings = ReadonlyMap<string, string>
+
+interface Greeting {
+  readonly isReadOnly: boolean
+  /** Those of the client's startup packet. */
+  readonly settings: Settings
+  readonly reported: Settings
+}
+
+/** By the object that all sessions of a database share. */
+const greetings = new WeakMap<StatementAccess, Map<string, Greeting>>()
+
+export interface LoginSteps {
+  readonly told: ToldSettings
+  /** Gives the session a connection. @throws MeshError */
+  readonly connect: () => Promise<void>
+  /** Makes `connect` fail if it still waits for a connection. */
+  readonly giveUp: () => void
+}
+
+/** Returns the settings that the client is told. @throws MeshError as `connect` */
+export async function greet(
+  { login, rights }: Pick<SessionNeeds, 'login' | 'rights'>,
+  statements: StatementAccess,
+  { told, connect, giveUp }: LoginSteps,
+): Promise<Readonly<Record<string, string>>> {
+  const known = greetings.get(statements) ?? new Map<string, Greeting>()
+  greetings.set(statements, known)
+  const settings = startSettingsOf(login.settings)
+  const isReadOnly = rights?.writes === false
+  const key = JSON.stringify([isReadOnly, ...settings])
+  const alike = [...known.values()].findLast((other) => other.isReadOnly === isReadOnly)
+  const remembered = known.get(key)?.reported ?? guess(alike, settings)
+  let isLate = false
+  const timer = setTimeout(() => {
+    isLate = remembered !== null
+    if (isLate) giveUp()
+  }, LOGIN_WAIT_MS)
+  try {
+    await connect()
+  } catch (error) {
+    if (!isLate || remembered === null) throw error
+    told.assume(remembered)
+    return Object.fromEntries(remembered)
+  } finally {
+    clearTimeout(timer)
+  }
+  const reported = new Map(told.takeReports())
+  known.delete(key)
+  known.set(key, { isReadOnly, settings, reported })
+  const [oldest] = known.keys()
+  if (known.size > LOGINS_MAX && oldest !== undefined) known.delete(oldest)
+  return Object.fromEntries(reported)
+}
+
+/**
+ * Replaces what another client has set for itself. The first connection corrects what the server
+ * writes in another way.
+ */
+function guess(other: Greeting | undefined, settings: Settings): Settings | null {
+  if (other === undefined) return null
+  const own = lowered(settings)
+  const foreign = lowered(other.settings)
+  const guessed = new Map<string, string>()
+  for (const [name, value] of other.reported) {
+    const key = name.toLowerCase()
+    const told = own.get(key) ?? (foreign.has(key) ? DEFAULTS.get(key) : value)
+    if (told !== undefined) guessed.set(name, told)
+  }
+  return guessed
+}
+
+function lowered(settings: Settings): Settings {
+  return new Map([...settings].map(([name, value]) => [name.toLowerCase(), value]))
+}

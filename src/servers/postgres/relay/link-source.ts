@@ -1,0 +1,36 @@
+/** Source of the connections of a session on PostgreSQL servers. */
+import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
+import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
+import type { Access } from '../../../engines/engine.ts'
+import { StatementAccess } from './statement-access.ts'
+
+export interface LinkRequest {
+  /** `write`: the transaction may write, so that it needs the primary. */
+  readonly access: Access
+  readonly receiver: LinkReceiver
+  readonly signal: AbortSignal
+}
+
+export interface LinkSource {
+  /** Whether reads and writes need different servers. Otherwise nobody classifies statements. */
+  isSplit(): boolean
+  /** @throws MeshError */
+  take(request: LinkRequest): Promise<ServerLink>
+  /** One for all sessions of the database. */
+  readonly statements: StatementAccess
+}
+
+const sources = new WeakMap<PostgresEngine, LinkSource>()
+
+/** The server of the local node. */
+export function localLinks(engine: PostgresEngine): LinkSource {
+  const known = sources.get(engine)
+  if (known !== undefined) return known
+  const source: LinkSource = {
+    isSplit: () => engine.role !== 'primary',
+    take: ({ access, receiver, signal }) => engine.lend(receiver, signal, access),
+    statements: new StatementAccess((sql) => engine.classify(sql)),
+  }
+  sources.set(engine, source)
+  return source
+}

@@ -1,0 +1,67 @@
+/** Errors as the protocol has them: the server's own, and those of the mesh. */
+import { MeshError } from '../../../base/errors.ts'
+import { MESSAGE_HEAD_BYTES } from '../wire/client-messages.ts'
+import type { ReportFields } from '../wire/server-messages.ts'
+
+/** The server stops, or has lost another process. Other errors concern the session itself. */
+export const SHUTDOWN_CODES: ReadonlySet<string | undefined> = new Set([
+  '57P01',
+  '57P02',
+  '57P03',
+  '57P05',
+])
+
+/** Reads an ErrorResponse that begins at `at`. */
+export function readReport(bytes: Buffer, at: number): ReportFields {
+  const fields: Record<string, string> = {}
+  for (let start = at + MESSAGE_HEAD_BYTES; bytes[start] !== 0;) {
+    const end = bytes.indexOf(0, start)
+    fields[String.fromCharCode(bytes[start] as number)] = bytes.toString('utf8', start + 1, end)
+    start = end + 1
+  }
+  return fields
+}
+
+/** Whether the server ends the connection after the error. `V` is `S` in English. */
+export function isFatal({ V, S }: ReportFields): boolean {
+  const severity = V ?? S
+  return severity === 'FATAL' || severity === 'PANIC'
+}
+
+/** An error of the server that concerns the session, such as a setting that it refuses. */
+export class ServerRefusal extends MeshError {
+  readonly report: ReportFields
+
+  constructor(report: ReportFields) {
+    const { M: message = '', C: sqlstate = '' } = report
+    super('ERR_SQL', message, { details: { sqlstate } })
+    this.report = report
+  }
+}
+
+/** SQLSTATE by the mesh's code; others are `connection_failure`. */
+const SQLSTATES: Readonly<Record<string, string>> = {
+  ERR_OVERLOADED: '53300',
+  ERR_QUERY_CANCELLED: '57014',
+  ERR_NOT_PRIMARY: '25006',
+  ERR_NO_PRIMARY: '25006',
+  ERR_FORBIDDEN: '42501',
+}
+
+/** The batch fails, and the session goes on. */
+export function reportOf(error: unknown): ReportFields {
+  if (error instanceof ServerRefusal) return error.report
+  if (!(error instanceof MeshError)) throw error
+  return {
+    S: 'ERROR',
+    V: 'ERROR',
+    C: SQLSTATES[error.code] ?? '08006',
+    M: error.message,
+    H: error.nextStep,
+  }
+}
+
+/** The session ends. */
+export function fatal(sqlstate: string, message: string, hint?: string): ReportFields {
+  return { S: 'FATAL', V: 'FATAL', C: sqlstate, M: message, H: hint }
+}

@@ -1,0 +1,214 @@
+/**
+ * Tells when a client's statements begin and end, for the query log. Runs for each statement, so it
+ * keeps references to texts that exist already, and reads only the end of a tag.
+ */
+import type { FollowedSession, StatementRun } from '../../../queries/log/relayed-queries.ts'
+import { textAt } from './message-fields.ts'
+
+export type StatementObserver = Pick<FollowedSession, 'handleBusy' | 'handleEnd' | 'handleQuiet'>
+
+export interface StatementRunsParts {
+  readonly clock: { nowMs(): number }
+  readonly observer: StatementObserver
+}
+
+/** A statement that the server has, or will get. */
+interface Run extends StatementRun {
+  /** Number of the client's batch that it belongs to. */
+  readonly batch: number
+  /** A simple query, which may have several statements and ends with its batch. */
+  readonly isQuery: boolean
+  /** Rows after which the server pauses; 0 for no limit. */
+  readonly rowsMax: number
+  isAnswered: boolean
+}
+
+const DIGIT_0 = 0x30
+const DIGIT_9 = 0x39
+const RETURNS_ROWS = /^(?:SELECT|FETCH|COPY) /
+const READS = /^(?:SELECT|FETCH|SHOW|EXPLAIN)/
+const WRITES = /^(?:INSERT|UPDATE|DELETE|MERGE|TRUNCATE|CREATE|ALTER|DROP|GRANT|REVOKE)/
+const PORTALS_MAX = 1_000
+
+export class StatementRuns {
+  readonly #parts: StatementRunsParts | null
+  readonly #waiting: Run[] = []
+  /** Batches that the client has ended, and those that the server has answered. */
+  #sent = 0
+  #ended = 0
+  /** Text of the statement that was prepared or bound last. */
+  #text = ''
+  /** Texts of the portals with a name, which outlive a batch. */
+  readonly #portals = new Map<string, string>()
+  #isCopyIn = false
+  /** The end of the last statement: the next one in a pipeline begins there. */
+  #freeAtMs = 0
+
+  /** Null: nobody wants to know. */
+  constructor(parts: StatementRunsParts | null = null) {
+    this.#parts = parts
+  }
+
+  handleParse(sql: string): void {
+    this.#text = sql
+  }
+
+  /** `portal` has the name for later; empty for the usual one. */
+  handleBind(portal: string, sql: string): void {
+    this.#text = sql
+    if (portal !== '' && this.#portals.size < PORTALS_MAX) this.#portals.set(portal, sql)
+  }
+
+  /** Handles an Execute message: a portal and the most rows to return. */
+  handleExecute(messages: Buffer, body: number, end: number): void {
+    const portal = messages[body] === 0 ? '' : textAt(messages, body)
+    const sql = portal === '' ? this.#text : (this.#portals.get(portal) ?? this.#text)
+    this.#begin(sql, false, messages.readInt32BE(end - 4))
+  }
+
+  handleQuery(sql: string): void {
+    this.#begin(sql, true, 0)
+    this.#sent++
+  }
+
+  /** The client has ended a batch. */
+  handleSync(): void {
+    this.#sent++
+  }
+
+  #begin(sql: string, isQuery: boolean, rowsMax: number): void {
+    if (this.#parts === null) return
+    const startedMs = this.#parts.clock.nowMs()
+    if (this.#waiting.length === 0) this.#parts.observer.handleBusy()
+    this.#waiting.push({
+      sql,
+      startedMs,
+      durationMs: 0,
+      access: 'unknown',
+      rows: 0,
+      outcome: 'ok',
+      code: null,
+      batch: this.#sent,
+      isQuery,
+      rowsMax,
+      isAnswered: false,
+    })
+  }
+
+  /** The server takes data of COPY, and ignores a Sync that has followed already. */
+  handleCopyIn(): void {
+    this.#isCopyIn = true
+    if (this.#waiting[0]?.isQuery === false) this.#sent = this.#ended
+  }
+
+  /** Handles the tag of a SELECT, whose end is at `end`. */
+  handleSelected(bytes: Buffer, end: number): void {
+    const run = this.#waiting[0]
+    if (run === undefined) return
+    if (!run.isAnswered) run.access = 'read'
+    run.rows += numberBefore(bytes, end)
+    this.#handleAnswer(run)
+  }
+
+  handleTag(tag: string): void {
+    const run = this.#waiting[0]
+    if (run === undefined) return
+    if (WRITES.test(tag) || this.#isCopyIn) run.access = 'write'
+    else if (!run.isAnswered && READS.test(tag)) run.access = 'read'
+    if (!this.#isCopyIn && RETURNS_ROWS.test(tag)) run.rows += Number(/\d+$/.exec(tag)?.[0] ?? 0)
+    this.#isCopyIn = false
+    this.#handleAnswer(run)
+  }
+
+  /** The server has returned as many rows as the client wanted for now. */
+  handleSuspended(): void {
+    const run = this.#waiting[0]
+    if (run === undefined) return
+    run.access = 'read'
+    run.rows = run.rowsMax
+    this.#handleAnswer(run)
+  }
+
+  /** The text was empty. */
+  handleEmpty(): void {
+    if (this.#waiting[0]?.isQuery === false) this.#waiting.shift()
+  }
+
+  #handleAnswer(run: Run): void {
+    run.isAnswered = true
+    if (run.isQuery) return
+    this.#waiting.shift()
+    this.#end(run)
+  }
+
+  handleError(code: string): void {
+    this.#isCopyIn = false
+    // A statement that fails while it is prepared was never executed.
+    if (this.#waiting[0]?.batch !== this.#ended) {
+      this.#begin(this.#text, false, 0)
+      const run = this.#waiting.pop()
+      if (run !== undefined) this.#fail(run, code)
+      return
+    }
+    const run = this.#waiting.shift() as Run
+    this.#fail(run, code)
+  }
+
+  #fail(run: Run, code: string): void {
+    run.outcome = 'error'
+    run.code = code
+    this.#end(run)
+  }
+
+  /** The server has answered a batch. What it has skipped after an error never ran. */
+  handleReady(isInTransaction: boolean): void {
+    const batch = this.#ended++
+    for (let run = this.#waiting[0]; run !== undefined && run.batch <= batch;) {
+      this.#waiting.shift()
+      if (run.isAnswered) this.#end(run)
+      run = this.#waiting[0]
+    }
+    if (!isInTransaction && this.#portals.size > 0) this.#portals.clear()
+    if (this.#waiting.length === 0) this.#parts?.observer.handleQuiet()
+  }
+
+  #end(run: Run): void {
+    const parts = this.#parts as StatementRunsParts
+    const nowMs = parts.clock.nowMs()
+    run.durationMs = nowMs - Math.max(run.startedMs, this.#freeAtMs)
+    this.#freeAtMs = nowMs
+    parts.observer.handleEnd(run)
+  }
+
+  /**
+   * The connection has ended. `code` tells the client of it; null if the client has left; undefined
+   * if the statements run again elsewhere.
+   */
+  handleLost(code: string | null | undefined): void {
+    const [run] = this.#waiting
+    this.#waiting.length = 0
+    this.#sent = 0
+    this.#ended = 0
+    this.#isCopyIn = false
+    this.#portals.clear()
+    if (run === undefined) return
+    if (code !== undefined) {
+      run.outcome = code === null ? 'cancelled' : 'error'
+      run.code = code
+      this.#end(run)
+    }
+    this.#parts?.observer.handleQuiet()
+  }
+}
+
+/** Reads the number that ends before `end`. */
+function numberBefore(bytes: Buffer, end: number): number {
+  let number = 0
+  let unit = 1
+  for (let at = end - 1; ; at--) {
+    const digit = bytes[at] as number
+    if (!(digit >= DIGIT_0 && digit <= DIGIT_9)) return number
+    number += (digit - DIGIT_0) * unit
+    unit *= 10
+  }
+}

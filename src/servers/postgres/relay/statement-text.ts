@@ -1,0 +1,104 @@
+/**
+ * Tells from a statement's text whether it may leave something in its server session. The commands
+ * themselves are told by their tags (`isStateTag`); a function shows in the text only.
+ */
+import { KNOWN_READS } from '../../../engines/postgres/statements/statement-policy.ts'
+
+export interface TextMarks {
+  /** The server has to be asked for the session's state after it. */
+  readonly changesState: boolean
+  /** It calls a function that may do anything. */
+  readonly callsUnknown: boolean
+  /** A SET whose effect ends with the transaction. */
+  readonly isLocalSet: boolean
+  /** `SET … TO DEFAULT`, whose tag is that of SET. */
+  readonly resetsSetting: boolean
+  /** Settings of extensions and applications, which the server does not list. */
+  readonly settingNames: readonly string[]
+  /** It names a setting by a parameter or an expression. */
+  readonly hasHiddenSetting: boolean
+  /** Prepared statement that it removes. */
+  readonly deallocates: string | null
+}
+
+export const NO_MARKS: TextMarks = {
+  changesState: false,
+  callsUnknown: false,
+  isLocalSet: false,
+  resetsSetting: false,
+  settingNames: [],
+  hasHiddenSetting: false,
+  deallocates: null,
+}
+
+/** Longer ones are taken to do anything. */
+const SEARCHED_CHARACTERS_MAX = 64 << 10
+const MAY_MATTER = /\(|\bset\b|\btemp|\bdeallocate\b/i
+const IN_SESSION = /\bset_config\b|_advisory_(?:un)?lock|\btemp(?:orary)?\b/i
+/** `set_config(…, true)` ends with the transaction. */
+const LOCAL_CONFIG = /\bset_config\s*\((?:[^()']|'(?:[^']|'')*'|\([^()]*\))*,\s*true\s*\)/gi
+const CONFIG_NAME = /\bset_config\s*\(\s*(?:'([^']*)'\s*,)?/gi
+const LOCAL_SET = /^\s*set\s+(?:local|transaction|constraints)\s[^;]*;?\s*$/i
+const TO_DEFAULT = /\bset\b[^;]*(?:=|\bto\b)\s*default\b|\btime\s+zone\s+(?:default|local)\b/i
+const DOTTED_SET =
+  /\bset\s+(?:session\s+)?((?:[\w$]+|"[^"]+")(?:\.(?:[\w$]+|"[^"]+"))+)\s*(?:=|\bto\b)/gi
+const DEALLOCATE = /^\s*deallocate\s+(?:prepare\s+)?(?!all\b)([\w$]+|"(?:[^"]|"")+")\s*;?\s*$/i
+const CALL = /([\w$.]+|")\s*\(/g
+/** Words before a parenthesis that call nothing, and functions of the parser itself. */
+const NO_CALLS: ReadonlySet<string> = new Set(
+  'in values and or not as over any all some exists from select where on using filter case when then else by having union intersect except with cast coalesce nullif greatest least extract array row distinct within join limit offset set returning default check varchar char numeric decimal bit timestamp time interval'.split(
+    ' ',
+  ),
+)
+
+export function marksOf(sql: string): TextMarks {
+  if (!MAY_MATTER.test(sql)) return NO_MARKS
+  if (sql.length > SEARCHED_CHARACTERS_MAX)
+    return { ...NO_MARKS, changesState: true, callsUnknown: true }
+  const lasting = sql.replace(LOCAL_CONFIG, '')
+  const configured = [...lasting.matchAll(CONFIG_NAME)].map(([, name]) => name)
+  const set = [...sql.matchAll(DOTTED_SET)].map(([, name]) => unquoted(name as string))
+  return {
+    changesState: IN_SESSION.test(lasting),
+    callsUnknown: [...sql.matchAll(CALL)].some(([, name]) => mayDoAnything(name as string)),
+    isLocalSet: LOCAL_SET.test(sql),
+    resetsSetting: TO_DEFAULT.test(sql),
+    settingNames: [
+      ...set,
+      ...configured.filter((name) => name?.includes('.') === true),
+    ] as string[],
+    hasHiddenSetting: configured.includes(undefined),
+    deallocates: nameIn(DEALLOCATE.exec(sql)?.[1]),
+  }
+}
+
+function mayDoAnything(name: string): boolean {
+  const word = name.toLowerCase()
+  return !NO_CALLS.has(word) && !KNOWN_READS.has(word.replace(/^pg_catalog\./, ''))
+}
+
+function nameIn(written: string | undefined): string | null {
+  if (written === undefined) return null
+  return written.startsWith('"')
+    ? written.slice(1, -1).replaceAll('""', '"')
+    : written.toLowerCase()
+}
+
+function unquoted(name: string): string {
+  return name.replaceAll('"', '')
+}
+
+/** Commands that may leave something in their session. A SELECT INTO shows in its text. */
+const STATE_TAG =
+  /^(?:SET|RESET|DISCARD|DEALLOCATE|DECLARE|DO$|LISTEN|UNLISTEN|LOAD|PREPARE$|CREATE|CALL)/
+const CHANGE_TAG = /^(?:INSERT|UPDATE|DELETE|MERGE|TRUNCATE|COPY)/
+
+/** `tag`: what CommandComplete tells, such as `INSERT 0 1`. */
+export function isStateTag(tag: string): boolean {
+  return STATE_TAG.test(tag)
+}
+
+/** Whether the command may have run triggers, which may call any function. */
+export function isChangeTag(tag: string): boolean {
+  return CHANGE_TAG.test(tag)
+}

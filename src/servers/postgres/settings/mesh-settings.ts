@@ -1,0 +1,129 @@
+/**
+ * The settings `reedbase.…` of a session: where its queries may run, and where they ran. A comment
+ * in a statement wins over them.
+ */
+import { readDuration } from '../../../base/options/core/quantity.ts'
+import type { RouteHints } from '../../../queries/routing/core/types.ts'
+import { MeshError } from '../../../base/errors.ts'
+import { findHintComments } from '../../../sql/hint-comments.ts'
+import type { RouteReport } from '../../../query-protocol/types.ts'
+import type { ReportFields } from '../wire/server-messages.ts'
+import { decodeHints } from '../../../sql/hints.ts'
+import type { Parameter } from './parameters.ts'
+import { invalidValue, SettingError } from './setting-error.ts'
+import { fixed, flag } from './value-forms.ts'
+
+export const MESH_PREFIX = 'reedbase.'
+
+const ROWS: ReadonlyArray<readonly [string, string, Parameter['form'], string]> = [
+  ['explain', 'off', flag, 'Tells in a notice where each query ran, and why.'],
+  ['last_route', '', fixed, 'Where the last query ran, and why.'],
+  ['max_staleness', '', staleness, 'Reads only copies that are known to be this fresh, as 5s.'],
+  ['node', '', fixed, 'Name of the node that this session is connected to.'],
+  ['route', '', route, 'Route hints of the session, as zone=eu-west.'],
+]
+
+const PARAMETERS: ReadonlyMap<string, Parameter> = new Map(
+  ROWS.map(([short, value, form, description]) => {
+    const name = MESH_PREFIX + short
+    return [name, { name, value, form, description }]
+  }),
+)
+
+/** @throws SettingError */
+export function meshParameterOf(name: string): Parameter {
+  const found = PARAMETERS.get(name.toLowerCase())
+  if (found !== undefined) return found
+  throw new SettingError(
+    '42704',
+    `unrecognized configuration parameter "${name}"`,
+    `There are ${[...PARAMETERS.keys()].join(', ')}.`,
+  )
+}
+
+export function meshParameters(): Iterable<Parameter> {
+  return PARAMETERS.values()
+}
+
+function staleness(value: string, name: string): string {
+  const text = value.trim()
+  if (text === '' || readDuration(text) !== null) return text
+  throw invalidValue(name, value, 'Give a duration with its unit, as 500ms or 5s.')
+}
+
+function route(value: string): string {
+  readRoute(value)
+  return value.trim()
+}
+
+/** @throws SettingError */
+function readRoute(text: string): Partial<RouteHints> {
+  try {
+    return decodeHints(text)
+  } catch (error) {
+    if (!(error instanceof MeshError)) throw error
+    throw new SettingError('22023', error.message, error.nextStep)
+  }
+}
+
+const NO_WISHES: Partial<RouteHints> = Object.freeze({})
+
+export class MeshSettings {
+  readonly #node: string
+  #lastRoute: RouteReport | null = null
+  #texts = { route: '', staleness: '' }
+  #hints = NO_WISHES
+
+  constructor(node: string) {
+    this.#node = node
+  }
+
+  /** Returns the value of a setting that only the node knows, or null. */
+  valueOf(name: string): string | null {
+    if (name === 'reedbase.node') return this.#node
+    if (name !== 'reedbase.last_route') return null
+    return this.#lastRoute === null ? '' : describeRoute(this.#lastRoute)
+  }
+
+  /** The same object as long as the settings are the same. */
+  hints(wanted: string, maxStaleness: string): Partial<RouteHints> {
+    const { route: knownRoute, staleness: knownStaleness } = this.#texts
+    if (wanted !== knownRoute || maxStaleness !== knownStaleness) {
+      this.#texts = { route: wanted, staleness: maxStaleness }
+      const maxStalenessMs = readDuration(maxStaleness)
+      const hints = wanted === '' ? NO_WISHES : readRoute(wanted)
+      this.#hints = maxStalenessMs === null ? hints : { ...hints, maxStalenessMs }
+    }
+    return this.#hints
+  }
+
+  handleRoute(report: RouteReport): void {
+    this.#lastRoute = report
+  }
+}
+
+/** Adds the hints in the comments of a statement. @throws SettingError */
+export function withComments(hints: Partial<RouteHints>, sql: string): Partial<RouteHints> {
+  let all = hints
+  for (const text of findHintComments(sql).texts) all = { ...all, ...readRoute(text) }
+  return all
+}
+
+/** One line: `db2 (0.4 ms away): Local CPU 95% exceeds threshold 80%`. */
+export function describeRoute({
+  decision,
+  executedBy,
+  latencyMs,
+  reason,
+  failedAttempts,
+}: RouteReport): string {
+  const away =
+    decision === 'forward' && latencyMs !== null ? ` (${latencyMs.toFixed(1)} ms away)` : ''
+  const failed = failedAttempts.map(({ name, code }) => `; ${name} failed with ${code}`).join('')
+  return `${executedBy.name}${away}: ${reason}${failed}`
+}
+
+/** Fields of the notice that `reedbase.explain` asks for. */
+export function routeNotice(report: RouteReport): ReportFields {
+  return { S: 'NOTICE', V: 'NOTICE', C: '00000', M: `ran on ${describeRoute(report)}` }
+}

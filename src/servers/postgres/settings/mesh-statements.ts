@@ -1,0 +1,105 @@
+/**
+ * Handles the statements about `reedbase.…` in the messages of a client whose server does not know
+ * these settings. SHOW becomes a SELECT of the value, and a mistake becomes the server's error, so
+ * that all answers come in their order. SET stays as it is: servers keep any name with a dot.
+ */
+import { outlineSql } from '../../../engines/duckdb/statements/sql-outline.ts'
+import { MESSAGE_HEAD_BYTES } from '../wire/client-messages.ts'
+import { quote } from '../relay/session-state.ts'
+import { MESH_PREFIX } from './mesh-settings.ts'
+import type { SessionSettings } from './session-settings.ts'
+import { SettingError } from './setting-error.ts'
+
+const QUERY = 0x51
+const PARSE = 0x50
+const BIND = 0x42
+const STATEMENT = /^\s*(?:set|show|reset)\s+(?:session\s+|local\s+)?reedbase\./i
+const RESET = /^\s*(?:reset|discard)\s+all\b/i
+
+/** Replaces the texts of queries and prepared statements; `name` is null for a query. */
+export function replaceTexts(
+  messages: Buffer,
+  replace: (sql: string, name: string | null) => string,
+): Buffer {
+  const parts: Buffer[] = []
+  let from = 0
+  for (let at = 0; at < messages.length;) {
+    const end = at + 1 + messages.readInt32BE(at + 1)
+    const type = messages[at]
+    if (type === QUERY || type === PARSE) {
+      const body = at + MESSAGE_HEAD_BYTES
+      const textAt = type === QUERY ? body : messages.indexOf(0, body) + 1
+      const textEnd = messages.indexOf(0, textAt)
+      const sql = messages.toString('utf8', textAt, textEnd)
+      const name = type === QUERY ? null : messages.toString('utf8', body, textAt - 1)
+      const replaced = replace(sql, name)
+      if (replaced !== sql) {
+        const text = Buffer.from(replaced)
+        const head = Buffer.from(messages.subarray(at, textAt))
+        head.writeInt32BE(end - at - 1 - (textEnd - textAt) + text.length, 1)
+        parts.push(messages.subarray(from, at), head, text)
+        from = textEnd
+      }
+    }
+    at = end
+  }
+  return parts.length === 0 ? messages : Buffer.concat([...parts, messages.subarray(from)])
+}
+
+/** Names of the prepared statements that the messages run. */
+export function boundNames(messages: Buffer): string[] {
+  const names: string[] = []
+  for (let at = 0; at < messages.length; at += 1 + messages.readInt32BE(at + 1)) {
+    if (messages[at] !== BIND) continue
+    const nameAt = messages.indexOf(0, at + MESSAGE_HEAD_BYTES) + 1
+    names.push(messages.toString('utf8', nameAt, messages.indexOf(0, nameAt)))
+  }
+  return names
+}
+
+/** Applies the statements of a text about the mesh's settings, and returns it for the server. */
+export function applyMeshSettings(sql: string, settings: SessionSettings): string {
+  return statementsOf(sql)
+    .map((statement) => {
+      if (RESET.test(statement)) settings.resetAll()
+      return STATEMENT.test(statement) ? applyOne(statement, settings) : statement
+    })
+    .join(';')
+}
+
+function applyOne(sql: string, settings: SessionSettings): string {
+  try {
+    const answer = settings.handle(sql)
+    const value = answer?.rows[0]?.[0]
+    // SET and RESET have no rows.
+    if (value === undefined || value === null) return sql
+    return ` SELECT ${quote(value)}::pg_catalog.text AS "${answer?.columns[0]}"`
+  } catch (error) {
+    if (!(error instanceof SettingError)) throw error
+    return raise(error)
+  }
+}
+
+/** Returns a statement that fails with this error. */
+export function raise({ message, sqlState, hint = '' }: SettingError): string {
+  const fields = `ERRCODE = ${quote(sqlState)}, MESSAGE = ${quote(message)}, HINT = ${quote(hint)}`
+  return `DO $reedbase$BEGIN RAISE EXCEPTION USING ${fields}; END$reedbase$`
+}
+
+/** Cuts a text at the semicolons between its statements. */
+function statementsOf(sql: string): string[] {
+  if (!sql.includes(';')) return [sql]
+  const cuts = outlineSql(sql)
+    .tokens.filter(({ kind, text }) => kind === 'mark' && text === ';')
+    .map(({ start }) => start)
+  return [...cuts, sql.length].map((end, index) =>
+    sql.slice(index === 0 ? 0 : (cuts[index - 1] as number) + 1, end),
+  )
+}
+
+/** Whether a text may have something for this file. */
+export function namesMeshSetting(messages: Buffer): boolean {
+  return messages.includes(MESH_MARK)
+}
+
+const MESH_MARK = Buffer.from(MESH_PREFIX)

@@ -1,0 +1,180 @@
+/**
+ * A session on PostgreSQL servers of the mesh. Handles what concerns the mesh, `reedbase.…` and
+ * hints in comments; the relay does the rest.
+ */
+import type { RouteHints } from '../../../queries/routing/core/types.ts'
+import type { RelayedSession } from '../../../queries/log/relayed-queries.ts'
+import { findHintComments } from '../../../sql/hint-comments.ts'
+import type { RouteReport } from '../../../query-protocol/types.ts'
+import { ServerMessages } from '../wire/server-messages.ts'
+import { RelaySession } from '../relay/relay-session.ts'
+import type { ClientOutput, ClientSession, SessionNeeds } from '../session.ts'
+import { MeshLinks } from './mesh-links.ts'
+import { MESH_PREFIX } from './mesh-settings.ts'
+import {
+  applyMeshSettings,
+  boundNames,
+  namesMeshSetting,
+  raise,
+  replaceTexts,
+} from './mesh-statements.ts'
+import { SessionSettings } from './session-settings.ts'
+import { SettingError } from './setting-error.ts'
+import { startSettings } from './start-settings.ts'
+
+const HINT = Buffer.from('/*+')
+const READY_BYTES = 6
+const READY = 0x5a
+const IN_TRANSACTION = 0x54
+const HINTED_MAX = 1_000
+
+export class RoutedSession implements ClientSession, RelayedSession {
+  readonly #needs: SessionNeeds
+  readonly #settings: SessionSettings
+  readonly #relay: RelaySession
+  /** Hints in the comments of the latest statement; null without any. */
+  #commented: Partial<RouteHints> | null = null
+  /** Hints of prepared statements by name, which count when they run. */
+  readonly #hinted = new Map<string, Partial<RouteHints>>()
+  #isInTransaction = false
+  #route: RouteReport | null = null
+
+  /** @throws SettingError */
+  constructor(needs: SessionNeeds) {
+    const { login, inspection, rights } = needs
+    this.#needs = needs
+    // The other settings are the server's.
+    const own = [...startSettings(login.settings)].filter(([name]) => name.startsWith(MESH_PREFIX))
+    this.#settings = new SessionSettings({
+      login: { ...login, settings: new Map(own) },
+      node: inspection.name,
+      standing: () => ({ isStandby: false, isReadOnly: rights?.writes === false }),
+    })
+    const links = new MeshLinks({
+      inspection,
+      database: login.database,
+      hints: () => this.#commented ?? this.#settings.hintsOf(''),
+      isExplaining: () => this.#settings.isExplaining,
+      handleRoute: (route) => this.#handleRoute(route),
+    })
+    const output = this.#output(needs.output)
+    this.#relay = new RelaySession({ ...needs, output }, links, inspection.followRelayed(this))
+  }
+
+  get database(): string {
+    return this.#needs.login.database
+  }
+
+  get rights(): SessionNeeds['rights'] {
+    return this.#needs.rights
+  }
+
+  get application(): string {
+    return this.#relay.application
+  }
+
+  /** Where the present transaction runs. */
+  get route(): RouteReport | null {
+    return this.#route
+  }
+
+  async begin(): Promise<Readonly<Record<string, string>>> {
+    const { inspection, login } = this.#needs
+    const reported = await this.#relay.begin()
+    // The first connection may lead to another node, but clients choose this one by its own copy.
+    // At a node without one they can write by way of the mesh.
+    const isStandby = inspection.engineOf(login.database)?.role === 'replica'
+    return { ...reported, in_hot_standby: isStandby ? 'on' : 'off' }
+  }
+
+  receive(messages: Buffer): void {
+    if (!this.#isInTransaction) this.#commented = this.#preparedHints(messages)
+    const isPlain = !messages.includes(HINT) && !this.#concernsMesh(messages)
+    this.#relay.receive(
+      isPlain ? messages : replaceTexts(messages, (sql, name) => this.#replace(sql, name)),
+    )
+  }
+
+  handleDrained(): void {
+    this.#relay.handleDrained()
+  }
+
+  cancel(): void {
+    this.#relay.cancel()
+  }
+
+  async drain(signal: AbortSignal): Promise<void> {
+    await this.#relay.drain(signal)
+  }
+
+  close(): void {
+    this.#relay.close()
+  }
+
+  /** Once the session has settings of the mesh, RESET ALL and DISCARD ALL concern them, too. */
+  #concernsMesh(messages: Buffer): boolean {
+    return this.#settings.hasChanged || namesMeshSetting(messages)
+  }
+
+  #preparedHints(messages: Buffer): Partial<RouteHints> | null {
+    if (this.#hinted.size === 0) return null
+    for (const name of boundNames(messages)) {
+      const hints = this.#hinted.get(name)
+      if (hints !== undefined) return hints
+    }
+    return null
+  }
+
+  /** `name`: of the prepared statement; null for a simple query. */
+  #replace(sql: string, name: string | null): string {
+    try {
+      if (name !== null) this.#hinted.delete(name)
+      this.#readComments(sql)
+      if (name !== null && sql.includes('/*+') && this.#commented !== null)
+        if (this.#hinted.size < HINTED_MAX) this.#hinted.set(name, this.#commented)
+      return applyMeshSettings(sql, this.#settings)
+    } catch (error) {
+      if (!(error instanceof SettingError)) throw error
+      return raise(error)
+    }
+  }
+
+  /** @throws SettingError */
+  #readComments(sql: string): void {
+    const { texts, strayAt } = findHintComments(sql)
+    if (strayAt !== null)
+      throw new SettingError(
+        '22023',
+        `the hint at character ${strayAt + 1} is in the middle of the statement, where hints are not read`,
+        'Put /*+ rdb: … */ at the beginning of the statement, or right after its first word.',
+      )
+    if (texts.length === 0) return
+    if (this.#isInTransaction)
+      throw new SettingError(
+        '25001',
+        'a statement of a transaction cannot have hints: it runs where the transaction began',
+        'Give the hints to BEGIN: BEGIN /*+ rdb: … */.',
+      )
+    this.#commented = this.#settings.hintsOf(sql)
+  }
+
+  #handleRoute(route: RouteReport): void {
+    this.#route = route
+    const notice = this.#settings.handleRoute(route)
+    if (notice !== null) this.#needs.output.write(new ServerMessages().notice(notice).take())
+  }
+
+  /** Follows whether a transaction is open. */
+  #output(output: ClientOutput): ClientOutput {
+    return {
+      write: (messages) => {
+        const ready = messages.length - READY_BYTES
+        if (messages[ready] === READY)
+          this.#isInTransaction = messages[messages.length - 1] === IN_TRANSACTION
+        return output.write(messages)
+      },
+      end: (messages) => output.end(messages),
+      setReading: (isReading) => output.setReading(isReading),
+    }
+  }
+}

@@ -1,0 +1,320 @@
+/**
+ * The settings of one session: PostgreSQL's parameters and `reedbase.…`. Follows transactions,
+ * since a rollback takes back what they have set.
+ */
+import type { RouteHints } from '../../../queries/routing/core/types.ts'
+import type { RouteReport } from '../../../query-protocol/types.ts'
+import type { ReportFields } from '../wire/server-messages.ts'
+import type { Login } from '../session.ts'
+import {
+  MESH_PREFIX,
+  meshParameterOf,
+  meshParameters,
+  MeshSettings,
+  routeNotice,
+  withComments,
+} from './mesh-settings.ts'
+import { type Parameter, parameterOf, PARAMETERS, REPORTED } from './parameters.ts'
+import { SettingError } from './setting-error.ts'
+import { readSettingStatement, type SettingCall } from './setting-statement.ts'
+import { startSettings } from './start-settings.ts'
+import { dateStyle, readMs } from './value-forms.ts'
+
+/** Returns what the local copy of the database allows, whenever the client asks. */
+export interface Standing {
+  /** The local copy follows a primary. */
+  readonly isStandby: boolean
+  /** The session cannot write, wherever its queries run. */
+  readonly isReadOnly: boolean
+}
+
+export interface SessionSettingsParts {
+  readonly login: Login
+  /** Name of the local node. */
+  readonly node: string
+  readonly standing: () => Standing
+}
+
+/** Answer to a statement about settings. All values are text. */
+export interface SettingAnswer {
+  readonly tag: string
+  /** Empty if there are no rows. */
+  readonly columns: readonly string[]
+  readonly rows: ReadonlyArray<ReadonlyArray<string | null>>
+}
+
+/** Values by name in lower case. */
+type Values = ReadonlyMap<string, string>
+
+interface Savepoint {
+  readonly name: string
+  readonly session: Values
+  readonly local: Values
+}
+
+const NONE: Values = new Map()
+const OF_TRANSACTION: ReadonlySet<string> = new Set([
+  'transaction_deferrable',
+  'transaction_isolation',
+  'transaction_read_only',
+])
+/** Programs may keep values of their own. */
+const VALUES_MAX = 1_000
+
+export class SessionSettings {
+  readonly #parts: SessionSettingsParts
+  readonly #mesh: MeshSettings
+  /** Those of the startup packet, to which RESET returns. */
+  #start: Values = NONE
+  #session: Values = NONE
+  /** Set for the current transaction only. */
+  #local: Values = NONE
+  /** States to return to: that before the transaction, then those of its savepoints. */
+  #savepoints: Savepoint[] = []
+  readonly #told = new Map<string, string>()
+
+  /** @throws SettingError on a wrong setting in the startup packet */
+  constructor(parts: SessionSettingsParts) {
+    this.#parts = parts
+    this.#mesh = new MeshSettings(parts.node)
+    for (const [name, value] of startSettings(parts.login.settings)) this.set(name, value)
+    this.#start = this.#session
+  }
+
+  /** @throws SettingError if the name is unknown */
+  get(name: string): string {
+    const key = name.toLowerCase()
+    return this.#ofNode(key) ?? this.#valueOf(key) ?? this.#parameter(name).value
+  }
+
+  /** Milliseconds; null: no limit. */
+  get statementTimeoutMs(): number | null {
+    const value = this.#valueOf('statement_timeout')
+    return value === undefined || value === '0' ? null : readMs(value)
+  }
+
+  /** Whether any setting differs from those of the start. */
+  get hasChanged(): boolean {
+    return this.#session !== this.#start
+  }
+
+  get isExplaining(): boolean {
+    return this.#valueOf('reedbase.explain') === 'on'
+  }
+
+  /** Returns the route hints of the session, and of the comments in a statement. */
+  hintsOf(sql: string): Partial<RouteHints> {
+    const hints = this.#mesh.hints(
+      this.#valueOf('reedbase.route') ?? '',
+      this.#valueOf('reedbase.max_staleness') ?? '',
+    )
+    return sql.includes('/*+') ? withComments(hints, sql) : hints
+  }
+
+  /** Remembers where a query ran. Returns the notice for a client that wants one, or null. */
+  handleRoute(report: RouteReport): ReportFields | null {
+    this.#mesh.handleRoute(report)
+    return this.isExplaining ? routeNotice(report) : null
+  }
+
+  /** Returns the reported settings that the client does not know yet, by name. */
+  takeReports(): ReadonlyMap<string, string> {
+    const changed = new Map<string, string>()
+    for (const name of REPORTED) {
+      const value = this.get(name)
+      if (this.#told.get(name) === value) continue
+      this.#told.set(name, value)
+      changed.set(name, value)
+    }
+    return changed
+  }
+
+  /**
+   * Answers a statement about settings; null for any other, which an engine is to answer.
+   * @throws SettingError
+   */
+  handle(sql: string): SettingAnswer | null {
+    const statement = readSettingStatement(sql)
+    switch (statement?.kind) {
+      case undefined:
+        return null
+      case 'set':
+        if (statement.value === null) this.#reset(statement.name, statement.isLocal)
+        else this.set(statement.name, statement.value, statement.isLocal)
+        return done('SET')
+      case 'characteristics':
+        for (const [mode, value] of statement.values)
+          this.set(`${statement.isLocal ? '' : 'default_'}transaction_${mode}`, value)
+        return done('SET')
+      case 'reset':
+        if (statement.name === null) this.resetAll()
+        else this.#reset(statement.name, false)
+        return done('RESET')
+      case 'show':
+        return statement.name === null ? this.#showAll() : this.#show(statement.name)
+      case 'select':
+        return {
+          tag: 'SELECT 1',
+          columns: statement.calls.map(({ column }) => column),
+          rows: [statement.calls.map((call) => this.#call(call))],
+        }
+    }
+  }
+
+  /** @throws SettingError */
+  set(name: string, value: string, isLocal = false): void {
+    const { name: shown, form } = this.#parameter(name)
+    const key = name.toLowerCase()
+    const checked =
+      key === 'datestyle' ? dateStyle(this.get(shown))(value, shown) : form(value, shown)
+    if (this.#session.size >= VALUES_MAX && !this.#session.has(key))
+      throw new SettingError('53400', `a session keeps at most ${VALUES_MAX} settings`)
+    // A modified copy, because savepoints keep the earlier map.
+    if (isLocal || OF_TRANSACTION.has(key)) {
+      // PostgreSQL only warns of SET LOCAL outside of a transaction.
+      if (this.#savepoints.length > 0) this.#local = new Map(this.#local).set(key, checked)
+      return
+    }
+    this.#session = new Map(this.#session).set(key, checked)
+    this.#local = without(this.#local, key)
+  }
+
+  /** RESET ALL, and part of DISCARD ALL. */
+  resetAll(): void {
+    this.#session = this.#start
+    this.#local = NONE
+  }
+
+  /** `isReadOnly`: null for the session's default. */
+  handleBegin({ isReadOnly, isolation }: TransactionModes = {}): void {
+    this.#savepoints = [{ name: '', session: this.#session, local: NONE }]
+    const local = new Map<string, string>()
+    if (isReadOnly !== undefined) local.set('transaction_read_only', isReadOnly ? 'on' : 'off')
+    if (isolation !== undefined) local.set('transaction_isolation', isolation)
+    this.#local = local
+  }
+
+  handleSavepoint(step: 'set' | 'release' | 'rollback', name: string): void {
+    if (step === 'set') {
+      this.#savepoints.push({ name, session: this.#session, local: this.#local })
+      return
+    }
+    const at = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name)
+    const found = this.#savepoints[at]
+    // Zero is the transaction itself.
+    if (at < 1 || found === undefined) return
+    this.#savepoints.length = step === 'release' ? at : at + 1
+    if (step === 'rollback') this.#restore(found)
+  }
+
+  /** The transaction has ended. `isKept`: by a commit. */
+  handleEnd(isKept: boolean): void {
+    const [before] = this.#savepoints
+    if (before !== undefined && !isKept) this.#restore(before)
+    this.#savepoints = []
+    this.#local = NONE
+  }
+
+  #restore({ session, local }: Savepoint): void {
+    this.#session = session
+    this.#local = local
+  }
+
+  #valueOf(key: string): string | undefined {
+    return this.#local.get(key) ?? this.#session.get(key)
+  }
+
+  /** Values that do not depend on what the client has set. */
+  #ofNode(key: string): string | null {
+    const { standing, login } = this.#parts
+    switch (key) {
+      case 'session_authorization':
+        return login.user
+      case 'in_hot_standby':
+        return standing().isStandby ? 'on' : 'off'
+      case 'default_transaction_read_only':
+        return standing().isReadOnly ? 'on' : null
+      case 'transaction_read_only':
+        return this.#isReadOnly() ? 'on' : 'off'
+      case 'transaction_isolation':
+      case 'transaction_deferrable':
+        return this.#valueOf(key) ?? this.get(`default_${key}`)
+      default:
+        return key.startsWith(MESH_PREFIX) ? this.#mesh.valueOf(key) : null
+    }
+  }
+
+  /** In a transaction its own mode counts; outside, what PostgreSQL would say at this copy. */
+  #isReadOnly(): boolean {
+    const { isStandby, isReadOnly } = this.#parts.standing()
+    if (isReadOnly) return true
+    const own = this.#valueOf('transaction_read_only')
+    if (own !== undefined) return own === 'on'
+    if (this.#valueOf('default_transaction_read_only') === 'on') return true
+    return isStandby && this.#savepoints.length === 0
+  }
+
+  #parameter(name: string): Parameter {
+    if (name.toLowerCase().startsWith(MESH_PREFIX)) return meshParameterOf(name)
+    const found = parameterOf(name)
+    if (found !== null) return found
+    throw new SettingError('42704', `unrecognized configuration parameter "${name}"`)
+  }
+
+  #reset(name: string, isLocal: boolean): void {
+    const key = name.toLowerCase()
+    const before = this.#start.get(key)
+    if (before !== undefined || isLocal)
+      this.set(name, before ?? this.#parameter(name).value, isLocal)
+    else {
+      this.#parameter(name)
+      this.#session = without(this.#session, key)
+      this.#local = without(this.#local, key)
+    }
+  }
+
+  /** Returns null for an unknown name, which DuckDB takes for that of a table. */
+  #show(name: string): SettingAnswer | null {
+    const isMesh = name.toLowerCase().startsWith(MESH_PREFIX)
+    if (!isMesh && (parameterOf(name) === null || this.#isMissing(name))) return null
+    return { tag: 'SHOW', columns: [this.#parameter(name).name], rows: [[this.get(name)]] }
+  }
+
+  /** Programs' own parameters exist once they are set. */
+  #isMissing(name: string): boolean {
+    const key = name.toLowerCase()
+    return key.includes('.') && !key.startsWith(MESH_PREFIX) && this.#valueOf(key) === undefined
+  }
+
+  #showAll(): SettingAnswer {
+    const rows = [...PARAMETERS.values(), ...meshParameters()]
+      .map(({ name, description }) => [name, this.get(name), description])
+      .sort(([one = ''], [other = '']) => (one.toLowerCase() < other.toLowerCase() ? -1 : 1))
+    return { tag: 'SHOW', columns: ['name', 'setting', 'description'], rows }
+  }
+
+  #call({ name, value, isLocal, mayMiss }: SettingCall): string | null {
+    if (value !== undefined) this.set(name, value, isLocal)
+    else if (this.#isMissing(name) || (mayMiss && parameterOf(name) === null)) {
+      if (mayMiss) return null
+      throw new SettingError('42704', `unrecognized configuration parameter "${name}"`)
+    }
+    return this.get(name)
+  }
+}
+
+export interface TransactionModes {
+  readonly isReadOnly?: boolean | undefined
+  readonly isolation?: string | undefined
+}
+
+function done(tag: string): SettingAnswer {
+  return { tag, columns: [], rows: [] }
+}
+
+function without(values: Values, key: string): Values {
+  if (!values.has(key)) return values
+  const rest = new Map(values)
+  rest.delete(key)
+  return rest
+}

@@ -1,0 +1,119 @@
+/**
+ * Serves PostgreSQL's wire protocol, so that its clients can query the mesh by changing their host
+ * and port. The database name is that of the mesh.
+ */
+import { createServer, type Server } from 'node:net'
+import { readDirectly } from '../../base/streams/direct-socket.ts'
+import { MeshError } from '../../base/errors.ts'
+import { type HostPort, writeHostPort } from '../../base/options/values.ts'
+import type { NodeInspection } from '../../monitoring/inspection.ts'
+import { isLoopback } from '../listening/client-address.ts'
+import { listenForClients } from '../listening/listen.ts'
+import type { TlsFiles } from '../listening/tls-files.ts'
+import type { Clients } from './clients.ts'
+import type { DoorObserver } from './connection-metrics.ts'
+import type { PostgresUsers } from './login/users.ts'
+import { prepareTls, RELOADED_TLS } from './protection.ts'
+
+/** Not 5432: a PostgreSQL server that starts later on this host could not listen there. */
+const DEFAULT_PLACE = { host: '127.0.0.1', port: 7432 }
+
+/** Hosts that disappeared are noticed a few minutes later. */
+const KEEP_ALIVE_MS = 60_000
+
+export interface PostgresServerNeeds {
+  readonly inspection: NodeInspection
+  /** Null: connections are not encrypted. */
+  readonly tls: TlsFiles | null
+  readonly users: PostgresUsers
+  readonly observer: DoorObserver
+}
+
+/** @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE, ERR_POSTGRES_UNPROTECTED */
+export async function startPostgresServer({
+  inspection,
+  tls,
+  users,
+  observer,
+}: PostgresServerNeeds): Promise<void> {
+  const { log } = inspection
+  const { listen } = inspection.options.postgres
+  checkUsers(inspection, users)
+  let tlsInUse = tls
+  let clients: Clients | null = null
+  const load = async (): Promise<Clients> => {
+    const { Clients } = await import('./clients.ts')
+    if (clients === null) {
+      clients = new Clients({ inspection, users, observer })
+      clients.useTls(tlsInUse)
+    }
+    return clients
+  }
+  const server = createServer(
+    { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS },
+    (accepted) => {
+      const socket = readDirectly(accepted)
+      if (clients !== null) clients.accept(socket)
+      else void load().then((loaded) => loaded.accept(socket))
+    },
+  )
+  inspection.onDrain(async (boundMs) => await clients?.drain(boundMs))
+  inspection.onReload(RELOADED_TLS, (options) =>
+    prepareTls({ ...options, postgres: { ...options.postgres, listen } }, tlsInUse, {
+      log,
+      apply: (next) => {
+        tlsInUse = next
+        clients?.useTls(next)
+      },
+    }),
+  )
+  const place = await listenForClients({
+    what: 'PostgreSQL protocol',
+    flag: '--postgres-listen',
+    listen: listen === 'off' ? 'auto' : listen,
+    defaultPlace: {
+      ...DEFAULT_PLACE,
+      port: inspection.formerPorts.postgres ?? DEFAULT_PLACE.port,
+    },
+    log,
+    open: (wanted) => open(server, wanted),
+    address: () => server.address(),
+  })
+  inspection.onClose('PostgreSQL protocol', async () => {
+    const closed = new Promise((resolve) => server.close(resolve))
+    clients?.close()
+    await closed
+  })
+  const address = writeHostPort(place)
+  await inspection.announcePostgres(address)
+  log.info({ address }, `Serving PostgreSQL clients on ${address}`)
+}
+
+/** A node that joins others may get its users from them. */
+function checkUsers({ options }: NodeInspection, { isEmpty }: PostgresUsers): void {
+  const { postgres, seeds, join } = options
+  const isAlone = seeds.length === 0 && join === null
+  if (!isEmpty || !isAlone || typeof postgres.listen !== 'object') return
+  const { host } = postgres.listen
+  if (isLoopback(host)) return
+  throw new MeshError(
+    'ERR_POSTGRES_UNPROTECTED',
+    `PostgreSQL clients cannot be served on ${host}, which other hosts can reach, without users`,
+    {
+      nextStep: 'Add the first user with rdb users:add, or listen on 127.0.0.1.',
+      details: { host },
+    },
+  )
+}
+
+async function open(server: Server, place: HostPort): Promise<void> {
+  const { promise, resolve, reject } = Promise.withResolvers<void>()
+  server.once('error', reject)
+  server.listen(place, resolve)
+  try {
+    await promise
+  } finally {
+    server.off('error', reject)
+    server.off('listening', resolve)
+  }
+}

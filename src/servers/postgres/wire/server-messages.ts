@@ -1,0 +1,143 @@
+/** Writes what a PostgreSQL server sends, several messages for one write to the socket. */
+import { MessageBuffer } from '../../../engines/postgres/wire/message-buffer.ts'
+
+export interface RowColumn {
+  readonly name: string
+  readonly typeId: number
+  /** -1 for types of varying length. */
+  readonly typeBytes: number
+  readonly typeModifier: number
+  readonly isBinary: boolean
+}
+
+/** Fields by their letter in the protocol: `M` the message, `C` the SQLSTATE, `H` a hint, … */
+export type ReportFields = Readonly<Record<string, string | undefined>>
+
+export class ServerMessages extends MessageBuffer {
+  authentication(code: number, data: Buffer = Buffer.alloc(0)): this {
+    const start = this.begin('R')
+    this.int32(code)
+    this.bytes(data)
+    return this.end(start)
+  }
+
+  parameterStatus(name: string, value: string): this {
+    const start = this.begin('S')
+    this.text(name)
+    this.text(value)
+    return this.end(start)
+  }
+
+  backendKey(processId: number, key: Buffer): this {
+    const start = this.begin('K')
+    this.int32(processId)
+    this.bytes(key)
+    return this.end(start)
+  }
+
+  /** Lists the options that the server does not know, by names that begin with `_pq_.`. */
+  negotiateVersion(minor: number, unknownOptions: readonly string[]): this {
+    const start = this.begin('v')
+    this.int32(minor)
+    this.int32(unknownOptions.length)
+    for (const option of unknownOptions) this.text(option)
+    return this.end(start)
+  }
+
+  /** `I` idle, `T` in a transaction, `E` in a failed one. */
+  readyForQuery(transaction: 'I' | 'T' | 'E'): this {
+    const start = this.begin('Z')
+    this.int8(transaction.charCodeAt(0))
+    return this.end(start)
+  }
+
+  rowDescription(columns: readonly RowColumn[]): this {
+    const start = this.begin('T')
+    this.int16(columns.length)
+    for (const { name, typeId, typeBytes, typeModifier, isBinary } of columns) {
+      this.text(name)
+      // Table and column that it comes from: unknown.
+      this.int32(0)
+      this.int16(0)
+      this.int32(typeId)
+      this.int16(typeBytes)
+      this.int32(typeModifier)
+      this.int16(isBinary ? 1 : 0)
+    }
+    return this.end(start)
+  }
+
+  /** Values as the client wants them: text or binary. */
+  dataRow(values: ReadonlyArray<Buffer | string | null>): this {
+    const start = this.begin('D')
+    this.int16(values.length)
+    for (const value of values) this.value(value)
+    return this.end(start)
+  }
+
+  commandComplete(tag: string): this {
+    const start = this.begin('C')
+    this.text(tag)
+    return this.end(start)
+  }
+
+  error(fields: ReportFields): this {
+    return this.#report('E', fields)
+  }
+
+  notice(fields: ReportFields): this {
+    return this.#report('N', fields)
+  }
+
+  /**
+   * Messages without a body: `1` ParseComplete, `2` BindComplete, `3` CloseComplete, `n` NoData,
+   * `s` PortalSuspended, `I` EmptyQueryResponse, `c` CopyDone.
+   */
+  signal(type: '1' | '2' | '3' | 'n' | 's' | 'I' | 'c'): this {
+    return this.end(this.begin(type))
+  }
+
+  parameterDescription(typeIds: readonly number[]): this {
+    const start = this.begin('t')
+    this.int16(typeIds.length)
+    for (const typeId of typeIds) this.int32(typeId)
+    return this.end(start)
+  }
+
+  /** `G`: the server takes data, `H`: it sends some. */
+  copyResponse(direction: 'G' | 'H', isBinary: boolean, columns: number): this {
+    const start = this.begin(direction)
+    this.bytes(Buffer.of(isBinary ? 1 : 0))
+    this.int16(columns)
+    for (let column = 0; column < columns; column++) this.int16(isBinary ? 1 : 0)
+    return this.end(start)
+  }
+
+  copyData(data: Buffer): this {
+    const start = this.begin('d')
+    this.bytes(data)
+    return this.end(start)
+  }
+
+  /** Appends complete messages. */
+  raw(messages: Buffer): this {
+    this.bytes(messages)
+    return this
+  }
+
+  #report(type: 'E' | 'N', fields: ReportFields): this {
+    const start = this.begin(type)
+    for (const [letter, value] of Object.entries(fields)) {
+      if (value === undefined) continue
+      this.int8(letter.charCodeAt(0))
+      this.text(value)
+    }
+    this.int8(0)
+    return this.end(start)
+  }
+
+  /** A zero byte within would end the text early, so it is left out. */
+  protected override text(text: string): void {
+    super.text(text.includes('\0') ? text.replaceAll('\0', '') : text)
+  }
+}

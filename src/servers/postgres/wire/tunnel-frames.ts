@@ -1,0 +1,150 @@
+/**
+ * `/reedbase/postgres/1.0`: lends a connection of a PostgreSQL server to a session at another node.
+ * A frame has a kind in one byte, its length in four (big-endian), and a body. Most of them carry
+ * PostgreSQL's own messages, which may be cut anywhere. An unknown kind is skipped.
+ */
+import { MeshError } from '../../../base/errors.ts'
+import type { Access } from '../../../engines/engine.ts'
+import { databaseNameForm } from '../../../base/name-forms.ts'
+import { decodeFailure, encodeFailure } from '../../../query-protocol/wire/failures.ts'
+import { decodeFrame } from '../../../query-protocol/wire/messages.ts'
+
+export const TUNNEL_PROTOCOL = '/reedbase/postgres/1.0'
+
+export const TunnelKind = {
+  /** Either side: messages of PostgreSQL's protocol. */
+  data: 1,
+  /** Session: wants a connection. */
+  take: 2,
+  /** Server: has one. */
+  taken: 3,
+  /** Server: has none, or has lost it. */
+  failure: 4,
+  /** Session: stop what runs. */
+  cancel: 5,
+  /** Session: needs the connection no more. */
+  release: 6,
+  /** Server: others wait for the connection. */
+  wanted: 7,
+  /** Session: keeps the connection for longer, or does not any more. */
+  pin: 8,
+} as const
+
+export interface TakeBody {
+  /** Numbers the sessions of a stream. Answers name it, as they may cross the next request. */
+  readonly id: number
+  readonly database: string
+  readonly access: Access
+}
+
+export interface TakenBody {
+  readonly id: number
+  /** Settings that the server has reported. */
+  readonly reported: ReadonlyMap<string, string>
+}
+
+const HEAD_BYTES = 5
+const CONTROL_BYTES_MAX = 64 << 10
+
+export function tunnelFrame(kind: number, body: Uint8Array = new Uint8Array(0)): Buffer {
+  const frame = Buffer.allocUnsafe(HEAD_BYTES + body.length)
+  frame[0] = kind
+  frame.writeUInt32BE(body.length, 1)
+  frame.set(body, HEAD_BYTES)
+  return frame
+}
+
+export function takeFrame(body: TakeBody): Buffer {
+  return tunnelFrame(TunnelKind.take, Buffer.from(JSON.stringify(body)))
+}
+
+/** Returns null for what is no request. */
+export function readTake(body: Buffer): TakeBody | null {
+  const { id, database, access } = readObject(body)
+  const isValid =
+    typeof id === 'number' &&
+    typeof database === 'string' &&
+    databaseNameForm.test(database) &&
+    (access === 'read' || access === 'write')
+  return isValid ? { id, database, access } : null
+}
+
+export function takenFrame({ id, reported }: TakenBody): Buffer {
+  const body = { id, reported: Object.fromEntries(reported) }
+  return tunnelFrame(TunnelKind.taken, Buffer.from(JSON.stringify(body)))
+}
+
+export function readTaken(body: Buffer): TakenBody {
+  const { id, reported } = readObject(body)
+  const entries = Object.entries(typeof reported === 'object' && reported !== null ? reported : {})
+  return {
+    id: Number(id),
+    reported: new Map(
+      entries.filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
+    ),
+  }
+}
+
+/** `isStarted`: something may have been executed. */
+export function failureFrame(id: number, error: MeshError, isStarted: boolean): Buffer {
+  return tunnelFrame(TunnelKind.failure, encodeFailure(id, error, isStarted))
+}
+
+export function readFailure(body: Buffer): { readonly id: number; readonly error: MeshError } {
+  const failure = decodeFrame(body)?.failure
+  return failure === undefined
+    ? { id: -1, error: new MeshError('ERR_PROTOCOL', 'the peer sent an unreadable error') }
+    : { id: failure.id, error: decodeFailure(failure) }
+}
+
+function readObject(body: Buffer): Readonly<Record<string, unknown>> {
+  try {
+    const read: unknown = JSON.parse(body.toString('utf8'))
+    return typeof read === 'object' && read !== null ? { ...read } : {}
+  } catch {
+    return {}
+  }
+}
+
+export interface TunnelHandler {
+  /** Part of PostgreSQL's messages. */
+  handleData(bytes: Buffer): void
+  handleControl(kind: number, body: Buffer): void
+}
+
+/** Splits a stream into frames. Data is passed on as it arrives. */
+export class TunnelReader {
+  /** Bytes of a data frame that have yet to come. */
+  #dataBytes = 0
+  #held: Buffer = Buffer.alloc(0)
+
+  /** @throws Error on a frame that is too long; the stream is then unusable */
+  push(received: Uint8Array, handler: TunnelHandler): void {
+    const bytes = Buffer.from(received.buffer, received.byteOffset, received.byteLength)
+    const chunk = this.#held.length === 0 ? bytes : Buffer.concat([this.#held, bytes])
+    let at = 0
+    for (;;) {
+      if (this.#dataBytes > 0 && at < chunk.length) {
+        const data = chunk.subarray(at, at + this.#dataBytes)
+        this.#dataBytes -= data.length
+        at += data.length
+        handler.handleData(data)
+      }
+      if (this.#dataBytes > 0 || chunk.length - at < HEAD_BYTES) break
+      const kind = chunk[at] as number
+      const length = chunk.readUInt32BE(at + 1)
+      const bodyAt = at + HEAD_BYTES
+      if (kind === TunnelKind.data) {
+        this.#dataBytes = length
+        at = bodyAt
+        continue
+      }
+      if (length > CONTROL_BYTES_MAX)
+        throw new Error(`a frame of ${length} bytes; at most ${CONTROL_BYTES_MAX} are allowed`)
+      if (chunk.length < bodyAt + length) break
+      at = bodyAt + length
+      handler.handleControl(kind, chunk.subarray(bodyAt, at))
+    }
+    this.#held = chunk.subarray(at)
+  }
+}

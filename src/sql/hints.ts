@@ -1,0 +1,155 @@
+/**
+ * Route hints as text: for people, in a comment or after `--route`, and for requests.
+ *
+ *     zone=eu-west/r1, max-staleness=5s, strategy=peak-ewma
+ *
+ * Unknown words are errors, because an ignored hint is worse than none.
+ */
+import { readWantedLabel } from '../mesh/membership/core/labels.ts'
+import { readDuration } from '../base/options/core/quantity.ts'
+import type { Priority, RouteHints } from '../queries/routing/core/types.ts'
+import { MeshError } from '../base/errors.ts'
+
+export const HINT_TEXT_CHARACTERS_MAX = 1_024
+/** Maximum length of a session name. */
+export const SESSION_CHARACTERS_MAX = 128
+
+type Word = readonly [name: string, value: string | null]
+
+const priorities: readonly string[] = ['critical', 'high', 'normal', 'low']
+const forms =
+  'local-only, prefer-remote, zone=…, label=…, max-staleness=…, strategy=…, priority=…, session=…'
+
+export function encodeHints(hints: Partial<RouteHints>): string {
+  return wordsOf(hints)
+    .map(([name, value]) => (value === null ? name : `${name}=${value}`))
+    .join(', ')
+}
+
+/** Returns only the hints in the text. @throws MeshError ERR_OPTION_INVALID */
+export function decodeHints(text: string): Partial<RouteHints> {
+  if (text === '') return {}
+  if (text.length > HINT_TEXT_CHARACTERS_MAX)
+    throw invalid(
+      `the hints take ${text.length} characters; at most ${HINT_TEXT_CHARACTERS_MAX} are read`,
+    )
+  const words = text.split(',').map((part): Word => {
+    const word = part.trim()
+    const equals = word.indexOf('=')
+    return equals < 0
+      ? [word, null]
+      : [word.slice(0, equals).trimEnd(), word.slice(equals + 1).trimStart()]
+  })
+  return readWords(words.filter(([name, value]) => name !== '' || value !== null))
+}
+
+/** Applies the rules for text to hints from a program. @throws MeshError ERR_OPTION_INVALID */
+export function checkHints(hints: Partial<RouteHints>): Partial<RouteHints> {
+  return readWords(wordsOf(hints))
+}
+
+function wordsOf({
+  localOnly,
+  preferRemote,
+  zone,
+  labels,
+  maxStalenessMs,
+  strategy,
+  priority,
+  session,
+}: Partial<RouteHints>): readonly Word[] {
+  const words: Word[] = []
+  if (localOnly === true) words.push(['local-only', null])
+  if (preferRemote === true) words.push(['prefer-remote', null])
+  addWord(words, 'zone', zone)
+  if (typeof maxStalenessMs === 'number')
+    words.push(['max-staleness', millisecondsText(maxStalenessMs)])
+  addWord(words, 'strategy', strategy)
+  addWord(words, 'priority', priority)
+  addWord(words, 'session', session)
+  if (labels !== undefined && labels !== null)
+    for (const label of labels) words.push(['label', label])
+  return words
+}
+
+/** Accepts any value, because JavaScript callers have no types. */
+function addWord(words: Word[], name: string, value: unknown): void {
+  if (value !== undefined && value !== null) words.push([name, String(value)])
+}
+
+/** Avoids the exponent that JavaScript writes for very large and small numbers. */
+function millisecondsText(ms: number): string {
+  return `${Number(Math.min(ms, Number.MAX_SAFE_INTEGER).toFixed(3))}ms`
+}
+
+function readWords(words: readonly Word[]): Partial<RouteHints> {
+  const hints: { -readonly [Name in keyof RouteHints]?: RouteHints[Name] } = {}
+  const said = new Map<string, string | null>()
+  for (const [name, value] of words) {
+    // A node may have to have several labels.
+    if (name !== 'label' && (said.get(name) ?? value) !== value)
+      throw invalid(
+        `the hints contradict each other: ${name} is both ${said.get(name)} and ${value}`,
+      )
+    said.set(name, value)
+    switch (name) {
+      case 'local-only':
+      case 'prefer-remote':
+        if (value !== null) throw invalid(`the hint ${name} takes no value`)
+        // Both are set, so that the hint overrides its opposite in an earlier text.
+        hints.localOnly = name === 'local-only'
+        hints.preferRemote = name === 'prefer-remote'
+        break
+      case 'zone':
+        hints.zone = demandValue(
+          name,
+          value,
+          /^[\w.-]+(\/[\w.-]+)?$/,
+          'a datacenter, or a datacenter and a rack as eu-west/r1',
+        )
+        break
+      case 'label':
+        if (value === null || readWantedLabel(value) === null)
+          throw invalid('the hint label takes a key, or a key and a value as gpu=a100')
+        hints.labels = [...(hints.labels ?? []), value]
+        break
+      case 'strategy':
+        hints.strategy = demandValue(name, value, /^[\w-]+$/, 'the name of a strategy')
+        break
+      case 'max-staleness':
+        hints.maxStalenessMs = readDuration(value)
+        if (hints.maxStalenessMs === null)
+          throw invalid('the hint max-staleness takes a duration with its unit (ms, s, m, h)')
+        break
+      case 'priority':
+        if (value === null || !priorities.includes(value))
+          throw invalid(`the hint priority takes one of ${priorities.join(', ')}`)
+        hints.priority = value as Priority
+        break
+      case 'session':
+        hints.session = demandValue(name, value, /^[\w.:@/-]+$/, 'letters, digits and . : @ / _ -')
+        if (hints.session.length > SESSION_CHARACTERS_MAX)
+          throw invalid(`a session's name has at most ${SESSION_CHARACTERS_MAX} characters`)
+        break
+      default:
+        throw invalid(`"${name.slice(0, 40)}" is no hint`)
+    }
+  }
+  if (said.has('local-only') && said.has('prefer-remote'))
+    throw invalid(
+      'the hints contradict each other: local-only keeps the query here, prefer-remote sends it away',
+    )
+  return hints
+}
+
+function demandValue(name: string, value: string | null, pattern: RegExp, form: string): string {
+  if (value === null || !pattern.test(value)) throw invalid(`the hint ${name} takes ${form}`)
+  return value
+}
+
+function invalid(message: string): MeshError {
+  return new MeshError('ERR_OPTION_INVALID', message, {
+    nextStep: `Hints are ${forms}, separated by commas.`,
+    details: { started: 'no' },
+  })
+}

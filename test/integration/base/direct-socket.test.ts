@@ -1,0 +1,83 @@
+import { once } from 'node:events'
+import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
+import { connect as connectTls, createServer as createTlsServer, type TLSSocket } from 'node:tls'
+import { afterEach, expect, it } from 'vitest'
+import { directSocket, readDirectly } from '../../../src/base/streams/direct-socket.ts'
+import { CERTIFICATE, CERTIFICATE_KEY } from '../servers/loopback-certificate.ts'
+
+let server: Server
+afterEach(() => {
+  server.close()
+})
+
+async function serve(handle: (socket: Socket) => void): Promise<number> {
+  server = createServer((accepted) => handle(readDirectly(accepted))).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  return (server.address() as AddressInfo).port
+}
+
+async function read(socket: Socket, bytes: number): Promise<Buffer> {
+  const chunks: Buffer[] = []
+  let length = 0
+  for await (const chunk of socket as AsyncIterable<Buffer>) {
+    chunks.push(chunk)
+    length += chunk.length
+    if (length >= bytes) break
+  }
+  return Buffer.concat(chunks)
+}
+
+it('carries large data through a slow reader, in order', async () => {
+  const data = Buffer.alloc(5 << 20, Buffer.from(Array.from({ length: 251 }, (_, index) => index)))
+  const port = await serve((socket) => {
+    socket.on('data', (chunk: Buffer) => {
+      if (socket.write(chunk)) return
+      socket.pause()
+      socket.once('drain', () => socket.resume())
+    })
+  })
+  const client = directSocket().connect(port, '127.0.0.1')
+  client.write(data)
+  expect((await read(client, data.length)).equals(data)).toBe(true)
+  client.destroy()
+})
+
+it('keeps what comes before anybody listens', async () => {
+  const accepted = Promise.withResolvers<Socket>()
+  const port = await serve((socket) => accepted.resolve(socket))
+  const client = connect(port, '127.0.0.1')
+  client.write('early')
+  const socket = await accepted.promise
+  await once(socket, 'readable')
+  expect((await read(socket, 5)).toString()).toBe('early')
+  client.destroy()
+})
+
+it('lets the server close when its connections have', async () => {
+  const port = await serve((socket) => socket.resume())
+  const client = connect(port, '127.0.0.1')
+  await once(server, 'connection')
+  const closed = once(server, 'close')
+  server.close()
+  client.end()
+  await closed
+})
+
+it('can be encrypted after plain bytes', async () => {
+  const tls = createTlsServer({ cert: CERTIFICATE, key: CERTIFICATE_KEY })
+  tls.on('secureConnection', (secured: TLSSocket) => secured.pipe(secured))
+  const port = await serve((socket) => {
+    socket.once('data', () => {
+      socket.pause()
+      socket.write('S')
+      tls.emit('connection', socket)
+    })
+  })
+  const plain = connect(port, '127.0.0.1')
+  plain.write('please')
+  await once(plain, 'data')
+  const client = connectTls({ socket: plain, rejectUnauthorized: false })
+  client.write('x'.repeat(200_000))
+  expect(await read(client, 200_000)).toHaveLength(200_000)
+  client.destroy()
+})

@@ -1,0 +1,133 @@
+import duckdb from '@duckdb/node-bindings'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { findEvidence } from '../../../../src/engines/files/columns/find-evidence.ts'
+import { cellFormats, typeColumns } from '../../../../src/engines/files/columns/typed-columns.ts'
+import {
+  nullableStrings,
+  openDatabase,
+  runStatement,
+} from '../../../../src/engines/duckdb/raw-database.ts'
+import { sqlString } from '../../../../src/sql/quoting.ts'
+import type { TableSettings } from '../../../../src/engines/file-tables.ts'
+
+/** `values`: what the cells become, if that is another text. */
+type Case = [
+  cells: string[],
+  type: string,
+  values?: Array<string | null> | undefined,
+  settings?: TableSettings,
+]
+
+const CASES: Case[] = [
+  [['1', '-20', '0'], 'BIGINT'],
+  [[' 5', '6 '], 'BIGINT', ['5', '6']],
+  [['1', '2.50'], 'DOUBLE', ['1.0', '2.5']],
+  [['.5', '1e-05', '1.250E+01', 'NaN'], 'DOUBLE', ['0.5', '1e-05', '12.5', 'nan']],
+  [['0.30000000000000004', '1'], 'DOUBLE', ['0.30000000000000004', '1.0']],
+  // Digits stay as they were written.
+  [['1', '01067'], 'VARCHAR'],
+  [['1E5', '12E3'], 'VARCHAR'],
+  [['+4930123'], 'VARCHAR'],
+  [['12345678901234567890'], 'VARCHAR'],
+  [['1234567890123456789'], 'BIGINT'],
+  [['1234567890123456789', '1.5'], 'VARCHAR'],
+  [['0.123456789012345678'], 'VARCHAR'],
+  [['0x10', '1'], 'VARCHAR'],
+  // Decimal commas and thousands.
+  [['1,5', '1.234,56'], 'DOUBLE', ['1.5', '1234.56']],
+  [['1,234.50', '5'], 'DOUBLE', ['1234.5', '5.0']],
+  [['1,234,567', '5'], 'BIGINT', ['1234567', '5']],
+  [['1\u00a0234,5', "1'234"], 'DOUBLE', ['1234.5', '1234.0']],
+  [['123 456 789'], 'VARCHAR'],
+  [['1,234', '5,678'], 'VARCHAR'],
+  [['1,234', '5,678'], 'BIGINT', ['1234', '5678'], { decimal: '.' }],
+  [['1,234', '5,678'], 'DOUBLE', ['1.234', '5.678'], { decimal: ',' }],
+  // Dates and times.
+  [['2024-01-31', '2024-2-1'], 'DATE', ['2024-01-31', '2024-02-01']],
+  [['31/12/2024', '01/02/2024'], 'DATE', ['2024-12-31', '2024-02-01']],
+  [['12/31/24', '1/2/24'], 'DATE', ['2024-12-31', '2024-01-02']],
+  [['31.12.2024', '01.02.2024'], 'DATE', ['2024-12-31', '2024-02-01']],
+  [['01.02.24'], 'DATE', ['2024-02-01']],
+  [['31-Dec-2024'], 'DATE', ['2024-12-31']],
+  [['02/03/2024', '04/05/2024'], 'VARCHAR'],
+  [['02/03/2024'], 'DATE', ['2024-02-03'], { dateFormat: '%m/%d/%Y' }],
+  [['20240203'], 'BIGINT'],
+  [['Sat 3 Feb 2024'], 'DATE', ['2024-02-03'], { dateFormat: '%a %d %b %Y' }],
+  [['2024-02-30'], 'VARCHAR'],
+  [['2024-01-31', '31/12/2024'], 'VARCHAR'],
+  [['1-2-3', '10.11.12.13', '1.2.3'], 'VARCHAR'],
+  [
+    ['2024-01-31T12:00', '2024-01-31 12:00:01.5'],
+    'TIMESTAMP',
+    ['2024-01-31 12:00:00', '2024-01-31 12:00:01.5'],
+  ],
+  [['31.12.2024 8:05'], 'TIMESTAMP', ['2024-12-31 08:05:00']],
+  [['12/31/2024 1:05 PM'], 'TIMESTAMP', ['2024-12-31 13:05:00']],
+  [['2024-01-31T12:00:00+02:00'], 'TIMESTAMP WITH TIME ZONE', ['2024-01-31 10:00:00+00']],
+  [['12:30', '1:02:03'], 'TIME', ['12:30:00', '01:02:03']],
+  // Truth values, in one format.
+  [['true', 'FALSE'], 'BOOLEAN', ['true', 'false']],
+  [['yes', 'No'], 'BOOLEAN', ['true', 'false']],
+  [['true', 'no'], 'VARCHAR'],
+  [['NO', 'NO'], 'VARCHAR', ['NO', 'NO']],
+  [['t'], 'VARCHAR', ['t']],
+  [['0', '1'], 'BIGINT'],
+  // Types from the configuration.
+  [['1067', '01067'], 'VARCHAR', undefined, { types: { V: 'VARCHAR' } }],
+  [['1', '2'], 'VARCHAR', undefined, { types: { v: 'VARCHAR' } }],
+  [['1.234,50'], 'DECIMAL(18,2)', ['1234.50'], { types: { v: 'DECIMAL(18,2)' } }],
+  [['123 456'], 'BIGINT', ['123456'], { types: { v: 'BIGINT' } }],
+  [['7', 'NULL', '\\N'], 'BIGINT', ['7', null, null], { types: { v: 'BIGINT' } }],
+  [
+    ['-1.234,50', '+12,00', '3'],
+    'DOUBLE',
+    ['-1234.5', '12.0', '3.0'],
+    { types: { v: 'DOUBLE' }, decimal: ',' },
+  ],
+  [
+    ['31.12.2024', 'NULL'],
+    'DATE',
+    ['2024-12-31', null],
+    { types: { v: 'DATE' }, dateFormat: '%d.%m.%Y' },
+  ],
+]
+
+describe('types of text columns', () => {
+  let connection: duckdb.Connection
+  beforeAll(async () => {
+    connection = await duckdb.connect(await openDatabase(':memory:', { threads: 2 }))
+    await runStatement(connection, "SET TimeZone = 'UTC'")
+  })
+  afterAll(() => duckdb.disconnect_sync(connection))
+
+  async function convert(
+    cells: readonly string[],
+    settings: TableSettings = {},
+  ): Promise<{ type: string | undefined; values: Array<string | null> }> {
+    const list = cells.map(sqlString).join(', ')
+    await runStatement(connection, `CREATE OR REPLACE TABLE cells AS SELECT unnest([${list}]) AS v`)
+    const evidence = await findEvidence(connection, 'cells', ['v'], cellFormats(settings))
+    const { columns } = typeColumns(['v'], evidence, settings, null)
+    const sql = `SELECT CAST(${columns[0]?.value('v')} AS VARCHAR) FROM cells`
+    const rows = await nullableStrings(await duckdb.query(connection, sql))
+    return { type: columns[0]?.type, values: rows.map(([value]) => value ?? null) }
+  }
+
+  it.each(CASES)('reads %j as %s', async (...[cells, type, values, settings]: Case) => {
+    expect(await convert(cells, settings)).toEqual({ type, values: values ?? cells })
+  })
+
+  it('passes over cells without a value', async () => {
+    const nulls = "SELECT CASE WHEN i % 2 = 0 THEN DATE '2024-01-01' + i::INTEGER END::VARCHAR AS v"
+    await runStatement(connection, `CREATE OR REPLACE TABLE cells AS ${nulls} FROM range(9) r(i)`)
+    const evidence = await findEvidence(connection, 'cells', ['v'])
+    expect(typeColumns(['v'], evidence, {}, null).columns[0]?.type).toBe('DATE')
+  })
+
+  it('finds a decimal, a text and a date after thousands of others', async () => {
+    const whole = Array.from({ length: 3000 }, (_, index) => String(index + 10))
+    expect((await convert([...whole, '19.99'])).type).toBe('DOUBLE')
+    expect((await convert([...whole, '01067'])).type).toBe('VARCHAR')
+    expect((await convert([...whole.map(() => '02/03/2024'), '31/03/2024'])).type).toBe('DATE')
+  })
+})

@@ -1,0 +1,176 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import duckdb from '@duckdb/node-bindings'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import type { ReadTable } from '../../../../src/engines/files/types.ts'
+import { listSheets, readWorkbooks } from '../../../../src/engines/files/workbook/workbook.ts'
+import { openDatabase, runStatement, strings } from '../../../../src/engines/duckdb/raw-database.ts'
+import { row, workbook, type WorkbookOptions, zip } from '../../../support/workbook.ts'
+
+type Cell = string | number | boolean | null
+
+const FORMATS = ['yyyy\\-mm\\-dd', 'd/m/yy h:mm', 'h:mm', '0%', '[$-407]d. mmmm yyyy']
+const styled = (style: number, value: number): string => `<c s="${style}"><v>${value}</v></c>`
+
+/** Cells of one column below its name, its type, and its values as DuckDB prints them. */
+const COLUMNS: ReadonlyArray<readonly [string, readonly Cell[], string, readonly string[]]> = [
+  ['whole numbers', [1, -2, null], 'BIGINT', ['1', '-2', 'null']],
+  ['numbers', [1, 19.99], 'DOUBLE', ['1', '19.99']],
+  ['sums', [0.30000000000000004, 1], 'DOUBLE', ['0.30000000000000004', '1']],
+  ['percentages', [styled(4, 0.125), styled(4, 1)], 'DOUBLE', ['0.125', '1']],
+  ['texts of digits', ['01067', '1067'], 'VARCHAR', ['01067', '1067']],
+  ['texts with line ends', ['a\nb,"c"', 'd'], 'VARCHAR', ['a\nb,"c"', 'd']],
+  ['texts and numbers', ['A1', 7], 'VARCHAR', ['A1', '7']],
+  ['truth values', [true, false], 'BOOLEAN', ['true', 'false']],
+  ['dates', [styled(1, 45322), styled(5, 45323)], 'DATE', ['2024-01-31', '2024-02-01']],
+  [
+    'dates and times',
+    [styled(2, 45322), styled(1, 45322.4375)],
+    'TIMESTAMP',
+    ['2024-01-31 00:00:00', '2024-01-31 10:30:00'],
+  ],
+  ['times', [styled(3, 0.5), styled(3, 0.75)], 'TIME', ['12:00:00', '18:00:00']],
+  [
+    'formulas',
+    ['<c t="str"><f>"x"</f><v>x</v></c>', '<c t="s"><v>0</v></c>'],
+    'VARCHAR',
+    ['x', 'shared & "q"'],
+  ],
+  ['formulas with errors', ['<c t="e"><f>1/0</f><v>#DIV/0!</v></c>', 5], 'BIGINT', ['null', '5']],
+]
+
+describe('Excel workbooks', () => {
+  let folder: string
+  let connection: duckdb.Connection
+  beforeAll(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'workbooks-'))
+    connection = await duckdb.connect(await openDatabase(':memory:', { errors_as_json: true }))
+  })
+  afterAll(async () => {
+    duckdb.disconnect_sync(connection)
+    await rm(folder, { recursive: true })
+  })
+
+  async function read(
+    content: Buffer,
+    sheet?: string,
+  ): Promise<{ table: ReadTable; rows: string[][] }> {
+    const scratchDir = await mkdtemp(join(folder, 'scratch-'))
+    const path = join(scratchDir, 'a.xlsx')
+    await writeFile(path, content)
+    await runStatement(connection, 'DROP TABLE IF EXISTS t')
+    const table = await readWorkbooks(
+      [{ path, name: 'a.xlsx', partitions: {}, ...(sheet === undefined ? {} : { sheet }) }],
+      {
+        connection,
+        scratchDir,
+        target: 't',
+        settings: {},
+        signal: new AbortController().signal,
+        onProgress: () => undefined,
+      },
+    )
+    return { table, rows: await strings(await duckdb.query(connection, 'FROM t')) }
+  }
+
+  async function sheets(content: Buffer): Promise<readonly string[]> {
+    const path = join(await mkdtemp(join(folder, 'sheets-')), 'a.xlsx')
+    await writeFile(path, content)
+    return await listSheets({ path, name: 'a.xlsx', partitions: {} })
+  }
+
+  const oneSheet = (rows: readonly string[], options?: WorkbookOptions): Buffer =>
+    workbook([{ name: 'Sales', rows }], { formats: FORMATS, ...options })
+
+  it.each(COLUMNS)('reads %s', async (_, cells, type, values) => {
+    // The first column keeps rows with an empty cell from being empty lines.
+    const rows = cells.map((cell, index) => row(index + 2, [`n${index}`, cell]))
+    const content = oneSheet([row(1, ['key', 'value']), ...rows], {
+      sharedStrings: ['shared &amp; "q"'],
+    })
+    const { table, rows: found } = await read(content)
+    expect(table.columns[1]).toEqual({ name: 'value', type })
+    expect(found.map(([, value]) => value)).toEqual(values)
+  })
+
+  it('reads dates of the 1904 system', async () => {
+    const rows = [row(1, ['key', 'day']), row(2, ['a', styled(1, 43860)])]
+    expect((await read(oneSheet(rows, { is1904: true }))).rows).toEqual([['a', '2024-01-31']])
+  })
+
+  it('finds the header below a title, and tells cells with errors and cut numbers', async () => {
+    const rows = [
+      row(1, ['Report']),
+      row(3, ['id', 'price']),
+      row(4, [1234567890123450000, '<c t="e"><v>#N/A</v></c>']),
+      row(5, [2, 19.5]),
+    ]
+    const { table, rows: found } = await read(oneSheet(rows))
+    expect(table.columns.map(({ name }) => name)).toEqual(['id', 'price'])
+    expect(found).toEqual([
+      ['1234567890123450000', 'null'],
+      ['2', '19.5'],
+    ])
+    expect(table.notices.map(({ kind }) => kind)).toEqual([
+      'error-cells',
+      'cut-numbers',
+      'line-above-table',
+    ])
+    expect(table.notices[0]?.message).toContain('B4')
+  })
+
+  it('lists visible sheets with cells, and reads each', async () => {
+    const content = workbook([
+      { name: 'Cover', rows: [] },
+      { name: 'My sales', rows: [row(1, ['a']), row(2, [1])] },
+      { name: 'Old', rows: [row(1, ['b']), row(2, [2])], state: 'hidden' },
+      { name: 'Staff', rows: [row(1, ['c']), row(2, [3])] },
+    ])
+    expect(await sheets(content)).toEqual(['My sales', 'Staff'])
+    const first = await read(content)
+    expect(first.table.columns).toEqual([{ name: 'a', type: 'BIGINT' }])
+    expect(first.table.notices).toMatchObject([{ kind: 'other-sheets' }])
+    expect((await read(content, 'Staff')).rows).toEqual([['3']])
+  })
+
+  const compound = Buffer.from('d0cf11e0a1b11ae1', 'hex')
+  it.each([
+    [
+      'only hidden sheets',
+      workbook([{ name: 'Old', rows: [row(1, ['a'])], state: 'veryHidden' }]),
+      'Unhide the sheet Old',
+    ],
+    ['empty sheets', workbook([{ name: 'One', rows: [] }]), 'Take it out of the folder.'],
+    ['a workbook of Excel 97', compound, 'Save it as an Excel workbook (.xlsx) or as CSV.'],
+    [
+      'a password',
+      Buffer.concat([compound, Buffer.from('EncryptedPackage', 'utf16le')]),
+      'Save it without one',
+    ],
+    [
+      'an OpenDocument spreadsheet',
+      zip({ 'application/vnd.oasis.opendocument.spreadsheet': '' }),
+      'Save it as an Excel workbook (.xlsx) or as CSV.',
+    ],
+    ['a text', Buffer.from('a,b\n1,2\n'), 'Save it in Excel again'],
+    ['another archive', zip({ 'a.txt': 'a' }), 'Open it in Excel and save it again'],
+    [
+      'half of a workbook',
+      oneSheet([row(1, ['a'])]).subarray(0, 700),
+      'Open it in Excel and save it again',
+    ],
+    [
+      'parts of 3 GB',
+      zip({ 'xl/sharedStrings.xml': '' }, { 'xl/sharedStrings.xml': 3e9 }),
+      'Save each sheet as CSV.',
+    ],
+  ])('refuses %s', async (_, content, nextStep) => {
+    const message = expect.stringMatching(/^a\.xlsx: /) as string
+    await expect(sheets(content)).rejects.toMatchObject({
+      code: 'ERR_TABLE_FILE',
+      message,
+      nextStep: expect.stringContaining(nextStep) as string,
+    })
+  })
+})

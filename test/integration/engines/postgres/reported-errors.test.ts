@@ -1,0 +1,68 @@
+/** What people read of a PostgreSQL server's errors, at the node beside it and at another one. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { type NodeProcess, TestMesh, until } from '../../../support/processes/nodes.ts'
+import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
+
+describe.skipIf(postgresBin === null)('errors of a PostgreSQL server', () => {
+  let primary: TestServer
+  let replica: TestServer
+  let mesh: TestMesh
+  let beside: NodeProcess
+  let entry: NodeProcess
+  beforeAll(async () => {
+    primary = await TestServer.create()
+    await primary.sql(
+      'CREATE TABLE people (id int PRIMARY KEY); INSERT INTO people VALUES (1); CREATE SEQUENCE taken; CREATE VIEW next AS SELECT nextval($$taken$$) AS n',
+    )
+    replica = await TestServer.replicaOf(primary)
+    mesh = await TestMesh.create()
+    beside = await mesh.start('beside', {
+      databaseArgs: ['--db', `users=${primary.url()}`, '--db', `gone=${primary.url('missing')}`],
+    })
+    const seeds = (await beside.ready()).tcpMultiaddrs.slice(0, 1)
+    entry = await mesh.start('entry', {
+      seeds,
+      databaseArgs: ['--db', `users=${replica.url()}`],
+    })
+    await entry.ready()
+    await mesh.untilAllSee([beside, entry])
+  }, 60_000)
+  afterAll(async () => {
+    await mesh.stop()
+    await replica.remove()
+    await primary.remove()
+  })
+
+  it('have their detail, and a next step that fits', async () => {
+    for (const node of [beside, entry]) {
+      const { stderr } = await node.rdb(['db:query', 'users', 'INSERT INTO people VALUES (1)'])
+      expect(stderr).toContain('duplicate key value violates unique constraint "people_pkey"')
+      expect(stderr).toContain('detail: Key (id)=(1) already exists.')
+      expect(stderr).toContain('ON CONFLICT')
+    }
+  })
+
+  it('point at the place in the text that was sent', async () => {
+    const sql = "SELECT '😀',\n  nowhere FROM people"
+    const { stderr } = await entry.rdb(['db:query', 'users', sql])
+    expect(stderr).toMatch(/^line 2: {3}nowhere FROM people\n {10}\^/m)
+  })
+
+  it('say why a database cannot be had, wherever it is asked for', async () => {
+    for (const node of [beside, entry])
+      for (const sql of ['SELECT 1', 'DELETE FROM people'])
+        // Which databases of a peer are ready is known some seconds after its start.
+        await until(`${node.name} to say why`, async () => {
+          const { code, stderr } = await node.rdb(['db:query', 'gone', sql])
+          return code === 3 && stderr.includes('database "missing" does not exist')
+        })
+  })
+
+  it('do not come of a view that writes, asked beside a replica', async () => {
+    await until('the primary to be known', async () =>
+      (await entry.nodes('users')).nodes.some(({ role }) => role === 'primary'),
+    )
+    for (const expected of ['{"n":1}\n', '{"n":2}\n'])
+      expect((await entry.rdb(['db:query', 'users', 'SELECT n FROM next'])).stdout).toBe(expected)
+  })
+})

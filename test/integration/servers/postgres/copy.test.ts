@@ -1,0 +1,127 @@
+/** COPY in all its formats, against what a PostgreSQL server sends and takes. */
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { outlineSql } from '../../../../src/engines/duckdb/statements/sql-outline.ts'
+import { openCopyIn } from '../../../../src/servers/postgres/encoding/copy/copy-in.ts'
+import { openCopyOut } from '../../../../src/servers/postgres/encoding/copy/copy-out.ts'
+import {
+  type CopyStatement,
+  readCopyStatement,
+} from '../../../../src/servers/postgres/encoding/copy/copy-statement.ts'
+import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
+import { openTestDuckDb, type TestDuckDb } from '../../../support/test-duckdb.ts'
+
+const read = (sql: string): CopyStatement => readCopyStatement(sql, outlineSql(sql).tokens)
+const TABLE = `CREATE TABLE goods (id INTEGER, name VARCHAR, price NUMERIC(9,2), weight DOUBLE PRECISION,
+  size REAL, sold BOOLEAN, day DATE, moment TIMESTAMP)`
+const ROWS = [
+  `INSERT INTO goods VALUES (1, 'plain', 1.50, 1.5, 1.5, true, '2024-06-01', '2024-06-01 10:00:00.5'),
+    (2, '', -0.05, 1e15, 1234567, false, '9999-12-31', '1970-01-01 00:00:00'),
+    (3, NULL, NULL, NULL, NULL, NULL, NULL, NULL),
+    (4, 'comma, "quote" and ''apostrophe''', 100, -1e-5, -1e-5, true, 'infinity', '-infinity'),
+    (5, 'semi;colon|pipe', 0, 'NaN', 'Infinity', true, '0001-01-01', '0001-01-01 00:00:00'),
+    (6, '\\.', 0, 100, 100, true, '2024-06-01', '2024-06-01 10:00:00'),
+    (7, '\\N', 0, -0.0, 0.1, true, '2024-06-01', '2024-06-01 10:00:00'),
+    (8, 'naïve 🦆 \\ back', 0, 9999999999999998, 1e20, true, '2024-06-01', '2024-06-01 10:00:00')`,
+  `INSERT INTO goods (id, name, weight) VALUES (9, 'two' || chr(10) || 'lines' || chr(13) || chr(9) || chr(8), 123456789012345.6),
+    (10, chr(92) || '"', 1e16), (11, '  blanks ', 1234567890123456)`,
+]
+const OPTIONS = [
+  '',
+  '(FORMAT csv)',
+  '(FORMAT csv, HEADER)',
+  `(FORMAT csv, DELIMITER ';', NULL 'NULL', QUOTE '''')`,
+  `(FORMAT csv, ESCAPE '\\', FORCE_QUOTE (name, id))`,
+  `(FORMAT csv, FORCE_QUOTE *, HEADER true)`,
+  `(FORMAT csv, DELIMITER '1', NULL 'x')`,
+  `(FORMAT csv, NULL '2')`,
+  `(FORMAT csv, DELIMITER E'\\t')`,
+  `(DELIMITER '|', NULL '', HEADER)`,
+  `(DELIMITER ' ')`,
+  'CSV HEADER',
+]
+
+describe('COPY', () => {
+  let duckdb: TestDuckDb
+  beforeAll(async () => {
+    duckdb = await openTestDuckDb([TABLE, ...ROWS, `CREATE TABLE copies AS FROM goods LIMIT 0`])
+  })
+  afterAll(() => duckdb.close())
+
+  async function copyOut(sql: string, isDuckDb = true): Promise<Buffer> {
+    const out = await openCopyOut(read(sql), duckdb.run, { timeZone: 'UTC', isDuckDb })
+    const bodies: Buffer[] = []
+    for (let isAtEnd = false; !isAtEnd;) {
+      const portion = await out.fetch()
+      isAtEnd = portion.isAtEnd
+      for (let at = 0; at < portion.messages.length;) {
+        const end = at + 1 + portion.messages.readInt32BE(at + 1)
+        expect(portion.messages[at]).toBe(0x64)
+        bodies.push(portion.messages.subarray(at + 5, end))
+        at = end
+      }
+    }
+    return Buffer.concat(bodies)
+  }
+
+  async function copyIn(sql: string, data: Buffer, step = data.length): Promise<number> {
+    const into = await openCopyIn(read(sql), duckdb.run, { timeZone: 'UTC' })
+    for (let at = 0; at < data.length; at += step) await into.push(data.subarray(at, at + step))
+    return await into.end()
+  }
+
+  const ordered = 'COPY (SELECT * FROM goods ORDER BY id)'
+
+  // In text, an empty NULL is also an empty text.
+  const clear = OPTIONS.filter((options) => !options.includes("NULL ''"))
+
+  it.each([...clear, '(FORMAT binary)'])('takes back what it has sent %s', async (options) => {
+    const sent = await copyOut(`${ordered} TO STDOUT ${options}`)
+    for (const step of [1, 7, sent.length]) {
+      await duckdb.run('DELETE FROM copies')
+      const back = options.replace(/FORCE_QUOTE (?:\*|\([^)]*\))(?:, )?/, '').replace(', )', ')')
+      expect(await copyIn(`COPY copies FROM STDIN ${back}`, sent, step)).toBe(11)
+      const copied = await copyOut('COPY (SELECT * FROM copies ORDER BY id) TO STDOUT')
+      expect(copied.toString()).toBe((await copyOut(`${ordered} TO STDOUT`)).toString())
+    }
+  })
+
+  it.each(OPTIONS)('has the same lines whether engine or node writes them %s', async (options) => {
+    const sql = `${ordered} TO STDOUT ${options}`
+    expect((await copyOut(sql)).toString()).toBe((await copyOut(sql, false)).toString())
+  })
+
+  it('names the line and the column of a wrong value', async () => {
+    const copy = copyIn('COPY copies (id, name) FROM STDIN CSV', Buffer.from('1,a\n2,b\nx,c\n'))
+    await expect(copy).rejects.toMatchObject({
+      code: '22P02',
+      message: 'invalid input syntax for type integer: "x"',
+      fields: { detail: 'COPY copies, line 3, column id' },
+    })
+  })
+
+  it.each([
+    ['1\n', 'missing data for column "name"'],
+    ['1,a,b\n', 'extra data after last expected column'],
+    ['1,"a\n', 'unterminated CSV quoted field'],
+  ])('refuses the line %j', async (line, message) => {
+    const copy = copyIn('COPY copies (id, name) FROM STDIN CSV', Buffer.from(line))
+    await expect(copy).rejects.toMatchObject({ code: '22P04', message })
+  })
+
+  describe.skipIf(postgresBin === null)('beside a PostgreSQL server', () => {
+    let server: TestServer
+    beforeAll(async () => {
+      server = await TestServer.create()
+      for (const statement of [TABLE, ...ROWS]) await server.sql(statement)
+    })
+    afterAll(() => server.remove())
+
+    it('sends the same lines', async () => {
+      for (const options of OPTIONS) {
+        const sql = `${ordered} TO STDOUT ${options}`
+        const expected = await server.sql(sql)
+        expect([options, (await copyOut(sql)).toString().trimEnd()]).toEqual([options, expected])
+      }
+    })
+  })
+})

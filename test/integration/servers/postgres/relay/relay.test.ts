@@ -1,0 +1,191 @@
+/**
+ * Clients of PostgreSQL's protocol whose sessions share the connections to a server. Random
+ * sessions get the same answers as on connections of their own.
+ */
+import fc from 'fast-check'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { client } from '../../../../support/postgres-messages.ts'
+import { type Door, openDoor, RawClient } from '../../../../support/processes/postgres-door.ts'
+import { until } from '../../../../support/processes/nodes.ts'
+import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
+
+/** Messages sent at once, and how often the server answers them with ReadyForQuery. */
+interface Step {
+  readonly shown: string
+  readonly messages: readonly Buffer[]
+  readonly readies: number
+}
+
+const simple = (sql: string): Step => ({ shown: sql, messages: [client.query(sql)], readies: 1 })
+const QUERIES = [
+  'SELECT 1',
+  'SELECT 1; SELECT 2',
+  '',
+  'SELECT 1/0',
+  'SELEC',
+  'INSERT INTO t VALUES (1)',
+  'SELECT count(*) FROM t',
+  'BEGIN',
+  'BEGIN',
+  'COMMIT',
+  'COMMIT',
+  'ROLLBACK',
+  'SET work_mem = 1000',
+  'SET LOCAL work_mem = 2000',
+  "SELECT set_config('work_mem', '3000', false)",
+  "SELECT set_config('work_mem', '4000', true)",
+  'SHOW work_mem',
+  'SET work_mem TO DEFAULT',
+  "SET TIME ZONE 'Asia/Tokyo'",
+  "SET app.user = 'ann'",
+  "SELECT coalesce(nullif(current_setting('app.user', true), ''), 'nobody')",
+  'SHOW TimeZone',
+  'SHOW search_path',
+  'SHOW application_name',
+  'RESET ALL',
+  'DISCARD ALL',
+  'DEALLOCATE a',
+  'DEALLOCATE ALL',
+  'COPY t TO STDOUT',
+]
+const TEXTS = ['SELECT 1', 'INSERT INTO t VALUES (2) RETURNING n', 'SELEC']
+const name = fc.constantFrom('a', 'b')
+const extended = fc.oneof(
+  fc.record({ name, sql: fc.constantFrom(...TEXTS) }).map((of) => [client.parse(of.sql, of.name)]),
+  name.map((statement) => [client.bind({ statement }), client.execute()]),
+  fc.constant([client.parse('SELECT $1::int + 1', 'plus')]),
+  fc.constant([
+    client.bind({ statement: 'plus', values: ['4'] }),
+    client.describePortal(),
+    client.execute(),
+  ]),
+  name.map((statement) => [client.describeStatement(statement)]),
+  name.map((statement) => [client.closeStatement(statement)]),
+  fc.constantFrom(...TEXTS).map((sql) => [client.parse(sql), client.bind(), client.execute()]),
+)
+const batch = fc
+  .array(extended, { minLength: 1, maxLength: 4 })
+  .map((parts) => [...parts.flat(), client.sync()])
+const steps: fc.Arbitrary<Step> = fc.oneof(
+  { weight: 3, arbitrary: fc.constantFrom(...QUERIES).map(simple) },
+  {
+    weight: 3,
+    arbitrary: fc.array(batch, { minLength: 1, maxLength: 3 }).map((batches) => ({
+      shown: Buffer.concat(batches.flat())
+        .toString('latin1')
+        .replace(/[^ -~]+/g, ' '),
+      messages: batches.flat(),
+      readies: batches.length,
+    })),
+  },
+)
+
+/** Returns what the session is answered, without settings that a server reports by itself. */
+async function run(port: number, index: number, program: readonly Step[]): Promise<string[]> {
+  const { raw } = await RawClient.open(port, {
+    user: 'mesh',
+    database: port === direct.port ? 'postgres' : 'test',
+    application_name: `client ${index}`,
+    options: `-c search_path=s${index}`,
+  })
+  const answers: string[] = []
+  for (const { shown, messages, readies } of program) {
+    raw.send(...messages)
+    answers.push(`> ${shown}`, ...(await raw.until('ReadyForQuery', readies)))
+  }
+  raw.close()
+  let hasFailed = false
+  return answers
+    .filter((line) => !line.startsWith('ParameterStatus'))
+    .map((line) => {
+      if (line.startsWith('Ready')) hasFailed = line.endsWith('E')
+      // Only the reason may differ with which a failed transaction refuses a statement.
+      return hasFailed && line.startsWith('ErrorResponse') ? 'ErrorResponse' : line
+    })
+}
+
+let direct: TestServer
+
+describe.skipIf(postgresBin === null)('sessions of PostgreSQL clients', () => {
+  let door: Door
+  beforeAll(async () => {
+    direct = await TestServer.create()
+    door = await openDoor(direct.url('postgres', '?connections=4'))
+  })
+  afterAll(async () => {
+    await door.close()
+    await direct.remove()
+  })
+
+  const clear = async (sessions: number): Promise<void> => {
+    const schemas = Array.from({ length: sessions }, (_, index) => `s${index}`)
+    await direct.sql(
+      schemas
+        .map(
+          (s) =>
+            `DROP SCHEMA IF EXISTS ${s} CASCADE; CREATE SCHEMA ${s}; CREATE TABLE ${s}.t (n int);`,
+        )
+        .join(' '),
+    )
+  }
+
+  it('are answered as on connections of their own', async () => {
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(fc.array(steps, { minLength: 5, maxLength: 15 }), { minLength: 5, maxLength: 5 }),
+        async (programs) => {
+          await clear(programs.length)
+          const expected = await Promise.all(
+            programs.map((program, index) => run(direct.port, index, program)),
+          )
+          await clear(programs.length)
+          const relayed = await Promise.all(
+            programs.map((program, index) => run(door.port, index, program)),
+          )
+          expect(relayed).toEqual(expected)
+        },
+      ),
+      { numRuns: Number(process.env['RELAY_RUNS'] ?? 10), endOnFailure: true },
+    )
+  }, 60_000)
+
+  it('outlive their server', async () => {
+    await direct.sql('CREATE TABLE kept (n int)')
+    const roomy = await openDoor(direct.url('postgres', '?connections=20'))
+    const enter = async (): Promise<RawClient> =>
+      (await RawClient.open(roomy.port, { user: 'mesh', database: 'test' })).raw
+    const idle = await enter()
+    const reading = await enter()
+    const writing = await enter()
+    const inTransaction = await enter()
+    const listening = await enter()
+    await idle.query('SET work_mem = 1000')
+    idle.send(client.parse('SELECT 7', 'seven'), client.sync())
+    await idle.until('ReadyForQuery')
+    await inTransaction.query('BEGIN')
+    await inTransaction.query('INSERT INTO kept VALUES (1)')
+    await listening.query('LISTEN news')
+    reading.send(client.query('SELECT 42 FROM pg_sleep(0.5)'))
+    writing.send(client.query('INSERT INTO kept SELECT 2 FROM pg_sleep(30)'))
+    await until(
+      'the statements to run',
+      async () =>
+        (await direct.sql(
+          "SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%pg_sleep(%' AND state = 'active' AND pid <> pg_backend_pid()",
+        )) === '2',
+    )
+    await direct.stop()
+    await direct.start()
+
+    expect(await idle.query('SHOW work_mem')).toContain('DataRow 1000kB')
+    idle.send(client.bind({ statement: 'seven' }), client.execute(), client.sync())
+    expect(await idle.until('ReadyForQuery')).toContain('DataRow 7')
+    expect(await reading.until('ReadyForQuery')).toContain('DataRow 42')
+    expect(await writing.until('ReadyForQuery')).toEqual(['ErrorResponse 08007', 'ReadyForQuery I'])
+    expect(await inTransaction.query('COMMIT')).toEqual(['ErrorResponse 40001', 'ReadyForQuery I'])
+    expect(await inTransaction.query('SELECT count(*) FROM kept')).toContain('DataRow 0')
+    expect(await listening.until('ReadyForQuery')).toEqual(['ErrorResponse 57P01'])
+    expect(roomy.events.map(({ type }) => type)).toContain('session-moved')
+    await roomy.close()
+  }, 60_000)
+})

@@ -1,0 +1,93 @@
+/** Many PostgreSQL clients at a node without a server share the connections of another node. */
+import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { TestMesh, until } from '../../../../support/processes/nodes.ts'
+import { openDoor, RawClient } from '../../../../support/processes/postgres-door.ts'
+import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
+
+const execute = promisify(execFile)
+const pgbench = join(postgresBin ?? '', 'pgbench')
+
+describe.skipIf(postgresBin === null || !existsSync(pgbench))(
+  'more sessions than a server of another node has connections',
+  () => {
+    let server: TestServer
+    let mesh: TestMesh
+    let door: string
+
+    beforeAll(async () => {
+      server = await TestServer.create()
+      await server.sql('CREATE DATABASE users')
+      await server.sql('CREATE TABLE notes AS SELECT 1 AS id', 'users')
+      mesh = await TestMesh.create()
+      const args = ['--postgres-listen', '127.0.0.1:0']
+      const database = `users=postgres://mesh@127.0.0.1:${server.port}/users`
+      const beside = await mesh.start('beside', { args, databaseArgs: ['--db', database] })
+      const seeds = (await beside.ready()).tcpMultiaddrs.slice(0, 1)
+      const entry = await mesh.start('entry', { seeds, args, databaseArgs: [] })
+      await entry.ready()
+      door = await until('the door', async () => (await entry.status()).postgres)
+      await mesh.untilAllSee([beside, entry])
+    }, 60_000)
+    afterAll(async () => {
+      await mesh.stop()
+      await server.remove()
+    })
+
+    it('all get their turns', async () => {
+      const script = join(server.folder, 'select.sql')
+      await writeFile(script, 'SELECT id FROM notes WHERE id = 1;\n')
+      const [host, port] = door.split(':') as [string, string]
+      const { stdout } = await execute(
+        pgbench,
+        [
+          '-n',
+          '-M',
+          'prepared',
+          '-c',
+          '12',
+          '-t',
+          '50',
+          '-f',
+          script,
+          '-h',
+          host,
+          '-p',
+          port,
+        ].concat(['-U', 'ann', 'users']),
+        { env: { PGSSLMODE: 'disable' }, timeout: 50_000 },
+      )
+      expect(stdout).toContain('number of transactions actually processed: 600/600')
+    })
+  },
+)
+
+describe.skipIf(postgresBin === null)('open transactions on all connections', () => {
+  it('let others log in', async () => {
+    const server = await TestServer.create()
+    // One of the four stays with the mesh.
+    const door = await openDoor(`postgres://mesh@127.0.0.1:${server.port}/postgres?connections=4`)
+    const clients: RawClient[] = []
+    try {
+      for (let at = 0; at < 3; at++) {
+        const { raw } = await RawClient.open(door.port, { user: 'mesh', TimeZone: 'Asia/Tokyo' })
+        clients.push(raw)
+        await raw.query('BEGIN')
+      }
+      const { raw, greeting } = await RawClient.open(door.port, { user: 'mesh', TimeZone: 'UTC' })
+      clients.push(raw)
+      expect(greeting).toContainEqual(expect.stringMatching(/TimeZone.*UTC/))
+      const shown = raw.query('SHOW TimeZone')
+      await clients[0]?.query('COMMIT')
+      expect((await shown).join()).toContain('UTC')
+    } finally {
+      for (const client of clients) client.close()
+      await door.close()
+      await server.remove()
+    }
+  }, 20_000)
+})

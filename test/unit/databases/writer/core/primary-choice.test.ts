@@ -1,0 +1,267 @@
+import { describe, expect, it } from 'vitest'
+import {
+  type CopyReport,
+  PrimaryChoice,
+  type PrimaryMemory,
+  type ServerReport,
+  START_HOLD_MS,
+} from '../../../../../src/databases/writer/core/primary-choice.ts'
+
+type State = ServerReport['state']
+
+/** A server as its node tells of it. `start` identifies the run of its process. */
+function server(state: State, timeline: number, start: number, system = 'prod'): ServerReport {
+  return { state, timeline, startedUs: start, system }
+}
+
+/** A mesh whose nodes tell each other everything at once, unless one is cut off. */
+class Mesh {
+  nowMs = 1_000
+  readonly nodes = new Map<string, PrimaryChoice>()
+  readonly servers = new Map<string, ServerReport | null>()
+  readonly cutOff = new Set<string>()
+
+  start(name: string, report: ServerReport | null, memory: PrimaryMemory | null = null): void {
+    this.nodes.set(name, new PrimaryChoice(name, memory))
+    this.servers.set(name, report)
+    this.#tellSelf(name)
+    this.gossip()
+    this.nodes.get(name)?.handleJoined(this.nowMs)
+    this.gossip()
+  }
+
+  set(name: string, report: ServerReport | null): void {
+    this.nowMs += 10
+    this.servers.set(name, report)
+    this.#tellSelf(name)
+    this.gossip()
+  }
+
+  stop(name: string): PrimaryMemory | null {
+    this.nowMs += 10
+    const memory = this.nodes.get(name)?.memory ?? null
+    this.nodes.delete(name)
+    for (const node of this.nodes.values()) node.handleGone(this.nowMs, name)
+    return memory
+  }
+
+  gossip(): void {
+    // Three rounds carry news of news.
+    for (let round = 0; round < 3; round++)
+      for (const [from, { inUse }] of this.nodes)
+        for (const [to, node] of this.nodes)
+          if (from !== to && !this.cutOff.has(from) && !this.cutOff.has(to))
+            node.handleCopy(this.nowMs, { ...this.#report(from), inUse })
+  }
+
+  /** Whose server takes writes, as each node sees it. */
+  get writers(): string[] {
+    return [...this.nodes].map(
+      ([name, node]) =>
+        `${name}: ${[...this.servers.keys()].filter((peer) => node.takesWrites(peer)).join(' ')}`,
+    )
+  }
+
+  #report(name: string): CopyReport {
+    return { peerId: name, name, server: this.servers.get(name) ?? null, inUse: null }
+  }
+
+  #tellSelf(name: string): void {
+    this.nodes.get(name)?.handleCopy(this.nowMs, this.#report(name))
+  }
+}
+
+/** `a` is the primary, `b` and `c` its replicas. */
+function threeNodes(): Mesh {
+  const mesh = new Mesh()
+  mesh.start('a', server('primary', 1, 1))
+  mesh.start('b', server('standby', 1, 2))
+  mesh.start('c', server('standby', 1, 3))
+  return mesh
+}
+
+describe('the choice of the primary', () => {
+  it('follows a promoted replica, and refuses the old primary that comes back', () => {
+    const mesh = threeNodes()
+    expect(mesh.writers).toEqual(['a: a', 'b: a', 'c: a'])
+    mesh.set('a', null)
+    expect(mesh.nodes.get('c')?.isPrimaryUp).toBe(false)
+    mesh.set('b', server('primary', 2, 2))
+    expect(mesh.writers).toEqual(['a: b', 'b: b', 'c: b'])
+    mesh.set('a', server('primary', 1, 9))
+    expect(mesh.writers).toEqual(['a: b', 'b: b', 'c: b'])
+    expect(mesh.nodes.get('c')?.refusalOf('a')).toBe('replaced')
+    // Rejoined as a replica, it may take over again.
+    mesh.set('a', server('standby', 2, 10))
+    mesh.set('b', null)
+    mesh.set('a', server('primary', 3, 10))
+    expect(mesh.writers).toEqual(['a: a', 'b: a', 'c: a'])
+  })
+
+  it.each([
+    ['restored copy with a higher timeline', server('primary', 7, 8), 'stranger'],
+    ['restored copy with the same timeline', server('primary', 1, 8), 'twin'],
+    ['server of another system', server('primary', 1, 8, 'other'), 'other-system'],
+  ])('refuses a %s, also after the primary has died', (_, report, refusal) => {
+    const mesh = threeNodes()
+    mesh.start('d', report)
+    expect(mesh.writers).toEqual(['a: a', 'b: a', 'c: a', 'd: a'])
+    mesh.set('a', null)
+    for (const node of mesh.nodes.values()) expect(node.refusalOf('d')).toBe(refusal)
+    mesh.set('b', server('primary', 8, 2))
+    expect(mesh.writers.every((writer) => writer.endsWith(': b'))).toBe(true)
+  })
+
+  it('refuses a copy that only replayed an archive, and one restored in the place of a replica', () => {
+    const mesh = threeNodes()
+    mesh.start('d', server('recovering', 1, 8))
+    mesh.set('d', server('primary', 2, 8))
+    expect(mesh.nodes.get('a')?.refusalOf('d')).toBe('stranger')
+    mesh.set('c', null)
+    mesh.set('c', server('primary', 2, 33))
+    expect(mesh.nodes.get('b')?.refusalOf('c')).toBe('stranger')
+    mesh.set('a', null)
+    expect(mesh.writers).toEqual(['a: ', 'b: ', 'c: ', 'd: '])
+  })
+
+  it('chooses one of two replicas that were promoted at once', () => {
+    const mesh = threeNodes()
+    mesh.set('a', null)
+    mesh.cutOff.add('c')
+    mesh.set('b', server('primary', 2, 2))
+    mesh.set('c', server('primary', 2, 3))
+    expect(mesh.writers).toEqual(['a: b', 'b: b', 'c: c'])
+    mesh.cutOff.clear()
+    mesh.gossip()
+    expect(mesh.writers).toEqual(['a: b', 'b: b', 'c: b'])
+    expect(mesh.nodes.get('c')?.refusalOf('c')).toBe('twin')
+  })
+
+  it('tells a node that joins after the failover, whoever it hears first', () => {
+    const mesh = threeNodes()
+    mesh.set('a', null)
+    mesh.set('b', server('primary', 2, 2))
+    mesh.set('a', server('primary', 1, 9))
+    mesh.start('e', null)
+    expect(mesh.writers.at(-1)).toBe('e: b')
+    const reports = ['a', 'b', 'c'].map((name) => ({
+      peerId: name,
+      name,
+      server: mesh.servers.get(name) ?? null,
+      inUse: mesh.nodes.get(name)?.inUse ?? null,
+    }))
+    for (const order of permutations(reports)) {
+      const newcomer = new PrimaryChoice('f')
+      for (const report of order) newcomer.handleCopy(5_000, report)
+      expect(newcomer.refusalOf('a')).toBe('replaced')
+      expect(newcomer.refusalOf('b')).toBeNull()
+    }
+  })
+})
+
+describe('restarts', () => {
+  it('the old primary takes no write when the whole mesh starts at once after a failover', () => {
+    const before = threeNodes()
+    const old = before.stop('a')
+    before.set('b', server('primary', 2, 2))
+    const memories = { b: before.stop('b'), c: before.stop('c') }
+    const mesh = new Mesh()
+    mesh.start('a', server('primary', 1, 11), old)
+    // Alone, it waits for the replicas that it knows.
+    expect(mesh.nodes.get('a')?.refusalOf('a')).toBe('starting')
+    mesh.start('c', server('standby', 2, 13), memories.c)
+    mesh.start('b', server('primary', 2, 12), memories.b)
+    expect(mesh.writers).toEqual(['a: b', 'c: b', 'b: b'])
+  })
+
+  it('a primary that finds nobody takes writes after a while', () => {
+    const memory = threeNodes().stop('a')
+    const node = new PrimaryChoice('a', memory)
+    const self = { peerId: 'a', name: 'a', server: server('primary', 1, 11), inUse: null }
+    node.handleCopy(1_000, self)
+    node.handleJoined(1_000)
+    expect(node.nextDeadlineMs()).toBe(1_000 + START_HOLD_MS)
+    node.handleTimeout(1_000 + START_HOLD_MS - 1)
+    expect(node.refusalOf('a')).toBe('starting')
+    node.handleTimeout(1_000 + START_HOLD_MS)
+    expect(node.refusalOf('a')).toBeNull()
+  })
+
+  it('a replica that was promoted while all nodes were down takes over', () => {
+    const before = threeNodes()
+    const [a, b] = [before.stop('a'), before.stop('b')]
+    const mesh = new Mesh()
+    mesh.start('b', server('primary', 2, 12), b)
+    mesh.start('a', server('primary', 1, 11), a)
+    expect(mesh.writers).toEqual(['b: b', 'a: b'])
+  })
+
+  it('a node without its data folder comes back under its name, with its server', () => {
+    const mesh = threeNodes()
+    mesh.stop('a')
+    mesh.servers.delete('a')
+    const report = server('primary', 1, 99)
+    for (const node of mesh.nodes.values()) {
+      node.handleCopy(9_000, { peerId: 'a2', name: 'a', server: report, inUse: null })
+      expect(node.refusalOf('a2')).toBeNull()
+    }
+  })
+})
+
+describe('servers at one address', () => {
+  it('several nodes may stand before one server, also after its restart', () => {
+    const mesh = threeNodes()
+    mesh.start('a2', server('primary', 1, 1))
+    expect(mesh.writers.at(-1)).toBe('a2: a a2')
+    mesh.stop('a')
+    mesh.set('a2', server('primary', 1, 21))
+    expect(mesh.writers.at(-1)).toBe('a2: a2')
+  })
+
+  it('an address that moves to the promoted server is followed, and not back', () => {
+    const mesh = new Mesh()
+    mesh.start('a', server('primary', 1, 1))
+    mesh.set('a', server('primary', 2, 2))
+    expect(mesh.writers).toEqual(['a: a'])
+    mesh.set('a', server('primary', 1, 1))
+    expect(mesh.nodes.get('a')?.refusalOf('a')).toBe('replaced')
+  })
+
+  it('an upgraded server has a new system, unless a replica of the old one is left', () => {
+    const mesh = new Mesh()
+    mesh.start('a', server('primary', 4, 1))
+    mesh.set('a', server('primary', 1, 2, 'upgraded'))
+    expect(mesh.writers).toEqual(['a: a'])
+    const replicated = threeNodes()
+    replicated.set('a', server('primary', 1, 2, 'upgraded'))
+    expect(replicated.nodes.get('b')?.refusalOf('a')).toBe('other-system')
+    expect(replicated.nodes.get('a')?.choose(50_000, 'a')).toBe(true)
+    replicated.gossip()
+    expect(replicated.writers).toEqual(['a: a', 'b: a', 'c: a'])
+  })
+
+  it('follows a service that fails over without a new timeline', () => {
+    const mesh = new Mesh()
+    mesh.start('a', server('primary', 1, 1))
+    mesh.start('b', server('recovering', 1, 2))
+    mesh.set('a', server('recovering', 1, 3))
+    mesh.set('b', server('primary', 1, 2))
+    expect(mesh.writers).toEqual(['a: b', 'b: b'])
+  })
+
+  it('judges no server that does not tell its history', () => {
+    const node = new PrimaryChoice('a')
+    node.handleCopy(1, { peerId: 'a', name: 'a', server: null, inUse: null })
+    node.handleCopy(1, { peerId: 'b', name: 'b', server: null, inUse: null })
+    expect([node.refusalOf('a'), node.refusalOf('b'), node.memory]).toEqual([null, null, null])
+    expect(node.choose(2, 'a')).toBe(false)
+  })
+})
+
+function permutations<T>(items: readonly T[]): T[][] {
+  return items.length < 2
+    ? [[...items]]
+    : items.flatMap((item, index) =>
+        permutations(items.toSpliced(index, 1)).map((rest) => [item, ...rest]),
+      )
+}

@@ -1,0 +1,55 @@
+import { describe, expect, it } from 'vitest'
+import { placesOf } from '../../../../../src/engines/postgres/target/server-addresses.ts'
+import { serviceIn } from '../../../../../src/engines/postgres/target/service-file.ts'
+
+describe('the places of a PostgreSQL server', () => {
+  const ways = (parameters: Record<string, string>): unknown[] =>
+    placesOf(parameters).map(({ host, port, tls }) => [host, port, tls !== null])
+
+  it('are tried with TLS and without it as sslmode says', () => {
+    expect(ways({ host: 'a,b', port: '1,2' })).toEqual([
+      ['a', 1, true],
+      ['a', 1, false],
+      ['b', 2, true],
+      ['b', 2, false],
+    ])
+    expect(ways({ host: 'a', sslmode: 'allow' })).toEqual([
+      ['a', 5432, false],
+      ['a', 5432, true],
+    ])
+    expect(ways({ host: 'a,b', port: '7', sslmode: 'require' })).toEqual([
+      ['a', 7, true],
+      ['b', 7, true],
+    ])
+    expect(ways({ host: '/run/postgresql', sslmode: 'verify-full' })).toEqual([
+      ['/run/postgresql', 5432, false],
+    ])
+    expect(() => placesOf({ host: 'a,b,c', port: '1,2' })).toThrow('2 ports for 3 hosts')
+    expect(() => placesOf({ host: 'a', sslmode: 'on' })).toThrow('sslmode is "on"')
+  })
+
+  it('prove themselves as sslmode says', () => {
+    const tls = (parameters: Record<string, string>): object =>
+      placesOf({ host: 'db', ...parameters })[0]?.tls ?? {}
+    expect(tls({ sslmode: 'require' })).toMatchObject({ rejectUnauthorized: false })
+    expect(tls({ sslmode: 'verify-ca' })).toMatchObject({
+      rejectUnauthorized: true,
+      checkServerIdentity: expect.any(Function) as unknown,
+    })
+    expect(tls({ sslmode: 'verify-full', hostaddr: '10.0.0.1' })).toMatchObject({
+      rejectUnauthorized: true,
+      servername: 'db',
+    })
+    expect(tls({ sslmode: 'verify-full' })).not.toHaveProperty('checkServerIdentity')
+    expect(() => tls({ sslrootcert: '/nowhere' })).toThrow('/nowhere')
+  })
+})
+
+describe('a service file', () => {
+  it('gives the parameters of one section', () => {
+    const text =
+      '# ours\n[other]\nhost=x\n\n[shop]\nhost = db1\nport=5433\nhost=late\n[shop]\nuser=u'
+    expect(serviceIn(text, 'shop')).toEqual({ host: 'db1', port: '5433' })
+    expect(serviceIn(text, 'sho')).toBeNull()
+  })
+})

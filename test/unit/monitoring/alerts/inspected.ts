@@ -1,0 +1,116 @@
+/** As much of a node's inspection as alerts look at, with figures that a test sets. */
+import { Listeners } from '../../../../src/base/listeners.ts'
+import type { NodeInspection, NodeListener } from '../../../../src/monitoring/inspection.ts'
+import { parseNodeOptions } from '../../../../src/node/config/options.ts'
+import type { LoadReading } from '../../../../src/mesh/load/load-probe.ts'
+import type { EtcdView, GroupView, NodeStatusView } from '../../../../src/node/control/control.ts'
+import type { PrepareReload } from '../../../../src/node/control/reloading.ts'
+import type { EventView } from '../../../../src/monitoring/events/views.ts'
+import type {
+  DatabaseView,
+  QueryRecord,
+  TableDifferenceView,
+} from '../../../../src/monitoring/operations-views.ts'
+import { VirtualClock } from '../../../support/clock.ts'
+import { createRecordingLog } from '../../../support/log.ts'
+
+export interface Peer {
+  readonly name: string
+  readonly p99Ms: number | null
+  readonly state?: string
+  readonly sinceWallMs?: number
+  readonly databases?: ReadonlyArray<{
+    readonly name: string
+    readonly role: string
+    readonly engine?: string
+  }>
+}
+
+/** Parts of a node that has neither tables nor certificates. */
+export const plain = { tables: null, certificates: () => [] } as const
+
+export function inspected(settings: object = {}) {
+  const clock = new VirtualClock()
+  const log = createRecordingLog()
+  const listeners = new Listeners<NodeListener>(log)
+  const figures = {
+    peers: [] as Peer[],
+    offsetsMs: [] as number[],
+    hasQuorum: true,
+    differences: [] as TableDifferenceView[],
+    databases: [] as DatabaseView[],
+    events: [] as EventView[],
+    receivers: [] as readonly number[],
+    reload: (_changed: object): Promise<void> => Promise.resolve(),
+    /** Load that a fire drill reports; null without one. */
+    drill: null as { readonly cpuPercent: number; readonly memoryPercent: number } | null,
+    partition: null as { readonly away: number; readonly reachable: number } | null,
+    coordination: null as GroupView | null,
+    etcd: null as EtcdView['etcd'] | null,
+  }
+  const status = () =>
+    ({
+      databases: [{ name: 'users' }],
+      quorum: { hasQuorum: figures.hasQuorum, reachable: 2, known: 5, needed: 3 },
+      partition: figures.partition,
+      coordination: figures.coordination,
+      etcd: figures.etcd,
+    }) as unknown as NodeStatusView
+  const members = () =>
+    figures.peers.map(({ name, p99Ms, state = 'alive', sinceWallMs = 0, databases = [] }) => ({
+      name,
+      record: { peerId: name, databases },
+      stateSinceWallMs: sinceWallMs,
+      removedBy: null,
+      local: false,
+      denied: false,
+      state,
+      latency: p99Ms === null ? null : { samples: 5, p99Ms },
+    }))
+  const inspection = {
+    clock,
+    log,
+    status,
+    members,
+    differences: () => figures.differences,
+    databases: () => figures.databases,
+    recentEvents: () => figures.events,
+    isDraining: () => false,
+    onReload: (_keys: readonly string[], prepare: PrepareReload) => {
+      figures.reload = async (changed: object) => {
+        ;(await prepare(parseNodeOptions(changed, '/'))).apply()
+      }
+    },
+    announceAlertReceivers: (marks: readonly number[]) => {
+      figures.receivers = marks
+    },
+    load: () => ({
+      cpuPercent: 1,
+      memoryPercent: 1,
+      ...figures.drill,
+      drill: figures.drill !== null,
+    }),
+    peerId: '12D3KooWself',
+    name: 'self',
+    options: parseNodeOptions(settings, '/'),
+    clockOffsets: () =>
+      figures.offsetsMs.map((aheadMs, index) => ({ peerId: String(index), aheadMs })),
+    observe: (listener: NodeListener) => listeners.add(listener),
+  } as unknown as NodeInspection
+  const reading = (cpuPercent: number, memoryPercent = 10): void => {
+    listeners.tell((listener) =>
+      listener.handleReading?.({ cpuPercent, memoryPercent } as LoadReading),
+    )
+  }
+  const query = (record: Partial<QueryRecord>): void => {
+    const ended = {
+      sentBy: null,
+      database: 'users',
+      decision: 'local',
+      decisionUs: 50,
+      ...record,
+    } as QueryRecord
+    listeners.tell((listener) => listener.handleQuery?.(ended))
+  }
+  return { clock, log, listeners, figures, inspection, reading, query }
+}

@@ -1,0 +1,128 @@
+import { describe, expect, it } from 'vitest'
+import { type MeshFacts, meshSignals } from '../../../../src/monitoring/alerts/mesh-signals.ts'
+import type { MemberView } from '../../../../src/node/control/control.ts'
+import type { DatabaseView } from '../../../../src/monitoring/operations-views.ts'
+
+type Offer = MemberView['record']['databases'][number]
+
+function member(
+  name: string,
+  state: MemberView['state'],
+  offers: ReadonlyArray<Partial<Offer>> = [{}],
+  more: Partial<MemberView> = {},
+): MemberView {
+  return {
+    name,
+    state,
+    record: {
+      peerId: `id-${name}`,
+      databases: offers.map((offer) => ({ name: 'users', role: 'replica', engine: 'x', ...offer })),
+    },
+    stateSinceWallMs: 5,
+    denied: false,
+    removedBy: null,
+    ...more,
+  } as unknown as MemberView
+}
+
+/** A database with a copy on each node; `!` marks one that is not ready, `*` a primary. */
+function database(...copies: readonly string[]): DatabaseView {
+  return {
+    name: 'users',
+    path: null,
+    copies: copies.map((text) => ({
+      peerId: `id-${text.replaceAll(/[!*]/g, '')}`,
+      node: text.replaceAll(/[!*]/g, ''),
+      isLocal: false,
+      role: text.includes('*') ? 'primary' : 'replica',
+      engine: 'x',
+      ready: !text.includes('!'),
+    })),
+  }
+}
+
+function told(
+  members: readonly MemberView[],
+  databases: readonly DatabaseView[],
+  partition: MeshFacts['partition'] = null,
+): string[] {
+  return meshSignals({ members, databases, events: [], partition, monotonicOf: (ms) => ms }).map(
+    ({ rule, subject = '', node = null, detail = '' }) =>
+      `${rule} ${subject} (${node ?? ''}) ${detail}`.trim(),
+  )
+}
+
+const usedFrom = (name: string) =>
+  ({
+    server: { report: null, isOrphaned: true, inUse: { peerId: `id-${name}`, name, sinceMs: 1 } },
+  }) as never
+
+describe('meshSignals', () => {
+  it('tells which nodes agree through different groups', () => {
+    const agreeing = (name: string, coordination?: string, state: MemberView['state'] = 'alive') =>
+      member(name, state, [], { record: { databases: [], coordination } as never })
+    const one = [agreeing('a', 'b957b2ab'), agreeing('b', 'b957b2ab'), agreeing('c')]
+    expect(told(one, [])).toEqual([])
+    expect(told([...one, agreeing('d', 'etcd', 'left')], [])).toEqual([])
+    expect(told([...one, agreeing('d', 'etcd')], [])).toEqual([
+      'coordinationGroups  () b957b2ab on a and b; etcd on d',
+    ])
+  })
+
+  it('names a failed member, and a database that only it served', () => {
+    expect(told([member('a', 'alive'), member('b', 'failed')], [])).toEqual([
+      'memberFailed b (b)',
+      'noReadyCopy users (b) b has failed',
+    ])
+  })
+
+  it('tells nothing of members that left or were removed', () => {
+    const gone = [
+      member('b', 'left'),
+      member('c', 'left', [{ role: 'primary' }], { removedBy: 'a' }),
+    ]
+    expect(told([member('a', 'alive'), ...gone], [database('a')])).toEqual([])
+  })
+
+  it('tells when one copy is left of several', () => {
+    expect(told([member('a', 'alive')], [database('a')])).toEqual([])
+    expect(told([member('b', 'failed')], [database('a', 'c')])).toEqual(['memberFailed b (b)'])
+    expect(told([], [database('a', 'b!')])).toEqual([
+      'lastCopy users (b) on a; the copy on b is not ready',
+    ])
+    expect(told([member('b', 'failed')], [database('a')])).toContain(
+      'lastCopy users (b) on a; b has failed',
+    )
+  })
+
+  it('misses a primary only where there was one', () => {
+    const replicas = [member('a', 'alive'), member('b', 'alive')]
+    expect(told(replicas, [database('a', 'b')])).toEqual([])
+    expect(
+      told([...replicas, member('c', 'failed', [{ role: 'primary' }])], [database('a', 'b')]),
+    ).toEqual(['memberFailed c (c)', 'noPrimary users (c) c has failed'])
+    expect(told([member('c', 'failed', [{ role: 'primary' }])], [database('a*', 'b')])).toEqual([
+      'memberFailed c (c)',
+    ])
+  })
+
+  it('misses the primary that replicas remember, until its node leaves on purpose', () => {
+    const replicas = ['a', 'b'].map((name) => member(name, 'alive', [usedFrom('c')]))
+    const databases = [database('a', 'b')]
+    expect(told([...replicas, member('c', 'alive', [{}])], databases)).toEqual([
+      'noPrimary users (c) the server of c takes no writes',
+    ])
+    expect(told([...replicas, member('c', 'left')], databases)).toEqual([])
+    const removed = member('c', 'left', [], { removedBy: 'a' })
+    expect(told([...replicas, removed], databases)).toEqual([
+      'noPrimary users (c) c, its last one, was removed',
+    ])
+  })
+
+  it('leaves members behind a partition to its alert, and names later failures', () => {
+    const lost = ['b', 'c'].map((name) => member(name, 'failed', [], { stateSinceWallMs: 1_000 }))
+    const later = member('d', 'failed', [], { stateSinceWallMs: 90_000 })
+    const partition = { partition: 'p', sinceWallMs: 900, reachable: 3, away: 2, lost: 2 }
+    expect(told([...lost, later], [], partition)).toEqual(['memberFailed d (d)'])
+  })
+})

@@ -1,0 +1,122 @@
+import { beforeEach, describe, expect, it } from 'vitest'
+import {
+  type Cause,
+  causesOf,
+  countCauses,
+} from '../../../../../../src/monitoring/dashboard/page/state/causes.ts'
+import {
+  alertsCame,
+  eventsCame,
+  INITIAL_STATE,
+  liveStateCame,
+} from '../../../../../../src/monitoring/dashboard/page/state/dashboard-state.ts'
+import { tabTitle } from '../../../../../../src/monitoring/dashboard/page/views/summaries.ts'
+import type { AlertView } from '../../../../../../src/monitoring/operations-views.ts'
+import { SimulatedMesh } from '../../../../../support/browser/simulated-mesh.ts'
+
+const atWallMs = 1_000_000_000
+const failed = { state: 'failed', status: 'unhealthy', stateSinceWallMs: atWallMs - 5_000 } as const
+
+function alert(rule: string, more: Partial<AlertView> = {}): AlertView {
+  return {
+    rule,
+    severity: 'critical',
+    subject: '',
+    node: null,
+    isDrill: false,
+    state: 'firing',
+    value: null,
+    threshold: null,
+    unit: '',
+    summary: `${rule} is wrong.`,
+    sinceWallMs: atWallMs - 9_000,
+    firedAtWallMs: atWallMs - 9_000,
+    resolvedAtWallMs: null,
+    ...more,
+  }
+}
+
+describe('the causes of trouble', () => {
+  let mesh: SimulatedMesh
+  beforeEach(() => {
+    mesh = new SimulatedMesh({ nodes: 5, seed: 1, isCalm: true })
+  })
+  const causes = (...alerts: AlertView[]): Cause[] => {
+    mesh.alerts = alerts
+    return causesOf(liveStateCame(mesh.state(atWallMs))(INITIAL_STATE))
+  }
+
+  it('are none in a healthy mesh, nor for alerts that are pending or over', () => {
+    expect(causes()).toEqual([])
+    expect(
+      causes(alert('cpu', { state: 'pending' }), alert('disk', { state: 'resolved' })),
+    ).toEqual([])
+  })
+
+  it('count a failed node once, with what it causes, before other alerts', () => {
+    mesh.change('milan-2', failed)
+    const found = causes(
+      alert('cpu'),
+      alert('lastCopy', { subject: 'crm', node: 'milan-2', summary: 'crm has one copy.' }),
+      alert('memberFailed', { subject: 'milan-2', node: 'milan-2' }),
+      alert('peerLatency', { subject: 'milan-2' }),
+    )
+    expect(found).toMatchObject([
+      {
+        place: { page: 'node', name: 'milan-2' },
+        title: 'failed',
+        detail: 'crm has one copy.',
+        sinceWallMs: failed.stateSinceWallMs,
+      },
+      { place: { page: 'node', name: 'lyon-1' }, detail: 'cpu is wrong.' },
+    ])
+  })
+
+  it('tell why a node failed, from its event', () => {
+    mesh.change('milan-2', failed)
+    const event = mesh.event(atWallMs, 'milan-2', 'member-failed', 'no ack within 500 ms')
+    const state = eventsCame([event])(liveStateCame(mesh.state(atWallMs))(INITIAL_STATE))
+    expect(causesOf(state)[0]?.detail).toBe('No ack within 500 ms.')
+  })
+
+  it('count a partition once, with the lost quorum and the nodes beyond it', () => {
+    for (const name of ['milan-2', 'oslo-3', 'ohio-4']) mesh.change(name, failed)
+    mesh.change('tokyo-5', { ...failed, stateSinceWallMs: atWallMs - 86_400_000 })
+    mesh.partition = { reachable: 1, away: 3, sinceWallMs: atWallMs - 4_000 }
+    mesh.hasQuorum = false
+    const found = causes(alert('quorum'), alert('partition'))
+    expect(found.map(({ title }) => title)).toEqual(['No quorum, partition', 'failed'])
+    expect(found[0]?.detail).toContain(
+      '3 nodes became unreachable together (milan-2, oslo-3, ohio-4)',
+    )
+    expect(found[1]?.place?.name).toBe('tokyo-5')
+  })
+
+  it('link an alert to its database', () => {
+    expect(causes(alert('noPrimary', { subject: 'crm' }))[0]?.place).toEqual({
+      page: 'database',
+      name: 'crm',
+    })
+  })
+
+  it('show drills last, and do not count them', () => {
+    const found = causes(alert('cpu', { isDrill: true }), alert('cpu'))
+    expect(found.map(({ isDrill }) => isDrill)).toEqual([false, true])
+    expect(countCauses(found)).toBe(1)
+  })
+
+  it('are counted in the title of the tab', () => {
+    const live = liveStateCame(mesh.state(atWallMs))(INITIAL_STATE)
+    const state = { ...live, connection: { phase: 'live' } as const }
+    expect(tabTitle(state, 3)).toBe('(3) lyon-1')
+    expect(tabTitle(state, 0)).toBe('lyon-1')
+    expect(tabTitle({ ...state, route: { page: 'database', name: 'crm', query: '' } }, 1)).toBe(
+      '(1) lyon-1: crm',
+    )
+    expect(tabTitle(live, 3)).toBe('(not connected) lyon-1')
+    expect(tabTitle(INITIAL_STATE, 0)).toBe('ReedBase Mesh')
+    expect(alertsCame([alert('cpu', { isDrill: true }), alert('cpu')])(state).alerts).toHaveLength(
+      2,
+    )
+  })
+})

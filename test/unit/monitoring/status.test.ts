@@ -1,0 +1,27 @@
+import { describe, expect, it } from 'vitest'
+import { MeshError } from '../../../src/base/errors.ts'
+import { copyProblem } from '../../../src/monitoring/status.ts'
+import type { FailoverServer } from '../../../src/engines/engine.ts'
+
+describe('problem of a copy', () => {
+  const failover = (isOrphaned: boolean): FailoverServer =>
+    ({ isOrphaned: () => isOrphaned }) as unknown as FailoverServer
+
+  it('is what keeps its server from answering', () => {
+    const refusal = (): MeshError =>
+      new MeshError('ERR_NOT_SERVING', 'wrong password', { nextStep: 'Correct it.' })
+    expect(copyProblem({ isReady: () => false, refusal, failover: failover(true) })).toEqual({
+      reason: 'wrong password',
+      nextStep: 'Correct it.',
+    })
+    expect(copyProblem({ isReady: () => false })).toBeNull()
+  })
+
+  it('is the loss of its primary', () => {
+    expect(copyProblem({ isReady: () => true, failover: failover(true) })?.reason).toContain(
+      'lost the primary',
+    )
+    expect(copyProblem({ isReady: () => true, failover: failover(false) })).toBeNull()
+    expect(copyProblem({ isReady: () => true })).toBeNull()
+  })
+})

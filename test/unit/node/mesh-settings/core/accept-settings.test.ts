@@ -1,0 +1,47 @@
+import { expect, it } from 'vitest'
+import type { SettingRecord } from '../../../../../src/node/mesh-settings/core/records.ts'
+import {
+  REMOVALS_REMEMBERED_MAX,
+  takeSettings,
+} from '../../../../../src/node/mesh-settings/core/accept-settings.ts'
+
+const recordOf = (key: string, value: string | null, atWallMs: number): SettingRecord => ({
+  key,
+  value,
+  atWallMs,
+  version: atWallMs,
+  by: 'ann',
+  node: 'db1',
+  peerId: 'one',
+  earlier: [],
+})
+const mapOf = (...records: readonly SettingRecord[]) =>
+  new Map(records.map((record) => [record.key, record]))
+const open = { mayChange: () => true, isGuarded: false }
+
+it('lets voters return to earlier settings, as after a recovery', () => {
+  const before = mapOf(recordOf('a', 'new', 5), recordOf('b', 'added', 6))
+  const agreed = mapOf(recordOf('a', 'old', 2))
+  expect(takeSettings(before, agreed, open)).toEqual({ taken: agreed, refused: new Map() })
+  const guarded = takeSettings(before, agreed, { ...open, isGuarded: true })
+  expect(Array.from(guarded.taken.values(), ({ value }) => value)).toEqual(['new', 'added'])
+  expect(Array.from(guarded.refused.values(), ({ refusal }) => refusal)).toEqual([
+    'older',
+    'missing',
+  ])
+})
+
+it('remembers the latest removals only', () => {
+  const removals = Array.from({ length: REMOVALS_REMEMBERED_MAX + 1 }, (_, index) =>
+    recordOf(`databases.${index}`, null, index + 1),
+  )
+  const { taken, refused } = takeSettings(mapOf(...removals), new Map(), {
+    ...open,
+    isGuarded: true,
+  })
+  expect([taken.size, taken.has('databases.0'), refused.size]).toEqual([
+    REMOVALS_REMEMBERED_MAX,
+    false,
+    0,
+  ])
+})

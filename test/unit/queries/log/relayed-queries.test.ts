@@ -1,0 +1,127 @@
+import { describe, expect, it } from 'vitest'
+import { QueryLog } from '../../../../src/queries/log/query-log.ts'
+import {
+  type QuerySum,
+  RelayedQueries,
+  type StatementRun,
+  TOLD_PER_SECOND,
+} from '../../../../src/queries/log/relayed-queries.ts'
+import type { QueryRecord } from '../../../../src/monitoring/operations-views.ts'
+import { localRoute } from '../../../support/query-plane.ts'
+
+function open(mode: 'full' | 'redacted' | 'off' = 'full') {
+  const told: QueryRecord[] = []
+  const sums: QuerySum[] = []
+  const asked: string[] = []
+  const inFlight: number[] = []
+  const parts = {
+    clock: { nowMs: () => 50, wallMs: () => 1_050, setTimer: () => ({ cancel: () => undefined }) },
+    mode,
+    self: localRoute().executedBy,
+    nameOf: (peerId: string) => peerId,
+    isSlow: (_: string, { waitedMs }: { waitedMs: number }) => waitedMs >= 1_000,
+    onEnd: (record: QueryRecord, { sql }: { sql: string }) => {
+      told.push(record)
+      asked.push(sql)
+    },
+  }
+  const log = new QueryLog(parts)
+  const relayed = new RelayedQueries({
+    ...parts,
+    keep: (query) => log.keep(query),
+    onSum: (sum) => sums.push(sum),
+    inFlightChanged: (count) => inFlight.push(count),
+  })
+  const session = {
+    database: 'store',
+    rights: { client: 'ann', databases: 'all', writes: true } as const,
+    route: localRoute(),
+    application: 'shop',
+  }
+  return { told, sums, asked, inFlight, log, relayed, session, client: relayed.follow(session) }
+}
+
+function run(changes: Partial<StatementRun> = {}): StatementRun {
+  return {
+    sql: 'SELECT 1',
+    startedMs: 40,
+    durationMs: 2,
+    access: 'read',
+    rows: 3,
+    outcome: 'ok',
+    code: null,
+    ...changes,
+  }
+}
+
+describe('relayed statements', () => {
+  it('are in the query log with their client and route', () => {
+    const { log, client, session, told } = open()
+    client.handleEnd(run())
+    session.application = 'other'
+    expect(log.recent()).toEqual(told)
+    expect(log.recent()).toMatchObject([
+      {
+        id: 1,
+        startedWallMs: 1_040,
+        durationMs: 2,
+        database: 'store',
+        sql: 'SELECT 1',
+        rows: 3,
+        client: 'ann',
+        application: 'shop',
+        executedBy: localRoute().executedBy,
+        isSlow: false,
+      },
+    ])
+  })
+
+  it('have no text when texts are redacted, and are not kept when the log is off', () => {
+    const redacted = open('redacted')
+    redacted.client.handleEnd(run())
+    expect(redacted.log.recent()).toMatchObject([{ sql: '', rows: 3 }])
+    const off = open('off')
+    off.client.handleEnd(run())
+    expect(off.log.recent()).toEqual([])
+    expect(off.told).toMatchObject([{ sql: '', rows: 3 }])
+  })
+
+  it('are summed for listeners beyond a number a second, except slow and failed ones', () => {
+    const { told, sums, relayed, client, log } = open()
+    for (let count = 0; count < TOLD_PER_SECOND + 2; count++) client.handleEnd(run())
+    expect(told).toHaveLength(TOLD_PER_SECOND)
+    client.handleEnd(run({ durationMs: 1_000 }))
+    client.handleEnd(run({ outcome: 'error', code: '23505' }))
+    expect(told.slice(TOLD_PER_SECOND)).toMatchObject([{ isSlow: true }, { code: '23505' }])
+    expect(sums).toEqual([])
+    relayed.flush()
+    expect(sums).toMatchObject([
+      { database: 'store', access: 'read', durationsMs: [2, 2], rows: 6 },
+    ])
+    expect(log.recent()).toHaveLength(TOLD_PER_SECOND + 4)
+    client.handleEnd(run())
+    expect(told).toHaveLength(TOLD_PER_SECOND + 3)
+  })
+
+  it('keep the beginning of long texts, and pass on the whole for the plan', () => {
+    const { log, client, asked } = open()
+    const sql = `SELECT '${'x'.repeat(5_000)}'`
+    client.handleEnd(run({ sql }))
+    expect(log.recent()[0]?.sql).toBe(sql.slice(0, 1_000))
+    expect(asked).toEqual([sql])
+  })
+
+  it('count as load only where they run', () => {
+    const { inFlight, client, session, relayed } = open()
+    client.handleBusy()
+    client.handleBusy()
+    client.handleQuiet()
+    client.handleQuiet()
+    expect(inFlight).toEqual([1, 0])
+    const executedBy = { peerId: 'far', name: 'far' }
+    const elsewhere = relayed.follow({ ...session, route: { ...localRoute(), executedBy } })
+    elsewhere.handleBusy()
+    elsewhere.handleQuiet()
+    expect(inFlight).toEqual([1, 0])
+  })
+})

@@ -1,0 +1,218 @@
+import { describe, expect, it } from 'vitest'
+import { SessionAffinity } from '../../../../src/queries/routing/core/affinity.ts'
+import { NO_HINTS } from '../../../../src/queries/routing/core/hints.ts'
+import type { RouteHints } from '../../../../src/queries/routing/core/types.ts'
+import { type ErrorCode, MeshError } from '../../../../src/base/errors.ts'
+import {
+  awaitWrite,
+  copiesWith,
+  copyBehind,
+  OwnWrites,
+} from '../../../../src/queries/placement/own-writes.ts'
+import { Sessions } from '../../../../src/queries/placement/sessions.ts'
+import type { QueryRequest, QueryResponse } from '../../../../src/query-protocol/types.ts'
+import { peerView } from '../../../contract/strategy.ts'
+import { settle, VirtualClock } from '../../../support/clock.ts'
+import { fakeEngine } from '../../../support/fake-engine.ts'
+import { readAll, request, respond } from '../../../support/query-plane.ts'
+
+const signal = new AbortController().signal
+
+/** An answer whose trailer has a position. */
+function answer(position?: string): QueryResponse {
+  const response = respond([])
+  return {
+    ...response,
+    trailer: () => {
+      const trailer = response.trailer()
+      return trailer === null || position === undefined ? trailer : { ...trailer, position }
+    },
+  }
+}
+
+function refuse(code: ErrorCode, details: MeshError['details'] = {}): never {
+  throw new MeshError(code, `says ${code}`, { details: { started: 'no', ...details } })
+}
+const lacks = (copy: string): never => refuse('ERR_TOO_STALE', { reason: 'position', copy })
+
+function setUp() {
+  const clock = new VirtualClock()
+  const sessions = new Sessions({ affinity: new SessionAffinity(), readYourWritesMs: 5_000, clock })
+  const ownWrites = new OwnWrites({ sessions, clock })
+  const asked: Array<string | undefined> = []
+  const ask = async (
+    place: (
+      after: string | undefined,
+      lacking: ReadonlySet<string>,
+    ) => QueryResponse | Promise<QueryResponse>,
+    changes: Partial<QueryRequest> = {},
+    hints: Partial<RouteHints> = { session: 's' },
+  ): Promise<void> => {
+    const response = await ownWrites.run({
+      request: request({ database: 'db', ...changes }),
+      hints: { ...NO_HINTS, ...hints },
+      signal,
+      deadlineMs: clock.nowMs() + 30_000,
+      place: (placed, lacking) => {
+        asked.push(placed.after)
+        return Promise.resolve().then(() => place(placed.after, lacking))
+      },
+    })
+    await readAll(response)
+  }
+  return { clock, sessions, ask, asked, ownWrites }
+}
+
+describe('a session', () => {
+  it('asks for the position of its write, and then reads after it', async () => {
+    const { ask, asked, sessions } = setUp()
+    sessions.handleQuery({ database: 'db', access: 'write' }, 's', 'p')
+    await ask(() => answer('7/1/0/10'))
+    await ask(() => answer())
+    await ask(() => answer(), {}, { session: 'other' })
+    expect(asked).toEqual(['', '7/1/0/10', ''])
+    expect(sessions.placeOf('db', 's', [])).toBeNull()
+  })
+
+  it('takes the later of its own position and that of its client', async () => {
+    const { ask, asked } = setUp()
+    await ask(() => answer('7/1/0/10'))
+    await ask(() => answer(), { after: '7/1/0/20' })
+    await ask(() => answer(), { after: '7/1/0/5' })
+    expect(asked).toEqual(['', '7/1/0/20', '7/1/0/10'])
+  })
+
+  it('moves on from copies without its write', async () => {
+    const { ask, ownWrites } = setUp()
+    const lacked: string[][] = []
+    await ask((_, lacking) => {
+      lacked.push([...lacking])
+      return lacking.size < 2 ? lacks(`copy${lacking.size}`) : answer()
+    })
+    expect(lacked).toEqual([[], ['copy0'], ['copy0', 'copy1']])
+    expect(ownWrites.counters).toEqual({ copiesBehind: 2, writesLost: 0 })
+  })
+
+  it('waits for a new primary, and gives up after a while', async () => {
+    const { ask, clock } = setUp()
+    let isPromoted = false
+    const place = (_: unknown, lacking: ReadonlySet<string>): QueryResponse =>
+      isPromoted ? answer() : lacking.size === 0 ? lacks('copy') : refuse('ERR_NO_HEALTHY_PEER')
+    const waiting = ask(place)
+    await clock.pass(1_000)
+    isPromoted = true
+    await clock.pass(200)
+    await waiting
+    isPromoted = false
+    const inVain = expect(ask(place)).rejects.toMatchObject({
+      code: 'ERR_TOO_STALE',
+      message: 'no reachable copy of db has the last write of the session',
+    })
+    await clock.pass(30_000)
+    await inVain
+  })
+
+  it('hears before its deadline that no copy has its write, although each takes a while', async () => {
+    const { ask, clock } = setUp()
+    const place = async (_: unknown, lacking: ReadonlySet<string>): Promise<QueryResponse> => {
+      if (lacking.size > 0) return refuse('ERR_NO_HEALTHY_PEER')
+      await new Promise<void>((resolve) => clock.setTimer(250, resolve))
+      return lacks('copy')
+    }
+    const told = ask(place).then(
+      () => null,
+      (error: unknown) => ({ error, atMs: clock.nowMs() }),
+    )
+    const deadlineMs = clock.nowMs() + 30_000
+    await settle(3)
+    await clock.pass(31_000)
+    const { error, atMs } = (await told) ?? { error: null, atMs: Infinity }
+    expect(error).toMatchObject({ code: 'ERR_TOO_STALE' })
+    expect(atMs).toBeLessThanOrEqual(deadlineMs - 100)
+  })
+
+  it('stays on the node if it must, even without its write', async () => {
+    const { ask, asked } = setUp()
+    await expect(ask(() => lacks('self'), {}, { session: 's', localOnly: true })).rejects.toThrow(
+      'says ERR_TOO_STALE',
+    )
+    expect(asked).toHaveLength(1)
+  })
+
+  it('learns once that its write was lost', async () => {
+    const { ask, asked, ownWrites } = setUp()
+    await ask(() => answer('7/1/0/10'))
+    const place = (after: string | undefined): QueryResponse =>
+      after === '7/1/0/10' ? refuse('ERR_WRITE_LOST', { position: '7/2/0/0' }) : answer()
+    const results = await Promise.allSettled([ask(place), ask(place), ask(place)])
+    expect(results.map(({ status }) => status)).toEqual(['rejected', 'fulfilled', 'fulfilled'])
+    await ask(place)
+    expect(asked.at(-1)).toBe('7/2/0/0')
+    expect(ownWrites.counters.writesLost).toBe(1)
+  })
+})
+
+describe('other queries', () => {
+  it('carry no position', async () => {
+    const { ask, asked } = setUp()
+    await ask(() => answer(), {}, {})
+    await ask(() => answer(), { visited: ['entry'] })
+    expect(asked).toEqual([undefined, undefined])
+  })
+
+  it('carry the position of a client without a session', async () => {
+    const { ask, asked } = setUp()
+    await ask(() => answer(), { after: '7/1/0/20' }, {})
+    expect(asked).toEqual(['7/1/0/20'])
+  })
+})
+
+describe('an engine', () => {
+  it('tells a changed position, and is named when it lacks the write', async () => {
+    const engine = fakeEngine({
+      awaitPosition: (position) =>
+        Promise.resolve().then(() =>
+          position === 'later' ? refuse('ERR_TOO_STALE', { reason: 'position' }) : 'new',
+        ),
+    })
+    expect(await awaitWrite(engine, 'old', 'me', signal)).toBe('new')
+    expect(await awaitWrite(engine, 'new', 'me', signal)).toBeUndefined()
+    const error: unknown = await awaitWrite(engine, 'later', 'me', signal).catch((e: unknown) => e)
+    expect(copyBehind(error)).toBe('me')
+  })
+
+  it('without positions has the write only as the primary', async () => {
+    expect(
+      await awaitWrite(fakeEngine({ role: 'primary' }), '7/1/0/1', 'me', signal),
+    ).toBeUndefined()
+    const error: unknown = await awaitWrite(fakeEngine(), '7/1/0/1', 'me', signal).catch(
+      (e: unknown) => e,
+    )
+    expect(copyBehind(error)).toBe('me')
+  })
+})
+
+describe('the copies for a session', () => {
+  const peers = [
+    peerView({ peerId: 'a' }),
+    peerView({ peerId: 'b' }),
+    peerView({ peerId: 'old', hasPositions: false }),
+    peerView({ peerId: 'p', role: 'primary', hasPositions: false }),
+  ]
+  const ids = (after: string | undefined, lacking: string[] = []): string[] =>
+    copiesWith(peers, after, new Set(lacking)).map(({ peerId }) => peerId)
+
+  it('are all before its first write', () => {
+    expect(ids(undefined)).toHaveLength(4)
+    expect(ids('')).toHaveLength(4)
+  })
+
+  it('are those that can tell whether they have its write, and the primary', () => {
+    expect(ids('7/1/0/1')).toEqual(['a', 'b', 'p'])
+  })
+
+  it('are the primary after one without the write, or the others if there is none', () => {
+    expect(ids('7/1/0/1', ['a'])).toEqual(['p'])
+    expect(ids('7/1/0/1', ['a', 'p'])).toEqual(['b'])
+  })
+})

@@ -1,0 +1,301 @@
+import { describe, expect, it } from 'vitest'
+import type { ServerLink } from '../../../../../src/engines/postgres/links/server-link.ts'
+import { MeshError } from '../../../../../src/base/errors.ts'
+import { ServedTunnels } from '../../../../../src/servers/postgres/links/served-tunnels.ts'
+import { Tunnels, TUNNELS_MAX } from '../../../../../src/servers/postgres/links/tunnels.ts'
+import { ServerMessages } from '../../../../../src/servers/postgres/wire/server-messages.ts'
+import { settle, VirtualClock } from '../../../../support/clock.ts'
+import { HeldReceiver, type LentLink, lentServer } from '../../../../support/lent-server.ts'
+import { type MemoryByteStream, memoryStreamPair } from '../../../../support/memory-byte-stream.ts'
+
+const READY = new ServerMessages().readyForQuery('I').take()
+
+/** Sessions at one node and the server of another. */
+function open(pieceBytes = 1 << 20) {
+  const clock = new VirtualClock()
+  const engine = lentServer({ database: 'sales' })
+  const forbidden = new Set<string>()
+  const streams: MemoryByteStream[] = []
+  const served = new ServedTunnels({
+    engines: new Map([['sales', engine]]),
+    permissions: {
+      check: (action) => {
+        if (forbidden.has(action)) throw new MeshError('ERR_FORBIDDEN', `no ${action}`)
+      },
+    },
+    refusalOf: () => null,
+    selfName: 'db2',
+    clock,
+  })
+  const openStream = (): Promise<MemoryByteStream> => {
+    const { a, b } = memoryStreamPair({ windowBytes: 1_000, pieceBytes })
+    served.accept(b)
+    streams.push(a)
+    return Promise.resolve(a)
+  }
+  const tunnels = new Tunnels({
+    streams: { open: openStream, openDirect: openStream },
+    nameOf: (peerId) => peerId,
+    clock,
+  })
+  const take = async (
+    receiver = new HeldReceiver(),
+    signal = new AbortController().signal,
+  ): Promise<{ link: ServerLink; receiver: HeldReceiver; server: LentLink }> => {
+    const link = await tunnels.take('db2', { database: 'sales', access: 'read' }, receiver, signal)
+    return { link, receiver, server: engine.links.at(-1) as LentLink }
+  }
+  return { clock, engine, forbidden, served, streams, tunnels, take }
+}
+
+describe('a session with the PostgreSQL server of a peer', () => {
+  it.each([1, 7, 1 << 20])('exchanges messages in pieces of %i bytes', async (pieceBytes) => {
+    const { take } = open(pieceBytes)
+    const { link, receiver, server } = await take()
+    expect([...link.state.reported]).toEqual([['TimeZone', 'UTC']])
+    link.write(Buffer.from('select 1'))
+    link.write(Buffer.from(', select 2'))
+    await settle()
+    expect(server.sent).toBe('select 1, select 2')
+    server.answer(Buffer.from('one, two'))
+    await settle()
+    expect(receiver.received).toBe('one, two')
+    link.cancel()
+    link.pin()
+    link.unpin()
+    await settle()
+    expect(server.calls).toEqual(['cancel', 'pin', 'unpin'])
+  })
+
+  it('holds back whoever sends too fast', async () => {
+    const { take, streams } = open()
+    const { link, receiver, server } = await take()
+    server.takesMore = false
+    expect(link.write(Buffer.alloc(5_000, 'x'))).toBe(false)
+    await settle()
+    expect(link.write(Buffer.alloc(5_000, 'y'))).toBe(false)
+    await settle()
+    expect(server.sent).toHaveLength(5_000)
+    server.takesMore = true
+    server.receiver.handleDrained()
+    await settle()
+    expect(server.sent).toHaveLength(10_000)
+    expect(receiver.drained).toBeGreaterThan(0)
+    link.pause()
+    expect(streams.at(-1)?.isPaused).toBe(true)
+    server.answer(Buffer.alloc(2_000, 'z'))
+    await settle()
+    expect([server.calls, receiver.received]).toEqual([['pause'], ''])
+    link.resume()
+    await settle()
+    expect([server.calls, receiver.received.length]).toEqual([['pause', 'resume'], 2_000])
+  })
+
+  it('leaves nothing on the connection, and the next one uses the same stream', async () => {
+    const { take, streams, engine } = open()
+    const { link, server } = await take()
+    link.state.prepared.set('a', null)
+    link.release('clean')
+    await settle()
+    expect([server.discards, server.calls]).toEqual([1, ['clean']])
+    server.receiver.handleData(Buffer.from('late'))
+    const next = await take()
+    expect(next.receiver.received).toBe('')
+    expect(next.link.state.prepared.size).toBe(0)
+    expect([engine.links.length, streams.length]).toEqual([2, 2])
+  })
+
+  it('finds nothing of local sessions', async () => {
+    const { take, engine } = open()
+    const lend = engine.lend.bind(engine)
+    engine.lend = async (...args) => {
+      const link = await lend(...args)
+      link.state.settings = 'SET x = 1'
+      return link
+    }
+    const { server } = await take()
+    expect([server.discards, server.state.settings]).toEqual([1, ''])
+  })
+
+  it('keeps its connection between transactions until others want it, or for a second', async () => {
+    const { take, clock, served } = open()
+    const one = await take()
+    one.link.park()
+    clock.advance(900)
+    expect(one.link.unpark()).toBe(true)
+    one.link.park()
+    clock.advance(1_100)
+    expect([one.link.unpark(), one.receiver.losses]).toEqual([false, ['taken']])
+    const two = await take()
+    void served.drain(1_000)
+    await settle()
+    expect(two.receiver.losses).toEqual([])
+    two.link.park()
+    expect(two.receiver.losses).toEqual(['taken'])
+    await settle()
+    expect([served.lent, two.server.calls]).toEqual([0, ['clean']])
+    await expect(take()).rejects.toMatchObject({ code: 'ERR_DRAINING' })
+  })
+
+  it('gives an unused connection back without waiting for a timer, if the peer asks', async () => {
+    const { take } = open()
+    const { link, receiver, server } = await take()
+    link.park()
+    server.receiver.handleWanted?.()
+    await settle()
+    expect([receiver.losses, server.calls]).toEqual([['taken'], ['clean']])
+  })
+
+  it('passes its connection on to a session here that waits, with what is on it', async () => {
+    const { take, engine, streams } = open()
+    const one = await take()
+    one.link.state.prepared.set('a', null)
+    const lend = engine.lend.bind(engine)
+    const free = Promise.withResolvers<void>()
+    engine.lend = async (...args) => {
+      await free.promise
+      return await lend(...args)
+    }
+    const second = take()
+    await settle()
+    one.link.park()
+    const two = await second
+    expect([one.receiver.losses, one.server.discards]).toEqual([['taken'], 0])
+    expect(two.link.state.prepared.has('a')).toBe(true)
+    one.server.receiver.handleData(Buffer.from('row'))
+    await settle()
+    expect([one.receiver.received, two.receiver.received]).toEqual(['', 'row'])
+    // The peer has been asked for one more already.
+    const opened = streams.length
+    const third = take()
+    free.resolve()
+    expect((await third).link.state.prepared.size).toBe(0)
+    expect(streams).toHaveLength(opened)
+  })
+
+  it('lets others at the peer have their turn', async () => {
+    const { take, engine, clock } = open()
+    const one = await take()
+    const lend = engine.lend.bind(engine)
+    engine.lend = async (...args) => {
+      await new Promise<void>((resolve) => {
+        one.server.release = () => resolve()
+      })
+      return await lend(...args)
+    }
+    const second = take()
+    await settle()
+    one.server.receiver.handleWanted?.()
+    await settle()
+    clock.advance(60)
+    one.link.park()
+    expect((await second).server).not.toBe(one.server)
+    expect(one.server.discards).toBe(1)
+  })
+
+  it('moves after a while, so that it follows the load', async () => {
+    const { take, clock } = open()
+    const { link, receiver } = await take()
+    clock.advance(6_000)
+    link.park()
+    expect([link.unpark(), receiver.losses]).toEqual([false, []])
+  })
+
+  it('hears that the server has gone, and the stream serves others', async () => {
+    const { take, streams } = open()
+    const { link, receiver, server } = await take()
+    link.write(Buffer.from('select'))
+    server.receiver.handleLost('failed')
+    link.write(Buffer.from('lost'))
+    await settle()
+    expect(receiver.losses).toEqual(['failed'])
+    const next = await take()
+    expect([next.server.sent, streams.length]).toEqual(['', 2])
+  })
+
+  it('ends with the peer, and what it had under way there ends too', async () => {
+    const { take, tunnels, served } = open()
+    const { receiver, server } = await take()
+    tunnels.handlePeerDown('db2')
+    await settle()
+    expect([receiver.losses, server.calls, served.lent]).toEqual([['failed'], ['broken'], 0])
+  })
+
+  it('cuts the connection of a session that leaves in the middle', async () => {
+    const { take } = open()
+    const { link, server } = await take()
+    link.release('broken')
+    await settle()
+    expect(server.calls).toEqual(['broken'])
+  })
+
+  it('knows when the server waits for the session', async () => {
+    const { take } = open()
+    const { link, server } = await take()
+    link.write(Buffer.from('select'))
+    await settle()
+    expect(server.receiver.isQuiet()).toBe(false)
+    server.receiver.handleData(Buffer.concat([Buffer.from('rows'), READY]))
+    expect(server.receiver.isQuiet()).toBe(true)
+  })
+})
+
+describe('a peer that may not', () => {
+  it('query gets no connection', async () => {
+    const { take, forbidden } = open()
+    forbidden.add('queries')
+    await expect(take()).rejects.toMatchObject({ code: 'ERR_FORBIDDEN' })
+  })
+
+  it('write gets only a standby, and loses it when that becomes the primary', async () => {
+    const { take, forbidden, engine, served } = open()
+    forbidden.add('writes')
+    Object.assign(engine, { role: 'primary' })
+    await expect(take()).rejects.toMatchObject({ code: 'ERR_FORBIDDEN' })
+    Object.assign(engine, { role: 'replica' })
+    const { receiver, server } = await take()
+    Object.assign(engine, { role: 'primary' })
+    served.recheck()
+    await settle()
+    expect([receiver.losses, server.calls]).toEqual([['failed'], ['broken']])
+  })
+})
+
+describe('tunnels', () => {
+  it('are bounded', async () => {
+    const { take } = open()
+    for (let count = 0; count < TUNNELS_MAX; count++) await take()
+    await expect(take()).rejects.toMatchObject({ code: 'ERR_OVERLOADED' })
+  })
+
+  it('close when no session needs them', async () => {
+    const { take, clock, streams } = open()
+    const { link } = await take()
+    link.release('clean')
+    clock.advance(61_000)
+    await settle()
+    expect(streams.every(({ isClosed }) => isClosed)).toBe(true)
+  })
+
+  it('are not opened to a node that does not know them', async () => {
+    const cause = Object.assign(new Error('no'), { name: 'UnsupportedProtocolError' })
+    let directs = 0
+    const tunnels = new Tunnels({
+      streams: {
+        open: () => Promise.reject(new MeshError('ERR_PEER_UNREACHABLE', 'no stream', { cause })),
+        openDirect: () => Promise.reject(new Error(`direct ${++directs}`)),
+      },
+      nameOf: () => 'db9',
+      clock: new VirtualClock(),
+    })
+    const { signal } = new AbortController()
+    await expect(
+      tunnels.take('p', { database: 'sales', access: 'read' }, new HeldReceiver(), signal),
+    ).rejects.toMatchObject({
+      code: 'ERR_NOT_SERVING',
+      message:
+        'db9 runs an older version, which does not lend its PostgreSQL server to other nodes',
+    })
+    expect(directs).toBe(0)
+  })
+})

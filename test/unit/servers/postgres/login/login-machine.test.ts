@@ -1,0 +1,161 @@
+/** Logins byte by byte. Those with a nonce were recorded from libpq 15. */
+import { describe, expect, it } from 'vitest'
+import {
+  LoginMachine,
+  type LoginRules,
+} from '../../../../../src/servers/postgres/login/login-machine.ts'
+import { createVerifier } from '../../../../../src/servers/postgres/login/scram.ts'
+import { ClientMessages } from '../../../../../src/servers/postgres/wire/client-messages.ts'
+
+const NONCE = 'fyko+d2lbbFgONRv9qkxdawL'
+const TLS_REQUEST = '\0\0\0\x08\x04\xd2\x16/'
+const STARTUP = '\0\0\x007\0\x03\0\0user\0ann\0database\0sales\0application_name\0psql\0\0'
+const AUTHENTICATED = 'R\0\0\0\x08\0\0\0\0'
+const verifier = createVerifier('pencil', Buffer.from('0123456789abcdef'))
+
+const open: LoginRules = {
+  offersTls: false,
+  needsTls: false,
+  verifierOf: null,
+  decoySaltOf: () => Buffer.alloc(32),
+  createNonce: () => NONCE,
+  waitMs: () => null,
+}
+const withUsers = { ...open, verifierOf: () => verifier }
+
+/** Feeds the machine with bytes, and returns what it does: texts are bytes for the client. */
+function run(machine: LoginMachine, sent: string): unknown[] {
+  const messages = new ClientMessages(10_000)
+  const bytes = Buffer.from(sent, 'latin1')
+  const packet = machine.isAuthenticating ? messages.pushOne(bytes) : messages.pushStartup(bytes)
+  if (packet === null) throw new Error('the packet is incomplete')
+  const effects = machine.isAuthenticating
+    ? machine.handleMessage(String.fromCharCode(packet[0] as number), packet.subarray(5))
+    : machine.handlePacket(packet)
+  return effects.map((effect) => {
+    if (effect.kind === 'send') return effect.bytes.toString('latin1')
+    if (effect.kind === 'end') return /C(\w{5})\0M([^\0]*)/.exec(effect.bytes.toString())?.slice(1)
+    return effect
+  })
+}
+
+/** A startup packet of the given minor version. */
+function startup(minor: number, parameters: Readonly<Record<string, string>>): string {
+  const texts = Object.entries(parameters).flat().concat('')
+  const body = `\0\x03\0${String.fromCharCode(minor)}${texts.join('\0')}\0`
+  return `\0\0\0${String.fromCharCode(body.length + 4)}${body}`
+}
+
+const ann = {
+  kind: 'logged-in',
+  login: { user: 'ann', database: 'sales', settings: new Map([['application_name', 'psql']]) },
+  minor: 0,
+}
+
+describe('a client', () => {
+  it('of this host enters without a password while there are no users', () => {
+    const machine = new LoginMachine(open)
+    expect(run(machine, TLS_REQUEST)).toEqual(['N'])
+    expect(run(machine, STARTUP)).toEqual([AUTHENTICATED, ann])
+  })
+
+  it('proves its password, and gets a proof of the server', () => {
+    const machine = new LoginMachine(withUsers)
+    expect(run(machine, STARTUP)).toEqual(['R\0\0\0\x17\0\0\0\x0aSCRAM-SHA-256\0\0'])
+    expect(
+      run(machine, 'p\0\0\x006SCRAM-SHA-256\0\0\0\0 n,,n=,r=uu9hRn3nZ7/x1trlE9qdJnsa'),
+    ).toEqual([
+      `R\0\0\0\x5c\0\0\0\x0br=uu9hRn3nZ7/x1trlE9qdJnsa${NONCE},s=MDEyMzQ1Njc4OWFiY2RlZg==,i=4096`,
+    ])
+    expect(
+      run(
+        machine,
+        `p\0\0\0lc=biws,r=uu9hRn3nZ7/x1trlE9qdJnsa${NONCE},p=ybzpRxVgzo2bwQFkZeIotnHyYGQ/ZBMca6WMu3V1FOc=`,
+      ),
+    ).toEqual([
+      `R\0\0\x006\0\0\0\x0cv=4MYkY6zW0m81XGnu7B45oNB0NKTeEKVUSB16SLX6aIM=${AUTHENTICATED}`,
+      ann,
+    ])
+  })
+
+  it('binds its login to the certificate that it sees', () => {
+    const machine = new LoginMachine({ ...withUsers, offersTls: true, needsTls: true })
+    expect(run(machine, TLS_REQUEST)).toEqual([{ kind: 'secure' }])
+    machine.handleSecured(
+      Buffer.from(
+        '0c3b8275b9f67e8d5c668b3079a49db3150647c2e416126e5c66d230c7c7dd8ded4c950e98d7e44837980c0c4dff1173',
+        'hex',
+      ),
+    )
+    expect(run(machine, STARTUP)).toEqual([
+      'R\0\0\0*\0\0\0\x0aSCRAM-SHA-256-PLUS\0SCRAM-SHA-256\0\0',
+    ])
+    run(
+      machine,
+      'p\0\0\0PSCRAM-SHA-256-PLUS\0\0\0\x005p=tls-server-end-point,,n=,r=lWpQOr6lgF/K17CPO3yt6IH0',
+    )
+    const proof = `r=lWpQOr6lgF/K17CPO3yt6IH0${NONCE},p=GVtARoG21Y50u9OV6Vl+l1HNMhoD2DNGymt661wJtRI=`
+    const binding =
+      'cD10bHMtc2VydmVyLWVuZC1wb2ludCwsDDuCdbn2fo1cZosweaSdsxUGR8LkFhJuXGbSMMfH3Y3tTJUOmNfkSDeYDAxN/xFz'
+    expect(run(machine, `p\0\0\0\xc8c=${binding},${proof}`)).toEqual([
+      `R\0\0\x006\0\0\0\x0cv=TutmEx+JU2DrJOzA6e0Hd8bpEBXGgPNTDWeJ3xmyVCk=${AUTHENTICATED}`,
+      ann,
+    ])
+  })
+
+  it.each([
+    ['wrong password', verifier],
+    ['unknown user', null],
+  ])('is refused with a %s, and cannot tell which it is', (_, known) => {
+    const machine = new LoginMachine({ ...open, verifierOf: () => known })
+    run(machine, STARTUP)
+    expect(
+      run(machine, 'p\0\0\x006SCRAM-SHA-256\0\0\0\0 n,,n=,r=uu9hRn3nZ7/x1trlE9qdJnsa'),
+    ).toEqual([expect.stringContaining(',i=4096')])
+    expect(
+      run(machine, `p\0\0\0lc=biws,r=uu9hRn3nZ7/x1trlE9qdJnsa${NONCE},p=${'A'.repeat(43)}=`),
+    ).toEqual([
+      { kind: 'wrong-password' },
+      ['28P01', 'password authentication failed for user "ann"'],
+    ])
+  })
+
+  it('with a newer protocol, or options of one, is told what this server knows', () => {
+    const parameters = { user: 'ann', '_pq_.later': 'on' }
+    expect(run(new LoginMachine(open), startup(9, parameters))).toEqual([
+      `v\0\0\0\x17\0\0\0\x02\0\0\0\x01_pq_.later\0${AUTHENTICATED}`,
+      { kind: 'logged-in', login: { user: 'ann', database: 'ann', settings: new Map() }, minor: 2 },
+    ])
+    expect(run(new LoginMachine(open), startup(2, { user: 'ann' }))).toEqual([
+      AUTHENTICATED,
+      expect.objectContaining({ minor: 2 }),
+    ])
+  })
+
+  it('asks to cancel a query with a key of any length', () => {
+    expect(run(new LoginMachine(open), '\0\0\0\x12\x04\xd2\x16.\0\0\0\x07abcdef')).toEqual([
+      { kind: 'cancel', processId: 7, key: Buffer.from('abcdef') },
+    ])
+  })
+
+  it.each([
+    ['without TLS from another host', { needsTls: true }, STARTUP, '28000'],
+    ['without a name', {}, startup(0, { database: 'sales' }), '28000'],
+    ['for replication', {}, startup(0, { user: 'ann', replication: 'true' }), '0A000'],
+    ['of protocol 2', {}, '\0\0\0\x08\0\x02\0\0', '0A000'],
+  ])('is refused %s', (_, rules, sent, code) => {
+    expect(run(new LoginMachine({ ...open, ...rules }), sent)).toEqual([[code, expect.any(String)]])
+  })
+
+  it('cannot ask for encryption again and again', () => {
+    const machine = new LoginMachine(open)
+    run(machine, TLS_REQUEST)
+    expect(run(machine, TLS_REQUEST)).toEqual([['08P01', 'a second request for TLS']])
+  })
+
+  it('sends nothing but its password before the login', () => {
+    const machine = new LoginMachine(withUsers)
+    run(machine, STARTUP)
+    expect(run(machine, 'Q\0\0\0\x05\0')).toEqual([['08P01', expect.any(String)]])
+  })
+})

@@ -1,0 +1,431 @@
+import { describe, expect, it } from 'vitest'
+import {
+  freshState,
+  type LinkState,
+} from '../../../../../src/engines/postgres/links/server-link.ts'
+import { RelayMachine } from '../../../../../src/servers/postgres/relay/relay-machine.ts'
+import {
+  clientMessages,
+  serverMessages,
+  shownFromClient,
+  shownFromServer,
+} from '../../../../support/postgres-transcripts.ts'
+
+/** A session whose messages are texts. */
+class Session {
+  readonly machine: RelayMachine
+
+  constructor(settings: ReadonlyMap<string, string> = new Map()) {
+    this.machine = new RelayMachine(settings)
+  }
+
+  attach(link: LinkState): string[] {
+    return shownFromClient(this.machine.attach(link) ?? Buffer.alloc(0))
+  }
+
+  client(...messages: string[]): string[] {
+    return shownFromClient(this.machine.toServer(clientMessages(...messages)))
+  }
+
+  server(...messages: string[]): string[] {
+    return shownFromServer(this.machine.toClient(serverMessages(...messages)))
+  }
+
+  next(): string[] {
+    return shownFromClient(this.machine.next() ?? Buffer.alloc(0))
+  }
+
+  /** Answers the question for the session's state. */
+  tell(state: {
+    readonly settings?: Readonly<Record<string, string>>
+    readonly prepared?: readonly string[]
+    readonly pin?: string
+  }): string[] {
+    const value = JSON.stringify({ settings: null, prepared: null, pin: null, ...state })
+    return this.server(`D ${Buffer.from(value).toString('hex')}`, 'C SELECT 1', 'Z I')
+  }
+}
+
+const newLink = (): LinkState => freshState(new Map([['TimeZone', 'UTC']]))
+
+function attached(link = newLink()): Session {
+  const session = new Session()
+  expect(session.attach(link)).toEqual([])
+  return session
+}
+
+describe('prepared statements', () => {
+  it('pass unchanged on the connection that has them', () => {
+    const session = attached()
+    const messages = ['P a SELECT 1', 'B a', 'E', 'S']
+    expect(session.client(...messages)).toEqual(messages)
+    const answer = ['1', '2', 'D 1', 'C SELECT 1', 'Z I']
+    expect(session.server(...answer)).toEqual(answer)
+    expect(session.client('B a', 'E', 'S')).toEqual(['B a', 'E', 'S'])
+  })
+
+  it('are prepared again on another connection', () => {
+    const session = attached()
+    session.client('P a SELECT 1', 'S')
+    session.server('1', 'Z I')
+    session.attach(newLink())
+    expect(session.client('B a', 'E', 'S')).toEqual(['P a SELECT 1', 'S', 'B a', 'E', 'S'])
+    expect(session.server('1', 'Z I', '2', 'D 1', 'C SELECT 1', 'Z I')).toEqual([
+      '2',
+      'D 1',
+      'C SELECT 1',
+      'Z I',
+    ])
+    expect(session.client('D S a', 'S')).toEqual(['D S a', 'S'])
+  })
+
+  it('replace those of another session under the same name', () => {
+    const link = newLink()
+    const first = attached(link)
+    first.client('P a SELECT 1', 'S')
+    first.server('1', 'Z I')
+    const second = attached(link)
+    expect(second.client('P a SELECT 2', 'S')).toEqual(['C S a', 'S', 'P a SELECT 2', 'S'])
+    expect(second.server('3', 'Z I', '1', 'Z I')).toEqual(['1', 'Z I'])
+    first.attach(link)
+    expect(first.client('B a', 'E', 'S')).toEqual(['C S a', 'P a SELECT 1', 'S', 'B a', 'E', 'S'])
+    expect(first.server('3', '1', 'Z I', '2', 'C SELECT 1', 'Z I')).toEqual([
+      '2',
+      'C SELECT 1',
+      'Z I',
+    ])
+  })
+
+  it('of another session are not to be had', () => {
+    const link = newLink()
+    const first = attached(link)
+    first.client('P a SELECT 1', 'P  SELECT 3', 'S')
+    first.server('1', '1', 'Z I')
+    const second = attached(link)
+    expect(second.client('B a', 'E', 'S')).toEqual(['C S a', 'S', 'B a', 'E', 'S'])
+    expect(second.server('3', 'Z I', 'E ERROR 26000', 'Z I')).toEqual(['E ERROR 26000', 'Z I'])
+    expect(second.client('B ', 'S')).toEqual(['C S ', 'S', 'B ', 'S'])
+  })
+
+  it('with the same text are shared', () => {
+    const link = newLink()
+    const first = attached(link)
+    first.client('P a SELECT 1', 'S')
+    first.server('1', 'Z I')
+    const second = attached()
+    second.client('P a SELECT 1', 'S')
+    second.server('1', 'Z I')
+    second.attach(link)
+    expect(second.client('B a', 'S')).toEqual(['B a', 'S'])
+  })
+
+  it('without a name follow until the next simple query', () => {
+    const session = attached()
+    session.client('P  SELECT 1', 'S')
+    session.server('1', 'Z I')
+    session.attach(newLink())
+    expect(session.client('B ', 'S')).toEqual(['P  SELECT 1', 'S', 'B ', 'S'])
+    session.server('1', 'Z I', '2', 'Z I')
+    session.client('Q SELECT 2')
+    session.server('C SELECT 1', 'Z I')
+    session.attach(newLink())
+    expect(session.client('B ', 'S')).toEqual(['B ', 'S'])
+  })
+
+  it('that the server has skipped after an error do not count', () => {
+    const session = attached()
+    session.client('P bad SELEC', 'P a SELECT 1', 'C S b', 'S')
+    expect(session.server('E ERROR 42601', 'Z I')).toEqual(['E ERROR 42601', 'Z I'])
+    expect(session.client('P a SELECT 2', 'S')).toEqual(['P a SELECT 2', 'S'])
+    expect(session.server('1', 'Z I')).toEqual(['1', 'Z I'])
+  })
+
+  it('stay where the server has skipped their Close', () => {
+    const session = attached()
+    session.client('P a SELECT 1', 'S')
+    session.server('1', 'Z I')
+    session.client('B a', 'E', 'C S a', 'S')
+    session.server('2', 'E ERROR 22012', 'Z I')
+    session.attach(newLink())
+    expect(session.client('B a', 'S')).toEqual(['P a SELECT 1', 'S', 'B a', 'S'])
+  })
+
+  it('keep their names: the server refuses one that is taken', () => {
+    const session = attached()
+    session.client('P a SELECT 1', 'S')
+    session.server('1', 'Z I')
+    session.attach(newLink())
+    expect(session.client('P a SELECT 2', 'S')).toEqual(['P a SELECT 1', 'S', 'P a SELECT 2', 'S'])
+    expect(session.server('1', 'Z I', 'E ERROR 42P05', 'Z I')).toEqual(['E ERROR 42P05', 'Z I'])
+    expect(session.client('B a', 'S')).toEqual(['B a', 'S'])
+  })
+
+  it('are told apart in pipelined batches', () => {
+    const session = attached()
+    session.client('P a SELECT 1', 'S', 'P bad SELEC', 'P b SELECT 1', 'S', 'P c SELECT 1', 'S')
+    expect(session.server('1', 'Z I', 'E ERROR 42601', 'Z I', '1', 'Z I')).toHaveLength(6)
+    session.attach(newLink())
+    expect(session.client('B a', 'B b', 'B c', 'S')).toEqual([
+      'P a SELECT 1',
+      'S',
+      'P c SELECT 1',
+      'S',
+      'B a',
+      'B b',
+      'B c',
+      'S',
+    ])
+  })
+})
+
+describe('DEALLOCATE and DISCARD', () => {
+  it('DEALLOCATE finds the statement on another connection', () => {
+    const session = attached()
+    session.client('P a SELECT 1', 'S')
+    session.server('1', 'Z I')
+    session.attach(newLink())
+    expect(session.client('Q DEALLOCATE a')).toEqual(['P a SELECT 1', 'S', 'Q DEALLOCATE a'])
+    expect(session.server('1', 'Z I', 'C DEALLOCATE', 'Z I')).toEqual(['C DEALLOCATE', 'Z I'])
+    expect(session.next()[0]).toContain('pg_prepared_statements')
+    expect(session.tell({})).toEqual([])
+    session.attach(newLink())
+    expect(session.client('B a', 'S')).toEqual(['B a', 'S'])
+  })
+
+  it('DEALLOCATE by the extended protocol finds it, too', () => {
+    const session = attached()
+    session.client('P a SELECT 1', 'S')
+    session.server('1', 'Z I')
+    session.attach(newLink())
+    expect(session.client('P  DEALLOCATE "a"', 'B ', 'E', 'S')).toEqual([
+      'P a SELECT 1',
+      'S',
+      'P  DEALLOCATE "a"',
+      'B ',
+      'E',
+      'S',
+    ])
+    expect(session.server('1', 'Z I', '1', '2', 'C DEALLOCATE', 'Z I')).toEqual([
+      '1',
+      '2',
+      'C DEALLOCATE',
+      'Z I',
+    ])
+  })
+
+  it('DISCARD ALL removes statements of all connections', () => {
+    const session = attached()
+    session.client('P a SELECT 1', 'S')
+    session.server('1', 'Z I')
+    session.attach(newLink())
+    session.client('Q DISCARD ALL')
+    session.server('C DISCARD ALL', 'Z I')
+    session.next()
+    session.tell({})
+    expect(session.client('B a', 'S')).toEqual(['B a', 'S'])
+  })
+})
+
+describe('settings', () => {
+  it('follow to another connection, which is reset first', () => {
+    const session = attached()
+    session.client("Q SET search_path = 'sales'")
+    session.server('C SET', 'Z I')
+    expect(session.machine.isIdle).toBe(true)
+    session.next()
+    expect(session.machine.isReady).toBe(false)
+    expect(session.tell({ settings: { search_path: 'sales' } })).toEqual([])
+    expect(session.next()).toEqual([])
+    expect(session.machine.isReady).toBe(true)
+    const [setUp] = session.attach(newLink())
+    expect(setUp).toBe(
+      "Q SET SESSION AUTHORIZATION DEFAULT; RESET ALL; SELECT pg_catalog.set_config(E'search_path', E'sales', false)",
+    )
+    expect(
+      session.server('S TimeZone=UTC', 'C SET', 'C RESET', 'D x', 'C SELECT 1', 'Z I'),
+    ).toEqual([])
+    expect(session.machine.isReady).toBe(true)
+  })
+
+  it('are removed for the next session, and asked of nobody else', () => {
+    const link = newLink()
+    const first = attached(link)
+    first.client('Q SET a.b = 1')
+    first.server('C SET', 'Z I')
+    expect(first.next()[0]).toContain("ARRAY[E'a.b']")
+    first.tell({ settings: { 'a.b': '1' } })
+    expect(new Session().attach(link)).toEqual(['Q SET SESSION AUTHORIZATION DEFAULT; RESET ALL'])
+  })
+
+  it.each([
+    ["SELECT set_config('app.user', '7', false)", true],
+    ["SELECT set_config('app.user', '7', true)", false],
+    ['SET LOCAL work_mem = 1000', false],
+    ['SELECT pg_advisory_lock(1)', true],
+    ['SELECT pg_advisory_xact_lock(1)', false],
+    ['SELECT 1 AS a INTO TEMP t', true],
+    ['SELECT count(*) FROM t', false],
+  ])('%s: asks for the state: %s', (sql, asks) => {
+    const session = attached()
+    session.client(`Q ${sql}`)
+    session.server(sql.startsWith('SET') ? 'C SET' : 'C SELECT 1', 'Z I')
+    expect(session.next().length > 0).toBe(asks)
+  })
+
+  it('of functions that nobody knows are removed for the next session', () => {
+    const link = newLink()
+    const first = attached(link)
+    first.client('P a SELECT become($1)', 'B a', 'E', 'S')
+    first.server('1', '2', 'C SELECT 1', 'Z I')
+    expect(first.next()).toEqual([])
+    expect(first.attach(link)).toEqual([])
+    expect(new Session().attach(link)).toHaveLength(1)
+  })
+
+  it('of the start return after RESET', () => {
+    const session = new Session(new Map([['TimeZone', 'Asia/Tokyo']]))
+    expect(session.attach(newLink())[0]).toContain('Asia/Tokyo')
+    session.server('C SET', 'C RESET', 'D x', 'C SELECT 1', 'Z I')
+    session.client('Q RESET ALL')
+    session.server('S TimeZone=UTC', 'C RESET', 'Z I')
+    session.next()
+    session.tell({})
+    expect(session.next()[0]).toContain('Asia/Tokyo')
+  })
+
+  it('are reported when the connection has others', () => {
+    const session = attached()
+    expect(session.machine.told.takeReports()).toEqual([['TimeZone', 'UTC']])
+    session.attach(freshState(new Map([['TimeZone', 'Asia/Tokyo']])))
+    expect(session.machine.told.takeReports()).toEqual([['TimeZone', 'Asia/Tokyo']])
+    expect(session.machine.told.takeReports()).toEqual([])
+  })
+
+  it('that the server refuses keep the session from it', () => {
+    const session = new Session(new Map([['TimeZone', 'Nowhere']]))
+    session.attach(newLink())
+    expect(session.server('E ERROR 22023', 'Z I')).toEqual([])
+    expect(session.machine.setUpError).toMatchObject({ C: '22023' })
+  })
+
+  it('something that cannot move pins the session', () => {
+    const session = attached()
+    session.client('Q LISTEN news')
+    session.server('C LISTEN', 'Z I')
+    session.next()
+    session.tell({ pin: 'LISTEN' })
+    expect(session.machine.pin).toBe('LISTEN')
+  })
+})
+
+describe('COPY', () => {
+  it('by a simple query', () => {
+    const session = attached()
+    session.client('Q COPY t FROM STDIN')
+    expect(session.server('G')).toEqual(['G'])
+    expect(session.client('d 1', 'c')).toEqual(['d 1', 'c'])
+    session.server('C COPY 1', 'Z I')
+    expect(session.machine.isIdle).toBe(true)
+  })
+
+  it('by the extended protocol, whose first Sync the server ignores', () => {
+    const session = attached()
+    session.client('P  COPY t FROM STDIN', 'B ', 'E', 'S')
+    session.server('1', '2', 'G')
+    expect(session.machine.isIdle).toBe(false)
+    session.client('d 1', 'c', 'S')
+    session.server('C COPY 1', 'Z I')
+    expect(session.machine.isIdle).toBe(true)
+  })
+
+  it('that fails', () => {
+    const session = attached()
+    session.client('Q COPY t FROM STDIN')
+    session.server('G')
+    session.client('d x', 'f')
+    session.server('E ERROR 57014', 'Z I')
+    expect(session.machine.isIdle).toBe(true)
+  })
+
+  it('to the client', () => {
+    const session = attached()
+    session.client('Q COPY t TO STDOUT')
+    expect(session.server('H', 'd 1', 'd 2', 'c', 'C COPY 2', 'Z I')).toHaveLength(6)
+  })
+})
+
+describe('bytes', () => {
+  const ANSWER = [
+    '1',
+    'Z I',
+    '1',
+    '2',
+    'D hello',
+    'N',
+    'C SELECT 1',
+    'S a=b',
+    'E ERROR 22012',
+    'Z I',
+  ]
+  const TOLD = ['1', '2', 'D hello', 'N', 'C SELECT 1', 'S a=b', 'E ERROR 22012', 'Z I']
+
+  it('may end anywhere in a message', () => {
+    const answer = serverMessages(...ANSWER)
+    for (let cut = 1; cut < answer.length; cut++)
+      for (const second of [cut, Math.min(cut + 1, answer.length), answer.length]) {
+        const session = attached()
+        session.client('P a SELECT 1', 'S')
+        session.server('1', 'Z I')
+        session.attach(newLink())
+        session.client('P b SELECT 1', 'B a', 'E', 'S')
+        const told = [
+          answer.subarray(0, cut),
+          answer.subarray(cut, second),
+          answer.subarray(second),
+        ].map((bytes) => Buffer.from(session.machine.toClient(Buffer.from(bytes))))
+        expect(shownFromServer(Buffer.concat(told))).toEqual(TOLD)
+        expect(session.machine.isIdle).toBe(true)
+      }
+  })
+
+  it('of a large row pass before it is complete', () => {
+    const session = attached()
+    session.client('Q SELECT 1')
+    const row = serverMessages(`D ${'x'.repeat(1000)}`)
+    expect(session.machine.toClient(row.subarray(0, 500))).toHaveLength(500)
+    expect(session.machine.toClient(row.subarray(500))).toHaveLength(row.length - 500)
+  })
+
+  it('that are no message end the connection', () => {
+    expect(() => attached().machine.toClient(Buffer.from('Z\0\0\0\0I'))).toThrow('without an end')
+  })
+})
+
+describe('a lost connection', () => {
+  it('leaves nothing open between transactions', () => {
+    const session = attached()
+    session.client('Q SELECT 1')
+    session.server('C SELECT 1', 'Z I')
+    expect(session.machine.handleLost()).toEqual({ ended: 0, isOpen: false, isCopying: false })
+  })
+
+  it('tells which batches the client waits for', () => {
+    const session = attached()
+    session.client('Q SELECT 1', 'B a', 'S', 'B a')
+    expect(session.machine.handleLost()).toEqual({ ended: 2, isOpen: true, isCopying: false })
+    expect(session.machine.isIdle).toBe(true)
+  })
+
+  it('is announced by the server to the relay only', () => {
+    const session = attached()
+    session.client('Q SELECT 1')
+    expect(session.server('E FATAL 57P01')).toEqual([])
+    expect(session.machine.fatalError).toMatchObject({ C: '57P01' })
+  })
+
+  it('ends with the messages after Terminate', () => {
+    const session = attached()
+    expect(session.client('Q SELECT 1', 'X')).toEqual(['Q SELECT 1'])
+    expect(session.machine.isTerminated).toBe(true)
+  })
+})
