@@ -31,6 +31,15 @@ describe.each(RELEASED_VERSIONS)('commands of %s', (version) => {
     expect(code).toBe(0)
   })
 
+  it.runIf(flagsOfCommands['start']?.includes('--help-all'))(
+    'start --help-all describes advanced options too',
+    async () => {
+      const { code, stdout } = await new FakeProcess().run('start', '--help-all')
+      expect(stdout).toContain('--membership-preset')
+      expect(code).toBe(0)
+    },
+  )
+
   const exchanges = recordedJson<readonly ControlExchange[]>(version, 'control.json')
   it.each(
     Object.entries(recordedJson<Readonly<Record<string, unknown>>>(version, 'json-output.json')),
@@ -43,7 +52,10 @@ describe.each(RELEASED_VERSIONS)('commands of %s', (version) => {
       // settings.test.ts runs `start`.
       if (command === 'start') continue
       const words = new Set(
-        lines.filter((line) => line.startsWith(`${command} `)).flatMap((line) => line.split(' ')),
+        lines
+          .map((line) => line.split(' '))
+          .filter(([first]) => first === command)
+          .flat(),
       )
       expect(
         flags.filter((flag) => flag !== '--help' && !words.has(flag)),

@@ -9,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { FakeProcess } from './internals.ts'
 import {
   recordedJson,
+  recordedText,
   RELEASED_VERSIONS,
   type RecordedSettings,
   type SettingName,
@@ -48,11 +49,23 @@ async function startedWith(
   return started
 }
 
+const optionsByFile = new Map<string, unknown>()
+
 async function startedWithFile(content: unknown): Promise<unknown> {
-  const path = join(folder, 'settings.yaml')
   // YAML reads JSON.
-  await writeFile(path, JSON.stringify(content))
-  return await startedWith(['--config', path])
+  const text = JSON.stringify(content)
+  if (!optionsByFile.has(text)) {
+    const path = join(folder, 'settings.yaml')
+    await writeFile(path, text)
+    optionsByFile.set(text, await startedWith(['--config', path]))
+  }
+  return optionsByFile.get(text)
+}
+
+async function startedWithSetting(key: string, value: unknown): Promise<unknown> {
+  return await startedWithFile(
+    key.split('.').reduceRight((inner, name) => ({ [name]: inner }), value),
+  )
 }
 
 type Setting = readonly [key: string, value: unknown]
@@ -82,27 +95,33 @@ describe.each(RELEASED_VERSIONS)('settings of %s', async (version) => {
   )
 
   it.each(settings)('%s has its effect in the configuration file', async (key, value) => {
-    const tree = key.split('.').reduceRight((inner, name) => ({ [name]: inner }), value)
-    expect(await startedWithFile(tree)).not.toEqual(await startedWithFile({}))
+    expect(await startedWithSetting(key, value)).not.toEqual(await startedWithFile({}))
   })
 
-  it.each(named)('%s has its effect as a flag', async (_key, value, name) => {
+  it.each(named)('%s has the same effect as a flag', async (key, value, name) => {
     const args =
       value === true ? [name.flag] : textsOf(value, name).flatMap((text) => [name.flag, text])
-    expect(await startedWith(args)).not.toEqual(await startedWith([]))
+    expect(await startedWith(args)).toEqual(await startedWithSetting(key, value))
   })
 
-  it.each(named)('%s has its effect as an environment variable', async (_key, value, name) => {
+  it.each(named)('%s has the same effect as an environment variable', async (key, value, name) => {
     const changed = await startedWith([], { [name.variable]: textsOf(value, name).join(';') })
-    expect(changed).not.toEqual(await startedWith([]))
+    expect(changed).toEqual(await startedWithSetting(key, value))
   })
 
-  it('are all flags of `rdb start`, beside those of every command', () => {
+  it('are all keys of the configuration file', () => {
+    const keys = recordedText(version, 'option-keys.txt').trim().split('\n')
+    expect(settings.map(([key]) => key).toSorted()).toEqual(keys.toSorted())
+  })
+
+  it('are all flags of `rdb start`, beside those that set no option', () => {
     const { start = [] } = recordedJson<Readonly<Record<string, readonly string[]>>>(
       version,
       'flags.json',
     )
-    const flags = [...named.map(([, , { flag }]) => flag), '--config', '--help', '--no-color']
-    expect(flags.toSorted()).toEqual([...start].toSorted())
+    const others = ['--background', '--config', '--help', '--help-all', '--no-color']
+    expect(named.map(([, , { flag }]) => flag).toSorted()).toEqual(
+      start.filter((flag) => !others.includes(flag)).toSorted(),
+    )
   })
 })
