@@ -46,7 +46,12 @@ export type {
 } from './node/config/node-settings.ts'
 export type { TableSettings } from './engines/file-tables.ts'
 export type { EngineContext, EngineFactory } from './node/plugins.ts'
-export { typed, type PlainValue, type TypedValue } from './query-protocol/core/query-value.ts'
+export {
+  typed,
+  type PlainValue,
+  type TypedValue,
+  type QueryValue,
+} from './query-protocol/core/query-value.ts'
 export {
   createScoringStrategy,
   type PeerScore,
@@ -59,13 +64,9 @@ export type {
   RoutingStrategy,
 } from './queries/routing/core/strategies/strategy.ts'
 export type { RoutingOptions } from './queries/routing/core/options.ts'
-export type {
-  CandidateExplanation,
-  PeerFeedback,
-  PeerView,
-  Priority,
-  Site,
-} from './queries/routing/core/types.ts'
+export type { PeerFeedback, PeerView, Site } from './queries/routing/core/types.ts'
+export type { CandidateExplanation } from './query-protocol/core/route-explanation.ts'
+export type { Priority } from './base/core/priority.ts'
 export type { Random } from './base/core/random.ts'
 export type { MemberEventType, MemberState } from './mesh/membership/core/types.ts'
 export type { Log } from './base/log.ts'
@@ -73,27 +74,22 @@ export type {
   Access,
   BeginOptions,
   DatabaseRole,
-  EngineBatch,
   EngineKind,
   EngineRequest,
-  EngineResult,
   EngineTransaction,
   QueryEngine,
-  QueryValue,
-  ResultFormat,
 } from './engines/engine.ts'
-export type { FailedAttempt, QueryTrailer, RouteReport } from './query-protocol/types.ts'
 export type {
-  EventView,
-  ExplainCandidateView,
-  ExplainView,
-  InvitationView,
-  JoinView,
-  MemberEventView,
-  MemberView,
-  MeshEventView,
-  NodeStatusView,
-} from './node/control/control.ts'
+  EngineBatch,
+  EngineResult,
+  ResultFormat,
+} from './query-protocol/results/encoded-result.ts'
+export type { FailedAttempt, QueryTrailer, RouteReport } from './query-protocol/wire/types.ts'
+export type { NodeStatusView } from './monitoring/status-view.ts'
+export type { EventView, MeshEventView } from './monitoring/events/views.ts'
+export type { MemberEventView, MemberView } from './mesh/membership/views.ts'
+export type { ExplainCandidateView, ExplainView } from './queries/routing/views.ts'
+export type { InvitationView, JoinView } from './mesh/membership/joining/views.ts'
 export {
   createRowsResult,
   type RowsColumn,

@@ -26,3 +26,23 @@ export async function pause(clock: Clock, ms: number, signal?: AbortSignal): Pro
   signal?.removeEventListener('abort', end)
   timer.cancel()
 }
+
+/**
+ * Jitter between the clocks: the wall clock has whole milliseconds, and the two are read one after
+ * the other. A larger difference means that the wall clock was set or has drifted.
+ */
+const offsetJitterMs = 2
+const offsetsMs = new WeakMap<Clock, number>()
+
+/**
+ * Converts a monotonic time to wall-clock time. Two times keep their order, unless the wall clock
+ * was set between them.
+ */
+export function wallOf(clock: Clock, monotonicMs: number): number {
+  const readMs = clock.wallMs() - clock.nowMs()
+  const heldMs = offsetsMs.get(clock)
+  const offsetMs =
+    heldMs !== undefined && Math.abs(readMs - heldMs) <= offsetJitterMs ? heldMs : readMs
+  offsetsMs.set(clock, offsetMs)
+  return Math.round(offsetMs + monotonicMs)
+}

@@ -1,6 +1,7 @@
 /** Values of flags that several commands read. All throw MeshError ERR_OPTION_INVALID. */
 import { MeshError } from '../base/errors.ts'
-import { readDuration, readNumber, readPercent, writeDuration } from '../base/options/values.ts'
+import { readNumber, readPercent } from '../base/options/values.ts'
+import { readDuration, writeDuration } from '../base/options/core/quantity.ts'
 
 const dayMs = 24 * 3_600_000
 

@@ -4,12 +4,8 @@ import { hasLabels, readWantedLabel } from '../mesh/membership/core/labels.ts'
 import type { MemberState } from '../mesh/membership/core/types.ts'
 import { MeshError } from '../base/errors.ts'
 import { didYouMean } from '../base/options/suggestion.ts'
-import {
-  type EventView,
-  isMemberEvent,
-  type MemberEventView,
-  type MemberRecordView,
-} from '../node/control/control.ts'
+import { type EventView, isMemberEvent } from '../monitoring/events/views.ts'
+import type { MemberEventView, MemberRecordView } from '../mesh/membership/views.ts'
 
 const states: readonly MemberState[] = ['joining', 'alive', 'suspect', 'failed', 'left']
 

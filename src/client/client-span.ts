@@ -6,7 +6,8 @@ import type { Span } from '@opentelemetry/api'
 import { MeshError } from '../base/errors.ts'
 import { PassedBatches } from '../query-protocol/passed-batches.ts'
 import { spanForm } from '../query-protocol/span-form.ts'
-import type { QueryRequest, QueryResponse } from '../query-protocol/types.ts'
+import type { QueryResponse } from '../query-protocol/types.ts'
+import type { QueryRequest } from '../query-protocol/wire/types.ts'
 import { writeTraceparent } from '../query-protocol/wire/traceparent.ts'
 
 /** The global registry of OpenTelemetry's API. */

@@ -1,6 +1,7 @@
 /** `connect()`: a client of the local node over its socket, or of any node over libp2p. */
 import { MeshError } from '../base/errors.ts'
-import type { QueryRequest, QueryResponse } from '../query-protocol/types.ts'
+import type { QueryResponse } from '../query-protocol/types.ts'
+import type { QueryRequest } from '../query-protocol/wire/types.ts'
 import {
   type LocalMessages,
   messagesOfLocalNode,

@@ -3,11 +3,8 @@ import { systemClock } from '../base/system-clock.ts'
 import { MeshError, type MeshErrorInit } from '../base/errors.ts'
 import { QueryConnections } from '../query-protocol/client/connections.ts'
 import { Compression } from '../query-protocol/compression.ts'
-import {
-  COMMAND_LINE_QUERY_PROTOCOL,
-  type QueryRequest,
-  type QueryResponse,
-} from '../query-protocol/types.ts'
+import { COMMAND_LINE_QUERY_PROTOCOL, type QueryResponse } from '../query-protocol/types.ts'
+import type { QueryRequest } from '../query-protocol/wire/types.ts'
 import { withClientSpan } from './client-span.ts'
 import { findLocalNode, openLocal, silenceInit, silenceText } from '../base/local/find-node.ts'
 import { isUntouched, untilReturned } from '../base/local/node-return.ts'

@@ -1,6 +1,7 @@
 /** Decodes a response into batches, rows or an Arrow stream. */
 import { MeshError } from '../base/errors.ts'
-import type { QueryResponse, QueryTrailer, RouteReport } from '../query-protocol/types.ts'
+import type { QueryResponse } from '../query-protocol/types.ts'
+import type { QueryTrailer, RouteReport } from '../query-protocol/wire/types.ts'
 import { createResultDecoder, toArrowStream } from '../query-protocol/results/decoder.ts'
 import type {
   DecimalForm,

@@ -7,7 +7,7 @@ import { systemClock } from '../base/system-clock.ts'
 import { MeshError } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import type { ByteStream } from '../base/streams/streams.ts'
-import { defaultDataDir } from './choose-node.ts'
+import { defaultDataDir } from '../base/local/choose-node.ts'
 import type { ConnectOptions } from './types.ts'
 
 export const silentLog: Log = {

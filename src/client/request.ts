@@ -2,10 +2,10 @@
  * Turns the options of a query into a request. Checks them, because JavaScript callers have no
  * types.
  */
-import type { Priority } from '../queries/routing/core/types.ts'
+import type { Priority } from '../base/core/priority.ts'
 import { MeshError } from '../base/errors.ts'
-import { ALL_FORMATS } from '../engines/engine.ts'
-import type { QueryRequest } from '../query-protocol/types.ts'
+import { ALL_FORMATS } from '../query-protocol/results/encoded-result.ts'
+import type { QueryRequest } from '../query-protocol/wire/types.ts'
 import { POSITION_CHARACTERS_MAX } from '../query-protocol/wire/messages.ts'
 import { checkHints, decodeHints } from '../sql/hints.ts'
 import type { QueryOptions, RouteWishes } from './types.ts'

@@ -6,7 +6,8 @@
 import { laterPosition } from '../databases/copies/core/position.ts'
 import { MeshError } from '../base/errors.ts'
 import { PassedBatches } from '../query-protocol/passed-batches.ts'
-import type { QueryRequest, QueryResponse } from '../query-protocol/types.ts'
+import type { QueryResponse } from '../query-protocol/types.ts'
+import type { QueryRequest } from '../query-protocol/wire/types.ts'
 
 /** Above this number the session that wrote longest ago is forgotten. */
 const SESSIONS_MAX = 10_000

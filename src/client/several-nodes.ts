@@ -14,8 +14,9 @@ import { MeshError, notStarted } from '../base/errors.ts'
 import type { Clock, Timer } from '../base/clock.ts'
 import { SilentPeers } from '../query-protocol/client/silent-peers.ts'
 import { PassedBatches } from '../query-protocol/passed-batches.ts'
-import type { QueryRequest, QueryResponse } from '../query-protocol/types.ts'
-import { MESH_DATABASE } from '../monitoring/operations-views.ts'
+import type { QueryResponse } from '../query-protocol/types.ts'
+import type { QueryRequest } from '../query-protocol/wire/types.ts'
+import { MESH_DATABASE } from '../databases/views.ts'
 import type { NodeLink, RequestSender } from './node-link.ts'
 
 type Link = Pick<NodeLink, 'send' | 'ping' | 'close'>

@@ -5,15 +5,11 @@
  */
 import { randomBytes } from 'node:crypto'
 import { MeshError, notStarted } from '../base/errors.ts'
-import type { EngineBatch } from '../engines/engine.ts'
+import type { EngineBatch } from '../query-protocol/results/encoded-result.ts'
 import { PassedBatches } from '../query-protocol/passed-batches.ts'
 import { transactionLoss } from '../query-protocol/transaction-loss.ts'
-import type {
-  QueryRequest,
-  QueryResponse,
-  RouteReport,
-  TransactionStep,
-} from '../query-protocol/types.ts'
+import type { QueryResponse } from '../query-protocol/types.ts'
+import type { QueryRequest, RouteReport, TransactionStep } from '../query-protocol/wire/types.ts'
 import { openResult } from './open-result.ts'
 import { toRequest } from './request.ts'
 import type {

@@ -1,9 +1,9 @@
 /** The public client. */
 
 import type { ClientMessages } from '../mesh/messages/types.ts'
-import type { Priority } from '../queries/routing/core/types.ts'
-import type { QueryValue } from '../engines/engine.ts'
-import type { QueryTrailer, RouteReport } from '../query-protocol/types.ts'
+import type { Priority } from '../base/core/priority.ts'
+import type { QueryValue } from '../query-protocol/core/query-value.ts'
+import type { QueryTrailer, RouteReport } from '../query-protocol/wire/types.ts'
 import type { ResultBatch, ResultColumn, ResultValue } from '../query-protocol/results/types.ts'
 
 export interface ConnectOptions {

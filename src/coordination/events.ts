@@ -1,6 +1,7 @@
 /** Publishes changes of the leader and of the group as events of this node. */
 import type { Clock, Timer } from '../base/clock.ts'
-import type { CoordinationEventView, EventView } from '../monitoring/events/views.ts'
+import type { EventView } from '../monitoring/events/views.ts'
+import type { CoordinationEventView } from './views.ts'
 
 /** Time without a leader before a warning: most elections are faster. */
 const LEADERLESS_MS = 2_000

@@ -76,3 +76,21 @@ export interface GroupView {
   /** Names of the members that agree through another group or etcd; absent without any. */
   readonly rivals?: readonly string[]
 }
+
+/** Changes of the coordination group, and leases of this node. */
+export interface CoordinationEventView {
+  readonly type:
+    | 'leader-elected'
+    | 'leader-lost'
+    | 'group-founded'
+    | 'group-joined'
+    | 'group-recovered'
+    | 'lease-acquired'
+    | 'lease-lost'
+  readonly atWallMs: number
+  readonly reason: string
+  /** The present or former leader; otherwise null. */
+  readonly peerId: string | null
+  /** Name of the lease; otherwise null. */
+  readonly lease: string | null
+}

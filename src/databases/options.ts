@@ -8,7 +8,7 @@ import { STRATEGY_NAMES, type StrategyName } from '../queries/routing/core/strat
 import { MeshError } from '../base/errors.ts'
 import { databaseNameForm } from '../base/name-forms.ts'
 import { choice, type Form, inRange, path, readSettings } from '../base/options/forms.ts'
-import { MESH_DATABASE } from '../monitoring/operations-views.ts'
+import { MESH_DATABASE } from './views.ts'
 import type { TableSettings } from '../engines/file-tables.ts'
 import { didYouMean } from '../base/options/suggestion.ts'
 import { tables, unknownTableSettings } from '../engines/files/table-options.ts'

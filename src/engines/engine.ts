@@ -7,8 +7,7 @@ import type { ServerReport } from '../databases/writer/core/primary-choice.ts'
 import type { QueryValue } from '../query-protocol/core/query-value.ts'
 import { MeshError } from '../base/errors.ts'
 import type { TableDigest, TableReport } from './file-tables.ts'
-
-export type { QueryValue }
+import type { EngineResult } from '../query-protocol/results/encoded-result.ts'
 
 export type DatabaseRole = 'primary' | 'replica'
 /**
@@ -16,24 +15,6 @@ export type DatabaseRole = 'primary' | 'replica'
  */
 export type EngineKind = string
 export type Access = 'read' | 'write'
-
-/**
- * `arrow`: the header is an Arrow IPC schema message and each batch a record-batch message, both
- * encapsulated. `columns`: see wire/results. `raw`: opaque, for benchmarks. `postgres`: rows as a
- * PostgreSQL server sent them, only for those who ask for it; see wire/results/postgres.
- *
- * The index travels: append only.
- */
-export const RESULT_FORMATS = ['arrow', 'columns', 'raw', 'postgres'] as const
-export type ResultFormat = (typeof RESULT_FORMATS)[number]
-
-/** Every format, as a mask of bits by the format's index. */
-export const ALL_FORMATS = (1 << RESULT_FORMATS.length) - 1
-
-/** Whether a reader takes rows as a PostgreSQL server sends them. `formats`: its mask, if any. */
-export function takesServerRows(formats: number | undefined): boolean {
-  return formats !== undefined && (formats & (1 << RESULT_FORMATS.indexOf('postgres'))) !== 0
-}
 
 export interface EngineRequest {
   readonly sql: string
@@ -53,25 +34,6 @@ export interface EngineRequest {
   readonly dividesIntegers?: boolean | undefined
   /** The caller wants `EngineResult.position` of a write. Engines without positions ignore it. */
   readonly wantsPosition?: boolean
-}
-
-export interface EngineBatch {
-  readonly bytes: Uint8Array
-  readonly rows: number
-  /** Uncompressed size of a compressed batch; engines do not set it. */
-  readonly rawBytes?: number
-}
-
-export interface EngineResult {
-  readonly format: ResultFormat
-  readonly header: Uint8Array
-  /** Computes at most one batch ahead. `return()` releases the engine. Throws MeshError. */
-  readonly batches: AsyncIterable<EngineBatch>
-  /**
-   * Position of the write in the log that the copies replicate, once the batches have ended. Null
-   * if it is unknown; absent if the request did not want it. See `QueryEngine.awaitPosition`.
-   */
-  position?(): string | null
 }
 
 /** The error for a write to an engine that is always read-only. */

@@ -9,25 +9,18 @@ import type { LoadReading } from '../mesh/load/load-probe.ts'
 import type { Coordination, LeaseView } from '../coordination/coordination.ts'
 import type { Log } from '../base/log.ts'
 import type { QueryEngine } from '../engines/engine.ts'
-import type { ExplainRequest, QueryRequest, QueryResponse } from '../query-protocol/types.ts'
-import type {
-  EventView,
-  ExplainView,
-  LatencyView,
-  LoadView,
-  MemberView,
-  NodesView,
-  NodeStatusView,
-  ReachabilityView,
-  ReloadReport,
-} from '../node/control/control.ts'
-import type {
-  AlertView,
-  DatabaseView,
-  QueryRecord,
-  SlowQueryView,
-  TableDifferenceView,
-} from './operations-views.ts'
+import type { ExplainRequest, QueryResponse } from '../query-protocol/types.ts'
+import type { QueryRequest } from '../query-protocol/wire/types.ts'
+import type { NodeStatusView } from './status-view.ts'
+import type { ReloadReport } from '../node/control/views.ts'
+import type { MemberView, ReachabilityView } from '../mesh/membership/views.ts'
+import type { LoadView } from '../mesh/load/views.ts'
+import type { EventView } from './events/views.ts'
+import type { ExplainView, NodesView } from '../queries/routing/views.ts'
+import type { LatencyView } from '../mesh/latency/views.ts'
+import type { AlertView } from './alerts/views.ts'
+import type { QueryRecord, SlowQueryView } from '../queries/log/views.ts'
+import type { DatabaseView, TableDifferenceView } from '../databases/views.ts'
 import type { PrepareReload } from '../node/control/reloading.ts'
 import type { SettingsService } from '../node/mesh-settings/settings-service.ts'
 import type { Distances } from '../mesh/latency/distances.ts'

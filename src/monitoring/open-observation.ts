@@ -5,7 +5,7 @@
 import { Ring } from '../base/core/ring.ts'
 import type { Clock } from '../base/clock.ts'
 import type { Log } from '../base/log.ts'
-import type { EventView } from '../node/control/control.ts'
+import type { EventView } from './events/views.ts'
 import type { Stoppable } from '../base/closers.ts'
 import { Listeners } from '../base/listeners.ts'
 import { EventStream } from './events/event-stream.ts'

@@ -1,5 +1,5 @@
 /** Interfaces between the parts of operations, which start-operated-node.ts connects. */
-import type { AlertView } from './operations-views.ts'
+import type { AlertView } from './alerts/views.ts'
 
 /** One value of a metric at one moment. */
 export interface MetricSample {

@@ -1,6 +1,6 @@
 /** Gives operations its view of a running node. */
 import { toRequest } from '../client/request.ts'
-import { MESH_DATABASE } from '../monitoring/operations-views.ts'
+import { MESH_DATABASE } from '../databases/views.ts'
 import type { Closers } from '../base/closers.ts'
 import type { Control } from './control/open-control.ts'
 import { servedNodes } from './control/service.ts'

@@ -1,15 +1,12 @@
 /** The interface of a running node for programs. */
 import type { QueryOptions, QueryResult, Transaction, TransactionOptions } from '../client/types.ts'
 import { INVITATION_MS } from '../mesh/membership/joining/core/invitations.ts'
-import type {
-  EventView,
-  ExplainView,
-  InvitationView,
-  JoinView,
-  MemberView,
-  NodeStatusView,
-  ReloadReport,
-} from './control/control.ts'
+import type { NodeStatusView } from '../monitoring/status-view.ts'
+import type { ReloadReport } from './control/views.ts'
+import type { MemberView } from '../mesh/membership/views.ts'
+import type { EventView } from '../monitoring/events/views.ts'
+import type { ExplainView } from '../queries/routing/views.ts'
+import type { InvitationView, JoinView } from '../mesh/membership/joining/views.ts'
 import type { NodeMessages } from '../mesh/messages/types.ts'
 import { toRequest } from '../client/request.ts'
 import type { LeaseService } from '../coordination/leases/leases.ts'

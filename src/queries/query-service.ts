@@ -4,22 +4,22 @@
  */
 import { relayDecision } from '../mesh/latency/core/relay-decision.ts'
 import { checkAccess, checkDatabase } from '../query-protocol/core/client-rights.ts'
-import type { RouteHints } from './routing/core/types.ts'
+import type { RouteHints } from '../sql/hints.ts'
 import type { TransactionOptions } from './transactions/core/options.ts'
 import { MeshError, notStarted } from '../base/errors.ts'
-import { type EngineResult, type QueryEngine, readOnlyError } from '../engines/engine.ts'
+import { type QueryEngine, readOnlyError } from '../engines/engine.ts'
+import type { EngineResult } from '../query-protocol/results/encoded-result.ts'
 import type { StreamRemote } from '../base/streams/streams.ts'
 import { readHints } from '../sql/hint-comments.ts'
 import { onlyDatabase } from './only-database.ts'
 import type {
   ExplainRequest,
   QueryHandler,
-  QueryRequest,
   QueryResponse,
   QueryWatch,
-  RouteReport,
 } from '../query-protocol/types.ts'
-import type { ExplainView } from '../node/control/control.ts'
+import type { QueryRequest, RouteReport } from '../query-protocol/wire/types.ts'
+import type { ExplainView } from './routing/views.ts'
 import type { QueryGateDriver } from './admission/admission-driver.ts'
 import { executeGated } from './admission/admitted-run.ts'
 import type { EngineUses } from '../databases/local/uses.ts'

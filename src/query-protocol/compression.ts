@@ -13,7 +13,7 @@ import {
 } from './core/compression-choice.ts'
 import { MeshError } from '../base/errors.ts'
 import type { Clock } from '../base/clock.ts'
-import type { EngineBatch } from '../engines/engine.ts'
+import type { EngineBatch } from './results/encoded-result.ts'
 import type { StreamRemote } from '../base/streams/streams.ts'
 import { BATCH_BYTES_MAX, WINDOW_BYTES } from './limits.ts'
 import { PassedBatches } from './passed-batches.ts'

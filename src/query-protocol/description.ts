@@ -9,7 +9,7 @@
 import type { ColumnField } from './results/column-field.ts'
 import { encodeColumnsHeader } from './results/columns-format.ts'
 import { decodeFields } from './results/decoder.ts'
-import type { EngineResult } from '../engines/engine.ts'
+import type { EngineResult } from './results/encoded-result.ts'
 
 /** In the way of no statement that a program would prepare. */
 export const DESCRIPTION_NAME = 'reedbase_description'

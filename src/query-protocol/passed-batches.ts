@@ -5,7 +5,7 @@
  * the first `next()`, and waits for a pending `next()`: a reader that leaves would keep everything
  * upstream running. `PassedBatches` passes `return()` on at once in both cases.
  */
-import type { EngineBatch } from '../engines/engine.ts'
+import type { EngineBatch } from './results/encoded-result.ts'
 
 type Step = IteratorResult<EngineBatch, undefined>
 

@@ -1,6 +1,6 @@
 /** Name and attributes of a query's span, by OpenTelemetry's conventions for databases (1.30). */
 import type { SpanAttributes } from '../base/tracing.ts'
-import type { QueryRequest } from './types.ts'
+import type { QueryRequest } from './wire/types.ts'
 
 export function spanForm({ sql, database }: Pick<QueryRequest, 'sql' | 'database'>): {
   readonly name: string

@@ -1,6 +1,6 @@
 /** Tells what the failure of one step means for the whole transaction. */
 import { MeshError } from '../base/errors.ts'
-import type { TransactionStep } from './types.ts'
+import type { TransactionStep } from './wire/types.ts'
 
 /** The connection to the transaction is lost. */
 const wayLost: ReadonlySet<string> = new Set([

@@ -4,20 +4,13 @@
  * with a handler that calls a client, and the results pass through undecoded.
  */
 import type { ClientRights } from './core/client-rights.ts'
-import type { Decision, Explanation, Priority } from '../queries/routing/core/types.ts'
+import type { Decision, Explanation } from '../queries/routing/core/types.ts'
+import type { Priority } from '../base/core/priority.ts'
 import type { StreamRemote } from '../base/streams/streams.ts'
-import type { EngineResult } from '../engines/engine.ts'
+import type { EngineResult } from './results/encoded-result.ts'
 import type { SpanAttributes, SpanKind, TraceSpan } from '../base/tracing.ts'
 import type { QueryRequest, QueryTrailer, RouteReport } from './wire/types.ts'
 import type { Codec } from './compression.ts'
-
-export type {
-  FailedAttempt,
-  QueryRequest,
-  QueryTrailer,
-  RouteReport,
-  TransactionStep,
-} from './wire/types.ts'
 
 export const QUERY_PROTOCOL = '/reedbase/query/1.0'
 /**

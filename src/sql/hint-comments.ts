@@ -13,9 +13,8 @@
  * in a string can never become a hint, even on a server with other rules.
  */
 import { NO_HINTS } from '../queries/routing/core/hints.ts'
-import type { RouteHints } from '../queries/routing/core/types.ts'
 import { MeshError } from '../base/errors.ts'
-import { decodeHints } from './hints.ts'
+import { decodeHints, type RouteHints } from './hints.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
 
 export interface HintComments {

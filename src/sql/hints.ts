@@ -7,7 +7,7 @@
  */
 import { readWantedLabel } from '../mesh/membership/core/labels.ts'
 import { readDuration } from '../base/options/core/quantity.ts'
-import type { Priority, RouteHints } from '../queries/routing/core/types.ts'
+import type { Priority } from '../base/core/priority.ts'
 import { MeshError } from '../base/errors.ts'
 
 export const HINT_TEXT_CHARACTERS_MAX = 1_024
@@ -152,4 +152,34 @@ function invalid(message: string): MeshError {
     nextStep: `Hints are ${forms}, separated by commas.`,
     details: { started: 'no' },
   })
+}
+
+/**
+ * Routing wishes of a query, from a comment in its SQL or from client options. Zone, labels,
+ * staleness and `preferRemote` apply to reads only: a write has one place, the primary, and only
+ * `localOnly` and `pinnedTo` can keep it from there.
+ */
+export interface RouteHints {
+  /** Run on this node or fail. */
+  readonly localOnly: boolean
+  /** Prefer a healthy peer even if this node could run the query. */
+  readonly preferRemote: boolean
+  /** `datacenter` or `datacenter/rack`; nodes elsewhere are excluded, this one too. */
+  readonly zone: string | null
+  /** Labels that a node must have, as `gpu` or `gpu=a100`; others are excluded, this one too. */
+  readonly labels: readonly string[] | null
+  /** Maximum lag behind the primary. A copy with an unknown lag is too stale. */
+  readonly maxStalenessMs: number | null
+  /** Strategy to use instead of the database's. */
+  readonly strategy: string | null
+  /** Null to use the priority of the request. */
+  readonly priority: Priority | null
+  /** Name of the client's session. */
+  readonly session: string | null
+  /** PeerId of the node where the session wrote: run there, however loaded it is, or fail. */
+  readonly pinnedTo: string | null
+  /** PeerId of the node that serves the session's reads; used while that node is healthy. */
+  readonly stickTo: string | null
+  /** PeerId of the node that has the tables cached: first choice if the query leaves this node. */
+  readonly warmAt: string | null
 }

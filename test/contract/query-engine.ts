@@ -3,7 +3,9 @@
  * way to open one.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { EngineResult, QueryEngine, QueryValue } from '../../src/engines/engine.ts'
+import type { QueryEngine } from '../../src/engines/engine.ts'
+import type { EngineResult } from '../../src/query-protocol/results/encoded-result.ts'
+import type { QueryValue } from '../../src/query-protocol/core/query-value.ts'
 import { createResultDecoder } from '../../src/query-protocol/results/decoder.ts'
 import type { ResultValue } from '../../src/query-protocol/results/types.ts'
 

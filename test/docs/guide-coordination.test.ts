@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { GroupView } from '../../src/node/control/control.ts'
+import type { GroupView } from '../../src/coordination/views.ts'
 import {
   type CommandResult,
   type NodeProcess,

@@ -14,7 +14,7 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { runningNodes } from '../../src/base/local/running-nodes.ts'
 import { callControlOnce } from '../../src/base/control/control-client.ts'
-import type { MemberView } from '../../src/node/control/control.ts'
+import type { MemberView } from '../../src/mesh/membership/views.ts'
 import { type CommandResult, until } from '../support/processes/nodes.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))

@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { EngineBatch } from '../../src/engines/engine.ts'
+import type { EngineBatch } from '../../src/query-protocol/results/encoded-result.ts'
 import { Compression } from '../../src/query-protocol/compression.ts'
 import { VirtualClock } from '../support/clock.ts'
 import { createPlane, readAll, request, respond } from '../support/query-plane.ts'

@@ -4,7 +4,7 @@
  */
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { QueryValue } from '../../src/engines/engine.ts'
+import type { QueryValue } from '../../src/query-protocol/core/query-value.ts'
 import { encodeCompound } from '../../src/query-protocol/wire/compound-values.ts'
 import type { Request, Value } from '../../src/query-protocol/wire/generated/query.ts'
 import {

@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { decide } from '../../src/queries/routing/core/decide.ts'
 import { NO_HINTS } from '../../src/queries/routing/core/hints.ts'
-import type { RouteHints } from '../../src/queries/routing/core/types.ts'
+import type { RouteHints } from '../../src/sql/hints.ts'
 import { parseRoutingOptions } from '../../src/queries/routing/core/options.ts'
 import {
   createStrategy,

@@ -1,4 +1,4 @@
-import type { TableDifferenceView } from '../../src/monitoring/operations-views.ts'
+import type { TableDifferenceView } from '../../src/databases/views.ts'
 
 /** The table `orders` of `users`, which `far` has otherwise than `near`. */
 export const differingOrders: TableDifferenceView = {

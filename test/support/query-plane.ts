@@ -2,18 +2,14 @@
  * A query server and client joined by streams in memory under a virtual clock, and handlers that
  * answer from a list.
  */
-import type { EngineBatch } from '../../src/engines/engine.ts'
+import type { EngineBatch } from '../../src/query-protocol/results/encoded-result.ts'
 import {
   QueryConnections,
   type QueryConnectionsOptions,
 } from '../../src/query-protocol/client/connections.ts'
 import { QueryServer, type QueryServerOptions } from '../../src/query-protocol/server/server.ts'
-import type {
-  QueryHandler,
-  QueryRequest,
-  QueryResponse,
-  RouteReport,
-} from '../../src/query-protocol/types.ts'
+import type { QueryHandler, QueryResponse } from '../../src/query-protocol/types.ts'
+import type { QueryRequest, RouteReport } from '../../src/query-protocol/wire/types.ts'
 import { VirtualClock } from './clock.ts'
 import {
   type MemoryByteStream,

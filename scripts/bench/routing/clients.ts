@@ -4,7 +4,7 @@
  */
 import type { Random } from '../../../src/base/core/random.ts'
 import { MeshError } from '../../../src/base/errors.ts'
-import type { QueryRequest } from '../../../src/query-protocol/types.ts'
+import type { QueryRequest } from '../../../src/query-protocol/wire/types.ts'
 import { DATABASE } from './engines.ts'
 import { PlainBalancer, type PlainStrategy } from './plain-balancer.ts'
 import type { SimulatedMesh } from './simulated-mesh.ts'

@@ -5,13 +5,11 @@
 import type { Random } from '../../../src/base/core/random.ts'
 import { MeshError } from '../../../src/base/errors.ts'
 import type { Timer } from '../../../src/base/clock.ts'
+import type { Access, EngineRequest, QueryEngine } from '../../../src/engines/engine.ts'
 import type {
-  Access,
   EngineBatch,
-  EngineRequest,
   EngineResult,
-  QueryEngine,
-} from '../../../src/engines/engine.ts'
+} from '../../../src/query-protocol/results/encoded-result.ts'
 import type { VirtualTime } from './virtual-time.ts'
 
 export const DATABASE = 'flights'

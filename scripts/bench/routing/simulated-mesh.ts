@@ -9,11 +9,8 @@ import type { StrategyName } from '../../../src/queries/routing/core/strategies/
 import { createRandom, type Random, shuffle } from '../../../src/base/core/random.ts'
 import { MeshError } from '../../../src/base/errors.ts'
 import { parseNodeOptions } from '../../../src/node/config/options.ts'
-import type {
-  QueryRequest,
-  QueryResponse,
-  QueryTrailer,
-} from '../../../src/query-protocol/types.ts'
+import type { QueryResponse } from '../../../src/query-protocol/types.ts'
+import type { QueryRequest, QueryTrailer } from '../../../src/query-protocol/wire/types.ts'
 import { CpuBoundEngine } from './engines.ts'
 import { type BenchEngine, SimulatedNode, type Surroundings } from './simulated-node.ts'
 import { VirtualTime } from './virtual-time.ts'

@@ -4,16 +4,12 @@ import { isDataFolderLocked } from '../files/data-folder.ts'
 import { LineReader } from '../streams/line-reader.ts'
 import { isErrorCode, MeshError } from '../errors.ts'
 import type { ByteStream } from '../streams/streams.ts'
-import {
-  CONTROL_LINE_BYTES_MAX,
-  CONTROL_PROTOCOL,
-  type ControlReply,
-  type ControlRequest,
-} from '../../node/control/control.ts'
-import { chooseDataDir } from '../../client/choose-node.ts'
+import type { ControlRequest } from '../../node/control/control.ts'
+import { CONTROL_LINE_BYTES_MAX, CONTROL_PROTOCOL, type ControlReply } from './wire.ts'
+import { chooseDataDir } from '../local/choose-node.ts'
 import { findLocalNode, openLocal, silenceInit, silenceText } from '../local/find-node.ts'
 
-export { chooseDataDir } from '../../client/choose-node.ts'
+export { chooseDataDir } from '../local/choose-node.ts'
 export { isReturning, untilRestarted } from '../local/node-return.ts'
 
 export interface ControlTarget {

@@ -3,11 +3,8 @@ import { MeshError } from '../errors.ts'
 import type { Clock } from '../clock.ts'
 import type { Log } from '../log.ts'
 import type { ByteStream } from '../streams/streams.ts'
-import {
-  CONTROL_LINE_BYTES_MAX,
-  type ControlReply,
-  type ControlRequest,
-} from '../../node/control/control.ts'
+import type { ControlRequest } from '../../node/control/control.ts'
+import { CONTROL_LINE_BYTES_MAX, type ControlReply } from './wire.ts'
 import { systemClock } from '../system-clock.ts'
 import { parseControlRequest } from '../../node/control/control-request.ts'
 import { LineReader } from '../streams/line-reader.ts'

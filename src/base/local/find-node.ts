@@ -4,7 +4,7 @@ import { readRuntimeFile, type RuntimeFile } from './runtime-file.ts'
 import { connectLocal } from './connect-local.ts'
 import { MeshError } from '../errors.ts'
 import type { ByteStream } from '../streams/streams.ts'
-import { chooseDataDir, withRunningNodes } from '../../client/choose-node.ts'
+import { chooseDataDir, withRunningNodes } from './choose-node.ts'
 import { untilReturned } from './node-return.ts'
 
 /**

@@ -3,8 +3,10 @@ import type { HostTraffic } from '../../mesh/load/host/host-traffic.ts'
 import type { LatencySummary } from '../../mesh/latency/core/latency-window.ts'
 import type { TrafficSummary } from '../../mesh/latency/core/traffic.ts'
 import type { LoadReading } from '../../mesh/load/load-probe.ts'
-import type { MemberView, NodeStatusView } from '../../node/control/control.ts'
-import type { AlertView, TableDifferenceView } from '../../monitoring/operations-views.ts'
+import type { NodeStatusView } from '../../monitoring/status-view.ts'
+import type { MemberView } from '../../mesh/membership/views.ts'
+import type { AlertView } from '../../monitoring/alerts/views.ts'
+import type { TableDifferenceView } from '../../databases/views.ts'
 import type { TablesSource } from '../../monitoring/types.ts'
 
 export type Labels = Readonly<Record<string, string>>

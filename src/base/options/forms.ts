@@ -3,7 +3,6 @@ import { resolve } from 'node:path'
 import { isInvitation } from '../../mesh/membership/joining/wire/invitation.ts'
 import type { OptionRange } from './core/ranges.ts'
 import {
-  readDuration,
   readHost,
   readHttpListen,
   readJoinTarget,
@@ -14,9 +13,9 @@ import {
   readSeed,
   readSize,
   readSwitch,
-  writeDuration,
   writeSize,
 } from './values.ts'
+import { readDuration, writeDuration } from './core/quantity.ts'
 
 export interface Form<T> {
   /** Stands for the value in `--flag <placeholder>`; null for a switch, which takes none. */

@@ -8,8 +8,6 @@ import { readQuantity } from './core/quantity.ts'
 import { peerIdPattern } from '../../mesh/transport/cluster.ts'
 import { isInvitation, readInvitation } from '../../mesh/membership/joining/wire/invitation.ts'
 
-export { readDuration, writeDuration } from './core/quantity.ts'
-
 const sizeUnitsBytes = {
   KB: 1_000,
   MB: 1_000_000,

@@ -1,13 +1,11 @@
 /** Checks the mesh as a running node sees it: health, versions, clocks, keys and paths. */
 import { rivalPrimaries } from '../../databases/writer/rival-primaries.ts'
 import { overloadConsequence } from '../../queries/routing/overload-consequence.ts'
-import type {
-  KeysView,
-  MemberView,
-  NodeStatusView,
-  ReachabilityView,
-} from '../../node/control/control.ts'
-import { counted, formatDuration, listed } from '../output/format.ts'
+import type { NodeStatusView } from '../../monitoring/status-view.ts'
+import type { MemberView, ReachabilityView } from '../../mesh/membership/views.ts'
+import type { KeysView } from '../../mesh/membership/keys/views.ts'
+import { counted, listed } from '../output/format.ts'
+import { formatDuration } from '../../base/duration-text.ts'
 import { pathProblem } from '../output/path-problem.ts'
 import { isUp } from '../output/state-text.ts'
 import { fail, type Finding, ok, warn } from './finding.ts'

@@ -2,10 +2,12 @@
 import { isDataFolderLocked } from '../../base/files/data-folder.ts'
 import { MeshError } from '../../base/errors.ts'
 import { onlyDatabase } from '../../queries/only-database.ts'
-import type { ControlRequest, RegistryProgress, RegistryView } from '../../node/control/control.ts'
-import type { DatabaseView } from '../../monitoring/operations-views.ts'
+import type { ControlRequest } from '../../node/control/control.ts'
+import type { RegistryProgress, RegistryView } from '../../node/control/views.ts'
+import type { DatabaseView } from '../../databases/views.ts'
 import { type CliContext, Exit, signalExitCodes } from '../context.ts'
-import { counted, formatDuration } from '../output/format.ts'
+import { counted } from '../output/format.ts'
+import { formatDuration } from '../../base/duration-text.ts'
 
 export class LocalNode {
   readonly dataDir: string

@@ -11,13 +11,13 @@ import {
   type NodeConfiguration,
   parseNodeOptions,
 } from '../../node/config/options.ts'
-import { writeDuration } from '../../base/options/values.ts'
+import { writeDuration } from '../../base/options/core/quantity.ts'
 import type {
   DatabaseEntry,
   RegistryView,
   RoutingChange,
   RoutingConfigView,
-} from '../../node/control/control.ts'
+} from '../../node/control/views.ts'
 import type { CliContext } from '../context.ts'
 
 interface Offline {

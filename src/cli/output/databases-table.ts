@@ -1,4 +1,4 @@
-import type { DatabaseView } from '../../monitoring/operations-views.ts'
+import type { DatabaseView } from '../../databases/views.ts'
 import type { TextOutput } from '../context.ts'
 import { visible } from './display-width.ts'
 import { counted } from './format.ts'

@@ -1,6 +1,6 @@
 /** Events and log lines of a running node as lines on a terminal. */
 import { eventText } from '../../monitoring/events/event-text.ts'
-import type { EventView, LogLineLevel, MonitorLine } from '../../node/control/control.ts'
+import type { EventView, LogLineLevel, MonitorLine } from '../../monitoring/events/views.ts'
 import type { Style, TextOutput } from '../context.ts'
 import { counted, formatTime } from './format.ts'
 

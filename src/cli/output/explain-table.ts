@@ -1,7 +1,8 @@
 /** A routing decision that was asked for without running the query. */
-import type { ExplainCandidateView, ExplainView } from '../../node/control/control.ts'
+import type { ExplainCandidateView, ExplainView } from '../../queries/routing/views.ts'
 import type { TextOutput } from '../context.ts'
-import { formatCount, formatDuration, formatLatency, formatPercent } from './format.ts'
+import { formatCount, formatLatency, formatPercent } from './format.ts'
+import { formatDuration } from '../../base/duration-text.ts'
 import { drawTable, isFitting, type TableColumn } from './table.ts'
 
 const columns: readonly TableColumn[] = [

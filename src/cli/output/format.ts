@@ -1,8 +1,6 @@
 /** Figures as all commands write them for people. */
 import { formatDuration } from '../../base/duration-text.ts'
 
-export { formatDuration }
-
 export function formatPercent(percent: number | null): string {
   return percent === null ? '–' : `${Math.round(percent)}%`
 }

@@ -5,8 +5,9 @@
  */
 import { type ScaleLinear, scaleLinear, type ScaleTime, scaleTime } from 'd3-scale'
 import { area, line } from 'd3-shape'
-import type { LatencyNodeView, LatencyPointView, LatencyView } from '../../node/control/control.ts'
-import { formatClock, formatDuration } from './format.ts'
+import type { LatencyNodeView, LatencyPointView, LatencyView } from '../../mesh/latency/views.ts'
+import { formatClock } from './format.ts'
+import { formatDuration } from '../../base/duration-text.ts'
 
 const width = 960
 const height = 400

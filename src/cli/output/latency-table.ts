@@ -1,13 +1,7 @@
-import type { LatencyNodeView, LatencyView } from '../../node/control/control.ts'
+import type { LatencyNodeView, LatencyView } from '../../mesh/latency/views.ts'
 import type { CliContext } from '../context.ts'
-import {
-  formatBytes,
-  formatClock,
-  formatCount,
-  formatDuration,
-  formatLatency,
-  formatPercent,
-} from './format.ts'
+import { formatBytes, formatClock, formatCount, formatLatency, formatPercent } from './format.ts'
+import { formatDuration } from '../../base/duration-text.ts'
 import { statusReasons } from './nodes-table.ts'
 import { statusText, withRole } from './state-text.ts'
 import { drawTable, type TableColumn } from './table.ts'

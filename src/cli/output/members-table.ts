@@ -1,6 +1,6 @@
 import { labelTexts } from '../../mesh/membership/core/labels.ts'
 import type { PathFinding } from '../../mesh/membership/core/types.ts'
-import type { MemberView } from '../../node/control/control.ts'
+import type { MemberView } from '../../mesh/membership/views.ts'
 import type { CliContext } from '../context.ts'
 import {
   counted,

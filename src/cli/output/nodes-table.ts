@@ -1,15 +1,9 @@
 import type { PeerStatus } from '../../mesh/latency/core/peer-status.ts'
-import { writeDuration } from '../../base/options/values.ts'
-import type { NodesView } from '../../node/control/control.ts'
+import { writeDuration } from '../../base/options/core/quantity.ts'
+import type { NodesView } from '../../queries/routing/views.ts'
 import type { CliContext } from '../context.ts'
-import {
-  counted,
-  formatAge,
-  formatDuration,
-  formatLatency,
-  formatPercent,
-  formatShare,
-} from './format.ts'
+import { counted, formatAge, formatLatency, formatPercent, formatShare } from './format.ts'
+import { formatDuration } from '../../base/duration-text.ts'
 import { drillMark, statusName, statusText, withRole } from './state-text.ts'
 import { drawTable } from './table.ts'
 

@@ -1,4 +1,4 @@
-import type { PathView } from '../../node/control/control.ts'
+import type { PathView } from '../../mesh/membership/views.ts'
 
 /**
  * What is wrong with the path from the local node to a running member, and how to repair it. Null

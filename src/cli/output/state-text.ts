@@ -1,7 +1,7 @@
 /** States of members and nodes, with their colours. */
 import type { PeerStatus } from '../../mesh/latency/core/peer-status.ts'
 import type { MemberState } from '../../mesh/membership/core/types.ts'
-import type { MemberView } from '../../node/control/control.ts'
+import type { MemberView } from '../../mesh/membership/views.ts'
 import type { Style, TextOutput } from '../context.ts'
 
 export const stateStyles: Readonly<Record<MemberState, Style>> = {

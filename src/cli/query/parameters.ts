@@ -1,6 +1,5 @@
-import { typed, type PlainValue } from '../../query-protocol/core/query-value.ts'
+import { typed, type PlainValue, type QueryValue } from '../../query-protocol/core/query-value.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { QueryValue } from '../../engines/engine.ts'
 
 /**
  * Reads the value of a `--param`. A JSON number, true, false, null or quoted string has its JSON

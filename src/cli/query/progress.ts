@@ -1,7 +1,8 @@
 import type { QueryResult } from '../../client/types.ts'
 import type { ResultBatch } from '../../query-protocol/results/types.ts'
 import type { CliContext } from '../context.ts'
-import { counted, formatDuration } from '../output/format.ts'
+import { counted } from '../output/format.ts'
+import { formatDuration } from '../../base/duration-text.ts'
 
 const firstAfterMs = 500
 const intervalMs = 200

@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { Option, type Command } from 'commander'
-import type { Priority } from '../../queries/routing/core/types.ts'
+import type { Priority } from '../../base/core/priority.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { NodeFlags } from '../command.ts'
 import type { CliContext } from '../context.ts'

@@ -1,16 +1,11 @@
 /** Describes where a query ran and why. */
-import type { CandidateExplanation } from '../../queries/routing/core/types.ts'
-import type { QueryTrailer, RouteReport } from '../../query-protocol/types.ts'
-import type { NodesView } from '../../node/control/control.ts'
+import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
+import type { QueryTrailer, RouteReport } from '../../query-protocol/wire/types.ts'
+import type { NodesView } from '../../queries/routing/views.ts'
 import type { TextOutput } from '../context.ts'
 import { cutToWidth, displayWidth, visible } from '../output/display-width.ts'
-import {
-  counted,
-  formatCount,
-  formatDuration,
-  formatLatency,
-  formatPercent,
-} from '../output/format.ts'
+import { counted, formatCount, formatLatency, formatPercent } from '../output/format.ts'
+import { formatDuration } from '../../base/duration-text.ts'
 
 /** One line for stderr, or nothing if the query simply ran on the local node. */
 export function routeNotice(

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import type { Client, QueryResult, Transaction } from '../../client/types.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { RouteReport } from '../../query-protocol/types.ts'
+import type { RouteReport } from '../../query-protocol/wire/types.ts'
 import type { DecimalForm, ResultBatch } from '../../query-protocol/results/types.ts'
 import { withBatches } from '../query/progress.ts'
 import { printed } from '../query/result-writer.ts'

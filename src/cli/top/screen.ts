@@ -1,13 +1,8 @@
 /** One screen of `rdb top`. On a small terminal the least important lines and columns go first. */
 import type { Style, TextOutput } from '../context.ts'
 import { cutToWidth, displayWidth, visible } from '../output/display-width.ts'
-import {
-  formatBytes,
-  formatClock,
-  formatDuration,
-  formatLatency,
-  formatPercent,
-} from '../output/format.ts'
+import { formatBytes, formatClock, formatLatency, formatPercent } from '../output/format.ts'
+import { formatDuration } from '../../base/duration-text.ts'
 import { isUp, stateStyles, statusName, statusStyles } from '../output/state-text.ts'
 import type { SortKey, SortOrder } from './order.ts'
 import type { TopNode, TopRates, TopSnapshot } from './snapshot.ts'

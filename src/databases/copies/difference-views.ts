@@ -1,9 +1,8 @@
 /** Differences between copies of a database, for operators. */
 import type { TableDifference } from './core/copy-comparison.ts'
-import type { Clock } from '../../base/clock.ts'
-import type { TableDifferenceView } from '../../monitoring/operations-views.ts'
+import { type Clock, wallOf } from '../../base/clock.ts'
+import type { TableDifferenceView } from '../views.ts'
 import { listText } from '../../monitoring/events/event-text.ts'
-import { wallOf } from '../../monitoring/views.ts'
 
 export function differenceView(
   { database, table, contents, sinceMs }: TableDifference,

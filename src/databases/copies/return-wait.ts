@@ -7,7 +7,7 @@ import { ReconnectTries } from '../../queries/routing/core/reconnect-tries.ts'
 import type { RetryBudget } from '../../queries/routing/core/retry-budget.ts'
 import { MeshError } from '../../base/errors.ts'
 import { type Clock, pause } from '../../base/clock.ts'
-import type { QueryRequest } from '../../query-protocol/types.ts'
+import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import type { ReturningPeers } from './returning.ts'
 import { ExhaustedError } from '../../queries/placement/exhausted-error.ts'
 

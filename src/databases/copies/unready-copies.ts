@@ -5,7 +5,7 @@
  */
 import type { PeerView } from '../../queries/routing/core/types.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { QueryRequest } from '../../query-protocol/types.ts'
+import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { type PeerAttemptParts, sendTo } from '../../queries/placement/peer-attempt.ts'
 
 export interface UnreadyCopiesParts extends Pick<PeerAttemptParts, 'self' | 'forward' | 'clock'> {

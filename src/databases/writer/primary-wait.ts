@@ -3,10 +3,10 @@
  * server. Only a write that has not started waits, at the node where it entered the mesh. So do
  * reads that must see an earlier write of their session.
  */
-import type { RouteHints } from '../../queries/routing/core/types.ts'
+import type { RouteHints } from '../../sql/hints.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
-import type { QueryRequest } from '../../query-protocol/types.ts'
+import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 
 /** Writes that wait for a primary, of all databases: more than clients have under way. */
 export const WAITING_WRITES_MAX = 10_000

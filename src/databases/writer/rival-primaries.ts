@@ -1,5 +1,5 @@
 /** Finds databases with several primaries that all take writes: for alerts and `rdb doctor`. */
-import type { MemberView } from '../../node/control/control.ts'
+import type { MemberView } from '../../mesh/membership/views.ts'
 
 export interface RivalPrimaries {
   readonly database: string

@@ -10,10 +10,10 @@ import {
   type BeginOptions,
   type DatabaseRole,
   type EngineRequest,
-  type EngineResult,
   type EngineTransaction,
   readOnlyError,
 } from '../engine.ts'
+import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { cancelledError } from './connections/cancelled-error.ts'
 import { ConnectionPool } from './connections/connection-pool.ts'
 import type { EngineConnection } from './connections/engine-connection.ts'

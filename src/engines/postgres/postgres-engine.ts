@@ -9,9 +9,9 @@ import type {
   BeginOptions,
   DatabaseRole,
   EngineRequest,
-  EngineResult,
   EngineTransaction,
 } from '../engine.ts'
+import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { ClientPool, type PooledConnection } from './connections/client-pool.ts'
 import type { ConnectionTarget } from './connections/connection-target.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
@@ -29,13 +29,13 @@ import { startStatement } from './results/statement-start.ts'
 import { ServerRowsHeaders } from './results/server-rows-result.ts'
 import { TypeCatalog } from './results/type-catalog.ts'
 import {
-  codeOf,
   isConnectionLost,
   isMisjudged,
   meshErrorOf,
   replicaError,
   unreachableError,
 } from './server-error.ts'
+import { codeOf } from './error-fields.ts'
 import { ServerPositions } from './server-positions.ts'
 import { ServerWatch } from './server-watch.ts'
 import { StatementClassifier, type Inspection } from './statements/classifier.ts'

@@ -2,7 +2,8 @@
  * Reads outside of transactions. Readers that can decode a server's own rows get those; for others
  * they are encoded here.
  */
-import { type EngineRequest, type EngineResult, takesServerRows } from '../engine.ts'
+import type { EngineRequest } from '../engine.ts'
+import { type EngineResult, takesServerRows } from '../../query-protocol/results/encoded-result.ts'
 import { textsOf, locateRows } from '../../query-protocol/results/postgres/server-rows.ts'
 import type { ClientPool, PooledConnection } from './connections/client-pool.ts'
 import type { RowsRead, TextRow } from './connections/query-run.ts'

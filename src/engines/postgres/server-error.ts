@@ -5,8 +5,6 @@
 import { MeshError } from '../../base/errors.ts'
 import { codeOf, refusalStepFor, serverDetails, stepFor } from './error-fields.ts'
 
-export { codeOf } from './error-fields.ts'
-
 export interface FailedRun {
   readonly sql: string
   readonly access: 'read' | 'write'

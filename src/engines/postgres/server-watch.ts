@@ -9,7 +9,8 @@ import { Freshness } from '../../databases/copies/core/freshness.ts'
 import type { ServerReport } from '../../databases/writer/core/primary-choice.ts'
 import { readPosition } from '../../databases/copies/core/position.ts'
 import type { AskedPosition, DatabaseRole } from '../engine.ts'
-import { codeOf, isConnectionLost } from './server-error.ts'
+import { isConnectionLost } from './server-error.ts'
+import { codeOf } from './error-fields.ts'
 import {
   type PrimaryReading,
   READING_QUERY,

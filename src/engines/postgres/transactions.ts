@@ -3,13 +3,8 @@
  * run there.
  */
 import type { MeshError } from '../../base/errors.ts'
-import type {
-  Access,
-  BeginOptions,
-  EngineRequest,
-  EngineResult,
-  EngineTransaction,
-} from '../engine.ts'
+import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../engine.ts'
+import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import type { ClientPool, PooledConnection } from './connections/client-pool.ts'
 import { PostgresTransaction } from './connections/engine-transaction.ts'
 import type { LineCheck } from './connections/line-check.ts'

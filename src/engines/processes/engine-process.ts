@@ -7,13 +7,19 @@ import { readFile, rm } from 'node:fs/promises'
 import { extname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { connectLocal } from '../../base/local/connect-local.ts'
-import type { DatabaseToOpen, EngineCommand, EngineCommands, FromEngine } from './messages.ts'
-import { errorOfMessage } from './messages.ts'
+import {
+  type DatabaseToOpen,
+  type EngineCommand,
+  type EngineCommands,
+  type FromEngine,
+  errorOfMessage,
+} from './messages.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { QueryConnections } from '../../query-protocol/client/connections.ts'
-import type { QueryRequest, QueryResponse } from '../../query-protocol/types.ts'
+import type { QueryResponse } from '../../query-protocol/types.ts'
+import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 
 export interface EngineProcessOptions {
   /** A free path for the socket. */

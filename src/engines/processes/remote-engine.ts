@@ -18,12 +18,12 @@ import type {
   BeginOptions,
   DatabaseRole,
   EngineRequest,
-  EngineResult,
   EngineTransaction,
   QueryEngine,
 } from '../engine.ts'
+import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
-import type { QueryRequest } from '../../query-protocol/types.ts'
+import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { TIMEOUT_MS_MAX } from '../../query-protocol/wire/messages.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 import type { EngineProcess } from './engine-process.ts'

@@ -1,8 +1,10 @@
 /** A transaction that runs in an engine process. */
 import { randomBytes } from 'node:crypto'
 import { MeshError } from '../../base/errors.ts'
-import type { BeginOptions, EngineRequest, EngineResult, EngineTransaction } from '../engine.ts'
-import type { QueryRequest, QueryResponse, TransactionStep } from '../../query-protocol/types.ts'
+import type { BeginOptions, EngineRequest, EngineTransaction } from '../engine.ts'
+import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
+import type { QueryResponse } from '../../query-protocol/types.ts'
+import type { QueryRequest, TransactionStep } from '../../query-protocol/wire/types.ts'
 import { TRANSACTION_ID_BYTES } from '../../query-protocol/wire/messages.ts'
 
 export interface RemoteTransactionNeeds {

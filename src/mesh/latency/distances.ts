@@ -5,7 +5,7 @@
 import { estimateRttMs, type Coordinate } from './core/coordinate.ts'
 import type { LatencySummary } from './core/latency-window.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { RttView } from '../../node/control/control.ts'
+import type { RttView } from './views.ts'
 import { findMember, type NamedMember } from '../membership/member-lookup.ts'
 
 export interface DistancesParts {

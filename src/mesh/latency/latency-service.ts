@@ -5,16 +5,9 @@
 import { LatencyHistory, type LatencyKind, type LatencyMinute } from './core/history.ts'
 import type { LatencySource, LatencySummary } from './core/latency-window.ts'
 import { type QueryTraffic, TrafficMeter, type TrafficSummary } from './core/traffic.ts'
-import type { Clock } from '../../base/clock.ts'
-import type {
-  LatencyNodeView,
-  LatencyPointView,
-  LatencySpanView,
-  LatencyView,
-  NodesView,
-  NodeView,
-} from '../../node/control/control.ts'
-import { wallOf } from '../../monitoring/views.ts'
+import { type Clock, wallOf } from '../../base/clock.ts'
+import type { NodesView, NodeView } from '../../queries/routing/views.ts'
+import type { LatencyNodeView, LatencyPointView, LatencySpanView, LatencyView } from './views.ts'
 
 const hourMs = 3_600_000
 /** Points that a chart on a screen can show. */

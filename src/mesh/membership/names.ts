@@ -2,7 +2,7 @@
 import type { NameBook, NameEffect } from './core/members/names.ts'
 import type { MemberEvent, MemberRecord } from './core/types.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { NameConflictEventView } from '../../node/control/control.ts'
+import type { NameConflictEventView } from './views.ts'
 
 /**
  * Minimum time between two reports about one name: a peer that takes a name a thousand times must

@@ -6,11 +6,7 @@
 import type { Mesh } from '../transport/libp2p/mesh.ts'
 import type { Member, Path, PathFinding } from './core/types.ts'
 import type { Clock } from '../../base/clock.ts'
-import type {
-  DegradedPathView,
-  MeshReachabilityView,
-  PathView,
-} from '../../node/control/control.ts'
+import type { DegradedPathView, MeshReachabilityView, PathView } from './views.ts'
 import {
   decodeReachability,
   encodeReachability,
@@ -20,7 +16,7 @@ import {
   type TroubledPath,
 } from './wire/reachability.ts'
 import { askMembers, REQUEST_TIMEOUT_MS, ROUND_MS_MAX } from './ask-members.ts'
-import { pathView } from '../../monitoring/views.ts'
+import { pathView } from './to-views.ts'
 
 /** The answer to a command is one line of at most 1 MiB. */
 const pairsMax = 4_096

@@ -1,7 +1,7 @@
 import type { ReceivedMessage } from './types.ts'
 import type { Incoming } from './core/inbox.ts'
 import { priorityOf } from './core/types.ts'
-import type { Priority } from '../../queries/routing/core/types.ts'
+import type { Priority } from '../../base/core/priority.ts'
 import { decodeBody } from './wire/bodies.ts'
 
 /**

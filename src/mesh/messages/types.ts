@@ -1,5 +1,5 @@
 /** Messages between programs, for programs that run a node and for clients of one. */
-import type { Priority } from '../../queries/routing/core/types.ts'
+import type { Priority } from '../../base/core/priority.ts'
 
 export interface MessageOptions {
   /** Default `normal`. Messages of higher priorities overtake those of lower ones. */

@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto'
 import { ALERT_RULES, type AlertRuleName } from './core/rules.ts'
 import type { AlertReceiver } from './receiver-option.ts'
-import type { AlertView } from '../operations-views.ts'
+import type { AlertView } from './views.ts'
 
 export interface Notice {
   /** The same in each repetition. */

@@ -4,9 +4,10 @@
  * been there.
  */
 import type { Signal } from './core/alert-book.ts'
-import type { MemberView, PartitionStatusView } from '../../node/control/control.ts'
+import type { PartitionStatusView } from '../../mesh/membership/partitions/views.ts'
+import type { MemberView } from '../../mesh/membership/views.ts'
 import type { EventView } from '../events/views.ts'
-import type { DatabaseView } from '../operations-views.ts'
+import type { DatabaseView } from '../../databases/views.ts'
 
 export interface MeshFacts {
   readonly members: readonly MemberView[]

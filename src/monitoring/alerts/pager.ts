@@ -6,8 +6,8 @@
 import { ALERT_RULES, type AlertRuleName } from './core/rules.ts'
 import { type AlertReceiver, receiverMark } from './receiver-option.ts'
 import type { NodeInspection } from '../inspection.ts'
-import type { MemberView } from '../../node/control/control.ts'
-import type { AlertView } from '../operations-views.ts'
+import type { MemberView } from '../../mesh/membership/views.ts'
+import type { AlertView } from './views.ts'
 import { Webhook } from './webhook.ts'
 
 /** Alertmanager ends alerts that are not repeated. */

@@ -10,7 +10,8 @@ import {
   type AlertRuleSettings,
 } from './core/rules.ts'
 import type { Form } from '../../base/options/forms.ts'
-import { readDuration, readNumber, readPercent } from '../../base/options/values.ts'
+import { readNumber, readPercent } from '../../base/options/values.ts'
+import { readDuration } from '../../base/options/core/quantity.ts'
 
 type Settings = Readonly<Record<string, unknown>>
 

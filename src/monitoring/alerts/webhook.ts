@@ -6,7 +6,7 @@
 import type { AlertReceiver } from './receiver-option.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
-import type { AlertView } from '../operations-views.ts'
+import type { AlertView } from './views.ts'
 import { type Notice, requestOf, takesSeveral } from './formats.ts'
 
 const waitingMax = 100

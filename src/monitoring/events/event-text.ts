@@ -3,7 +3,8 @@
  * a member did or suffered is worded in src/mesh/membership/core/members/event-reasons.ts.
  */
 import type { Log } from '../../base/log.ts'
-import { type EventView, isMemberEvent, type MemberEventView } from '../../node/control/control.ts'
+import { type EventView, isMemberEvent } from './views.ts'
+import type { MemberEventView } from '../../mesh/membership/views.ts'
 import { formatDuration } from '../../base/duration-text.ts'
 
 const warnings: ReadonlySet<EventView['type']> = new Set([

@@ -8,7 +8,7 @@
  */
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
-import type { EventView, LogLineLevel, MonitorLine } from '../../node/control/control.ts'
+import type { EventView, LogLineLevel, MonitorLine } from './views.ts'
 import { ReaderQueue } from './event-stream.ts'
 
 export const MONITOR_LINES_MAX = 1_024

@@ -9,7 +9,7 @@ import type { OwnStatement } from '../../engines/duckdb/memory-content.ts'
 import { sqlIdentifier, sqlString } from '../../sql/quoting.ts'
 import type { NodeInspection } from '../inspection.ts'
 import type { EngineRequest, QueryEngine } from '../../engines/engine.ts'
-import type { MemberView } from '../../node/control/control.ts'
+import type { MemberView } from '../../mesh/membership/views.ts'
 import { FILE_TABLES } from './history-tables.ts'
 import {
   type AskedTable,

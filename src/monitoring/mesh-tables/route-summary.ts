@@ -1,5 +1,5 @@
 /** Summarises recent queries by database, routing decision and the node that ran them. */
-import type { QueryRecord } from '../operations-views.ts'
+import type { QueryRecord } from '../../queries/log/views.ts'
 
 export interface RouteSummary {
   readonly database: string

@@ -1,7 +1,7 @@
 /** Adds the mesh database to the plugins of a node. */
 import { MeshError } from '../../base/errors.ts'
 import type { NodePlugins } from '../../node/plugins.ts'
-import { MESH_DATABASE } from '../operations-views.ts'
+import { MESH_DATABASE } from '../../databases/views.ts'
 import { MeshEngine } from './mesh-engine.ts'
 
 /**

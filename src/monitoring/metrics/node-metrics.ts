@@ -5,7 +5,7 @@
 import { Counter, Gauge, Registry } from 'prom-client'
 import { type HostTraffic, readHostTraffic } from '../../mesh/load/host/host-traffic.ts'
 import type { NodeInspection } from '../inspection.ts'
-import type { MemberView } from '../../node/control/control.ts'
+import type { MemberView } from '../../mesh/membership/views.ts'
 import type { AlertsSource, MetricSample, MetricsSource } from '../types.ts'
 import { communicationMetrics } from '../../mesh/transport/metrics.ts'
 import { programMessageMetrics } from '../../mesh/messages/metrics.ts'

@@ -3,8 +3,9 @@ import type { Registry } from 'prom-client'
 import type { LatencySource } from '../../mesh/latency/core/latency-window.ts'
 import type { NodeListener } from '../inspection.ts'
 import type { QuerySum } from '../../queries/log/relayed-queries.ts'
-import { type EventView, isMemberEvent } from '../../node/control/control.ts'
-import { MESH_DATABASE, type QueryRecord } from '../operations-views.ts'
+import { type EventView, isMemberEvent } from '../events/views.ts'
+import type { QueryRecord } from '../../queries/log/views.ts'
+import { MESH_DATABASE } from '../../databases/views.ts'
 import {
   DATABASE_LABEL,
   PEER_LABEL,

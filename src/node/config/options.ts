@@ -36,7 +36,8 @@ import {
   OPTION_TABLE,
   type OptionValues,
 } from './table.ts'
-import { maskPasswords, writeDuration } from '../../base/options/values.ts'
+import { maskPasswords } from '../../base/options/values.ts'
+import { writeDuration } from '../../base/options/core/quantity.ts'
 
 /** Checked and frozen; paths are absolute. */
 export type NodeOptions = Readonly<ReturnType<typeof nodeOptionsOf>>

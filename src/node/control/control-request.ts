@@ -10,15 +10,12 @@ import {
   LEASE_TTL_MS,
 } from '../../coordination/leases/core/limits.ts'
 import { RESTART_WAIT_MS_MAX } from '../restarts/core/plan.ts'
-import type { Priority } from '../../queries/routing/core/types.ts'
+import type { Priority } from '../../base/core/priority.ts'
 import type { UserCommand } from '../../servers/access/users/core/commands.ts'
 import { MeshError } from '../../base/errors.ts'
-import {
-  type ControlRequest,
-  LATENCY_HOURS_MAX,
-  LATENCY_HOURS_MIN,
-  type LogLineLevel,
-} from './control.ts'
+import type { ControlRequest } from './control.ts'
+import type { LogLineLevel } from '../../monitoring/events/views.ts'
+import { LATENCY_HOURS_MAX, LATENCY_HOURS_MIN } from '../../mesh/latency/views.ts'
 import { peerIdPattern } from '../../mesh/transport/cluster.ts'
 import { readUserCommand } from '../../servers/access/users/wire/users.ts'
 import { RESTART_NODES_MAX } from '../restarts/wire/restart-plan.ts'

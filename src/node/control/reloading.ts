@@ -5,7 +5,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import type { MeshSetting, SettingState } from '../mesh-settings/core/settings.ts'
 import type { Log } from '../../base/log.ts'
-import type { ReloadReport } from './control.ts'
+import type { ReloadReport } from './views.ts'
 import {
   MESH_OPTION_KEYS,
   type OptionsInForce,

@@ -5,21 +5,19 @@ import { DRILL_MS_MAX } from '../../mesh/load/core/types.ts'
 import type { ControlHandler } from '../../base/control/control-server.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { TableReport } from '../../engines/file-tables.ts'
+import type { ControlRequest } from './control.ts'
+import type { NodeStatusView } from '../../monitoring/status-view.ts'
+import type { CoordinationControl } from '../../coordination/views.ts'
+import type { EventView } from '../../monitoring/events/views.ts'
 import type {
-  ControlRequest,
-  CoordinationControl,
-  EventView,
-  ForceLeaveView,
-  LeavingView,
   MemberEventView,
-  NodesView,
-  NodeStatusView,
+  ForceLeaveView,
   ReachabilityView,
-  RegistryProgress,
-  ReloadReport,
-  RestartControl,
-  SettingsControl,
-} from './control.ts'
+} from '../../mesh/membership/views.ts'
+import type { LeavingView, RestartControl } from '../restarts/views.ts'
+import type { NodesView } from '../../queries/routing/views.ts'
+import type { RegistryProgress, ReloadReport } from './views.ts'
+import type { SettingsControl } from '../mesh-settings/views.ts'
 import { parametersFromTexts } from '../../query-protocol/wire/json-values.ts'
 import { decodeHints } from '../../sql/hints.ts'
 import type { InvitationService } from '../../mesh/membership/joining/invitations.ts'

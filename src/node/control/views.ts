@@ -85,3 +85,11 @@ export interface RegistryView {
   readonly isSaved: boolean
   readonly notes: readonly string[]
 }
+
+/** Effects of a reload, by option key. */
+export interface ReloadReport {
+  /** Options that changed, or whose files did; they apply to the running node. */
+  readonly changed: readonly string[]
+  /** Options that changed, and that only the next start reads. */
+  readonly needsRestart: readonly string[]
+}

@@ -1,5 +1,6 @@
 /** Answers the requests of `rdb restart`. */
-import type { LoadView, RestartControl, RestartStep } from '../control/control.ts'
+import type { LoadView } from '../../mesh/load/views.ts'
+import type { RestartControl, RestartStep } from './views.ts'
 import type { OwnRestart } from './own-restart.ts'
 import type { RollingRestarts } from './rolling-restarts.ts'
 

@@ -8,7 +8,7 @@ import type {
   QueuePlace,
   ShedReason,
 } from './core/admission.ts'
-import type { Priority } from '../routing/core/types.ts'
+import type { Priority } from '../../base/core/priority.ts'
 import type { Clock } from '../../base/clock.ts'
 import { MachineTimer } from '../../base/machine-timer.ts'
 import { ServiceWatch } from '../routing/service-times.ts'

@@ -9,7 +9,7 @@
  */
 import { MeshError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
-import type { EngineBatch, EngineResult } from '../../engines/engine.ts'
+import type { EngineBatch, EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { done, type Reader, type Start, type Step } from './reader.ts'
 
 export interface CoalescingLimits {

@@ -7,9 +7,9 @@
  * executions on that database to new readers.
  */
 import { PRIORITIES } from '../admission/core/admission.ts'
-import type { Priority } from '../routing/core/types.ts'
+import type { Priority } from '../../base/core/priority.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { EngineResult } from '../../engines/engine.ts'
+import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import {
   type CoalescingCounters,
   type CoalescingLimits,

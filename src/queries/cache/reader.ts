@@ -1,6 +1,6 @@
 /** One of the readers that share an execution. */
 import { MeshError } from '../../base/errors.ts'
-import type { EngineBatch, EngineResult } from '../../engines/engine.ts'
+import type { EngineBatch, EngineResult } from '../../query-protocol/results/encoded-result.ts'
 
 /** Runs the query. Aborting the signal cancels it. */
 export type Start = (signal: AbortSignal) => Promise<EngineResult>

@@ -10,16 +10,16 @@
 import type { CachedResult, ResultCache } from './core/result-cache.ts'
 import { resultKey } from './core/result-key.ts'
 import { mayBeVolatile } from '../../sql/volatile-sql.ts'
-import type { Priority } from '../routing/core/types.ts'
+import type { Priority } from '../../base/core/priority.ts'
 import type { Clock } from '../../base/clock.ts'
 import {
   ALL_FORMATS,
   type EngineBatch,
   type EngineResult,
-  type QueryValue,
   type ResultFormat,
   takesServerRows,
-} from '../../engines/engine.ts'
+} from '../../query-protocol/results/encoded-result.ts'
+import type { QueryValue } from '../../query-protocol/core/query-value.ts'
 import type { QueryCoalescer } from './coalescing.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import { DataVersions, type DataVersionsParts } from './data-versions.ts'

@@ -9,13 +9,12 @@ import { spanForm } from '../../query-protocol/span-form.ts'
 import type {
   QueryContext,
   QueryHandler,
-  QueryRequest,
   QueryResponse,
   QueryWatch,
-  RouteReport,
 } from '../../query-protocol/types.ts'
+import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 import { LOGGED_SQL_CHARS_MAX, RelayedQuery } from './relayed-queries.ts'
-import type { QueryDecision, QueryRecord } from '../../monitoring/operations-views.ts'
+import type { QueryDecision, QueryRecord } from './views.ts'
 
 /** Number of records kept. */
 export const QUERY_LOG_SIZE = 1_000

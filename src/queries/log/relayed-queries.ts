@@ -5,8 +5,8 @@
 import { toRequest } from '../../client/request.ts'
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { QueryRequest, RouteReport } from '../../query-protocol/types.ts'
-import type { QueryRecord } from '../../monitoring/operations-views.ts'
+import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
+import type { QueryRecord } from './views.ts'
 
 export const LOGGED_SQL_CHARS_MAX = 1_000
 /** Listeners get records of this many statements a second; of the others, their sums. */

@@ -2,12 +2,9 @@
 import { Ring } from '../../base/core/ring.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
-import type { QueryRequest } from '../../query-protocol/types.ts'
-import {
-  MESH_DATABASE,
-  type QueryRecord,
-  type SlowQueryView,
-} from '../../monitoring/operations-views.ts'
+import type { QueryRequest } from '../../query-protocol/wire/types.ts'
+import type { QueryRecord, SlowQueryView } from './views.ts'
+import { MESH_DATABASE } from '../../databases/views.ts'
 import { formatDuration } from '../../base/duration-text.ts'
 
 /** Number of slow queries kept in memory. */

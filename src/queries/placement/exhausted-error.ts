@@ -1,6 +1,6 @@
 /** The error of a query that no node could answer: it names what each of them said. */
 import { MeshError, type MeshErrorInit } from '../../base/errors.ts'
-import type { FailedAttempt, QueryRequest } from '../../query-protocol/types.ts'
+import type { FailedAttempt, QueryRequest } from '../../query-protocol/wire/types.ts'
 
 export interface Exhausted {
   readonly failed: readonly FailedAttempt[]

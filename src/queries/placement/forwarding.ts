@@ -12,12 +12,8 @@ import type { RetryBudget } from '../routing/core/retry-budget.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Timer } from '../../base/clock.ts'
 import { SilentPeers, type SilentPeersParts } from '../../query-protocol/client/silent-peers.ts'
-import type {
-  FailedAttempt,
-  QueryRequest,
-  QueryResponse,
-  QueryWatch,
-} from '../../query-protocol/types.ts'
+import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
+import type { FailedAttempt, QueryRequest } from '../../query-protocol/wire/types.ts'
 import { copyBehind } from './own-writes.ts'
 import { describeFailed, type Exhausted, isBreak } from './exhausted-error.ts'
 import { askPeer, type PeerAttemptParts, type PeerPlace } from './peer-attempt.ts'

@@ -4,12 +4,14 @@
  * primary if there is one. If a failover lost the write, the session gets one error that says so.
  */
 import { laterPosition } from '../../databases/copies/core/position.ts'
-import type { PeerView, RouteHints } from '../routing/core/types.ts'
+import type { PeerView } from '../routing/core/types.ts'
+import type { RouteHints } from '../../sql/hints.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
-import type { QueryRequest, QueryResponse } from '../../query-protocol/types.ts'
+import type { QueryResponse } from '../../query-protocol/types.ts'
+import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 import { PRIMARY_WAIT_MS } from '../../databases/writer/primary-wait.ts'
 import type { Sessions } from './sessions.ts'

@@ -2,7 +2,8 @@
 import { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/clock.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
-import type { QueryRequest, QueryResponse } from '../../query-protocol/types.ts'
+import type { QueryResponse } from '../../query-protocol/types.ts'
+import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 
 /** How an attempt ended, as far as that tells something about the peer. */
 export type AttemptOutcome = 'answered' | 'refused' | 'broken' | 'cancelled'

@@ -2,20 +2,18 @@
  * Decides where a query or a transaction runs, and brings it there: to the local node, or to a peer
  * with failover to the next. Refuses it when no node may run it.
  */
-import { decide, type RoutingOptions } from '../routing/core/decide.ts'
+import { decide } from '../routing/core/decide.ts'
+import type { RoutingOptions } from '../routing/core/options.ts'
 import type { StrategySet } from '../routing/core/strategies/registry.ts'
 import type { RoutingStrategy } from '../routing/core/strategies/strategy.ts'
-import type { Decision, LocalView, PeerView, RouteHints } from '../routing/core/types.ts'
+import type { Decision, LocalView, PeerView } from '../routing/core/types.ts'
+import type { RouteHints } from '../../sql/hints.ts'
 import type { Random } from '../../base/core/random.ts'
 import { ERRORS, MeshError } from '../../base/errors.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import { withoutLabels } from '../../sql/hint-comments.ts'
-import type {
-  QueryRequest,
-  QueryResponse,
-  QueryWatch,
-  RouteReport,
-} from '../../query-protocol/types.ts'
+import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
+import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { unsupportedError } from '../transactions/engine-transactions.ts'
 import { exhaustedError } from './exhausted-error.ts'

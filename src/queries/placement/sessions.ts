@@ -6,10 +6,11 @@
  */
 import { laterPosition } from '../../databases/copies/core/position.ts'
 import { affinityKeyOf, type SessionAffinity, sessionKeyOf } from '../routing/core/affinity.ts'
-import type { PeerView, RouteHints } from '../routing/core/types.ts'
+import type { PeerView } from '../routing/core/types.ts'
+import type { RouteHints } from '../../sql/hints.ts'
 import type { WarmPlaces } from '../routing/core/feedback/warm-peers.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { QueryRequest } from '../../query-protocol/types.ts'
+import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 
 export interface SessionsParts {
   readonly affinity: SessionAffinity

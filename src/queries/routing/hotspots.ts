@@ -7,7 +7,7 @@ import {
 } from './core/hotspots.ts'
 import type { Random } from '../../base/core/random.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { RoutingEventView } from '../../node/control/control.ts'
+import type { RoutingEventView } from './views.ts'
 import { MachineTimer } from '../../base/machine-timer.ts'
 
 export interface HotspotDriverParts {

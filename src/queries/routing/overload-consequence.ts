@@ -1,5 +1,5 @@
 /** Says what happens to the queries of an overloaded node: for log, health and `rdb doctor`. */
-import type { MemberView } from '../../node/control/control.ts'
+import type { MemberView } from '../../mesh/membership/views.ts'
 
 /**
  * `members` includes the local node. With `database` only that database is overloaded. Returns null

@@ -3,16 +3,18 @@
  * side effects. Where chance decides, it shows a query that leaves this node, and the best of
  * nearly equal peers.
  */
-import { decide, type RoutingOptions } from './core/decide.ts'
-import type { RouteHints } from './core/types.ts'
+import { decide } from './core/decide.ts'
+import type { RoutingOptions } from './core/options.ts'
+import type { Decision, LocalView, PeerView } from './core/types.ts'
+import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
+import type { RouteHints } from '../../sql/hints.ts'
 import { lowest } from './core/strategies/choices.ts'
 import type { StrategySet } from './core/strategies/registry.ts'
 import type { RankContext, Ranking, RoutingStrategy } from './core/strategies/strategy.ts'
-import type { CandidateExplanation, Decision, LocalView, PeerView } from './core/types.ts'
 import type { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { QueryValue } from '../../engines/engine.ts'
-import type { ExplainCandidateView, ExplainView } from '../../node/control/control.ts'
+import type { QueryValue } from '../../query-protocol/core/query-value.ts'
+import type { ExplainCandidateView, ExplainView } from './views.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { formatDuration } from '../../base/duration-text.ts'
 import type { HotspotDriver } from './hotspots.ts'

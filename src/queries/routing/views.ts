@@ -1,9 +1,10 @@
 /** What a node reports about the copies of a database and the route of a query, over control. */
 import type { QueuePlace } from '../admission/core/admission.ts'
-import type { TrafficSummary } from '../../mesh/latency/core/traffic.ts'
 import type { PeerStatus } from '../../mesh/latency/core/peer-status.ts'
 import type { MemberState } from '../../mesh/membership/core/types.ts'
-import type { CandidateExplanation, Decision, Priority } from './core/types.ts'
+import type { Decision } from './core/types.ts'
+import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
+import type { Priority } from '../../base/core/priority.ts'
 
 export interface NodesView {
   readonly database: string
@@ -37,60 +38,6 @@ export interface NodeView {
   readonly lastCheckWallMs: number | null
   /** Whether the last check of the peer got no answer. Older nodes omit it. */
   readonly timedOut?: boolean
-}
-
-export interface LatencyView {
-  readonly database: string
-  readonly hours: number
-  /** Start of the span, or of the first minute on record if that is later. */
-  readonly sinceWallMs: number
-  /** Latency at which a peer counts as degraded, and a path has half of its quality. */
-  readonly thresholdMs: number
-  /** Time that one of `points` covers: whole minutes, growing with the span and the nodes. */
-  readonly pointMs: number
-  /** The other nodes that serve the database. */
-  readonly nodes: readonly LatencyNodeView[]
-}
-
-export interface LatencyNodeView {
-  readonly name: string
-  readonly peerId: string
-  readonly state: MemberState
-  readonly status: PeerStatus
-  readonly statusReason: string | null
-  readonly role: string
-  /** The last round trip, however old. Null if there was none. */
-  readonly currentMs: number | null
-  readonly currentAtWallMs: number | null
-  /** Round trips of pings and datagrams. Null if none was measured in the span. */
-  readonly roundTrips: LatencySpanView | null
-  /** Round trips over the span, oldest first. At most 240 points. */
-  readonly points: readonly LatencyPointView[]
-  /** Time to the first byte of the queries that this node sent there. */
-  readonly firstBytes: LatencySpanView | null
-  /** Traffic of the last 10 s (packet loss: 15 s). Null if there was none. */
-  readonly traffic: TrafficSummary | null
-  /** Quality from 0 to 1 of that traffic, or of the last 100 outcomes if there was none. */
-  readonly quality: number | null
-}
-
-export interface LatencySpanView {
-  readonly samples: number
-  readonly meanMs: number
-  readonly minMs: number
-  readonly minAtWallMs: number
-  readonly maxMs: number
-  readonly maxAtWallMs: number
-}
-
-/** One point of the latency chart. Times have a resolution of 1 µs. */
-export interface LatencyPointView {
-  /** Start of the point. */
-  readonly atWallMs: number
-  readonly samples: number
-  readonly meanMs: number
-  readonly minMs: number
-  readonly maxMs: number
 }
 
 /** Where a query would run if it were sent now. */
@@ -166,4 +113,22 @@ export interface ExplainCandidateView extends Omit<CandidateExplanation, 'verdic
   readonly verdict: CandidateExplanation['verdict'] | 'passed-over'
   /** One sentence for people. */
   readonly reason: string
+}
+
+/** Findings from this node's own queries. Other nodes may differ. */
+export interface RoutingEventView {
+  readonly type:
+    | 'peer-ejected'
+    | 'peer-returned'
+    | 'hotspot-detected'
+    | 'hotspot-ended'
+    /** The server behind a PostgreSQL client's session has ended, and another one serves it. */
+    | 'session-moved'
+  readonly atWallMs: number
+  readonly reason: string
+  /** The ejected or returned peer; null for a hotspot. */
+  readonly peerId: string | null
+  /** The hot database, and `table` if one table is hot; null for an ejection and for a hot node. */
+  readonly database: string | null
+  readonly table: string | null
 }

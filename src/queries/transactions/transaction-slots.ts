@@ -7,7 +7,7 @@
  * is refused: the places may be held by transactions that wait for this very begin.
  */
 import { QueryGate } from '../admission/core/admission.ts'
-import type { Priority } from '../routing/core/types.ts'
+import type { Priority } from '../../base/core/priority.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { QueryGateDriver, type Ticket } from '../admission/admission-driver.ts'

@@ -15,12 +15,8 @@ import type { StreamRemote } from '../../base/streams/streams.ts'
 import { refuseHints } from '../../sql/hint-comments.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import { transactionLoss } from '../../query-protocol/transaction-loss.ts'
-import type {
-  QueryRequest,
-  QueryResponse,
-  RouteReport,
-  TransactionStep,
-} from '../../query-protocol/types.ts'
+import type { QueryResponse } from '../../query-protocol/types.ts'
+import type { QueryRequest, RouteReport, TransactionStep } from '../../query-protocol/wire/types.ts'
 import { TransactionTable } from './core/transaction-table.ts'
 import type { TransactionOptions } from './core/options.ts'
 import type { PeerPermissions } from '../../mesh/membership/access/peer-permissions.ts'

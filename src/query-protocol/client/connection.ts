@@ -21,7 +21,8 @@ import type { ClientQuery, QueryConnection } from './query.ts'
 import { INLINE_BYTES_MAX, QUEUED_BYTES_MAX, SESSION_SEND_BYTES } from '../limits.ts'
 import { QueryTable } from '../server/query-table.ts'
 import { closeWithFarSide, openWithin } from '../../base/streams/stream-lifetime.ts'
-import { QUERY_PROTOCOL, type QueryTrailer } from '../types.ts'
+import { QUERY_PROTOCOL } from '../types.ts'
+import type { QueryTrailer } from '../wire/types.ts'
 
 export interface ClientConnectionOptions extends ClientOptions {
   readonly target: string

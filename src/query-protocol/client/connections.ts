@@ -13,7 +13,8 @@ import { ClientConnection } from './connection.ts'
 import { CLIENT_LIMITS, type ClientLimits, type ClientOptions } from './options.ts'
 import { ClientQuery } from './query.ts'
 import type { Compression } from '../compression.ts'
-import type { QueryRequest, QueryResponse } from '../types.ts'
+import type { QueryResponse } from '../types.ts'
+import type { QueryRequest } from '../wire/types.ts'
 
 export interface QueryConnectionsOptions extends Partial<ClientLimits> {
   /** Opens a stream to a peer, or to a local socket. */

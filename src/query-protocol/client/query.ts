@@ -1,14 +1,15 @@
 /** One query at the client, from the request to the end of its batches, on whichever streams. */
 import { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { EngineBatch } from '../../engines/engine.ts'
+import type { EngineBatch } from '../results/encoded-result.ts'
 import type { Batch, End, Response } from '../wire/generated/query.ts'
 import { decodeFormat, decodeTrailer } from '../wire/messages.ts'
 import { decodeRoute } from '../wire/routes.ts'
 import { codecOfNumber, type Codec, type ResultReceiver } from '../compression.ts'
 import { BATCH_BYTES_MAX, BATCH_FRAGMENTS_MAX } from '../limits.ts'
 import { creditOfBatch } from '../batch-credit.ts'
-import type { QueryRequest, QueryResponse, QueryTrailer } from '../types.ts'
+import type { QueryResponse } from '../types.ts'
+import type { QueryRequest, QueryTrailer } from '../wire/types.ts'
 
 /** The part of a stream that its queries use. */
 export interface QueryChannel {

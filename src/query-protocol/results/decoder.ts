@@ -1,6 +1,6 @@
 /** Reads results in any format. */
 import { MeshError } from '../../base/errors.ts'
-import type { EngineBatch, ResultFormat } from '../../engines/engine.ts'
+import type { EngineBatch, ResultFormat } from './encoded-result.ts'
 import { decodeArrowBatch, encodeArrowBatch } from './arrow-batch.ts'
 import { decodeArrowSchema, encodeArrowSchema, END_OF_STREAM } from './arrow-schema.ts'
 import type { ColumnData, ColumnField } from './column-field.ts'

@@ -1,6 +1,6 @@
 /** Encodes rows of plain values as an engine's result, for engines without columns of their own. */
 import { MeshError } from '../../base/errors.ts'
-import type { EngineBatch, EngineResult } from '../../engines/engine.ts'
+import type { EngineBatch, EngineResult } from './encoded-result.ts'
 import type { ColumnData, ColumnField, Layout } from './column-field.ts'
 import { encodeColumnsBatch, encodeColumnsHeader } from './columns-format.ts'
 import type { ResultValue } from './types.ts'

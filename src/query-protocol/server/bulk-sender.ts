@@ -3,7 +3,7 @@
  * that stops reading thereby stops the engine.
  */
 import { MeshError } from '../../base/errors.ts'
-import type { EngineBatch } from '../../engines/engine.ts'
+import type { EngineBatch } from '../results/encoded-result.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import type { FrameWriter } from '../../base/streams/framing.ts'
 import { encodeBatch, encodeBatchHead } from '../wire/messages.ts'

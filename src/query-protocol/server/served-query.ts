@@ -4,7 +4,7 @@
  */
 import { MeshError } from '../../base/errors.ts'
 import type { StreamRemote } from '../../base/streams/streams.ts'
-import type { EngineBatch } from '../../engines/engine.ts'
+import type { EngineBatch } from '../results/encoded-result.ts'
 import { encodeEnd, encodeFrame, encodeResponse } from '../wire/messages.ts'
 import { encodeFailure, toMeshError } from '../wire/failures.ts'
 import { FRAME_BYTES_MAX } from '../../base/streams/framing.ts'
@@ -14,7 +14,8 @@ import type { BulkSender } from './bulk-sender.ts'
 import { type CompressingSender, numberOfCodec } from '../compression.ts'
 import { HEAD_DELAY_MS, INLINE_BATCHES_MAX, INLINE_BYTES_MAX } from '../limits.ts'
 import type { ServerContext } from './context.ts'
-import type { QueryRequest, QueryResponse } from '../types.ts'
+import type { QueryResponse } from '../types.ts'
+import type { QueryRequest } from '../wire/types.ts'
 
 /** The stream of a query. Shared by all queries of the stream, to save closures for each query. */
 export interface QueryHost {

@@ -12,7 +12,7 @@ import { QUEUED_BYTES_MAX, REQUEST_BYTES_MAX } from '../limits.ts'
 import { QueryTable } from './query-table.ts'
 import { type QueryHost, ServedQuery } from './served-query.ts'
 import type { ServerContext } from './context.ts'
-import type { QueryRequest } from '../types.ts'
+import type { QueryRequest } from '../wire/types.ts'
 
 export class ServerSession implements QueryHost {
   readonly context: ServerContext

@@ -3,7 +3,7 @@
  * its type is kept.
  */
 import { MeshError } from '../../base/errors.ts'
-import type { QueryValue } from '../../engines/engine.ts'
+import type { QueryValue } from '../core/query-value.ts'
 import { Value } from './generated/query.ts'
 import { decodeValue, encodeValue } from './values.ts'
 

@@ -3,14 +3,10 @@
  * what the protocol does not allow.
  */
 import type { LoadDigest } from '../../mesh/membership/core/types.ts'
-import type { Priority } from '../../queries/routing/core/types.ts'
+import type { Priority } from '../../base/core/priority.ts'
 import { MeshError } from '../../base/errors.ts'
-import {
-  type EngineBatch,
-  type QueryValue,
-  RESULT_FORMATS,
-  type ResultFormat,
-} from '../../engines/engine.ts'
+import { type EngineBatch, RESULT_FORMATS, type ResultFormat } from '../results/encoded-result.ts'
+import type { QueryValue } from '../core/query-value.ts'
 import { Frame, type End, type Load, type Request, type Value } from './generated/query.ts'
 import { FRAME_BYTES_MAX } from '../../base/streams/framing.ts'
 import { decodeHints, encodeHints } from '../../sql/hints.ts'

@@ -1,5 +1,5 @@
 /** The report of where a query ran, on the wire. */
-import type { CandidateExplanation } from '../../queries/routing/core/types.ts'
+import type { CandidateExplanation } from '../core/route-explanation.ts'
 import { cleanShownName } from '../../base/name-forms.ts'
 import type { Route } from './generated/query.ts'
 import type { RouteReport } from './types.ts'

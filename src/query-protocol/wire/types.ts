@@ -1,11 +1,9 @@
 /** The shapes of a query that travel between nodes, and between a client and its node. */
 import type { LoadDigest } from '../../mesh/membership/core/types.ts'
-import type {
-  CandidateExplanation,
-  Priority,
-  RouteHints,
-} from '../../queries/routing/core/types.ts'
-import type { QueryValue } from '../../engines/engine.ts'
+import type { CandidateExplanation } from '../core/route-explanation.ts'
+import type { RouteHints } from '../../sql/hints.ts'
+import type { Priority } from '../../base/core/priority.ts'
+import type { QueryValue } from '../core/query-value.ts'
 
 /** Marks a request as part of a transaction. */
 export interface TransactionStep {

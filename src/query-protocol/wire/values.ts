@@ -1,6 +1,6 @@
 /** Parameters on the wire. Each JavaScript type has its own field, so values keep their type. */
 import { MeshError } from '../../base/errors.ts'
-import type { QueryValue } from '../../engines/engine.ts'
+import type { QueryValue } from '../core/query-value.ts'
 import { decodeCompound, encodeCompound, isCompound, UnencodableValue } from './compound-values.ts'
 import type { Value } from './generated/query.ts'
 

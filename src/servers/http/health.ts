@@ -4,8 +4,10 @@
  * forwards what it cannot run, and without it the other nodes would have even more work.
  */
 import { overloadConsequence } from '../../queries/routing/overload-consequence.ts'
-import type { MemberView, NodeStatusView } from '../../node/control/control.ts'
-import type { AlertView, DatabaseView } from '../../monitoring/operations-views.ts'
+import type { NodeStatusView } from '../../monitoring/status-view.ts'
+import type { MemberView } from '../../mesh/membership/views.ts'
+import type { AlertView } from '../../monitoring/alerts/views.ts'
+import type { DatabaseView } from '../../databases/views.ts'
 import type { TablesSource } from '../../monitoring/types.ts'
 
 export type HealthStatus = 'pass' | 'warn' | 'fail'

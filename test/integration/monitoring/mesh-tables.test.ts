@@ -16,7 +16,7 @@ import { FILE_TABLES } from '../../../src/monitoring/mesh-tables/history-tables.
 import { LIVE_TABLES } from '../../../src/monitoring/mesh-tables/live-tables.ts'
 import { MeshEngine, type MeshSources } from '../../../src/monitoring/mesh-tables/mesh-engine.ts'
 import { TABLE_FILES, columnNames } from '../../../src/monitoring/history/recording/columns.ts'
-import type { EngineResult } from '../../../src/engines/engine.ts'
+import type { EngineResult } from '../../../src/query-protocol/results/encoded-result.ts'
 import { createResultDecoder } from '../../../src/query-protocol/results/decoder.ts'
 import { collect } from '../../support/collect.ts'
 import { runRdb, until } from '../../support/processes/nodes.ts'

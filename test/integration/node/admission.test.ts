@@ -3,7 +3,8 @@
  * mesh does not hear of it.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import type { MemberView, PeersView } from '../../../src/node/control/control.ts'
+import type { MemberView } from '../../../src/mesh/membership/views.ts'
+import type { PeersView } from '../../../src/mesh/membership/access/views.ts'
 import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
 
 // One mesh for all tests.

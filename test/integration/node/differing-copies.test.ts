@@ -3,8 +3,8 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { TableReport } from '../../../src/engines/file-tables.ts'
-import type { NodeStatusView } from '../../../src/node/control/control.ts'
-import type { DatabaseView } from '../../../src/monitoring/operations-views.ts'
+import type { NodeStatusView } from '../../../src/monitoring/status-view.ts'
+import type { DatabaseView } from '../../../src/databases/views.ts'
 import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
 
 let mesh: TestMesh

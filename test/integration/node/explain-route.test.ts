@@ -3,8 +3,8 @@
  * meets, and asking for it leaves no trace.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { RouteReport } from '../../../src/query-protocol/types.ts'
-import type { ExplainView } from '../../../src/node/control/control.ts'
+import type { RouteReport } from '../../../src/query-protocol/wire/types.ts'
+import type { ExplainView } from '../../../src/queries/routing/views.ts'
 import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
 
 const sql = 'SELECT count(*) AS primes FROM primes'

@@ -5,7 +5,8 @@
 import { readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import type { KeysView, MemberView } from '../../../src/node/control/control.ts'
+import type { MemberView } from '../../../src/mesh/membership/views.ts'
+import type { KeysView } from '../../../src/mesh/membership/keys/views.ts'
 import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
 
 // One mesh for both tests.

@@ -3,7 +3,7 @@
  * the database but the node itself.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { LatencyView } from '../../../src/node/control/control.ts'
+import type { LatencyView } from '../../../src/mesh/latency/views.ts'
 import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
 
 let mesh: TestMesh

@@ -1,7 +1,7 @@
 /** Settings of the whole mesh with three real processes, one of which was away. */
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import type { GroupView } from '../../../src/node/control/control.ts'
+import type { GroupView } from '../../../src/coordination/views.ts'
 import type { MeshSettingsView } from '../../../src/node/mesh-settings/views.ts'
 import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
 

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { type NodeProcess, startRdb, TestMesh, until } from '../../support/processes/nodes.ts'
-import type { EventView } from '../../../src/node/control/control.ts'
+import type { EventView } from '../../../src/monitoring/events/views.ts'
 
 const quick = ['--membership-preset', 'local', '--seed-retry-max', '1s', '--cpu-threshold', '100']
 const names = ['local1', 'remote1', 'remote2', 'remote3', 'remote4'] as const

@@ -9,12 +9,8 @@ import { type AddressInfo, createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { callControlOnce } from '../../../src/base/control/control-client.ts'
-import {
-  type EventView,
-  isMemberEvent,
-  type MemberEventView,
-  type MemberView,
-} from '../../../src/node/control/control.ts'
+import { type EventView, isMemberEvent } from '../../../src/monitoring/events/views.ts'
+import type { MemberEventView, MemberView } from '../../../src/mesh/membership/views.ts'
 import {
   type NodeProcess,
   type RunningCommand,

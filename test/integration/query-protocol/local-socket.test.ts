@@ -19,7 +19,8 @@ import type { ByteStream } from '../../../src/base/streams/streams.ts'
 import { QueryConnections } from '../../../src/query-protocol/client/connections.ts'
 import { QueryServer } from '../../../src/query-protocol/server/server.ts'
 import { COMMAND_LINE_QUERY_PROTOCOL, QUERY_PROTOCOL } from '../../../src/query-protocol/types.ts'
-import { CONTROL_PROTOCOL, type ControlRequest } from '../../../src/node/control/control.ts'
+import type { ControlRequest } from '../../../src/node/control/control.ts'
+import { CONTROL_PROTOCOL } from '../../../src/base/control/wire.ts'
 import {
   encodeFrame,
   encodeRequest,

@@ -4,9 +4,10 @@
  */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import type { EventView } from '../../../src/node/control/control.ts'
+import type { EventView } from '../../../src/monitoring/events/views.ts'
 import type { HistoryEventView, HistoryMetric } from '../../../src/monitoring/history/views.ts'
-import { MESH_DATABASE, type QueryRecord } from '../../../src/monitoring/operations-views.ts'
+import type { QueryRecord } from '../../../src/queries/log/views.ts'
+import { MESH_DATABASE } from '../../../src/databases/views.ts'
 import type { MeshSettingsView } from '../../../src/node/mesh-settings/views.ts'
 import type { SimulatedMesh } from './simulated-mesh.ts'
 

@@ -4,27 +4,25 @@
  */
 import { createRandom, type Random } from '../../../src/base/core/random.ts'
 import { timeSteps } from '../../../src/base/core/time-steps.ts'
-import type {
-  EventView,
-  LatencyView,
-  MemberView,
-  NodeView,
-} from '../../../src/node/control/control.ts'
+import type { MemberView } from '../../../src/mesh/membership/views.ts'
+import type { EventView } from '../../../src/monitoring/events/views.ts'
+import type { NodeView } from '../../../src/queries/routing/views.ts'
+import type { LatencyView } from '../../../src/mesh/latency/views.ts'
 import type {
   HistoryLineView,
   HistoryMetric,
   HistoryView,
 } from '../../../src/monitoring/history/views.ts'
 import type {
-  AlertView,
-  DatabaseView,
   LiveDistanceView,
   LiveHistoryView,
   LiveMemberView,
   LiveRatesView,
   LiveStateView,
-  QueryRecord,
-} from '../../../src/monitoring/operations-views.ts'
+} from '../../../src/monitoring/live-views.ts'
+import type { AlertView } from '../../../src/monitoring/alerts/views.ts'
+import type { QueryRecord } from '../../../src/queries/log/views.ts'
+import type { DatabaseView } from '../../../src/databases/views.ts'
 
 interface Site {
   readonly name: string

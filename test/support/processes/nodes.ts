@@ -9,16 +9,15 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { addKey, generateKey } from '../../../src/mesh/membership/keys/keyring-file.ts'
 import { callControlOnce } from '../../../src/base/control/control-client.ts'
+import type { ControlRequest } from '../../../src/node/control/control.ts'
+import type { NodeStatusView } from '../../../src/monitoring/status-view.ts'
 import {
-  type ControlRequest,
   type EventView,
   isMemberEvent,
-  type MemberEventView,
   type MeshEventView,
-  type MemberView,
-  type NodesView,
-  type NodeStatusView,
-} from '../../../src/node/control/control.ts'
+} from '../../../src/monitoring/events/views.ts'
+import type { MemberEventView, MemberView } from '../../../src/mesh/membership/views.ts'
+import type { NodesView } from '../../../src/queries/routing/views.ts'
 
 const rdbPath = fileURLToPath(new URL('../../../bin/rdb.js', import.meta.url))
 

@@ -14,7 +14,7 @@ import {
   type StartupPacket,
 } from '../../../src/servers/postgres/wire/client-messages.ts'
 import { ServerMessages } from '../../../src/servers/postgres/wire/server-messages.ts'
-import type { EventView } from '../../../src/node/control/control.ts'
+import type { EventView } from '../../../src/monitoring/events/views.ts'
 import { silentLog } from '../log.ts'
 import { client, readServerMessages } from '../postgres-messages.ts'
 

@@ -5,13 +5,13 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { openDataFolder } from '../../../src/base/files/data-folder.ts'
 import type { DetachedStart } from '../../../src/cli/node-process/daemon.ts'
 import { MeshError } from '../../../src/base/errors.ts'
+import type { ControlRequest } from '../../../src/node/control/control.ts'
 import type {
-  ControlRequest,
   MeasurementView,
   RegistryProgress,
   RegistryView,
   RoutingConfigView,
-} from '../../../src/node/control/control.ts'
+} from '../../../src/node/control/views.ts'
 import { differingOrders } from '../../support/differing-copies.ts'
 import { type FakeOptions, FakeProcess, type Outcome } from './fake-context.ts'
 

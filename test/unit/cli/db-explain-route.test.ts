@@ -3,11 +3,8 @@ import { parseControlRequest } from '../../../src/node/control/control-request.t
 import { typed } from '../../../src/query-protocol/core/query-value.ts'
 import { parametersFromTexts } from '../../../src/query-protocol/wire/json-values.ts'
 import { MeshError } from '../../../src/base/errors.ts'
-import type {
-  ControlRequest,
-  ExplainCandidateView,
-  ExplainView,
-} from '../../../src/node/control/control.ts'
+import type { ControlRequest } from '../../../src/node/control/control.ts'
+import type { ExplainCandidateView, ExplainView } from '../../../src/queries/routing/views.ts'
 import { FakeProcess } from './fake-context.ts'
 
 const local: ExplainCandidateView = {

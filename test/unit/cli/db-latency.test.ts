@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { latencyChart } from '../../../src/cli/output/latency-chart.ts'
-import type { LatencyNodeView, LatencyView } from '../../../src/node/control/control.ts'
+import type { LatencyNodeView, LatencyView } from '../../../src/mesh/latency/views.ts'
 import { FakeProcess } from './fake-context.ts'
 
 const noonMs = Date.UTC(2026, 0, 1, 12)

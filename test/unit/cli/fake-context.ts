@@ -9,18 +9,18 @@ import type {
   QueryResult,
   TransactionOptions,
 } from '../../../src/client/types.ts'
-import type {
-  CliContext,
-  ControlCalls,
-  Parts,
-  StopSignal,
-  TextOutput,
+import {
+  type CliContext,
+  type ControlCalls,
+  type Parts,
+  type StopSignal,
+  type TextOutput,
+  OutputClosed,
 } from '../../../src/cli/context.ts'
 import type { ClientMessages } from '../../../src/mesh/messages/types.ts'
-import { OutputClosed } from '../../../src/cli/context.ts'
 import { run } from '../../../src/cli/program.ts'
 import { MeshError } from '../../../src/base/errors.ts'
-import type { QueryTrailer, RouteReport } from '../../../src/query-protocol/types.ts'
+import type { QueryTrailer, RouteReport } from '../../../src/query-protocol/wire/types.ts'
 import type { ControlRequest } from '../../../src/node/control/control.ts'
 import type { ResultColumn, ResultValue } from '../../../src/query-protocol/results/types.ts'
 

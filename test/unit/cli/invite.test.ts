@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { InvitationView } from '../../../src/node/control/control.ts'
+import type { InvitationView } from '../../../src/mesh/membership/joining/views.ts'
 import { FakeProcess } from './fake-context.ts'
 
 const view: InvitationView = {

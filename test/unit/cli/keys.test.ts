@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { MeshError } from '../../../src/base/errors.ts'
-import type { KeysMemberView, KeysView } from '../../../src/node/control/control.ts'
+import type { KeysMemberView, KeysView } from '../../../src/mesh/membership/keys/views.ts'
 import { FakeProcess } from './fake-context.ts'
 
 let folder = ''

@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import type { NodeStatusView } from '../../../src/monitoring/status-view.ts'
+import type { EventView } from '../../../src/monitoring/events/views.ts'
 import type {
-  EventView,
   MemberEventView,
   MemberRecordView,
   MemberView,
-  NodesView,
-  NodeStatusView,
-} from '../../../src/node/control/control.ts'
+} from '../../../src/mesh/membership/views.ts'
+import type { NodesView } from '../../../src/queries/routing/views.ts'
 import { FakeProcess } from './fake-context.ts'
 
 const nowWallMs = Date.UTC(2026, 0, 1, 12, 0, 10)

@@ -1,13 +1,13 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { MeshError } from '../../../src/base/errors.ts'
+import type { MonitorLine } from '../../../src/monitoring/events/views.ts'
+import type { RttView } from '../../../src/mesh/latency/views.ts'
 import type {
-  LeavingView,
   MeshReachabilityView,
-  MonitorLine,
   PathView,
   ReachabilityView,
-  RttView,
-} from '../../../src/node/control/control.ts'
+} from '../../../src/mesh/membership/views.ts'
+import type { LeavingView } from '../../../src/node/restarts/views.ts'
 import { FakeProcess } from './fake-context.ts'
 
 const nowWallMs = Date.UTC(2026, 0, 1, 12, 0, 10)

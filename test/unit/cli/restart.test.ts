@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { argumentsOf } from '../../../src/cli/node-process/restarter.ts'
 import { MeshError } from '../../../src/base/errors.ts'
-import type { RollingRestartView } from '../../../src/node/control/control.ts'
+import type { RollingRestartView } from '../../../src/node/restarts/views.ts'
 import { FakeProcess } from './fake-context.ts'
 
 type NodeView = RollingRestartView['nodes'][number]

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { toRequest } from '../../../src/client/request.ts'
 import type { QueryOptions } from '../../../src/client/types.ts'
-import type { QueryRequest } from '../../../src/query-protocol/types.ts'
+import type { QueryRequest } from '../../../src/query-protocol/wire/types.ts'
 
 describe('the options of a query', () => {
   it('have defaults', () => {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { SessionPositions } from '../../../src/client/session-positions.ts'
 import { MeshError } from '../../../src/base/errors.ts'
-import type { QueryRequest } from '../../../src/query-protocol/types.ts'
+import type { QueryRequest } from '../../../src/query-protocol/wire/types.ts'
 import { readAll, request, respond } from '../../support/query-plane.ts'
 
 function setUp() {

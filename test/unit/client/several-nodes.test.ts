@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { SeveralNodes } from '../../../src/client/several-nodes.ts'
 import { MeshError, notStarted, type ErrorCode } from '../../../src/base/errors.ts'
-import type { QueryRequest, QueryResponse } from '../../../src/query-protocol/types.ts'
+import type { QueryResponse } from '../../../src/query-protocol/types.ts'
+import type { QueryRequest } from '../../../src/query-protocol/wire/types.ts'
 import { settle, VirtualClock } from '../../support/clock.ts'
 import { batchesOf, readAll, request, respond } from '../../support/query-plane.ts'
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { runTransaction } from '../../../src/client/transaction.ts'
 import type { TransactionOptions } from '../../../src/client/types.ts'
-import type { QueryRequest } from '../../../src/query-protocol/types.ts'
+import type { QueryRequest } from '../../../src/query-protocol/wire/types.ts'
 import { encodeColumnsHeader } from '../../../src/query-protocol/results/columns-format.ts'
 import { respond } from '../../support/query-plane.ts'
 

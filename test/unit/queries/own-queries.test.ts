@@ -1,12 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { MeshError } from '../../../src/base/errors.ts'
 import { OWN_QUERIES_MAX, OwnQueries } from '../../../src/queries/own-queries.ts'
-import type { EngineBatch } from '../../../src/engines/engine.ts'
-import type {
-  QueryHandler,
-  QueryRequest,
-  QueryResponse,
-} from '../../../src/query-protocol/types.ts'
+import type { EngineBatch } from '../../../src/query-protocol/results/encoded-result.ts'
+import type { QueryHandler, QueryResponse } from '../../../src/query-protocol/types.ts'
+import type { QueryRequest } from '../../../src/query-protocol/wire/types.ts'
 import {
   createRowsResult,
   type RowsValue,

@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto'
 import { deflateRawSync, zstdCompressSync } from 'node:zlib'
 import { describe, expect, it } from 'vitest'
 import type { CompressionMode } from '../../../src/query-protocol/core/compression-choice.ts'
-import type { EngineBatch } from '../../../src/engines/engine.ts'
+import type { EngineBatch } from '../../../src/query-protocol/results/encoded-result.ts'
 import type { StreamRemote } from '../../../src/base/streams/streams.ts'
 import {
   type Codec,
@@ -14,11 +14,8 @@ import {
   Compression,
   OWN_COMPRESSIONS,
 } from '../../../src/query-protocol/compression.ts'
-import type {
-  QueryHandler,
-  QueryRequest,
-  QueryResponse,
-} from '../../../src/query-protocol/types.ts'
+import type { QueryHandler, QueryResponse } from '../../../src/query-protocol/types.ts'
+import type { QueryRequest } from '../../../src/query-protocol/wire/types.ts'
 import { until, VirtualClock } from '../../support/clock.ts'
 import { batchesOf, createPlane, readAll, request, respond } from '../../support/query-plane.ts'
 

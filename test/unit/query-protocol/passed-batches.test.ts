@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { EngineBatch } from '../../../src/engines/engine.ts'
+import type { EngineBatch } from '../../../src/query-protocol/results/encoded-result.ts'
 import { PassedBatches } from '../../../src/query-protocol/passed-batches.ts'
 
 /**

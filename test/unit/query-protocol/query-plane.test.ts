@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { MeshError } from '../../../src/base/errors.ts'
 import type { LoadDigest } from '../../../src/mesh/membership/core/types.ts'
-import type { QueryRequest, QueryResponse } from '../../../src/query-protocol/types.ts'
+import type { QueryResponse } from '../../../src/query-protocol/types.ts'
+import type { QueryRequest } from '../../../src/query-protocol/wire/types.ts'
 import { settle, turn, until } from '../../support/clock.ts'
 import {
   batchesOf,

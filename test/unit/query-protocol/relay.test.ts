@@ -1,8 +1,9 @@
 /** Three in a row: a relay is a handler that asks a client, and everything flows through it. */
 import { describe, expect, it } from 'vitest'
 import type { MeshError } from '../../../src/base/errors.ts'
-import type { EngineBatch } from '../../../src/engines/engine.ts'
-import type { QueryHandler, RouteReport } from '../../../src/query-protocol/types.ts'
+import type { EngineBatch } from '../../../src/query-protocol/results/encoded-result.ts'
+import type { QueryHandler } from '../../../src/query-protocol/types.ts'
+import type { RouteReport } from '../../../src/query-protocol/wire/types.ts'
 import { settle, until } from '../../support/clock.ts'
 import {
   batchesOf,

@@ -12,7 +12,8 @@ import {
   QUERY_WIRE_VERSION,
 } from '../../../src/query-protocol/wire/messages.ts'
 import { QueryServer } from '../../../src/query-protocol/server/server.ts'
-import type { EngineBatch, QueryValue } from '../../../src/engines/engine.ts'
+import type { EngineBatch } from '../../../src/query-protocol/results/encoded-result.ts'
+import type { QueryValue } from '../../../src/query-protocol/core/query-value.ts'
 import { memoryStreamPair } from '../../support/memory-byte-stream.ts'
 import { settle, until, VirtualClock } from '../../support/clock.ts'
 import { batchesOf, createPlane, readAll, request, respond } from '../../support/query-plane.ts'

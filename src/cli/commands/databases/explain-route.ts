@@ -1,7 +1,8 @@
 /** `rdb db:explain-route`: the routing decision for a query, without running it. */
 import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
-import { CONTROL_LINE_BYTES_MAX, type ExplainView } from '../../../node/control/control.ts'
+import { CONTROL_LINE_BYTES_MAX } from '../../../base/control/wire.ts'
+import type { ExplainView } from '../../../queries/routing/views.ts'
 import { parametersToTexts } from '../../../query-protocol/wire/json-values.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'

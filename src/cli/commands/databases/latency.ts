@@ -7,7 +7,7 @@ import {
   LATENCY_HOURS_MAX,
   LATENCY_HOURS_MIN,
   type LatencyView,
-} from '../../../node/control/control.ts'
+} from '../../../mesh/latency/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { latencyTable } from '../../output/latency-table.ts'

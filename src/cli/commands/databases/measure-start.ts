@@ -5,12 +5,13 @@ import type { Command } from 'commander'
 import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { OPTION_TABLE } from '../../../node/config/table.ts'
-import { maskPasswords, writeDuration } from '../../../base/options/values.ts'
+import { maskPasswords } from '../../../base/options/values.ts'
+import { writeDuration } from '../../../base/options/core/quantity.ts'
 import type {
   DatabaseEntry,
   MeasurementView,
   RoutingConfigView,
-} from '../../../node/control/control.ts'
+} from '../../../node/control/views.ts'
 import { nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { intervalFlag } from '../../flag-values.ts'

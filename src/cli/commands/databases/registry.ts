@@ -6,7 +6,7 @@ import { STRATEGY_NAMES } from '../../../queries/routing/core/strategies/registr
 import { MeshError } from '../../../base/errors.ts'
 import type { DatabaseFields } from '../../../node/mesh-settings/database-settings.ts'
 import { readNumber } from '../../../base/options/values.ts'
-import type { DatabaseEntry, RegistryView } from '../../../node/control/control.ts'
+import type { DatabaseEntry, RegistryView } from '../../../node/control/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import {

@@ -1,14 +1,11 @@
 /** `rdb db:routing:config`: the thresholds, strategy and ping interval of a database. */
 import type { Command } from 'commander'
 import { STRATEGY_NAMES } from '../../../queries/routing/core/strategies/registry.ts'
-import { writeDuration } from '../../../base/options/values.ts'
+import { writeDuration } from '../../../base/options/core/quantity.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { DatabaseFields } from '../../../node/mesh-settings/database-settings.ts'
-import type {
-  MeshSettingsView,
-  RoutingChange,
-  RoutingConfigView,
-} from '../../../node/control/control.ts'
+import type { MeshSettingsView } from '../../../node/mesh-settings/views.ts'
+import type { RoutingChange, RoutingConfigView } from '../../../node/control/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import {
@@ -19,7 +16,7 @@ import {
 } from '../../everywhere.ts'
 import { intervalFlag, thresholdFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../node-process/local-node.ts'
-import { formatDuration } from '../../output/format.ts'
+import { formatDuration } from '../../../base/duration-text.ts'
 import { changedSettingExitCode, changedSettingText } from '../../output/settings-text.ts'
 import { drawFields } from '../../output/table.ts'
 import { addThresholdOptions, savedText } from './registry.ts'

@@ -1,12 +1,13 @@
 import type { Command } from 'commander'
 import { DRILL_MS_MAX } from '../../../mesh/load/core/types.ts'
 import { MeshError } from '../../../base/errors.ts'
-import { writeDuration } from '../../../base/options/values.ts'
-import type { LoadView } from '../../../node/control/control.ts'
+import { writeDuration } from '../../../base/options/core/quantity.ts'
+import type { LoadView } from '../../../mesh/load/views.ts'
 import { nodeCommand, type NodeFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { durationFlag, percentFlag } from '../../flag-values.ts'
-import { formatDuration, formatPercent } from '../../output/format.ts'
+import { formatPercent } from '../../output/format.ts'
+import { formatDuration } from '../../../base/duration-text.ts'
 
 interface Flags extends NodeFlags {
   readonly cpu?: string

@@ -5,13 +5,14 @@ import {
   INVITATION_MS_MIN,
 } from '../../../mesh/membership/joining/core/invitations.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { InvitationView, JoinView } from '../../../node/control/control.ts'
+import type { InvitationView, JoinView } from '../../../mesh/membership/joining/views.ts'
 import { jsonText, nodeCommand, viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
-import { writeDuration } from '../../../base/options/values.ts'
+import { writeDuration } from '../../../base/options/core/quantity.ts'
 import { durationFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../node-process/local-node.ts'
-import { counted, formatAddress, formatDuration } from '../../output/format.ts'
+import { counted, formatAddress } from '../../output/format.ts'
+import { formatDuration } from '../../../base/duration-text.ts'
 
 interface InviteFlags extends ViewFlags {
   readonly for: string

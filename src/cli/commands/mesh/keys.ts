@@ -8,7 +8,8 @@ import {
   loadKeyring,
 } from '../../../mesh/membership/keys/keyring-file.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { ControlRequest, KeysMemberView, KeysView } from '../../../node/control/control.ts'
+import type { ControlRequest } from '../../../node/control/control.ts'
+import type { KeysMemberView, KeysView } from '../../../mesh/membership/keys/views.ts'
 import { keyFingerprint } from '../../../mesh/transport/cluster.ts'
 import { jsonText, nodeCommand, type NodeFlags, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'

@@ -1,6 +1,7 @@
 /** `rdb members` and `rdb members:force-leave`. */
 import type { Command } from 'commander'
-import type { EventView, ForceLeaveView, MemberView } from '../../../node/control/control.ts'
+import type { ForceLeaveView, MemberView } from '../../../mesh/membership/views.ts'
+import type { EventView } from '../../../monitoring/events/views.ts'
 import { jsonText, nodeCommand, viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import {

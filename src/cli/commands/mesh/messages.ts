@@ -2,7 +2,7 @@
 import { type Command, Option } from 'commander'
 import type { MessageHandler, ReceivedMessage } from '../../../mesh/messages/types.ts'
 import type { Client } from '../../../client/types.ts'
-import type { Priority } from '../../../queries/routing/core/types.ts'
+import type { Priority } from '../../../base/core/priority.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { nodeCommand, type NodeFlags } from '../../command.ts'
 import { type CliContext, Exit, type TextOutput } from '../../context.ts'
@@ -10,7 +10,7 @@ import { durationFlag } from '../../flag-values.ts'
 import { readBody } from '../../message-body.ts'
 import { answerOfCommand } from '../../node-process/message-command.ts'
 import type { LocalNode } from '../../node-process/local-node.ts'
-import { formatDuration } from '../../output/format.ts'
+import { formatDuration } from '../../../base/duration-text.ts'
 import { drawTable } from '../../output/table.ts'
 
 interface SendFlags extends NodeFlags {

@@ -1,5 +1,5 @@
 import { Option, type Command } from 'commander'
-import type { LogLineLevel, MonitorLine } from '../../../node/control/control.ts'
+import type { LogLineLevel, MonitorLine } from '../../../monitoring/events/views.ts'
 import { nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { monitorLine } from '../../output/event-line.ts'

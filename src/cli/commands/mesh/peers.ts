@@ -1,6 +1,6 @@
 /** `rdb peers:…`: the peers that the local node admits and blocks. */
 import type { Command } from 'commander'
-import type { PeersView } from '../../../node/control/control.ts'
+import type { PeersView } from '../../../mesh/membership/access/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import { drawTable } from '../../output/table.ts'

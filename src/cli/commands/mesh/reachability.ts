@@ -5,10 +5,11 @@ import type {
   MeshReachabilityView,
   PathView,
   ReachabilityView,
-} from '../../../node/control/control.ts'
+} from '../../../mesh/membership/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, Style, TextOutput } from '../../context.ts'
-import { counted, formatAge, formatCount, formatDuration } from '../../output/format.ts'
+import { counted, formatAge, formatCount } from '../../output/format.ts'
+import { formatDuration } from '../../../base/duration-text.ts'
 import { pathProblem } from '../../output/path-problem.ts'
 import { isUp } from '../../output/state-text.ts'
 import { drawTable } from '../../output/table.ts'

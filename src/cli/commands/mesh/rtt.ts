@@ -1,8 +1,9 @@
 import type { Command } from 'commander'
-import type { RttView } from '../../../node/control/control.ts'
+import type { RttView } from '../../../mesh/latency/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
-import { counted, formatCount, formatDuration, formatPercent } from '../../output/format.ts'
+import { counted, formatCount, formatPercent } from '../../output/format.ts'
+import { formatDuration } from '../../../base/duration-text.ts'
 import { drawTable } from '../../output/table.ts'
 
 export function configureRtt(command: Command, context: CliContext): void {

@@ -11,7 +11,7 @@ import {
   type Users,
 } from '../../../servers/access/users/core/users.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { UserChangeView } from '../../../node/control/control.ts'
+import type { UserChangeView } from '../../../servers/access/users/views.ts'
 import { databaseNameForm, labelForm } from '../../../base/name-forms.ts'
 import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'

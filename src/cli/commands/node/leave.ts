@@ -2,12 +2,14 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
-import type { LeavingView, NodeStatusView } from '../../../node/control/control.ts'
+import type { NodeStatusView } from '../../../monitoring/status-view.ts'
+import type { LeavingView } from '../../../node/restarts/views.ts'
 import { jsonText, nodeCommand, type NodeFlags, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../node-process/local-node.ts'
-import { counted, formatDuration } from '../../output/format.ts'
+import { counted } from '../../output/format.ts'
+import { formatDuration } from '../../../base/duration-text.ts'
 
 /** Time to notify the mesh and to close databases, beyond the --drain of running queries. */
 const closingMs = 20_000

@@ -1,6 +1,6 @@
 /** `rdb reload`: applies a changed configuration to the local node. */
 import type { Command } from 'commander'
-import type { ReloadReport } from '../../../node/control/control.ts'
+import type { ReloadReport } from '../../../node/control/views.ts'
 import { viewCommand } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 

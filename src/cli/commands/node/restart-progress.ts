@@ -1,11 +1,12 @@
 /** Shows the progress of a rolling restart, even while the local node restarts. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { MeshError } from '../../../base/errors.ts'
-import type { RollingRestartView } from '../../../node/control/control.ts'
+import type { RollingRestartView } from '../../../node/restarts/views.ts'
 import type { CliContext, Style, TextOutput } from '../../context.ts'
 import type { LocalNode } from '../../node-process/local-node.ts'
-import { writeDuration } from '../../../base/options/values.ts'
-import { counted, formatAge, formatDuration } from '../../output/format.ts'
+import { writeDuration } from '../../../base/options/core/quantity.ts'
+import { counted, formatAge } from '../../output/format.ts'
+import { formatDuration } from '../../../base/duration-text.ts'
 import { drawTable } from '../../output/table.ts'
 
 const lookMs = 250

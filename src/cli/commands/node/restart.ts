@@ -1,12 +1,13 @@
 /** `rdb restart`: restarts the local node, or all nodes one after the other. */
 import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
-import type { RestartStep, RollingRestartView } from '../../../node/control/control.ts'
+import type { RestartStep, RollingRestartView } from '../../../node/restarts/views.ts'
 import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
 import { type CliContext, Exit } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../node-process/local-node.ts'
-import { counted, formatDuration } from '../../output/format.ts'
+import { counted } from '../../output/format.ts'
+import { formatDuration } from '../../../base/duration-text.ts'
 import { followRestart, restartText } from './restart-progress.ts'
 
 const waits = { pauseMs: 2_000, awayMs: 120_000 } as const

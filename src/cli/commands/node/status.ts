@@ -1,16 +1,17 @@
 /** `rdb status`: the local node, its load, its view of the mesh and its counters. */
 import type { Command } from 'commander'
-import type { NodeStatusView, RollingRestartView } from '../../../node/control/control.ts'
+import type { NodeStatusView } from '../../../monitoring/status-view.ts'
+import type { RollingRestartView } from '../../../node/restarts/views.ts'
 import { viewCommand } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import {
   counted,
   formatBytes,
   formatCount,
-  formatDuration,
   formatPercent,
   formatTime,
 } from '../../output/format.ts'
+import { formatDuration } from '../../../base/duration-text.ts'
 import { drillMark } from '../../output/state-text.ts'
 import { drawFields } from '../../output/table.ts'
 

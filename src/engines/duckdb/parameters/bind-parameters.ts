@@ -1,6 +1,6 @@
 import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
-import type { QueryValue } from '../../engine.ts'
+import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import { engineValue } from './parameter-values.ts'
 import { UnfitValue } from './unfit-value.ts'
 

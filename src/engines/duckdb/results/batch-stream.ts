@@ -1,4 +1,4 @@
-import type { EngineBatch } from '../../engine.ts'
+import type { EngineBatch } from '../../../query-protocol/results/encoded-result.ts'
 import type { QueryRun } from '../connections/query-run.ts'
 import type { ResultEncoder } from './result-encoder.ts'
 

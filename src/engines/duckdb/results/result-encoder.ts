@@ -1,7 +1,7 @@
 /** Turns a running result's chunks into encoded batches of bounded size. */
 import { setImmediate as nextTurn } from 'node:timers/promises'
 import duckdb from '@duckdb/node-bindings'
-import type { EngineBatch } from '../../engine.ts'
+import type { EngineBatch } from '../../../query-protocol/results/encoded-result.ts'
 import { encodeArrowBatch } from '../../../query-protocol/results/arrow-batch.ts'
 import { encodeArrowSchema } from '../../../query-protocol/results/arrow-schema.ts'
 import {

@@ -2,7 +2,7 @@
 import duckdb from '@duckdb/node-bindings'
 import { DuckDBLogicalType } from '@duckdb/node-api'
 import { MeshError } from '../../../base/errors.ts'
-import type { EngineResult } from '../../engine.ts'
+import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import {
   DESCRIPTION_NAME,
   encodeDescription,

@@ -5,13 +5,8 @@
 import { realpath } from 'node:fs/promises'
 import { MeshError } from '../../../base/errors.ts'
 import type { TableDigest, TableReport } from '../../file-tables.ts'
-import type {
-  Access,
-  BeginOptions,
-  EngineRequest,
-  EngineResult,
-  EngineTransaction,
-} from '../../engine.ts'
+import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../../engine.ts'
+import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import { pathError } from '../../duckdb/database-path.ts'
 import type { DuckDbEngine, DuckDbOptions } from '../../duckdb/duckdb-engine.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'

@@ -8,7 +8,8 @@
  * without a statement, and for a single one.
  */
 import { MeshError } from '../../../base/errors.ts'
-import type { Access, EngineRequest, EngineResult, EngineTransaction } from '../../engine.ts'
+import type { Access, EngineRequest, EngineTransaction } from '../../engine.ts'
+import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import {
   abortedError,
   cancelledError,

@@ -2,7 +2,7 @@
  * Turns the rows of a cursor into encoded batches of bounded size; reads only as many rows ahead as
  * one batch is expected to hold.
  */
-import type { EngineBatch } from '../../engine.ts'
+import type { EngineBatch } from '../../../query-protocol/results/encoded-result.ts'
 import { encodeArrowBatch } from '../../../query-protocol/results/arrow-batch.ts'
 import { encodeArrowSchema } from '../../../query-protocol/results/arrow-schema.ts'
 import type { ColumnData, ColumnField } from '../../../query-protocol/results/column-field.ts'

@@ -1,4 +1,4 @@
-import type { EngineBatch } from '../../engine.ts'
+import type { EngineBatch } from '../../../query-protocol/results/encoded-result.ts'
 import type { EncodedStart, ResultEncoder } from './result-encoder.ts'
 
 export interface ResultStreamParts {

@@ -1,5 +1,5 @@
 /** Passes rows on as the server sent them, to readers that can decode that. */
-import type { EngineBatch } from '../../engine.ts'
+import type { EngineBatch } from '../../../query-protocol/results/encoded-result.ts'
 import { encodeColumnsHeader } from '../../../query-protocol/results/columns-format.ts'
 import { locateRows } from '../../../query-protocol/results/postgres/server-rows.ts'
 import type { ResultDescription } from '../wire/message-reader.ts'

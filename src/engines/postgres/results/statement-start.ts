@@ -1,4 +1,4 @@
-import { takesServerRows } from '../../engine.ts'
+import { takesServerRows } from '../../../query-protocol/results/encoded-result.ts'
 import { emptyRows } from '../../../query-protocol/results/postgres/server-rows.ts'
 import type { StatementRun } from '../connections/query-run.ts'
 import type { BoundParameters } from '../parameters.ts'

@@ -1,12 +1,9 @@
 /** Runs the queries and transactions that a node sends to its engine process. */
 import { MeshError, notStarted } from '../../../base/errors.ts'
-import type { EngineRequest, EngineResult, EngineTransaction } from '../../engine.ts'
-import type {
-  QueryContext,
-  QueryHandler,
-  QueryRequest,
-  QueryResponse,
-} from '../../../query-protocol/types.ts'
+import type { EngineRequest, EngineTransaction } from '../../engine.ts'
+import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
+import type { QueryContext, QueryHandler, QueryResponse } from '../../../query-protocol/types.ts'
+import type { QueryRequest } from '../../../query-protocol/wire/types.ts'
 import type { HostedDatabases } from './hosted-databases.ts'
 
 const noBytes = new Uint8Array(0)

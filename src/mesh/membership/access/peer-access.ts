@@ -10,7 +10,8 @@ import type { Member } from '../core/types.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { Datagrams } from '../../transport/datagrams.ts'
 import type { Log } from '../../../base/log.ts'
-import type { ControlRequest, PeersView } from '../../../node/control/control.ts'
+import type { ControlRequest } from '../../../node/control/control.ts'
+import type { PeersView } from './views.ts'
 import type { PeerPermissions } from './peer-permissions.ts'
 
 interface PeerAccessParts {

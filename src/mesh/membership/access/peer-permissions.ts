@@ -13,7 +13,7 @@ import {
 } from './core/peer-rules.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { StreamRemote } from '../../../base/streams/streams.ts'
-import type { PeersView } from '../../../node/control/control.ts'
+import type { PeersView } from './views.ts'
 
 interface PeerPermissionsParts {
   readonly rules: PeerRules

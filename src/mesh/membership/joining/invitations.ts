@@ -22,7 +22,7 @@ import {
   INVITATION_SECRET_BYTES,
   writeInvitation,
 } from './wire/invitation.ts'
-import type { InvitationView } from '../../../node/control/control.ts'
+import type { InvitationView } from './views.ts'
 import { writeHostPort } from '../../../base/options/values.ts'
 import { MachineTimer } from '../../../base/machine-timer.ts'
 import { isLoopback } from '../../transport/sockets.ts'

@@ -2,7 +2,7 @@
 import { runningNodes } from '../../../base/local/running-nodes.ts'
 import { callControlOnce } from '../../../base/control/control-client.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { InvitationView } from '../../../node/control/control.ts'
+import type { InvitationView } from './views.ts'
 
 /** The invitation is used at once. */
 const validMs = 60_000

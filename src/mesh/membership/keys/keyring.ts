@@ -6,9 +6,8 @@
  * As in Serf, any member that proved a current key on its connection may change keys. Rotation is
  * therefore hygiene. Replace a leaked key by hand: whoever has it would receive the next one too.
  */
-import { keysMax } from './core/ring.ts'
-import type { Mesh } from '../../transport/libp2p/mesh.ts'
 import {
+  keysMax,
   mergeRing,
   removeKey,
   type RingKey,
@@ -16,10 +15,11 @@ import {
   summarize,
   useKey,
 } from './core/ring.ts'
+import type { Mesh } from '../../transport/libp2p/mesh.ts'
 import { type Random, randomInteger } from '../../../base/core/random.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { Clock, Timer } from '../../../base/clock.ts'
-import type { KeysMemberView, KeysView } from '../../../node/control/control.ts'
+import type { KeysMemberView, KeysView } from './views.ts'
 import {
   decodeKeysAnswer,
   decodeKeysQuestion,

@@ -13,16 +13,15 @@ import type {
 import type { Membership } from '../core/membership.ts'
 import type { MemberEvent } from '../core/types.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { Clock, Timer } from '../../../base/clock.ts'
+import { type Clock, type Timer, wallOf } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import type {
   PartitionEventView,
-  PartitionStatusView,
   QuorumEventView,
+  PartitionStatusView,
   QuorumStatusView,
-} from '../../../node/control/control.ts'
+} from './views.ts'
 import { MachineTimer } from '../../../base/machine-timer.ts'
-import { wallOf } from '../../../monitoring/views.ts'
 
 /** One census covers all events of a burst. */
 const censusDelayMs = 20

@@ -5,7 +5,7 @@
  */
 import { Buffer } from 'node:buffer'
 import { BODY_BYTES_MAX } from '../core/options.ts'
-import type { Priority } from '../../../queries/routing/core/types.ts'
+import type { Priority } from '../../../base/core/priority.ts'
 import type { MeshError } from '../../../base/errors.ts'
 import type { MessageBody } from './bodies.ts'
 

@@ -1,6 +1,8 @@
 /** Starts the dashboard: the node's event stream changes one state, and views draw it. */
 import type { EventView } from '../../events/views.ts'
-import type { AlertView, DatabaseView, QueryRecord } from '../../operations-views.ts'
+import type { AlertView } from '../../alerts/views.ts'
+import type { QueryRecord } from '../../../queries/log/views.ts'
+import type { DatabaseView } from '../../../databases/views.ts'
 import { Batch } from './state/batch.ts'
 import {
   alertsCame,

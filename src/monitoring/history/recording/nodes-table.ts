@@ -1,6 +1,6 @@
 /** Writes `nodes.csv`: the current state of all members. */
 import { stringify } from 'csv-stringify/sync'
-import type { MemberView } from '../../../node/control/control.ts'
+import type { MemberView } from '../../../mesh/membership/views.ts'
 import { NODES_COLUMNS } from './columns.ts'
 import type { Cell } from './table-writer.ts'
 

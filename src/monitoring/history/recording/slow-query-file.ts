@@ -7,7 +7,7 @@ import { type TableFileSystem, tableFileSystem } from './csv-table.ts'
 import { isMissing } from '../../../base/files/atomic-write.ts'
 import type { NodeInspection } from '../../inspection.ts'
 import { SLOW_QUERIES_MAX } from '../../../queries/log/slow-queries.ts'
-import type { SlowQueryView } from '../../operations-views.ts'
+import type { SlowQueryView } from '../../../queries/log/views.ts'
 
 /** Relative to the data folder. */
 export const SLOW_QUERIES_FILE = 'slow-queries.jsonl'

@@ -17,7 +17,7 @@
  * by giving up queries whose callers still wait. Deadlines and bounds do this more honestly.
  */
 import { Deadlines } from '../../../base/core/deadlines.ts'
-import type { Priority } from '../../routing/core/types.ts'
+import type { Priority } from '../../../base/core/priority.ts'
 import { ConcurrencyLimit } from './concurrency-limit.ts'
 import { parseAdmissionOptions, type AdmissionOptions } from './options.ts'
 import { WaitingLine, type WaitingQuery } from './waiting-queue.ts'

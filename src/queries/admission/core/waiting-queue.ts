@@ -1,5 +1,5 @@
 /** A first-in, first-out line as a doubly linked list, from which any query can leave in O(1). */
-import type { Priority } from '../../routing/core/types.ts'
+import type { Priority } from '../../../base/core/priority.ts'
 
 export interface WaitingQuery {
   readonly id: string

@@ -5,7 +5,8 @@
 import { hasLabels, type WantedLabel } from '../../../mesh/membership/core/labels.ts'
 import { isInZone, isTooStale, wantedLabels } from './hints.ts'
 import type { RoutingOptions } from './options.ts'
-import type { LastResort, LocalView, PassedOver, PeerView, RouteRequest } from './types.ts'
+import type { LastResort, LocalView, PeerView, RouteRequest } from './types.ts'
+import type { PassedOver } from '../../../query-protocol/core/route-explanation.ts'
 
 export interface Tiers {
   /** Healthy, with a recent load report. */

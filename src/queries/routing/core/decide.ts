@@ -47,8 +47,6 @@ import type {
   RouteRequest,
 } from './types.ts'
 
-export type { RoutingOptions } from './options.ts'
-
 export interface DecideInput {
   readonly nowMs: number
   readonly request: RouteRequest

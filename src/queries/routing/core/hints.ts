@@ -1,6 +1,7 @@
 /** Checks of a query's routing hints against where a copy stands and how old it is. */
 import { readWantedLabel, type WantedLabel } from '../../../mesh/membership/core/labels.ts'
-import type { LocalView, PeerView, RouteHints, Site } from './types.ts'
+import type { LocalView, PeerView, Site } from './types.ts'
+import type { RouteHints } from '../../../sql/hints.ts'
 
 export const NO_HINTS: RouteHints = Object.freeze({
   localOnly: false,

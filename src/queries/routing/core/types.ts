@@ -2,38 +2,9 @@
 import type { PeerStatus } from '../../../mesh/latency/core/peer-status.ts'
 import type { Labels } from '../../../mesh/membership/core/labels.ts'
 import type { MemberState } from '../../../mesh/membership/core/types.ts'
-
-export type Priority = 'critical' | 'high' | 'normal' | 'low'
-
-/**
- * Routing wishes of a query, from a comment in its SQL or from client options. Zone, labels,
- * staleness and `preferRemote` apply to reads only: a write has one place, the primary, and only
- * `localOnly` and `pinnedTo` can keep it from there.
- */
-export interface RouteHints {
-  /** Run on this node or fail. */
-  readonly localOnly: boolean
-  /** Prefer a healthy peer even if this node could run the query. */
-  readonly preferRemote: boolean
-  /** `datacenter` or `datacenter/rack`; nodes elsewhere are excluded, this one too. */
-  readonly zone: string | null
-  /** Labels that a node must have, as `gpu` or `gpu=a100`; others are excluded, this one too. */
-  readonly labels: readonly string[] | null
-  /** Maximum lag behind the primary. A copy with an unknown lag is too stale. */
-  readonly maxStalenessMs: number | null
-  /** Strategy to use instead of the database's. */
-  readonly strategy: string | null
-  /** Null to use the priority of the request. */
-  readonly priority: Priority | null
-  /** Name of the client's session. */
-  readonly session: string | null
-  /** PeerId of the node where the session wrote: run there, however loaded it is, or fail. */
-  readonly pinnedTo: string | null
-  /** PeerId of the node that serves the session's reads; used while that node is healthy. */
-  readonly stickTo: string | null
-  /** PeerId of the node that has the tables cached: first choice if the query leaves this node. */
-  readonly warmAt: string | null
-}
+import type { Priority } from '../../../base/core/priority.ts'
+import type { RouteHints } from '../../../sql/hints.ts'
+import type { CandidateExplanation } from '../../../query-protocol/core/route-explanation.ts'
 
 export interface RouteRequest {
   readonly database: string
@@ -158,39 +129,6 @@ export interface PeerRefusal {
   readonly action: 'queries' | 'writes'
   /** Answer of the peer, which names the peer and its rule. */
   readonly reason: string
-}
-
-/** Why a candidate was not chosen. `spare`: it could run the query but is not needed. */
-export type PassedOver =
-  | 'does-not-serve'
-  | 'not-ready'
-  | 'not-primary'
-  | 'not-alive'
-  | 'unhealthy'
-  | 'overloaded'
-  | 'stale-load'
-  | 'too-many-in-flight'
-  | 'spare'
-  | 'degraded'
-  | 'slow'
-  | 'ejected'
-  | 'orphaned'
-  | 'too-stale'
-  | 'other-zone'
-  | 'other-labels'
-  | 'forbidden'
-  | 'pinned-elsewhere'
-
-export interface CandidateExplanation {
-  readonly peerId: string
-  readonly name: string
-  readonly latencyMs: number | null
-  readonly cpuPercent: number | null
-  readonly memoryPercent: number | null
-  readonly inFlight: number
-  /** Figure of the strategy, lower is better; null if the candidate was not scored. */
-  readonly score: number | null
-  readonly verdict: 'chosen' | 'fallback' | PassedOver
 }
 
 export interface Explanation {

@@ -27,7 +27,7 @@ import {
   type UsersAnswerRefusal,
   type UsersQuestion,
 } from './wire/users.ts'
-import type { UserChangeView, UsersMemberView } from '../../../node/control/control.ts'
+import type { UserChangeView, UsersMemberView } from './views.ts'
 import {
   askMembers,
   REQUEST_TIMEOUT_MS,

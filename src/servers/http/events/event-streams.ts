@@ -2,7 +2,7 @@
 import { Readable } from 'node:stream'
 import type { Clock, Timer } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
-import type { LiveStateView } from '../../../monitoring/operations-views.ts'
+import type { LiveStateView } from '../../../monitoring/live-views.ts'
 import type { EventFeed, FeedItem } from './event-feed.ts'
 
 const stateIntervalMs = 1_000

@@ -2,18 +2,19 @@
 import { Ring } from '../../../base/core/ring.ts'
 import { differencesOf } from '../../../databases/copies/difference-views.ts'
 import type { NodeInspection } from '../../../monitoring/inspection.ts'
-import type { MemberView, RollingRestartView, RttView } from '../../../node/control/control.ts'
-import {
-  type LiveDistanceView,
-  type LiveHistoryView,
-  type LiveMemberView,
-  type LivePointView,
-  type LiveRatesView,
-  type LiveStateView,
-  MESH_DATABASE,
-  type QueryRecord,
-  type TableDifferenceView,
-} from '../../../monitoring/operations-views.ts'
+import type { RttView } from '../../../mesh/latency/views.ts'
+import type { MemberView } from '../../../mesh/membership/views.ts'
+import type { RollingRestartView } from '../../../node/restarts/views.ts'
+import type {
+  LiveDistanceView,
+  LiveHistoryView,
+  LiveMemberView,
+  LivePointView,
+  LiveRatesView,
+  LiveStateView,
+} from '../../../monitoring/live-views.ts'
+import type { QueryRecord } from '../../../queries/log/views.ts'
+import { MESH_DATABASE, type TableDifferenceView } from '../../../databases/views.ts'
 import type { AlertsSource } from '../../../monitoring/types.ts'
 
 /** Estimated distances shown for each member. */

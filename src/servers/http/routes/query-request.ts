@@ -3,11 +3,14 @@ import { randomUUID } from 'node:crypto'
 import * as z from 'zod'
 import { toRequest } from '../../../client/request.ts'
 import type { QueryOptions } from '../../../client/types.ts'
-import { type PlainValue, typed } from '../../../query-protocol/core/query-value.ts'
+import {
+  type PlainValue,
+  typed,
+  type QueryValue,
+} from '../../../query-protocol/core/query-value.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { HttpOptions } from '../../../node/config/options.ts'
-import type { QueryValue } from '../../../engines/engine.ts'
-import type { QueryRequest } from '../../../query-protocol/types.ts'
+import type { QueryRequest } from '../../../query-protocol/wire/types.ts'
 import { type DecimalForm, decimalForms } from '../../../query-protocol/results/types.ts'
 import { readInput } from './request-input.ts'
 

@@ -5,9 +5,9 @@
  */
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import type { ServerLink } from '../../../engines/postgres/links/server-link.ts'
-import type { RouteHints } from '../../../queries/routing/core/types.ts'
+import type { RouteHints } from '../../../sql/hints.ts'
 import type { NodeInspection } from '../../../monitoring/inspection.ts'
-import type { RouteReport } from '../../../query-protocol/types.ts'
+import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import { type LinkRequest, type LinkSource, localLinks } from '../relay/link-source.ts'
 import { StatementAccess } from '../relay/statement-access.ts'
 

@@ -3,12 +3,11 @@
  * in a statement wins over them.
  */
 import { readDuration } from '../../../base/options/core/quantity.ts'
-import type { RouteHints } from '../../../queries/routing/core/types.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { findHintComments } from '../../../sql/hint-comments.ts'
-import type { RouteReport } from '../../../query-protocol/types.ts'
+import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
-import { decodeHints } from '../../../sql/hints.ts'
+import { decodeHints, type RouteHints } from '../../../sql/hints.ts'
 import type { Parameter } from './parameters.ts'
 import { invalidValue, SettingError } from './setting-error.ts'
 import { fixed, flag } from './value-forms.ts'

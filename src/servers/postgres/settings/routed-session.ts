@@ -2,10 +2,10 @@
  * A session on PostgreSQL servers of the mesh. Handles what concerns the mesh, `reedbase.…` and
  * hints in comments; the relay does the rest.
  */
-import type { RouteHints } from '../../../queries/routing/core/types.ts'
+import type { RouteHints } from '../../../sql/hints.ts'
 import type { RelayedSession } from '../../../queries/log/relayed-queries.ts'
 import { findHintComments } from '../../../sql/hint-comments.ts'
-import type { RouteReport } from '../../../query-protocol/types.ts'
+import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import { ServerMessages } from '../wire/server-messages.ts'
 import { RelaySession } from '../relay/relay-session.ts'
 import type { ClientOutput, ClientSession, SessionNeeds } from '../session.ts'

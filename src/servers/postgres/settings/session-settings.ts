@@ -2,8 +2,8 @@
  * The settings of one session: PostgreSQL's parameters and `reedbase.…`. Follows transactions,
  * since a rollback takes back what they have set.
  */
-import type { RouteHints } from '../../../queries/routing/core/types.ts'
-import type { RouteReport } from '../../../query-protocol/types.ts'
+import type { RouteHints } from '../../../sql/hints.ts'
+import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
 import type { Login } from '../session.ts'
 import {

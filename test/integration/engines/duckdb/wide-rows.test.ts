@@ -7,7 +7,7 @@ import { openDatabase } from '../../../../src/engines/duckdb/raw-database.ts'
 import { StatementClassifier } from '../../../../src/engines/duckdb/statements/classifier.ts'
 import { NO_MACROS } from '../../../../src/engines/duckdb/statements/function-lookup.ts'
 import { collectBuffersEarly } from '../../../../src/base/process/buffer-collection.ts'
-import type { EngineBatch } from '../../../../src/engines/engine.ts'
+import type { EngineBatch } from '../../../../src/query-protocol/results/encoded-result.ts'
 import { run } from '../../../contract/query-engine.ts'
 import { silentLog } from '../../../support/log.ts'
 

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { PostgresEngine } from '../../../../src/engines/postgres/postgres-engine.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
-import { ALL_FORMATS } from '../../../../src/engines/engine.ts'
+import { ALL_FORMATS } from '../../../../src/query-protocol/results/encoded-result.ts'
 import { typed } from '../../../../src/query-protocol/core/query-value.ts'
 import { collect, run } from '../../../contract/query-engine.ts'
 import { silentLog } from '../../../support/log.ts'

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { PostgresEngine } from '../../../../src/engines/postgres/postgres-engine.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
-import type { QueryValue } from '../../../../src/engines/engine.ts'
+import type { QueryValue } from '../../../../src/query-protocol/core/query-value.ts'
 import type { ResultValue } from '../../../../src/query-protocol/results/types.ts'
 import { collect, run } from '../../../contract/query-engine.ts'
 import { silentLog } from '../../../support/log.ts'

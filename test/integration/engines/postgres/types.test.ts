@@ -2,8 +2,12 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { PostgresEngine } from '../../../../src/engines/postgres/postgres-engine.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
-import { typed, type PlainValue } from '../../../../src/query-protocol/core/query-value.ts'
-import { ALL_FORMATS, type QueryValue } from '../../../../src/engines/engine.ts'
+import {
+  typed,
+  type PlainValue,
+  type QueryValue,
+} from '../../../../src/query-protocol/core/query-value.ts'
+import { ALL_FORMATS } from '../../../../src/query-protocol/results/encoded-result.ts'
 import {
   createResultDecoder,
   toArrowStream,

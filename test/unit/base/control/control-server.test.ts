@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest'
 import { serveControl, type ControlHandler } from '../../../../src/base/control/control-server.ts'
 import { parseControlRequest } from '../../../../src/node/control/control-request.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
-import { CONTROL_LINE_BYTES_MAX, type ControlReply } from '../../../../src/node/control/control.ts'
+import { CONTROL_LINE_BYTES_MAX, type ControlReply } from '../../../../src/base/control/wire.ts'
 import { memoryStreamPair } from '../../../support/memory-byte-stream.ts'
 
 /** The replies until the server ends, or the error that it ended with. */

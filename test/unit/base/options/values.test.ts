@@ -1,15 +1,14 @@
 import { describe, expect, it } from 'vitest'
 import { nearestName } from '../../../../src/base/options/suggestion.ts'
 import {
-  readDuration,
   readHost,
   readHostPort,
   readPercent,
   readSeed,
   readSize,
-  writeDuration,
   writeHostPort,
 } from '../../../../src/base/options/values.ts'
+import { readDuration, writeDuration } from '../../../../src/base/options/core/quantity.ts'
 
 describe('values', () => {
   it.each([

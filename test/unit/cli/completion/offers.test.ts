@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import type { MemberView } from '../../../../src/node/control/control.ts'
+import type { MemberView } from '../../../../src/mesh/membership/views.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
 import { FakeProcess, type FakeOptions } from '../fake-context.ts'
 

@@ -15,12 +15,9 @@ import {
   seedFindings,
   seedTarget,
 } from '../../../../src/cli/doctor/network-checks.ts'
-import type {
-  KeysView,
-  MemberView,
-  NodeStatusView,
-  ReachabilityView,
-} from '../../../../src/node/control/control.ts'
+import type { NodeStatusView } from '../../../../src/monitoring/status-view.ts'
+import type { MemberView, ReachabilityView } from '../../../../src/mesh/membership/views.ts'
+import type { KeysView } from '../../../../src/mesh/membership/keys/views.ts'
 import { FakeProcess } from '../fake-context.ts'
 
 let folder: string

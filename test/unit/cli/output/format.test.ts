@@ -2,10 +2,10 @@ import { describe, expect, it } from 'vitest'
 import {
   formatAddress,
   formatAge,
-  formatDuration,
   formatPercent,
   formatShare,
 } from '../../../../src/cli/output/format.ts'
+import { formatDuration } from '../../../../src/base/duration-text.ts'
 import { cutToWidth, displayWidth } from '../../../../src/cli/output/display-width.ts'
 
 describe('format', () => {

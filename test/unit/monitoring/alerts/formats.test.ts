@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { requestOf } from '../../../../src/monitoring/alerts/formats.ts'
-import type { AlertView } from '../../../../src/monitoring/operations-views.ts'
+import type { AlertView } from '../../../../src/monitoring/alerts/views.ts'
 
 const alert: AlertView = {
   rule: 'noReadyCopy',

@@ -3,14 +3,12 @@ import { Listeners } from '../../../../src/base/listeners.ts'
 import type { NodeInspection, NodeListener } from '../../../../src/monitoring/inspection.ts'
 import { parseNodeOptions } from '../../../../src/node/config/options.ts'
 import type { LoadReading } from '../../../../src/mesh/load/load-probe.ts'
-import type { EtcdView, GroupView, NodeStatusView } from '../../../../src/node/control/control.ts'
+import type { NodeStatusView } from '../../../../src/monitoring/status-view.ts'
+import type { EtcdView, GroupView } from '../../../../src/coordination/views.ts'
 import type { PrepareReload } from '../../../../src/node/control/reloading.ts'
 import type { EventView } from '../../../../src/monitoring/events/views.ts'
-import type {
-  DatabaseView,
-  QueryRecord,
-  TableDifferenceView,
-} from '../../../../src/monitoring/operations-views.ts'
+import type { QueryRecord } from '../../../../src/queries/log/views.ts'
+import type { DatabaseView, TableDifferenceView } from '../../../../src/databases/views.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 import { createRecordingLog } from '../../../support/log.ts'
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { type MeshFacts, meshSignals } from '../../../../src/monitoring/alerts/mesh-signals.ts'
-import type { MemberView } from '../../../../src/node/control/control.ts'
-import type { DatabaseView } from '../../../../src/monitoring/operations-views.ts'
+import type { MemberView } from '../../../../src/mesh/membership/views.ts'
+import type { DatabaseView } from '../../../../src/databases/views.ts'
 
 type Offer = MemberView['record']['databases'][number]
 

@@ -3,7 +3,7 @@ import { receiverMark } from '../../../../src/monitoring/alerts/receiver-option.
 import { parseNodeOptions } from '../../../../src/node/config/options.ts'
 import type { NodeInspection } from '../../../../src/monitoring/inspection.ts'
 import { Pager } from '../../../../src/monitoring/alerts/pager.ts'
-import type { AlertView } from '../../../../src/monitoring/operations-views.ts'
+import type { AlertView } from '../../../../src/monitoring/alerts/views.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 import { createRecordingLog } from '../../../support/log.ts'
 

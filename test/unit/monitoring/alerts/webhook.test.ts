@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { Webhook } from '../../../../src/monitoring/alerts/webhook.ts'
-import type { AlertView } from '../../../../src/monitoring/operations-views.ts'
+import type { AlertView } from '../../../../src/monitoring/alerts/views.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 import { createRecordingLog } from '../../../support/log.ts'
 

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { eventText } from '../../../../src/monitoring/events/event-text.ts'
-import type { EventView, MemberEventView } from '../../../../src/node/control/control.ts'
+import type { EventView } from '../../../../src/monitoring/events/views.ts'
+import type { MemberEventView } from '../../../../src/mesh/membership/views.ts'
 
 const event = (
   type: MemberEventView['type'],

@@ -4,7 +4,7 @@ import {
   MONITOR_FIELDS_BYTES_MAX,
   MONITOR_LINES_MAX,
 } from '../../../../src/monitoring/events/log-stream.ts'
-import type { EventView, MonitorLine } from '../../../../src/node/control/control.ts'
+import type { EventView, MonitorLine } from '../../../../src/monitoring/events/views.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 import { createRecordingLog, silentLog } from '../../../support/log.ts'
 

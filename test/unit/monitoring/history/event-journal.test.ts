@@ -8,7 +8,7 @@ import {
   type EventJournalParts,
   JOURNAL_EVENTS_MAX,
 } from '../../../../src/monitoring/history/event-journal.ts'
-import type { AlertView } from '../../../../src/monitoring/operations-views.ts'
+import type { AlertView } from '../../../../src/monitoring/alerts/views.ts'
 import { measuredNode, type MeasuredNode } from './recording/measured-node.ts'
 
 let node: MeasuredNode

@@ -1,8 +1,11 @@
 import { describe, expect, it } from 'vitest'
-import { LIVE_TABLES } from '../../../../src/monitoring/mesh-tables/live-tables.ts'
-import type { LiveSources, LiveValue } from '../../../../src/monitoring/mesh-tables/live-tables.ts'
-import type { AlertView } from '../../../../src/monitoring/operations-views.ts'
-import type { EventView } from '../../../../src/node/control/control.ts'
+import {
+  LIVE_TABLES,
+  type LiveSources,
+  type LiveValue,
+} from '../../../../src/monitoring/mesh-tables/live-tables.ts'
+import type { AlertView } from '../../../../src/monitoring/alerts/views.ts'
+import type { EventView } from '../../../../src/monitoring/events/views.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 import { differingOrders } from '../../../support/differing-copies.ts'
 import { memberView } from '../history/recording/measured-node.ts'

@@ -1,4 +1,4 @@
-import type { QueryRecord } from '../../../../src/monitoring/operations-views.ts'
+import type { QueryRecord } from '../../../../src/queries/log/views.ts'
 
 export function queryRecord(overrides: Partial<QueryRecord> = {}): QueryRecord {
   return {

@@ -5,12 +5,9 @@ import {
   type ControlServiceNeeds,
 } from '../../../../src/node/control/service.ts'
 import { eventText } from '../../../../src/monitoring/events/event-text.ts'
-import { recordView } from '../../../../src/monitoring/views.ts'
-import type {
-  ControlRequest,
-  MemberEventView,
-  MemberView,
-} from '../../../../src/node/control/control.ts'
+import { recordView } from '../../../../src/mesh/membership/to-views.ts'
+import type { ControlRequest } from '../../../../src/node/control/control.ts'
+import type { MemberEventView, MemberView } from '../../../../src/mesh/membership/views.ts'
 import { createTestRecord } from '../../../support/member-records.ts'
 
 const member = (name: string, changes: Partial<MemberView> = {}): MemberView => ({

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { QueryGate } from '../../../../src/queries/admission/core/admission.ts'
 import type { AdmissionOptions } from '../../../../src/queries/admission/core/options.ts'
-import type { Priority } from '../../../../src/queries/routing/core/types.ts'
+import type { Priority } from '../../../../src/base/core/priority.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
 import { QueryGateDriver, type Ticket } from '../../../../src/queries/admission/admission-driver.ts'
 import { turn, VirtualClock } from '../../../support/clock.ts'

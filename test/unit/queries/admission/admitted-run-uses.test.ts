@@ -8,7 +8,10 @@ import { MeshError } from '../../../../src/base/errors.ts'
 import { EngineUses } from '../../../../src/databases/local/uses.ts'
 import { executeGated } from '../../../../src/queries/admission/admitted-run.ts'
 import { QueryGateDriver } from '../../../../src/queries/admission/admission-driver.ts'
-import type { EngineBatch, EngineResult } from '../../../../src/engines/engine.ts'
+import type {
+  EngineBatch,
+  EngineResult,
+} from '../../../../src/query-protocol/results/encoded-result.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 
 function setUp({ places = 4 }: { readonly places?: number } = {}) {

@@ -3,7 +3,10 @@ import { describe, expect, it } from 'vitest'
 import { QueryGate } from '../../../../src/queries/admission/core/admission.ts'
 import { executeGated, type GatedRequest } from '../../../../src/queries/admission/admitted-run.ts'
 import { QueryGateDriver } from '../../../../src/queries/admission/admission-driver.ts'
-import type { EngineBatch, EngineResult } from '../../../../src/engines/engine.ts'
+import type {
+  EngineBatch,
+  EngineResult,
+} from '../../../../src/query-protocol/results/encoded-result.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 
 const batch: EngineBatch = { bytes: new Uint8Array(1), rows: 1 }

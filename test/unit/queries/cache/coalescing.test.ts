@@ -1,9 +1,15 @@
 import { describe, expect, it } from 'vitest'
-import type { Priority } from '../../../../src/queries/routing/core/types.ts'
+import type { Priority } from '../../../../src/base/core/priority.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
-import type { EngineBatch, EngineResult } from '../../../../src/engines/engine.ts'
-import type { COALESCING_LIMITS } from '../../../../src/queries/cache/coalescing.ts'
-import { QueryCoalescer, type CoalescedResult } from '../../../../src/queries/cache/coalescing.ts'
+import type {
+  EngineBatch,
+  EngineResult,
+} from '../../../../src/query-protocol/results/encoded-result.ts'
+import {
+  type COALESCING_LIMITS,
+  QueryCoalescer,
+  type CoalescedResult,
+} from '../../../../src/queries/cache/coalescing.ts'
 import { turn, VirtualClock } from '../../../support/clock.ts'
 
 /** An execution that the test drives: it opens, delivers and fails when told. */

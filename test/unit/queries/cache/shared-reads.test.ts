@@ -1,7 +1,10 @@
 import { describe, expect, it } from 'vitest'
 import { ResultCache } from '../../../../src/queries/cache/core/result-cache.ts'
 import { SharedReads, type SharedRead } from '../../../../src/queries/cache/shared-reads.ts'
-import type { EngineBatch, EngineResult } from '../../../../src/engines/engine.ts'
+import type {
+  EngineBatch,
+  EngineResult,
+} from '../../../../src/query-protocol/results/encoded-result.ts'
 import { QueryCoalescer } from '../../../../src/queries/cache/coalescing.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 

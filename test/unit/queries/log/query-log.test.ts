@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { MeshError } from '../../../../src/base/errors.ts'
 import { QueryLog, QUERY_LOG_SIZE } from '../../../../src/queries/log/query-log.ts'
 import type { QueryHandler } from '../../../../src/query-protocol/types.ts'
-import type { QueryRecord } from '../../../../src/monitoring/operations-views.ts'
+import type { QueryRecord } from '../../../../src/queries/log/views.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 import { batchesOf, localRoute, request, respond } from '../../../support/query-plane.ts'
 

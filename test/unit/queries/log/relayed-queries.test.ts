@@ -6,7 +6,7 @@ import {
   type StatementRun,
   TOLD_PER_SECOND,
 } from '../../../../src/queries/log/relayed-queries.ts'
-import type { QueryRecord } from '../../../../src/monitoring/operations-views.ts'
+import type { QueryRecord } from '../../../../src/queries/log/views.ts'
 import { localRoute } from '../../../support/query-plane.ts'
 
 function open(mode: 'full' | 'redacted' | 'off' = 'full') {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { SlowQueries, type SlowQueriesParts } from '../../../../src/queries/log/slow-queries.ts'
-import type { SlowQueryView } from '../../../../src/monitoring/operations-views.ts'
+import type { SlowQueryView } from '../../../../src/queries/log/views.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 import { createRecordingLog } from '../../../support/log.ts'
 import { request } from '../../../support/query-plane.ts'

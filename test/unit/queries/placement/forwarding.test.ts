@@ -3,7 +3,7 @@ import { Hedging, type HedgingOptions } from '../../../../src/queries/routing/co
 import { RetryBudget } from '../../../../src/queries/routing/core/retry-budget.ts'
 import { MeshError, type ErrorCode } from '../../../../src/base/errors.ts'
 import { type ForwardInput, Forwarding } from '../../../../src/queries/placement/forwarding.ts'
-import type { EngineBatch } from '../../../../src/engines/engine.ts'
+import type { EngineBatch } from '../../../../src/query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../../../src/query-protocol/types.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 import { request } from '../../../support/query-plane.ts'

@@ -12,7 +12,10 @@ import { executeGated } from '../../../../src/queries/admission/admitted-run.ts'
 import { runLocally } from '../../../../src/queries/placement/local-run.ts'
 import { QueryGateDriver } from '../../../../src/queries/admission/admission-driver.ts'
 import { SharedReads } from '../../../../src/queries/cache/shared-reads.ts'
-import type { EngineBatch, EngineResult } from '../../../../src/engines/engine.ts'
+import type {
+  EngineBatch,
+  EngineResult,
+} from '../../../../src/query-protocol/results/encoded-result.ts'
 import { collect } from '../../../support/collect.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 import { localRoute, request } from '../../../support/query-plane.ts'

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { SessionAffinity } from '../../../../src/queries/routing/core/affinity.ts'
 import { NO_HINTS } from '../../../../src/queries/routing/core/hints.ts'
-import type { RouteHints } from '../../../../src/queries/routing/core/types.ts'
+import type { RouteHints } from '../../../../src/sql/hints.ts'
 import { type ErrorCode, MeshError } from '../../../../src/base/errors.ts'
 import {
   awaitWrite,
@@ -10,7 +10,8 @@ import {
   OwnWrites,
 } from '../../../../src/queries/placement/own-writes.ts'
 import { Sessions } from '../../../../src/queries/placement/sessions.ts'
-import type { QueryRequest, QueryResponse } from '../../../../src/query-protocol/types.ts'
+import type { QueryResponse } from '../../../../src/query-protocol/types.ts'
+import type { QueryRequest } from '../../../../src/query-protocol/wire/types.ts'
 import { peerView } from '../../../contract/strategy.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 import { fakeEngine } from '../../../support/fake-engine.ts'

@@ -7,7 +7,7 @@ import {
   PeerExperience,
   type PeerExperienceParts,
 } from '../../../../src/queries/routing/experience.ts'
-import type { RoutingEventView } from '../../../../src/node/control/control.ts'
+import type { RoutingEventView } from '../../../../src/queries/routing/views.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 import { silentLog } from '../../../support/log.ts'
 

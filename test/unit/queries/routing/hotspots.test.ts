@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { createRandom } from '../../../../src/base/core/random.ts'
 import { HotspotDriver } from '../../../../src/queries/routing/hotspots.ts'
-import type { RoutingEventView } from '../../../../src/node/control/control.ts'
+import type { RoutingEventView } from '../../../../src/queries/routing/views.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 
 function setUp(otherCopies = 1, windowMs = 60_000) {

@@ -10,7 +10,7 @@ import {
   parseNodeOptions,
 } from '../../../../src/node/config/options.ts'
 import { ROUTING_OPTION_TABLE } from '../../../../src/queries/routing/options.ts'
-import { readDuration } from '../../../../src/base/options/values.ts'
+import { readDuration } from '../../../../src/base/options/core/quantity.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'reedbase-routing-options-'))
 afterAll(() => {

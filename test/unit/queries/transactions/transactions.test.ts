@@ -29,7 +29,7 @@ import type { EngineTransaction, QueryEngine } from '../../../../src/engines/eng
 import { QueryConnections } from '../../../../src/query-protocol/client/connections.ts'
 import { Compression } from '../../../../src/query-protocol/compression.ts'
 import { QueryServer } from '../../../../src/query-protocol/server/server.ts'
-import type { QueryRequest } from '../../../../src/query-protocol/types.ts'
+import type { QueryRequest } from '../../../../src/query-protocol/wire/types.ts'
 import { createRowsResult } from '../../../../src/query-protocol/results/rows-result.ts'
 import { collect } from '../../../support/collect.ts'
 import { type MemoryByteStream, memoryStreamPair } from '../../../support/memory-byte-stream.ts'

@@ -1,8 +1,8 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import type { CandidateExplanation } from '../../../../src/queries/routing/core/types.ts'
+import type { CandidateExplanation } from '../../../../src/query-protocol/core/route-explanation.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
-import type { QueryValue } from '../../../../src/engines/engine.ts'
+import type { QueryValue } from '../../../../src/query-protocol/core/query-value.ts'
 import {
   decodeFrame,
   decodeRequest,

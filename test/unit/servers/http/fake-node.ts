@@ -2,18 +2,15 @@
 import type { FastifyInstance } from 'fastify'
 import type { NodeListener } from '../../../../src/monitoring/inspection.ts'
 import { parseNodeOptions } from '../../../../src/node/config/options.ts'
-import type { EngineBatch } from '../../../../src/engines/engine.ts'
-import type {
-  QueryRequest,
-  QueryResponse,
-  RouteReport,
-} from '../../../../src/query-protocol/types.ts'
+import type { EngineBatch } from '../../../../src/query-protocol/results/encoded-result.ts'
+import type { QueryResponse } from '../../../../src/query-protocol/types.ts'
+import type { QueryRequest, RouteReport } from '../../../../src/query-protocol/wire/types.ts'
 import { createHttpApp, type HttpApp } from '../../../../src/servers/http/http-app.ts'
 import type { HttpInspection, HttpSources } from '../../../../src/servers/http/http-context.ts'
 import type { HttpObserver } from '../../../../src/servers/http/http-observer.ts'
 import type { Protection } from '../../../../src/servers/http/protection/protection.ts'
-import type { NodeStatusView } from '../../../../src/node/control/control.ts'
-import type { QueryRecord, SlowQueryView } from '../../../../src/monitoring/operations-views.ts'
+import type { NodeStatusView } from '../../../../src/monitoring/status-view.ts'
+import type { QueryRecord, SlowQueryView } from '../../../../src/queries/log/views.ts'
 import {
   createRowsResult,
   type RowsColumn,

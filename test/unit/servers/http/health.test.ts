@@ -6,8 +6,9 @@ import {
   readiness,
 } from '../../../../src/servers/http/health.ts'
 import { roleVerdict } from '../../../../src/servers/http/routes/role-routes.ts'
-import type { MemberView } from '../../../../src/node/control/control.ts'
-import type { AlertView, DatabaseView } from '../../../../src/monitoring/operations-views.ts'
+import type { MemberView } from '../../../../src/mesh/membership/views.ts'
+import type { AlertView } from '../../../../src/monitoring/alerts/views.ts'
+import type { DatabaseView } from '../../../../src/databases/views.ts'
 import { memberView } from '../../monitoring/history/recording/measured-node.ts'
 import { fakeApp, fakeNode, healthyStatus, selfPeerId } from './fake-node.ts'
 

@@ -2,7 +2,8 @@
  * The reasons why the mesh needs a person, each once. A failed node raises several alerts, and so
  * does a lost network: each is one cause.
  */
-import type { AlertView, LiveMemberView } from '../../../operations-views.ts'
+import type { LiveMemberView } from '../../../live-views.ts'
+import type { AlertView } from '../../../alerts/views.ts'
 import type { DashboardState } from './dashboard-state.ts'
 import { asSentence } from './sentence.ts'
 

@@ -1,5 +1,5 @@
 /** Condition of a member, and its word. */
-import type { LiveMemberView } from '../../../operations-views.ts'
+import type { LiveMemberView } from '../../../live-views.ts'
 
 export type Condition =
   'healthy' | 'degraded' | 'unhealthy' | 'suspect' | 'failed' | 'joining' | 'left'

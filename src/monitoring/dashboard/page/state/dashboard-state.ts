@@ -2,16 +2,13 @@
  * The state of the page, and how messages of the node change it. All lists are bounded. Unchanged
  * parts keep their identity, by which views know what to redraw.
  */
-import type { MemberView, NodeView } from '../../../../node/control/control.ts'
+import type { MemberView } from '../../../../mesh/membership/views.ts'
+import type { NodeView } from '../../../../queries/routing/views.ts'
 import type { EventView } from '../../../events/views.ts'
-import type {
-  AlertView,
-  DatabaseView,
-  LiveMemberView,
-  LiveStateView,
-  QueryRecord,
-  SlowQueryView,
-} from '../../../operations-views.ts'
+import type { LiveMemberView, LiveStateView } from '../../../live-views.ts'
+import type { AlertView } from '../../../alerts/views.ts'
+import type { QueryRecord, SlowQueryView } from '../../../../queries/log/views.ts'
+import type { DatabaseView } from '../../../../databases/views.ts'
 import type { MeshSettingsView } from '../../../../node/mesh-settings/views.ts'
 import { OVERVIEW, type Route } from './route.ts'
 

@@ -1,5 +1,5 @@
 /** Figures of one database, from the live state and the queries that the page has seen. */
-import type { LiveMemberView, LiveStateView } from '../../../operations-views.ts'
+import type { LiveMemberView, LiveStateView } from '../../../live-views.ts'
 import { isUp } from './condition.ts'
 import { endedWallMs, QUERIES_MAX, type ShownQuery } from './dashboard-state.ts'
 

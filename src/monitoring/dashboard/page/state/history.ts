@@ -2,7 +2,7 @@
  * The last 15 minutes of every member and of the local node's queries, for the charts. Combines one
  * reading a second that the page received with what the node recorded before.
  */
-import type { LivePointView, LiveStateView } from '../../../operations-views.ts'
+import type { LivePointView, LiveStateView } from '../../../live-views.ts'
 import { isUp } from './condition.ts'
 import type { Past, PastRoundTrip } from './past.ts'
 

@@ -4,7 +4,9 @@
  */
 import { createParser } from 'eventsource-parser'
 import type { EventView } from '../../../events/views.ts'
-import type { AlertView, LiveStateView, QueryRecord } from '../../../operations-views.ts'
+import type { LiveStateView } from '../../../live-views.ts'
+import type { AlertView } from '../../../alerts/views.ts'
+import type { QueryRecord } from '../../../../queries/log/views.ts'
 import type { Connection } from './dashboard-state.ts'
 
 /** The node sends at least a comment every 15 s. */

@@ -13,7 +13,7 @@ import {
   type SimulationLinkDatum,
   type SimulationNodeDatum,
 } from 'd3-force'
-import type { LiveDistanceView, LiveMemberView } from '../../../operations-views.ts'
+import type { LiveDistanceView, LiveMemberView } from '../../../live-views.ts'
 import { covering, isWithin, radiusOf, type RttScale, scaleFor } from './rtt-scale.ts'
 
 /** A point of the map, which is the circle of radius 1 around 0,0. */

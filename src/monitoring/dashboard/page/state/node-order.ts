@@ -1,5 +1,5 @@
 /** Filters and sorts the members for the table of nodes. */
-import type { LiveMemberView } from '../../../operations-views.ts'
+import type { LiveMemberView } from '../../../live-views.ts'
 import { CONDITIONS, conditionOf } from './condition.ts'
 
 export type Column =

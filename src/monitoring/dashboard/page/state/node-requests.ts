@@ -1,7 +1,8 @@
 /** Requests to the node, apart from its event stream. Each may throw a RequestProblem. */
-import type { ExplainView, LatencyView } from '../../../../node/control/control.ts'
+import type { ExplainView } from '../../../../queries/routing/views.ts'
+import type { LatencyView } from '../../../../mesh/latency/views.ts'
 import type { HistoryMetric, HistoryView } from '../../../history/views.ts'
-import type { LiveHistoryView } from '../../../operations-views.ts'
+import type { LiveHistoryView } from '../../../live-views.ts'
 import type { MeshSettingsView } from '../../../../node/mesh-settings/views.ts'
 
 /** Longest response that a page can handle. */

@@ -1,6 +1,7 @@
 /** Recorded values from before the page opened: minutes of latency, and the local load. */
-import type { LatencyView } from '../../../../node/control/control.ts'
-import type { DatabaseView, LiveHistoryView, LivePointView } from '../../../operations-views.ts'
+import type { LatencyView } from '../../../../mesh/latency/views.ts'
+import type { LiveHistoryView, LivePointView } from '../../../live-views.ts'
+import type { DatabaseView } from '../../../../databases/views.ts'
 
 export interface PastRoundTrip {
   /** Unix time, in the middle of the interval that `ms` averages. */

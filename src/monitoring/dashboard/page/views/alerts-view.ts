@@ -1,5 +1,5 @@
 /** The list of alerts. */
-import type { AlertView } from '../../../operations-views.ts'
+import type { AlertView } from '../../../alerts/views.ts'
 import { alertKey, changedWallMs, standingOf } from '../state/dashboard-state.ts'
 import type { View } from '../state/store.ts'
 import { byId, element, setText } from './elements.ts'

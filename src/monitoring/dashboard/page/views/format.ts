@@ -1,5 +1,5 @@
 /** Formats figures and names for people. Unknown values are a dash. */
-import type { LiveMemberView } from '../../../operations-views.ts'
+import type { LiveMemberView } from '../../../live-views.ts'
 
 export const UNKNOWN = '–'
 

@@ -1,5 +1,5 @@
 /** Draws the mesh as an SVG map. The table of nodes tells the same as text. */
-import type { LiveMemberView, LiveStateView } from '../../../operations-views.ts'
+import type { LiveMemberView, LiveStateView } from '../../../live-views.ts'
 import { CONDITION_WORDS, type Condition, conditionOf } from '../state/condition.ts'
 import { endedWallMs, type ShownQuery } from '../state/dashboard-state.ts'
 import { MeshLayout, type Point } from '../state/mesh-layout.ts'

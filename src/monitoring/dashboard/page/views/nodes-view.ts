@@ -1,5 +1,5 @@
 /** The table of nodes: sortable, filterable, and redrawn only where something changed. */
-import type { LiveMemberView } from '../../../operations-views.ts'
+import type { LiveMemberView } from '../../../live-views.ts'
 import { conditionOf, conditionWord } from '../state/condition.ts'
 import { type Column, type Order, orderedMembers } from '../state/node-order.ts'
 import { hrefOf } from '../state/route.ts'

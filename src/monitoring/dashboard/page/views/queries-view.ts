@@ -1,5 +1,5 @@
 /** The list of queries, with its filters and its pause. */
-import type { QueryRecord, SlowQueryView } from '../../../operations-views.ts'
+import type { QueryRecord, SlowQueryView } from '../../../../queries/log/views.ts'
 import { endedWallMs, QUERIES_MAX, queryKey, type ShownQuery } from '../state/dashboard-state.ts'
 import { getList } from '../state/node-requests.ts'
 import { QUERY_FILTERS, type QueryFilter, QueryList } from '../state/query-list.ts'

@@ -1,5 +1,5 @@
 /** Output of the query form: rows, routes, explanations and errors. */
-import type { ExplainView } from '../../../../node/control/control.ts'
+import type { ExplainView } from '../../../../queries/routing/views.ts'
 import type { Problem } from '../state/node-requests.ts'
 import { placeText, type ShownResult, type ShownRoute } from '../state/query-result.ts'
 import { classNames, element } from './elements.ts'

@@ -1,6 +1,8 @@
 /** Texts about the state of the mesh, for several views. */
 import type { EventView } from '../../../events/views.ts'
-import type { AlertView, LiveStateView, QueryRecord } from '../../../operations-views.ts'
+import type { LiveStateView } from '../../../live-views.ts'
+import type { AlertView } from '../../../alerts/views.ts'
+import type { QueryRecord } from '../../../../queries/log/views.ts'
 import { CONDITION_WORDS, CONDITIONS, conditionOf, isUp } from '../state/condition.ts'
 import {
   type DashboardState,

@@ -1,8 +1,9 @@
 /** A transaction of an engine, as a session holds it. */
 import { randomBytes } from 'node:crypto'
-import type { EngineBatch } from '../../../../engines/engine.ts'
+import type { EngineBatch } from '../../../../query-protocol/results/encoded-result.ts'
 import { transactionLoss } from '../../../../query-protocol/transaction-loss.ts'
-import type { QueryRequest, QueryResponse } from '../../../../query-protocol/types.ts'
+import type { QueryResponse } from '../../../../query-protocol/types.ts'
+import type { QueryRequest } from '../../../../query-protocol/wire/types.ts'
 import { TRANSACTION_ID_BYTES } from '../../../../query-protocol/wire/messages.ts'
 
 export type SendRequest = (request: QueryRequest, signal: AbortSignal) => Promise<QueryResponse>

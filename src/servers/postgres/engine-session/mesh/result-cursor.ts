@@ -1,7 +1,7 @@
 /** Reads the result of a query in portions, encoded as the client wants its rows. */
 import { MESSAGE_HEAD_BYTES } from '../../wire/client-messages.ts'
 import type { RowColumn } from '../../wire/server-messages.ts'
-import type { EngineBatch } from '../../../../engines/engine.ts'
+import type { EngineBatch } from '../../../../query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../../../query-protocol/types.ts'
 import { RowEncoder, type RowOptions } from '../../encoding/row-encoder.ts'
 import { WaitingBatches } from './waiting-batches.ts'

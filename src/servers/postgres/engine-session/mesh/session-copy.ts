@@ -1,6 +1,6 @@
 /** Follows which node answers a session, and reports when it moves because that node is gone. */
 import type { NodeInspection } from '../../../../monitoring/inspection.ts'
-import type { RouteReport } from '../../../../query-protocol/types.ts'
+import type { RouteReport } from '../../../../query-protocol/wire/types.ts'
 
 type CopyInspection = Pick<NodeInspection, 'peerId' | 'clock' | 'connectedPeers' | 'publish'>
 

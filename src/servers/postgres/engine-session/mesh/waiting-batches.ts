@@ -1,5 +1,5 @@
 /** The batches of a result whose client may pause for as long as its transaction lasts. */
-import type { EngineBatch } from '../../../../engines/engine.ts'
+import type { EngineBatch } from '../../../../query-protocol/results/encoded-result.ts'
 import { SessionError } from '../session-error.ts'
 
 /** Memory that one result may keep for its client. */

@@ -8,7 +8,7 @@ import {
 import type { MemberEvent, MemberEventType } from '../../../../../src/mesh/membership/core/types.ts'
 import { PartitionDriver } from '../../../../../src/mesh/membership/partitions/partitions.ts'
 import { logEvent } from '../../../../../src/monitoring/events/event-text.ts'
-import type { EventView } from '../../../../../src/node/control/control.ts'
+import type { EventView } from '../../../../../src/monitoring/events/views.ts'
 import { VirtualClock } from '../../../../support/clock.ts'
 import { createTestRecord } from '../../../../support/member-records.ts'
 import { createRecordingLog } from '../../../../support/log.ts'

@@ -11,7 +11,7 @@ import {
   type OutboxEffect,
 } from '../../../../../src/mesh/messages/core/outbox.ts'
 import { type Confirmation, lineOf } from '../../../../../src/mesh/messages/core/types.ts'
-import type { Priority } from '../../../../../src/queries/routing/core/types.ts'
+import type { Priority } from '../../../../../src/base/core/priority.ts'
 
 const normal = lineOf('normal', 'program')
 

@@ -6,7 +6,7 @@ import type { NodeListener } from '../../../../../src/monitoring/inspection.ts'
 import { type NodeOptions, parseNodeOptions } from '../../../../../src/node/config/options.ts'
 import type { TablesParts } from '../../../../../src/monitoring/history/recording/start-recording.ts'
 import type { MetricSample } from '../../../../../src/monitoring/types.ts'
-import type { MemberView } from '../../../../../src/node/control/control.ts'
+import type { MemberView } from '../../../../../src/mesh/membership/views.ts'
 import { VirtualClock } from '../../../../support/clock.ts'
 import { createRecordingLog, type RecordingLog } from '../../../../support/log.ts'
 

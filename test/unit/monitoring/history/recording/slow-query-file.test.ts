@@ -7,7 +7,7 @@ import {
   keepSlowQueries,
   SLOW_QUERIES_FILE,
 } from '../../../../../src/monitoring/history/recording/slow-query-file.ts'
-import type { SlowQueryView } from '../../../../../src/monitoring/operations-views.ts'
+import type { SlowQueryView } from '../../../../../src/queries/log/views.ts'
 import { createRecordingLog } from '../../../../support/log.ts'
 import { slowQuery } from '../../../servers/http/fake-node.ts'
 

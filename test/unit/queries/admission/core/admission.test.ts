@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { QueryGate, type GateEffect } from '../../../../../src/queries/admission/core/admission.ts'
 import type { AdmissionOptions } from '../../../../../src/queries/admission/core/options.ts'
-import type { Priority } from '../../../../../src/queries/routing/core/types.ts'
+import type { Priority } from '../../../../../src/base/core/priority.ts'
 
 const far = 1e9
 

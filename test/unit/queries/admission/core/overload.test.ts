@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest'
 import type { AdmissionOptions } from '../../../../../src/queries/admission/core/options.ts'
 import { QueryGate, type GateEffect } from '../../../../../src/queries/admission/core/admission.ts'
-import type { Priority } from '../../../../../src/queries/routing/core/types.ts'
+import type { Priority } from '../../../../../src/base/core/priority.ts'
 import { createRandom } from '../../../../../src/base/core/random.ts'
 
 const processors = 16

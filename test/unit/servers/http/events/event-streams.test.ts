@@ -3,19 +3,18 @@ import { describe, expect, it } from 'vitest'
 import {
   EVENT_BYTES_MAX,
   type EventBody,
+  EventStreams,
+  type Subscription,
 } from '../../../../../src/servers/http/events/event-streams.ts'
 import {
   EventFeed,
   FEED_KEPT,
   FEED_QUERIES_PER_SECOND,
 } from '../../../../../src/servers/http/events/event-feed.ts'
-import {
-  EventStreams,
-  type Subscription,
-} from '../../../../../src/servers/http/events/event-streams.ts'
 import { QueryRates } from '../../../../../src/servers/http/events/live-state.ts'
-import type { EventView } from '../../../../../src/node/control/control.ts'
-import type { AlertView, LiveStateView } from '../../../../../src/monitoring/operations-views.ts'
+import type { EventView } from '../../../../../src/monitoring/events/views.ts'
+import type { LiveStateView } from '../../../../../src/monitoring/live-views.ts'
+import type { AlertView } from '../../../../../src/monitoring/alerts/views.ts'
 import { turn } from '../../../../support/clock.ts'
 import { fakeApp, type FakeNode, fakeNode, queryRecord } from '../fake-node.ts'
 

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { LiveState } from '../../../../../src/servers/http/events/live-state.ts'
-import type { MemberView, RttView } from '../../../../../src/node/control/control.ts'
-import type { TableDifferenceView } from '../../../../../src/monitoring/operations-views.ts'
+import type { RttView } from '../../../../../src/mesh/latency/views.ts'
+import type { MemberView } from '../../../../../src/mesh/membership/views.ts'
+import type { TableDifferenceView } from '../../../../../src/databases/views.ts'
 import { differingOrders } from '../../../../support/differing-copies.ts'
 import {
   type FakeNode,

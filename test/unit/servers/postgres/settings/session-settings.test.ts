@@ -3,7 +3,7 @@ import {
   SessionSettings,
   type Standing,
 } from '../../../../../src/servers/postgres/settings/session-settings.ts'
-import type { RouteReport } from '../../../../../src/query-protocol/types.ts'
+import type { RouteReport } from '../../../../../src/query-protocol/wire/types.ts'
 
 function open(
   start: Readonly<Record<string, string>> = {},

@@ -1,6 +1,7 @@
 /** The page of a node: why and since when it is in its state, where it runs, and its databases. */
-import type { EventView, MemberView } from '../../../../../node/control/control.ts'
-import type { LiveMemberView, LiveStateView } from '../../../../operations-views.ts'
+import type { MemberView } from '../../../../../mesh/membership/views.ts'
+import type { EventView } from '../../../../events/views.ts'
+import type { LiveMemberView, LiveStateView } from '../../../../live-views.ts'
 import { conditionOf, conditionWord } from '../../state/condition.ts'
 import type { DashboardState } from '../../state/dashboard-state.ts'
 import { hrefOf } from '../../state/route.ts'

@@ -1,6 +1,7 @@
 /** Texts of the page of a node. */
-import type { EventView, MemberRecordView } from '../../../../../node/control/control.ts'
-import type { LiveMemberView } from '../../../../operations-views.ts'
+import type { EventView } from '../../../../events/views.ts'
+import type { MemberRecordView } from '../../../../../mesh/membership/views.ts'
+import type { LiveMemberView } from '../../../../live-views.ts'
 import { asSentence } from '../../state/sentence.ts'
 
 /** Returns why the node is in its state; empty if it is healthy or nothing is known. */

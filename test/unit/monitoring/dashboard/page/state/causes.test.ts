@@ -11,7 +11,7 @@ import {
   liveStateCame,
 } from '../../../../../../src/monitoring/dashboard/page/state/dashboard-state.ts'
 import { tabTitle } from '../../../../../../src/monitoring/dashboard/page/views/summaries.ts'
-import type { AlertView } from '../../../../../../src/monitoring/operations-views.ts'
+import type { AlertView } from '../../../../../../src/monitoring/alerts/views.ts'
 import { SimulatedMesh } from '../../../../../support/browser/simulated-mesh.ts'
 
 const atWallMs = 1_000_000_000

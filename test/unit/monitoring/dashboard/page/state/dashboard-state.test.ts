@@ -13,7 +13,7 @@ import {
   queriesCame,
   routeChanged,
 } from '../../../../../../src/monitoring/dashboard/page/state/dashboard-state.ts'
-import type { AlertView } from '../../../../../../src/monitoring/operations-views.ts'
+import type { AlertView } from '../../../../../../src/monitoring/alerts/views.ts'
 import { SimulatedMesh } from '../../../../../support/browser/simulated-mesh.ts'
 
 const mesh = new SimulatedMesh({ nodes: 3, seed: 1, isCalm: true })

@@ -9,13 +9,13 @@ import {
   type Past,
   pastOf,
 } from '../../../../../../src/monitoring/dashboard/page/state/past.ts'
-import type { LatencyView } from '../../../../../../src/node/control/control.ts'
+import type { LatencyView } from '../../../../../../src/mesh/latency/views.ts'
 import type {
-  DatabaseView,
   LiveMemberView,
   LivePointView,
   LiveStateView,
-} from '../../../../../../src/monitoring/operations-views.ts'
+} from '../../../../../../src/monitoring/live-views.ts'
+import type { DatabaseView } from '../../../../../../src/databases/views.ts'
 
 function state(
   atSeconds: number,

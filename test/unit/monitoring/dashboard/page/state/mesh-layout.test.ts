@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { MeshLayout } from '../../../../../../src/monitoring/dashboard/page/state/mesh-layout.ts'
 import { radiusOf } from '../../../../../../src/monitoring/dashboard/page/state/rtt-scale.ts'
-import type { LiveStateView } from '../../../../../../src/monitoring/operations-views.ts'
+import type { LiveStateView } from '../../../../../../src/monitoring/live-views.ts'
 import { SimulatedMesh } from '../../../../../support/browser/simulated-mesh.ts'
 
 function placesOf(layout: MeshLayout, { members }: LiveStateView): Map<string, string> {

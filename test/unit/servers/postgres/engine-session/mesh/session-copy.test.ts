@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { SessionCopy } from '../../../../../../src/servers/postgres/engine-session/mesh/session-copy.ts'
-import type { RouteReport } from '../../../../../../src/query-protocol/types.ts'
-import type { EventView } from '../../../../../../src/node/control/control.ts'
+import type { RouteReport } from '../../../../../../src/query-protocol/wire/types.ts'
+import type { EventView } from '../../../../../../src/monitoring/events/views.ts'
 import { VirtualClock } from '../../../../../support/clock.ts'
 
 function route(name: string, failed: readonly string[] = []): RouteReport {

@@ -1,8 +1,8 @@
 /** Chooses the local node for a caller who names no data folder. */
 import { existsSync, realpathSync } from 'node:fs'
 import { basename, dirname, resolve } from 'node:path'
-import { type RunningNode, runningNodes } from '../base/local/running-nodes.ts'
-import { MeshError } from '../base/errors.ts'
+import { type RunningNode, runningNodes } from './running-nodes.ts'
+import { MeshError } from '../errors.ts'
 
 export const defaultDataDir = '.reedbase'
 const nodesShownMax = 20

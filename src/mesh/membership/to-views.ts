@@ -1,30 +1,11 @@
-/**
- * Converts records, events and paths for operators: PeerIds to names, monotonic to wall-clock time.
- */
-import type { MemberEvent, MemberRecord, Path } from '../mesh/membership/core/types.ts'
-import type { Clock } from '../base/clock.ts'
-import type { MemberEventView, MemberRecordView, PathView } from '../node/control/control.ts'
+/** Converts records, events and paths for operators: names for PeerIds, and wall-clock times. */
+import type { MemberEvent, MemberRecord, Path } from './core/types.ts'
+import { type Clock, wallOf } from '../../base/clock.ts'
+import type { MemberEventView, MemberRecordView, PathView } from './views.ts'
 
 interface ViewParts {
   readonly clock: Clock
   readonly nameOf: (peerId: string) => string
-}
-
-/**
- * Jitter between the clocks: the wall clock has whole milliseconds, and the two are read one after
- * the other. A larger difference means that the wall clock was set or has drifted.
- */
-const offsetJitterMs = 2
-const offsetsMs = new WeakMap<Clock, number>()
-
-/** Keeps the order of two times, unless the wall clock was set between them. */
-export function wallOf(clock: Clock, monotonicMs: number): number {
-  const readMs = clock.wallMs() - clock.nowMs()
-  const heldMs = offsetsMs.get(clock)
-  const offsetMs =
-    heldMs !== undefined && Math.abs(readMs - heldMs) <= offsetJitterMs ? heldMs : readMs
-  offsetsMs.set(clock, offsetMs)
-  return Math.round(offsetMs + monotonicMs)
 }
 
 export function recordView(record: MemberRecord): MemberRecordView {

@@ -1,0 +1,1 @@
+export type Priority = 'critical' | 'high' | 'normal' | 'low'

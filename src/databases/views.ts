@@ -1,0 +1,55 @@
+/** Databases and their copies, as operators see them. */
+
+export interface CopyProblemView {
+  readonly reason: string
+  readonly nextStep: string
+}
+
+export interface RefusedPrimaryView {
+  readonly database: string
+  /** Name of the node beside the server. */
+  readonly node: string
+  readonly reason: string
+  readonly nextStep: string
+}
+
+/**
+ * The database with the tables of the mesh itself. Every node has its own and does not announce it.
+ */
+export const MESH_DATABASE = 'reedbase'
+
+/** A database of the mesh, as this node knows it. */
+export interface DatabaseView {
+  readonly name: string
+  /** Path on this node; null when it does not serve the database. */
+  readonly path: string | null
+  readonly copies: readonly DatabaseCopyView[]
+  /** Tables that are not the same on all nodes, at most 20; absent from nodes of version 0.2. */
+  readonly differences?: readonly TableDifferenceView[]
+}
+
+/** A table that is not the same in all copies of its database. */
+export interface TableDifferenceView {
+  readonly database: string
+  readonly table: string
+  /** Nodes by what they have of the table. */
+  readonly contents: ReadonlyArray<{
+    /** First characters of the digest; null while it is unknown, and without the table. */
+    readonly digest: string | null
+    readonly isMissing: boolean
+    readonly nodes: readonly string[]
+  }>
+  /** Two of the copies have differed since then, or longer. */
+  readonly sinceWallMs: number
+  /** One sentence for people. */
+  readonly summary: string
+}
+
+export interface DatabaseCopyView {
+  readonly peerId: string
+  readonly node: string
+  readonly isLocal: boolean
+  readonly role: string
+  readonly engine: string
+  readonly ready: boolean
+}

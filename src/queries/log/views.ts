@@ -1,0 +1,63 @@
+/** Queries that have ended, as the HTTP API and the mesh tables show them. */
+import type { Priority } from '../../base/core/priority.ts'
+
+export type QueryDecision = 'local' | 'forward' | 'local-overloaded' | 'refused' | 'failed'
+
+/** A finished query of a client of this node or of a peer. */
+export interface QueryRecord {
+  /** Counts from 1 since the node's start. */
+  readonly id: number
+  readonly startedWallMs: number
+  /** From arrival to end. */
+  readonly durationMs: number
+  /** From arrival to the first answer, before any row; null without an answer. */
+  readonly firstAnswerMs: number | null
+  readonly database: string
+  /** The first 1,000 characters; empty when texts are not kept. */
+  readonly sql: string
+  /** `unknown`: the statement was not classified here. */
+  readonly access: 'read' | 'write' | 'unknown'
+  readonly priority: Priority
+  /** Name of the peer that forwarded the query; null for a client of this node. */
+  readonly sentBy: string | null
+  /** `refused`: by the router; `failed`: before a decision. */
+  readonly decision: QueryDecision
+  /** The node that ran the query, or was running it when the caller left; null without one. */
+  readonly executedBy: { readonly peerId: string; readonly name: string } | null
+  /** Round trip to that node at the time; null when local or unmeasured. */
+  readonly latencyMs: number | null
+  /** One sentence for people; empty when the query failed before a decision. */
+  readonly reason: string
+  readonly strategy: string
+  readonly failedAttempts: ReadonlyArray<{
+    readonly peerId: string
+    readonly name: string
+    readonly code: string
+    readonly message: string
+  }>
+  /** Duration of the decision; null without one. */
+  readonly decisionUs: number | null
+  readonly rows: number
+  /** Time in the engine; null when the query did not finish there. */
+  readonly engineMs: number | null
+  /** `cancelled`: the caller left before the end. */
+  readonly outcome: 'ok' | 'error' | 'cancelled'
+  /** Error code, or SQLSTATE of a PostgreSQL server; null without an error. */
+  readonly code: string | null
+  /** 32 hexadecimal digits; null when the query was not traced. */
+  readonly traceId: string | null
+  /** Name of the client's token or user; absent for a client without one. */
+  readonly client?: string
+  /** What the program calls itself (`application_name`); absent if it does not. */
+  readonly application?: string
+  /** The client waited longer, or got more rows, than the options for slow queries allow. */
+  readonly isSlow: boolean
+}
+
+/** An entry of the slow-query log. */
+export interface SlowQueryView extends QueryRecord {
+  /** Output of `EXPLAIN`; null without one. */
+  readonly plan: string | null
+  /** Why there is no plan; null with one. */
+  readonly planProblem: string | null
+}

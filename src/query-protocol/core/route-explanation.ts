@@ -1,0 +1,34 @@
+/** The part of a route report that says why each peer was chosen or passed over. */
+
+/** Why a candidate was not chosen. `spare`: it could run the query but is not needed. */
+export type PassedOver =
+  | 'does-not-serve'
+  | 'not-ready'
+  | 'not-primary'
+  | 'not-alive'
+  | 'unhealthy'
+  | 'overloaded'
+  | 'stale-load'
+  | 'too-many-in-flight'
+  | 'spare'
+  | 'degraded'
+  | 'slow'
+  | 'ejected'
+  | 'orphaned'
+  | 'too-stale'
+  | 'other-zone'
+  | 'other-labels'
+  | 'forbidden'
+  | 'pinned-elsewhere'
+
+export interface CandidateExplanation {
+  readonly peerId: string
+  readonly name: string
+  readonly latencyMs: number | null
+  readonly cpuPercent: number | null
+  readonly memoryPercent: number | null
+  readonly inFlight: number
+  /** Figure of the strategy, lower is better; null if the candidate was not scored. */
+  readonly score: number | null
+  readonly verdict: 'chosen' | 'fallback' | PassedOver
+}
