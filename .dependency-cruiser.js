@@ -1,18 +1,25 @@
-/**
- * Folders of src in import order: each may import from those after it, never from those before it.
- */
-const layers = [
-  'cli',
-  'operations',
-  'node',
+/** The folders of src, in order. Each imports only from those before it. */
+const folders = [
+  'base',
+  'sql',
+  'mesh',
+  'coordination',
+  'query-protocol',
   'client',
-  'engine',
-  'query',
-  'adapters',
-  'wire',
-  'ports',
-  'core',
+  'engines',
+  'databases',
+  'queries',
+  'monitoring',
+  'servers',
+  'node',
+  'cli',
 ]
+
+/** Code without clock, chance or I/O. eslint.config.js forbids these in the same files. */
+const pure = '^src/.*/core/|^src/sql/|^src/base/error'
+
+/** A program of its own that runs in the browser, as a client of the HTTP API. */
+const page = '^src/monitoring/dashboard/page/'
 
 export default {
   forbidden: [
@@ -24,13 +31,35 @@ export default {
       from: {},
       to: { circular: true },
     },
-    ...layers.slice(1).map((layer, index) => ({
-      name: `${layer}-imports-down`,
-      comment: `src/${layer} must not import from the layers above it.`,
+    {
+      name: 'folder-has-a-rank',
+      comment: 'Add the new folder to the order in .dependency-cruiser.js.',
       severity: 'error',
-      from: { path: `^src/${layer}/` },
-      to: { path: `^src/(${layers.slice(0, index + 1).join('|')})/` },
+      from: {},
+      to: { path: '^src/', pathNot: `^src/(${folders.join('|')})/` },
+    },
+    ...folders.map((folder, index) => ({
+      name: `${folder}-imports-earlier-folders`,
+      comment: `src/${folder} imports only from the folders before it. Pass in what it needs.`,
+      severity: 'error',
+      from: { path: `^src/${folder}/`, pathNot: page },
+      to: { path: '^src/', pathNot: `^src/(${folders.slice(0, index + 1).join('|')})/` },
     })),
+    {
+      name: 'core-is-pure',
+      comment: 'A core/ folder imports only pure code: no driver, no library, nothing of Node.js.',
+      severity: 'error',
+      from: { path: pure },
+      to: { pathNot: pure },
+    },
+    {
+      name: 'page-imports-types',
+      comment:
+        'The browser loads only the files of the page. Import nothing but types from others.',
+      severity: 'error',
+      from: { path: page },
+      to: { path: '^src/', pathNot: page, dependencyTypesNot: ['type-only'] },
+    },
   ],
   options: {
     tsPreCompilationDeps: true,

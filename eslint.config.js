@@ -74,17 +74,11 @@ export default tseslint.config(
           message: 'This loads fetch and WebSocket, too: 13 MB. Use process.getBuiltinModule().',
         })),
       ],
-      'max-lines': ['error', 400],
-      'max-lines-per-function': ['error', { max: 70, skipBlankLines: true, skipComments: true }],
     },
   },
   {
-    // Flat lists: a row for each option, a case for each field.
-    files: ['src/node/config/options.ts', 'src/query-protocol/wire/decoders.ts'],
-    rules: { 'max-lines-per-function': 'off' },
-  },
-  {
-    files: ['src/**/core/**/*.ts'],
+    // .dependency-cruiser.js holds the imports of the same files.
+    files: ['src/**/core/**/*.ts', 'src/sql/**/*.ts'],
     rules: {
       'no-restricted-globals': ['error', ...clockAndChance],
       'no-restricted-properties': [
