@@ -85,7 +85,7 @@ export type {
   ResultFormat,
 } from './query-protocol/results/encoded-result.ts'
 export type { FailedAttempt, QueryTrailer, RouteReport } from './query-protocol/wire/types.ts'
-export type { NodeStatusView } from './monitoring/status-view.ts'
+export type { NodeStatusView } from './node/status-view.ts'
 export type { EventView, MeshEventView } from './monitoring/events/views.ts'
 export type { MemberEventView, MemberView } from './mesh/membership/views.ts'
 export type { ExplainCandidateView, ExplainView } from './queries/routing/views.ts'

@@ -4,7 +4,7 @@
  * second, with 50 queries a second.
  */
 import type { Browser, Page } from 'playwright-core'
-import type { NodeStatusView } from '../../src/monitoring/status-view.ts'
+import type { NodeStatusView } from '../../src/node/status-view.ts'
 import { TestMesh } from '../../test/support/processes/nodes.ts'
 import { findChromium, launchChromium } from '../../test/support/browser/chromium.ts'
 import { DashboardServer, type ServedFiles } from '../../test/support/browser/dashboard-server.ts'

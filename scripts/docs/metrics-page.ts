@@ -6,7 +6,7 @@ import { httpMetrics } from '../../src/servers/http/metrics.ts'
 import {
   LABELLED_DATABASES_MAX,
   LABELLED_PEERS_MAX,
-} from '../../src/monitoring/metrics/label-table.ts'
+} from '../../src/mesh/membership/peer-labels.ts'
 import { observedMetrics } from '../../src/monitoring/metrics/observed.ts'
 import { programMessageMetrics } from '../../src/mesh/messages/metrics.ts'
 import { postgresMetrics } from '../../src/servers/postgres/metrics.ts'

@@ -6,7 +6,7 @@ import type { Control } from './control/open-control.ts'
 import { servedNodes } from './control/service.ts'
 import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
 import type { ServerLinksPlane } from '../servers/postgres/links/open-server-links.ts'
-import type { StatusNeeds } from '../monitoring/status.ts'
+import type { StatusNeeds } from './status.ts'
 import type { NodeInspection } from '../monitoring/inspection.ts'
 
 export interface NodePlanes extends StatusNeeds {

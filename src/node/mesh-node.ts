@@ -1,7 +1,7 @@
 /** The interface of a running node for programs. */
 import type { QueryOptions, QueryResult, Transaction, TransactionOptions } from '../client/types.ts'
 import { INVITATION_MS } from '../mesh/membership/joining/core/invitations.ts'
-import type { NodeStatusView } from '../monitoring/status-view.ts'
+import type { NodeStatusView } from './status-view.ts'
 import type { ReloadReport } from './control/views.ts'
 import type { MemberView } from '../mesh/membership/views.ts'
 import type { EventView } from '../monitoring/events/views.ts'

@@ -17,7 +17,7 @@ import type { ServedCertificate } from '../monitoring/alerts/certificate-signals
 import { loadProtection, type Protection } from '../servers/http/protection/protection.ts'
 import type { TlsFiles } from '../servers/listening/tls-files.ts'
 import type { MeshEngine } from '../monitoring/mesh-tables/mesh-engine.ts'
-import { withMeshDatabase } from '../monitoring/mesh-tables/with-mesh-database.ts'
+import { withMeshDatabase } from './with-mesh-database.ts'
 import type { ApplicationMetrics } from '../monitoring/metrics/program-metrics.ts'
 import type { Libp2pMetrics } from '../mesh/transport/libp2p-metrics.ts'
 import type { OpenTracing } from '../monitoring/traces/open-telemetry.ts'

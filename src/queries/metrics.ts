@@ -8,7 +8,7 @@ import {
   held,
   type ReadDefinition,
 } from '../base/metrics/definition.ts'
-import { LABELLED_DATABASES_MAX } from '../monitoring/metrics/label-table.ts'
+import { LABELLED_DATABASES_MAX } from '../mesh/membership/peer-labels.ts'
 
 /** Counters of the router's decisions, at entry nodes and at nodes with forwarded queries. */
 export const decisionCounters = {

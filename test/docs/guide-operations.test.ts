@@ -8,7 +8,7 @@ import { cp, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { callControlOnce } from '../../src/base/control/control-client.ts'
-import type { NodeStatusView } from '../../src/monitoring/status-view.ts'
+import type { NodeStatusView } from '../../src/node/status-view.ts'
 import type { MemberView } from '../../src/mesh/membership/views.ts'
 import {
   type GuideBlock,

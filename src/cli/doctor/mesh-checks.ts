@@ -1,7 +1,7 @@
 /** Checks the mesh as a running node sees it: health, versions, clocks, keys and paths. */
 import { rivalPrimaries } from '../../databases/writer/rival-primaries.ts'
 import { overloadConsequence } from '../../queries/routing/overload-consequence.ts'
-import type { NodeStatusView } from '../../monitoring/status-view.ts'
+import type { NodeStatusView } from '../../node/status-view.ts'
 import type { MemberView, ReachabilityView } from '../../mesh/membership/views.ts'
 import type { KeysView } from '../../mesh/membership/keys/views.ts'
 import { counted, listed } from '../output/format.ts'

@@ -1,7 +1,7 @@
 /** One moment of the mesh, as `rdb top` shows it. Rates are differences of the node's counters. */
 import type { PeerStatus } from '../../mesh/latency/core/peer-status.ts'
 import type { MemberState } from '../../mesh/membership/core/types.ts'
-import type { NodeStatusView } from '../../monitoring/status-view.ts'
+import type { NodeStatusView } from '../../node/status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import { listed } from '../output/format.ts'
 import { withRole } from '../output/state-text.ts'

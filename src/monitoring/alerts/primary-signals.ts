@@ -1,7 +1,7 @@
 /** Signals about databases with more than one primary. */
 import type { Signal } from './core/alert-book.ts'
 import { rivalPrimaries } from '../../databases/writer/rival-primaries.ts'
-import type { NodeStatusView } from '../status-view.ts'
+import type { NodeStatusView } from '../../node/status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import { listOfNames } from './mesh-signals.ts'
 

@@ -13,7 +13,7 @@ import {
   timed,
   type ObservedDefinition,
 } from '../../base/metrics/definition.ts'
-import { DatabaseLabels, type PeerLabels, type Site } from './label-table.ts'
+import { DatabaseLabels, type PeerLabels, type Site } from '../../mesh/membership/peer-labels.ts'
 import { createHistogram, Tally } from '../../base/metrics/observing.ts'
 import { Timings } from '../../base/metrics/timings.ts'
 

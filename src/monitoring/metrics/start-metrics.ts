@@ -3,7 +3,7 @@ import type { NodeInspection } from '../inspection.ts'
 import { type ApplicationMetrics, ApplicationRegistry } from './program-metrics.ts'
 import { HttpMetrics } from '../../servers/http/metrics.ts'
 import type { Libp2pMetrics } from '../../mesh/transport/libp2p-metrics.ts'
-import { NodeMetrics } from './node-metrics.ts'
+import { NodeMetrics } from '../../node/metrics.ts'
 import { PostgresMetrics } from '../../servers/postgres/metrics.ts'
 import { processMetrics } from './process-metrics.ts'
 

@@ -6,7 +6,7 @@ import type { ControlHandler } from '../../base/control/control-server.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { TableReport } from '../../engines/file-tables.ts'
 import type { ControlRequest } from './control.ts'
-import type { NodeStatusView } from '../../monitoring/status-view.ts'
+import type { NodeStatusView } from '../status-view.ts'
 import type { CoordinationControl } from '../../coordination/views.ts'
 import type { EventView } from '../../monitoring/events/views.ts'
 import type {

@@ -4,7 +4,7 @@
  * forwards what it cannot run, and without it the other nodes would have even more work.
  */
 import { overloadConsequence } from '../../queries/routing/overload-consequence.ts'
-import type { NodeStatusView } from '../../monitoring/status-view.ts'
+import type { NodeStatusView } from '../../node/status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { AlertView } from '../../monitoring/alerts/views.ts'
 import type { DatabaseView } from '../../databases/views.ts'

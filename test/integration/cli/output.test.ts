@@ -6,7 +6,7 @@ import { open } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { callControlOnce } from '../../../src/base/control/control-client.ts'
-import type { NodeStatusView } from '../../../src/monitoring/status-view.ts'
+import type { NodeStatusView } from '../../../src/node/status-view.ts'
 import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
 
 const rdbPath = fileURLToPath(new URL('../../../bin/rdb.js', import.meta.url))

@@ -10,7 +10,7 @@ import { LabNetwork } from '../../../scripts/lab/network.ts'
 import { checkMachine, runCommand } from '../../../scripts/lab/ownership.ts'
 import { addKey, generateKey } from '../../../src/mesh/membership/keys/keyring-file.ts'
 import { callControlOnce } from '../../../src/base/control/control-client.ts'
-import type { NodeStatusView } from '../../../src/monitoring/status-view.ts'
+import type { NodeStatusView } from '../../../src/node/status-view.ts'
 import type { MemberView } from '../../../src/mesh/membership/views.ts'
 import { runRdb, until } from '../../support/processes/nodes.ts'
 

@@ -10,7 +10,7 @@ import {
   type NodeSettings,
   type OperatedNode,
 } from '../../../src/index.ts'
-import { readMetrics } from '../../../src/monitoring/metrics/node-metrics.ts'
+import { readMetrics } from '../../../src/node/metrics.ts'
 import { collect } from '../../support/collect.ts'
 import { until } from '../../support/processes/nodes.ts'
 import { fakeEngine } from '../../support/fake-engine.ts'

@@ -5,7 +5,7 @@
 import { createSocket } from 'node:dgram'
 import { connect, createServer, type Socket } from 'node:net'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import type { NodeStatusView } from '../../../src/monitoring/status-view.ts'
+import type { NodeStatusView } from '../../../src/node/status-view.ts'
 import type { RttView } from '../../../src/mesh/latency/views.ts'
 import type { EventView, MonitorLine } from '../../../src/monitoring/events/views.ts'
 import type {

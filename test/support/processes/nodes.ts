@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { addKey, generateKey } from '../../../src/mesh/membership/keys/keyring-file.ts'
 import { callControlOnce } from '../../../src/base/control/control-client.ts'
 import type { ControlRequest } from '../../../src/node/control/control.ts'
-import type { NodeStatusView } from '../../../src/monitoring/status-view.ts'
+import type { NodeStatusView } from '../../../src/node/status-view.ts'
 import {
   type EventView,
   isMemberEvent,

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { NodeStatusView } from '../../../src/monitoring/status-view.ts'
+import type { NodeStatusView } from '../../../src/node/status-view.ts'
 import type { EventView } from '../../../src/monitoring/events/views.ts'
 import type {
   MemberEventView,

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { Option, type Command } from 'commander'
-import type { NodeStatusView } from '../../../monitoring/status-view.ts'
+import type { NodeStatusView } from '../../../node/status-view.ts'
 import type { MemberView } from '../../../mesh/membership/views.ts'
 import type { EventView } from '../../../monitoring/events/views.ts'
 import { addNodeOptions, addHelp, findDataDir, jsonText, type ViewFlags } from '../../command.ts'

@@ -7,7 +7,7 @@ import type { NodeOptions, OptionSources } from '../../../node/config/options.ts
 import { CONFIG_ENV } from '../../../node/config/table.ts'
 import { softwareVersion } from '../../../base/version.ts'
 import type { TableReport } from '../../../engines/file-tables.ts'
-import type { NodeStatusView } from '../../../monitoring/status-view.ts'
+import type { NodeStatusView } from '../../../node/status-view.ts'
 import type { MemberView, ReachabilityView } from '../../../mesh/membership/views.ts'
 import type { KeysView } from '../../../mesh/membership/keys/views.ts'
 import { dataDirOf, viewCommand, type ViewFlags } from '../../command.ts'

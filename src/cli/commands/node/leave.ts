@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
-import type { NodeStatusView } from '../../../monitoring/status-view.ts'
+import type { NodeStatusView } from '../../../node/status-view.ts'
 import type { LeavingView } from '../../../node/restarts/views.ts'
 import { jsonText, nodeCommand, type NodeFlags, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'

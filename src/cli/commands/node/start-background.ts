@@ -2,7 +2,7 @@
 import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
 import { inspectDatabasePath } from '../../../engines/duckdb/database-path.ts'
 import { loadNodeConfiguration } from '../../../node/config/options.ts'
-import type { NodeStatusView } from '../../../monitoring/status-view.ts'
+import type { NodeStatusView } from '../../../node/status-view.ts'
 import type { CliContext } from '../../context.ts'
 import { interruptible, LocalNode } from '../../node-process/local-node.ts'
 import { argsOf, nodeLogName } from '../../node-process/start-file.ts'

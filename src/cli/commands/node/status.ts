@@ -1,6 +1,6 @@
 /** `rdb status`: the local node, its load, its view of the mesh and its counters. */
 import type { Command } from 'commander'
-import type { NodeStatusView } from '../../../monitoring/status-view.ts'
+import type { NodeStatusView } from '../../../node/status-view.ts'
 import type { RollingRestartView } from '../../../node/restarts/views.ts'
 import { viewCommand } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'

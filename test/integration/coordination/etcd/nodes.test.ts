@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { LeaseView } from '../../../../src/coordination/coordination.ts'
-import type { NodeStatusView } from '../../../../src/monitoring/status-view.ts'
+import type { NodeStatusView } from '../../../../src/node/status-view.ts'
 import { etcdBin, TestEtcd } from '../../../support/processes/etcd.ts'
 import { type NodeProcess, startRdb, TestMesh, until } from '../../../support/processes/nodes.ts'
 

@@ -15,7 +15,7 @@ import {
   seedFindings,
   seedTarget,
 } from '../../../../src/cli/doctor/network-checks.ts'
-import type { NodeStatusView } from '../../../../src/monitoring/status-view.ts'
+import type { NodeStatusView } from '../../../../src/node/status-view.ts'
 import type { MemberView, ReachabilityView } from '../../../../src/mesh/membership/views.ts'
 import type { KeysView } from '../../../../src/mesh/membership/keys/views.ts'
 import { FakeProcess } from '../fake-context.ts'

@@ -2,7 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { ordered, type SortKey } from '../../../../src/cli/top/order.ts'
 import { nodeRoom, screenLines } from '../../../../src/cli/top/screen.ts'
 import { toSnapshot, type TopNode, type TopSample } from '../../../../src/cli/top/snapshot.ts'
-import type { NodeStatusView } from '../../../../src/monitoring/status-view.ts'
+import type { NodeStatusView } from '../../../../src/node/status-view.ts'
 import type { MemberView } from '../../../../src/mesh/membership/views.ts'
 import { FakeProcess } from '../fake-context.ts'
 

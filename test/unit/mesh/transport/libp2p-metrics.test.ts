@@ -4,7 +4,7 @@ import {
   createLibp2pMetrics,
   LABEL_VALUES_MAX,
 } from '../../../../src/mesh/transport/libp2p-metrics.ts'
-import { linesOf } from '../../monitoring/metrics/inspected-node.ts'
+import { linesOf } from '../../../support/inspected-node.ts'
 
 describe("libp2p's metrics", () => {
   it('are counters when their name ends in _total', async () => {

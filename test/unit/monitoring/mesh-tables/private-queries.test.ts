@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { NO_PLUGINS } from '../../../../src/node/plugins.ts'
 import { executeGated } from '../../../../src/queries/admission/admitted-run.ts'
-import { withMeshDatabase } from '../../../../src/monitoring/mesh-tables/with-mesh-database.ts'
+import { withMeshDatabase } from '../../../../src/node/with-mesh-database.ts'
 import { createRowsResult } from '../../../../src/query-protocol/results/rows-result.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 import { createRecordingLog } from '../../../support/log.ts'

@@ -3,7 +3,7 @@ import {
   ApplicationRegistry,
   type MetricSettings,
 } from '../../../../src/monitoring/metrics/program-metrics.ts'
-import { linesOf } from './inspected-node.ts'
+import { linesOf } from '../../../support/inspected-node.ts'
 
 const help = 'What it means.'
 

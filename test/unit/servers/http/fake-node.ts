@@ -9,7 +9,7 @@ import { createHttpApp, type HttpApp } from '../../../../src/servers/http/http-a
 import type { HttpInspection, HttpSources } from '../../../../src/servers/http/http-context.ts'
 import type { HttpObserver } from '../../../../src/servers/http/http-observer.ts'
 import type { Protection } from '../../../../src/servers/http/protection/protection.ts'
-import type { NodeStatusView } from '../../../../src/monitoring/status-view.ts'
+import type { NodeStatusView } from '../../../../src/node/status-view.ts'
 import type { QueryRecord, SlowQueryView } from '../../../../src/queries/log/views.ts'
 import {
   createRowsResult,

@@ -8,7 +8,7 @@ import { watchRequest } from '../../../../src/servers/http/http-observer.ts'
 import { HttpMetrics } from '../../../../src/servers/http/metrics.ts'
 import { createTracing } from '../../../../src/monitoring/traces/open-telemetry.ts'
 import { VirtualClock } from '../../../support/clock.ts'
-import { linesOf } from '../../monitoring/metrics/inspected-node.ts'
+import { linesOf } from '../../../support/inspected-node.ts'
 import { fakeApp, fakeNode, posted } from './fake-node.ts'
 
 const query = { database: 'users', sql: 'SELECT * FROM users' }

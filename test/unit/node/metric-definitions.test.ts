@@ -1,10 +1,10 @@
 /** Prometheus' rules for names: https://prometheus.io/docs/practices/naming/ */
 import { describe, expect, it } from 'vitest'
-import type { MetricDefinition } from '../../../../src/base/metrics/definition.ts'
-import { httpMetrics } from '../../../../src/servers/http/metrics.ts'
-import { readMetrics } from '../../../../src/monitoring/metrics/node-metrics.ts'
-import { observedMetrics } from '../../../../src/monitoring/metrics/observed.ts'
-import { postgresMetrics } from '../../../../src/servers/postgres/metrics.ts'
+import type { MetricDefinition } from '../../../src/base/metrics/definition.ts'
+import { httpMetrics } from '../../../src/servers/http/metrics.ts'
+import { readMetrics } from '../../../src/node/metrics.ts'
+import { observedMetrics } from '../../../src/monitoring/metrics/observed.ts'
+import { postgresMetrics } from '../../../src/servers/postgres/metrics.ts'
 
 const all = [...readMetrics, ...observedMetrics, ...httpMetrics, ...postgresMetrics]
 const suffixes: Partial<Record<MetricDefinition['unit'], string>> = {

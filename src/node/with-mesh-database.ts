@@ -1,8 +1,8 @@
 /** Adds the mesh database to the plugins of a node. */
-import { MeshError } from '../../base/errors.ts'
-import type { NodePlugins } from '../../node/plugins.ts'
-import { MESH_DATABASE } from '../../databases/views.ts'
-import { MeshEngine } from './mesh-engine.ts'
+import { MeshError } from '../base/errors.ts'
+import type { NodePlugins } from './plugins.ts'
+import { MESH_DATABASE } from '../databases/views.ts'
+import { MeshEngine } from '../monitoring/mesh-tables/mesh-engine.ts'
 
 /**
  * The database is ready once its engine is bound to the running node.

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { InspectedNode, latency, linesOf, member, query } from './inspected-node.ts'
+import { InspectedNode, latency, linesOf, member, query } from '../../support/inspected-node.ts'
 
 describe('the text', () => {
   it('shows the counters of the node as counters, and values as gauges, in base units', async () => {

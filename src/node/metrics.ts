@@ -3,12 +3,12 @@
  * read with each scrape; in between only `Observed` does any work.
  */
 import { Counter, Gauge, Registry } from 'prom-client'
-import { type HostTraffic, readHostTraffic } from '../../mesh/load/host/host-traffic.ts'
-import type { NodeInspection } from '../inspection.ts'
-import type { MemberView } from '../../mesh/membership/views.ts'
-import type { AlertsSource, MetricSample, MetricsSource } from '../types.ts'
-import { communicationMetrics } from '../../mesh/transport/metrics.ts'
-import { programMessageMetrics } from '../../mesh/messages/metrics.ts'
+import { type HostTraffic, readHostTraffic } from '../mesh/load/host/host-traffic.ts'
+import type { NodeInspection } from '../monitoring/inspection.ts'
+import type { MemberView } from '../mesh/membership/views.ts'
+import type { AlertsSource, MetricSample, MetricsSource } from '../monitoring/types.ts'
+import { communicationMetrics } from '../mesh/transport/metrics.ts'
+import { programMessageMetrics } from '../mesh/messages/metrics.ts'
 import type {
   CountedTables,
   MeshHealth,
@@ -16,13 +16,13 @@ import type {
   ReadDefinition,
   Series,
   Sight,
-} from '../../base/metrics/definition.ts'
-import { healthMetrics } from '../../mesh/load/metrics.ts'
-import { PeerLabels } from './label-table.ts'
-import { Observed } from './observed.ts'
-import { RateWindow } from './rates.ts'
-import { routingMetrics } from '../../queries/metrics.ts'
-import { topologyMetrics } from '../../mesh/membership/metrics.ts'
+} from '../base/metrics/definition.ts'
+import { healthMetrics } from '../mesh/load/metrics.ts'
+import { PeerLabels } from '../mesh/membership/peer-labels.ts'
+import { Observed } from '../monitoring/metrics/observed.ts'
+import { RateWindow } from '../monitoring/metrics/rates.ts'
+import { routingMetrics } from '../queries/metrics.ts'
+import { topologyMetrics } from '../mesh/membership/metrics.ts'
 
 export const readMetrics: readonly ReadDefinition[] = [
   ...topologyMetrics,

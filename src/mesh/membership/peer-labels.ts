@@ -2,7 +2,7 @@
  * Decides which members and databases have their own series. Their number is bounded, because every
  * label value costs storage wherever the metrics are scraped.
  */
-import type { MemberView } from '../../mesh/membership/views.ts'
+import type { MemberView } from './views.ts'
 
 export const LABELLED_PEERS_MAX = 256
 export const LABELLED_DATABASES_MAX = 64

@@ -4,14 +4,14 @@ import type { CoordinationPlane } from '../coordination/open-coordination.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import type { NodeStatusView } from './status-view.ts'
 import type { CopyProblemView } from '../databases/views.ts'
-import type { AlertView } from './alerts/views.ts'
+import type { AlertView } from '../monitoring/alerts/views.ts'
 import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
 import type { Queries, QueriesNeeds } from '../queries/open-queries.ts'
 import { softwareVersion } from '../base/version.ts'
-import { flattenCounters } from './counters.ts'
+import { flattenCounters } from '../base/metrics/counters.ts'
 import type { UsersPlane } from '../servers/access/users/open-users.ts'
 import type { ServerLinksPlane } from '../servers/postgres/links/open-server-links.ts'
-import { orphaned, shownLagMs } from './member-views.ts'
+import { orphaned, shownLagMs } from '../monitoring/member-views.ts'
 
 export interface StatusNeeds extends QueriesNeeds {
   readonly users: UsersPlane

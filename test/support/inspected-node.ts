@@ -1,14 +1,14 @@
 /** A node as metrics see it, with as many members as a test wants, and a clock that it sets. */
-import type { HostTraffic } from '../../../../src/mesh/load/host/host-traffic.ts'
-import type { NodeInspection, NodeListener } from '../../../../src/monitoring/inspection.ts'
-import { NodeMetrics } from '../../../../src/monitoring/metrics/node-metrics.ts'
-import type { LatencySummary } from '../../../../src/mesh/latency/core/latency-window.ts'
-import type { NodeStatusView } from '../../../../src/monitoring/status-view.ts'
-import type { MemberView } from '../../../../src/mesh/membership/views.ts'
-import type { QueryRecord } from '../../../../src/queries/log/views.ts'
-import { differingOrders } from '../../../support/differing-copies.ts'
-import { createTestRecord } from '../../../support/member-records.ts'
-import { createRecordingLog } from '../../../support/log.ts'
+import type { HostTraffic } from '../../src/mesh/load/host/host-traffic.ts'
+import type { NodeInspection, NodeListener } from '../../src/monitoring/inspection.ts'
+import { NodeMetrics } from '../../src/node/metrics.ts'
+import type { LatencySummary } from '../../src/mesh/latency/core/latency-window.ts'
+import type { NodeStatusView } from '../../src/node/status-view.ts'
+import type { MemberView } from '../../src/mesh/membership/views.ts'
+import type { QueryRecord } from '../../src/queries/log/views.ts'
+import { differingOrders } from './differing-copies.ts'
+import { createTestRecord } from './member-records.ts'
+import { createRecordingLog } from './log.ts'
 
 export function member(
   peerId: string,
