@@ -3,7 +3,7 @@
  * that the session reads its own writes through any node, also after the client has moved on to
  * another one.
  */
-import { laterPosition } from '../databases/copies/core/position.ts'
+import { laterPosition } from '../query-protocol/core/position.ts'
 import { MeshError } from '../base/errors.ts'
 import { PassedBatches } from '../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'

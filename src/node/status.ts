@@ -11,7 +11,7 @@ import { softwareVersion } from '../base/version.ts'
 import { flattenCounters } from '../base/metrics/counters.ts'
 import type { UsersPlane } from '../servers/access/users/open-users.ts'
 import type { ServerLinksPlane } from '../servers/postgres/links/open-server-links.ts'
-import { orphaned, shownLagMs } from '../monitoring/member-views.ts'
+import { orphaned, shownLagMs } from '../mesh/member-views.ts'
 
 export interface StatusNeeds extends QueriesNeeds {
   readonly users: UsersPlane

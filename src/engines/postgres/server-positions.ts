@@ -2,13 +2,13 @@
  * Positions in the write-ahead log of a server: that of a write, for the session that made it, and
  * whether a read here sees the write at a position.
  */
-import { coverageOf, type Coverage } from '../../databases/copies/core/coverage.ts'
+import { coverageOf, type Coverage } from './core/coverage.ts'
 import {
   parseLsn,
   type Position,
   readPosition,
   writePosition,
-} from '../../databases/copies/core/position.ts'
+} from '../../query-protocol/core/position.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { PostgresFailover } from './failover.ts'
 import { cancelledError } from './server-error.ts'

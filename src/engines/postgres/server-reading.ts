@@ -1,7 +1,7 @@
 /** What a PostgreSQL server tells of its role, its history and its positions, in one question. */
 
-import type { ReplicaReading } from '../../databases/copies/core/freshness.ts'
-import { parseLsn } from '../../databases/copies/core/position.ts'
+import type { ReplicaReading } from './core/freshness.ts'
+import { parseLsn } from '../../query-protocol/core/position.ts'
 
 export interface ServerReading {
   readonly isPrimary: boolean

@@ -5,9 +5,9 @@
  * cancelled.
  */
 import type { Log } from '../../base/log.ts'
-import { Freshness } from '../../databases/copies/core/freshness.ts'
+import { Freshness } from './core/freshness.ts'
 import type { ServerReport } from '../../databases/writer/core/primary-choice.ts'
-import { readPosition } from '../../databases/copies/core/position.ts'
+import { readPosition } from '../../query-protocol/core/position.ts'
 import type { AskedPosition, DatabaseRole } from '../engine.ts'
 import { isConnectionLost } from './server-error.ts'
 import { codeOf } from './error-fields.ts'

@@ -3,7 +3,7 @@
  * its last write. A copy that does not have the write within a moment passes the query on, to the
  * primary if there is one. If a failover lost the write, the session gets one error that says so.
  */
-import { laterPosition } from '../../databases/copies/core/position.ts'
+import { laterPosition } from '../../query-protocol/core/position.ts'
 import type { PeerView } from '../routing/core/types.ts'
 import type { RouteHints } from '../../sql/hints.ts'
 import { MeshError } from '../../base/errors.ts'

@@ -4,7 +4,7 @@
  * write (own-writes.ts). Engines without positions, such as DuckDB, leave only a time window: for a
  * while after the write, the session reads at the node that took it.
  */
-import { laterPosition } from '../../databases/copies/core/position.ts'
+import { laterPosition } from '../../query-protocol/core/position.ts'
 import { affinityKeyOf, type SessionAffinity, sessionKeyOf } from '../routing/core/affinity.ts'
 import type { PeerView } from '../routing/core/types.ts'
 import type { RouteHints } from '../../sql/hints.ts'

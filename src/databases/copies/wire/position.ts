@@ -3,7 +3,7 @@
  * The request is the name of the database; the response is `SYSTEM/TIMELINE/LSN`, or empty when the
  * copy is no primary that answers.
  */
-import { readPosition } from '../core/position.ts'
+import { readPosition } from '../../../query-protocol/core/position.ts'
 import { databaseNameForm } from '../../../base/name-forms.ts'
 
 export const POSITION_PROTOCOL = '/reedbase/position/1.0'

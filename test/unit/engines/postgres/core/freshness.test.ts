@@ -3,7 +3,7 @@ import {
   Freshness,
   ORPHANED_AFTER_MS,
   type ReplicaReading,
-} from '../../../../../src/databases/copies/core/freshness.ts'
+} from '../../../../../src/engines/postgres/core/freshness.ts'
 
 const reading: ReplicaReading = {
   hasReceiver: true,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { type CopyHistory, coverageOf } from '../../../../../src/databases/copies/core/coverage.ts'
+import { type CopyHistory, coverageOf } from '../../../../../src/engines/postgres/core/coverage.ts'
 
 const wrote = (timeline: number, lsn: bigint, system = '7') => ({ system, timeline, lsn })
 

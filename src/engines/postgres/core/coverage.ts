@@ -2,7 +2,7 @@
  * Judges whether a copy has the write at a position. After a failover the new timeline has what the
  * old one had up to the place where it forked, and nothing written on the old one after that.
  */
-import type { Position } from './position.ts'
+import type { Position } from '../../../query-protocol/core/position.ts'
 
 /** What a copy knows of itself. */
 export interface CopyHistory {

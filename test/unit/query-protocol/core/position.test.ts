@@ -4,7 +4,7 @@ import {
   parseLsn,
   readPosition,
   writePosition,
-} from '../../../../../src/databases/copies/core/position.ts'
+} from '../../../../src/query-protocol/core/position.ts'
 
 describe('positions as text', () => {
   it('are read and written', () => {
