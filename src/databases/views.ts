@@ -1,4 +1,6 @@
 /** Databases and their copies, as operators see them. */
+import type { PeerStatus } from '../mesh/latency/core/peer-status.ts'
+import type { MemberState } from '../mesh/membership/core/types.ts'
 
 export interface CopyProblemView {
   readonly reason: string
@@ -52,4 +54,38 @@ export interface DatabaseCopyView {
   readonly role: string
   readonly engine: string
   readonly ready: boolean
+}
+
+export interface NodesView {
+  readonly database: string
+  readonly pingIntervalMs: number
+  readonly thresholds: {
+    readonly cpuPercent: number
+    readonly memoryPercent: number
+    readonly latencyMs: number
+  }
+  readonly nodes: readonly NodeView[]
+}
+
+export interface NodeView {
+  readonly name: string
+  readonly peerId: string
+  readonly type: 'local' | 'remote'
+  readonly state: MemberState
+  readonly status: PeerStatus
+  /** Why the status is not healthy; null when it is. */
+  readonly statusReason: string | null
+  readonly role: string
+  /** How far the copy is behind the primary. Null for a primary, and if unknown. */
+  readonly lagMs: number | null
+  readonly cpuPercent: number | null
+  readonly memoryPercent: number | null
+  readonly inFlight: number | null
+  readonly overloaded: boolean
+  readonly drill: boolean
+  readonly latencyMs: number | null
+  /** Time of the peer's last answer or loss, or of the last load reading of the local node. */
+  readonly lastCheckWallMs: number | null
+  /** Whether the last check of the peer got no answer. Older nodes omit it. */
+  readonly timedOut?: boolean
 }

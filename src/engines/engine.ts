@@ -3,7 +3,7 @@
  * bytes on unchanged.
  */
 
-import type { ServerReport } from '../databases/writer/core/primary-choice.ts'
+import type { ServerReport } from '../mesh/membership/core/types.ts'
 import type { QueryValue } from '../query-protocol/core/query-value.ts'
 import { MeshError } from '../base/errors.ts'
 import type { TableDigest, TableReport } from './file-tables.ts'

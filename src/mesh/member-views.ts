@@ -8,8 +8,13 @@ import { type Clock, wallOf } from '../base/clock.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import type { MemberView } from './membership/views.ts'
 import type { LoadView } from './load/views.ts'
-import type { NodesView, NodeView } from '../queries/routing/views.ts'
-import type { DatabaseCopyView, DatabaseView, TableDifferenceView } from '../databases/views.ts'
+import type {
+  DatabaseCopyView,
+  DatabaseView,
+  TableDifferenceView,
+  NodesView,
+  NodeView,
+} from '../databases/views.ts'
 import type { MembershipPlane } from './membership/open-membership.ts'
 import type { Primaries } from '../databases/writer/primaries.ts'
 import type { PeerDirectory, PeerDirectoryParts } from '../queries/routing/directory.ts'

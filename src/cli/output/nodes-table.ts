@@ -1,6 +1,6 @@
 import type { PeerStatus } from '../../mesh/latency/core/peer-status.ts'
 import { writeDuration } from '../../base/options/core/quantity.ts'
-import type { NodesView } from '../../queries/routing/views.ts'
+import type { NodesView } from '../../databases/views.ts'
 import type { CliContext } from '../context.ts'
 import { counted, formatAge, formatLatency, formatPercent, formatShare } from './format.ts'
 import { formatDuration } from '../../base/duration-text.ts'

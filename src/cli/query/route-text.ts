@@ -1,7 +1,7 @@
 /** Describes where a query ran and why. */
 import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
 import type { QueryTrailer, RouteReport } from '../../query-protocol/wire/types.ts'
-import type { NodesView } from '../../queries/routing/views.ts'
+import type { NodesView } from '../../databases/views.ts'
 import type { TextOutput } from '../context.ts'
 import { cutToWidth, displayWidth, visible } from '../output/display-width.ts'
 import { counted, formatCount, formatLatency, formatPercent } from '../output/format.ts'

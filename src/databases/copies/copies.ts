@@ -2,7 +2,8 @@
  * Compares the copies of databases in the mesh. Engines that run are asked for the digests of their
  * tables once in each load report's interval; an idle one is not started for it.
  */
-import { CopyComparison, type CopyReport, type TableDifference } from './core/copy-comparison.ts'
+import { CopyComparison, type TableDifference } from './core/copy-comparison.ts'
+import type { CopyReport } from '../../mesh/load/core/types.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { QueryEngine } from '../../engines/engine.ts'

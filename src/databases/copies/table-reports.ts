@@ -1,8 +1,7 @@
 import { MeshError } from '../../base/errors.ts'
 import type { TableNotice, TableReport } from '../../engines/file-tables.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
-import type { NodesView } from '../../queries/routing/views.ts'
-import type { TableDifferenceView } from '../views.ts'
+import type { TableDifferenceView, NodesView } from '../views.ts'
 import { contentsText } from './difference-views.ts'
 import { listText } from '../../monitoring/events/event-text.ts'
 

@@ -3,7 +3,8 @@
  * during a failover does not write to the old primary after its restart.
  */
 import { join } from 'node:path'
-import type { PrimaryInUse, PrimaryMemory, SeenReplica } from './core/primary-choice.ts'
+import type { PrimaryMemory, SeenReplica } from './core/primary-choice.ts'
+import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
 import type { Log } from '../../base/log.ts'
 import { areTexts, readJsonFile, writeJsonFile } from '../../base/files/json-file.ts'
 

@@ -4,8 +4,8 @@
  * the members tell, tells the engines the result, and keeps it over a restart.
  */
 import type { PrimaryMemories } from './primaries-file.ts'
-import { PrimaryChoice, type PrimaryInUse } from './core/primary-choice.ts'
-import type { CopyServer, MemberRecord } from '../../mesh/membership/core/types.ts'
+import { PrimaryChoice } from './core/primary-choice.ts'
+import type { CopyServer, MemberRecord, PrimaryInUse } from '../../mesh/membership/core/types.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'

@@ -1,5 +1,6 @@
 /** Explains why a server that calls itself a primary gets no writes, and what to do. */
-import type { PrimaryInUse, Refusal } from './core/primary-choice.ts'
+import type { Refusal } from './core/primary-choice.ts'
+import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
 
 export interface RefusedPrimary {
   readonly refusal: Refusal

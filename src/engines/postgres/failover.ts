@@ -1,5 +1,5 @@
 /** Combines the role that a server claims with the one that the mesh gives it. */
-import type { ServerReport } from '../../databases/writer/core/primary-choice.ts'
+import type { ServerReport } from '../../mesh/membership/core/types.ts'
 import type { AskedPosition, DatabaseRole, FailoverServer, PrimaryState } from '../engine.ts'
 import type { ServerWatch } from './server-watch.ts'
 

@@ -6,7 +6,7 @@
  */
 import type { Log } from '../../base/log.ts'
 import { Freshness } from './core/freshness.ts'
-import type { ServerReport } from '../../databases/writer/core/primary-choice.ts'
+import type { ServerReport } from '../../mesh/membership/core/types.ts'
 import { readPosition } from '../../query-protocol/core/position.ts'
 import type { AskedPosition, DatabaseRole } from '../engine.ts'
 import { isConnectionLost } from './server-error.ts'

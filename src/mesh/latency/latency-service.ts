@@ -6,7 +6,7 @@ import { LatencyHistory, type LatencyKind, type LatencyMinute } from './core/his
 import type { LatencySource, LatencySummary } from './core/latency-window.ts'
 import { type QueryTraffic, TrafficMeter, type TrafficSummary } from './core/traffic.ts'
 import { type Clock, wallOf } from '../../base/clock.ts'
-import type { NodesView, NodeView } from '../../queries/routing/views.ts'
+import type { NodesView, NodeView } from '../../databases/views.ts'
 import type { LatencyNodeView, LatencyPointView, LatencySpanView, LatencyView } from './views.ts'
 
 const hourMs = 3_600_000

@@ -15,7 +15,7 @@ import type {
   ReachabilityView,
 } from '../../mesh/membership/views.ts'
 import type { LeavingView, RestartControl } from '../restarts/views.ts'
-import type { NodesView } from '../../queries/routing/views.ts'
+import type { NodesView } from '../../databases/views.ts'
 import type { RegistryProgress, ReloadReport } from './views.ts'
 import type { SettingsControl } from '../mesh-settings/views.ts'
 import { parametersFromTexts } from '../../query-protocol/wire/json-values.ts'

@@ -1,44 +1,8 @@
 /** What a node reports about the copies of a database and the route of a query, over control. */
 import type { QueuePlace } from '../admission/core/admission.ts'
-import type { PeerStatus } from '../../mesh/latency/core/peer-status.ts'
-import type { MemberState } from '../../mesh/membership/core/types.ts'
 import type { Decision } from './core/types.ts'
 import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
 import type { Priority } from '../../base/core/priority.ts'
-
-export interface NodesView {
-  readonly database: string
-  readonly pingIntervalMs: number
-  readonly thresholds: {
-    readonly cpuPercent: number
-    readonly memoryPercent: number
-    readonly latencyMs: number
-  }
-  readonly nodes: readonly NodeView[]
-}
-
-export interface NodeView {
-  readonly name: string
-  readonly peerId: string
-  readonly type: 'local' | 'remote'
-  readonly state: MemberState
-  readonly status: PeerStatus
-  /** Why the status is not healthy; null when it is. */
-  readonly statusReason: string | null
-  readonly role: string
-  /** How far the copy is behind the primary. Null for a primary, and if unknown. */
-  readonly lagMs: number | null
-  readonly cpuPercent: number | null
-  readonly memoryPercent: number | null
-  readonly inFlight: number | null
-  readonly overloaded: boolean
-  readonly drill: boolean
-  readonly latencyMs: number | null
-  /** Time of the peer's last answer or loss, or of the last load reading of the local node. */
-  readonly lastCheckWallMs: number | null
-  /** Whether the last check of the peer got no answer. Older nodes omit it. */
-  readonly timedOut?: boolean
-}
 
 /** Where a query would run if it were sent now. */
 export interface ExplainView {

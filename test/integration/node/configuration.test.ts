@@ -11,8 +11,7 @@ import { connect } from '../../../src/client/connect.ts'
 import { callControlOnce } from '../../../src/base/control/control-client.ts'
 import type { Client } from '../../../src/client/types.ts'
 import type { MeasurementView } from '../../../src/node/control/views.ts'
-import type { NodesView } from '../../../src/queries/routing/views.ts'
-import type { DatabaseView } from '../../../src/databases/views.ts'
+import type { DatabaseView, NodesView } from '../../../src/databases/views.ts'
 import {
   type CommandResult,
   type NodeProcess,

@@ -6,7 +6,6 @@ import { createRandom, type Random } from '../../../src/base/core/random.ts'
 import { timeSteps } from '../../../src/base/core/time-steps.ts'
 import type { MemberView } from '../../../src/mesh/membership/views.ts'
 import type { EventView } from '../../../src/monitoring/events/views.ts'
-import type { NodeView } from '../../../src/queries/routing/views.ts'
 import type { LatencyView } from '../../../src/mesh/latency/views.ts'
 import type {
   HistoryLineView,
@@ -22,7 +21,7 @@ import type {
 } from '../../../src/monitoring/live-views.ts'
 import type { AlertView } from '../../../src/monitoring/alerts/views.ts'
 import type { QueryRecord } from '../../../src/queries/log/views.ts'
-import type { DatabaseView } from '../../../src/databases/views.ts'
+import type { DatabaseView, NodeView } from '../../../src/databases/views.ts'
 
 interface Site {
   readonly name: string

@@ -17,7 +17,7 @@ import {
   type MeshEventView,
 } from '../../../src/monitoring/events/views.ts'
 import type { MemberEventView, MemberView } from '../../../src/mesh/membership/views.ts'
-import type { NodesView } from '../../../src/queries/routing/views.ts'
+import type { NodesView } from '../../../src/databases/views.ts'
 
 const rdbPath = fileURLToPath(new URL('../../../bin/rdb.js', import.meta.url))
 

@@ -6,7 +6,7 @@ import type {
   MemberRecordView,
   MemberView,
 } from '../../../src/mesh/membership/views.ts'
-import type { NodesView } from '../../../src/queries/routing/views.ts'
+import type { NodesView } from '../../../src/databases/views.ts'
 import { FakeProcess } from './fake-context.ts'
 
 const nowWallMs = Date.UTC(2026, 0, 1, 12, 0, 10)

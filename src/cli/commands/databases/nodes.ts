@@ -1,7 +1,6 @@
 /** `rdb db:nodes` and `rdb db:databases`: which node serves which database. */
 import type { Command } from 'commander'
-import type { NodesView } from '../../../queries/routing/views.ts'
-import type { DatabaseView } from '../../../databases/views.ts'
+import type { DatabaseView, NodesView } from '../../../databases/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { databasesTable } from '../../output/databases-table.ts'

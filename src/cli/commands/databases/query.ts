@@ -4,7 +4,7 @@ import type { Client, QueryOptions, QueryResult } from '../../../client/types.ts
 import { ERRORS, MeshError } from '../../../base/errors.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import { defaultClusterLabel } from '../../../mesh/transport/cluster.ts'
-import type { NodesView } from '../../../queries/routing/views.ts'
+import type { NodesView } from '../../../databases/views.ts'
 import type { DecimalForm } from '../../../query-protocol/results/types.ts'
 import { isNodeAddress, nodeCommand } from '../../command.ts'
 import type { CliContext } from '../../context.ts'

@@ -16,30 +16,7 @@
  *
  * Times are wall-clock times, because members compare them.
  */
-
-/** What the server behind a copy says of itself. */
-export interface ServerReport {
-  /** `standby`: it receives from a primary, or did. `recovering`: it only replays an archive. */
-  readonly state: 'primary' | 'standby' | 'recovering'
-  /** Identifies the database system. Copies made from one another have the same. */
-  readonly system: string
-  readonly timeline: number
-  /** Start of the server in unix microseconds. Equal at nodes that stand before the same server. */
-  readonly startedUs: number
-}
-
-export interface PrimaryInUse {
-  readonly system: string
-  readonly timeline: number
-  /** The member whose server it is, and its name. */
-  readonly peerId: string
-  readonly name: string
-  readonly sinceMs: number
-  /** When the first primary of this line of successions was chosen. */
-  readonly foundedMs: number
-  /** Rises when an operator chooses the primary, or its system was replaced. */
-  readonly term: number
-}
+import type { ServerReport, PrimaryInUse } from '../../../mesh/membership/core/types.ts'
 
 export interface CopyReport {
   readonly peerId: string

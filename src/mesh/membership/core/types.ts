@@ -1,6 +1,5 @@
 /** The shapes that membership exchanges with its owner and its peers. */
 import type { Coordinate } from '../../latency/core/coordinate.ts'
-import type { PrimaryInUse, ServerReport } from '../../../databases/writer/core/primary-choice.ts'
 import type { Labels } from './labels.ts'
 
 export type MemberState = 'joining' | 'alive' | 'suspect' | 'failed' | 'left'
@@ -313,3 +312,27 @@ export type MembershipEffect =
    * the clock went back between two starts.
    */
   | { readonly kind: 'twin'; readonly record: MemberRecord }
+
+/** What the server behind a copy says of itself. */
+export interface ServerReport {
+  /** `standby`: it receives from a primary, or did. `recovering`: it only replays an archive. */
+  readonly state: 'primary' | 'standby' | 'recovering'
+  /** Identifies the database system. Copies made from one another have the same. */
+  readonly system: string
+  readonly timeline: number
+  /** Start of the server in unix microseconds. Equal at nodes that stand before the same server. */
+  readonly startedUs: number
+}
+
+export interface PrimaryInUse {
+  readonly system: string
+  readonly timeline: number
+  /** The member whose server it is, and its name. */
+  readonly peerId: string
+  readonly name: string
+  readonly sinceMs: number
+  /** When the first primary of this line of successions was chosen. */
+  readonly foundedMs: number
+  /** Rises when an operator chooses the primary, or its system was replaced. */
+  readonly term: number
+}

@@ -2,8 +2,7 @@
  * The server behind a copy in a member record. What follows from the rest of the record is left
  * out: a mesh with many databases of one server still fits the records of version 0.2.
  */
-import type { PrimaryInUse, ServerReport } from '../../../databases/writer/core/primary-choice.ts'
-import type { CopyServer } from '../core/types.ts'
+import type { CopyServer, PrimaryInUse, ServerReport } from '../core/types.ts'
 import { labelForm } from '../../../base/name-forms.ts'
 import type * as wire from './generated/membership.ts'
 import { isCount } from './decoding.ts'

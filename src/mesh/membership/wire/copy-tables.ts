@@ -3,7 +3,7 @@
  * copies of a node together take at most 8 KiB there: small databases come first, and a large one
  * reports as many tables as fit, by name.
  */
-import type { CopyReport } from '../../../databases/copies/core/copy-comparison.ts'
+import type { CopyReport } from '../../load/core/types.ts'
 import type * as wire from './generated/membership.ts'
 
 /** Size of all copies in a snapshot. */

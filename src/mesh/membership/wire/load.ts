@@ -12,8 +12,7 @@
  * from 0.1 ms to more than 10 minutes, in steps of 13 %.
  */
 import { type PathLatency, VECTOR_PATHS_MAX } from '../../latency/core/two-hop.ts'
-import type { CopyReport } from '../../../databases/copies/core/copy-comparison.ts'
-import type { LoadSnapshot } from '../../load/core/types.ts'
+import type { LoadSnapshot, CopyReport } from '../../load/core/types.ts'
 import type { LoadDigest } from '../core/types.ts'
 import * as wire from './generated/membership.ts'
 import { copiesFromWire, copiesToWire } from './copy-tables.ts'

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type NodeProcess, TestMesh, until } from '../../../support/processes/nodes.ts'
-import type { NodeView } from '../../../../src/queries/routing/views.ts'
+import type { NodeView } from '../../../../src/databases/views.ts'
 import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
 
 describe.skipIf(postgresBin === null)('PostgreSQL that fails over', () => {

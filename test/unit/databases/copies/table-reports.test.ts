@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { tableReports } from '../../../../src/databases/copies/table-reports.ts'
 import type { TableNotice, TableReport } from '../../../../src/engines/file-tables.ts'
 import type { QueryEngine } from '../../../../src/engines/engine.ts'
-import type { NodesView } from '../../../../src/queries/routing/views.ts'
+import type { NodesView } from '../../../../src/databases/views.ts'
 import { differingOrders } from '../../../support/differing-copies.ts'
 
 const report = {

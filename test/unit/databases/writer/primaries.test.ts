@@ -6,8 +6,7 @@ import {
   loadPrimaryMemories,
   savePrimaryMemories,
 } from '../../../../src/databases/writer/primaries-file.ts'
-import type { ServerReport } from '../../../../src/databases/writer/core/primary-choice.ts'
-import type { CopyServer } from '../../../../src/mesh/membership/core/types.ts'
+import type { CopyServer, ServerReport } from '../../../../src/mesh/membership/core/types.ts'
 import type { PrimaryState, QueryEngine } from '../../../../src/engines/engine.ts'
 import { fakeEngine } from '../../../support/fake-engine.ts'
 import { createRecordingLog } from '../../../support/log.ts'

@@ -4,7 +4,7 @@ import { PeerLatencies } from '../../../../src/mesh/latency/core/peer-latencies.
 import { createRandom } from '../../../../src/base/core/random.ts'
 import { LatencyDriver } from '../../../../src/mesh/latency/latency-driver.ts'
 import { LatencyService } from '../../../../src/mesh/latency/latency-service.ts'
-import type { NodesView, NodeView } from '../../../../src/queries/routing/views.ts'
+import type { NodesView, NodeView } from '../../../../src/databases/views.ts'
 import { createRecordingLog } from '../../../support/log.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 

@@ -7,7 +7,7 @@ import type { DatabaseOptions } from '../../../../src/databases/options.ts'
 import { parseNodeOptions } from '../../../../src/node/config/options.ts'
 import { DatabaseRouting, entryOf } from '../../../../src/node/control/database-routing.ts'
 import { servedNodes } from '../../../../src/node/control/service.ts'
-import type { NodesView, NodeView } from '../../../../src/queries/routing/views.ts'
+import type { NodesView, NodeView } from '../../../../src/databases/views.ts'
 import { createRecordingLog } from '../../../support/log.ts'
 
 const users: DatabaseOptions = {

@@ -3,12 +3,11 @@
  * parts keep their identity, by which views know what to redraw.
  */
 import type { MemberView } from '../../../../mesh/membership/views.ts'
-import type { NodeView } from '../../../../queries/routing/views.ts'
 import type { EventView } from '../../../events/views.ts'
 import type { LiveMemberView, LiveStateView } from '../../../live-views.ts'
 import type { AlertView } from '../../../alerts/views.ts'
 import type { QueryRecord, SlowQueryView } from '../../../../queries/log/views.ts'
-import type { DatabaseView } from '../../../../databases/views.ts'
+import type { DatabaseView, NodeView } from '../../../../databases/views.ts'
 import type { MeshSettingsView } from '../../../../node/mesh-settings/views.ts'
 import { OVERVIEW, type Route } from './route.ts'
 

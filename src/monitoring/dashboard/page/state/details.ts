@@ -1,6 +1,6 @@
 /** Loads what the page of a node, a database or the settings shows beside the live state. */
 import type { MemberView } from '../../../../mesh/membership/views.ts'
-import type { NodeView } from '../../../../queries/routing/views.ts'
+import type { NodeView } from '../../../../databases/views.ts'
 import type { SlowQueryView } from '../../../../queries/log/views.ts'
 import type { Change, Details } from './dashboard-state.ts'
 import { getList, getSettings } from './node-requests.ts'

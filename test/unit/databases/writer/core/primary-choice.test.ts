@@ -3,9 +3,9 @@ import {
   type CopyReport,
   PrimaryChoice,
   type PrimaryMemory,
-  type ServerReport,
   START_HOLD_MS,
 } from '../../../../../src/databases/writer/core/primary-choice.ts'
+import type { ServerReport } from '../../../../../src/mesh/membership/core/types.ts'
 
 type State = ServerReport['state']
 

@@ -1,8 +1,7 @@
 /** The page of a database: its copies, how far they are behind, and its slowest queries. */
-import type { NodeView } from '../../../../../queries/routing/views.ts'
 import type { LiveMemberView } from '../../../../live-views.ts'
 import type { QueryRecord } from '../../../../../queries/log/views.ts'
-import type { DatabaseCopyView } from '../../../../../databases/views.ts'
+import type { DatabaseCopyView, NodeView } from '../../../../../databases/views.ts'
 import { conditionOf, conditionWord } from '../../state/condition.ts'
 import type { DashboardState } from '../../state/dashboard-state.ts'
 import { type DatabaseSummary, summaryOf } from '../../state/database-summary.ts'
