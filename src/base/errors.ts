@@ -37,3 +37,10 @@ export function notStarted(code: ErrorCode, message: string): MeshError {
 export function isErrorCode(value: string): value is ErrorCode {
   return Object.hasOwn(ERRORS, value)
 }
+
+export function toMeshError(error: unknown): MeshError {
+  if (error instanceof MeshError) return error
+  return new MeshError('ERR_INTERNAL', error instanceof Error ? error.message : String(error), {
+    cause: error,
+  })
+}

@@ -18,6 +18,7 @@ import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
 import { MESH_DATABASE } from '../databases/views.ts'
 import type { NodeLink, RequestSender } from './node-link.ts'
+import { type Release, Semaphore } from '../base/semaphore.ts'
 
 type Link = Pick<NodeLink, 'send' | 'ping' | 'close'>
 
@@ -63,9 +64,8 @@ export class SeveralNodes implements RequestSender {
   /** Index of the node that was lost last, which is tried last. */
   #lost: number | null = null
   #slowestPingMs = 0
-  #again = 0
-  /** Reads that wait to be sent again. */
-  readonly #againLine = new Set<() => void>()
+  /** The queue holds each running request at most once, until its timeout. */
+  readonly #retries = new Semaphore({ slots: AGAIN_MAX, waitingMax: Infinity })
   #isClosed = false
 
   private constructor(options: SeveralNodesOptions) {
@@ -172,31 +172,21 @@ export class SeveralNodes implements RequestSender {
     signal: AbortSignal | undefined,
   ): Promise<QueryResponse> {
     const deadlineMs = this.#clock.nowMs() + request.timeoutMs
-    if (this.#again < AGAIN_MAX) this.#again++
-    else await this.#takeTurn(request.timeoutMs)
+    const release = this.#retries.tryAcquire() ?? (await this.#waitForRetrySlot(request.timeoutMs))
     try {
       // The tables of the mesh cannot be written, and have no transactions.
       return request.database === MESH_DATABASE
         ? await this.#ask(place, { ...request, timeoutMs: this.#left(deadlineMs) }, signal)
         : await this.#readOnly(place, request, signal, deadlineMs)
     } finally {
-      const [next] = this.#againLine
-      if (next === undefined) this.#again--
-      else {
-        this.#againLine.delete(next)
-        next()
-      }
+      release()
     }
   }
 
-  async #takeTurn(timeoutMs: number): Promise<void> {
-    const { promise, resolve, reject } = Promise.withResolvers<void>()
-    this.#againLine.add(resolve)
-    const timer = this.#clock.setTimer(timeoutMs, () => {
-      if (this.#againLine.delete(resolve)) reject(tooLate())
-    })
-    await promise
-    timer.cancel()
+  async #waitForRetrySlot(timeoutMs: number): Promise<Release> {
+    const timeout = new AbortController()
+    const timer = this.#clock.setTimer(timeoutMs, () => timeout.abort(tooLate()))
+    return await this.#retries.acquire(timeout.signal).finally(() => timer.cancel())
   }
 
   #left(deadlineMs: number): number {

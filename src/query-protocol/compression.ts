@@ -17,6 +17,7 @@ import type { EngineBatch } from './results/encoded-result.ts'
 import type { StreamRemote } from '../base/streams/streams.ts'
 import { BATCH_BYTES_MAX, WINDOW_BYTES } from './limits.ts'
 import { PassedBatches } from './passed-batches.ts'
+import { Semaphore } from '../base/semaphore.ts'
 
 export type Codec = 'zstd' | 'deflate'
 
@@ -36,7 +37,8 @@ const codecs: readonly Codec[] = ['zstd', 'deflate']
 const hasZstd = process.versions['zstd'] !== undefined
 /** Codecs of this process, best first. */
 const own: readonly Codec[] = hasZstd ? codecs : ['deflate']
-const jobsMax = 2
+/** The queue has at most one entry for each result that is being sent or read. */
+const jobs = new Semaphore({ slots: 2, waitingMax: Infinity })
 /** Size of the output pieces. zlib returns to the event loop for each. */
 const pieceBytesMax = 1 << 20
 
@@ -185,7 +187,7 @@ export class CompressingSender {
   async compress(batch: EngineBatch): Promise<EngineBatch> {
     const { codec, link, clock, counters } = this.#options
     const startedMs = clock.nowMs()
-    const bytes = await inTurn(() => compressed(codec, batch.bytes))
+    const bytes = await jobs.run(() => compressed(codec, batch.bytes))
     const nowMs = clock.nowMs()
     if (
       !this.#decision.handleCompressed(
@@ -224,7 +226,7 @@ async function restored(
   let cause: unknown
   if (codec !== null && rawBytes <= BATCH_BYTES_MAX) {
     try {
-      raw = await inTurn(() => decompressed(codec, bytes, rawBytes))
+      raw = await jobs.run(() => decompressed(codec, bytes, rawBytes))
     } catch (error) {
       cause = error
     }
@@ -284,23 +286,4 @@ async function decompressed(
     if (codec === 'zstd') zlib.zstdDecompress(bytes, options, done)
     else zlib.inflateRaw(bytes, options, done)
   })
-}
-
-let jobs = 0
-/** At most one entry for each result that is being sent or read. */
-const waiting: Array<() => void> = []
-
-async function inTurn<T>(job: () => Promise<T>): Promise<T> {
-  if (jobs < jobsMax) jobs++
-  else
-    await new Promise<void>((resolve) => {
-      waiting.push(resolve)
-    })
-  try {
-    return await job()
-  } finally {
-    const next = waiting.shift()
-    if (next === undefined) jobs--
-    else next()
-  }
 }

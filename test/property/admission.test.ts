@@ -6,11 +6,8 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ConcurrencyLimit } from '../../src/queries/admission/core/concurrency-limit.ts'
 import { parseAdmissionOptions } from '../../src/queries/admission/core/options.ts'
-import {
-  PRIORITIES,
-  QueryGate,
-  type GateEffect,
-} from '../../src/queries/admission/core/admission.ts'
+import { QueryGate, type GateEffect } from '../../src/queries/admission/core/admission.ts'
+import { PRIORITIES } from '../../src/base/core/priority.ts'
 
 const SEED = 20_260_102
 const options = {

@@ -3,7 +3,7 @@
  * always get a true result, and each process must handle messages in order.
  */
 import { expect, it } from 'vitest'
-import { PRIORITIES } from '../../src/queries/admission/core/admission.ts'
+import { PRIORITIES } from '../../src/base/core/priority.ts'
 import { createRandom, randomInteger } from '../../src/base/core/random.ts'
 import type { MeshError } from '../../src/base/errors.ts'
 import { settle, turn, VirtualClock } from '../support/clock.ts'

@@ -10,7 +10,7 @@ import type { Log } from '../log.ts'
 import type { ByteStream } from '../streams/streams.ts'
 import { systemClock } from '../system-clock.ts'
 import { isPipePath } from '../process/platform.ts'
-import { connectOnce } from '../../mesh/transport/tcp-port-probe.ts'
+import { connectOnce } from '../streams/connect-once.ts'
 import { readLine, UNSUPPORTED } from './local-protocol.ts'
 import { SocketByteStream } from '../streams/socket-byte-stream.ts'
 

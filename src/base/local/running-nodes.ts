@@ -11,6 +11,7 @@ import type { Log } from '../log.ts'
 import { ignoreMissing } from '../files/atomic-write.ts'
 import { isDataFolderLocked } from '../files/data-folder.ts'
 import { openUserFolder, readRuntimeFile, type RuntimeFile } from './runtime-file.ts'
+import { connectOnce } from '../streams/connect-once.ts'
 
 /** Systems clear temporary folders, and the runtime folder of a user who logs out. */
 const renewalMs = 10_000
@@ -103,7 +104,6 @@ async function readNote(path: string): Promise<RunningNode | null> {
 /** The lock tells it without a connection, unless the node runs in another container. */
 async function isAlive(dataDir: string, { socketPath }: RuntimeFile): Promise<boolean> {
   if (await isDataFolderLocked(dataDir)) return true
-  const { connectOnce } = await import('../../mesh/transport/tcp-port-probe.ts')
   const outcome = await connectOnce({ path: socketPath }, socketWaitMs)
   return outcome === 'open' || outcome === 'silent'
 }

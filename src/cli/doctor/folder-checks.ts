@@ -7,7 +7,7 @@ import { listKeys, loadKeyring } from '../../mesh/membership/keys/keyring-file.t
 import { readRuntimeFile, type RuntimeFile } from '../../base/local/runtime-file.ts'
 import { readStartFile, type StartFile } from '../../node/restarts/start-file.ts'
 import { openToOthers } from '../../base/process/platform.ts'
-import { connectOnce } from '../../mesh/transport/tcp-port-probe.ts'
+import { connectOnce } from '../../base/streams/connect-once.ts'
 import { MeshError } from '../../base/errors.ts'
 import { counted } from '../output/format.ts'
 import { fail, type Finding, ok, shellWord, warn } from './finding.ts'

@@ -14,7 +14,7 @@ import {
   readOnlyError,
 } from '../engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
-import { cancelledError } from './connections/cancelled-error.ts'
+import { cancelledError } from '../engine-errors.ts'
 import { ConnectionPool } from './connections/connection-pool.ts'
 import type { EngineConnection } from './connections/engine-connection.ts'
 import { engineThreads } from './connections/engine-threads.ts'

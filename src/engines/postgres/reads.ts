@@ -18,7 +18,7 @@ import {
   type ServerRowsHeaders,
 } from './results/server-rows-result.ts'
 import type { TypeCatalog } from './results/type-catalog.ts'
-import { cancelledError } from './server-error.ts'
+import { cancelledError } from '../engine-errors.ts'
 
 export interface ReadsParts {
   readonly pool: ClientPool

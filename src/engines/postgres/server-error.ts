@@ -4,6 +4,7 @@
  */
 import { MeshError } from '../../base/errors.ts'
 import { codeOf, refusalStepFor, serverDetails, stepFor } from './error-fields.ts'
+import { cancelledError } from '../engine-errors.ts'
 
 export interface FailedRun {
   readonly sql: string
@@ -72,10 +73,6 @@ export function replicaError(database: string): MeshError {
   return new MeshError('ERR_NOT_PRIMARY', `This node serves ${database} as a replica.`, {
     details: { database, started: 'no' },
   })
-}
-
-export function cancelledError(): MeshError {
-  return new MeshError('ERR_QUERY_CANCELLED', 'The query was cancelled.')
 }
 
 /** Translates the error of a failed run into the one that its caller gets. */

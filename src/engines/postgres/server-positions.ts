@@ -11,8 +11,8 @@ import {
 } from '../../query-protocol/core/position.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { PostgresFailover } from './failover.ts'
-import { cancelledError } from './server-error.ts'
 import type { ServerState, ServerWatch } from './server-watch.ts'
+import { cancelledError } from '../engine-errors.ts'
 
 /** The answer to `POSITION_QUERY`. */
 export type PositionRow = ReadonlyArray<string | null>

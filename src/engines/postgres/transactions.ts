@@ -8,7 +8,6 @@ import type { EngineResult } from '../../query-protocol/results/encoded-result.t
 import type { ClientPool, PooledConnection } from './connections/client-pool.ts'
 import { PostgresTransaction } from './connections/engine-transaction.ts'
 import type { LineCheck } from './connections/line-check.ts'
-import { Permits } from './connections/permits.ts'
 import type { StatementRun } from './connections/query-run.ts'
 import type { TransactionStatement } from './connections/transaction-statement.ts'
 import { ResultStream } from './results/result-stream.ts'
@@ -22,6 +21,8 @@ import {
 import type { ServerPositions } from './server-positions.ts'
 import { changesData, type Inspection, type StatementClassifier } from './statements/classifier.ts'
 import { checkBehindPooler } from './statements/statement-policy.ts'
+import { connectionSlots } from './connections/connection-slots.ts'
+import type { Semaphore } from '../../base/semaphore.ts'
 
 export interface TransactionsParts {
   /** How many may have a connection at once. */
@@ -50,12 +51,12 @@ const NOT_STARTED = { started: 'no' } as const
 
 export class Transactions {
   readonly #parts: TransactionsParts
-  /** For a connection that the transaction before has yet to give back. */
-  readonly #places: Permits
+  /** A BEGIN waits here until the previous transaction has returned its connection. */
+  readonly #slots: Semaphore
 
   constructor(parts: TransactionsParts) {
     this.#parts = parts
-    this.#places = new Permits({ max: parts.max, waitingMax: Infinity })
+    this.#slots = connectionSlots({ slots: parts.max, waitingMax: Infinity })
   }
 
   async begin({
@@ -68,12 +69,12 @@ export class Transactions {
   }: BeginOptions): Promise<EngineTransaction> {
     const { pool, lines, classifier, positions, closing, cancel, forget } = this.#parts
     const signal = AbortSignal.any([callers, closing])
-    await this.#places.take(signal)
+    const releaseSlot = await this.#slots.acquire(signal)
     let on: PooledConnection
     try {
       on = await lines.acquire(pool, signal, access)
     } catch (error) {
-      this.#places.give()
+      releaseSlot()
       throw await this.#failedBegin(error, signal)
     }
     try {
@@ -92,7 +93,7 @@ export class Transactions {
           // any more.
           if (access === 'write') forget()
           pool.release(on, state, access === 'write')
-          this.#places.give()
+          releaseSlot()
         },
         traitsOf: (sql) => classifier.traitsOf(sql),
         start: (statement, request) =>

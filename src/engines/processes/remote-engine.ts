@@ -9,7 +9,6 @@
 import { LruMap } from '../../base/core/lru-map.ts'
 import type { Classified, EngineCommand, EngineCommands } from './messages.ts'
 import type { OwnStatement } from '../duckdb/memory-content.ts'
-import { SerialQueue } from '../duckdb/statements/serial-queue.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { TableDigest, TableReport } from '../file-tables.ts'
@@ -30,6 +29,8 @@ import type { EngineProcess } from './engine-process.ts'
 import type { EngineProcesses, EnteredProcess, PlacedDatabase } from './engine-processes.ts'
 import { isBreak, RemoteTransaction } from './remote-transaction.ts'
 import { SuspectQueries, type SuspectQuery } from './suspect-queries.ts'
+import { Semaphore } from '../../base/semaphore.ts'
+import { cancelledError } from '../engine-errors.ts'
 
 export interface RemoteEngineNeeds {
   readonly processes: EngineProcesses
@@ -89,7 +90,7 @@ export class RemoteEngine implements QueryEngine {
   readonly #needs: RemoteEngineNeeds
   readonly #statements = new LruMap<Classified>(STATEMENTS_MAX)
   readonly #suspects: SuspectQueries
-  readonly #trials = new SerialQueue(TRIALS_MAX)
+  readonly #trials = new Semaphore({ slots: 1, waitingMax: TRIALS_MAX, abortError: cancelledError })
   #trialCount = 0
   /** Resolves when no query is on trial. */
   #trialsEnded: PromiseWithResolvers<void> | null = null

@@ -22,6 +22,7 @@ import {
 } from './wire/sync.ts'
 import { discreetEntries } from './access/denied-peer-filter.ts'
 import { type MayRemove, permittedEntries } from './access/removals.ts'
+import { Semaphore } from '../../base/semaphore.ts'
 
 export const SYNC_PROTOCOL = '/reedbase/sync/2.0'
 /** Bounds a whole exchange. */
@@ -63,8 +64,7 @@ export class SyncDriver {
   readonly #parts: SyncDriverParts
   /** One exchange a peer at a time; further callers share it. */
   readonly #running = new Map<string, Promise<boolean>>()
-  readonly #waiting: Array<() => void> = []
-  #active = 0
+  readonly #slots = new Semaphore({ slots: SYNCS_AT_ONCE_MAX, waitingMax: SYNCS_WAITING_MAX })
   #timer: Timer | null = null
   #isStopped = false
   readonly counters = {
@@ -116,23 +116,11 @@ export class SyncDriver {
   }
 
   async #inTurn(exchange: () => Promise<boolean>): Promise<boolean> {
-    if (this.#active < SYNCS_AT_ONCE_MAX) this.#active++
-    else if (this.#waiting.length < SYNCS_WAITING_MAX)
-      await new Promise<void>((resolve) => {
-        this.#waiting.push(resolve)
-      })
-    else {
+    if (this.#slots.isFull) {
       this.counters.syncsRefused++
       return false
     }
-    try {
-      return await exchange()
-    } finally {
-      // Hand the place to the next in line.
-      const next = this.#waiting.shift()
-      if (next === undefined) this.#active--
-      else next()
-    }
+    return await this.#slots.run(exchange)
   }
 
   async #exchange(peerId: string): Promise<boolean> {

@@ -13,7 +13,7 @@ import {
   type WireError,
 } from './wire/local-frames.ts'
 import { FrameReader, FrameWriter } from '../../base/streams/framing.ts'
-import { toMeshError } from '../../query-protocol/wire/failures.ts'
+import { toMeshError } from '../../base/errors.ts'
 
 /** Maximum calls of a program at a time. The node reads further ones when a call ends. */
 const CALLS_MAX = 4_096

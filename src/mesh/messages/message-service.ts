@@ -1,6 +1,6 @@
 /** Sends messages of programs and of the product, and registers handlers. */
 import type { BroadcastResult, MessageHandler, MessageOptions, RequestOptions } from './types.ts'
-import { PRIORITIES } from '../../queries/admission/core/admission.ts'
+import { PRIORITIES } from '../../base/core/priority.ts'
 import { SEND_LIFE_MS } from './core/options.ts'
 import { lineOf, type MessageContent, type MessageGroup } from './core/types.ts'
 import { MeshError } from '../../base/errors.ts'

@@ -6,8 +6,7 @@
  * No read joins an execution that started before a write it may know of: `handleWrite` closes the
  * executions on that database to new readers.
  */
-import { PRIORITIES } from '../admission/core/admission.ts'
-import type { Priority } from '../../base/core/priority.ts'
+import { type Priority, PRIORITIES } from '../../base/core/priority.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import {

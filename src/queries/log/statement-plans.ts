@@ -4,12 +4,13 @@
  */
 import { ClientQueryResult } from '../../client/query-result.ts'
 import { RecentMap } from '../../base/core/recent-map.ts'
-import { SerialQueue } from '../../engines/duckdb/statements/serial-queue.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import type { QueryRecord } from './views.ts'
 import { executeGated, type GatedEngineParts } from '../admission/admitted-run.ts'
 import type { Plan } from './slow-queries.ts'
+import { Semaphore } from '../../base/semaphore.ts'
+import { cancelledError } from '../../engines/engine-errors.ts'
 
 export const PLAN_CHARS_MAX = 10_000
 const PLAN_TIMEOUT_MS = 10_000
@@ -37,7 +38,7 @@ interface KeptPlan {
 
 export class StatementPlans {
   readonly #parts: StatementPlansParts
-  readonly #queue = new SerialQueue(WAITING_MAX)
+  readonly #queue = new Semaphore({ slots: 1, waitingMax: WAITING_MAX, abortError: cancelledError })
   readonly #kept = new RecentMap<string, KeptPlan>(PLANS_MAX)
 
   constructor(parts: StatementPlansParts) {

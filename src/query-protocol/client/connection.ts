@@ -1,6 +1,6 @@
 /** The multiplexed stream to one target, with its queries by id and its pool of bulk streams. */
 import type { LoadDigest } from '../../mesh/membership/core/types.ts'
-import { MeshError, notStarted } from '../../base/errors.ts'
+import { MeshError, notStarted, toMeshError } from '../../base/errors.ts'
 import type { Timer } from '../../base/clock.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import { FRAME_BYTES_MAX, FrameReader, FrameWriter } from '../../base/streams/framing.ts'
@@ -13,7 +13,7 @@ import {
   QUERY_WIRE_VERSION,
   SESSION_TOKEN_BYTES,
 } from '../wire/messages.ts'
-import { decodeFailure, toMeshError } from '../wire/failures.ts'
+import { decodeFailure } from '../wire/failures.ts'
 import { Alarm } from '../../base/alarm.ts'
 import { BulkPool } from './bulk-pool.ts'
 import type { ClientOptions } from './options.ts'

@@ -5,10 +5,9 @@
  */
 import { systemClock } from '../../base/system-clock.ts'
 import type { LoadDigest } from '../../mesh/membership/core/types.ts'
-import { MeshError, notStarted } from '../../base/errors.ts'
+import { MeshError, notStarted, toMeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
-import { toMeshError } from '../wire/failures.ts'
 import { ClientConnection } from './connection.ts'
 import { CLIENT_LIMITS, type ClientLimits, type ClientOptions } from './options.ts'
 import { ClientQuery } from './query.ts'

@@ -2,11 +2,11 @@
  * One query at the server. A small result leaves as one Response frame. For a larger or slower one
  * the server sends the head, and the client attaches a bulk stream for the rest.
  */
-import { MeshError } from '../../base/errors.ts'
+import { MeshError, toMeshError } from '../../base/errors.ts'
 import type { StreamRemote } from '../../base/streams/streams.ts'
 import type { EngineBatch } from '../results/encoded-result.ts'
 import { encodeEnd, encodeFrame, encodeResponse } from '../wire/messages.ts'
-import { encodeFailure, toMeshError } from '../wire/failures.ts'
+import { encodeFailure } from '../wire/failures.ts'
 import { FRAME_BYTES_MAX } from '../../base/streams/framing.ts'
 import type { End } from '../wire/generated/query.ts'
 import type { Alarm } from '../../base/alarm.ts'

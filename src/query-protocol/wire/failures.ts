@@ -2,11 +2,10 @@
 import { type ErrorCode, isErrorCode, MeshError } from '../../base/errors.ts'
 import type { Failure } from './generated/query.ts'
 import { encodeFrame } from './messages.ts'
-
-type Details = Record<string, string | number | boolean | null>
+import { decodeDetails } from '../../base/error-details.ts'
 
 const charactersMax = 16_384
-const detailsMax = 64
+
 /**
  * Codes that version 0.2 does not know, and what it gets instead. It would try the next node with a
  * query whose error it does not know, although the fault lies in the query.
@@ -43,27 +42,5 @@ export function decodeFailure({ message, nextStep, ...failure }: Failure): MeshE
   if (isErrorCode(code)) return new MeshError(code, message, { nextStep, details })
   return new MeshError('ERR_PROTOCOL', `${message} (unknown error code ${code.slice(0, 64)})`, {
     details,
-  })
-}
-
-/** Text that was cut off at its limit, or is garbled, gives no details: the error still counts. */
-export function decodeDetails(json: string): Details {
-  let parsed: unknown
-  try {
-    parsed = JSON.parse(json)
-  } catch {
-    return {}
-  }
-  if (typeof parsed !== 'object' || parsed === null) return {}
-  const isPlain = ([, value]: [string, unknown]): boolean =>
-    value === null || ['string', 'number', 'boolean'].includes(typeof value)
-  const entries = Object.entries(parsed).slice(0, detailsMax).filter(isPlain)
-  return Object.fromEntries(entries) as Details
-}
-
-export function toMeshError(error: unknown): MeshError {
-  if (error instanceof MeshError) return error
-  return new MeshError('ERR_INTERNAL', error instanceof Error ? error.message : String(error), {
-    cause: error,
   })
 }

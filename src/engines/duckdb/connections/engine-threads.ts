@@ -5,59 +5,36 @@
  * databases of the process. `UV_THREADPOOL_SIZE`, read by libuv as the process starts, makes the
  * pool larger.
  */
-import { cancelledError } from './cancelled-error.ts'
+import { cancelledError } from '../../engine-errors.ts'
+import { Semaphore } from '../../../base/semaphore.ts'
 
 const POOL_SIZE_DEFAULT = 4
 const POOL_SIZE_MAX = 1024
 
 export class EngineThreads {
-  #free: number
-  readonly #waiting: Array<() => void> = []
+  readonly #slots: Semaphore
 
-  constructor(threads: number) {
-    this.#free = threads
+  constructor(slots: number) {
+    // The number of connections and file tables bounds the queue.
+    this.#slots = new Semaphore({ slots, waitingMax: Infinity, abortError: cancelledError })
   }
 
   get waiting(): number {
-    return this.#waiting.length
+    return this.#slots.waiting
   }
 
   /**
-   * Runs the call when a thread is free, in order of asking. The callers' number bounds the queue.
+   * Runs the call when a thread is free, first in, first out. The signal only ends the wait: a call
+   * that finds a free thread runs even if its signal has aborted.
    * @throws MeshError ERR_QUERY_CANCELLED while waiting
    */
   async run<T>(signal: AbortSignal, call: () => Promise<T>): Promise<T> {
-    await this.#acquire(signal)
+    const release = await (this.#slots.tryAcquire() ?? this.#slots.acquire(signal))
     try {
       return await call()
     } finally {
-      const next = this.#waiting.shift()
-      if (next === undefined) this.#free++
-      else next()
+      release()
     }
-  }
-
-  #acquire(signal: AbortSignal): Promise<void> | undefined {
-    if (this.#free > 0) {
-      this.#free--
-      return undefined
-    }
-    return new Promise((resolve, reject) => {
-      const onAbort = (): void => {
-        this.#waiting.splice(this.#waiting.indexOf(granted), 1)
-        reject(cancelledError())
-      }
-      const granted = (): void => {
-        signal.removeEventListener('abort', onAbort)
-        resolve()
-      }
-      if (signal.aborted) {
-        reject(cancelledError())
-        return
-      }
-      signal.addEventListener('abort', onAbort, { once: true })
-      this.#waiting.push(granted)
-    })
   }
 }
 

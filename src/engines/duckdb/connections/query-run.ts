@@ -10,7 +10,7 @@
 import duckdb from '@duckdb/node-bindings'
 import type { Log } from '../../../base/log.ts'
 import { emptyChunk, type OpenResult } from '../results/open-result.ts'
-import { cancelledError } from './cancelled-error.ts'
+import { cancelledError } from '../../engine-errors.ts'
 import type { EngineConnection } from './engine-connection.ts'
 import type { EngineThreads } from './engine-threads.ts'
 import { interruptible } from './interruptible.ts'

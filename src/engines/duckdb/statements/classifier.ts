@@ -7,13 +7,12 @@
 import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
 import type { Access } from '../../engine.ts'
-import { cancelledError } from '../connections/cancelled-error.ts'
+import { cancelledError } from '../../engine-errors.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { openDatabase, strings } from '../raw-database.ts'
 import { readFailure, sqlError } from '../sql-error.ts'
 import { descriptionPrefix } from './description.ts'
 import type { FunctionLookup } from './function-lookup.ts'
-import { SerialQueue } from './serial-queue.ts'
 import { calledNames, outlineSql, type SqlOutline, statementCount } from './sql-outline.ts'
 import {
   checkFunctions,
@@ -25,6 +24,7 @@ import {
 } from './statement-policy.ts'
 import type { TableReferences } from './table-references.ts'
 import { readTree, type StatementTree } from './statement-tree.ts'
+import { Semaphore } from '../../../base/semaphore.ts'
 
 /** Facts about a statement, read before it runs. */
 export interface Inspection {
@@ -138,7 +138,11 @@ export class StatementClassifier implements Classifier {
   readonly #byOutline = new LruMap<Promise<Inspection>>(CACHE_ENTRIES_MAX)
   /** Counts the changes of the catalogue. What was found before the last one is not kept. */
   #changes = 0
-  readonly #queue = new SerialQueue(WAITING_STATEMENTS_MAX)
+  readonly #queue = new Semaphore({
+    slots: 1,
+    waitingMax: WAITING_STATEMENTS_MAX,
+    abortError: cancelledError,
+  })
 
   private constructor(
     connection: duckdb.Connection,

@@ -4,15 +4,16 @@ import type { MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { LinkState } from '../links/server-link.ts'
 import { ServerSession } from '../wire/server-session.ts'
-import { cancelledError } from '../server-error.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
 import { clientClass, clientConfig, MeshClient } from './mesh-client.ts'
-import { Permits } from './permits.ts'
 import { cut, type RunClient } from './query-run.ts'
 import { ServerRoom } from './server-room.ts'
+import { cancelledError, closedError } from '../../engine-errors.ts'
+import { connectionSlots } from './connection-slots.ts'
+import type { Release, Semaphore } from '../../../base/semaphore.ts'
 
 const IDLE_TIMEOUT_MS = 60_000
-/** More than the node lets run at once: its gate has the line in which queries wait. */
+/** More than the node lets run at once: queries normally wait in admission, not here. */
 const WAITING_MAX = 10_000
 /** For the first answer on a new connection. */
 const ANSWER_TIMEOUT_MS = 5_000
@@ -39,6 +40,8 @@ export interface PooledConnection extends RunClient {
 interface Connection extends PooledConnection {
   idleSinceMs: number
   isClosed: boolean
+  /** Releases the slot of the connection's latest user. */
+  releaseSlot: Release | null
 }
 
 /** Connections that need no reset for a use. */
@@ -54,7 +57,7 @@ export class ClientPool {
   #found: FoundServer | null = null
   readonly #createClient: () => pg.Client
   readonly #log: Log
-  readonly #permits: Permits
+  readonly #slots: Semaphore
   readonly #room = new ServerRoom()
   /** The one that was used last is at the end, and is taken first. */
   readonly #idle: Connection[] = []
@@ -62,34 +65,32 @@ export class ClientPool {
   readonly #connecting = new Set<pg.Client>()
   readonly #ending = new Set<Promise<void>>()
   #timer: NodeJS.Timeout | null = null
+  /** Runs before a caller has to wait for a connection, and may release an unused one. */
+  reclaim: (() => void) | null = null
 
   constructor(target: ConnectionTarget, log: Log) {
     this.#target = target
     const Client = clientClass(target)
     this.#createClient = () => new Client(clientConfig(target))
     this.#log = log
-    this.#permits = new Permits({
-      max: target.connectionsMax,
+    this.#slots = connectionSlots({
+      slots: target.connectionsMax,
       waitingMax: WAITING_MAX,
+      reclaim: () => this.reclaim?.(),
     })
   }
 
-  /** `reclaim` is called before somebody has to wait for a connection. */
-  set reclaim(reclaim: () => void) {
-    this.#permits.reclaim = reclaim
-  }
-
   get running(): number {
-    return this.#permits.taken
+    return this.#slots.taken
   }
 
   get waiting(): number {
-    return this.#permits.waiting
+    return this.#slots.waiting
   }
 
   /** @throws MeshError ERR_OVERLOADED, ERR_QUERY_CANCELLED, ERR_NOT_SERVING; the server's error */
   async acquire(signal: AbortSignal, use: PoolUse = 'any'): Promise<PooledConnection> {
-    await this.#permits.take(signal)
+    const releaseSlot = await this.#slots.acquire(signal)
     let connection: Connection | undefined
     try {
       connection =
@@ -99,10 +100,11 @@ export class ClientPool {
           async () => this.#takeIdle(use) ?? (await this.#connect(signal)),
         ))
       await this.#prepare(connection, use, signal)
+      connection.releaseSlot = releaseSlot
       return connection
     } catch (error) {
       if (connection !== undefined) this.#end(connection)
-      this.#permits.give()
+      releaseSlot()
       throw error
     }
   }
@@ -112,7 +114,7 @@ export class ClientPool {
    * connection, so that other copies can take them. A write may still get its answer.
    */
   handleServerLost(reason: MeshError): void {
-    this.#permits.refuseWaiting(reason)
+    this.#slots.refuseWaiting(reason)
     for (const client of this.#connecting) cut(client)
     for (const { client, interrupt } of this.#open) if (interrupt !== null) cut(client)
   }
@@ -165,6 +167,7 @@ export class ClientPool {
       lent: null,
       idleSinceMs: 0,
       isClosed: false,
+      releaseSlot: null,
     }
     this.#open.add(connection)
     client.on('end', () => {
@@ -242,7 +245,7 @@ export class ClientPool {
       }, IDLE_TIMEOUT_MS / 2).unref()
     }
     this.#room.handleFree()
-    this.#permits.give()
+    connection.releaseSlot?.()
   }
 
   #endIdle(isOver: (connection: Connection) => boolean): void {
@@ -268,7 +271,7 @@ export class ClientPool {
   /** Ends the reads. Resolves when every connection has come back and is closed. */
   async close(): Promise<void> {
     for (const connection of this.#open) connection.interrupt?.()
-    await this.#permits.close()
+    await this.#slots.close(closedError)
     this.#endIdle(() => true)
     await Promise.all(this.#ending)
   }

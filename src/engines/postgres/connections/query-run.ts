@@ -8,10 +8,10 @@ import type pg from 'pg'
 import type Cursor from 'pg-cursor'
 import type { Access } from '../../engine.ts'
 import type { DescribedColumn } from '../results/type-catalog.ts'
-import { cancelledError } from '../server-error.ts'
 import { POSITION_QUERY, type PositionReader } from '../server-positions.ts'
 import { asText, clearSession } from './mesh-client.ts'
 import { typedCursor } from './typed-cursor.ts'
+import { cancelledError } from '../../engine-errors.ts'
 
 export interface RunClient {
   /** False behind a pooler, where the session may be another one for each transaction. */

@@ -4,11 +4,11 @@
  * long the reader takes.
  */
 import { buffersMade } from '../../../base/process/buffer-collection.ts'
-import { cancelledError } from '../server-error.ts'
 import type { ResultDescription } from '../wire/message-reader.ts'
 import type { RowReceiver, ServerStatement } from '../wire/server-session.ts'
 import { cut, GRACE_MS } from './query-run.ts'
 import type { PooledConnection } from './client-pool.ts'
+import { cancelledError } from '../../engine-errors.ts'
 
 export interface ReadRunOptions {
   readonly on: PooledConnection

@@ -2,8 +2,8 @@
  * Waits for a connection while the server has none left, because other programs use them. The
  * server has no line, so this one asks again, at once when a connection of this node becomes free.
  */
-import { cancelledError } from '../server-error.ts'
 import { codeOf } from '../error-fields.ts'
+import { cancelledError } from '../../engine-errors.ts'
 
 /** SQLSTATE `too_many_connections`. */
 const FULL = '53300'

@@ -1,10 +1,10 @@
 /** One statement of a transaction: runs it, reads its rows, and stops it when its reader leaves. */
 import type pg from 'pg'
 import type Cursor from 'pg-cursor'
-import { cancelledError } from '../server-error.ts'
 import { asText } from './mesh-client.ts'
 import { cut, GRACE_MS, readCursor, type RowsRead, type TextRow } from './query-run.ts'
 import { typedCursor } from './typed-cursor.ts'
+import { cancelledError } from '../../engine-errors.ts'
 
 /** For rows that are being computed when their reader leaves. */
 const LEAVE_GRACE_MS = 1_000

@@ -4,9 +4,11 @@
  */
 import type { Socket } from 'node:net'
 import type { ClientPool, PooledConnection } from '../connections/client-pool.ts'
-import { Permits } from '../connections/permits.ts'
 import { cut } from '../connections/query-run.ts'
 import { freshState, type LinkLoss, type LinkReceiver, type ServerLink } from './server-link.ts'
+import { connectionSlots } from '../connections/connection-slots.ts'
+import type { Release, Semaphore } from '../../../base/semaphore.ts'
+import { closedError } from '../../engine-errors.ts'
 
 /** Share of the connections that sessions leave to the mesh, and share that they may keep. */
 const RESERVED_RATIO = 0.25
@@ -24,8 +26,9 @@ export interface ServerLinksParts {
 
 export class ServerLinks {
   readonly #parts: ServerLinksParts
-  readonly #permits: Permits
-  readonly #open = new Set<Link>()
+  readonly #slots: Semaphore
+  /** Each open link, with the release of its slot. */
+  readonly #open = new Map<Link, Release>()
   /** Longest parked first. */
   readonly #parked = new Set<Link>()
   readonly #pinnedMax: number
@@ -37,13 +40,13 @@ export class ServerLinks {
     const reserved = Math.ceil(RESERVED_RATIO * connectionsMax)
     this.#parts = parts
     this.#pinnedMax = Math.min(reserved, connectionsMax - 1)
-    this.#permits = new Permits({
-      max: Math.max(1, connectionsMax - reserved),
-      waitingMax: WAITING_MAX,
-    })
     const reclaim = (): void => this.#reclaim()
     pool.reclaim = reclaim
-    this.#permits.reclaim = reclaim
+    this.#slots = connectionSlots({
+      slots: Math.max(1, connectionsMax - reserved),
+      waitingMax: WAITING_MAX,
+      reclaim,
+    })
   }
 
   /** `acquire`: takes a connection from the pool. @throws MeshError as it does */
@@ -52,17 +55,17 @@ export class ServerLinks {
     signal: AbortSignal,
     acquire: () => Promise<PooledConnection>,
   ): Promise<ServerLink> {
-    await this.#permits.take(signal)
+    const releaseSlot = await this.#slots.acquire(signal)
     let on: PooledConnection
     try {
       on = await acquire()
     } catch (error) {
-      this.#permits.give()
+      releaseSlot()
       throw error
     }
     on.lent ??= freshState(on.reported)
     const link = new Link(this, on, receiver)
-    this.#open.add(link)
+    this.#open.set(link, releaseSlot)
     // Those who wait have asked for other connections, or found none to ask for.
     if (this.isWanted) link.askBack()
     return link
@@ -70,7 +73,7 @@ export class ServerLinks {
 
   /** Whether somebody waits for a connection. */
   get isWanted(): boolean {
-    return this.#permits.waiting > 0 || this.#parts.pool.waiting > 0
+    return this.#slots.waiting > 0 || this.#parts.pool.waiting > 0
   }
 
   #reclaim(): void {
@@ -79,7 +82,7 @@ export class ServerLinks {
       longest.lose('taken')
       return
     }
-    for (const link of this.#open) if (link.askBack()) break
+    for (const link of this.#open.keys()) if (link.askBack()) break
     this.#timer ??= setInterval(() => this.#endIdle(), LOOK_INTERVAL_MS).unref()
   }
 
@@ -91,7 +94,7 @@ export class ServerLinks {
       return
     }
     const nowMs = performance.now()
-    for (const link of this.#open) {
+    for (const link of this.#open.keys()) {
       const boundMs = link.isPinned ? IDLE_PINNED_MS : IDLE_IN_TRANSACTION_MS
       if (link.idleMs(nowMs) > boundMs) link.lose('idle')
     }
@@ -122,17 +125,18 @@ export class ServerLinks {
 
   handleEnd(link: Link, on: PooledConnection, state: LeftState): void {
     this.#parked.delete(link)
+    const releaseSlot = this.#open.get(link)
     this.#open.delete(link)
     if (state === 'broken') cut(on.client)
     this.#parts.pool.release(on, state === 'clean' ? 'clean' : 'broken')
-    this.#permits.give()
+    releaseSlot?.()
   }
 
   /** Ends all sessions' use of the server. */
   close(): void {
     clearInterval(this.#timer ?? undefined)
-    void this.#permits.close()
-    for (const link of [...this.#open]) link.lose('failed')
+    void this.#slots.close(closedError)
+    for (const link of [...this.#open.keys()]) link.lose('failed')
   }
 }
 

@@ -9,6 +9,7 @@ import { MeshError } from '../../../base/errors.ts'
 import { placeAt } from '../error-fields.ts'
 import type { ParserAnswer, ParserReply, ParserRequest } from './parser-worker.ts'
 import type { StatementFacts } from './statement-facts.ts'
+import { closedError } from '../../engine-errors.ts'
 
 const WAITING_MAX = 1024
 /** For the next answer of the queue. */
@@ -50,10 +51,7 @@ export class StatementParser {
   }
 
   #ask(sql: string, wantsTree: boolean): Promise<ParserAnswer> {
-    if (this.#closed)
-      throw new MeshError('ERR_NOT_SERVING', 'The database is being closed on this node.', {
-        details: { started: 'no' },
-      })
+    if (this.#closed) throw closedError()
     if (this.#waiting.size >= WAITING_MAX)
       throw new MeshError(
         'ERR_OVERLOADED',
@@ -133,11 +131,7 @@ export class StatementParser {
 
   close(): void {
     this.#closed = true
-    this.#end(
-      new MeshError('ERR_NOT_SERVING', 'The database is being closed on this node.', {
-        details: { started: 'no' },
-      }),
-    )
+    this.#end(closedError())
   }
 }
 

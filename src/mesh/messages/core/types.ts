@@ -1,7 +1,6 @@
 /** Shapes that the machines for messages exchange with their driver. */
 import type { ErrorCode } from '../../../base/error-codes.ts'
-import { PRIORITIES } from '../../../queries/admission/core/admission.ts'
-import type { Priority } from '../../../base/core/priority.ts'
+import { type Priority, PRIORITIES } from '../../../base/core/priority.ts'
 import type { Chain } from './chain.ts'
 
 /**

@@ -18,7 +18,7 @@ import { isErrorCode } from '../../../base/errors.ts'
 import { Failure, Frame, Id, type Confirmation as WireConfirmation } from './generated/messages.ts'
 import { ProtobufReader } from '../../../base/protobuf/reader.ts'
 import { ProtobufWriter } from '../../../base/protobuf/writer.ts'
-import { decodeDetails } from '../../../query-protocol/wire/failures.ts'
+import { decodeDetails } from '../../../base/error-details.ts'
 
 export const MESSAGES_PROTOCOL = '/reedbase/messages/1.0'
 /**

@@ -17,18 +17,10 @@
  * by giving up queries whose callers still wait. Deadlines and bounds do this more honestly.
  */
 import { Deadlines } from '../../../base/core/deadlines.ts'
-import type { Priority } from '../../../base/core/priority.ts'
+import { type Priority, PRIORITIES } from '../../../base/core/priority.ts'
 import { ConcurrencyLimit } from './concurrency-limit.ts'
 import { parseAdmissionOptions, type AdmissionOptions } from './options.ts'
 import { WaitingLine, type WaitingQuery } from './waiting-queue.ts'
-
-/** Highest first. */
-export const PRIORITIES = [
-  'critical',
-  'high',
-  'normal',
-  'low',
-] as const satisfies readonly Priority[]
 
 const ranks: Readonly<Record<Priority, number>> = { critical: 0, high: 1, normal: 2, low: 3 }
 

@@ -1,6 +1,5 @@
 /** Errors as RFC 9457 problem details, with a status for each error code. */
-import { type ErrorCode, ERRORS, MeshError } from '../../../base/errors.ts'
-import { toMeshError } from '../../../query-protocol/wire/failures.ts'
+import { type ErrorCode, ERRORS, MeshError, toMeshError } from '../../../base/errors.ts'
 
 /**
  * 503 stands only for errors after which a retry is safe: load balancers and clients retry on it.

@@ -8,7 +8,7 @@ import type {
   LinkReceiver,
   ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
-import { MeshError } from '../../../base/errors.ts'
+import { MeshError, toMeshError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
 import { closeWithFarSide } from '../../../base/streams/stream-lifetime.ts'
@@ -22,7 +22,6 @@ import {
   TunnelKind,
   TunnelReader,
 } from '../wire/tunnel-frames.ts'
-import { toMeshError } from '../../../query-protocol/wire/failures.ts'
 import { discardAll, isFresh } from './discard.ts'
 
 export interface ServedTunnelParts {

@@ -1,11 +1,10 @@
 /** Lends the local PostgreSQL servers to sessions at peers, as far as these may use them. */
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
-import { type MeshError, notStarted } from '../../../base/errors.ts'
+import { type MeshError, notStarted, toMeshError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
 import type { QueryEngine } from '../../../engines/engine.ts'
 import type { TakeBody } from '../wire/tunnel-frames.ts'
-import { toMeshError } from '../../../query-protocol/wire/failures.ts'
 import type { PeerPermissions } from '../../../mesh/membership/access/peer-permissions.ts'
 import { ServedTunnel } from './served-tunnel.ts'
 
