@@ -1,6 +1,7 @@
 /** Options that choose how the nodes agree. */
 import { type EtcdTarget, readEtcdUrl } from './etcd/target.ts'
 import { choice, type Form } from '../base/options/forms.ts'
+import type { Fields, OptionSpecs } from '../base/options/specs.ts'
 
 /** `on` uses the mesh's own coordination group, if there is one; a URL uses etcd. */
 const coordination: Form<'on' | EtcdTarget> = {
@@ -29,4 +30,6 @@ export const COORDINATION_OPTION_SPECS = {
     default: 'default',
     help: 'How soon voters miss a leader that falls silent. default: within 1 to 2 s. fast: within 150 to 300 ms, for voters in one datacenter that are never held up for so long. A leader whose process ends is replaced at once in any case. Set the same on every node.',
   },
-} as const
+} as const satisfies OptionSpecs
+
+export type CoordinationOptions = Fields<typeof COORDINATION_OPTION_SPECS>

@@ -4,10 +4,11 @@
 import { isUrl, parseConnectionTarget } from '../engines/postgres/connections/connection-target.ts'
 import { LOAD_OPTIONS, parseLoadOptions } from '../mesh/load/core/options.ts'
 import type { LoadThresholds } from '../mesh/load/core/types.ts'
-import { STRATEGY_NAMES, type StrategyName } from '../queries/routing/core/strategies/registry.ts'
+import { STRATEGY_NAMES, type StrategyName } from '../query-protocol/core/strategy-names.ts'
 import { MeshError } from '../base/errors.ts'
 import { databaseNameForm } from '../base/name-forms.ts'
 import { choice, type Form, inRange, path, readSettings } from '../base/options/forms.ts'
+import { type Fields, type MappingContext, type OptionSpecs } from '../base/options/specs.ts'
 import { MESH_DATABASE } from './views.ts'
 import type { TableSettings } from '../engines/file-tables.ts'
 import { didYouMean } from '../base/options/suggestion.ts'
@@ -73,7 +74,7 @@ export const DATABASE_SETTINGS = Object.keys(settingForms)
 const oneLine =
   'name=path[,role=primary|replica][,threads=2][,memory=1GB][,strategy=nearest][,serveStale=10m][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
 
-export const database: Form<DatabaseOptions> = {
+const database: Form<DatabaseOptions> = {
   placeholder: 'name=path',
   allowed: oneLine,
   read: (value, folder) => {
@@ -82,6 +83,26 @@ export const database: Form<DatabaseOptions> = {
   },
   problemOf: (value) => readDatabase(value as Mapping, '.').problem,
 }
+
+export const DATABASES_OPTION_SPECS = {
+  databases: {
+    form: database,
+    default: null,
+    flag: 'db',
+    listMax: 256,
+    fromText: databaseOfText,
+    fromMapping: databasesOfMapping,
+    help: 'Database to serve, as name=path: a .duckdb file, a folder of data files (CSV, JSON, Excel, Parquet), one such file, or a postgres:// URL. Repeat it for each database. Settings follow after commas, such as role=primary to accept writes, threads=2 or memory=1GB; cpuThreshold and strategy replace those of the node.',
+  },
+  tableCacheSize: {
+    field: 'tableCacheBytes',
+    form: inRange({ unit: 'bytes', min: 10_000_000, max: 1_000_000_000_000_000 }),
+    default: null,
+    help: 'Disk space for the tables that the node makes of data files; the default is half of what is free. The tables unused for longest make room for others. Lower it if other programs need the disk.',
+  },
+} as const satisfies OptionSpecs
+
+export type DatabasesOptions = Fields<typeof DATABASES_OPTION_SPECS>
 
 type Mapping = Readonly<Record<string, unknown>>
 
@@ -195,13 +216,7 @@ function rejoinUrl(
  * flags give. Unknown settings are added to `unknown`.
  * @throws MeshError ERR_OPTION_INVALID
  */
-export function databasesOfMapping(
-  value: unknown,
-  {
-    at,
-    unknown,
-  }: { readonly at: (keyPath: readonly string[]) => string; readonly unknown: string[] },
-): readonly Mapping[] {
+function databasesOfMapping(value: unknown, { at, unknown }: MappingContext): readonly Mapping[] {
   if (!isMapping(value))
     throw new MeshError(
       'ERR_OPTION_INVALID',

@@ -6,7 +6,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { STRATEGY_NAMES } from '../../src/queries/routing/core/strategies/registry.ts'
+import { STRATEGY_NAMES } from '../../src/query-protocol/core/strategy-names.ts'
 import { type CommandResult, TestMesh, until } from '../support/processes/nodes.ts'
 
 const read = (name: string): Promise<string> =>

@@ -4,11 +4,8 @@ import { decide } from '../../src/queries/routing/core/decide.ts'
 import { NO_HINTS } from '../../src/queries/routing/core/hints.ts'
 import type { RouteHints } from '../../src/sql/hints.ts'
 import { parseRoutingOptions } from '../../src/queries/routing/core/options.ts'
-import {
-  createStrategy,
-  STRATEGY_NAMES,
-  type StrategyName,
-} from '../../src/queries/routing/core/strategies/registry.ts'
+import { createStrategy } from '../../src/queries/routing/core/strategies/registry.ts'
+import { STRATEGY_NAMES, type StrategyName } from '../../src/query-protocol/core/strategy-names.ts'
 import type {
   Decision,
   LocalView,

@@ -2,7 +2,7 @@
  * What a routing bench is: one run under one seed in one configuration, and what is asked of the
  * medians.
  */
-import type { StrategyName } from '../../../src/queries/routing/core/strategies/registry.ts'
+import type { StrategyName } from '../../../src/query-protocol/core/strategy-names.ts'
 import type { PlainStrategy } from './plain-balancer.ts'
 
 /** Who decides, and where the clients are. */

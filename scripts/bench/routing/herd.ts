@@ -6,8 +6,10 @@
  *
  * What a random choice gives is in the table: no strategy can be held to less than chance.
  */
-import type { StrategyName } from '../../../src/queries/routing/core/strategies/registry.ts'
-import { STRATEGY_NAMES } from '../../../src/queries/routing/core/strategies/registry.ts'
+import {
+  type StrategyName,
+  STRATEGY_NAMES,
+} from '../../../src/query-protocol/core/strategy-names.ts'
 import { createRandom } from '../../../src/base/core/random.ts'
 import { quantileOf } from '../../sim/statistics.ts'
 import {

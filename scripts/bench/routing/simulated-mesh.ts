@@ -5,7 +5,7 @@
 import type { LoadSnapshot } from '../../../src/mesh/load/core/types.ts'
 import type { LoadDigest } from '../../../src/mesh/membership/core/types.ts'
 import type { Site } from '../../../src/queries/routing/core/types.ts'
-import type { StrategyName } from '../../../src/queries/routing/core/strategies/registry.ts'
+import type { StrategyName } from '../../../src/query-protocol/core/strategy-names.ts'
 import { createRandom, type Random, shuffle } from '../../../src/base/core/random.ts'
 import { MeshError } from '../../../src/base/errors.ts'
 import { parseNodeOptions } from '../../../src/node/config/options.ts'

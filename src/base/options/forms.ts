@@ -1,16 +1,13 @@
 /** The forms that option values take: how each is read, and what an error or a help text says. */
 import { resolve } from 'node:path'
-import { isInvitation } from '../../mesh/membership/joining/wire/invitation.ts'
+import { labelForm } from '../name-forms.ts'
 import type { OptionRange } from './core/ranges.ts'
 import {
   readHost,
   readHttpListen,
-  readJoinTarget,
   readListen,
   readNumber,
-  readPeerId,
   readPercent,
-  readSeed,
   readSize,
   readSwitch,
   writeSize,
@@ -113,6 +110,11 @@ export function text(placeholder: string, pattern: RegExp, allowed: string): For
   }
 }
 
+export const label = text(
+  'name',
+  labelForm,
+  'up to 63 letters, digits, dots, hyphens and underscores, a letter or digit first',
+)
 /** Reads an absolute path. */
 export const path: Form<string> = {
   placeholder: 'path',
@@ -147,24 +149,4 @@ export const host = {
   placeholder: 'host[:port]',
   allowed: 'a host or host:port, such as db1.example.net:7400',
   read: readHost,
-}
-export const seed: Form<string> = {
-  placeholder: 'address',
-  allowed:
-    'host:port, dns:host:port or a multiaddr, such as 10.0.0.1:7400, dns:mesh.local:7400 or /ip4/10.0.0.1/tcp/7400',
-  read: readSeed,
-}
-export const joinTarget: Form<string> = {
-  placeholder: 'where',
-  allowed: 'an invitation of rdb invite, the address of a node such as 10.0.0.1:7400, or local',
-  read: readJoinTarget,
-  problemOf: (value) =>
-    typeof value === 'string' && isInvitation(value)
-      ? 'is an incomplete invitation; copy the whole line that rdb invite printed'
-      : null,
-}
-export const peerId: Form<string> = {
-  placeholder: 'peerId',
-  allowed: 'a PeerId of a node, such as 12D3KooWQYhTNQdmr3ArTeUHRYzFg94BKyTkoWBDWez9kSCVe2Xo',
-  read: readPeerId,
 }

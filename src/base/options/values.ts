@@ -5,8 +5,6 @@
  */
 import { isIP } from 'node:net'
 import { readQuantity } from './core/quantity.ts'
-import { peerIdPattern } from '../../mesh/transport/cluster.ts'
-import { isInvitation, readInvitation } from '../../mesh/membership/joining/wire/invitation.ts'
 
 const sizeUnitsBytes = {
   KB: 1_000,
@@ -91,34 +89,6 @@ export function readHost(
   const bare = /^\[(.*)\]$/.exec(value)?.[1]
   if (bare !== undefined) return isIP(bare) === 6 ? { host: bare, port: null } : null
   return readHostPort(value)
-}
-
-/** Accepts a multiaddr, `host:port` with a port above 0, or `dns:host:port`. */
-export function readSeed(value: unknown): string | null {
-  if (typeof value !== 'string') return null
-  if (value.startsWith('/')) {
-    const port = Number(/\/tcp\/(\d+)/.exec(value)?.[1] ?? 1)
-    const isAddress = /^\/(ip4|ip6|dns|dns4|dns6|dnsaddr)\/[^/\s]+(\/[^\s/]+)+$/.test(value)
-    return isAddress && port >= 1 && port <= 65_535 ? value : null
-  }
-  const address = readHostPort(value.replace(/^dns:/, ''))
-  if (address === null || address.port === 0) return null
-  return value.startsWith('dns:') && isIP(address.host) !== 0 ? null : value
-}
-
-/** The target of `--join` for the node that this user runs on this host. */
-export const LOCAL_TARGET = 'local'
-
-/** Accepts an invitation, `local`, or any form of a seed. */
-export function readJoinTarget(value: unknown): string | null {
-  if (value === LOCAL_TARGET) return value
-  return typeof value === 'string' && isInvitation(value)
-    ? readInvitation(value) && value
-    : readSeed(value)
-}
-
-export function readPeerId(value: unknown): string | null {
-  return typeof value === 'string' && peerIdPattern.test(value) ? value : null
 }
 
 function isHost(value: string): boolean {

@@ -6,7 +6,7 @@ import { type Alert, AlertBook, type AlertEffect } from './core/alert-book.ts'
 import { summaryOf } from './core/alert-text.ts'
 import { ALERT_RULES, alertRulesOf } from './core/rules.ts'
 import { receiverMark } from './receiver-option.ts'
-import type { NodeOptions } from '../../node/config/options.ts'
+import type { MonitoringOptions } from '../options.ts'
 import { EventStream } from '../events/event-stream.ts'
 import type { NodeInspection } from '../inspection.ts'
 import { type Timer, wallOf } from '../../base/clock.ts'
@@ -53,7 +53,7 @@ export class Alerts implements AlertsSource {
     this.#arm(intervalMs)
   }
 
-  #change({ rules, receivers }: NodeOptions['alerts']): void {
+  #change({ rules, receivers }: MonitoringOptions['alerts']): void {
     this.#book.changeRules(alertRulesOf(rules))
     this.#pager.changeReceivers(receivers)
     this.#inspection.announceAlertReceivers(receivers.map(receiverMark))

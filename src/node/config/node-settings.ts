@@ -16,7 +16,7 @@ import type { HedgingOptions } from '../../queries/routing/core/hedging.ts'
 import type { RoutingOptions } from '../../queries/routing/core/options.ts'
 import type { OutlierOptions } from '../../queries/routing/core/feedback/outlier-options.ts'
 import type { RetryBudgetOptions } from '../../queries/routing/core/retry-budget.ts'
-import type { StrategyName } from '../../queries/routing/core/strategies/registry.ts'
+import type { StrategyName } from '../../query-protocol/core/strategy-names.ts'
 import type { TableSettings } from '../../engines/file-tables.ts'
 import type { DatabaseRole, QueryEngine } from '../../engines/engine.ts'
 

@@ -4,22 +4,20 @@
  * whole list of a lower source.
  */
 import { existsSync } from 'node:fs'
-import { hostname } from 'node:os'
 import { dirname, resolve } from 'node:path'
-import type { AlertRuleOverrides } from '../../monitoring/alerts/core/rules.ts'
-import { parseLatencyOptions } from '../../mesh/latency/core/options.ts'
-import { parseLoadOptions } from '../../mesh/load/core/options.ts'
-import type { LoadThresholds } from '../../mesh/load/core/types.ts'
-import {
-  type MembershipOptions,
-  parseMembershipOptions,
-} from '../../mesh/membership/core/options.ts'
 import { MeshError } from '../../base/errors.ts'
-import { checkDatabases } from '../../databases/options.ts'
 import { type Form, path, problemWith } from '../../base/options/forms.ts'
-import { labelsOf } from '../../mesh/membership/label-option.ts'
-import { OPTION_SPECS } from './option-specs.ts'
-import { ROUTING_OPTION_TABLE, routingOptionsOf } from '../../queries/routing/options.ts'
+import { fieldsOf, type ValuesByKey } from '../../base/options/specs.ts'
+import { maskPasswords } from '../../base/options/values.ts'
+import { COORDINATION_OPTION_SPECS } from '../../coordination/options.ts'
+import { checkDatabases, DATABASES_OPTION_SPECS } from '../../databases/options.ts'
+import { pingOptionsOf } from '../../mesh/latency/options.ts'
+import { overloadOptionsOf, thresholdsOf } from '../../mesh/load/options.ts'
+import { ACCESS_OPTION_SPECS } from '../../mesh/membership/access/options.ts'
+import { JOINING_OPTION_SPECS } from '../../mesh/membership/joining/options.ts'
+import { memberOptionsOf } from '../../mesh/membership/options.ts'
+import { TRANSPORT_OPTION_SPECS } from '../../mesh/transport/options.ts'
+import { monitoringOptionsOf } from '../../monitoring/options.ts'
 import {
   type FlagValues,
   fromConfigFile,
@@ -29,20 +27,15 @@ import {
   type SourcedOptions,
   type SourcedValue,
 } from './sources.ts'
-import {
-  CONFIG_ENV,
-  DATA_DIR_CONFIG,
-  MEMBERSHIP_KEYS,
-  OPTION_TABLE,
-  type OptionValues,
-} from './table.ts'
-import { maskPasswords } from '../../base/options/values.ts'
-import { writeDuration } from '../../base/options/core/quantity.ts'
+import { CONFIG_ENV, DATA_DIR_CONFIG, OPTION_TABLE } from './table.ts'
+import { DATA_DIR_OPTION_SPECS, PROCESS_OPTION_SPECS } from '../options.ts'
+import { queriesOptionsOf } from '../../queries/options.ts'
+import { ROUTING_OPTION_TABLE } from '../../queries/routing/options.ts'
+import { HTTP_OPTION_SPECS } from '../../servers/http/options.ts'
+import { POSTGRES_OPTION_SPECS } from '../../servers/postgres/options.ts'
 
 /** Checked and frozen; paths are absolute. */
 export type NodeOptions = Readonly<ReturnType<typeof nodeOptionsOf>>
-export type HttpOptions = NodeOptions['http']
-export type PostgresOptions = NodeOptions['postgres']
 
 export interface OptionSources {
   /** Values by option key; `config` names the configuration file. */
@@ -52,9 +45,6 @@ export interface OptionSources {
   /** The name of the node where no source gives one. Default: the host's. */
   readonly defaultName?: string
 }
-
-/** The checked value of every option, by its key. */
-export type ValuesByKey = Readonly<Record<string, unknown>>
 
 /** The node's own options, without the settings of the whole mesh. */
 export interface OwnOptions {
@@ -131,7 +121,7 @@ export function loadNodeConfiguration(sources: OptionSources): NodeConfiguration
 /** The data folder decides which file is read, before any option is checked. */
 function dataDirOf(sources: readonly SourcedOptions[], cwd: string): string {
   const given = sources.find((source) => source.has('dataDir'))?.get('dataDir')?.value
-  return path.read(given, cwd) ?? OPTION_SPECS['Identity and network'].dataDir.default
+  return path.read(given, cwd) ?? DATA_DIR_OPTION_SPECS.dataDir.default
 }
 
 /**
@@ -178,7 +168,7 @@ function complete(given: SourcedOptions, cwd: string): Pick<OwnOptions, 'options
   }
   if (problems.length > 0)
     throw new MeshError('ERR_OPTION_INVALID', maskPasswords(problems.join('. ')))
-  const options = checked(values, given)
+  const options = nodeOptionsOf(values, given)
   checkDatabases(
     options.databases,
     thresholdsOf(options),
@@ -187,40 +177,28 @@ function complete(given: SourcedOptions, cwd: string): Pick<OwnOptions, 'options
   return { options: freeze(options), values }
 }
 
-/** Applies the rules between options. */
-function checked(values: Readonly<Record<string, unknown>>, given: SourcedOptions): NodeOptions {
+/** Builds the options of every feature, which applies the rules between them. */
+function nodeOptionsOf(values: ValuesByKey, given: SourcedOptions) {
   try {
-    const options = nodeOptionsOf(values as unknown as OptionValues, values, given)
-    const { pingIntervalMs, pingTimeoutMs, tables } = options
-    parseLatencyOptions({ pingIntervalMs, pingTimeoutMs })
-    parseLoadOptions(thresholdsOf(options))
-    if (tables.aggregateRetentionMs < tables.rawRetentionMs) {
-      throw new MeshError(
-        'ERR_OPTION_INVALID',
-        `tables.aggregateRetention (${writeDuration(tables.aggregateRetentionMs)}) must not be below tables.rawRetention (${writeDuration(tables.rawRetentionMs)})`,
-        { nextStep: 'Keep averages at least as long as the samples.' },
-      )
+    const overload = overloadOptionsOf(values)
+    return {
+      ...memberOptionsOf(values),
+      ...fieldsOf(TRANSPORT_OPTION_SPECS, values),
+      isListenGiven: given.has('listen'),
+      ...fieldsOf(JOINING_OPTION_SPECS, values),
+      ...fieldsOf(ACCESS_OPTION_SPECS, values),
+      ...overload,
+      ...pingOptionsOf(values),
+      ...fieldsOf(COORDINATION_OPTION_SPECS, values),
+      ...fieldsOf(DATABASES_OPTION_SPECS, values),
+      ...queriesOptionsOf(values, overload.loadIntervalMs),
+      ...monitoringOptionsOf(values),
+      ...fieldsOf(HTTP_OPTION_SPECS, values),
+      ...fieldsOf(POSTGRES_OPTION_SPECS, values),
+      ...fieldsOf(PROCESS_OPTION_SPECS, values),
     }
-    return options
   } catch (error) {
     throw error instanceof MeshError ? withSources(error, given) : error
-  }
-}
-
-export function thresholdsOf(
-  options: Pick<
-    NodeOptions,
-    | 'cpuThresholdPercent'
-    | 'memoryThresholdPercent'
-    | 'overloadLeaveMarginPercent'
-    | 'overloadDwellMs'
-  >,
-): LoadThresholds {
-  return {
-    cpuPercent: options.cpuThresholdPercent,
-    memoryPercent: options.memoryThresholdPercent,
-    leaveMarginPercent: options.overloadLeaveMarginPercent,
-    dwellMs: options.overloadDwellMs,
   }
 }
 
@@ -243,131 +221,6 @@ function withSources(error: MeshError, given: SourcedOptions): MeshError {
   )
   const { code, nextStep, details } = error
   return new MeshError(code, message, { nextStep, details, cause: error })
-}
-
-/** One line for each option, with the unit in the name of the field. */
-function nodeOptionsOf(
-  values: OptionValues,
-  all: Readonly<Record<string, unknown>>,
-  given: SourcedOptions,
-) {
-  const overrides = Object.entries(MEMBERSHIP_KEYS).flatMap(([key, name]) =>
-    all[key] === null ? [] : [[name, all[key]]],
-  )
-  return {
-    name: values.name ?? hostName(),
-    dataDir: values.dataDir,
-    listen: values.listen,
-    /** Without a port from the user, a taken default port is replaced by a free one. */
-    isListenGiven: given.has('listen'),
-    advertise: values.advertise,
-    seeds: values.seeds,
-    join: values.join,
-    discover: values.discover,
-    cluster: values.cluster,
-    allowPeers: values.allowPeers,
-    denyPeers: values.denyPeers,
-    peers: {
-      queries: values['peers.queries'],
-      writes: values['peers.writes'],
-      keys: values['peers.keys'],
-      settings: values['peers.settings'],
-      messages: values['peers.messages'],
-    },
-    coordination: values.coordination,
-    coordinationPace: values.coordinationPace,
-    insecure: values.insecure,
-    datacenter: values.datacenter,
-    rack: values.rack,
-    labels: labelsOf(values.labels),
-    capacity: values.capacity,
-    connectionsMax: values.connectionsMax,
-    seedRetryMaxMs: values.seedRetryMax,
-    databases: values.databases,
-    tableCacheBytes: values.tableCacheSize,
-    pingIntervalMs: values.pingInterval,
-    pingTimeoutMs: values.pingTimeout,
-    latencyThresholdMs: values.latencyThreshold,
-    unhealthyAfterFailures: values.unhealthyAfterFailures,
-    loadIntervalMs: values.loadInterval,
-    cpuThresholdPercent: values.cpuThreshold,
-    memoryThresholdPercent: values.memoryThreshold,
-    overloadLeaveMarginPercent: values.overloadLeaveMargin,
-    overloadDwellMs: values.overloadDwell,
-    strategy: values.strategy,
-    failoverMax: values.failoverMax,
-    hedgeAfterMs: values.hedgeAfter,
-    readYourWritesMs: values.readYourWrites,
-    tableAffinity: values.tableAffinity,
-    hotspotPerSecond: values.hotspotRate,
-    cacheBytes: values.cacheSize,
-    cacheAgeMs: values.cacheAge,
-    coalesce: values.coalesce,
-    compression: values.compression,
-    inFlightMax: values.inFlightMax,
-    transactionsMax: values.transactionsMax,
-    transactionIdleMs: values.transactionIdle,
-    transactionLimitMs: values.transactionLimit,
-    quorumMin: values.quorumMin,
-    minorityPolicy: values.minorityPolicy,
-    drainMs: values.drain,
-    upgradeCommand: values.upgradeCommand,
-    routing: routingOptionsOf(all, values),
-    membershipPreset: values['membership.preset'],
-    membership: parseMembershipOptions(
-      Object.fromEntries(overrides) as Partial<MembershipOptions>,
-      values['membership.preset'],
-    ),
-    http: {
-      listen: values['http.listen'],
-      tokenFile: values['http.tokenFile'],
-      tlsCert: values['http.tlsCert'],
-      tlsKey: values['http.tlsKey'],
-      requestsMax: values['http.requestsMax'],
-      bodyBytesMax: values['http.bodyMax'],
-      rowsMax: values['http.rowsMax'],
-      timeoutMsMax: values['http.timeoutMax'],
-    },
-    postgres: {
-      listen: values['postgres.listen'],
-      tlsCert: values['postgres.tlsCert'],
-      tlsKey: values['postgres.tlsKey'],
-      connectionsMax: values['postgres.connectionsMax'],
-    },
-    tables: {
-      isWritten: values['tables.write'] === 'on',
-      rawRetentionMs: values['tables.rawRetention'],
-      aggregateRetentionMs: values['tables.aggregateRetention'],
-      bytesMax: values['tables.sizeMax'],
-      metricsIntervalMs: values['tables.metricsInterval'],
-    },
-    queryLog: values.queryLog,
-    slowQueries: { afterMs: values['slowQueries.after'], rows: values['slowQueries.rows'] },
-    alerts: {
-      webhook: values['alerts.webhook'],
-      receivers: [
-        ...(values['alerts.webhook'] === null
-          ? []
-          : [{ format: 'json' as const, url: values['alerts.webhook'] }]),
-        ...values['alerts.receivers'],
-      ],
-      rules: Object.fromEntries(
-        values['alerts.rules'].map(({ rule, ...settings }) => [rule, settings]),
-      ) as AlertRuleOverrides,
-    },
-    traces: { endpoint: values['traces.endpoint'], sampleRatio: values['traces.sampleRatio'] },
-    logLevel: values.logLevel,
-    logFormat: values.logFormat,
-  }
-}
-
-/** The host's name in the form of a node's: other characters are replaced. */
-export function hostName(): string {
-  const name = hostname()
-    .replaceAll(/[^A-Za-z0-9._-]/g, '-')
-    .replace(/^[^A-Za-z0-9]+/, '')
-    .slice(0, 63)
-  return name === '' ? 'node' : name
 }
 
 function freeze<T extends object>(value: T): T {

@@ -7,9 +7,6 @@ import { dirname, relative, resolve } from 'node:path'
 import type { Document, LineCounter } from 'yaml'
 import { yaml } from '../../base/files/yaml.ts'
 import { MeshError } from '../../base/errors.ts'
-import { alertRulesOfMapping } from '../../monitoring/alerts/rule-option.ts'
-import { databaseOfText, databasesOfMapping } from '../../databases/options.ts'
-import { labelsOfMapping } from '../../mesh/membership/label-option.ts'
 import { ROUTING_OPTION_TABLE } from '../../queries/routing/options.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { COMMAND_ENV, CONFIG_ENV, DEBUG_ENV, OPTION_TABLE, type Option } from './table.ts'
@@ -76,10 +73,10 @@ export function fromEnvironment(
   return found
 }
 
-function valueOfTexts({ key, listMax }: Option, value: unknown): unknown {
+function valueOfTexts({ listMax, fromText }: Option, value: unknown): unknown {
   if (listMax === undefined) return value
   const items = Array.isArray(value) ? (value as unknown[]) : [value]
-  return key === 'databases' ? items.map((item) => databaseOfText(String(item))) : items
+  return fromText === undefined ? items : items.map((item) => fromText(String(item)))
 }
 
 /**
@@ -141,15 +138,9 @@ export function fromTree(
       throw new MeshError('ERR_OPTION_INVALID', `${at(keyPath)} has no value`, {
         nextStep: 'Give it a value, or remove the key.',
       })
+    const fromMapping = OPTION_TABLE.find((option) => option.key === key)?.fromMapping
     found.set(key, {
-      value:
-        key === 'databases'
-          ? databasesOfMapping(value, { at, unknown })
-          : key === 'alerts.rules'
-            ? alertRulesOfMapping(value)
-            : key === 'labels'
-              ? labelsOfMapping(value)
-              : value,
+      value: fromMapping === undefined ? value : fromMapping(value, { at, unknown }),
       source: at(keyPath),
       folder,
     })

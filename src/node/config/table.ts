@@ -1,14 +1,30 @@
 /**
- * The table of a node's options, from which flags, environment variables, keys of the configuration
- * file, help texts and docs/OPTIONS.md derive.
+ * Collects the options that the features declare into one table, in the groups and the order of the
+ * help text and docs/OPTIONS.md.
  */
+import type { OptionSpec, OptionSpecs } from '../../base/options/specs.ts'
+import { COORDINATION_OPTION_SPECS } from '../../coordination/options.ts'
+import { DATABASES_OPTION_SPECS } from '../../databases/options.ts'
+import { PING_OPTION_SPECS } from '../../mesh/latency/options.ts'
+import { OVERLOAD_OPTION_SPECS } from '../../mesh/load/options.ts'
+import { ACCESS_OPTION_SPECS } from '../../mesh/membership/access/options.ts'
+import { JOINING_OPTION_SPECS } from '../../mesh/membership/joining/options.ts'
 import {
-  MEMBERSHIP_OPTIONS,
-  MEMBERSHIP_PRESETS,
-  type MembershipOptions,
-} from '../../mesh/membership/core/options.ts'
-import { type Form, inRange, writeNumber } from '../../base/options/forms.ts'
-import { OPTION_SPECS, type OptionSpec } from './option-specs.ts'
+  FAILURE_DETECTION_OPTION_SPECS,
+  MEMBER_OPTION_SPECS,
+  QUORUM_OPTION_SPECS,
+} from '../../mesh/membership/options.ts'
+import { TRANSPORT_OPTION_SPECS } from '../../mesh/transport/options.ts'
+import { MONITORING_OPTION_SPECS } from '../../monitoring/options.ts'
+import {
+  DATA_DIR_OPTION_SPECS,
+  LOG_OPTION_SPECS,
+  RESTART_OPTION_SPECS,
+  SHUTDOWN_OPTION_SPECS,
+} from '../options.ts'
+import { QUERIES_OPTION_SPECS } from '../../queries/options.ts'
+import { HTTP_OPTION_SPECS } from '../../servers/http/options.ts'
+import { POSTGRES_OPTION_SPECS } from '../../servers/postgres/options.ts'
 
 export const CONFIG_ENV = 'REEDBASE_CONFIG'
 /** The configuration file in the data folder, read unless `--config` names another. */
@@ -35,63 +51,41 @@ export interface Option extends OptionSpec {
   readonly env: string
 }
 
-function optionOf(group: string, key: string, spec: OptionSpec): Option {
-  const kebab = key
-    .replaceAll('.', '-')
-    .replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
-  return {
-    ...spec,
-    key,
-    group,
-    flag: `--${spec.flag ?? kebab}`,
-    env: `REEDBASE_${kebab.replaceAll('-', '_').toUpperCase()}`,
-  }
+/** The declarations of each group. A key that stands in two of them keeps its first position. */
+const groups: Readonly<Record<string, readonly OptionSpecs[]>> = {
+  'Identity and network': [
+    only(MEMBER_OPTION_SPECS, 'name'),
+    DATA_DIR_OPTION_SPECS,
+    only(TRANSPORT_OPTION_SPECS, 'listen', 'advertise'),
+    only(JOINING_OPTION_SPECS, 'seeds', 'join', 'discover'),
+    only(TRANSPORT_OPTION_SPECS, 'cluster'),
+    ACCESS_OPTION_SPECS,
+    COORDINATION_OPTION_SPECS,
+    only(TRANSPORT_OPTION_SPECS, 'insecure'),
+    MEMBER_OPTION_SPECS,
+    TRANSPORT_OPTION_SPECS,
+    JOINING_OPTION_SPECS,
+  ],
+  Databases: [DATABASES_OPTION_SPECS],
+  'Health and load': [OVERLOAD_OPTION_SPECS, PING_OPTION_SPECS],
+  'Routing and queries': [QUERIES_OPTION_SPECS, QUORUM_OPTION_SPECS, SHUTDOWN_OPTION_SPECS],
+  Membership: [FAILURE_DETECTION_OPTION_SPECS],
+  HTTP: [HTTP_OPTION_SPECS],
+  'PostgreSQL clients': [POSTGRES_OPTION_SPECS],
+  'Tables, alerts and traces': [MONITORING_OPTION_SPECS],
+  Restarts: [RESTART_OPTION_SPECS],
+  Log: [LOG_OPTION_SPECS],
 }
 
-/** Membership options by key: `membership.probeInterval` is `probeIntervalMs` in the machine. */
-export const MEMBERSHIP_KEYS = Object.fromEntries(
-  Object.keys(MEMBERSHIP_OPTIONS).map((name) => [`membership.${name.replace(/Ms$/, '')}`, name]),
-) as Readonly<Record<string, keyof MembershipOptions>>
-
-const membership = Object.entries(MEMBERSHIP_KEYS).map(([key, name]) => {
-  const { unit, default: lan, description } = MEMBERSHIP_OPTIONS[name]
-  const { wan = lan, local = lan } = {
-    wan: MEMBERSHIP_PRESETS.wan[name as 'ackTimeoutMs'],
-    local: MEMBERSHIP_PRESETS.local[name as 'ackTimeoutMs'],
-  }
-  const [first, ...others] = [lan, wan, local].map((value) => writeNumber(value, unit))
-  return optionOf('Membership', key, {
-    form: inRange(MEMBERSHIP_OPTIONS[name]),
-    default: null,
-    help: `${description} Default: ${others.every((value) => value === first) ? first : `lan ${first}, wan ${others[0]}, local ${others[1]}`}.`,
-  })
-})
-
-export const OPTION_TABLE: readonly Option[] = Object.entries(OPTION_SPECS).flatMap(
-  ([group, specs]) => [
-    ...Object.entries(specs).map(([key, spec]) => optionOf(group, key, spec)),
-    ...(group === 'Membership' ? membership : []),
-  ],
+export const OPTION_TABLE: readonly Option[] = Object.entries(groups).flatMap(
+  ([group, declarations]) =>
+    Array.from(new Map(declarations.flatMap((specs) => Object.entries(specs))), ([key, spec]) =>
+      optionOf(group, key, spec),
+    ),
 )
 
-type Specs = typeof OPTION_SPECS
-type OptionKey = { [Group in keyof Specs]: keyof Specs[Group] }[keyof Specs]
-type SpecOf<Key> = {
-  [Group in keyof Specs]: Key extends keyof Specs[Group] ? Specs[Group][Key] : never
-}[keyof Specs]
-type ValueOf<Spec> = Spec extends { readonly form: Form<infer Value> }
-  ? Spec extends { readonly listMax: number }
-    ? readonly Value[]
-    : Spec extends { readonly default: null }
-      ? Value | null
-      : Value
-  : never
-
-/** The checked value of each option; null where an option without a default is not set. */
-export type OptionValues = { readonly [Key in OptionKey]: ValueOf<SpecOf<Key>> }
-
 /** The options that most operators set, in the order of the help text and docs/OPTIONS.md. */
-const basic: ReadonlySet<string> = new Set<OptionKey>([
+export const BASIC_OPTIONS: readonly Option[] = [
   'databases',
   'name',
   'listen',
@@ -113,8 +107,24 @@ const basic: ReadonlySet<string> = new Set<OptionKey>([
   'postgres.listen',
   'alerts.webhook',
   'logLevel',
-])
+].map((key) => OPTION_TABLE.find((option) => option.key === key)!)
 
-export const BASIC_OPTIONS = [...basic].map((key) =>
-  OPTION_TABLE.find((option) => option.key === key)!,
-)
+function only<Specs extends OptionSpecs>(
+  specs: Specs,
+  ...keys: ReadonlyArray<keyof Specs>
+): OptionSpecs {
+  return Object.fromEntries(Object.entries(specs).filter(([key]) => keys.includes(key)))
+}
+
+function optionOf(group: string, key: string, spec: OptionSpec): Option {
+  const kebab = key
+    .replaceAll('.', '-')
+    .replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`)
+  return {
+    ...spec,
+    key,
+    group,
+    flag: `--${spec.flag ?? kebab}`,
+    env: `REEDBASE_${kebab.replaceAll('-', '_').toUpperCase()}`,
+  }
+}

@@ -13,14 +13,15 @@ import type { Log } from '../../base/log.ts'
 import type { DatabaseEntry, MeasurementView, RoutingChange, RoutingConfigView } from './views.ts'
 import type { NodesView } from '../../databases/views.ts'
 import { DATABASE_THRESHOLDS, type DatabaseOptions } from '../../databases/options.ts'
-import { type NodeOptions, thresholdsOf } from '../config/options.ts'
+import type { NodeOptions } from '../config/options.ts'
+import { thresholdsOf } from '../../mesh/load/options.ts'
 import { writeSize } from '../../base/options/values.ts'
 import { writeDuration } from '../../base/options/core/quantity.ts'
 import { listText } from '../../monitoring/events/event-text.ts'
 import type { LatencyDriver } from '../../mesh/latency/latency-driver.ts'
 import type { LoadDriver } from '../../mesh/load/load-driver.ts'
 import type { DatabaseStrategies } from '../../queries/routing/database-strategies.ts'
-import type { PreparedReload } from './reloading.ts'
+import type { PreparedReload } from '../../base/options/reload.ts'
 
 type NodeRoutingOptions = Parameters<typeof thresholdsOf>[0] &
   Pick<NodeOptions, 'strategy' | 'pingIntervalMs'>

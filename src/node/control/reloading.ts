@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { MeshSetting, SettingState } from '../mesh-settings/core/settings.ts'
+import type { ValuesByKey } from '../../base/options/specs.ts'
 import type { Log } from '../../base/log.ts'
 import type { ReloadReport } from './views.ts'
 import {
@@ -11,16 +12,8 @@ import {
   type OptionsInForce,
   withMeshSettings,
 } from '../mesh-settings/apply-settings.ts'
-import type { NodeConfiguration, NodeOptions, OwnOptions, ValuesByKey } from '../config/options.ts'
-
-export interface PreparedReload {
-  /** Keys of options whose files have new content, although the options are the same. */
-  readonly changed?: readonly string[]
-  /** Keys that this part can change only in some cases, and this is none of them. */
-  readonly needsRestart?: readonly string[]
-  /** Applies what was prepared. Must not fail. */
-  apply(): void
-}
+import type { NodeConfiguration, NodeOptions, OwnOptions } from '../config/options.ts'
+import type { PreparedReload } from '../../base/options/reload.ts'
 
 /** @throws MeshError, which refuses the whole reload */
 export type PrepareReload = (options: NodeOptions) => Promise<PreparedReload> | PreparedReload

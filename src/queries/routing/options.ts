@@ -12,8 +12,8 @@ import { OUTLIER_OPTIONS, parseOutlierOptions } from './core/feedback/outlier-op
 import { HEDGING_OPTIONS } from './core/hedging.ts'
 import { parseRoutingOptions, ROUTING_OPTIONS } from './core/options.ts'
 import { RETRY_BUDGET_OPTIONS } from './core/retry-budget.ts'
-import { type Form, inRange, writeNumber } from '../../base/options/forms.ts'
-import type { OptionValues } from '../../node/config/table.ts'
+import type { Form } from '../../base/options/forms.ts'
+import { ofMachine, type ValuesByKey } from '../../base/options/specs.ts'
 
 export const ROUTING_GROUPS = {
   adaptive: {
@@ -87,14 +87,7 @@ export const ROUTING_OPTION_TABLE: readonly RoutingOption[] = (
       weight === null
         ? name.replace(/Ms(Max|Min)?$/, '$1')
         : `${weight[1]?.toLowerCase() ?? ''}${weight[2] ?? ''}`
-    return {
-      key: `routing.${group}.${key}`,
-      group,
-      name,
-      form: inRange(range),
-      default: writeNumber(range.default, range.unit),
-      help: range.description,
-    }
+    return { key: `routing.${group}.${key}`, group, name, ...ofMachine(range) }
   }),
 )
 
@@ -102,11 +95,12 @@ export type RoutingMachineOptions = ReturnType<typeof routingOptionsOf>
 
 /** Builds the options of each machine. @throws MeshError ERR_OPTION_INVALID */
 export function routingOptionsOf(
-  /** Values by key; null where an option is not set. */
-  given: Readonly<Record<string, unknown>>,
-  node: Pick<
-    OptionValues,
-    'failoverMax' | 'loadInterval' | 'inFlightMax' | 'hedgeAfter' | 'hotspotRate'
+  given: ValuesByKey,
+  node: Readonly<
+    Record<
+      'failoverMax' | 'loadIntervalMs' | 'inFlightMax' | 'hedgeAfterMs' | 'hotspotPerSecond',
+      number
+    >
   >,
 ) {
   const of = (...groups: readonly Group[]): Readonly<Record<string, number>> =>
@@ -116,7 +110,7 @@ export function routingOptionsOf(
         return typeof value === 'number' && groups.includes(group) ? [[name, value]] : []
       }),
     )
-  const staleAfterMs = 3 * node.loadInterval
+  const staleAfterMs = 3 * node.loadIntervalMs
   return {
     decision: parseRoutingOptions({
       failoverMax: node.failoverMax,
@@ -129,10 +123,10 @@ export function routingOptionsOf(
     gate: parseAdmissionOptions({ limitMax: node.inFlightMax, ...of('gate') }),
     affinity: completeOptions('affinity', AFFINITY_OPTIONS, of('affinity')),
     hedging: completeOptions('hedging', HEDGING_OPTIONS, {
-      afterMs: node.hedgeAfter,
+      afterMs: node.hedgeAfterMs,
       ...of('hedging'),
     }),
     retries: completeOptions('retryBudget', RETRY_BUDGET_OPTIONS, of('retries')),
-    hotspots: parseHotspotOptions({ queriesPerSecond: node.hotspotRate, ...of('hotspots') }),
+    hotspots: parseHotspotOptions({ queriesPerSecond: node.hotspotPerSecond, ...of('hotspots') }),
   }
 }

@@ -1,5 +1,6 @@
 /** Options for HTTP: dashboard, API, metrics and health checks. */
 import { httpListen, inRange, path } from '../../base/options/forms.ts'
+import type { Fields, OptionSpecs } from '../../base/options/specs.ts'
 
 export const HTTP_OPTION_SPECS = {
   'http.listen': {
@@ -28,6 +29,7 @@ export const HTTP_OPTION_SPECS = {
     help: 'Maximum number of concurrent queries over HTTP, and of event streams; more get status 503. Raise it for many HTTP clients.',
   },
   'http.bodyMax': {
+    field: 'http.bodyBytesMax',
     form: inRange({ unit: 'bytes', min: 1_000, max: 64_000_000 }),
     default: '32MB',
     help: 'Largest HTTP request body. Raise it for long statements or parameters.',
@@ -38,8 +40,11 @@ export const HTTP_OPTION_SPECS = {
     help: 'Maximum number of rows in one HTTP response; a larger result ends with an error. Raise it for exports.',
   },
   'http.timeoutMax': {
+    field: 'http.timeoutMsMax',
     form: inRange({ unit: 'ms', min: 1_000, max: 86_400_000 }),
     default: '5m',
     help: 'Longest timeout that an HTTP query may ask for. Raise it for long reports.',
   },
-} as const
+} as const satisfies OptionSpecs
+
+export type HttpOptions = Fields<typeof HTTP_OPTION_SPECS>['http']

@@ -1,5 +1,6 @@
 /** Options for PostgreSQL clients. */
 import { httpListen, inRange, path } from '../../base/options/forms.ts'
+import type { Fields, OptionSpecs } from '../../base/options/specs.ts'
 
 export const POSTGRES_OPTION_SPECS = {
   'postgres.listen': {
@@ -22,4 +23,6 @@ export const POSTGRES_OPTION_SPECS = {
     default: '2000',
     help: 'Maximum number of connected PostgreSQL clients; more are refused. Raise it for many clients.',
   },
-} as const
+} as const satisfies OptionSpecs
+
+export type PostgresServerOptions = Fields<typeof POSTGRES_OPTION_SPECS>['postgres']

@@ -2,7 +2,7 @@
 import { isDeepStrictEqual } from 'node:util'
 import { MeshError } from '../../base/errors.ts'
 import type { NodeOptions } from '../../node/config/options.ts'
-import type { PreparedReload } from '../../node/control/reloading.ts'
+import type { PreparedReload } from '../../base/options/reload.ts'
 import type { Log } from '../../base/log.ts'
 import { isLoopback } from '../listening/client-address.ts'
 import { loadTls, type TlsFiles, type TlsPaths } from '../listening/tls-files.ts'

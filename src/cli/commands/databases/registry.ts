@@ -2,7 +2,7 @@
 import { resolve } from 'node:path'
 import { Option, type Command } from 'commander'
 import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
-import { STRATEGY_NAMES } from '../../../queries/routing/core/strategies/registry.ts'
+import { STRATEGY_NAMES } from '../../../query-protocol/core/strategy-names.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { DatabaseFields } from '../../../node/mesh-settings/database-settings.ts'
 import { readNumber } from '../../../base/options/values.ts'

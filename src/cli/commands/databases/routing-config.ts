@@ -1,6 +1,6 @@
 /** `rdb db:routing:config`: the thresholds, strategy and ping interval of a database. */
 import type { Command } from 'commander'
-import { STRATEGY_NAMES } from '../../../queries/routing/core/strategies/registry.ts'
+import { STRATEGY_NAMES } from '../../../query-protocol/core/strategy-names.ts'
 import { writeDuration } from '../../../base/options/core/quantity.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { DatabaseFields } from '../../../node/mesh-settings/database-settings.ts'

@@ -1,8 +1,19 @@
-/** Options for what peers may do at this node. */
+/** Options for which peers may connect, and what they may do at this node. */
 import type { Allowed } from '../../../base/core/allowed.ts'
-import type { MessageRules } from './core/peer-rules.ts'
 import type { Form } from '../../../base/options/forms.ts'
-import { readPeerId } from '../../../base/options/values.ts'
+import type { Fields, OptionSpecs } from '../../../base/options/specs.ts'
+import type { MessageRules } from './core/peer-rules.ts'
+import { peerIdPattern } from '../../transport/cluster.ts'
+
+export function readPeerId(value: unknown): string | null {
+  return typeof value === 'string' && peerIdPattern.test(value) ? value : null
+}
+
+const peerId: Form<string> = {
+  placeholder: 'peerId',
+  allowed: 'a PeerId of a node, such as 12D3KooWQYhTNQdmr3ArTeUHRYzFg94BKyTkoWBDWez9kSCVe2Xo',
+  read: readPeerId,
+}
 
 /** PeerIds with commas between them, or a list of them. */
 const allowedPeers: Form<Allowed> = {
@@ -45,7 +56,21 @@ function afterEquals(rule: string): string {
   return rule.slice(rule.indexOf('=') + 1)
 }
 
-export const PEER_OPTION_SPECS = {
+export const ACCESS_OPTION_SPECS = {
+  allowPeers: {
+    form: peerId,
+    default: null,
+    flag: 'allow-peer',
+    listMax: 512,
+    help: 'PeerId of a node that may connect. Set it to refuse all others; repeat it for each node. rdb peers:allow adds to the list while the node runs.',
+  },
+  denyPeers: {
+    form: peerId,
+    default: null,
+    flag: 'deny-peer',
+    listMax: 512,
+    help: 'PeerId of a node that must not connect; repeat it for each node. rdb peers:deny adds to the list while the node runs.',
+  },
   'peers.queries': {
     form: allowedPeers,
     default: 'all',
@@ -71,6 +96,10 @@ export const PEER_OPTION_SPECS = {
     default: 'all',
     help: 'Which nodes may send messages to programs here, for all types or by type. Set it where a program acts on messages that only some nodes should send.',
   },
-} as const
+} as const satisfies OptionSpecs
 
-export const PEER_OPTION_KEYS: readonly string[] = Object.keys(PEER_OPTION_SPECS)
+export type AccessOptions = Fields<typeof ACCESS_OPTION_SPECS>
+
+export const PEER_OPTION_KEYS: readonly string[] = Object.keys(ACCESS_OPTION_SPECS).filter((key) =>
+  key.startsWith('peers.'),
+)

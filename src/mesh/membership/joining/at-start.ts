@@ -13,7 +13,7 @@ import { keyFingerprint } from '../../transport/cluster.ts'
 import { type InvitationText, isInvitation } from './wire/invitation.ts'
 import type { KeysAnswer } from '../keys/wire/keys.ts'
 import type { NodeOptions } from '../../../node/config/options.ts'
-import { LOCAL_TARGET } from '../../../base/options/values.ts'
+import { LOCAL_TARGET } from './options.ts'
 import { isLoopback } from '../../transport/sockets.ts'
 import { inviteFromLocalNode } from './local-node.ts'
 import {

@@ -1,8 +1,8 @@
 /** Replaces the tokens and certificate of the running server. Open connections go on. */
 import { isDeepStrictEqual } from 'node:util'
 import { HTTP_TOKENS_FILE } from '../../access/tokens/tokens-file.ts'
-import type { HttpOptions } from '../../../node/config/options.ts'
-import type { PreparedReload } from '../../../node/control/reloading.ts'
+import type { HttpOptions } from '../options.ts'
+import type { PreparedReload } from '../../../base/options/reload.ts'
 import { loadProtection, type Protection, type ProtectionNeeds } from './protection.ts'
 
 export const RELOADED_PROTECTION = ['http.tokenFile', 'http.tlsCert', 'http.tlsKey'] as const

@@ -1,7 +1,7 @@
 /** Loads the token and TLS files of the HTTP server, and checks them before a port opens. */
 import { type HttpToken, loadHttpTokens } from '../../access/tokens/tokens-file.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { HttpOptions } from '../../../node/config/options.ts'
+import type { HttpOptions } from '../options.ts'
 import type { Log } from '../../../base/log.ts'
 import { isLoopback } from '../../listening/client-address.ts'
 import { readSecretFile } from '../../listening/option-files.ts'

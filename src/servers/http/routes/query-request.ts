@@ -9,7 +9,7 @@ import {
   type QueryValue,
 } from '../../../query-protocol/core/query-value.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { HttpOptions } from '../../../node/config/options.ts'
+import type { HttpOptions } from '../options.ts'
 import type { QueryRequest } from '../../../query-protocol/wire/types.ts'
 import { type DecimalForm, decimalForms } from '../../../query-protocol/results/types.ts'
 import { readInput } from './request-input.ts'

@@ -4,10 +4,10 @@ import {
   readHost,
   readHostPort,
   readPercent,
-  readSeed,
   readSize,
   writeHostPort,
 } from '../../../../src/base/options/values.ts'
+import { readSeed } from '../../../../src/mesh/membership/joining/options.ts'
 import { readDuration, writeDuration } from '../../../../src/base/options/core/quantity.ts'
 
 describe('values', () => {

@@ -10,6 +10,10 @@ import { probePool } from './probe-pool.ts'
 import { createRoundRobin } from './round-robin.ts'
 import type { RoutingStrategy } from './strategy.ts'
 import { createWeightedRoundRobin } from './weighted-round-robin.ts'
+import {
+  type StrategyName,
+  STRATEGY_NAMES,
+} from '../../../../query-protocol/core/strategy-names.ts'
 
 /** Creates a strategy with a cursor of its own, if it has one, that starts by `random`. */
 export type StrategyFactory = (random?: Random) => RoutingStrategy
@@ -23,11 +27,7 @@ const factories = {
   adaptive: () => adaptive,
   'peak-ewma': () => peakEwma,
   'probe-pool': () => probePool,
-} as const satisfies Record<string, StrategyFactory>
-
-export type StrategyName = keyof typeof factories
-
-export const STRATEGY_NAMES = Object.freeze(Object.keys(factories)) as readonly StrategyName[]
+} as const satisfies Record<StrategyName, StrategyFactory>
 
 /**
  * Creates an instance with a cursor of its own. Keep one for each database (`StrategySet`).

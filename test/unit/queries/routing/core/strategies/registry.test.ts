@@ -3,9 +3,9 @@ import { parseRoutingOptions } from '../../../../../../src/queries/routing/core/
 import { nearest } from '../../../../../../src/queries/routing/core/strategies/nearest.ts'
 import {
   createStrategy,
-  STRATEGY_NAMES,
   StrategySet,
 } from '../../../../../../src/queries/routing/core/strategies/registry.ts'
+import { STRATEGY_NAMES } from '../../../../../../src/query-protocol/core/strategy-names.ts'
 import type { RoutingStrategy } from '../../../../../../src/queries/routing/core/strategies/strategy.ts'
 import { createRandom } from '../../../../../../src/base/core/random.ts'
 import { peerView } from '../../../../../contract/strategy.ts'
