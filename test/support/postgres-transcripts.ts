@@ -2,7 +2,7 @@
  * Messages of PostgreSQL's protocol as short texts: their letter, then their fields. `P a SELECT 1`
  * prepares a statement `a`, `B a` binds it, `Z I` is ReadyForQuery outside of a transaction.
  */
-import { eachMessage } from '../../src/servers/postgres/wire/client-messages.ts'
+import { MESSAGE_HEAD_BYTES, messageEnd } from '../../src/engines/postgres/wire/message-splitter.ts'
 
 /** Fields that a message has on the wire and its text leaves out: a portal or types, say. */
 const CLIENT: Readonly<Record<string, (rest: string) => Buffer>> = {
@@ -81,4 +81,12 @@ export function shownFromServer(messages: Buffer): string[] {
     else texts.push(`${type} ${fields[0]}`.trimEnd())
   })
   return texts
+}
+
+function eachMessage(messages: Buffer, handle: (type: string, body: Buffer) => void): void {
+  for (let at = 0; at < messages.length; at = messageEnd(messages, at))
+    handle(
+      String.fromCharCode(messages.readUInt8(at)),
+      messages.subarray(at + MESSAGE_HEAD_BYTES, messageEnd(messages, at)),
+    )
 }

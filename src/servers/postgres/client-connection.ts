@@ -1,6 +1,6 @@
 /** One client: its socket from the first packet to the end, and the session behind it. */
 import type { Socket } from 'node:net'
-import { ClientMessages, MESSAGE_HEAD_BYTES, ProtocolViolation } from './wire/client-messages.ts'
+import { ClientMessages, ProtocolViolation } from './wire/client-messages.ts'
 import { type ReportFields, ServerMessages } from './wire/server-messages.ts'
 import type { CancelKeys } from './cancel-keys.ts'
 import type { DoorEnd } from './connection-metrics.ts'
@@ -9,6 +9,7 @@ import type { MessageHolder, MessageMemory } from './limits/message-memory.ts'
 import type { Guest } from './limits/connection-slots.ts'
 import { type LoginEffect, LoginMachine, type LoginRules } from './login/login-machine.ts'
 import type { ClientOutput, ClientSession, Login, SessionNeeds } from './session.ts'
+import { MESSAGE_HEAD_BYTES } from '../../engines/postgres/wire/message-splitter.ts'
 
 /** Before the login, when anybody can send. */
 const LOGIN_MESSAGE_BYTES_MAX = 10_000

@@ -1,9 +1,9 @@
-/** Splits what a server sends into messages; rows that follow one another come in one piece. */
+/** Reads the messages that a server sends. Consecutive rows come in one piece. */
 import pg from 'pg'
 import type { DescribedColumn } from '../results/type-catalog.ts'
-
-const HEAD_BYTES = 5
-const DATA_ROW = 0x44
+import { reportFieldsAt } from './message-fields.ts'
+import { MESSAGE_HEAD_BYTES, MessageSplitter } from './message-splitter.ts'
+import { BackendMessage } from './message-types.ts'
 
 export interface MessageHandler {
   /** Whole DataRow messages, as the server sent them. */
@@ -13,62 +13,30 @@ export interface MessageHandler {
 }
 
 export class MessageReader {
-  /** An unfinished message, and how many bytes it needs at least. */
-  #parts: Buffer[] = []
-  #partBytes = 0
-  #neededBytes = 0
+  readonly #splitter = new MessageSplitter()
 
-  /** @throws Error on what is no message */
-  push(received: Buffer, handler: MessageHandler): void {
-    let chunk = received
-    if (this.#partBytes > 0) {
-      this.#parts.push(chunk)
-      this.#partBytes += chunk.length
-      if (this.#partBytes < this.#neededBytes) return
-      chunk = Buffer.concat(this.#parts, this.#partBytes)
-      this.#parts = []
-      this.#partBytes = 0
-    }
-    const end = chunk.length
-    let at = 0
+  /** @throws Error on an invalid length */
+  push(chunk: Buffer, handler: MessageHandler): void {
+    const splitter = this.#splitter
+    const bytes = splitter.join(chunk)
     let rows = 0
     let rowsStart = 0
-    while (end - at >= HEAD_BYTES) {
-      const bytes = 1 + readInt32(chunk, at + 1)
-      if (bytes < HEAD_BYTES) throw new Error('the server sent a message without an end')
-      if (end - at < bytes) {
-        this.#neededBytes = bytes
-        break
-      }
-      const type = chunk[at] as number
-      if (type === DATA_ROW) {
+    let at = 0
+    let end = splitter.endOf(bytes, at)
+    for (; end <= bytes.length; at = end, end = splitter.endOf(bytes, at)) {
+      const type = bytes[at] as number
+      if (type === BackendMessage.dataRow) {
         if (rows === 0) rowsStart = at
         rows++
-      } else {
-        if (rows > 0) handler.handleRows(chunk.subarray(rowsStart, at), rows)
-        rows = 0
-        handler.handleMessage(
-          String.fromCharCode(type),
-          chunk.subarray(at + HEAD_BYTES, at + bytes),
-        )
+        continue
       }
-      at += bytes
+      if (rows > 0) handler.handleRows(bytes.subarray(rowsStart, at), rows)
+      rows = 0
+      handler.handleMessage(String.fromCharCode(type), bytes.subarray(at + MESSAGE_HEAD_BYTES, end))
     }
-    if (rows > 0) handler.handleRows(chunk.subarray(rowsStart, at), rows)
-    if (at === end) return
-    if (end - at < HEAD_BYTES) this.#neededBytes = HEAD_BYTES
-    this.#parts = [chunk.subarray(at)]
-    this.#partBytes = end - at
+    if (rows > 0) handler.handleRows(bytes.subarray(rowsStart, at), rows)
+    splitter.hold(bytes, at, end)
   }
-}
-
-function readInt32(bytes: Buffer, at: number): number {
-  return (
-    ((bytes[at] as number) << 24) |
-    ((bytes[at + 1] as number) << 16) |
-    ((bytes[at + 2] as number) << 8) |
-    (bytes[at + 3] as number)
-  )
 }
 
 /** Columns of a result: the same object for each run of a prepared statement. */
@@ -116,15 +84,10 @@ const ERROR_FIELDS = {
 
 /** ErrorResponse, as the client `pg` would throw it. */
 export function readError(body: Buffer): pg.DatabaseError {
-  const fields = new Map<string, string>()
-  for (let at = 0; at < body.length && body[at] !== 0;) {
-    const end = body.indexOf(0, at)
-    fields.set(String.fromCharCode(body[at] as number), body.toString('utf8', at + 1, end))
-    at = end + 1
-  }
-  const error = new pg.DatabaseError(fields.get('M') ?? '', body.length, 'error')
+  const fields = reportFieldsAt(body, 0)
+  const error = new pg.DatabaseError(fields['M'] ?? '', body.length, 'error')
   for (const [letter, name] of Object.entries(ERROR_FIELDS)) {
-    const value = fields.get(letter)
+    const value = fields[letter]
     if (value !== undefined) error[name] = value
   }
   return error

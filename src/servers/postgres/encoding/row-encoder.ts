@@ -9,6 +9,7 @@ import { createColumnWriter } from './column-writer.ts'
 import { TemporalWriter } from './temporal-writer.ts'
 import { typeOfField } from './types.ts'
 import { ZoneOffsets } from './zone-offsets.ts'
+import { BackendMessage } from '../../../engines/postgres/wire/message-types.ts'
 
 export interface EncodedRows {
   /** Whole DataRow messages. */
@@ -21,7 +22,6 @@ export interface RowOptions {
   readonly timeZone?: string
 }
 
-const DATA_ROW = 0x44
 /** Times that a batch lies in memory until the client's socket has it. */
 const COPIES = 4
 
@@ -68,7 +68,7 @@ export class RowEncoder {
       }),
     )
     for (let row = 0; row < rows; row++) {
-      out.byte(DATA_ROW)
+      out.byte(BackendMessage.dataRow)
       const start = out.at
       out.int32(0)
       out.int16(writers.length)

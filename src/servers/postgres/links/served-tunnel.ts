@@ -23,6 +23,7 @@ import {
   TunnelReader,
 } from '../wire/tunnel-frames.ts'
 import { discardAll, isFresh } from './discard.ts'
+import { BackendMessage } from '../../../engines/postgres/wire/message-types.ts'
 
 export interface ServedTunnelParts {
   /** Finds the engine, unless the peer may not use it. @throws MeshError */
@@ -34,7 +35,7 @@ export interface ServedTunnelParts {
 }
 
 /** Begins the message with which the server ends its answer. */
-const READY = Buffer.of(0x5a, 0, 0, 0, 5)
+const READY = Buffer.of(BackendMessage.ready, 0, 0, 0, 5)
 
 export class ServedTunnel implements TunnelHandler {
   readonly #parts: ServedTunnelParts

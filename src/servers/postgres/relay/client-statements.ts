@@ -8,8 +8,9 @@
  * are right whatever they are. The acknowledgements tell which statements to take along to the next
  * connection.
  */
-import { MESSAGE_HEAD_BYTES } from '../wire/client-messages.ts'
 import { marksOf, type TextMarks } from './statement-text.ts'
+import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
+import { MESSAGE_HEAD_BYTES } from '../../../engines/postgres/wire/message-splitter.ts'
 
 export interface Statement {
   /** The client's Parse message. */
@@ -189,7 +190,5 @@ export class ClientStatements {
 }
 
 function closeMessage(name: string): Buffer {
-  const message = Buffer.from(`CxxxxS${name}\0`)
-  message.writeInt32BE(message.length - 1, 1)
-  return message
+  return new MessageWriter().closeStatement(name).take()
 }

@@ -2,9 +2,9 @@
  * Answers messages that no server gets, as PostgreSQL answers a batch with an error: the rest of it
  * is skipped up to its Sync, which is answered by ReadyForQuery.
  */
-import { MESSAGE_HEAD_BYTES } from '../wire/client-messages.ts'
 import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
-import { FrontendMessage } from './message-types.ts'
+import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
+import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
 
 const NO_BYTES = Buffer.alloc(0)
 
@@ -39,7 +39,7 @@ export class Refusals {
   /** Answers all of the messages. */
   refuse(messages: Buffer, report: ReportFields): Buffer {
     const reply = new ServerMessages()
-    for (let at = 0; at < messages.length;) {
+    for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
       const type = messages[at] as number
       if (type === FrontendMessage.sync) {
         reply.readyForQuery('I')
@@ -50,20 +50,16 @@ export class Refusals {
           reply.readyForQuery('I')
         else this.#isSkipping = true
       }
-      at += 1 + messages.readInt32BE(at + 1)
     }
     return reply.take()
   }
 
   /** Takes the rest of a refused batch off the messages. */
   skip(messages: Buffer): { readonly answer: Buffer; readonly rest: Buffer } {
-    for (let at = 0; at < messages.length;) {
+    for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
       const type = messages[at] as number
       const isOver = this.#isSkipping ? type === FrontendMessage.sync : !isOfCopy(type)
-      if (!isOver) {
-        at += 1 + messages.readInt32BE(at + 1)
-        continue
-      }
+      if (!isOver) continue
       this.#isSkippingCopy = false
       if (!this.#isSkipping) return { answer: NO_BYTES, rest: messages.subarray(at) }
       this.#isSkipping = false

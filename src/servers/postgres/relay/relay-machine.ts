@@ -7,21 +7,25 @@
  * to ask for the state of the session after a statement that may have changed it.
  */
 import type { LinkState } from '../../../engines/postgres/links/server-link.ts'
-import { MESSAGE_HEAD_BYTES } from '../wire/client-messages.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
 import { Batches, type OwnBatch } from './batches.ts'
 import { ClientStatements, type Statement } from './client-statements.ts'
-import { textAt, valueAt } from './message-fields.ts'
-import { BackendMessage, FrontendMessage } from './message-types.ts'
+import { textAt, valueAt } from '../../../engines/postgres/wire/message-fields.ts'
+import { BackendMessage, FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
 import { type LostBatches, Refusals } from './refusals.ts'
 import { readReport } from './report.ts'
-import { ServerBytes } from './server-bytes.ts'
 import { ServerErrors } from './server-errors.ts'
 import { readState } from './session-state.ts'
 import { SessionTracker } from './session-tracker.ts'
 import { StatementRuns } from './statement-runs.ts'
 import { marksOf, NO_MARKS } from './statement-text.ts'
 import { ToldSettings } from './reported-settings.ts'
+import {
+  MessageSplitter,
+  MESSAGE_HEAD_BYTES,
+  messageEnd,
+} from '../../../engines/postgres/wire/message-splitter.ts'
+import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
 
 /** Follows Describe and Close where they mean a statement. */
 const OF_STATEMENT = 0x53
@@ -32,13 +36,29 @@ const LETTER_S = 0x53
 const LETTER_L = 0x4c
 const SYNC_MESSAGE = Buffer.of(FrontendMessage.sync, 0, 0, 0, 4)
 
+/** Messages that the relay reads as a whole. All others pass in pieces as they arrive. */
+const INSPECTED: ReadonlySet<number> = new Set([
+  BackendMessage.parseComplete,
+  BackendMessage.closeComplete,
+  BackendMessage.commandComplete,
+  BackendMessage.error,
+  BackendMessage.copyIn,
+  BackendMessage.emptyQuery,
+  BackendMessage.portalSuspended,
+  BackendMessage.notice,
+  BackendMessage.parameterStatus,
+  BackendMessage.ready,
+])
+/** Larger messages pass in pieces too: users can raise errors and notices of any size. */
+const INSPECTED_BYTES_MAX = 64 << 10
+
 export class RelayMachine {
   readonly #statements = new ClientStatements()
   readonly #tracker: SessionTracker
   readonly #batches = new Batches()
   readonly #runs: StatementRuns
   readonly refusals = new Refusals()
-  readonly #bytes = new ServerBytes()
+  readonly #splitter = new MessageSplitter({ isMemoryReused: true })
   #link: LinkState | null = null
   /** Messages to insert before the client's batch, which begins at `batchStart`; -1: earlier. */
   readonly #added: Buffer[] = []
@@ -109,7 +129,7 @@ export class RelayMachine {
     this.#link = link
     this.told.attach(link.reported)
     this.#statements.attach(link.prepared)
-    this.#bytes.reset()
+    this.#splitter.reset()
     this.#setUpError = null
     this.#errors.fatal = null
     return this.#setUp(link)
@@ -144,9 +164,7 @@ export class RelayMachine {
   #query(sql: string, finish: OwnBatch['finish']): Buffer {
     this.#statements.handleOwnQuery()
     this.#batches.addOwn(true, finish)
-    const message = Buffer.from(`Qxxxx${sql}\0`)
-    message.writeInt32BE(message.length - 1, 1)
-    return message
+    return new MessageWriter().query(sql).take()
   }
 
   /** Returns the client's messages as the server needs them. */
@@ -159,7 +177,7 @@ export class RelayMachine {
         return Buffer.concat([...parts, messages.subarray(from, at)])
       }
       if (!this.#batches.isOpen) this.#batchStart = at
-      const end = at + 1 + messages.readInt32BE(at + 1)
+      const end = messageEnd(messages, at)
       this.#handleMessage(messages, at, end)
       if (this.#added.length > 0) {
         // Before the whole batch, where an error in it cannot make the server skip them.
@@ -288,19 +306,15 @@ export class RelayMachine {
    * @throws Error on what is no message
    */
   toClient(received: Buffer): Buffer {
-    const bytes = this.#bytes
-    const chunk = bytes.push(received)
+    const splitter = this.#splitter
+    const chunk = splitter.join(received)
     const { length } = chunk
-    let at = bytes.passed
     let from = 0
     let parts: Buffer[] | null = null
-    while (length - at >= MESSAGE_HEAD_BYTES) {
-      const end = bytes.endOf(chunk, at)
+    let at = splitter.passedBytes
+    let end = splitter.endOf(chunk, at)
+    for (; end <= length; at = end, end = splitter.endOf(chunk, at)) {
       const type = chunk[at] as number
-      if (end > length) {
-        if (bytes.mayPassPart(type, end - at, this.#batches.hidden !== null)) at = end
-        break
-      }
       const isRow = type === BackendMessage.dataRow && this.#batches.hidden === null
       if (!isRow && !this.#passes(type, chunk, at)) {
         parts ??= []
@@ -309,11 +323,18 @@ export class RelayMachine {
         if (replacement !== null) parts.push(replacement)
         from = end
       }
-      at = end
     }
-    const passing = chunk.subarray(from, Math.min(at, length))
-    bytes.keep(chunk, at)
+    const isStreamed =
+      length - at >= MESSAGE_HEAD_BYTES && this.#mayStream(chunk[at] as number, end - at)
+    if (isStreamed) splitter.stream(chunk, end)
+    else splitter.hold(chunk, at, end)
+    const passing = chunk.subarray(from, isStreamed ? length : at)
     return parts === null ? passing : Buffer.concat([...parts, passing])
+  }
+
+  /** Whether an incomplete message passes in pieces. Answers to the relay itself never do. */
+  #mayStream(type: number, bytes: number): boolean {
+    return this.#batches.hidden === null && (bytes > INSPECTED_BYTES_MAX || !INSPECTED.has(type))
   }
 
   /** Returns whether the client gets the message. */
@@ -352,7 +373,7 @@ export class RelayMachine {
     const body = at + MESSAGE_HEAD_BYTES
     // SELECT, which is the usual one, leaves nothing that its tag would tell.
     if (chunk[body] === LETTER_S && chunk[body + 2] === LETTER_L) {
-      this.#runs.handleSelected(chunk, this.#bytes.endOf(chunk, at) - 1)
+      this.#runs.handleSelected(chunk, messageEnd(chunk, at) - 1)
       return
     }
     const tag = textAt(chunk, body)

@@ -1,7 +1,8 @@
 /** Errors as the protocol has them: the server's own, and those of the mesh. */
 import { MeshError } from '../../../base/errors.ts'
-import { MESSAGE_HEAD_BYTES } from '../wire/client-messages.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
+import { reportFieldsAt } from '../../../engines/postgres/wire/message-fields.ts'
+import { MESSAGE_HEAD_BYTES } from '../../../engines/postgres/wire/message-splitter.ts'
 
 /** The server stops, or has lost another process. Other errors concern the session itself. */
 export const SHUTDOWN_CODES: ReadonlySet<string | undefined> = new Set([
@@ -13,13 +14,7 @@ export const SHUTDOWN_CODES: ReadonlySet<string | undefined> = new Set([
 
 /** Reads an ErrorResponse that begins at `at`. */
 export function readReport(bytes: Buffer, at: number): ReportFields {
-  const fields: Record<string, string> = {}
-  for (let start = at + MESSAGE_HEAD_BYTES; bytes[start] !== 0;) {
-    const end = bytes.indexOf(0, start)
-    fields[String.fromCharCode(bytes[start] as number)] = bytes.toString('utf8', start + 1, end)
-    start = end + 1
-  }
-  return fields
+  return reportFieldsAt(bytes, at + MESSAGE_HEAD_BYTES)
 }
 
 /** Whether the server ends the connection after the error. `V` is `S` in English. */

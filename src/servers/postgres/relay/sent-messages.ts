@@ -2,8 +2,9 @@
  * What a client has sent since its server last had nothing to do. Should the connection end, it
  * tells whether the messages may run again on another server.
  */
-import { MESSAGE_HEAD_BYTES } from '../wire/client-messages.ts'
-import { FrontendMessage } from './message-types.ts'
+import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
+import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
+import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
 
 /** More is not kept, and so not sent again: usually it is data of COPY. */
 const KEPT_BYTES_MAX = 256 << 10
@@ -41,18 +42,16 @@ export function statementsIn(
   textOf: (name: string) => string | undefined,
 ): string[] {
   const texts: string[] = []
-  const textAt = (start: number): string =>
-    messages.toString('utf8', start, messages.indexOf(0, start))
-  for (let at = 0; at < messages.length;) {
+  for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
     const body = at + MESSAGE_HEAD_BYTES
     const type = messages[at]
-    if (type === FrontendMessage.query) texts.push(textAt(body))
-    else if (type === FrontendMessage.parse) texts.push(textAt(messages.indexOf(0, body) + 1))
+    if (type === FrontendMessage.query) texts.push(textAt(messages, body))
+    else if (type === FrontendMessage.parse)
+      texts.push(textAt(messages, messages.indexOf(0, body) + 1))
     else if (type === FrontendMessage.bind) {
-      const text = textOf(textAt(messages.indexOf(0, body) + 1))
+      const text = textOf(textAt(messages, messages.indexOf(0, body) + 1))
       if (text !== undefined) texts.push(text)
     } else if (type === FrontendMessage.functionCall) texts.push('a function call')
-    at += 1 + messages.readInt32BE(at + 1)
   }
   return texts
 }

@@ -3,7 +3,7 @@
  * keeps references to texts that exist already, and reads only the end of a tag.
  */
 import type { FollowedSession, StatementRun } from '../../../queries/log/relayed-queries.ts'
-import { textAt } from './message-fields.ts'
+import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
 
 export type StatementObserver = Pick<FollowedSession, 'handleBusy' | 'handleEnd' | 'handleQuiet'>
 

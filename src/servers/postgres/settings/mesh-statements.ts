@@ -4,15 +4,13 @@
  * that all answers come in their order. SET stays as it is: servers keep any name with a dot.
  */
 import { outlineSql } from '../../../engines/duckdb/statements/sql-outline.ts'
-import { MESSAGE_HEAD_BYTES } from '../wire/client-messages.ts'
 import { quote } from '../relay/session-state.ts'
 import { MESH_PREFIX } from './mesh-settings.ts'
 import type { SessionSettings } from './session-settings.ts'
 import { SettingError } from './setting-error.ts'
+import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
+import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
 
-const QUERY = 0x51
-const PARSE = 0x50
-const BIND = 0x42
 const STATEMENT = /^\s*(?:set|show|reset)\s+(?:session\s+|local\s+)?reedbase\./i
 const RESET = /^\s*(?:reset|discard)\s+all\b/i
 
@@ -24,14 +22,15 @@ export function replaceTexts(
   const parts: Buffer[] = []
   let from = 0
   for (let at = 0; at < messages.length;) {
-    const end = at + 1 + messages.readInt32BE(at + 1)
+    const end = messageEnd(messages, at)
     const type = messages[at]
-    if (type === QUERY || type === PARSE) {
+    if (type === FrontendMessage.query || type === FrontendMessage.parse) {
       const body = at + MESSAGE_HEAD_BYTES
-      const textAt = type === QUERY ? body : messages.indexOf(0, body) + 1
+      const textAt = type === FrontendMessage.query ? body : messages.indexOf(0, body) + 1
       const textEnd = messages.indexOf(0, textAt)
       const sql = messages.toString('utf8', textAt, textEnd)
-      const name = type === QUERY ? null : messages.toString('utf8', body, textAt - 1)
+      const name =
+        type === FrontendMessage.query ? null : messages.toString('utf8', body, textAt - 1)
       const replaced = replace(sql, name)
       if (replaced !== sql) {
         const text = Buffer.from(replaced)
@@ -49,8 +48,8 @@ export function replaceTexts(
 /** Names of the prepared statements that the messages run. */
 export function boundNames(messages: Buffer): string[] {
   const names: string[] = []
-  for (let at = 0; at < messages.length; at += 1 + messages.readInt32BE(at + 1)) {
-    if (messages[at] !== BIND) continue
+  for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
+    if (messages[at] !== FrontendMessage.bind) continue
     const nameAt = messages.indexOf(0, at + MESSAGE_HEAD_BYTES) + 1
     names.push(messages.toString('utf8', nameAt, messages.indexOf(0, nameAt)))
   }

@@ -21,10 +21,10 @@ import {
 import { SessionSettings } from './session-settings.ts'
 import { SettingError } from './setting-error.ts'
 import { startSettings } from './start-settings.ts'
+import { BackendMessage } from '../../../engines/postgres/wire/message-types.ts'
 
 const HINT = Buffer.from('/*+')
 const READY_BYTES = 6
-const READY = 0x5a
 const IN_TRANSACTION = 0x54
 const HINTED_MAX = 1_000
 
@@ -169,7 +169,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
     return {
       write: (messages) => {
         const ready = messages.length - READY_BYTES
-        if (messages[ready] === READY)
+        if (messages[ready] === BackendMessage.ready)
           this.#isInTransaction = messages[messages.length - 1] === IN_TRANSACTION
         return output.write(messages)
       },

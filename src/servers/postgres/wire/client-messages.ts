@@ -2,125 +2,74 @@
  * Reads what clients of PostgreSQL's protocol send (manual, "Message Formats"). After the startup
  * packets, each message has a type, a length that counts itself, and a body.
  */
+import { MessageSplitter } from '../../../engines/postgres/wire/message-splitter.ts'
 
 export const STARTUP_BYTES_MAX = 10_000
-/** Type and length. */
-export const MESSAGE_HEAD_BYTES = 5
-
-const JOINED_BYTES_MAX = 32 << 10
 
 /** Ends the connection: nothing that follows can be read. */
 export class ProtocolViolation extends Error {}
 
 /** Collects the bytes of one client until whole messages are there. */
 export class ClientMessages {
-  #bytesMax: number
-  /** The unfinished message, and the bytes that it needs at least. */
-  #parts: Buffer[] = []
-  #partBytes = 0
-  #neededBytes = 0
+  readonly #splitter = new MessageSplitter({
+    lengthError: (length) => new ProtocolViolation(`invalid message length ${length}`),
+  })
 
   /** `bytesMax`: size of the largest message. */
   constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax
+    this.allow(bytesMax)
   }
 
   /** Bytes that wait for the rest of their message. */
   get heldBytes(): number {
-    return this.#partBytes
+    return this.#splitter.heldBytes
   }
 
   allow(bytesMax: number): void {
-    this.#bytesMax = bytesMax
+    this.#splitter.lengthMax = bytesMax
   }
 
   /** Returns the startup packet with its length, once it is complete. @throws ProtocolViolation */
   pushStartup(chunk: Buffer): Buffer | null {
-    return this.#push(chunk, startupEnd)
-  }
-
-  /** Returns all complete messages in one piece, or null. @throws ProtocolViolation */
-  push(chunk: Buffer): Buffer | null {
-    return this.#push(chunk, (bytes) => this.#messagesEnd(bytes, Infinity))
+    const bytes = this.#splitter.join(chunk)
+    return this.#takeFirst(bytes, startupEnd(bytes))
   }
 
   /** Returns one message, or null, and keeps those behind it. @throws ProtocolViolation */
   pushOne(chunk: Buffer): Buffer | null {
-    return this.#push(chunk, (bytes) => this.#messagesEnd(bytes, 1))
+    const bytes = this.#splitter.join(chunk)
+    return this.#takeFirst(bytes, this.#splitter.endOf(bytes, 0))
   }
 
-  #push(received: Buffer, endOf: (bytes: Buffer) => Span): Buffer | null {
-    let bytes = received
-    if (this.#partBytes > 0) {
-      this.#keep(received)
-      this.#partBytes += received.length
-      if (this.#partBytes < this.#neededBytes) return null
-      bytes = Buffer.concat(this.#parts, this.#partBytes)
+  /** Returns all complete messages in one piece, or null. @throws ProtocolViolation */
+  push(chunk: Buffer): Buffer | null {
+    const splitter = this.#splitter
+    const bytes = splitter.join(chunk)
+    let at = 0
+    let end = splitter.endOf(bytes, at)
+    while (end <= bytes.length) {
+      at = end
+      end = splitter.endOf(bytes, at)
     }
-    const { end, neededBytes } = endOf(bytes)
-    this.#parts = end === bytes.length ? [] : [bytes.subarray(end)]
-    this.#partBytes = bytes.length - end
-    this.#neededBytes = neededBytes
-    return end === 0 ? null : bytes.subarray(0, end)
+    splitter.hold(bytes, at, end)
+    return at === 0 ? null : bytes.subarray(0, at)
   }
 
-  /**
-   * Joins small parts of equal size, so that a client which sends byte by byte holds little more
-   * memory than its bytes.
-   */
-  #keep(received: Buffer): void {
-    let part = received
-    for (
-      let before = this.#parts.at(-1);
-      before !== undefined && before.length <= part.length && part.length < JOINED_BYTES_MAX;
-      before = this.#parts.at(-1)
-    ) {
-      this.#parts.pop()
-      part = Buffer.concat([before, part])
-    }
-    this.#parts.push(part)
-  }
-
-  #messagesEnd(bytes: Buffer, messagesMax: number): Span {
-    let end = 0
-    for (let count = 0; bytes.length - end >= MESSAGE_HEAD_BYTES; count++) {
-      if (count === messagesMax) return { end, neededBytes: 0 }
-      const length = bytes.readInt32BE(end + 1)
-      if (length < 4 || length > this.#bytesMax)
-        throw new ProtocolViolation(`invalid message length ${length}`)
-      const next = end + 1 + length
-      if (next > bytes.length) return { end, neededBytes: next - end }
-      end = next
-    }
-    return { end, neededBytes: MESSAGE_HEAD_BYTES }
+  /** Returns the bytes up to `end` if they have all arrived, and holds the others. */
+  #takeFirst(bytes: Buffer, end: number): Buffer | null {
+    const isComplete = end <= bytes.length
+    this.#splitter.hold(bytes, isComplete ? end : 0, end)
+    return isComplete ? bytes.subarray(0, end) : null
   }
 }
 
-interface Span {
-  /** End of what is complete. */
-  readonly end: number
-  /** Bytes that the rest needs to be complete, as far as that is known. */
-  readonly neededBytes: number
-}
-
-function startupEnd(bytes: Buffer): Span {
-  if (bytes.length < 4) return { end: 0, neededBytes: 4 }
+/** Like `MessageSplitter.endOf`, for a startup packet: it has a length but no type. */
+function startupEnd(bytes: Buffer): number {
+  if (bytes.length < 4) return 4
   const length = bytes.readInt32BE(0)
   if (length < 8 || length > STARTUP_BYTES_MAX)
     throw new ProtocolViolation(`invalid length of startup packet: ${length}`)
-  return bytes.length < length ? { end: 0, neededBytes: length } : { end: length, neededBytes: 0 }
-}
-
-/** Calls back for each message of a piece that `ClientMessages.push` returned. */
-export function eachMessage(messages: Buffer, handle: (type: string, body: Buffer) => void): void {
-  for (let at = 0; at < messages.length;) {
-    const end = at + 1 + messages.readInt32BE(at + 1)
-    handle(
-      String.fromCharCode(messages[at] as number),
-      messages.subarray(at + MESSAGE_HEAD_BYTES, end),
-    )
-    at = end
-  }
+  return length
 }
 
 export type StartupPacket =

@@ -1,8 +1,8 @@
 /** Writes rows as lines of COPY, one CopyData message each, as clients expect them. */
 import { TEXT_ESCAPES } from './line-query.ts'
 import type { CopyFormat } from './copy-format.ts'
+import { BackendMessage } from '../../../../engines/postgres/wire/message-types.ts'
 
-const COPY_DATA = 0x64
 const NEWLINE = 0x0a
 /** Type, length and number of values of a DataRow message. */
 const ROW_HEAD_BYTES = 7
@@ -117,7 +117,7 @@ export class LineWriter {
 
   #begin(): number {
     this.#room(8)
-    this.#bytes[this.#length] = COPY_DATA
+    this.#bytes[this.#length] = BackendMessage.copyData
     this.#length += 5
     return this.#length - 4
   }

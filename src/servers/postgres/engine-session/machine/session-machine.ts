@@ -2,7 +2,7 @@
  * A session in PostgreSQL's protocol (manual, "Message Flow"), pure: messages and the results of
  * work go in, bytes and the next piece of work come out. One piece of work is under way at a time.
  */
-import { MESSAGE_HEAD_BYTES, ProtocolViolation } from '../../wire/client-messages.ts'
+import { ProtocolViolation } from '../../wire/client-messages.ts'
 import { MessageBody } from '../../wire/message-body.ts'
 import type { SessionSettings } from '../../settings/session-settings.ts'
 import { bind, closeNamed, describeNamed, execute, parse } from './extended-queries.ts'
@@ -11,6 +11,10 @@ import { SessionError } from '../session-error.ts'
 import { SessionState } from './session-state.ts'
 import { isBug, reportError } from '../sql-states.ts'
 import { type ClientMessage, nextMessage, type Steps, type Wish, type Work } from './work.ts'
+import {
+  MESSAGE_HEAD_BYTES,
+  messageEnd,
+} from '../../../../engines/postgres/wire/message-splitter.ts'
 
 export type SessionEffect =
   | { readonly kind: 'send'; readonly bytes: Buffer }
@@ -105,7 +109,7 @@ export class SessionMachine {
   #message(isTaken: boolean): ClientMessage | null {
     const [piece] = this.#queue
     if (piece === undefined) return null
-    const end = this.#at + 1 + piece.readInt32BE(this.#at + 1)
+    const end = messageEnd(piece, this.#at)
     const type = String.fromCharCode(piece[this.#at] as number)
     const body = piece.subarray(this.#at + MESSAGE_HEAD_BYTES, end)
     if (isTaken) {

@@ -1,11 +1,14 @@
 /** Reads the result of a query in portions, encoded as the client wants its rows. */
-import { MESSAGE_HEAD_BYTES } from '../../wire/client-messages.ts'
 import type { RowColumn } from '../../wire/server-messages.ts'
 import type { EngineBatch } from '../../../../query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../../../query-protocol/types.ts'
 import { RowEncoder, type RowOptions } from '../../encoding/row-encoder.ts'
 import { WaitingBatches } from './waiting-batches.ts'
 import type { Fetched } from '../machine/work.ts'
+import {
+  MESSAGE_HEAD_BYTES,
+  messageEnd,
+} from '../../../../engines/postgres/wire/message-splitter.ts'
 
 /** Rows of about this size are sent at once. */
 const PORTION_BYTES = 64 << 10
@@ -98,7 +101,7 @@ export class ResultCursor {
       return { messages, rows: left }
     }
     let end = 0
-    for (let row = 0; row < rowsMax; row++) end += 1 + messages.readInt32BE(end + 1)
+    for (let row = 0; row < rowsMax; row++) end = messageEnd(messages, end)
     portion.messages = messages.subarray(end)
     portion.rowsTaken += rowsMax
     this.#rest = portion

@@ -1,4 +1,4 @@
-/** Types of messages that the relay tells apart (manual, "Message Formats"). */
+/** The message types that the mesh tells apart (manual, "Message Formats"). */
 
 /** Messages of clients. */
 export const FrontendMessage = {

@@ -1,0 +1,25 @@
+/** Reads fields of messages in place, without checking their bounds. */
+import { MESSAGE_HEAD_BYTES } from './message-splitter.ts'
+
+/** Reads a string that ends in a zero byte. */
+export function textAt(bytes: Buffer, start: number): string {
+  return bytes.toString('utf8', start, bytes.indexOf(0, start))
+}
+
+/** Reads the only value of a row. */
+export function valueAt(chunk: Buffer, at: number): string {
+  const start = at + MESSAGE_HEAD_BYTES + 6
+  return chunk.toString('latin1', start, start + chunk.readInt32BE(start - 4))
+}
+
+/** Reads the fields of an ErrorResponse or NoticeResponse, by their letter. */
+export function reportFieldsAt(bytes: Buffer, bodyStart: number): Record<string, string> {
+  const fields: Record<string, string> = {}
+  for (let at = bodyStart; bytes[at] !== 0;) {
+    const end = bytes.indexOf(0, at)
+    if (end < 0) break
+    fields[String.fromCharCode(bytes[at] as number)] = bytes.toString('utf8', at + 1, end)
+    at = end + 1
+  }
+  return fields
+}
