@@ -1,6 +1,5 @@
 /** Publishes changes of the leader and of the group as events of this node. */
 import type { Clock, Timer } from '../base/clock.ts'
-import type { EventView } from '../monitoring/events/views.ts'
 import type { CoordinationEventView } from './views.ts'
 
 /** Time without a leader before a warning: most elections are faster. */
@@ -12,7 +11,7 @@ const MINUTE_MS = 60_000
 export interface CoordinationEventsParts {
   readonly clock: Clock
   readonly nameOf: (peerId: string) => string
-  readonly publish: (event: EventView) => void
+  readonly publish: (event: CoordinationEventView) => void
 }
 
 export class CoordinationEvents {

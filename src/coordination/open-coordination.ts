@@ -4,11 +4,12 @@
  */
 import type { EtcdCoordination } from './etcd/open-etcd.ts'
 import type { EtcdTarget } from './etcd/target.ts'
+import type { TransportOptions } from '../mesh/transport/options.ts'
 import { probePort } from '../mesh/transport/tcp-port-probe.ts'
 import { DEFAULT_PACE, FAST_PACE } from './raft/core/pace.ts'
 import type { CoordinationListener } from './coordination.ts'
 import { openPlane, type Stoppable } from '../base/closers.ts'
-import type { NodeContext } from '../node/context.ts'
+import type { PlaneDeps } from '../base/plane.ts'
 import { Listeners } from '../base/listeners.ts'
 import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
 import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
@@ -20,7 +21,9 @@ import { markOf } from './group/foreign-groups.ts'
 import { retire, RETIRE_MS } from './voters/retirement.ts'
 import { LeasesOfCommands } from './leases/held-for-command.ts'
 import { Leases } from './leases/leases.ts'
+import type { CoordinationOptions } from './options.ts'
 import { rivalsOf } from './rivals.ts'
+import type { CoordinationEventView } from './views.ts'
 
 /**
  * Type of the message that asks the leader whether the sender may stop. The answer comes when it
@@ -28,7 +31,9 @@ import { rivalsOf } from './rivals.ts'
  */
 const RETIRE_TYPE = 'reedbase.coordination.retire'
 
-interface CoordinationNeeds extends NodeContext {
+interface CoordinationDeps extends PlaneDeps {
+  readonly options: CoordinationOptions & Pick<TransportOptions, 'cluster'>
+  readonly publish: (event: CoordinationEventView) => void
   readonly membership: MembershipPlane
   readonly messages: Pick<MessagesPlane, 'product'>
 }
@@ -50,8 +55,8 @@ export interface CoordinationPlane extends Stoppable {
   counters(): Readonly<Record<string, number>>
 }
 
-export async function openCoordination(needs: CoordinationNeeds): Promise<CoordinationPlane> {
-  const { options, membership, messages, clock, log } = needs
+export async function openCoordination(deps: CoordinationDeps): Promise<CoordinationPlane> {
+  const { options, membership, messages, publish, clock, log } = deps
   return await openPlane(log, async (closers) => {
     const agreement = new Agreement({
       clock,
@@ -60,16 +65,12 @@ export async function openCoordination(needs: CoordinationNeeds): Promise<Coordi
     })
     const events = closers.keep(
       'coordination events',
-      new CoordinationEvents({
-        clock,
-        nameOf: membership.nameOf,
-        publish: (event) => needs.observation.publish(event),
-      }),
+      new CoordinationEvents({ clock, nameOf: membership.nameOf, publish }),
     )
     agreement.observe({ handleLeaderChanged: (peerId) => events.handleLeader(peerId) })
-    const group = closers.keep('coordination group', openGroup(needs, { agreement, events }))
+    const group = closers.keep('coordination group', openGroup(deps, { agreement, events }))
     const etcd =
-      options.coordination === 'on' ? null : await openEtcdFor(needs, options.coordination)
+      options.coordination === 'on' ? null : await openEtcdFor(deps, options.coordination)
     if (etcd !== null) {
       closers.keep('etcd', etcd)
       agreement.use(etcd)
@@ -100,7 +101,7 @@ export async function openCoordination(needs: CoordinationNeeds): Promise<Coordi
           group,
           selfPeerId: membership.self.peerId,
           clock,
-          ask: (leader) => askToRetire(needs, leader),
+          ask: (leader) => askToRetire(deps, leader),
         }),
       counters: () => ({ ...group.counters(), ...leases.counters() }),
     }
@@ -108,7 +109,7 @@ export async function openCoordination(needs: CoordinationNeeds): Promise<Coordi
 }
 
 async function openEtcdFor(
-  { options, clock, log }: CoordinationNeeds,
+  { options, clock, log }: CoordinationDeps,
   target: EtcdTarget,
 ): Promise<EtcdCoordination> {
   const { openEtcd } = await import('./etcd/open-etcd.ts')
@@ -117,7 +118,7 @@ async function openEtcdFor(
 
 /** Asks a leader whether this node may stop. */
 async function askToRetire(
-  { membership: { nameOf }, messages, log }: CoordinationNeeds,
+  { membership: { nameOf }, messages, log }: CoordinationDeps,
   peerId: string,
 ): Promise<boolean> {
   const leader = { peerId, name: nameOf(peerId) }
@@ -131,7 +132,7 @@ async function askToRetire(
 }
 
 function openGroup(
-  { options, membership, dataDir, clock, random, log }: CoordinationNeeds,
+  { options, membership, dataDir, clock, random, log }: CoordinationDeps,
   { agreement, events }: { readonly agreement: Agreement; readonly events: CoordinationEvents },
 ): MeshGroup {
   const { self, mesh, members, nameOf, listeners, driver } = membership

@@ -8,4 +8,5 @@ export interface NodeContext extends PlaneDeps {
   readonly options: NodeOptions
   readonly plugins: NodePlugins
   readonly observation: Observation
+  readonly publish: Observation['publish']
 }

@@ -14,6 +14,7 @@ import { openMembership } from '../mesh/membership/open-membership.ts'
 import { openMessages } from '../mesh/messages/open-messages.ts'
 import { fixedOptions, optionsAtStart } from './mesh-settings/at-start.ts'
 import { createMeshNode, type InspectedNode } from './mesh-node.ts'
+import { receiverMark } from '../monitoring/alerts/receiver-option.ts'
 import { openObservation } from '../monitoring/open-observation.ts'
 import { openPeers } from '../queries/routing/open-peers.ts'
 import { NO_PLUGINS, type NodePlugins } from './plugins.ts'
@@ -49,7 +50,13 @@ export async function startNode(given: NodeOptions, needs: StartNeeds): Promise<
 
     const engines = await openEngines({ ...context, selfPeerId: identity.publicKey.toString() })
     closers.keep('engines', engines)
-    const membership = await openMembership({ ...context, identity, engines })
+    const membership = await openMembership({
+      ...context,
+      identity,
+      engines,
+      libp2pMetrics: context.plugins.libp2pMetrics,
+      alertReceivers: context.options.alerts.receivers.map(receiverMark),
+    })
     closers.keep('membership', membership)
     const messages = await openMessages({ ...context, membership })
     closers.keep('messages', messages)
@@ -119,6 +126,7 @@ async function readFolder(
     random: createRandom(startedWallMs ^ process.pid),
     log: observation.log,
     observation,
+    publish: observation.publish,
   }
   return { context, identity, origin, ...settings }
 }

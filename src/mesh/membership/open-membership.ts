@@ -2,7 +2,6 @@
  * The plane that knows who is in the mesh: sockets, the member table, names, partitions, keys and
  * which peers this node accepts. Later planes subscribe to `listeners` before `start`.
  */
-import { receiverMark } from '../../monitoring/alerts/receiver-option.ts'
 import { lookup } from 'node:dns/promises'
 import { loadKeyring } from './keys/keyring-file.ts'
 import {
@@ -31,15 +30,30 @@ import { NameWatch } from './names.ts'
 import { expectedMembers, PartitionDriver } from './partitions/partitions.ts'
 import { type Admission, openAdmission } from './access/open-access.ts'
 import { Seeds } from './joining/seeds.ts'
-import type { NodeContext } from '../../node/context.ts'
+import type { PlaneDeps } from '../../base/plane.ts'
 import { joinAtStart } from './joining/at-start.ts'
 import { type Joining, openJoining } from './joining/open-joining.ts'
 import type { JoinTarget } from './joining/target.ts'
-import { openSockets, reachableUdp } from '../transport/sockets.ts'
+import { openSockets, reachableUdp, type SocketOptions } from '../transport/sockets.ts'
+import type { MeshOptions } from '../transport/libp2p/mesh-options.ts'
+import type { AccessOptions } from './access/options.ts'
+import type { JoiningOptions } from './joining/options.ts'
+import type { MemberOptions } from './options.ts'
+import type { PartitionEventView, QuorumEventView } from './partitions/views.ts'
+import type { MemberEventView, NameConflictEventView } from './views.ts'
 
 const wireVersion = 1
 
-interface MembershipNeeds extends NodeContext {
+interface MembershipDeps extends PlaneDeps {
+  readonly options: MemberOptions & JoiningOptions & AccessOptions & SocketOptions
+  /** `partition` names the network partition that the event belongs to. */
+  readonly publish: (
+    event: MemberEventView | NameConflictEventView | PartitionEventView | QuorumEventView,
+    partition?: string | null,
+  ) => void
+  readonly libp2pMetrics: MeshOptions['metrics']
+  /** Marks of the receivers to which this node posts alerts, for its member record. */
+  readonly alertReceivers: readonly number[]
   readonly identity: Parameters<typeof createRecordSigner>[0]
   readonly engines: Engines
 }
@@ -80,33 +94,38 @@ interface Table {
  * @throws MeshError ERR_KEYRING_DAMAGED, ERR_INSECURE_LISTEN, ERR_PORT_BUSY,
  * ERR_ADDRESS_UNAVAILABLE, ERR_DATA_DIR_UNUSABLE
  */
-export async function openMembership(given: MembershipNeeds): Promise<MembershipPlane> {
+export async function openMembership(given: MembershipDeps): Promise<MembershipPlane> {
   const { dataDir, identity, engines, clock, random, log } = given
   return await openPlane(log, async (closers) => {
-    const { options, target } = await joinAtStart(given)
-    const needs = { ...given, options }
+    const { listen, target } = await joinAtStart(given)
+    const options = { ...given.options, listen }
+    const deps = { ...given, options }
     const keyring = await loadKeyring(dataDir)
     const { mesh, datagrams } = await openSockets(options, {
+      dataDir,
       identity,
       clusterKeys: keyring.keys,
       clock,
       log,
       random,
-      metrics: needs.plugins.libp2pMetrics,
+      metrics: deps.libp2pMetrics,
     })
     closers.keep('libp2p', mesh)
     closers.add('datagrams', () => datagrams.close())
-    const table = await openTable(needs, { mesh, datagrams })
+    const table = await openTable(deps, { mesh, datagrams })
     const listeners = new Listeners<MemberListener>(log)
-    const admission = await openAdmission(needs, closers, { ...table, loaded: keyring, listeners })
+    const admission = await openAdmission(
+      { ...deps, ...table, loaded: keyring, listeners },
+      closers,
+    )
     const { access, keyring: keys } = admission
     const { members } = table
-    const driver = createDriver(needs, { ...table, ...admission, listeners })
-    const watches = watchMembers(needs, closers, { ...table, listeners, driver })
+    const driver = createDriver(deps, { ...table, ...admission, listeners })
+    const watches = watchMembers(deps, closers, { ...table, listeners, driver })
     closers.keep('membership', driver)
-    const seeds = closers.keep('seeds', createSeeds(needs, { ...table, driver, target }))
+    const seeds = closers.keep('seeds', createSeeds(deps, { ...table, driver, target }))
     const { peerId } = mesh
-    const joining = openJoining(needs, closers, { ...table, access, keys, driver, seeds })
+    const joining = openJoining({ ...deps, ...table, access, keys, driver, seeds }, closers)
     return {
       self: { peerId, name: options.name },
       ...table,
@@ -152,7 +171,7 @@ export async function openMembership(given: MembershipNeeds): Promise<Membership
 }
 
 async function openTable(
-  { options, dataDir, identity, engines, clock, random, log }: MembershipNeeds,
+  { options, dataDir, identity, engines, alertReceivers, clock, random, log }: MembershipDeps,
   { mesh, datagrams }: Pick<Table, 'mesh' | 'datagrams'>,
 ): Promise<Table> {
   const memory = new MemberMemory({
@@ -174,7 +193,7 @@ async function openTable(
       rack: options.rack,
       capacity: options.capacity,
       labels: options.labels,
-      alertReceivers: options.alerts.receivers.map(receiverMark),
+      alertReceivers,
       databases: engines.states.offers,
       softwareVersion,
       wireVersion,
@@ -200,7 +219,7 @@ async function openTable(
 }
 
 function createDriver(
-  { engines, clock, random, log }: MembershipNeeds,
+  { engines, clock, random, log }: MembershipDeps,
   {
     mesh,
     datagrams,
@@ -232,7 +251,7 @@ function createDriver(
 }
 
 function createSeeds(
-  { options, clock, random, log }: MembershipNeeds,
+  { options, clock, random, log }: MembershipDeps,
   {
     mesh,
     memory,
@@ -260,7 +279,7 @@ function createSeeds(
 
 /** Everything in this plane that follows member events. It hears them before later planes. */
 function watchMembers(
-  needs: MembershipNeeds,
+  deps: MembershipDeps,
   closers: Closers,
   {
     memory,
@@ -271,8 +290,7 @@ function watchMembers(
     driver,
   }: Table & Pick<MembershipPlane, 'listeners' | 'driver'>,
 ) {
-  const { options, dataDir, observation, clock, random, log } = needs
-  const { publish } = observation
+  const { options, dataDir, publish, clock, random, log } = deps
   const snapshots = new SnapshotWriter({
     collect: () => memory.collect(members.members()),
     save: (snapshot) => saveMemberSnapshot(dataDir, snapshot),
@@ -282,7 +300,7 @@ function watchMembers(
   closers.add('member snapshot', () => snapshots.close())
   const nameWatch = new NameWatch({ names, clock, publish })
   nameWatch.handleSelf(members.self.record)
-  const partitions = createPartitions(needs, { members, driver })
+  const partitions = createPartitions(deps, { members, driver })
   closers.keep('partitions', partitions)
   const coordinates = new NetworkCoordinates(random)
   // Send it from the first ack on: peers without a coordinate learn theirs from it.
@@ -323,7 +341,7 @@ function watchMembers(
 }
 
 function createPartitions(
-  { options, engines, observation, clock, log }: MembershipNeeds,
+  { options, engines, publish, clock, log }: MembershipDeps,
   { members, driver }: Pick<MembershipPlane, 'members' | 'driver'>,
 ): PartitionDriver {
   const { probeIntervalMs, tombstoneRetentionMs } = options.membership
@@ -340,7 +358,7 @@ function createPartitions(
     clock,
     log,
     members: () => expectedMembers(members, clock.nowMs()),
-    publish: observation.publish,
+    publish,
     onSpreading: (isSpreading) => {
       driver.handlePartition(isSpreading)
     },

@@ -3,7 +3,7 @@ import type { NodeMessages } from './types.ts'
 import { RecentMap } from '../../base/core/recent-map.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import { openPlane, type Stoppable } from '../../base/closers.ts'
-import type { NodeContext } from '../../node/context.ts'
+import type { PlaneDeps } from '../../base/plane.ts'
 import type { MembershipPlane } from '../membership/open-membership.ts'
 import { findMember } from '../membership/member-lookup.ts'
 import { MessageDriver } from './driver.ts'
@@ -19,7 +19,7 @@ const DRAIN_CHECK_MS = 10
  */
 const CONFIRMATION_WAIT_MS = 1_000
 
-interface MessagesNeeds extends NodeContext {
+interface MessagesDeps extends PlaneDeps {
   readonly membership: Pick<
     MembershipPlane,
     'self' | 'mesh' | 'members' | 'nameOf' | 'access' | 'permissions' | 'listeners'
@@ -45,8 +45,8 @@ export interface MessagesPlane extends Stoppable {
   counters(): object
 }
 
-export async function openMessages(needs: MessagesNeeds): Promise<MessagesPlane> {
-  const { membership, clock, random, log } = needs
+export async function openMessages(deps: MessagesDeps): Promise<MessagesPlane> {
+  const { membership, clock, random, log } = deps
   const { self, mesh, members, nameOf, permissions, listeners } = membership
   return await openPlane(log, (closers) => {
     const handlers = new Handlers({
@@ -105,7 +105,7 @@ export async function openMessages(needs: MessagesNeeds): Promise<MessagesPlane>
 }
 
 function programMessages(
-  { self, members, nameOf, listeners }: MessagesNeeds['membership'],
+  { self, members, nameOf, listeners }: MessagesDeps['membership'],
   service: MessageService,
 ): NodeMessages {
   const known = () => [

@@ -17,11 +17,15 @@ import { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Datagrams } from './datagrams.ts'
 import type { Log } from '../../base/log.ts'
-import type { NodeOptions } from '../../node/config/options.ts'
+import type { PingOptions } from '../latency/options.ts'
+import type { TransportOptions } from './options.ts'
 
 type Identity = Parameters<typeof createMesh>[0]['privateKey']
 
-export interface SocketParts {
+export type SocketOptions = TransportOptions & Pick<PingOptions, 'pingTimeoutMs'>
+
+interface SocketDeps {
+  readonly dataDir: string
   readonly identity: Identity
   readonly clusterKeys: readonly Uint8Array[]
   readonly clock: Clock
@@ -40,17 +44,17 @@ interface Sockets {
 }
 
 /** @throws MeshError ERR_INSECURE_LISTEN, ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE */
-export async function openSockets(options: NodeOptions, parts: SocketParts): Promise<Sockets> {
+export async function openSockets(options: SocketOptions, deps: SocketDeps): Promise<Sockets> {
   const { host, port } = options.listen
-  checkExposure(options, parts.clusterKeys.length)
-  const former = await readRestartNote(options.dataDir)
+  checkExposure(options, deps.clusterKeys.length)
+  const former = await readRestartNote(deps.dataDir)
   const ports = portsToTry(options, former?.meshPort ?? null)
   for (let index = 0; ; index++) {
     try {
-      const sockets = await openPair(options, parts, ports[index] as number)
+      const sockets = await openPair(options, deps, ports[index] as number)
       const chosen = sockets.datagrams.local.port
       if (port !== 0 && chosen !== port)
-        parts.log.info(
+        deps.log.info(
           { port, chosen },
           `Port ${port} is taken, so this node uses ${chosen}; --listen ${host}:PORT names another`,
         )
@@ -64,7 +68,7 @@ export async function openSockets(options: NodeOptions, parts: SocketParts): Pro
 
 /** @throws MeshError ERR_INSECURE_LISTEN when strangers could join through the address */
 export function checkExposure(
-  { listen: { host }, insecure }: Pick<NodeOptions, 'listen' | 'insecure'>,
+  { listen: { host }, insecure }: Pick<TransportOptions, 'listen' | 'insecure'>,
   keyCount: number,
 ): void {
   if (keyCount > 0 || insecure || isLoopback(host)) return
@@ -80,7 +84,7 @@ export function checkExposure(
  * before a restart, which others know, then the default port and its alternatives.
  */
 function portsToTry(
-  { listen: { port }, isListenGiven }: NodeOptions,
+  { listen: { port }, isListenGiven }: TransportOptions,
   formerPort: number | null,
 ): readonly number[] {
   if (port !== 0 && isListenGiven) return [port]
@@ -92,8 +96,8 @@ function portsToTry(
 
 /** Opens UDP and TCP on one port. */
 async function openPair(
-  { listen: { host }, advertise, cluster, connectionsMax, pingTimeoutMs }: NodeOptions,
-  { identity, clusterKeys, clock, log, random, metrics }: SocketParts,
+  { listen: { host }, advertise, cluster, connectionsMax, pingTimeoutMs }: SocketOptions,
+  { identity, clusterKeys, clock, log, random, metrics }: SocketDeps,
   port: number,
 ): Promise<Sockets> {
   const datagrams = await openDatagrams({
@@ -135,7 +139,7 @@ async function openPair(
  * @throws MeshError ERR_ADDRESS_UNAVAILABLE for an advertised name that does not resolve
  */
 export async function reachableUdp(
-  options: Pick<NodeOptions, 'advertise'>,
+  options: Pick<TransportOptions, 'advertise'>,
   local: Pick<Datagrams['local'], 'host' | 'port'>,
 ): Promise<{ readonly udpHost: string; readonly udpPort: number }> {
   const { advertise } = options

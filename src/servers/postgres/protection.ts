@@ -1,15 +1,19 @@
 /** Loads the certificate for PostgreSQL clients, and replaces it at a reload. */
 import { isDeepStrictEqual } from 'node:util'
 import { MeshError } from '../../base/errors.ts'
-import type { NodeOptions } from '../../node/config/options.ts'
 import type { PreparedReload } from '../../base/options/reload.ts'
 import type { Log } from '../../base/log.ts'
+import type { HttpOptions } from '../http/options.ts'
 import { isLoopback } from '../listening/client-address.ts'
 import { loadTls, type TlsFiles, type TlsPaths } from '../listening/tls-files.ts'
+import type { PostgresServerOptions } from './options.ts'
 
 export const RELOADED_TLS = ['postgres.tlsCert', 'postgres.tlsKey', 'http.tlsCert', 'http.tlsKey']
 
-type Options = Pick<NodeOptions, 'http' | 'postgres'>
+interface Options {
+  readonly http: HttpOptions
+  readonly postgres: PostgresServerOptions
+}
 
 /**
  * Returns null without a certificate: clients of this host need none.

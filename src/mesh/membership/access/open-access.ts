@@ -4,10 +4,11 @@ import type { Mesh } from '../../transport/libp2p/mesh.ts'
 import type { Membership } from '../core/membership.ts'
 import type { Datagrams } from '../../transport/datagrams.ts'
 import type { Closers } from '../../../base/closers.ts'
-import type { NodeContext } from '../../../node/context.ts'
+import type { PlaneDeps } from '../../../base/plane.ts'
 import type { Listeners } from '../../../base/listeners.ts'
 import type { MemberListener } from '../driver.ts'
 import { KeyringService } from '../keys/keyring.ts'
+import type { AccessOptions } from './options.ts'
 import { PeerAccess } from './peer-access.ts'
 import { PeerPermissions } from './peer-permissions.ts'
 
@@ -17,7 +18,8 @@ export interface Admission {
   readonly keyring: KeyringService
 }
 
-interface AdmissionNeeds {
+interface AdmissionDeps extends PlaneDeps {
+  readonly options: AccessOptions
   readonly mesh: Mesh
   readonly datagrams: Datagrams
   readonly members: Membership
@@ -27,11 +29,9 @@ interface AdmissionNeeds {
 }
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
-export async function openAdmission(
-  { options, dataDir: folderPath, clock, random, log }: NodeContext,
-  closers: Closers,
-  { mesh, datagrams, members, nameOf, loaded, listeners }: AdmissionNeeds,
-): Promise<Admission> {
+export async function openAdmission(deps: AdmissionDeps, closers: Closers): Promise<Admission> {
+  const { options, dataDir: folderPath, clock, random, log } = deps
+  const { mesh, datagrams, members, nameOf, loaded, listeners } = deps
   const others = () =>
     members
       .members()

@@ -12,8 +12,8 @@ import type { Log } from '../../../base/log.ts'
 import { keyFingerprint } from '../../transport/cluster.ts'
 import { type InvitationText, isInvitation } from './wire/invitation.ts'
 import type { KeysAnswer } from '../keys/wire/keys.ts'
-import type { NodeOptions } from '../../../node/config/options.ts'
-import { LOCAL_TARGET } from './options.ts'
+import type { TransportOptions } from '../../transport/options.ts'
+import { type JoiningOptions, LOCAL_TARGET } from './options.ts'
 import { isLoopback } from '../../transport/sockets.ts'
 import { inviteFromLocalNode } from './local-node.ts'
 import {
@@ -25,16 +25,16 @@ import {
   targetOf,
 } from './target.ts'
 
-interface StartNeeds {
-  readonly options: NodeOptions
+interface StartDeps {
+  readonly options: JoiningOptions & TransportOptions
   readonly dataDir: string
   readonly identity: MeshOptions['privateKey']
   readonly log: Log
 }
 
 interface JoinedStart {
-  /** The options, with the address that the joined node reaches. */
-  readonly options: NodeOptions
+  /** The address to listen on, which the joined node can reach. */
+  readonly listen: TransportOptions['listen']
   /** Null when this node joins through its seeds alone. */
   readonly target: JoinTarget | null
 }
@@ -43,30 +43,31 @@ interface JoinedStart {
  * @throws MeshError ERR_INVITATION, ERR_CLUSTER_KEY, ERR_PEER_UNREACHABLE when the inviting node
  * does not answer, ERR_NO_NODE when `local` finds none
  */
-export async function joinAtStart(needs: StartNeeds): Promise<JoinedStart> {
-  const target = await targetAtStart(needs)
-  const { options, log } = needs
+export async function joinAtStart(deps: StartDeps): Promise<JoinedStart> {
+  const target = await targetAtStart(deps)
+  const { options, log } = deps
+  const { listen } = options
   const [address] = target?.addresses ?? []
-  if (address === undefined || options.isListenGiven) return { options, target }
+  if (address === undefined || options.isListenGiven) return { listen, target }
   const where = hostPort(parseAddress(address.replace(/^dns:/, '')))
   const host = where === null ? null : await ownAddressTowards(where.host, where.port)
-  if (host === null || isLoopback(host)) return { options, target }
+  if (host === null || isLoopback(host)) return { listen, target }
   log.info(
     { host, address },
     `listens on ${host}, where ${where?.host ?? address} reaches this node; set --listen for another address`,
   )
-  return { options: { ...options, listen: { ...options.listen, host } }, target }
+  return { listen: { ...listen, host }, target }
 }
 
-async function targetAtStart(needs: StartNeeds): Promise<JoinTarget | null> {
-  const { options, dataDir, log } = needs
+async function targetAtStart(deps: StartDeps): Promise<JoinTarget | null> {
+  const { options, dataDir, log } = deps
   const { join, cluster } = options
   if (join === null) return null
   if (join !== LOCAL_TARGET && !isInvitation(join)) return addressTarget(join)
   const joined = await readJoined(dataDir)
-  if (join !== LOCAL_TARGET) return await redeemOnce(checkInvitation(join, cluster), joined, needs)
+  if (join !== LOCAL_TARGET) return await redeemOnce(checkInvitation(join, cluster), joined, deps)
   const text = await inviteFromLocalNode(dataDir, { isNeeded: joined === null })
-  if (text !== null) return await redeemOnce(checkInvitation(text, cluster), joined, needs)
+  if (text !== null) return await redeemOnce(checkInvitation(text, cluster), joined, deps)
   log.info({}, 'no other node of yours runs on this host; this one joins the members it knows')
   return null
 }
@@ -75,7 +76,7 @@ async function targetAtStart(needs: StartNeeds): Promise<JoinTarget | null> {
 async function redeemOnce(
   invitation: InvitationText,
   joined: string | null,
-  { dataDir, identity, log }: StartNeeds,
+  { dataDir, identity, log }: StartDeps,
 ): Promise<JoinTarget> {
   const id = invitationId(invitation.secret, invitation.label)
   if (joined === id) return targetOf(invitation)

@@ -3,21 +3,21 @@ import type { MeshOptions } from '../../transport/libp2p/mesh-options.ts'
 import type { Mesh } from '../../transport/libp2p/mesh.ts'
 import type { Membership } from '../core/membership.ts'
 import type { Datagrams } from '../../transport/datagrams.ts'
+import type { TransportOptions } from '../../transport/options.ts'
 import type { Closers } from '../../../base/closers.ts'
-import type { NodeContext } from '../../../node/context.ts'
+import type { PlaneDeps } from '../../../base/plane.ts'
 import type { MembershipDriver } from '../driver.ts'
 import type { KeyringService } from '../keys/keyring.ts'
 import type { PeerAccess } from '../access/peer-access.ts'
 import type { Seeds } from './seeds.ts'
 import { Discovery } from './discovery.ts'
 import { InvitationService } from './invitations.ts'
+import type { JoiningOptions } from './options.ts'
 import { Joiner } from './running.ts'
 
-interface JoiningNeeds extends NodeContext {
+interface JoiningDeps extends PlaneDeps {
+  readonly options: JoiningOptions & TransportOptions
   readonly identity: MeshOptions['privateKey']
-}
-
-interface JoiningParts {
   readonly mesh: Mesh
   readonly datagrams: Datagrams
   readonly members: Membership
@@ -36,11 +36,9 @@ export interface Joining {
   counters(): Readonly<Record<string, number>>
 }
 
-export function openJoining(
-  { options, dataDir, identity, clock, log }: JoiningNeeds,
-  closers: Closers,
-  { mesh, datagrams, members, access, keys, driver, seeds, nameOf }: JoiningParts,
-): Joining {
+export function openJoining(deps: JoiningDeps, closers: Closers): Joining {
+  const { options, dataDir, identity, clock, log } = deps
+  const { mesh, datagrams, members, access, keys, driver, seeds, nameOf } = deps
   const { cluster, insecure } = options
   const invitations = new InvitationService({
     mesh,

@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto'
 import type { PrivateKey } from '@libp2p/interface'
 import { loadKeyring } from '../../../mesh/membership/keys/keyring-file.ts'
 import { openPlane, type Stoppable } from '../../../base/closers.ts'
-import type { NodeContext } from '../../../node/context.ts'
+import type { PlaneDeps } from '../../../base/plane.ts'
 import type { MembershipPlane } from '../../../mesh/membership/open-membership.ts'
 import { allowedMembers } from '../../../mesh/membership/access/peer-access.ts'
 import type { Agreement } from '../../../coordination/agreement.ts'
@@ -11,7 +11,7 @@ import { UserService } from './user-service.ts'
 import type { UserDirectory } from './user-directory.ts'
 import { UserStore } from './user-store.ts'
 
-interface UsersNeeds extends NodeContext {
+interface UsersDeps extends PlaneDeps {
   readonly membership: Pick<
     MembershipPlane,
     'self' | 'mesh' | 'members' | 'nameOf' | 'access' | 'permissions'
@@ -27,8 +27,8 @@ export interface UsersPlane extends Stoppable {
 }
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
-export async function openUsers(needs: UsersNeeds): Promise<UsersPlane> {
-  const { dataDir: folderPath, membership, identity, clock, random, log } = needs
+export async function openUsers(deps: UsersDeps): Promise<UsersPlane> {
+  const { dataDir: folderPath, membership, identity, clock, random, log } = deps
   const { mesh, permissions } = membership
   return await openPlane(log, async (closers) => {
     const store = await UserStore.open({ folderPath, log })
