@@ -23,7 +23,7 @@ import { MemberViews } from '../../dist/mesh/member-views.js'
 import { PeerDirectory } from '../../dist/queries/routing/directory.js'
 import { NO_PLUGINS } from '../../dist/node/plugins.js'
 import { createLibp2pMetrics } from '../../dist/mesh/transport/libp2p-metrics.js'
-import { startMetrics } from '../../dist/monitoring/metrics/start-metrics.js'
+import { NodeMetrics } from '../../dist/node/metrics.js'
 import { startTables } from '../../dist/monitoring/history/recording/start-recording.js'
 import { readFlags } from '../flags.ts'
 
@@ -270,7 +270,7 @@ try {
   await mesh.start()
   for (const { multiaddr } of found) await mesh.dial(multiaddr)
   const simulated = inspectWith(found)
-  const { metrics } = startMetrics(simulated.watched, libp2p)
+  const metrics = new NodeMetrics({ inspection: simulated.watched, libp2p }).exporter
   const pings = startPings(
     found.map(({ peerId }) => peerId),
     simulated,

@@ -1,31 +1,11 @@
 /** docs/METRICS.md: every metric of a node. */
-import { communicationMetrics } from '../../src/mesh/transport/metrics.ts'
 import type { MetricDefinition } from '../../src/base/metrics/definition.ts'
-import { healthMetrics } from '../../src/mesh/load/metrics.ts'
-import { httpMetrics } from '../../src/servers/http/metrics.ts'
-import {
-  LABELLED_DATABASES_MAX,
-  LABELLED_PEERS_MAX,
-} from '../../src/mesh/membership/peer-labels.ts'
-import { observedMetrics } from '../../src/monitoring/metrics/observed.ts'
-import { programMessageMetrics } from '../../src/mesh/messages/metrics.ts'
-import { postgresMetrics } from '../../src/servers/postgres/metrics.ts'
-import { routingMetrics } from '../../src/queries/metrics.ts'
-import { topologyMetrics } from '../../src/mesh/membership/metrics.ts'
+import { LABELLED_DATABASES_MAX } from '../../src/databases/database-labels.ts'
+import { LABELLED_PEERS_MAX } from '../../src/mesh/membership/peer-labels.ts'
+import { METRIC_GROUPS } from '../../src/node/metrics.ts'
 import { code, notice, table } from './markdown.ts'
 
 type Listed = MetricDefinition & { readonly type: string; readonly buckets?: readonly number[] }
-
-const groups: ReadonlyArray<readonly [title: string, metrics: readonly Listed[]]> = [
-  ['Members and membership', topologyMetrics],
-  ['Messages, bytes, connections', communicationMetrics],
-  ['Messages between programs', programMessageMetrics],
-  ['Queries and routing', routingMetrics],
-  ['Health, load, host', healthMetrics],
-  ['Counted as it happens', observedMetrics],
-  ['HTTP', httpMetrics],
-  ['PostgreSQL clients', postgresMetrics],
-]
 
 export function metricsPage(): string {
   return `${notice}
@@ -44,7 +24,7 @@ export function metricsPage(): string {
 The same page has the metrics of libp2p (\`libp2p_…\`), of the process (\`nodejs_…\`, \`process_…\`; shared by all nodes in one process) and those
 that your program registers ([library.md](guides/library.md)).
 
-${groups
+${Object.entries(METRIC_GROUPS)
   .map(
     ([title, metrics]) =>
       `## ${title}\n\n${table(

@@ -7,6 +7,18 @@ export interface CopyProblemView {
   readonly nextStep: string
 }
 
+/** A copy on this node, as its status shows it. */
+export interface LocalCopyView {
+  readonly name: string
+  readonly role: string
+  readonly engine: string
+  readonly ready: boolean
+  /** See `NodeView.lagMs`. */
+  readonly lagMs: number | null
+  /** Why the copy does not answer, or has old data; null if all is well. Older nodes omit it. */
+  readonly problem?: CopyProblemView | null
+}
+
 export interface RefusedPrimaryView {
   readonly database: string
   /** Name of the node beside the server. */

@@ -1,22 +1,6 @@
 /** Interfaces between the parts of operations, which start-operated-node.ts connects. */
 import type { AlertView } from './alerts/views.ts'
 
-/** One value of a metric at one moment. */
-export interface MetricSample {
-  /** Name in the Prometheus text, with its suffix: `reedbase_pings_sent_total`. */
-  readonly name: string
-  readonly labels: Readonly<Record<string, string>>
-  readonly value: number
-}
-
-export interface MetricsSource {
-  readonly contentType: string
-  /** Returns all metrics in the Prometheus text format. */
-  text(): Promise<string>
-  /** Returns the same values as `text`, without the buckets of histograms. */
-  samples(): Promise<MetricSample[]>
-}
-
 export interface AlertsSource {
   /** Returns pending and firing alerts, and those resolved within the last hour. */
   list(): AlertView[]

@@ -1,245 +1,227 @@
 /**
- * All metrics of a node, for Prometheus and for the tables. Values that the node keeps anyway are
- * read with each scrape; in between only `Observed` does any work.
+ * Collects the metrics of all features. Values that the node keeps anyway are read from a snapshot
+ * at each scrape; the others are counted as things happen.
  */
-import { Counter, Gauge, Registry } from 'prom-client'
+import { Registry } from 'prom-client'
+import { gauge, gaugeBy, type Metrics } from '../base/metrics/definition.ts'
+import { MetricsExporter, type MetricsSource } from '../base/metrics/exporter.ts'
+import {
+  latencyMetrics,
+  LatencyMetrics,
+  measured,
+  type MeasuredPeer,
+} from '../mesh/latency/metrics.ts'
 import { type HostTraffic, readHostTraffic } from '../mesh/load/host/host-traffic.ts'
-import type { NodeInspection } from '../monitoring/inspection.ts'
-import type { MemberView } from '../mesh/membership/views.ts'
-import type { AlertsSource, MetricSample, MetricsSource } from '../monitoring/types.ts'
-import { communicationMetrics } from '../mesh/transport/metrics.ts'
-import { programMessageMetrics } from '../mesh/messages/metrics.ts'
-import type {
-  CountedTables,
-  MeshHealth,
-  PeerSight,
-  ReadDefinition,
-  Series,
-  Sight,
-} from '../base/metrics/definition.ts'
-import { healthMetrics } from '../mesh/load/metrics.ts'
+import { cachedHostTraffic } from '../mesh/load/host/host-traffic-cache.ts'
+import type { LoadReading } from '../mesh/load/load-probe.ts'
+import { loadMetrics } from '../mesh/load/metrics.ts'
+import { membershipMetrics } from '../mesh/membership/metrics.ts'
 import { PeerLabels } from '../mesh/membership/peer-labels.ts'
-import { Observed } from '../monitoring/metrics/observed.ts'
-import { RateWindow } from '../monitoring/metrics/rates.ts'
-import { routingMetrics } from '../queries/metrics.ts'
-import { topologyMetrics } from '../mesh/membership/metrics.ts'
+import type { MemberView } from '../mesh/membership/views.ts'
+import { messageMetrics } from '../mesh/messages/metrics.ts'
+import type { Libp2pMetrics } from '../mesh/transport/libp2p-metrics.ts'
+import { transportMetrics } from '../mesh/transport/metrics.ts'
+import { leaseMetrics } from '../coordination/leases/metrics.ts'
+import { coordinationMetrics } from '../coordination/metrics.ts'
+import { queryProtocolMetrics } from '../query-protocol/metrics.ts'
+import { databaseMetrics } from '../databases/metrics.ts'
+import type { TableDifferenceView } from '../databases/views.ts'
+import { admissionMetrics } from '../queries/admission/metrics.ts'
+import { cacheMetrics } from '../queries/cache/metrics.ts'
+import { queryMetrics, QueryMetrics } from '../queries/metrics.ts'
+import { routingMetrics } from '../queries/routing/metrics.ts'
+import { transactionMetrics } from '../queries/transactions/metrics.ts'
+import { alertMetrics } from '../monitoring/alerts/metrics.ts'
+import type { AlertView } from '../monitoring/alerts/views.ts'
+import { eventMetrics, EventMetrics } from '../monitoring/events/metrics.ts'
+import { isMemberEvent } from '../monitoring/events/views.ts'
+import { type CountedRecording, historyMetrics } from '../monitoring/history/metrics.ts'
+import type { NodeInspection } from '../monitoring/inspection.ts'
+import { processMetrics } from '../monitoring/metrics/process-metrics.ts'
+import { applicationMetrics, ApplicationRegistry } from '../monitoring/metrics/program-metrics.ts'
+import { type Rates, RateWindow } from '../monitoring/metrics/rates.ts'
+import type { AlertsSource } from '../monitoring/types.ts'
+import { httpMetrics, HttpMetrics } from '../servers/http/metrics.ts'
+import { postgresMetrics, PostgresMetrics } from '../servers/postgres/metrics.ts'
+import { settingsMetrics } from './mesh-settings/metrics.ts'
+import { restartMetrics } from './restarts/metrics.ts'
+import type { NodeStatusView } from './status-view.ts'
 
-export const readMetrics: readonly ReadDefinition[] = [
-  ...topologyMetrics,
-  ...communicationMetrics,
-  ...programMessageMetrics,
-  ...routingMetrics,
-  ...healthMetrics,
+/** Everything that metrics are read from. Each feature declares the part that it reads. */
+interface Snapshot extends NodeStatusView {
+  readonly startedWallMs: number
+  readonly self: MemberView
+  readonly memberViews: readonly MemberView[]
+  /** Peers with their own series. */
+  readonly peers: readonly MeasuredPeer[]
+  readonly peersUnlabelled: number
+  readonly connectedPeers: number
+  readonly connectionBytes: ReturnType<Libp2pMetrics['bytes']>
+  readonly reading: LoadReading | null
+  readonly host: HostTraffic | null
+  readonly rates: Rates
+  /** Pending and resolved alerts too, unlike the status. */
+  readonly alerts: readonly AlertView[]
+  readonly differences: readonly TableDifferenceView[]
+  readonly recording: CountedRecording | null
+  readonly seriesDropped: number
+}
+
+const identityMetrics: Metrics<Snapshot> = [
+  gaugeBy(
+    'info',
+    ['version', 'node', 'peer_id', 'datacenter', 'rack'],
+    'Always 1. version: of the software. node: its name. peer_id, datacenter, rack: from its member record.',
+    ({ self: { record }, ...status }) => [
+      [
+        {
+          version: status.version,
+          node: status.name,
+          peer_id: status.peerId,
+          datacenter: record.datacenter,
+          rack: record.rack,
+        },
+        1,
+      ],
+    ],
+    'state',
+  ),
+  gauge(
+    'start_time_seconds',
+    'Start time of this node.',
+    ({ startedWallMs }) => startedWallMs / 1000,
+    'Unix time',
+  ),
 ]
 
-/** Minimum time between two readings of the host's disks and interfaces. */
-const HOST_READING_MS = 15_000
-/** Minimum time between two looks for the databases that members announce. */
-const DATABASES_READING_MS = 1_000
+/** All metrics, by their heading in docs/METRICS.md. */
+export const METRIC_GROUPS: Readonly<Record<string, Metrics<Snapshot>>> = {
+  Node: [...identityMetrics, ...restartMetrics, ...settingsMetrics],
+  Transport: transportMetrics,
+  Membership: membershipMetrics,
+  Latency: latencyMetrics,
+  Load: loadMetrics,
+  'Messages between programs': messageMetrics,
+  Coordination: coordinationMetrics,
+  Leases: leaseMetrics,
+  'Query protocol': queryProtocolMetrics,
+  Databases: databaseMetrics,
+  Queries: queryMetrics,
+  Routing: routingMetrics,
+  Admission: admissionMetrics,
+  'Result cache': cacheMetrics,
+  Transactions: transactionMetrics,
+  Monitoring: [...eventMetrics, ...alertMetrics, ...historyMetrics, ...applicationMetrics],
+  HTTP: httpMetrics,
+  'PostgreSQL clients': postgresMetrics,
+}
 
-type Inspected = Pick<
-  NodeInspection,
-  | 'peerId'
-  | 'startedWallMs'
-  | 'dataDir'
-  | 'clock'
-  | 'log'
-  | 'status'
-  | 'members'
-  | 'differences'
-  | 'latencyTo'
-  | 'traffic'
-  | 'reading'
-  | 'connectedPeers'
-  | 'observe'
-  | 'onClose'
->
+export const readMetrics = Object.values(METRIC_GROUPS)
+  .flat()
+  .filter((definition) => 'read' in definition)
 
-export interface NodeMetricsParts {
-  readonly inspection: Inspected
-  /** Metrics of libp2p, the process and the application. */
-  readonly others?: readonly Registry[]
-  /** Bytes on libp2p connections so far. */
-  readonly connectionBytes?: () => { readonly sent: number; readonly received: number }
-  readonly seriesDropped?: () => number
+interface NodeMetricsDeps {
+  readonly inspection: Pick<
+    NodeInspection,
+    | 'startedWallMs'
+    | 'dataDir'
+    | 'clock'
+    | 'log'
+    | 'members'
+    | 'differences'
+    | 'latencyTo'
+    | 'traffic'
+    | 'reading'
+    | 'connectedPeers'
+    | 'observe'
+    | 'onClose'
+  > & { status(): NodeStatusView }
+  readonly libp2p: Pick<Libp2pMetrics, 'registry' | 'bytes'>
   readonly readHost?: (folder: string) => Promise<HostTraffic>
 }
 
-interface Filled {
-  readonly definition: ReadDefinition
-  readonly fill: (series: Iterable<Series>) => void
-}
-
-export class NodeMetrics implements MetricsSource {
-  readonly contentType = Registry.PROMETHEUS_CONTENT_TYPE
-  /** Set later, because alerts and tables start after the metrics; null if a node has none. */
+/** Counts from its creation until the node stops. */
+export class NodeMetrics {
+  readonly application = new ApplicationRegistry()
+  readonly http = new HttpMetrics()
+  readonly postgres = new PostgresMetrics()
+  readonly exporter: MetricsSource
+  /** Set later, because alerts and the recording start after the metrics. */
   alerts: Pick<AlertsSource, 'list'> | null = null
-  tables: CountedTables | null = null
-  readonly #parts: NodeMetricsParts
-  readonly #registries: readonly Registry[]
-  readonly #filled: readonly Filled[]
+  recording: CountedRecording | null = null
+  readonly #deps: NodeMetricsDeps
   readonly #peers: PeerLabels
-  readonly #observed: Observed
   readonly #rates: RateWindow
-  #databases: ReadonlySet<string> = new Set()
-  #databasesReadAtMs = -Infinity
-  #text: Promise<string> | null = null
-  #host: HostTraffic | null = null
-  #hostReadAtMs = -Infinity
-  #hostReading: Promise<void> | null = null
 
-  constructor(parts: NodeMetricsParts) {
-    const { inspection, others = [] } = parts
+  constructor(deps: NodeMetricsDeps) {
+    const { inspection, libp2p, readHost = readHostTraffic } = deps
+    const { clock, members, dataDir, startedWallMs } = inspection
     const registry = new Registry()
-    this.#parts = parts
-    this.#registries = [registry, ...others]
-    this.#filled = readMetrics.map((definition) => ({
-      definition,
-      fill: createMetric(definition, registry),
-    }))
-    this.#peers = new PeerLabels({
-      onGone: (name) => this.#observed.forgetPeer(name),
+    const host = cachedHostTraffic(() => readHost(dataDir), inspection)
+    this.#deps = deps
+    this.#rates = new RateWindow(clock.nowMs() - (clock.wallMs() - startedWallMs))
+    this.exporter = new MetricsExporter({
+      definitions: readMetrics,
+      snapshot: async () => this.#snapshot(await host()),
+      others: [
+        registry,
+        this.http.registry,
+        this.postgres.registry,
+        this.application.registry,
+        libp2p.registry,
+        processMetrics(),
+      ],
     })
-    const members = inspection.members()
-    this.#observed = new Observed({
-      registry,
-      self: selfOf(members).record,
-      peers: this.#peers,
-      databases: () => this.#announcedDatabases(),
+
+    const self = selfOf(members()).record
+    const latency = new LatencyMetrics(registry)
+    const peers = new PeerLabels({ onGone: (name) => latency.forgetPeer(name) })
+    const queries = new QueryMetrics({ registry, self, peers, clock, members })
+    const events = new EventMetrics(registry)
+    this.#peers = peers
+    peers.update(members())
+    // One listener for all features, so that a query costs one call.
+    const unobserve = inspection.observe({
+      handleRtt: (peerId, rttMs, source) => latency.handleRtt(peers.name(peerId), rttMs, source),
+      handleLost: (_peerId, source) => latency.handleLost(source),
+      handleQuery: (query) => queries.handleQuery(query),
+      handleQuerySum: (sum) => queries.handleQuerySum(sum),
+      handleEvent: (event) => {
+        events.handleEvent(event)
+        if (!isMemberEvent(event)) return
+        if (event.type === 'member-left') peers.handleGone(event.record.peerId)
+        else if (event.record.peerId !== self.peerId) peers.handlePresent(event)
+      },
     })
-    this.#peers.update(members)
-    this.#rates = new RateWindow(
-      inspection.clock.nowMs() - (inspection.clock.wallMs() - inspection.startedWallMs),
-    )
-    inspection.onClose('metrics', inspection.observe(this.#observed))
+    inspection.onClose('metrics', unobserve)
   }
 
-  /** Concurrent callers share one result. */
-  text(): Promise<string> {
-    return (this.#text ??= this.#write().finally(() => {
-      this.#text = null
-    }))
-  }
-
-  async samples(): Promise<MetricSample[]> {
-    await this.#read()
-    const metrics = (
-      await Promise.all(this.#registries.map((registry) => registry.getMetricsAsJSON()))
-    ).flat()
-    const samples: MetricSample[] = []
-    for (const { name: family, values } of metrics) {
-      for (const { value, labels, ...rest } of values) {
-        const name =
-          'metricName' in rest && typeof rest.metricName === 'string' ? rest.metricName : family
-        if (name === `${family}_bucket`) continue
-        samples.push({
-          name,
-          labels: Object.fromEntries(
-            Object.entries(labels).map(([label, text]) => [label, String(text)]),
-          ),
-          value,
-        })
-      }
-    }
-    return samples
-  }
-
-  async #write(): Promise<string> {
-    await this.#read()
-    const parts = await Promise.all(this.#registries.map((registry) => registry.metrics()))
-    return parts.filter((part) => part.trim() !== '').join('\n')
-  }
-
-  async #read(): Promise<void> {
-    await this.#refreshHost()
-    const sight = this.#look()
-    for (const { definition, fill } of this.#filled) {
-      const figures = definition.read(sight)
-      fill(figures === null ? [] : typeof figures === 'number' ? [[{}, figures]] : figures)
-    }
-  }
-
-  #look(): Sight {
-    const { inspection, connectionBytes, seriesDropped } = this.#parts
-    const { clock, startedWallMs } = inspection
-    const members = inspection.members()
+  #snapshot(host: HostTraffic | null): Snapshot {
+    const { inspection, libp2p } = this.#deps
+    const memberViews = inspection.members()
     const status = inspection.status()
-    const labelled = this.#peers.update(members)
+    const peers = this.#peers.update(memberViews).map((member) => ({
+      ...member,
+      latency: measured(inspection.latencyTo(member.record.peerId)),
+      traffic: inspection.traffic(member.record.peerId),
+    }))
     return {
-      status,
-      startedWallMs,
-      self: selfOf(members),
-      peers: labelled.map((member): PeerSight => ({
-        name: member.name,
-        member,
-        latency: measured(inspection.latencyTo(member.record.peerId)),
-        traffic: inspection.traffic(member.record.peerId),
-      })),
+      ...status,
+      startedWallMs: inspection.startedWallMs,
+      self: selfOf(memberViews),
+      memberViews,
+      peers,
       peersUnlabelled: this.#peers.unlabelled,
-      health: healthOf(members),
       connectedPeers: inspection.connectedPeers().length,
+      connectionBytes: libp2p.bytes(),
       reading: inspection.reading(),
-      host: this.#host,
-      connectionBytes: connectionBytes?.() ?? { sent: 0, received: 0 },
-      rates: this.#rates.read(clock.nowMs(), status.counters),
-      alerts: this.alerts?.list() ?? null,
+      host,
+      rates: this.#rates.read(inspection.clock.nowMs(), status.counters),
+      alerts: this.alerts?.list() ?? [],
       differences: inspection.differences(),
-      tables: this.tables,
-      seriesDropped: seriesDropped?.() ?? 0,
+      recording: this.recording,
+      seriesDropped: this.application.seriesDropped,
     }
-  }
-
-  #announcedDatabases(): ReadonlySet<string> {
-    const { clock, members } = this.#parts.inspection
-    if (clock.nowMs() - this.#databasesReadAtMs < DATABASES_READING_MS) return this.#databases
-    this.#databasesReadAtMs = clock.nowMs()
-    this.#databases = new Set(
-      members().flatMap(({ record }) => record.databases.map(({ name }) => name)),
-    )
-    return this.#databases
-  }
-
-  /** Waits only for the first reading; later scrapes use the previous one meanwhile. */
-  async #refreshHost(): Promise<void> {
-    const {
-      inspection: { clock, dataDir, log },
-      readHost = readHostTraffic,
-    } = this.#parts
-    if (clock.nowMs() - this.#hostReadAtMs < HOST_READING_MS) return
-    this.#hostReading ??= readHost(dataDir)
-      .then(
-        (host) => {
-          this.#host = host
-        },
-        (error: unknown) => {
-          this.#host = null
-          log.debug({ err: error }, 'could not read the disks and interfaces of this host')
-        },
-      )
-      .finally(() => {
-        this.#hostReadAtMs = clock.nowMs()
-        this.#hostReading = null
-      })
-    if (this.#hostReadAtMs === -Infinity) await this.#hostReading
-  }
-}
-
-/** Registers the metric and returns a function that replaces all its series. */
-function createMetric(
-  { type, name, help, labels }: ReadDefinition,
-  registry: Registry,
-): (series: Iterable<Series>) => void {
-  const metric = new (type === 'gauge' ? Gauge : Counter)({
-    name,
-    help,
-    labelNames: [...labels],
-    registers: [registry],
-  })
-  return (series) => {
-    metric.reset()
-    // Without labels a reset metric would show 0 for an unknown value.
-    if (labels.length === 0) metric.remove()
-    for (const [own, value] of series) metric.inc({ ...own }, value)
   }
 }
 
@@ -247,31 +229,4 @@ function selfOf(members: readonly MemberView[]): MemberView {
   const [self] = members
   if (self === undefined) throw new Error('the first member must be the node itself')
   return self
-}
-
-/** Null until the first answer or loss. */
-function measured(latency: PeerSight['latency']): PeerSight['latency'] {
-  return latency !== null && (latency.samples > 0 || latency.consecutiveFailures > 0)
-    ? latency
-    : null
-}
-
-function healthOf(members: readonly MemberView[]): MeshHealth {
-  const byStatus = { healthy: 0, degraded: 0, unhealthy: 0 }
-  const latencies: Array<NonNullable<MemberView['latency']>> = []
-  for (const { local, state, status, latency } of members) {
-    if (local || state === 'left') continue
-    byStatus[status]++
-    if (state !== 'failed' && latency !== null) latencies.push(latency)
-  }
-  const mean = (of: (latency: NonNullable<MemberView['latency']>) => number): number | null =>
-    latencies.length === 0
-      ? null
-      : latencies.reduce((sum, latency) => sum + of(latency), 0) / latencies.length
-  return {
-    byStatus,
-    latencyMs: mean(({ smoothedMs }) => smoothedMs),
-    lossRatio: mean(({ lossRatio }) => lossRatio),
-    quality: mean(({ quality }) => quality),
-  }
 }

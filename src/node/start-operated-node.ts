@@ -23,7 +23,7 @@ import type { Libp2pMetrics } from '../mesh/transport/libp2p-metrics.ts'
 import type { OpenTracing } from '../monitoring/traces/open-telemetry.ts'
 import type { Tables } from '../monitoring/history/recording/start-recording.ts'
 import { tracedLog } from '../monitoring/traces/traced-log.ts'
-import type { MetricsSource } from '../monitoring/types.ts'
+import type { MetricsSource } from '../base/metrics/exporter.ts'
 
 export interface OperatedNode extends MeshNode {
   /** URL of the HTTP server; null if it is off. */
@@ -123,8 +123,9 @@ async function operate(
     readonly tracing: Tracing | null
   },
 ): Promise<OperatedNode> {
-  const { startMetrics } = await import('../monitoring/metrics/start-metrics.ts')
-  const { metrics, application, http, postgres } = startMetrics(inspection, libp2pMetrics)
+  const { NodeMetrics } = await import('./metrics.ts')
+  const nodeMetrics = new NodeMetrics({ inspection, libp2p: libp2pMetrics })
+  const { exporter: metrics, application, http, postgres } = nodeMetrics
   const tables = inspection.options.tables.isWritten ? await openTables(inspection, metrics) : null
   // Runs in the background.
   if (tables !== null)
@@ -143,8 +144,8 @@ async function operate(
     })
   inspection.announceAlerts(() => alerts.list())
   inspection.onClose('alerts', () => alerts.stop())
-  metrics.tables = tables
-  metrics.alerts = alerts
+  nodeMetrics.recording = tables
+  nodeMetrics.alerts = alerts
   meshEngine.bind({
     inspection,
     alerts,

@@ -6,7 +6,7 @@ import type { SettingsStatusView } from './mesh-settings/views.ts'
 import type { LoadView } from '../mesh/load/views.ts'
 import type { LocalHealthView } from '../mesh/membership/views.ts'
 import type { PartitionStatusView, QuorumStatusView } from '../mesh/membership/partitions/views.ts'
-import type { CopyProblemView, RefusedPrimaryView } from '../databases/views.ts'
+import type { LocalCopyView, RefusedPrimaryView } from '../databases/views.ts'
 
 export interface NodeStatusView {
   readonly peerId: string
@@ -27,16 +27,7 @@ export interface NodeStatusView {
   readonly alerts: ReadonlyArray<
     Pick<AlertView, 'rule' | 'severity' | 'subject' | 'summary' | 'sinceWallMs'>
   >
-  readonly databases: ReadonlyArray<{
-    readonly name: string
-    readonly role: string
-    readonly engine: string
-    readonly ready: boolean
-    /** See `NodeView.lagMs`. */
-    readonly lagMs: number | null
-    /** Why the copy does not answer, or has old data; null if all is well. Older nodes omit it. */
-    readonly problem?: CopyProblemView | null
-  }>
+  readonly databases: readonly LocalCopyView[]
   /** Servers that call themselves primary and get no writes. Older nodes omit it. */
   readonly refusedPrimaries?: readonly RefusedPrimaryView[]
   readonly load: LoadView

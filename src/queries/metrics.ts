@@ -1,316 +1,132 @@
-/** Metrics of queries: routing, waiting, transactions and shared results. */
+/** Metrics that count queries as they end. */
+import type { Registry } from 'prom-client'
 import {
-  counted,
-  countedBy,
-  DATABASE_LABEL,
-  gauge,
-  gaugeBy,
-  held,
-  type ReadDefinition,
+  type Metrics,
+  tallied,
+  timed,
+  type ObservedDefinition,
 } from '../base/metrics/definition.ts'
-import { LABELLED_DATABASES_MAX } from '../mesh/membership/peer-labels.ts'
+import { createHistogram, Tally } from '../base/metrics/observing.ts'
+import { Timings } from '../base/metrics/timings.ts'
+import type { PeerLabels, Site } from '../mesh/membership/peer-labels.ts'
+import {
+  DATABASE_LABEL,
+  DatabaseLabels,
+  type DatabaseLabelsDeps,
+} from '../databases/database-labels.ts'
+import { MESH_DATABASE } from '../databases/views.ts'
+import type { QuerySum } from './log/relayed-queries.ts'
+import type { QueryRecord } from './log/views.ts'
 
-/** Counters of the router's decisions, at entry nodes and at nodes with forwarded queries. */
-export const decisionCounters = {
-  local: 'queriesLocal',
-  forward: 'queriesForwarded',
-  'local-overloaded': 'queriesLocalOverloaded',
-  refused: 'queriesRefused',
-} as const
-
-export const routingMetrics: readonly ReadDefinition[] = [
-  countedBy(
-    'queries',
-    'decision',
-    decisionCounters,
-    'Queries by routing decision. decision: local, forward, local-overloaded (ran here despite overload) or refused.',
+const definitions = {
+  decisions: timed(
+    'routing_decision',
+    [],
+    'Time to decide where a query runs.',
+    [0.000_005, 0.000_01, 0.000_025, 0.000_05, 0.000_1, 0.000_25, 0.000_5, 0.001, 0.005, 0.025],
   ),
-  counted(
-    'routing_failures',
-    'queriesRefused',
-    'Queries that no node could run: refused by the router or by every node that was asked.',
-  ),
-  gauge(
-    'query_rate',
-    'Routing decisions per second, over the last minute or since the start.',
-    ({ rates }) => rates.queriesPerSecond,
-    'per second',
-  ),
-  gauge(
-    'forward_ratio',
-    'Share of queries that were forwarded, over the last minute or since the start; absent without queries.',
-    ({ rates }) => rates.forwardRatio,
-  ),
-  counted('queries_served_for_peers', 'queriesServedForPeers', 'Queries received from peers.'),
-  counted('queries_relayed', 'queriesRelayed', 'Queries of other nodes relayed on two-hop routes.'),
-  countedBy(
-    'queries_without_choice',
-    'reason',
-    { ejected: 'queriesAllEjected', overloaded: 'queriesAllOverloaded' },
-    'Queries for which no healthy peer was left. reason: ejected (all others failed too often) or overloaded.',
-  ),
-  counted('query_retries', 'queriesFailovers', 'Attempts at another peer after a failed one.'),
-  counted(
-    'query_silences',
-    'queriesSilences',
-    'Reads that went on to another node because their peer hung.',
-  ),
-  counted(
-    'query_retries_denied',
-    'queriesRetryBudgetExhausted',
-    'Retries prevented by the retry budget.',
-  ),
-  counted(
-    'session_copies_behind',
-    'queriesCopiesBehind',
-    'Queries that left a copy because it did not have the last write of their session.',
-  ),
-  counted(
-    'session_writes_lost',
-    'queriesWritesLost',
-    'Sessions that learned that a failover has lost their last write.',
-  ),
-  counted('query_hedges', 'queriesHedges', 'Reads also sent to a second peer after a slow start.'),
-  counted(
-    'query_hedges_won',
-    'queriesHedgesWon',
-    'Hedged reads that the second peer answered first.',
-  ),
-  counted('query_hedges_throttled', 'queriesHedgesThrottled', 'Hedges prevented by their budget.'),
-  counted('two_hop_queries', 'queriesTwoHop', 'Query attempts through a relay.'),
-  held('two_hop_routes', 'twoHopRoutes', 'Peers currently reached through a relay.'),
-  held('two_hop_vectors', 'twoHopVectors', 'Members that reported their latencies to others.'),
-  counted('two_hop_looks', 'twoHopLooks', 'Searches for faster routes through relays.'),
-  countedBy(
-    'two_hop_changes',
-    'change',
-    { taken: 'twoHopRoutesTaken', left: 'twoHopRoutesLeft' },
-    'Changes of routes through relays.',
-  ),
-
-  counted(
-    'hotspots_detected',
-    'hotspotsDetected',
-    'Times that a table, or this node as a whole, became hot.',
-  ),
-  held('hotspots_active', 'hotspotsHot', 'Current hotspots: tables, and this node as a whole.'),
-  counted(
-    'hotspot_queries_moved',
-    'hotspotsMoved',
-    'Queries sent to other copies because their tables are hot here.',
-  ),
-  countedBy(
-    'rebalances',
-    'cause',
-    {
-      hotspot: 'hotspotsDetected',
-      ejection: 'experienceEjected',
-      return: 'experienceReturned',
-      'slow-here': 'slowHereEntered',
-      relay: 'twoHopRoutesTaken',
-    },
-    'Changes in how this node distributes queries. cause: hotspot, ejection or return (of a peer), slow-here (slower than other copies) or relay (a two-hop route).',
-  ),
-  countedBy(
-    'peer_ejections',
-    'outcome',
-    { ejected: 'experienceEjected', returned: 'experienceReturned', spared: 'experienceSpared' },
-    'Ejections of failing or slow peers. outcome: ejected, returned or spared (too many would be out).',
-  ),
-  countedBy(
-    'peer_answers_uncounted',
-    'reason',
-    {
-      ignored: 'experienceIgnored',
-      uncompared: 'experienceUncompared',
-      outcome: 'experienceOutcomesIgnored',
-      'no-room': 'experiencePeersRefused',
-    },
-    'Answers of peers left out of their statistics. reason: ignored (unknown peer), outcome (invalid duration), uncompared (too few copies to compare) or no-room (too many peers).',
-  ),
-  countedBy(
-    'load_probes_unused',
-    'reason',
-    { ignored: 'experienceProbesIgnored', lost: 'experienceProbesLost' },
-    'Load probes without a usable answer. reason: ignored (unusable) or lost.',
-  ),
-  held('sessions', 'experienceSessions', 'Sessions bound to a node.'),
-  held('slow_here', 'slowHere', 'Databases whose reads currently take longer here than elsewhere.'),
-
-  counted('queue_started', 'queueStarted', 'Queries admitted to run.'),
-  countedBy(
-    'queries_shed',
-    'priority',
-    {
-      critical: 'queueShedCritical',
-      high: 'queueShedHigh',
-      normal: 'queueShedNormal',
-      low: 'queueShedLow',
-    },
-    'Queries turned away because the queue is full.',
-  ),
-  counted(
-    'queue_aged',
-    'queueAged',
-    'Queries started before ones of a higher priority because of their waiting time.',
-  ),
-  counted('queue_expired', 'queueExpired', 'Queries whose deadline passed in the queue.'),
-  held('queries_running', 'queueRunning', 'Running queries that occupy a place.'),
-  held(
-    'queries_admitted',
-    'queueAdmitted',
-    'Running queries without a place, such as statements of transactions.',
-  ),
-  counted(
-    'queries_waited_for_restart',
-    'returningWaits',
-    'Queries that waited because every node that could answer them was restarting.',
-  ),
-  held('queries_waiting', 'queueWaiting', 'Queries waiting for a place.'),
-  held('queue_limit', 'queueLimit', 'Current number of places.'),
-  gauge(
-    'queries_in_flight',
-    'Running and waiting queries, as reported to other nodes.',
-    ({ status }) => status.load.inFlight,
-  ),
-
-  countedBy(
-    'query_server_requests',
-    'outcome',
-    {
-      succeeded: 'queryServerSucceeded',
-      failed: 'queryServerFailed',
-      cancelled: 'queryServerCancelled',
-      'timed-out': 'queryServerTimedOut',
-      stalled: 'queryServerStalled',
-      refused: 'queryServerRequestsRefused',
-    },
-    'Finished queries from the local socket and from peers. outcome: succeeded, failed, cancelled, timed-out, stalled (the client stopped reading) or refused (too many, or malformed).',
-  ),
-  countedBy(
-    'query_streams_refused',
-    'reason',
-    { malformed: 'queryServerStreamsMalformed', version: 'queryServerStreamsVersionRefused' },
-    'Query streams closed by this node.',
-  ),
-  countedBy(
-    'bulk_transfers',
-    'outcome',
-    { opened: 'queryServerBulkTransfers', refused: 'queryServerBulkRefused' },
-    'Requests for a separate stream for a large result.',
-  ),
-
-  counted('transactions_begun', 'transactionsBegun', 'Transactions begun on this node.'),
-  countedBy(
-    'transactions_ended',
-    'outcome',
-    {
-      committed: 'transactionsCommitted',
-      'rolled-back': 'transactionsRolledBack',
-      idle: 'transactionsIdle',
-      lifetime: 'transactionsLifetime',
-      lost: 'transactionsLost',
-    },
-    'Transactions ended on this node. outcome: committed, rolled-back, idle or lifetime (rolled back at these limits) or lost (the client, a peer or the engine failed).',
-  ),
-  counted(
-    'transactions_refused',
-    'transactionsRefused',
-    'Transactions refused because too many are open.',
-  ),
-  held('transactions_open', 'transactionsOpen', 'Open transactions on this node.'),
-  held('transactions_waiting', 'transactionsWaiting', 'Transactions that wait for a place here.'),
-  held(
-    'transactions_pinned',
-    'transactionsPinned',
-    'Open transactions that clients began at this node, wherever they run.',
-  ),
-
-  countedBy(
-    'cache_lookups',
-    'outcome',
-    { hit: 'sharedReadsHits', miss: 'sharedReadsMisses' },
-    'Lookups in the result cache.',
-  ),
-  counted('cache_stored', 'sharedReadsStored', 'Results stored in the cache.'),
-  countedBy(
-    'cache_not_stored',
-    'reason',
-    { 'too-large': 'sharedReadsTooLarge', outdated: 'sharedReadsOutdated' },
-    'Results not stored in the cache. reason: too-large or outdated (a write happened meanwhile).',
-  ),
-  countedBy(
-    'cache_dropped',
-    'reason',
-    {
-      evicted: 'sharedReadsEvicted',
-      expired: 'sharedReadsExpired',
-      invalidated: 'sharedReadsInvalidated',
-    },
-    'Results removed from the cache. reason: evicted (to make room), expired or invalidated (by a write or new data).',
-  ),
-  held('cache_results', 'sharedReadsCachedResults', 'Results in the cache.'),
-  held('cache_size_bytes', 'sharedReadsCachedBytes', 'Size of the results in the cache.'),
-  counted(
-    'data_versions_asked',
-    'sharedReadsVersionsAsked',
-    'Checks whether the data of an engine changed.',
-  ),
-  counted(
-    'data_versions_unknown',
-    'sharedReadsVersionsUnknown',
-    'Checks for changed data without an answer.',
-  ),
-  countedBy(
-    'shared_runs',
-    'outcome',
-    {
-      led: 'sharedReadsLed',
-      joined: 'sharedReadsJoined',
-      detached: 'sharedReadsDetached',
-      'retried-alone': 'sharedReadsRetriedAlone',
-      cut: 'sharedReadsCut',
-    },
-    'Equal reads that shared one run. outcome: led (ran it), joined (read along), detached (left early), retried-alone (ran the query itself) or cut (read too slowly).',
-  ),
-
-  gaugeBy(
-    'database_ready',
-    ['database', 'role', 'engine'],
-    `1 while the copy on this node answers queries. ${DATABASE_LABEL} role: primary or replica. engine: its kind.`,
-    ({ status }) =>
-      status.databases
-        .slice(0, LABELLED_DATABASES_MAX)
-        .map(
-          ({ name, role, engine, ready }) =>
-            [{ database: name, role, engine }, ready ? 1 : 0] as const,
-        ),
-    'state',
-  ),
-  gaugeBy(
-    'database_replication_lag_seconds',
+  durations: timed(
+    'query_duration',
     ['database'],
-    `Lag of this node's replica behind its primary; absent if unknown. ${DATABASE_LABEL}`,
-    ({ status }) =>
-      status.databases
-        .slice(0, LABELLED_DATABASES_MAX)
-        .flatMap(({ name, lagMs }) =>
-          lagMs === null ? [] : [[{ database: name }, lagMs / 1000] as const],
-        ),
+    `Time from the arrival of a query to the end of its result, including pauses of the client. ${DATABASE_LABEL}`,
+    [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 10, 60],
   ),
-  gaugeBy(
-    'database_differing_tables',
-    ['database'],
-    `Tables that are not the same on all nodes, at most 20, of a database with a copy here. ${DATABASE_LABEL}`,
-    ({ status, differences }) =>
-      status.databases
-        .slice(0, LABELLED_DATABASES_MAX)
-        .map(
-          ({ name }) =>
-            [
-              { database: name },
-              differences.filter(({ database }) => database === name).length,
-            ] as const,
-        ),
+  outcomes: tallied(
+    'database_queries',
+    ['database', 'access', 'outcome'],
+    `Finished queries of clients and peers. ${DATABASE_LABEL} access: read, write or unknown. outcome: ok, error or cancelled.`,
   ),
-]
+  rows: tallied('query_rows', ['database'], `Rows returned by queries. ${DATABASE_LABEL}`),
+  localities: tallied(
+    'locality_hits',
+    ['locality'],
+    "Queries of this node's clients by the distance to where they ran. locality: node (here), rack (same rack) or datacenter (same datacenter, another rack).",
+    ['node', 'rack', 'datacenter'],
+  ),
+  crossDatacenter: tallied(
+    'cross_datacenter_queries',
+    [],
+    "Queries of this node's clients that ran in another datacenter.",
+  ),
+} satisfies Readonly<Record<string, ObservedDefinition>>
+
+export const queryMetrics: Metrics = Object.values(definitions)
+
+interface QueryMetricsDeps extends DatabaseLabelsDeps {
+  readonly registry: Registry
+  readonly self: Site & { readonly peerId: string }
+  readonly peers: Pick<PeerLabels, 'site'>
+}
+
+/** A query costs one call with a few increments. */
+export class QueryMetrics {
+  readonly #deps: QueryMetricsDeps
+  readonly #databases: DatabaseLabels
+  readonly #decisions
+  readonly #durations: Timings
+  readonly #outcomes: Tally
+  readonly #rows: Tally
+  readonly #localities: Tally
+  readonly #crossDatacenter: Tally
+
+  constructor(deps: QueryMetricsDeps) {
+    const { registry } = deps
+    this.#deps = deps
+    this.#databases = new DatabaseLabels(deps, (database) => {
+      this.#outcomes.remove(database)
+      this.#rows.remove(database)
+      this.#durations.drop(database)
+    })
+    this.#decisions = createHistogram(definitions.decisions, registry)
+    this.#durations = new Timings(definitions.durations, registry)
+    this.#outcomes = new Tally(definitions.outcomes, registry)
+    this.#rows = new Tally(definitions.rows, registry)
+    this.#localities = new Tally(definitions.localities, registry)
+    this.#crossDatacenter = new Tally(definitions.crossDatacenter, registry)
+  }
+
+  handleQuery({
+    database: name,
+    access,
+    outcome,
+    rows,
+    durationMs,
+    decisionUs,
+    sentBy,
+    executedBy,
+  }: QueryRecord): void {
+    // Queries about the mesh itself do not count as its use.
+    if (name === MESH_DATABASE) return
+    const database = this.#databases.label(name, outcome === 'ok')
+    this.#outcomes.add(1, database, access, outcome)
+    this.#durations.add(database, durationMs / 1000)
+    if (rows > 0) this.#rows.add(rows, database)
+    if (decisionUs !== null) this.#decisions.observe(decisionUs / 1e6)
+    if (sentBy === null && executedBy !== null && outcome === 'ok')
+      this.#countLocality(executedBy.peerId)
+  }
+
+  handleQuerySum({
+    database: name,
+    access,
+    outcome,
+    executedBy,
+    durationsMs,
+    rows,
+  }: QuerySum): void {
+    const database = this.#databases.label(name, true)
+    this.#outcomes.add(durationsMs.length, database, access, outcome)
+    for (const durationMs of durationsMs) this.#durations.add(database, durationMs / 1000)
+    if (rows > 0) this.#rows.add(rows, database)
+    if (executedBy !== null) this.#countLocality(executedBy.peerId, durationsMs.length)
+  }
+
+  #countLocality(peerId: string, queries = 1): void {
+    const { self } = this.#deps
+    const site = peerId === self.peerId ? self : this.#deps.peers.site(peerId)
+    if (site === null) return
+    if (site === self) this.#localities.add(queries, 'node')
+    else if (site.datacenter !== self.datacenter) this.#crossDatacenter.add(queries)
+    else this.#localities.add(queries, site.rack === self.rack ? 'rack' : 'datacenter')
+  }
+}

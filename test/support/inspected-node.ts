@@ -1,4 +1,6 @@
 /** A node as metrics see it, with as many members as a test wants, and a clock that it sets. */
+import type { MetricsSource } from '../../src/base/metrics/exporter.ts'
+import { createLibp2pMetrics } from '../../src/mesh/transport/libp2p-metrics.ts'
 import type { HostTraffic } from '../../src/mesh/load/host/host-traffic.ts'
 import type { NodeInspection, NodeListener } from '../../src/monitoring/inspection.ts'
 import { NodeMetrics } from '../../src/node/metrics.ts'
@@ -99,11 +101,14 @@ export class InspectedNode {
   readonly observers = new Set<NodeListener>()
   readonly closing: Array<() => unknown> = []
 
-  metrics(): NodeMetrics {
+  metrics(): MetricsSource {
+    return this.nodeMetrics().exporter
+  }
+
+  nodeMetrics(): NodeMetrics {
     const log = createRecordingLog()
     return new NodeMetrics({
       inspection: {
-        peerId: 'self',
         startedWallMs: 0,
         dataDir: '/data',
         log,
@@ -129,6 +134,7 @@ export class InspectedNode {
           this.closing.push(close)
         },
       },
+      libp2p: createLibp2pMetrics(),
       readHost: async () => {
         this.hostReads++
         return await this.host()

@@ -1,13 +1,4 @@
 /** Definitions of metrics: their names and meanings, and where their values come from. */
-import type { HostTraffic } from '../../mesh/load/host/host-traffic.ts'
-import type { LatencySummary } from '../../mesh/latency/core/latency-window.ts'
-import type { TrafficSummary } from '../../mesh/latency/core/traffic.ts'
-import type { LoadReading } from '../../mesh/load/load-probe.ts'
-import type { NodeStatusView } from '../../node/status-view.ts'
-import type { MemberView } from '../../mesh/membership/views.ts'
-import type { AlertView } from '../../monitoring/alerts/views.ts'
-import type { TableDifferenceView } from '../../databases/views.ts'
-import type { TablesSource } from '../../monitoring/types.ts'
 
 export type Labels = Readonly<Record<string, string>>
 export type MetricUnit =
@@ -32,10 +23,10 @@ export interface MetricDefinition {
 export type Series = readonly [labels: Labels, value: number]
 
 /** A value that another part of the node keeps, read with each scrape. */
-export interface ReadDefinition extends MetricDefinition {
+export interface ReadDefinition<Snapshot> extends MetricDefinition {
   readonly type: 'counter' | 'gauge'
   /** Null if unknown; the metric then has no series. */
-  readonly read: (sight: Sight) => Iterable<Series> | number | null
+  readonly read: (snapshot: Snapshot) => Iterable<Series> | number | null
   /** The node's counters that the metric shows. */
   readonly counters: readonly string[]
 }
@@ -52,61 +43,18 @@ export interface ObservedDefinition extends MetricDefinition {
   readonly values?: readonly string[]
 }
 
-/** Everything that metrics are read from, collected once per scrape. */
-export interface Sight {
-  readonly status: NodeStatusView
-  readonly startedWallMs: number
-  readonly self: MemberView
-  /** Peers with their own series. */
-  readonly peers: readonly PeerSight[]
-  /** Number of known peers beyond the limit, without series. */
-  readonly peersUnlabelled: number
-  /** Over all peers that are up, with or without series. */
-  readonly health: MeshHealth
-  readonly connectedPeers: number
-  /** Null before the first reading. */
-  readonly reading: LoadReading | null
-  readonly host: HostTraffic | null
-  /** Bytes on libp2p connections. */
-  readonly connectionBytes: { readonly sent: number; readonly received: number }
-  readonly rates: Rates
-  readonly alerts: readonly AlertView[] | null
-  readonly differences: readonly TableDifferenceView[]
-  readonly tables: CountedTables | null
-  /** Values of application metrics that were dropped because of too many series. */
-  readonly seriesDropped: number
+/** The metrics of one feature. `Snapshot` is what they read from the node at each scrape. */
+export type Metrics<Snapshot = unknown> = ReadonlyArray<
+  ReadDefinition<Snapshot> | ObservedDefinition
+>
+
+/** A snapshot with the node's counters, as `flattenCounters` names them. */
+export interface Counted {
+  readonly counters: Readonly<Record<string, number>>
 }
 
-export type CountedTables = TablesSource & {
-  readonly counters: { readonly rowsWritten: number; readonly rowsDropped: number }
-}
-
-export interface PeerSight {
-  /** Displayed name; the value of the label `peer`. */
-  readonly name: string
-  readonly member: MemberView
-  readonly latency: LatencySummary | null
-  readonly traffic: TrafficSummary | null
-}
-
-/** Means over the peers that are up; null if none is measured. */
-export interface MeshHealth {
-  readonly latencyMs: number | null
-  readonly lossRatio: number | null
-  readonly quality: number | null
-  readonly byStatus: Readonly<Record<MemberView['status'], number>>
-}
-
-/** Rates over the last minute, or since the start if that is shorter. */
-export interface Rates {
-  readonly messagesPerSecond: number
-  readonly queriesPerSecond: number
-  /** Null without queries. */
-  readonly forwardRatio: number | null
-}
-
-export const PEER_LABEL = 'peer: its displayed name, for at most 256 known members.'
-export const DATABASE_LABEL = 'database: its name; other for unknown names and beyond 64 databases.'
+/** Label value of everything beyond the limit of a label. */
+export const OTHER = 'other'
 
 const unitsBySuffix: ReadonlyArray<readonly [suffix: string, unit: MetricUnit]> = [
   ['_bytes_per_second', 'bytes per second'],
@@ -120,7 +68,7 @@ function unitOf(name: string): MetricUnit {
 }
 
 /** A counter of the node. */
-export function counted(name: string, counter: string, help: string): ReadDefinition {
+export function counted(name: string, counter: string, help: string): ReadDefinition<Counted> {
   return {
     name: `reedbase_${name}_total`,
     type: 'counter',
@@ -128,7 +76,7 @@ export function counted(name: string, counter: string, help: string): ReadDefini
     help,
     labels: [],
     counters: [counter],
-    read: ({ status: { counters } }) => counters[counter] ?? null,
+    read: ({ counters }) => counters[counter] ?? null,
   }
 }
 
@@ -141,53 +89,60 @@ export function countedBy(
   label: string,
   counters: Readonly<Record<string, string>>,
   help: string,
-): ReadDefinition {
+): ReadDefinition<Counted> {
   const series = Object.entries(counters).map(([value, counter]) => ({
     labels: { [label]: value },
     counter,
   }))
   return {
-    ...counterBy(name, [label], withValues(help, label, Object.keys(counters)), ({ status }) =>
-      series.map(({ labels, counter }) => [labels, status.counters[counter] ?? 0] as const),
+    ...counterBy(
+      name,
+      [label],
+      withValues(help, label, Object.keys(counters)),
+      (snapshot: Counted) =>
+        series.map(({ labels, counter }) => [labels, snapshot.counters[counter] ?? 0] as const),
     ),
     counters: Object.values(counters),
   }
 }
 
 /** A value among the node's counters that can also fall. */
-export function held(name: string, counter: string, help: string): ReadDefinition {
+export function held(name: string, counter: string, help: string): ReadDefinition<Counted> {
   return {
-    ...gauge(name, help, ({ status: { counters } }) => counters[counter] ?? null),
+    ...gauge(name, help, ({ counters }: Counted) => counters[counter] ?? null),
     counters: [counter],
   }
 }
 
 /** A `read` that returns a boolean makes a state of 1 or 0. */
-export function gauge(
+export function gauge<Snapshot>(
   name: string,
   help: string,
-  read: (sight: Sight) => number | boolean | null,
+  read: (snapshot: Snapshot) => number | boolean | null,
   unit = unitOf(name),
-): ReadDefinition {
-  return { ...gaugeBy(name, [], help, () => [], unit), read: (sight) => asNumber(read(sight)) }
+): ReadDefinition<Snapshot> {
+  return {
+    ...gaugeBy(name, [], help, () => [], unit),
+    read: (snapshot) => asNumber(read(snapshot)),
+  }
 }
 
-export function gaugeBy(
+export function gaugeBy<Snapshot>(
   name: string,
   labels: readonly string[],
   help: string,
-  read: (sight: Sight) => Iterable<Series>,
+  read: (snapshot: Snapshot) => Iterable<Series>,
   unit = unitOf(name),
-): ReadDefinition {
+): ReadDefinition<Snapshot> {
   return { name: `reedbase_${name}`, type: 'gauge', unit, help, labels, counters: [], read }
 }
 
-export function counterBy(
+export function counterBy<Snapshot>(
   name: string,
   labels: readonly string[],
   help: string,
-  read: (sight: Sight) => Iterable<Series>,
-): ReadDefinition {
+  read: (snapshot: Snapshot) => Iterable<Series>,
+): ReadDefinition<Snapshot> {
   return {
     name: `reedbase_${name}_total`,
     type: 'counter',
@@ -197,27 +152,6 @@ export function counterBy(
     counters: [],
     read,
   }
-}
-
-/** A gauge with a series for each labelled peer. */
-export function ofPeers(
-  name: string,
-  help: string,
-  read: (peer: PeerSight) => number | boolean | null,
-  unit?: MetricUnit,
-): ReadDefinition {
-  return gaugeBy(
-    name,
-    ['peer'],
-    `${help} ${PEER_LABEL}`,
-    function* ({ peers }) {
-      for (const peer of peers) {
-        const value = asNumber(read(peer))
-        if (value !== null) yield [{ peer: peer.name }, value]
-      }
-    },
-    unit,
-  )
 }
 
 /** A counter that the metrics keep. `values` belong to its only label. */
@@ -260,7 +194,15 @@ function withValues(help: string, label: string, values: readonly string[]): str
   return `${help} ${label}: ${values.slice(0, -1).join(', ')} or ${values.at(-1) ?? ''}.`
 }
 
-function asNumber(value: number | boolean | null): number | null {
+export function asNumber(value: number | boolean | null): number | null {
   if (typeof value === 'boolean') return value ? 1 : 0
   return value !== null && Number.isFinite(value) ? value : null
+}
+
+export function seconds(ms: number | null | undefined): number | null {
+  return ms === null || ms === undefined ? null : ms / 1000
+}
+
+export function ratio(percent: number | null | undefined): number | null {
+  return percent === null || percent === undefined ? null : percent / 100
 }

@@ -1,27 +1,38 @@
 /** Metrics of the members and of the membership protocol. */
 import {
+  type Counted,
   counted,
   countedBy,
   gauge,
   gaugeBy,
   held,
-  type ReadDefinition,
+  type Metrics,
 } from '../../base/metrics/definition.ts'
+import type { MemberState } from './core/types.ts'
+import type { PartitionStatusView, QuorumStatusView } from './partitions/views.ts'
+import { ofPeers } from './peer-labels.ts'
+import type { MemberView } from './views.ts'
 
-export const topologyMetrics: readonly ReadDefinition[] = [
+interface MembershipSnapshot extends Counted {
+  readonly members: Readonly<Record<MemberState, number>>
+  readonly peers: readonly MemberView[]
+  readonly peersUnlabelled: number
+  readonly partition: PartitionStatusView | null
+  readonly quorum: QuorumStatusView
+}
+
+export const membershipMetrics: Metrics<MembershipSnapshot> = [
   gaugeBy(
     'members',
     ['state'],
     'Members known to this node, itself included. state: joining, alive, suspect, failed or left.',
-    ({ status }) =>
-      Object.entries(status.members).map(([state, count]) => [{ state }, count] as const),
+    ({ members }) => Object.entries(members).map(([state, count]) => [{ state }, count] as const),
   ),
-  gaugeBy(
-    'peers',
-    ['status'],
-    'Other members that have not left. status: healthy, degraded or unhealthy, as judged by this node.',
-    ({ health }) =>
-      Object.entries(health.byStatus).map(([status, count]) => [{ status }, count] as const),
+  ofPeers(
+    'peer_up',
+    '1 while the member is alive, 0 while it is joining, suspect or failed.',
+    (member) => member.state === 'alive',
+    'state',
   ),
   gauge(
     'peers_unlabelled',
@@ -222,119 +233,27 @@ export const topologyMetrics: readonly ReadDefinition[] = [
   gauge(
     'partition_open',
     '1 while a partition is suspected.',
-    ({ status }) => status.partition !== null,
+    ({ partition }) => partition !== null,
     'state',
   ),
   gauge(
     'partition_members_away',
     'Members lost in the current partition that have not returned.',
-    ({ status }) => status.partition?.away ?? 0,
-  ),
-  gauge(
-    'restart_running',
-    '1 while nodes restart one after the other.',
-    ({ status }) => status.restart?.outcome === 'running',
-    'state',
-  ),
-  gauge(
-    'restart_nodes_left',
-    'Nodes that the running restart has yet to bring back.',
-    ({ status: { restart } }) =>
-      restart?.outcome === 'running'
-        ? restart.nodes.filter(({ state }) => state !== 'restarted').length
-        : 0,
-  ),
-  gauge(
-    'restart_stopped',
-    '1 after a restart that stopped at a node which did not come back, until the next one.',
-    ({ status }) => status.restart?.outcome === 'stopped',
-    'state',
-  ),
-  gauge(
-    'coordination_leader',
-    '1 while this node leads the coordination group. Absent without a group.',
-    ({ status }) => status.coordination?.voters.some((one) => one.isLocal && one.isLeader) ?? null,
-    'state',
-  ),
-  gauge(
-    'coordination_has_leader',
-    '1 while this node knows a leader of the coordination group. Absent without a group.',
-    ({ status: { coordination } }) =>
-      coordination === null || coordination === undefined ? null : coordination.leader !== null,
-    'state',
-  ),
-  gauge(
-    'coordination_etcd_up',
-    '1 while etcd answers this node. Absent unless the nodes agree through etcd.',
-    ({ status: { etcd } }) => (etcd === null || etcd === undefined ? null : etcd.problem === null),
-    'state',
-  ),
-  gauge(
-    'coordination_term',
-    'Number of the last election in the coordination group. Absent without a group.',
-    ({ status }) => status.coordination?.term ?? null,
-  ),
-  gauge(
-    'coordination_voters',
-    'Voters of the coordination group. Absent without a group.',
-    ({ status }) => status.coordination?.voters.length ?? null,
-  ),
-  gauge(
-    'coordination_failing_voters',
-    'Voters whose node is up but cannot vote, for example because its disk is full. Absent without a group.',
-    ({ status }) =>
-      status.coordination?.voters.filter(({ problem }) => problem !== undefined).length ?? null,
-  ),
-  gauge(
-    'coordination_spare_voters',
-    'Voters that may still fail before the group loses its quorum; negative once it has. Absent without a group.',
-    ({ status }) => status.coordination?.spareVoters ?? null,
-  ),
-  gauge(
-    'settings_failed',
-    'Settings of the whole mesh that this node cannot apply, or refuses because etcd has an older value.',
-    ({ status }) => status.settings?.problems.length ?? null,
-  ),
-  gauge(
-    'settings_version',
-    'Version of the last change of a setting of the whole mesh that this node has. Lower than on other nodes: it has missed changes.',
-    ({ status }) => status.settings?.version ?? null,
-  ),
-  counted(
-    'coordination_recoveries',
-    'coordinationRecoveries',
-    'Times that an operator continued the coordination group after the loss of most voters.',
-  ),
-  held('leases_held', 'coordinationLeasesHeld', 'Leases that this node holds.'),
-  counted('leases_acquired', 'coordinationLeasesAcquired', 'Leases that this node acquired.'),
-  counted(
-    'leases_lost',
-    'coordinationLeasesLost',
-    'Leases that this node lost because it could not renew them in time.',
-  ),
-  countedBy(
-    'coordination_frames_refused',
-    'reason',
-    { malformed: 'coordinationFramesMalformed', unexpected: 'coordinationMessagesRefused' },
-    'Frames of other voters that were dropped. reason: malformed, or unexpected from a correct voter.',
+    ({ partition }) => partition?.away ?? 0,
   ),
 
   counted('quorum_losses', 'quorumLosses', 'Times that this node lost the quorum.'),
   gauge(
     'quorum_held',
     '1 while enough members for a quorum are reachable.',
-    ({ status }) => status.quorum.hasQuorum,
+    ({ quorum }) => quorum.hasQuorum,
     'state',
   ),
-  gauge(
-    'quorum_needed_members',
-    'Members needed for a quorum.',
-    ({ status }) => status.quorum.needed,
-  ),
+  gauge('quorum_needed_members', 'Members needed for a quorum.', ({ quorum }) => quorum.needed),
   gauge(
     'quorum_reachable_members',
     'Reachable members, this node included.',
-    ({ status }) => status.quorum.reachable,
+    ({ quorum }) => quorum.reachable,
   ),
   counted(
     'minority_refusals',
@@ -357,18 +276,6 @@ export const topologyMetrics: readonly ReadDefinition[] = [
     'reachabilityMalformed',
     'Malformed answers to reachability requests.',
   ),
-  counted(
-    'coordinate_samples',
-    'coordinatesSamples',
-    'Round trips that updated the network coordinate of this node.',
-  ),
-  countedBy(
-    'coordinate_refusals',
-    'reason',
-    { 'round-trip': 'coordinatesRttsRefused', coordinate: 'coordinatesCoordinatesRefused' },
-    'Samples for the network coordinate with a value out of range.',
-  ),
-  counted('coordinate_resets', 'coordinatesResets', 'Resets of the network coordinate.'),
   countedBy(
     'seed_dials',
     'outcome',
@@ -376,6 +283,16 @@ export const topologyMetrics: readonly ReadDefinition[] = [
     'Addresses of seeds and remembered members. outcome: tried, or answered (also counted as tried).',
   ),
   counted('join_rounds', 'seedsJoinRounds', 'Attempts of this node to find a member to join.'),
+  countedBy(
+    'invitations',
+    'outcome',
+    {
+      issued: 'joiningInvitationsIssued',
+      used: 'joiningInvitationsUsed',
+      refused: 'joiningInvitationsRefused',
+    },
+    'Invitations of this node. outcome: issued, used (a node joined with it) or refused (not open any more, or a denied peer).',
+  ),
   counted('member_snapshots_written', 'snapshotsSnapshotsWritten', 'Writes of members.json.'),
   counted(
     'member_snapshot_failures',

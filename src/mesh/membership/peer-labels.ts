@@ -1,13 +1,17 @@
 /**
- * Decides which members and databases have their own series. Their number is bounded, because every
+ * Decides which members have their own series. Their number is bounded, because every
  * label value costs storage wherever the metrics are scraped.
  */
+import {
+  asNumber,
+  gaugeBy,
+  type MetricUnit,
+  type ReadDefinition,
+} from '../../base/metrics/definition.ts'
 import type { MemberView } from './views.ts'
 
 export const LABELLED_PEERS_MAX = 256
-export const LABELLED_DATABASES_MAX = 64
-/** Label value of everything beyond the limit. */
-export const OTHER = 'other'
+export const PEER_LABEL = 'peer: its displayed name, for at most 256 known members.'
 
 export interface Site {
   readonly datacenter: string
@@ -92,46 +96,23 @@ export class PeerLabels {
   }
 }
 
-/**
- * Labels databases that exist. Clients can ask for any name, so a name takes a label only if a
- * member announces it or a query on it has succeeded. When all labels are taken, those of databases
- * that no member announces any more make room.
- */
-export class DatabaseLabels {
-  readonly #announced: () => ReadonlySet<string>
-  /** Called with a name whose series must be dropped. */
-  readonly #onGone: (name: string) => void
-  /** Whether a member announced the database when it took its label. */
-  readonly #names = new Map<string, boolean>()
-
-  constructor({
-    announced,
-    onGone,
-  }: {
-    readonly announced: () => ReadonlySet<string>
-    readonly onGone: (name: string) => void
-  }) {
-    this.#announced = announced
-    this.#onGone = onGone
-  }
-
-  label(database: string, hasAnswered: boolean): string {
-    if (this.#names.has(database)) return database
-    const announced = this.#announced()
-    const isAnnounced = announced.has(database)
-    if (!isAnnounced && !hasAnswered) return OTHER
-    if (this.#names.size >= LABELLED_DATABASES_MAX) this.#forgetOne(announced)
-    if (this.#names.size >= LABELLED_DATABASES_MAX) return OTHER
-    this.#names.set(database, isAnnounced)
-    return database
-  }
-
-  #forgetOne(announced: ReadonlySet<string>): void {
-    for (const [name, wasAnnounced] of this.#names)
-      if (wasAnnounced && !announced.has(name)) {
-        this.#names.delete(name)
-        this.#onGone(name)
-        return
+/** A gauge with a series for each labelled peer. */
+export function ofPeers<Peer extends Pick<MemberView, 'name'>>(
+  name: string,
+  help: string,
+  read: (peer: Peer) => number | boolean | null,
+  unit?: MetricUnit,
+): ReadDefinition<{ readonly peers: readonly Peer[] }> {
+  return gaugeBy(
+    name,
+    ['peer'],
+    `${help} ${PEER_LABEL}`,
+    function* ({ peers }) {
+      for (const peer of peers) {
+        const value = asNumber(read(peer))
+        if (value !== null) yield [{ peer: peer.name }, value]
       }
-  }
+    },
+    unit,
+  )
 }

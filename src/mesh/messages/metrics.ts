@@ -1,7 +1,7 @@
 /** Metrics of the messages between programs, including those of the product itself. */
-import { countedBy, held, type ReadDefinition } from '../../base/metrics/definition.ts'
+import { type Counted, countedBy, held, type Metrics } from '../../base/metrics/definition.ts'
 
-export const programMessageMetrics: readonly ReadDefinition[] = [
+export const messageMetrics: Metrics<Counted> = [
   countedBy(
     'program_messages_sent',
     'kind',

@@ -10,7 +10,7 @@
  */
 import type { HistogramOptions, Metrics, MultiaddrConnection } from '@libp2p/interface'
 import { Counter, Gauge, Histogram, Registry, type MetricConfiguration } from 'prom-client'
-import { OTHER } from '../membership/peer-labels.ts'
+import { OTHER } from '../../base/metrics/definition.ts'
 
 /** Maximum number of values of one label; further ones count as `other`. */
 export const LABEL_VALUES_MAX = 64

@@ -1,13 +1,21 @@
 /** Metrics of messages, bytes, connections and streams. */
 import {
+  type Counted,
   counted,
   countedBy,
   counterBy,
   gauge,
   held,
+  type Metrics,
   type ReadDefinition,
-  type Sight,
 } from '../../base/metrics/definition.ts'
+
+interface TransportSnapshot extends Counted {
+  readonly connectedPeers: number
+  /** Bytes on libp2p connections. */
+  readonly connectionBytes: { readonly sent: number; readonly received: number }
+  readonly rates: { readonly messagesPerSecond: number }
+}
 
 /** The counters that count messages, for the message rate. */
 export const messageCounters: readonly string[] = [
@@ -22,7 +30,7 @@ export const messageCounters: readonly string[] = [
   'queryServerRequests',
 ]
 
-export const communicationMetrics: readonly ReadDefinition[] = [
+export const transportMetrics: Metrics<TransportSnapshot> = [
   countedBy(
     'messages_sent',
     'plane',
@@ -129,27 +137,6 @@ export const communicationMetrics: readonly ReadDefinition[] = [
     },
     'Inbound connections refused in the handshake. reason: version, cluster (label), key, denied (by the peer lists) or junk.',
   ),
-  countedBy(
-    'invitations',
-    'outcome',
-    {
-      issued: 'joiningInvitationsIssued',
-      used: 'joiningInvitationsUsed',
-      refused: 'joiningInvitationsRefused',
-    },
-    'Invitations of this node. outcome: issued, used (a node joined with it) or refused (not open any more, or a denied peer).',
-  ),
-  countedBy(
-    'postgres_server_links',
-    'kind',
-    { opened: 'serverLinksOpened', taken: 'serverLinksTaken' },
-    'Tunnels to PostgreSQL servers of peers. kind: opened, or taken (for a transaction).',
-  ),
-  held(
-    'postgres_server_links_lent',
-    'serverLinksLent',
-    'Connections to the local PostgreSQL server that sessions of other nodes use.',
-  ),
   counted('dials', 'meshDials', 'Outbound connection attempts.'),
   counted(
     'peers_denied',
@@ -184,32 +171,15 @@ export const communicationMetrics: readonly ReadDefinition[] = [
     },
     'TLS streams that could not be opened. reason: fallback (queries use the libp2p connection), ticket (refused) or handshake (no valid ticket).',
   ),
-  countedBy(
-    'compression_batches',
-    'outcome',
-    {
-      compressed: 'compressionCompressedBatches',
-      decompressed: 'compressionDecompressedBatches',
-      malformed: 'compressionMalformedBatches',
-    },
-    'Result batches transferred in compressed form. outcome: compressed (sent), decompressed (received) or malformed.',
-  ),
-  counted(
-    'compression_input_bytes',
-    'compressionCompressedBytesIn',
-    'Bytes of sent batches before compression.',
-  ),
-  counted(
-    'compression_output_bytes',
-    'compressionCompressedBytesOut',
-    'Bytes of sent batches after compression.',
-  ),
 ]
 
-function bytesBy(direction: 'sent' | 'received', title: 'Sent' | 'Received'): ReadDefinition {
+function bytesBy(
+  direction: 'sent' | 'received',
+  title: 'Sent' | 'Received',
+): ReadDefinition<TransportSnapshot> {
   const datagrams = `datagrams${title}Bytes`
   const direct = `meshDirect${title}Bytes`
-  const read = ({ status: { counters }, connectionBytes }: Sight) =>
+  const read = ({ counters, connectionBytes }: TransportSnapshot) =>
     [
       [{ transport: 'datagrams' }, counters[datagrams] ?? 0],
       [{ transport: 'connections' }, connectionBytes[direction]],

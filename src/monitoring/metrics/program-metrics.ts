@@ -1,6 +1,7 @@
 /** Metrics that the application around a node registers. They appear beside the node's own. */
 import { Counter, Gauge, Histogram, Registry } from 'prom-client'
 import { MeshError } from '../../base/errors.ts'
+import { counterBy, type Metrics } from '../../base/metrics/definition.ts'
 
 export const APPLICATION_METRICS_MAX = 200
 export const APPLICATION_LABELS_MAX = 8
@@ -55,6 +56,15 @@ export interface ApplicationMetrics {
   /** @throws MeshError ERR_OPTION_INVALID */
   histogram(settings: HistogramSettings): ApplicationHistogram
 }
+
+export const applicationMetrics: Metrics<{ readonly seriesDropped: number }> = [
+  counterBy(
+    'application_series_dropped',
+    [],
+    'Values of application metrics dropped because of invalid labels or too many series.',
+    ({ seriesDropped }) => [[{}, seriesDropped]],
+  ),
+]
 
 const namePattern = /^[a-zA-Z][a-zA-Z0-9_]{0,99}$/
 const reservedName = /^(?:reedbase|libp2p|nodejs|process)_/

@@ -2,13 +2,20 @@
  * Computes rates over the last minute from counters that are read now and then, by comparing them
  * with a reading from about a minute ago.
  */
-import type { Rates } from '../../base/metrics/definition.ts'
 import { messageCounters } from '../../mesh/transport/metrics.ts'
-import { decisionCounters } from '../../queries/metrics.ts'
+import { decisionCounters } from '../../queries/routing/metrics.ts'
 
 export const RATE_WINDOW_MS = 60_000
 /** Minimum time between stored readings, so that frequent readers do not shorten the window. */
 const spacingMs = 5_000
+
+/** Rates over the last minute, or since the start if that is shorter. */
+export interface Rates {
+  readonly messagesPerSecond: number
+  readonly queriesPerSecond: number
+  /** Null without queries. */
+  readonly forwardRatio: number | null
+}
 
 interface Point {
   readonly atMs: number

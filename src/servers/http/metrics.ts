@@ -2,7 +2,12 @@
 import { Gauge, Registry } from 'prom-client'
 import type { ErrorCode } from '../../base/errors.ts'
 import type { ConnectionEnd, EndedRequest, HttpObserver, SlotKind } from './http-observer.ts'
-import { tallied, timed, type ObservedDefinition } from '../../base/metrics/definition.ts'
+import {
+  type Metrics,
+  tallied,
+  timed,
+  type ObservedDefinition,
+} from '../../base/metrics/definition.ts'
 import { createHistogram, Tally } from '../../base/metrics/observing.ts'
 
 const routeLabel = 'route: its pattern, such as /primary/:database, or none for an unknown path.'
@@ -45,7 +50,7 @@ const definitions = {
   ),
 } satisfies Readonly<Record<string, ObservedDefinition>>
 
-export const httpMetrics: readonly ObservedDefinition[] = Object.values(definitions)
+export const httpMetrics: Metrics = Object.values(definitions)
 
 const NONE = 'none'
 

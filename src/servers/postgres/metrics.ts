@@ -1,7 +1,14 @@
 /** Metrics of PostgreSQL clients. */
 import { Gauge, Registry } from 'prom-client'
 import { DOOR_ENDS, type DoorEnd, type DoorObserver } from './connection-metrics.ts'
-import { type ObservedDefinition, tallied } from '../../base/metrics/definition.ts'
+import {
+  type Counted,
+  countedBy,
+  held,
+  type Metrics,
+  type ObservedDefinition,
+  tallied,
+} from '../../base/metrics/definition.ts'
 import { Tally } from '../../base/metrics/observing.ts'
 
 /** Clients choose the names, so only so many get a series of their own. */
@@ -25,7 +32,20 @@ const definitions = {
   ),
 } satisfies Readonly<Record<string, ObservedDefinition>>
 
-export const postgresMetrics: readonly ObservedDefinition[] = Object.values(definitions)
+export const postgresMetrics: Metrics<Counted> = [
+  ...Object.values(definitions),
+  countedBy(
+    'postgres_server_links',
+    'kind',
+    { opened: 'serverLinksOpened', taken: 'serverLinksTaken' },
+    'Tunnels to PostgreSQL servers of peers. kind: opened, or taken (for a transaction).',
+  ),
+  held(
+    'postgres_server_links_lent',
+    'serverLinksLent',
+    'Connections to the local PostgreSQL server that sessions of other nodes use.',
+  ),
+]
 
 export class PostgresMetrics implements DoorObserver {
   readonly registry = new Registry()

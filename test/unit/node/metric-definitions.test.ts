@@ -1,12 +1,9 @@
 /** Prometheus' rules for names: https://prometheus.io/docs/practices/naming/ */
 import { describe, expect, it } from 'vitest'
 import type { MetricDefinition } from '../../../src/base/metrics/definition.ts'
-import { httpMetrics } from '../../../src/servers/http/metrics.ts'
-import { readMetrics } from '../../../src/node/metrics.ts'
-import { observedMetrics } from '../../../src/monitoring/metrics/observed.ts'
-import { postgresMetrics } from '../../../src/servers/postgres/metrics.ts'
+import { METRIC_GROUPS } from '../../../src/node/metrics.ts'
 
-const all = [...readMetrics, ...observedMetrics, ...httpMetrics, ...postgresMetrics]
+const all = Object.values(METRIC_GROUPS).flat()
 const suffixes: Partial<Record<MetricDefinition['unit'], string>> = {
   seconds: '_seconds',
   'Unix time': '_seconds',

@@ -88,7 +88,7 @@ describe('the text', () => {
   })
 
   it('includes alerts and tables, with 0 for resolved rules', async () => {
-    const metrics = new InspectedNode().metrics()
+    const metrics = new InspectedNode().nodeMetrics()
     const alert = {
       severity: 'critical',
       node: null,
@@ -108,12 +108,12 @@ describe('the text', () => {
         { ...alert, rule: 'memory', subject: '', state: 'resolved' },
       ],
     }
-    metrics.tables = {
+    metrics.recording = {
       bytes: 5,
       counters: { rowsWritten: 9, rowsDropped: 2 },
       problem: () => ({ code: 'disk-full', message: '', sinceWallMs: 0 }),
     }
-    const text = await metrics.text()
+    const text = await metrics.exporter.text()
     expect(linesOf(text, 'reedbase_alerts_firing')).toEqual([
       'reedbase_alerts_firing{rule="cpu",severity="critical"} 2',
       'reedbase_alerts_firing{rule="memory",severity="critical"} 0',

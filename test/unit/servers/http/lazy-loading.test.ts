@@ -33,7 +33,7 @@ it('a node loads parsers for YAML and CSV, and systeminformation, only when need
     'src/node/config/options.ts',
     'src/node/start-operated-node.ts',
     'src/monitoring/history/recording/start-recording.ts',
-    'src/monitoring/metrics/start-metrics.ts',
+    'src/node/metrics.ts',
   ]) {
     const packages = await packagesOf(path)
     expect([

@@ -1,0 +1,136 @@
+/** Metrics of routing: decisions, retries, hedges, hotspots and ejections. */
+import {
+  type Counted,
+  counted,
+  countedBy,
+  gauge,
+  held,
+  type Metrics,
+} from '../../base/metrics/definition.ts'
+
+interface RoutingSnapshot extends Counted {
+  readonly rates: {
+    readonly queriesPerSecond: number
+    /** Null without queries. */
+    readonly forwardRatio: number | null
+  }
+}
+
+/** Counters of the router's decisions, at entry nodes and at nodes with forwarded queries. */
+export const decisionCounters = {
+  local: 'queriesLocal',
+  forward: 'queriesForwarded',
+  'local-overloaded': 'queriesLocalOverloaded',
+  refused: 'queriesRefused',
+} as const
+
+export const routingMetrics: Metrics<RoutingSnapshot> = [
+  countedBy(
+    'queries',
+    'decision',
+    decisionCounters,
+    'Queries by routing decision. decision: local, forward, local-overloaded (ran here despite overload) or refused.',
+  ),
+  counted(
+    'routing_failures',
+    'queriesRefused',
+    'Queries that no node could run: refused by the router or by every node that was asked.',
+  ),
+  gauge(
+    'query_rate',
+    'Routing decisions per second, over the last minute or since the start.',
+    ({ rates }) => rates.queriesPerSecond,
+    'per second',
+  ),
+  gauge(
+    'forward_ratio',
+    'Share of queries that were forwarded, over the last minute or since the start; absent without queries.',
+    ({ rates }) => rates.forwardRatio,
+  ),
+  counted('queries_served_for_peers', 'queriesServedForPeers', 'Queries received from peers.'),
+  counted('queries_relayed', 'queriesRelayed', 'Queries of other nodes relayed on two-hop routes.'),
+  countedBy(
+    'queries_without_choice',
+    'reason',
+    { ejected: 'queriesAllEjected', overloaded: 'queriesAllOverloaded' },
+    'Queries for which no healthy peer was left. reason: ejected (all others failed too often) or overloaded.',
+  ),
+  counted('query_retries', 'queriesFailovers', 'Attempts at another peer after a failed one.'),
+  counted(
+    'query_silences',
+    'queriesSilences',
+    'Reads that went on to another node because their peer hung.',
+  ),
+  counted(
+    'query_retries_denied',
+    'queriesRetryBudgetExhausted',
+    'Retries prevented by the retry budget.',
+  ),
+  counted(
+    'session_copies_behind',
+    'queriesCopiesBehind',
+    'Queries that left a copy because it did not have the last write of their session.',
+  ),
+  counted(
+    'session_writes_lost',
+    'queriesWritesLost',
+    'Sessions that learned that a failover has lost their last write.',
+  ),
+  counted('query_hedges', 'queriesHedges', 'Reads also sent to a second peer after a slow start.'),
+  counted(
+    'query_hedges_won',
+    'queriesHedgesWon',
+    'Hedged reads that the second peer answered first.',
+  ),
+  counted('query_hedges_throttled', 'queriesHedgesThrottled', 'Hedges prevented by their budget.'),
+  counted('two_hop_queries', 'queriesTwoHop', 'Query attempts through a relay.'),
+
+  counted(
+    'hotspots_detected',
+    'hotspotsDetected',
+    'Times that a table, or this node as a whole, became hot.',
+  ),
+  held('hotspots_active', 'hotspotsHot', 'Current hotspots: tables, and this node as a whole.'),
+  counted(
+    'hotspot_queries_moved',
+    'hotspotsMoved',
+    'Queries sent to other copies because their tables are hot here.',
+  ),
+  countedBy(
+    'rebalances',
+    'cause',
+    {
+      hotspot: 'hotspotsDetected',
+      ejection: 'experienceEjected',
+      return: 'experienceReturned',
+      'slow-here': 'slowHereEntered',
+      relay: 'twoHopRoutesTaken',
+    },
+    'Changes in how this node distributes queries. cause: hotspot, ejection or return (of a peer), slow-here (slower than other copies) or relay (a two-hop route).',
+  ),
+  countedBy(
+    'peer_ejections',
+    'outcome',
+    { ejected: 'experienceEjected', returned: 'experienceReturned', spared: 'experienceSpared' },
+    'Ejections of failing or slow peers. outcome: ejected, returned or spared (too many would be out).',
+  ),
+  countedBy(
+    'peer_answers_uncounted',
+    'reason',
+    {
+      ignored: 'experienceIgnored',
+      uncompared: 'experienceUncompared',
+      outcome: 'experienceOutcomesIgnored',
+      'no-room': 'experiencePeersRefused',
+    },
+    'Answers of peers left out of their statistics. reason: ignored (unknown peer), outcome (invalid duration), uncompared (too few copies to compare) or no-room (too many peers).',
+  ),
+  countedBy(
+    'load_probes_unused',
+    'reason',
+    { ignored: 'experienceProbesIgnored', lost: 'experienceProbesLost' },
+    'Load probes without a usable answer. reason: ignored (unusable) or lost.',
+  ),
+  held('sessions', 'experienceSessions', 'Sessions bound to a node.'),
+  held('slow_here', 'slowHere', 'Databases whose reads currently take longer here than elsewhere.'),
+]
