@@ -3,7 +3,13 @@ import { describe, expect, it } from 'vitest'
 import type { ControlExchange } from './control-session.ts'
 import { FakeProcess } from './internals.ts'
 import { jsonOutput } from './json-output.ts'
-import { lostFields, recordedJson, recordedText, RELEASED_VERSIONS } from './recordings.ts'
+import {
+  lostFields,
+  recordedFlags,
+  recordedJson,
+  recordedText,
+  RELEASED_VERSIONS,
+} from './recordings.ts'
 
 /**
  * Commander reports the first unknown option, so an error that names this one accepts all others.
@@ -11,10 +17,7 @@ import { lostFields, recordedJson, recordedText, RELEASED_VERSIONS } from './rec
 const unknownFlag = '--not-an-option'
 
 describe.each(RELEASED_VERSIONS)('commands of %s', (version) => {
-  const flagsOfCommands = recordedJson<Readonly<Record<string, readonly string[]>>>(
-    version,
-    'flags.json',
-  )
+  const flagsOfCommands = recordedFlags(version)
   const lines = recordedText(version, 'command-lines.txt').trim().split('\n')
 
   it.each(lines)('rdb %s is accepted', async (line) => {

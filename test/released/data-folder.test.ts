@@ -1,26 +1,20 @@
-/**
- * Opens the data folder of each released version with a node of today, started again as
- * `start.json` says.
- */
+/** Opens the data folder of each released version with a node of today. */
 import { execFile } from 'node:child_process'
 import { createSocket, type Socket as DatagramSocket } from 'node:dgram'
 import { mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
+import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { connect, type Client } from '../../src/index.ts'
+import { connect, type Client, type NodeStatusView } from '../../src/index.ts'
 import { collect } from '../support/collect.ts'
 import { freePort } from '../support/processes/free-port.ts'
 import { runRdb, until } from '../support/processes/nodes.ts'
 import { recordedJson, recordedPath } from './recordings.ts'
 
 const dayMs = 86_400_000
-const recordedOn = '2026-12-18'
-const own = '12D3KooWNb66hrM5CN7NizQRFxxPzHPT7VwwkUnEpQkaggg8B2M3'
-const berlin = '12D3KooWDYAUJvQ1XMasgjBjpfNNzWaFY5N2Wqim9QgaAkrQPvFP'
-const oslo = '12D3KooWS8EjQ7kfWCb5f7bpYQTcxwDqS8tZvNARUUGfa5koihdr'
 const denied = '12D3KooWQYhTNQdmr3ArTeUHRYzFg94BKyTkoWBDWez9kSCVe2Xo'
 
 /** Stands where a remembered member was, and counts who dials it. */
@@ -61,7 +55,7 @@ class EmptyPlace {
 /**
  * Yesterday takes the place of the recorded day, or retention would remove the history some day.
  */
-async function moveToYesterday(folder: string): Promise<string> {
+async function moveToYesterday(folder: string, recordedOn: string): Promise<string> {
   const shiftMs = (Math.floor((Date.now() - Date.parse(recordedOn)) / dayMs) - 1) * dayMs
   const yesterday = new Date(Date.parse(recordedOn) + shiftMs).toISOString().slice(0, 10)
   for (const entry of await readdir(folder, { recursive: true, withFileTypes: true })) {
@@ -94,55 +88,94 @@ async function replaceInFile(
   await writeFile(path, text)
 }
 
-describe('the data folder of 0.2.0', () => {
-  let folder: string
-  let dataDir: string
-  let yesterday: string
-  let client: Client
-  const places: EmptyPlace[] = []
+/** An unpacked data folder, and the node that a test starts on it. */
+class UnpackedFolder {
+  readonly dataDir: string
+  /** The day of the history in the folder. */
+  readonly yesterday: string
+  #client: Client | null = null
 
-  const rdb = async (...args: string[]): Promise<unknown> => {
-    const { code, stdout, stderr } = await runRdb([...args, '--json', '--data-dir', dataDir], {
+  private constructor(dataDir: string, yesterday: string) {
+    this.dataDir = dataDir
+    this.yesterday = yesterday
+  }
+
+  static async unpack(version: string, recordedOn: string): Promise<UnpackedFolder> {
+    const folder = await mkdtemp(join(tmpdir(), 'reedbase-released-folder-'))
+    const archive = recordedPath(version, 'data-folder.tgz')
+    await promisify(execFile)('tar', ['-xzf', archive, '-C', folder])
+    const dataDir = join(folder, 'data-folder')
+    return new UnpackedFolder(dataDir, await moveToYesterday(dataDir, recordedOn))
+  }
+
+  /** Runs a command that must succeed, and returns its output. */
+  async rdb(command: string, ...args: string[]): Promise<string> {
+    const { dataDir } = this
+    const { code, stdout, stderr } = await runRdb([command, '--data-dir', dataDir, ...args], {
       cwd: dataDir,
     })
-    expect({ code, stderr }, args.join(' ')).toEqual({ code: 0, stderr: '' })
-    return JSON.parse(stdout)
+    expect({ code, stderr }, command).toEqual({ code: 0, stderr: '' })
+    return stdout
   }
-  const rows = async (database: string, sql: string): Promise<unknown[]> =>
-    await collect((await client.query(sql, { database })).rows())
+
+  async json(command: string, ...args: string[]): Promise<unknown> {
+    return JSON.parse(await this.rdb(command, ...args, '--json'))
+  }
+
+  async rows(database: string, sql: string): Promise<unknown[]> {
+    this.#client ??= await connect({ dataDir: this.dataDir })
+    return await collect((await this.#client.query(sql, { database })).rows())
+  }
+
+  async close(): Promise<void> {
+    try {
+      await this.#client?.close()
+      await this.rdb('db:measure:stop')
+    } finally {
+      await rm(dirname(this.dataDir), { recursive: true, force: true })
+    }
+  }
+}
+
+async function expectTablesOf(version: string, node: UnpackedFolder): Promise<void> {
+  const tables = recordedJson<Readonly<Record<string, object>>>(version, 'tables.json')
+  for (const [table, columns] of Object.entries(tables)) {
+    const described = (await node.rows('reedbase', `DESCRIBE main.${table}`)) as ReadonlyArray<
+      Readonly<Record<string, string>>
+    >
+    expect(
+      Object.fromEntries(described.map((column) => [column['column_name'], column['column_type']])),
+      table,
+    ).toMatchObject(columns)
+  }
+}
+
+describe('the data folder of 0.2.0, started again as its start.json says', () => {
+  const own = '12D3KooWNb66hrM5CN7NizQRFxxPzHPT7VwwkUnEpQkaggg8B2M3'
+  const berlin = '12D3KooWDYAUJvQ1XMasgjBjpfNNzWaFY5N2Wqim9QgaAkrQPvFP'
+  const oslo = '12D3KooWS8EjQ7kfWCb5f7bpYQTcxwDqS8tZvNARUUGfa5koihdr'
+  let node: UnpackedFolder
+  const places: EmptyPlace[] = []
 
   beforeAll(async () => {
-    folder = await mkdtemp(join(tmpdir(), 'reedbase-released-folder-'))
-    await promisify(execFile)('tar', [
-      '-xzf',
-      recordedPath('0.2.0', 'data-folder.tgz'),
-      '-C',
-      folder,
-    ])
-    dataDir = join(folder, 'data-folder')
-    yesterday = await moveToYesterday(dataDir)
+    node = await UnpackedFolder.unpack('0.2.0', '2026-12-18')
     places.push(await EmptyPlace.open(), await EmptyPlace.open())
-    await replaceInFile(join(dataDir, 'members.json'), {
+    await replaceInFile(join(node.dataDir, 'members.json'), {
       '/tcp/7601/': `/tcp/${places[0]?.port}/`,
       '/tcp/7602/': `/tcp/${places[1]?.port}/`,
     })
-    await replaceInFile(join(dataDir, 'start.json'), {
+    await replaceInFile(join(node.dataDir, 'start.json'), {
       '127.0.0.1:7600': '127.0.0.1:0',
       '127.0.0.1:7610': '127.0.0.1:0',
     })
-    expect(await rdb('db:measure:restart')).toMatchObject({ running: true, did: 'restarted' })
-    client = await connect({ dataDir })
+    expect(await node.json('db:measure:restart')).toMatchObject({ running: true, did: 'restarted' })
   })
   afterAll(async () => {
-    await (client as Client | undefined)?.close()
-    const { code, stderr } = await runRdb(['db:measure:stop', '--data-dir', dataDir])
-    await Promise.all(places.map((place) => place.close()))
-    await rm(folder, { recursive: true, force: true })
-    expect({ code, stderr }).toEqual({ code: 0, stderr: '' })
+    await Promise.all([node.close(), ...places.map((place) => place.close())])
   })
 
   it('gives the node its identity, name and place', async () => {
-    expect(await rdb('members')).toEqual(
+    expect(await node.json('members')).toEqual(
       expect.arrayContaining([
         expect.objectContaining({
           local: true,
@@ -154,14 +187,14 @@ describe('the data folder of 0.2.0', () => {
   })
 
   it('gives the node its cluster keys, the one in use first', async () => {
-    expect(await rdb('keys:list')).toMatchObject([
+    expect(await node.json('keys:list')).toMatchObject([
       { fingerprint: '037ab1169c076ca7', inUse: true },
       { fingerprint: '3bce046fa95cd9b3', inUse: false },
     ])
   })
 
   it('keeps the denied peer out', async () => {
-    expect(JSON.stringify(await rdb('peers:list'))).toContain(denied)
+    expect(JSON.stringify(await node.json('peers:list'))).toContain(denied)
   })
 
   it('lets the node rejoin through the members that it knew', async () => {
@@ -169,22 +202,22 @@ describe('the data folder of 0.2.0', () => {
   })
 
   it('has its databases, with their settings', async () => {
-    expect(await rows('flights', 'SELECT count(*) AS n, min(iata) AS first FROM airports')).toEqual(
-      [{ n: 199n, first: '00M' }],
-    )
-    expect(await rows('notes', 'SELECT txt FROM notes WHERE id = 5')).toEqual([
+    expect(
+      await node.rows('flights', 'SELECT count(*) AS n, min(iata) AS first FROM airports'),
+    ).toEqual([{ n: 199n, first: '00M' }])
+    expect(await node.rows('notes', 'SELECT txt FROM notes WHERE id = 5')).toEqual([
       { txt: '日本語 עברית 🙂' },
     ])
-    expect(await rdb('db:routing:config', 'flights')).toMatchObject({
+    expect(await node.json('db:routing:config', 'flights')).toMatchObject({
       pingIntervalMs: 10_000,
       cpuThresholdPercent: 85,
     })
   })
 
   it('has its history in the tables of the mesh', async () => {
-    const minute = `timestamp = TIMESTAMPTZ '${yesterday} 19:03:00+00'`
+    const minute = `timestamp = TIMESTAMPTZ '${node.yesterday} 19:03:00+00'`
     expect(
-      await rows(
+      await node.rows(
         'reedbase',
         `SELECT peer_id, count, lost, latency_ms, max_ms FROM latency WHERE resolution = '1m' AND ${minute} ORDER BY peer_id`,
       ),
@@ -193,38 +226,142 @@ describe('the data folder of 0.2.0', () => {
       { peer_id: oslo, count: 14n, lost: 0n, latency_ms: 24.582, max_ms: 194.532 },
     ])
     expect(
-      await rows(
+      await node.rows(
         'reedbase',
         `SELECT count, cpu_percent, memory_percent FROM load WHERE resolution = '1m' AND ${minute}`,
       ),
     ).toEqual([{ count: 60n, cpu_percent: 98.85, memory_percent: 11.75 }])
     expect(
-      await rows(
+      await node.rows(
         'reedbase',
         `SELECT value FROM metrics WHERE resolution = '1m' AND ${minute} AND metric = 'reedbase_members' AND (labels->>'$.state') = 'alive'`,
       ),
     ).toEqual([{ value: 3 }])
     expect(
-      await rows(
+      await node.rows(
         'reedbase',
-        `SELECT latency_ms, status FROM latency WHERE resolution = 'raw' AND peer_id = '${berlin}' AND timestamp = TIMESTAMPTZ '${yesterday} 19:02:56.521+00'`,
+        `SELECT latency_ms, status FROM latency WHERE resolution = 'raw' AND peer_id = '${berlin}' AND timestamp = TIMESTAMPTZ '${node.yesterday} 19:02:56.521+00'`,
       ),
     ).toEqual([{ latency_ms: 11.448, status: 'degraded' }])
   })
 
   it('has every table and column that queries of 0.2.0 name', async () => {
-    for (const [table, columns] of Object.entries(
-      recordedJson<Readonly<Record<string, object>>>('0.2.0', 'tables.json'),
-    )) {
-      const described = (await rows('reedbase', `DESCRIBE main.${table}`)) as ReadonlyArray<
-        Readonly<Record<string, string>>
-      >
-      expect(
-        Object.fromEntries(
-          described.map((column) => [column['column_name'], column['column_type']]),
-        ),
-        table,
-      ).toMatchObject(columns)
+    await expectTablesOf('0.2.0', node)
+  })
+})
+
+describe('the data folder of ebb01667, whose node was killed', () => {
+  const own = '12D3KooWLYJ8yfC5cbNUEdgSPqHN2cWyWBLH8HF9JQ6TwvrLHKG1'
+  const token = '8d5db14ab977026b00ea6f53aa856c85ca2e2cf9a73b89fc3a8d2bef12deadff'
+  let node: UnpackedFolder
+  let status: NodeStatusView
+
+  beforeAll(async () => {
+    node = await UnpackedFolder.unpack('ebb01667', '2026-12-26')
+    const listeners = ['--listen', '--http-listen', '--postgres-listen']
+    const freePorts = listeners.flatMap((flag) => [flag, '127.0.0.1:0'])
+    await node.rdb('start', '--background', '--name', 'oslo-a', ...freePorts)
+    status = (await node.json('status')) as NodeStatusView
+  })
+  afterAll(async () => {
+    await node.close()
+  })
+
+  it('gives the node its identity and its cluster key', async () => {
+    expect(status.peerId).toBe(own)
+    expect(await node.json('keys:list')).toMatchObject([
+      { fingerprint: 'db9ab102b647937e', inUse: true },
+    ])
+  })
+
+  it('keeps the denied peer out', async () => {
+    expect(await node.json('peers:list')).toMatchObject({
+      entries: [{ list: 'deny', peerId: denied }],
+    })
+  })
+
+  it('has the primary bank, with the rows that were still in its log', async () => {
+    expect(status.databases).toContainEqual(
+      expect.objectContaining({ name: 'bank', role: 'primary' }),
+    )
+    expect(
+      await node.rows('bank', 'SELECT count(*) AS n, sum(balance)::VARCHAR AS sum FROM accounts'),
+    ).toEqual([{ n: 1_000n, sum: '749260.00' }])
+  })
+
+  it('has the folder sales, with its table cache', async () => {
+    expect(await node.rows('sales', 'SELECT sum(amount)::INTEGER AS sum FROM orders')).toEqual([
+      { sum: 260 },
+    ])
+    expect(await node.json('db:tables', 'sales')).toMatchObject([{ name: 'orders', rows: 3 }])
+  })
+
+  it('continues the coordination group, with fencing tokens above the last one', async () => {
+    const print = [process.execPath, '--print', 'process.env.REEDBASE_LEASE_TOKEN']
+    expect(Number(await node.rdb('lease:run', 'nightly', '--', ...print))).toBeGreaterThan(9)
+    expect(await node.json('coordination:status')).toMatchObject({
+      group: '924183d3818543971827f2938ed5de3c',
+      leader: { peerId: own },
+      voters: [{ peerId: own }],
+    })
+  })
+
+  it('applies the setting of the whole mesh', async () => {
+    expect(await node.json('settings:list')).toMatchObject({
+      isConfirmed: true,
+      settings: [{ key: 'cpuThreshold', value: '85', version: 4, exceptions: [] }],
+    })
+    expect(await node.json('db:routing:config', 'sales')).toMatchObject({ cpuThresholdPercent: 85 })
+  })
+
+  it('lets the user reports read sales, and nothing else', async () => {
+    const ask = async (password: string, database: string, sql: string): Promise<unknown> => {
+      const client = new pg.Client(`postgres://reports:${password}@${status.postgres}/${database}`)
+      try {
+        await client.connect()
+        return (await client.query(sql)).rows
+      } finally {
+        await client.end()
+      }
     }
+    const password = 'throw-away-password'
+    const sum = 'SELECT sum(amount)::INTEGER AS sum FROM orders'
+    expect(await ask(password, 'sales', sum)).toEqual([{ sum: 260 }])
+    await expect(ask('wrong', 'sales', sum)).rejects.toMatchObject({ code: '28P01' })
+    await expect(ask(password, 'bank', 'SELECT 1')).rejects.toMatchObject({ code: '42501' })
+    expect(await node.json('users:list')).toMatchObject([
+      { name: 'reports', databases: ['sales'], writes: false },
+    ])
+  })
+
+  it('lets the token monitor read, and not write', async () => {
+    const ask = async (bearer: string, sql: string): Promise<number> => {
+      const response = await fetch(new URL('/api/v1/query', status.http ?? ''), {
+        method: 'POST',
+        headers: { authorization: `Bearer ${bearer}`, 'content-type': 'application/json' },
+        body: JSON.stringify({ database: 'bank', sql }),
+      })
+      await response.text()
+      return response.status
+    }
+    expect(await ask(token, 'SELECT count(*) FROM accounts')).toBe(200)
+    expect(await ask(token, 'DELETE FROM accounts')).toBe(403)
+    expect(await ask('0'.repeat(64), 'SELECT count(*) FROM accounts')).toBe(401)
+    expect(await node.json('tokens:list')).toMatchObject([
+      { name: 'monitor', databases: 'all', writes: false },
+    ])
+  })
+
+  it('has its history in the tables of the mesh', async () => {
+    expect(
+      await node.rows(
+        'reedbase',
+        `SELECT count, cpu_percent FROM load WHERE resolution = '1m' AND timestamp = TIMESTAMPTZ '${node.yesterday} 02:36:00+00'`,
+      ),
+    ).toEqual([{ count: 30n, cpu_percent: 15.7 }])
+  })
+
+  it('has every table and column that queries of ebb01667 name', async () => {
+    await expectTablesOf('ebb01667', node)
   })
 })

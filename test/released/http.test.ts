@@ -27,6 +27,8 @@ const parameters: Readonly<Record<string, string>> = {
   '/api/v1/nodes': '?database=numbers',
   '/api/v1/latency': '?database=numbers&hours=2',
   '/api/v1/routes': '?limit=10',
+  '/api/v1/slow-queries': '?database=numbers&order=slowest&limit=10',
+  '/api/v1/history': '?metric=cpu&points=100',
   '/replica': '?database=numbers',
 }
 const bodies: Readonly<Record<string, object>> = {

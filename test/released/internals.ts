@@ -1,51 +1,226 @@
 /** The only modules inside src and test/unit that the tests of released versions import. */
-import {
-  decodeKeysAnswer,
-  decodeKeysQuestion,
-  encodeKeysAnswer,
-  encodeKeysQuestion,
-} from '../../src/mesh/membership/keys/wire/keys.ts'
-import { createRecordVerifier } from '../../src/mesh/membership/wire/signatures.ts'
-import {
-  decodeSyncAnswer,
-  decodeSyncRequest,
-  encodeSyncAnswer,
-  encodeSyncRequest,
-} from '../../src/mesh/membership/wire/sync.ts'
+import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
+import * as commands from '../../src/coordination/wire/commands.ts'
+import * as consensus from '../../src/coordination/wire/frames.ts'
+import * as position from '../../src/databases/copies/wire/position.ts'
+import { MeshError } from '../../src/index.ts'
+import * as invitation from '../../src/mesh/membership/joining/wire/invitation.ts'
+import * as keys from '../../src/mesh/membership/keys/wire/keys.ts'
+import * as load from '../../src/mesh/membership/wire/load.ts'
+import * as record from '../../src/mesh/membership/wire/record.ts'
+import * as signatures from '../../src/mesh/membership/wire/signatures.ts'
+import * as sync from '../../src/mesh/membership/wire/sync.ts'
+import * as bodies from '../../src/mesh/messages/wire/bodies.ts'
+import * as messages from '../../src/mesh/messages/wire/codec.ts'
+import * as localMessages from '../../src/mesh/messages/wire/local-frames.ts'
+import * as settings from '../../src/node/mesh-settings/wire/mesh-settings.ts'
+import * as restartPlan from '../../src/node/restarts/wire/restart-plan.ts'
+import * as restarts from '../../src/node/restarts/wire/restarts.ts'
+import * as users from '../../src/servers/access/users/wire/users.ts'
+import * as tunnel from '../../src/servers/postgres/wire/tunnel-frames.ts'
 
 export { FakeProcess } from '../unit/cli/fake-context.ts'
-export { encodeKeysAnswer, encodeKeysQuestion, encodeSyncAnswer, encodeSyncRequest }
+
+/** Reads and writes one kind of message as nodes of today do. */
+export interface Codec<Value> {
+  /** @throws Error if a node refuses the message */
+  decode(bytes: Uint8Array): Value
+  encode(value: Value): Uint8Array
+}
 
 type Decoded<Value> =
   { readonly ok: true; readonly value: Value } | { readonly ok: false; readonly reason: string }
 
-export interface ReadMessage {
-  readonly value: unknown
-  /** The value as today's encoder writes it. */
-  readonly bytes: Uint8Array
-}
-
-function reader<Value>(
+function codec<Value>(
   decode: (bytes: Uint8Array) => Decoded<Value>,
   encode: (value: Value) => Uint8Array,
-): (bytes: Uint8Array) => ReadMessage {
-  return (bytes) => {
-    const decoded = decode(bytes)
-    if (!decoded.ok) throw new Error(`the message is refused: ${decoded.reason}`)
-    return { value: decoded.value, bytes: encode(decoded.value) }
+): Codec<Value> {
+  return {
+    encode,
+    decode: (bytes) => {
+      const decoded = decode(bytes)
+      if (!decoded.ok) throw new Error(`the message is refused: ${decoded.reason}`)
+      return decoded.value
+    },
   }
 }
 
-const verifier = createRecordVerifier()
-
-/**
- * Readers of the messages between nodes that test/unit/wire/recorded-messages.test.ts leaves out.
- */
-export const MESSAGE_READERS = {
-  'keys question': reader(decodeKeysQuestion, encodeKeysQuestion),
-  'keys answer': reader(decodeKeysAnswer, encodeKeysAnswer),
-  'sync request': reader((bytes) => decodeSyncRequest(bytes, verifier), encodeSyncRequest),
-  'sync answer': reader((bytes) => decodeSyncAnswer(bytes, verifier), encodeSyncAnswer),
+/** Wraps the result of a decoder that refuses with null. */
+function present<Value>(value: Value | null): Decoded<Value> {
+  return value === null ? { ok: false, reason: 'it is malformed' } : { ok: true, value }
 }
 
-export type MessageKind = keyof typeof MESSAGE_READERS
+const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8')
+const verifier = signatures.createRecordVerifier()
+/** The key of `createTestSigner(1)`. Ed25519 gives the same signature each time. */
+const privateKey = await generateKeyPairFromSeed('Ed25519', new Uint8Array(32).fill(1))
+
+function encodeMessagesFrame(frame: messages.MessagesFrame): Uint8Array {
+  switch (frame.kind) {
+    case 'message': {
+      const { run, body, bodyBytes, offset, firstSentTo, ...part } = frame.part
+      const whole = new Uint8Array(bodyBytes)
+      whole.set(body, offset)
+      // The encoder takes a message in the sender's queue, and ignores these fields of it.
+      const times = { addedMs: 0, untilMs: 0, dueTick: 0 }
+      const links = { chain: null, before: null, behind: null }
+      const sending = { peerId: '', isSent: false, isConfirmed: false, ...times, ...links }
+      const repeated = { isRepeated: firstSentTo !== null, firstSentTo: firstSentTo ?? 0 }
+      const message = { ...part, ...sending, ...repeated, body: whole }
+      return messages.encodeMessage(run, message, { offset, end: offset + body.length })
+    }
+    case 'confirmation':
+      return Buffer.concat(messages.encodeConfirmation(frame.run, frame.confirmation))
+    case 'question':
+      return messages.encodeQuestion(frame.run, frame.question)
+    case 'withdrawal':
+      return messages.encodeWithdrawal(frame.run, frame.id)
+    case 'unknown':
+      throw new Error('the kind of the frame is unknown')
+  }
+}
+
+type TunnelFrame =
+  | { readonly kind: 'take'; readonly take: tunnel.TakeBody | null }
+  | { readonly kind: 'taken'; readonly taken: tunnel.TakenBody }
+  | {
+      readonly kind: 'failure'
+      readonly id: number
+      readonly code: MeshError['code']
+      readonly message: string
+    }
+  | {
+      readonly kind: 'data' | 'cancel' | 'release' | 'wanted' | 'pin'
+      readonly body: Uint8Array
+    }
+
+function readTunnelControl(number: number, body: Buffer): TunnelFrame | null {
+  const { TunnelKind } = tunnel
+  if (number === TunnelKind.take) return { kind: 'take', take: tunnel.readTake(body) }
+  if (number === TunnelKind.taken) return { kind: 'taken', taken: tunnel.readTaken(body) }
+  if (number === TunnelKind.failure) {
+    const { id, error } = tunnel.readFailure(body)
+    return { kind: 'failure', id, code: error.code, message: error.message }
+  }
+  const kind = (['cancel', 'release', 'wanted', 'pin'] as const).find(
+    (name) => TunnelKind[name] === number,
+  )
+  return kind === undefined ? null : { kind, body: new Uint8Array(body) }
+}
+
+function decodeTunnelFrame(bytes: Uint8Array): Decoded<TunnelFrame> {
+  let frame: TunnelFrame | null = null
+  new tunnel.TunnelReader().push(bytes, {
+    handleData: (body) => {
+      frame = { kind: 'data', body: new Uint8Array(body) }
+    },
+    handleControl: (number, body) => {
+      frame = readTunnelControl(number, body)
+    },
+  })
+  return present<TunnelFrame>(frame)
+}
+
+function encodeTunnelFrame(frame: TunnelFrame): Uint8Array {
+  switch (frame.kind) {
+    case 'take':
+      if (frame.take === null) throw new Error('the request for a connection is refused')
+      return tunnel.takeFrame(frame.take)
+    case 'taken':
+      return tunnel.takenFrame(frame.taken)
+    case 'failure':
+      return tunnel.failureFrame(frame.id, new MeshError(frame.code, frame.message), false)
+    default:
+      return tunnel.tunnelFrame(tunnel.TunnelKind[frame.kind], frame.body)
+  }
+}
+
+/**
+ * The messages that test/unit/wire/recorded-messages.test.ts leaves out. Recordings hold the fields
+ * of decoded values by name: when a field gets another name, map it back here.
+ */
+export const CODECS = {
+  'keys question': codec(keys.decodeKeysQuestion, keys.encodeKeysQuestion),
+  'keys answer': codec(keys.decodeKeysAnswer, keys.encodeKeysAnswer),
+  'sync request': codec((bytes) => sync.decodeSyncRequest(bytes, verifier), sync.encodeSyncRequest),
+  'sync answer': codec((bytes) => sync.decodeSyncAnswer(bytes, verifier), sync.encodeSyncAnswer),
+  'member record': codec(record.decodeRecord, record.encodeRecord),
+  'load snapshot': codec(load.decodeLoadSnapshot, ({ paths, copies, recipients, ...snapshot }) =>
+    load.encodeLoadSnapshot(snapshot, paths, copies, recipients),
+  ),
+  invitation: codec(
+    (bytes) => present(invitation.readInvitation(text(bytes))),
+    (value) => Buffer.from(invitation.writeInvitation(value)),
+  ),
+  'users question': codec(users.decodeUsersQuestion, users.encodeUsersQuestion),
+  'users answer': codec(users.decodeUsersAnswer, users.encodeUsersAnswer),
+  'settings question': codec(settings.decodeSettingsQuestion, settings.encodeSettingsQuestion),
+  'settings answer': codec(settings.decodeSettingsAnswer, settings.encodeSettingsAnswer),
+  'signed setting': codec(
+    (bytes) =>
+      present(
+        settings.decodeSetting({ key: 'settings/cpuThreshold', value: text(bytes), version: 4 }),
+      ),
+    (value) => Buffer.from(settings.createSettingSigner(privateKey).sign(value.key, value)),
+  ),
+  'restart question': codec(restarts.decodeRestartQuestion, restarts.encodeRestartQuestion),
+  'restart report': codec(restarts.decodeNodeReport, restarts.encodeNodeReport),
+  'restart plan': codec(
+    (bytes) => present(restartPlan.decodeRestartPlan(text(bytes))),
+    (plan) =>
+      Buffer.from(
+        restartPlan.encodeRestartPlan(
+          restartPlan.signRestart(plan, signatures.signingKeyOf(privateKey)),
+        ),
+      ),
+  ),
+  'position request': codec(
+    (bytes) => present(position.decodePositionRequest(bytes)),
+    (database) => Buffer.from(database),
+  ),
+  position: codec(
+    (bytes) => present(position.decodePosition(bytes)),
+    (value) => Buffer.from(value),
+  ),
+  'consensus frame': codec(consensus.decodeConsensusFrame, ({ group, frame }) => {
+    if (frame === null) throw new Error('the kind of the frame is unknown')
+    return consensus.encodeConsensusFrame(group, frame)
+  }),
+  'coordination command': codec(commands.decodeCommand, commands.encodeCommand),
+  'coordination state': codec(commands.decodeState, commands.encodeState),
+  'messages frame': codec(
+    (bytes) => present(messages.decodeMessagesFrame(bytes)),
+    encodeMessagesFrame,
+  ),
+  'message body': codec(
+    ([form = 0, ...body]) =>
+      present({ body: bodies.decodeBody({ form, body: Buffer.from(body) }) }),
+    (value) => {
+      const { form, body } = bodies.encodeBody(value.body)
+      return Uint8Array.of(form, ...body)
+    },
+  ),
+  'local messages frame': codec(
+    (bytes) => present(localMessages.decodeLocalFrame(bytes)),
+    ({ head, body }) => localMessages.encodeLocalFrame(head, body),
+  ),
+  'tunnel frame': codec(decodeTunnelFrame, encodeTunnelFrame),
+  'protocol name': codec(
+    (bytes) => present(PROTOCOLS.find((name) => name === text(bytes)) ?? null),
+    (name) => Buffer.from(name),
+  ),
+}
+
+export type MessageKind = keyof typeof CODECS
+
+export const PROTOCOLS: readonly string[] = [
+  keys.KEYS_PROTOCOL,
+  users.USERS_PROTOCOL,
+  settings.MESH_SETTINGS_PROTOCOL,
+  restarts.RESTART_PROTOCOL,
+  position.POSITION_PROTOCOL,
+  consensus.CONSENSUS_PROTOCOL,
+  messages.MESSAGES_PROTOCOL,
+  localMessages.LOCAL_MESSAGES_PROTOCOL,
+  tunnel.TUNNEL_PROTOCOL,
+]

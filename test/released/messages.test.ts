@@ -3,22 +3,23 @@
  */
 import { describe, expect, it } from 'vitest'
 import { plain } from '../support/wire-samples.ts'
-import { MESSAGE_READERS, type MessageKind } from './internals.ts'
+import { type Codec, CODECS, type MessageKind } from './internals.ts'
 import { recordedJson, RELEASED_VERSIONS } from './recordings.ts'
 
 interface Recording {
   readonly kind: MessageKind
   readonly bytes: string
-  readonly meaning: object
+  readonly meaning: unknown
 }
 
 describe.each(RELEASED_VERSIONS)('messages of %s', (version) => {
   it.each(recordedJson<readonly Recording[]>(version, 'messages.json'))(
     '$kind $bytes is read and sent as it was',
     ({ kind, bytes, meaning }) => {
-      const message = MESSAGE_READERS[kind](new Uint8Array(Buffer.from(bytes, 'hex')))
-      expect(plain(message.value)).toMatchObject(meaning)
-      expect(Buffer.from(message.bytes).toString('hex')).toBe(bytes)
+      const codec: Codec<unknown> = CODECS[kind]
+      const value = codec.decode(new Uint8Array(Buffer.from(bytes, 'hex')))
+      expect({ meaning: plain(value) }).toMatchObject({ meaning })
+      expect(Buffer.from(codec.encode(value)).toString('hex')).toBe(bytes)
     },
   )
 })

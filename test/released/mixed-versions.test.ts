@@ -1,17 +1,23 @@
 /** Nodes of a released version and of today in one mesh, as during an upgrade. */
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import {
   type CommandResult,
   type NodeProcess,
+  runRdb,
   TestMesh,
   until,
 } from '../support/processes/nodes.ts'
 import { hasCommit, OldVersion } from './old-version.ts'
-import { RELEASED_COMMITS } from './recordings.ts'
+import { recordedFlags, RELEASED_COMMITS } from './recordings.ts'
 
 const buildTimeoutMs = 300_000
+
+function outputOf({ code, stdout, stderr }: CommandResult): string {
+  expect(code, stderr).toBe(0)
+  return stdout
+}
 
 describe.each(Object.entries(RELEASED_COMMITS))('%s and today', (version, commit) => {
   const isHere = hasCommit(commit)
@@ -27,7 +33,7 @@ describe.each(Object.entries(RELEASED_COMMITS))('%s and today', (version, commit
     let newNode: NodeProcess
 
     beforeAll(async () => {
-      old = await OldVersion.build(commit)
+      old = await OldVersion.build(version, commit)
       mesh = await TestMesh.create()
       const databaseArgs = async (name: string): Promise<string[]> => {
         const path = join(mesh.folder, name)
@@ -52,12 +58,22 @@ describe.each(Object.entries(RELEASED_COMMITS))('%s and today', (version, commit
     const csv = ['--format', 'csv']
     const words = ['SELECT word FROM words', ...csv]
 
-    it('fail with the reason that the old node does not support them', async () => {
-      expect(await newNode.rdb(['message:send', 'old', 'news'])).toMatchObject({
-        code: 3,
-        stderr: expect.stringContaining('ERR_PEER_VERSION') as string,
-      })
-    })
+    const oldHas = (command: string): boolean => command in recordedFlags(version)
+    /** Run a command of each version at its own node, and return its output. */
+    const atOld = async (...args: string[]): Promise<string> =>
+      outputOf(await old.rdb(args, oldNode.dataDir))
+    const atNew = async (command: string, ...args: string[]): Promise<string> =>
+      outputOf(await runRdb([command, '--data-dir', newNode.dataDir, ...args]))
+
+    it.skipIf(oldHas('message:send'))(
+      'refuse messages that the old node does not support',
+      async () => {
+        expect(await newNode.rdb(['message:send', 'old', 'news'])).toMatchObject({
+          code: 3,
+          stderr: expect.stringContaining('ERR_PEER_VERSION') as string,
+        })
+      },
+    )
 
     it('query each other', async () => {
       expect(await old.rdb(['db:query', 'of_new', ...words], oldNode.dataDir)).toMatchObject({
@@ -119,6 +135,72 @@ describe.each(Object.entries(RELEASED_COMMITS))('%s and today', (version, commit
         code: 0,
         stdout: 'word\nof_old\n',
       })
+    })
+
+    it.runIf(oldHas('message:send'))('answer the messages of each other', async () => {
+      for (const [listen, request, to] of [
+        [atOld, atNew, 'old'],
+        [atNew, atOld, 'new'],
+      ] as const) {
+        const listening = listen('message:listen', 'echo', '--count', '1', '--', 'cat')
+        // The request fails until the listener has registered.
+        await vi.waitFor(
+          async () => {
+            expect(await request('message:request', to, 'echo', 'hello')).toBe('hello\n')
+          },
+          { timeout: 30_000 },
+        )
+        await listening
+      }
+    })
+
+    it.runIf(oldHas('users:add'))('share users', async () => {
+      const passwordFile = join(mesh.folder, 'password')
+      await writeFile(passwordFile, 'throw-away-password\n', { mode: 0o600 })
+      await atOld('users:add', 'ann', '--password-file', passwordFile)
+      await atNew('users:add', 'bob', '--password-file', passwordFile, '--read-only')
+      for (const at of [atOld, atNew])
+        expect(JSON.parse(await at('users:list', '--json'))).toMatchObject([
+          { name: 'ann', writes: true },
+          { name: 'bob', writes: false },
+        ])
+    })
+
+    it.runIf(oldHas('coordination:init'))('vote in one group, on leases and settings', async () => {
+      await atOld('coordination:init')
+      const { tcpMultiaddrs } = await oldNode.ready()
+      await mesh.start('third', { seeds: tcpMultiaddrs.slice(0, 1), databaseArgs: [] })
+      await until(
+        'all three nodes to vote',
+        async () => (await newNode.status()).coordination?.voters.length === 3,
+      )
+      const print = [process.execPath, '--print', 'process.env.REEDBASE_LEASE_TOKEN']
+      let lastToken = 0
+      for (const [at, other, value] of [
+        [atNew, atOld, '85'],
+        [atOld, atNew, '86'],
+      ] as const) {
+        const token = Number(await at('lease:run', 'nightly', '--', ...print))
+        expect(token).toBeGreaterThan(lastToken)
+        lastToken = token
+        await at('settings:set', 'cpuThreshold', value, '--everywhere')
+        expect(JSON.parse(await other('settings:list', '--json'))).toMatchObject({
+          settings: [{ key: 'cpuThreshold', value, exceptions: [] }],
+        })
+      }
+    })
+
+    it.runIf(oldHas('restart'))('restart each other through that group', async () => {
+      for (const [at, name] of [
+        [atNew, 'old'],
+        [atOld, 'new'],
+      ] as const) {
+        expect(JSON.parse(await at('restart', '--nodes', name, '--json'))).toMatchObject({
+          outcome: 'done',
+          nodes: [{ name, state: 'restarted' }],
+        })
+        await mesh.untilAllSee([oldNode, newNode])
+      }
     })
 
     it('notice when the other leaves, and the current version continues on the old data folder', async () => {

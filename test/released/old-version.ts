@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { type CommandResult, NodeProcess, type TestMesh } from '../support/processes/nodes.ts'
+import { recordedSettings } from './recordings.ts'
 
 const repository = fileURLToPath(new URL('../..', import.meta.url))
 const run = promisify(execFile)
@@ -25,26 +26,29 @@ export function hasCommit(commit: string): boolean {
 
 export class OldVersion {
   readonly #folder: string
+  readonly #env: NodeJS.ProcessEnv
 
-  private constructor(folder: string) {
+  private constructor(folder: string, env: NodeJS.ProcessEnv) {
     this.#folder = folder
+    this.#env = env
   }
 
-  static async build(commit: string): Promise<OldVersion> {
+  static async build(version: string, commit: string): Promise<OldVersion> {
     const folder = await mkdtemp(join(tmpdir(), 'reedbase-old-version-'))
     const archive = join(folder, 'source.tar')
     await run('git', ['archive', '--output', archive, commit], { cwd: repository })
     await run('tar', ['-xf', archive, '-C', folder])
     await symlink(join(repository, 'node_modules'), join(folder, 'node_modules'))
     await run('npm', ['run', 'build'], { cwd: folder })
-    return new OldVersion(folder)
+    return new OldVersion(folder, await environmentOf(version))
   }
 
   /** Runs a command of the old version; `dataDir` may be that of a node of today. */
-  async rdb(args: readonly string[], dataDir: string): Promise<CommandResult> {
-    const child = spawn(process.execPath, [this.#rdbPath, ...args, '--data-dir', dataDir], {
+  async rdb([command = '', ...args]: readonly string[], dataDir: string): Promise<CommandResult> {
+    const line = [this.#rdbPath, command, '--data-dir', dataDir, ...args]
+    const child = spawn(process.execPath, line, {
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: oldEnvironment(),
+      env: this.#env,
     })
     let stdout = ''
     let stderr = ''
@@ -82,7 +86,7 @@ export class OldVersion {
         'off',
         ...args,
       ],
-      { stdio: ['ignore', log.fd, log.fd], env: oldEnvironment() },
+      { stdio: ['ignore', log.fd, log.fd], env: this.#env },
     )
     await log.close()
     const node = new NodeProcess(name, dataDir, logPath, child)
@@ -99,8 +103,13 @@ export class OldVersion {
   }
 }
 
-/** Without the variables that the old version does not know. */
-function oldEnvironment(): NodeJS.ProcessEnv {
-  const { REEDBASE_POSTGRES_LISTEN: _, ...env } = process.env
-  return env
+/** Without the variables that the version does not know. */
+async function environmentOf(version: string): Promise<NodeJS.ProcessEnv> {
+  const { NAMES } = await recordedSettings(version)
+  const known = Object.values(NAMES).map(({ variable }) => variable)
+  return Object.fromEntries(
+    Object.entries(process.env).filter(
+      ([name]) => !name.startsWith('REEDBASE_') || known.includes(name),
+    ),
+  )
 }

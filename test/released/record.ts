@@ -5,23 +5,14 @@
  *     node --experimental-transform-types test/released/record.ts <version>
  */
 import { writeFile } from 'node:fs/promises'
-import { createTestRecord, createTestSigner } from '../support/member-records.ts'
 import { plain } from '../support/wire-samples.ts'
 import { type ControlExchange, ControlSession } from './control-session.ts'
-import {
-  encodeKeysAnswer,
-  encodeKeysQuestion,
-  encodeSyncAnswer,
-  encodeSyncRequest,
-  MESSAGE_READERS,
-  type MessageKind,
-} from './internals.ts'
+import { type Codec, CODECS, type MessageKind } from './internals.ts'
 import { jsonOutput } from './json-output.ts'
+import { SAMPLES, VERIFIER } from './message-samples.ts'
 import { recordedJson, recordedPath } from './recordings.ts'
 
 const stranger = '12D3KooWQYhTNQdmr3ArTeUHRYzFg94BKyTkoWBDWez9kSCVe2Xo'
-const verifier =
-  'SCRAM-SHA-256$4096:n7GwBOFEQZObBggxD9dW2g==$WCAKbuhVOS0vIit9CvZw0zX5+7K7cqJCs8sxosDuzkM=:nrLKx91qy55/LNCr6Ffh6MAPPx3PuUPpx3e0psKvI9Q='
 
 /** Every method, in an order in which each request finds the state that it needs. */
 const REQUESTS = [
@@ -49,10 +40,10 @@ const REQUESTS = [
     command: {
       action: 'add',
       name: 'reports',
-      access: { verifier, databases: ['numbers'], writes: false },
+      access: { verifier: VERIFIER, databases: ['numbers'], writes: false },
     },
   },
-  { method: 'users-change', command: { action: 'password', name: 'reports', verifier } },
+  { method: 'users-change', command: { action: 'password', name: 'reports', verifier: VERIFIER } },
   { method: 'users-change', command: { action: 'remove', name: 'reports' } },
   { method: 'invite', forMs: 60_000 },
   { method: 'invitations' },
@@ -138,57 +129,17 @@ async function recordControl(version: string): Promise<void> {
 }
 
 async function recordMessages(version: string): Promise<void> {
-  const [one, two] = await Promise.all([createTestSigner(1), createTestSigner(2)])
-  const alive = {
-    signed: one.signRecord(createTestRecord(one.peerId)),
-    state: 'alive',
-    leave: null,
-  } as const
-  const failed = {
-    signed: two.signRecord(createTestRecord(two.peerId)),
-    state: 'failed',
-    leave: null,
-    ageMs: 1_234,
-  } as const
-  const key = { key: new Uint8Array(32).fill(7), fingerprint: '' }
-  const ring = {
-    fingerprints: ['0123456789abcdef', 'fedcba9876543210'],
-    removed: ['00112233445566ff'],
-    useVersion: 3,
-  }
-  const messages: ReadonlyArray<readonly [MessageKind, Uint8Array]> = [
-    ['keys question', encodeKeysQuestion({ ring, keys: [key], wanted: ['fedcba9876543210'] })],
-    ['keys question', encodeKeysQuestion({ ring: null, keys: [], wanted: [] })],
-    ['keys answer', encodeKeysAnswer({ ring, keys: [key], refused: null })],
-    ['keys answer', encodeKeysAnswer({ ring, keys: [], refused: 'stranger' })],
-    [
-      'sync request',
-      encodeSyncRequest({ kind: 'compare', salt: 5, digest: { count: 3, first: 11, second: 12 } }),
-    ],
-    ['sync request', encodeSyncRequest({ kind: 'whole', salt: 5, entries: [alive] })],
-    [
-      'sync request',
-      encodeSyncRequest({
-        kind: 'delta',
-        salt: 5,
-        bucketCount: 128,
-        buckets: [1, 127],
-        known: [4_294_967_295],
-      }),
-    ],
-    ['sync request', encodeSyncRequest({ kind: 'push', entries: [failed] })],
-    ['sync answer', encodeSyncAnswer({ kind: 'nothing' })],
-    ['sync answer', encodeSyncAnswer({ kind: 'buckets', prints: new Uint16Array([1, 65_535]) })],
-    [
-      'sync answer',
-      encodeSyncAnswer({ kind: 'entries', entries: [alive], wanted: [7], isPartial: true }),
-    ],
-  ]
-  const recordings = messages.map(([kind, bytes]) => ({
-    kind,
-    bytes: Buffer.from(bytes).toString('hex'),
-    meaning: plain(MESSAGE_READERS[kind](bytes).value),
-  }))
+  const recordings = Object.entries(SAMPLES).flatMap(([kind, values]) => {
+    const codec: Codec<unknown> = CODECS[kind as MessageKind]
+    return values.map((value) => {
+      const bytes = codec.encode(value)
+      return {
+        kind,
+        bytes: Buffer.from(bytes).toString('hex'),
+        meaning: plain(codec.decode(bytes)),
+      }
+    })
+  })
   await writeFile(
     recordedPath(version, 'messages.json'),
     `${JSON.stringify(recordings, null, 1)}\n`,

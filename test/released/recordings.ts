@@ -51,7 +51,16 @@ export interface SettingName {
 }
 
 /** What `settings.ts` of a version exports. */
-export interface RecordedSettings {
+interface RecordedSettings {
   readonly SETTINGS: NodeSettings
   readonly NAMES: Readonly<Record<string, SettingName>>
+}
+
+export async function recordedSettings(version: string): Promise<RecordedSettings> {
+  return (await import(`./${version}/settings.ts`)) as RecordedSettings
+}
+
+/** Returns the flags of each command. */
+export function recordedFlags(version: string): Readonly<Record<string, readonly string[]>> {
+  return recordedJson(version, 'flags.json')
 }

@@ -8,10 +8,10 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { FakeProcess } from './internals.ts'
 import {
-  recordedJson,
+  recordedFlags,
+  recordedSettings,
   recordedText,
   RELEASED_VERSIONS,
-  type RecordedSettings,
   type SettingName,
 } from './recordings.ts'
 
@@ -88,7 +88,7 @@ function textsOf(value: unknown, { texts }: SettingName): readonly string[] {
 }
 
 describe.each(RELEASED_VERSIONS)('settings of %s', async (version) => {
-  const { SETTINGS, NAMES } = (await import(`./${version}/settings.ts`)) as RecordedSettings
+  const { SETTINGS, NAMES } = await recordedSettings(version)
   const settings = settingsOf(SETTINGS, NAMES)
   const named = settings.flatMap(([key, value]) =>
     NAMES[key] === undefined ? [] : [[key, value, NAMES[key]] as const],
@@ -115,10 +115,7 @@ describe.each(RELEASED_VERSIONS)('settings of %s', async (version) => {
   })
 
   it('are all flags of `rdb start`, beside those that set no option', () => {
-    const { start = [] } = recordedJson<Readonly<Record<string, readonly string[]>>>(
-      version,
-      'flags.json',
-    )
+    const { start = [] } = recordedFlags(version)
     const others = ['--background', '--config', '--help', '--help-all', '--no-color']
     expect(named.map(([, , { flag }]) => flag).toSorted()).toEqual(
       start.filter((flag) => !others.includes(flag)).toSorted(),

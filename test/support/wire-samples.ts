@@ -279,7 +279,9 @@ export function plain(value: unknown): unknown {
         ? `${inner}n`
         : inner instanceof Uint8Array
           ? `bytes:${Buffer.from(inner).toString('hex')}`
-          : inner,
+          : inner instanceof Map
+            ? Object.fromEntries(inner)
+            : inner,
     ) ?? 'null',
   ) as unknown
 }

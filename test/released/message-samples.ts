@@ -1,0 +1,273 @@
+/** One message of each kind and form, as this version sends it. record.ts writes them down. */
+import fc from 'fast-check'
+import { anyCommand, anyFrame, anyState } from '../support/coordination-samples.ts'
+import { createTestRecord, createTestSigner } from '../support/member-records.ts'
+import { type Codec, CODECS, type MessageKind, PROTOCOLS } from './internals.ts'
+
+export const VERIFIER =
+  'SCRAM-SHA-256$4096:n7GwBOFEQZObBggxD9dW2g==$WCAKbuhVOS0vIit9CvZw0zX5+7K7cqJCs8sxosDuzkM=:nrLKx91qy55/LNCr6Ffh6MAPPx3PuUPpx3e0psKvI9Q='
+
+type Samples = {
+  readonly [Kind in MessageKind]: ReadonlyArray<
+    (typeof CODECS)[Kind] extends Codec<infer Value> ? Value : never
+  >
+}
+
+/** Names each kind in a value, and each field that is null or not. */
+function formsOf(value: unknown, path = ''): string[] {
+  if (path.endsWith('.kind') || value === null) return [`${path}=${String(value)}`]
+  if (typeof value !== 'object' || value instanceof Uint8Array) return [path]
+  if (Array.isArray(value)) return value.flatMap((item) => formsOf(item, path))
+  const kind = 'kind' in value ? String(value.kind) : ''
+  return Object.entries(value).flatMap(([name, inner]) => formsOf(inner, `${path}${kind}.${name}`))
+}
+
+/** Draws values, and keeps those that have a form which no earlier one has. */
+function everyForm<Value>(arbitrary: fc.Arbitrary<Value>): Value[] {
+  const seen = new Set<string>()
+  return fc.sample(arbitrary, { seed: 1, numRuns: 5_000 }).filter((value) => {
+    const { size } = seen
+    for (const form of formsOf(value)) seen.add(form)
+    return seen.size > size
+  })
+}
+
+const [one, two] = await Promise.all([createTestSigner(1), createTestSigner(2)])
+const wallMs = 1_800_000_000_000
+const body = Uint8Array.of(1, 2, 3)
+
+const alive = {
+  signed: one.signRecord(createTestRecord(one.peerId)),
+  state: 'alive',
+  leave: null,
+} as const
+const failed = {
+  signed: two.signRecord(createTestRecord(two.peerId)),
+  state: 'failed',
+  leave: null,
+  ageMs: 1_234,
+} as const
+const key = { key: new Uint8Array(32).fill(7), fingerprint: '' }
+const ring = {
+  fingerprints: ['0123456789abcdef', 'fedcba9876543210'],
+  removed: ['00112233445566ff'],
+  useVersion: 3,
+}
+
+const system = '7301234567890123456'
+const server = {
+  report: { state: 'standby', system, timeline: 2, startedUs: wallMs * 1_000 },
+  isOrphaned: true,
+  inUse: {
+    system,
+    timeline: 2,
+    peerId: two.peerId,
+    name: 'db2',
+    sinceMs: wallMs,
+    foundedMs: wallMs - 1,
+    term: 3,
+  },
+} as const
+
+const digest = 'ab'.repeat(32)
+const version = { name: 'reports', version: wallMs, tag: '6bfa9f15' }
+const user = { ...version, access: { verifier: VERIFIER, databases: ['sales'], writes: false } }
+const removedUser = { ...version, name: 'ann', access: null }
+const change = { value: '85', by: 'ann', node: 'db1', atWallMs: wallMs }
+const plan = '0123456789abcdef'
+const waiting = { sinceWallMs: null, run: null, unready: [], problem: null }
+
+const run = 7
+const failure = {
+  code: 'ERR_OVERLOADED',
+  message: 'busy',
+  nextStep: 'Try again.',
+  details: { handled: 'no' },
+  isHandled: false,
+} as const
+const part = {
+  run,
+  line: 2,
+  sequence: 5,
+  kind: 'send',
+  type: 'news',
+  form: 1,
+  body,
+  answers: null,
+  failure: null,
+  bodyBytes: 3,
+  offset: 0,
+  firstSentTo: null,
+} as const
+const id = { run, line: 2, sequence: 5 }
+
+export const SAMPLES: Samples = {
+  'keys question': [
+    { ring, keys: [key], wanted: ['fedcba9876543210'] },
+    { ring: null, keys: [], wanted: [] },
+  ],
+  'keys answer': [
+    { ring, keys: [key], refused: null },
+    { ring, keys: [], refused: 'stranger' },
+  ],
+  'sync request': [
+    { kind: 'compare', salt: 5, digest: { count: 3, first: 11, second: 12 } },
+    { kind: 'whole', salt: 5, entries: [alive] },
+    { kind: 'delta', salt: 5, bucketCount: 128, buckets: [1, 127], known: [4_294_967_295] },
+    { kind: 'push', entries: [failed] },
+  ],
+  'sync answer': [
+    { kind: 'nothing' },
+    { kind: 'buckets', prints: new Uint16Array([1, 65_535]) },
+    { kind: 'entries', entries: [alive], wanted: [7], isPartial: true },
+  ],
+  'member record': [
+    createTestRecord(one.peerId, {
+      databases: [{ name: 'orders', role: 'replica', engine: 'postgres', server }],
+      labels: { gpu: '', tier: 'gold' },
+      alertReceivers: [0xdeadbeef],
+      coordination: '924183d3',
+    }),
+  ],
+  'load snapshot': [
+    {
+      peerId: one.peerId,
+      atWallMs: wallMs,
+      sequence: 12,
+      cpuPercent: 41.5,
+      memoryPercent: 63.2,
+      memoryBytes: 1_000_000_000,
+      processCpuPercent: 3.5,
+      eventLoopDelayMs: 0.5,
+      inFlight: 7,
+      overloaded: false,
+      drill: false,
+      readyDatabases: ['orders', 'sales'],
+      lagsMs: { orders: 1_500 },
+      serviceTimesMs: { sales: 12 },
+      paths: [],
+      copies: [
+        {
+          database: 'sales',
+          tables: [
+            { name: 'orders', digest: '0123abcd' },
+            { name: 'regions', digest: null },
+          ],
+          isWhole: false,
+        },
+      ],
+      recipients: 2,
+    },
+  ],
+  invitation: [
+    { secret: key.key, peerId: one.peerId, label: 'reedbase', addresses: ['10.0.0.1:7400'] },
+  ],
+  'users question': [{ digest, users: [user, removedUser], wanted: ['bob'] }],
+  'users answer': [
+    { digest, versions: [version], users: [user], refused: null },
+    { digest, versions: null, users: [], refused: 'forbidden' },
+  ],
+  'settings question': [4],
+  'settings answer': [
+    {
+      version: 4,
+      states: new Map([
+        ['cpuThreshold', { kind: 'overridden', by: '--cpu-threshold' }],
+        ['cacheSize', { kind: 'restart' }],
+        ['strategy', { kind: 'pending' }],
+        ['databases.sales', { kind: 'failed', reason: 'no such folder', nextStep: 'Create it.' }],
+      ]),
+    },
+  ],
+  'signed setting': [
+    {
+      ...change,
+      key: 'cpuThreshold',
+      version: 4,
+      peerId: one.peerId,
+      earlier: [{ version: 2, ...change, value: null }],
+    },
+  ],
+  'restart question': [
+    { ask: 'look', plan, by: one.peerId, isUpgrade: true },
+    { ask: 'restart', plan },
+    { ask: 'away', forMs: 120_000 },
+    { ask: 'failed', text: 'the upgrade command failed' },
+  ],
+  'restart report': [
+    { run: wallMs, phase: 'serving', problem: null, unready: [] },
+    { run: wallMs, phase: 'busy', problem: 'the disk is full', unready: ['sales'] },
+  ],
+  'restart plan': [
+    {
+      id: plan,
+      by: { peerId: one.peerId, name: 'db1' },
+      signature: '',
+      startedWallMs: wallMs,
+      endedWallMs: null,
+      pauseMs: 5_000,
+      awayMsMax: 120_000,
+      isUpgrade: true,
+      nodes: [
+        {
+          peerId: two.peerId,
+          name: 'db2',
+          state: 'restarting',
+          sinceWallMs: wallMs,
+          run: wallMs,
+          unready: ['sales'],
+          problem: null,
+        },
+        { peerId: one.peerId, name: 'db1', state: 'waiting', ...waiting },
+      ],
+      outcome: 'running',
+    },
+  ],
+  'position request': ['orders'],
+  position: [`${system}/2/0/16B3748`],
+  'consensus frame': everyForm(anyFrame).map((frame) => ({ group: 'ab'.repeat(16), frame })),
+  'coordination command': everyForm(anyCommand),
+  'coordination state': everyForm(anyState),
+  'messages frame': [
+    { run, kind: 'message', part },
+    {
+      run,
+      kind: 'message',
+      part: { ...part, kind: 'request', bodyBytes: 9, offset: 4, firstSentTo: 6 },
+    },
+    {
+      run,
+      kind: 'message',
+      part: { ...part, kind: 'reply', line: 1, type: '', answers: id, failure },
+    },
+    {
+      run,
+      kind: 'confirmation',
+      confirmation: {
+        run: 6,
+        line: 2,
+        upTo: 5,
+        failures: [{ sequence: 4, failure }],
+        hasAll: true,
+      },
+    },
+    { run, kind: 'question', question: { ...id, from: 3 } },
+    { run, kind: 'withdrawal', id },
+  ],
+  'message body': [{ body: undefined }, { body }, { body: 'hello' }, { body: { id: 7 } }],
+  'local messages frame': [
+    { head: { id: 1, call: 'request', to: 'db2', type: 'news', form: 1, timeoutMs: 500 }, body },
+    { head: { id: 1, result: 'done', form: 1 }, body },
+  ],
+  'tunnel frame': [
+    { kind: 'take', take: { id: 1, database: 'orders', access: 'write' } },
+    { kind: 'taken', taken: { id: 1, reported: new Map([['TimeZone', 'UTC']]) } },
+    { kind: 'failure', id: 1, code: 'ERR_OVERLOADED', message: 'busy' },
+    { kind: 'data', body },
+    { kind: 'cancel', body: new Uint8Array(0) },
+    { kind: 'release', body: new Uint8Array(0) },
+    { kind: 'wanted', body: new Uint8Array(0) },
+    { kind: 'pin', body: Uint8Array.of(1) },
+  ],
+  'protocol name': PROTOCOLS,
+}
