@@ -38,9 +38,16 @@ export function isErrorCode(value: string): value is ErrorCode {
   return Object.hasOwn(ERRORS, value)
 }
 
+/** Returns the message of anything that was thrown. */
+export function errorMessage(error: unknown): string {
+  return error instanceof Error ? error.message : String(error)
+}
+
 export function toMeshError(error: unknown): MeshError {
   if (error instanceof MeshError) return error
-  return new MeshError('ERR_INTERNAL', error instanceof Error ? error.message : String(error), {
-    cause: error,
-  })
+  return new MeshError('ERR_INTERNAL', errorMessage(error), { cause: error })
+}
+
+export function toError(reason: unknown): Error {
+  return reason instanceof Error ? reason : new Error(String(reason))
 }

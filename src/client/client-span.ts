@@ -3,7 +3,7 @@
  * the active span, and the node continues it. Without an SDK the API is not even loaded.
  */
 import type { Span } from '@opentelemetry/api'
-import { MeshError } from '../base/errors.ts'
+import { MeshError, errorMessage } from '../base/errors.ts'
 import { PassedBatches } from '../query-protocol/passed-batches.ts'
 import { spanForm } from '../query-protocol/span-form.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
@@ -72,6 +72,6 @@ function fail(span: Span, error: unknown): void {
   span.setAttributes({ 'error.type': code, 'db.response.status_code': code })
   span.setStatus({
     code: statusError,
-    message: error instanceof Error ? error.message : String(error),
+    message: errorMessage(error),
   })
 }

@@ -9,7 +9,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import { systemClock } from '../base/system-clock.ts'
-import { withDeadline } from '../mesh/transport/libp2p/streams/deadline.ts'
+import { withDeadline } from '../base/with-deadline.ts'
 import { MeshError, notStarted } from '../base/errors.ts'
 import type { Clock, Timer } from '../base/clock.ts'
 import { SilentPeers } from '../query-protocol/client/silent-peers.ts'

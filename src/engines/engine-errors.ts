@@ -8,3 +8,14 @@ export function cancelledError(details: Readonly<Record<string, string>> = {}): 
 export function closedError(): MeshError {
   return notStarted('ERR_NOT_SERVING', 'The database is being closed on this node.')
 }
+
+export function transactionEndedError(): MeshError {
+  return notStarted('ERR_TRANSACTION_LOST', 'the transaction has ended')
+}
+
+export function transactionBusyError(): MeshError {
+  return notStarted(
+    'ERR_TRANSACTION_BUSY',
+    'the result of the statement before is still being read',
+  )
+}

@@ -1,12 +1,16 @@
-/** The most recently used entries, by Map's insertion order. */
+/** A bounded cache that evicts the least recently used entry. Relies on Map's insertion order. */
 export class LruMap<Value> {
   readonly #entries = new Map<string, Value>()
   readonly #entriesMax: number
+  readonly #keyCharactersMax: number
+  #keyCharacters = 0
   /** Saves moving the entry that is asked for again and again. */
   #newest: string | null = null
 
-  constructor(entriesMax: number) {
+  /** `keyCharactersMax` bounds the total length of the keys, for caches whose keys are large. */
+  constructor(entriesMax: number, keyCharactersMax = Infinity) {
     this.#entriesMax = entriesMax
+    this.#keyCharactersMax = keyCharactersMax
   }
 
   get size(): number {
@@ -23,19 +27,23 @@ export class LruMap<Value> {
   }
 
   set(key: string, value: Value): void {
-    this.#entries.delete(key)
+    this.delete(key)
     this.#entries.set(key, value)
+    this.#keyCharacters += key.length
     this.#newest = key
-    if (this.#entries.size <= this.#entriesMax) return
-    const oldest = this.#entries.keys().next()
-    if (oldest.done !== true) this.#entries.delete(oldest.value)
+    while (this.#entries.size > this.#entriesMax || this.#keyCharacters > this.#keyCharactersMax) {
+      const [oldest] = this.#entries.keys()
+      if (oldest === undefined) return
+      this.delete(oldest)
+    }
   }
 
   delete(key: string): void {
-    this.#entries.delete(key)
+    if (this.#entries.delete(key)) this.#keyCharacters -= key.length
   }
 
   clear(): void {
     this.#entries.clear()
+    this.#keyCharacters = 0
   }
 }

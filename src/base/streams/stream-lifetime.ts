@@ -1,4 +1,5 @@
 import type { ByteStream } from './streams.ts'
+import { toError } from '../errors.ts'
 
 /**
  * Closes a stream when the other side has closed its half. A killed client leaves a half-closed
@@ -6,11 +7,7 @@ import type { ByteStream } from './streams.ts'
  */
 export function closeWithFarSide(stream: ByteStream): void {
   stream.onEnd(() => {
-    stream
-      .close()
-      .catch((error: unknown) =>
-        stream.abort(error instanceof Error ? error : new Error(String(error))),
-      )
+    stream.close().catch((error: unknown) => stream.abort(toError(error)))
   })
 }
 

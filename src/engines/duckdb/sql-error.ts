@@ -1,7 +1,7 @@
 /**
  * DuckDB's errors as the mesh's. Connections run with `errors_as_json`, which adds the position.
  */
-import { MeshError } from '../../base/errors.ts'
+import { MeshError, errorMessage } from '../../base/errors.ts'
 
 /** An error raised by the engine, split into its parts. */
 export interface EngineFailure {
@@ -16,7 +16,7 @@ export interface EngineFailure {
 }
 
 export function readFailure(error: unknown): EngineFailure {
-  const text = error instanceof Error ? error.message : String(error)
+  const text = errorMessage(error)
   const brace = text.indexOf('{')
   if (brace !== -1) {
     const fields = parseObject(text.slice(brace))

@@ -2,7 +2,7 @@
  * PostgreSQL's errors, and a lost connection's, as the mesh's (SQLSTATE: PostgreSQL manual,
  * Appendix A).
  */
-import { MeshError } from '../../base/errors.ts'
+import { MeshError, errorMessage } from '../../base/errors.ts'
 import { codeOf, refusalStepFor, serverDetails, stepFor } from './error-fields.ts'
 import { cancelledError } from '../engine-errors.ts'
 
@@ -216,5 +216,5 @@ export function abortedError(): MeshError {
 /** An attempt at several addresses of a host has no message of its own. */
 export function textOf(error: unknown): string {
   if (error instanceof AggregateError && error.errors.length > 0) return textOf(error.errors[0])
-  return error instanceof Error ? error.message : String(error)
+  return errorMessage(error)
 }

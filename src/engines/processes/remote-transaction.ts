@@ -6,6 +6,7 @@ import type { EngineResult } from '../../query-protocol/results/encoded-result.t
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, TransactionStep } from '../../query-protocol/wire/types.ts'
 import { TRANSACTION_ID_BYTES } from '../../query-protocol/wire/messages.ts'
+import { transactionEndedError } from '../engine-errors.ts'
 
 export interface RemoteTransactionNeeds {
   /** Sends a request to the process that runs the transaction. */
@@ -103,10 +104,7 @@ export class RemoteTransaction implements EngineTransaction {
   }
 
   #checkOpen(): void {
-    if (this.#isEnded)
-      throw new MeshError('ERR_TRANSACTION_LOST', 'the transaction has ended', {
-        details: { started: 'no' },
-      })
+    if (this.#isEnded) throw transactionEndedError()
   }
 }
 

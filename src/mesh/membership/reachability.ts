@@ -17,6 +17,7 @@ import {
 } from './wire/reachability.ts'
 import { askMembers, REQUEST_TIMEOUT_MS, ROUND_MS_MAX } from './ask-members.ts'
 import { pathView } from './to-views.ts'
+import { errorMessage } from '../../base/errors.ts'
 
 /** The answer to a command is one line of at most 1 MiB. */
 const pairsMax = 4_096
@@ -128,7 +129,7 @@ export class ReachabilityService {
       this.counters.malformed++
       return { peerId, problem: `its answer is ${decoded.reason}` }
     } catch (error) {
-      const message = error instanceof Error ? error.message : String(error)
+      const message = errorMessage(error)
       return {
         peerId,
         problem: signal.aborted ? `no time was left after ${ROUND_MS_MAX / 1000} s` : message,

@@ -1,6 +1,6 @@
 /** Sends and handles messages for a program that is a client of the local node. */
 import { setTimeout as delay } from 'node:timers/promises'
-import { MeshError } from '../../base/errors.ts'
+import { MeshError, toError } from '../../base/errors.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import { closeWithFarSide } from '../../base/streams/stream-lifetime.ts'
 import { decodeBody, encodeBody } from './wire/bodies.ts'
@@ -211,13 +211,13 @@ export class LocalMessages implements ClientMessages {
         call?.resolve(decodeBody({ form: head.form, body }))
         return
       case 'failed':
-        call?.reject(toError(head.error))
+        call?.reject(fromWireError(head.error))
         return
       case 'members':
         call?.resolve(
           head.members.map(({ error, ...member }) => ({
             ...member,
-            error: error === null ? null : toError(error),
+            error: error === null ? null : fromWireError(error),
           })),
         )
         return
@@ -242,9 +242,7 @@ export class LocalMessages implements ClientMessages {
       const answer = encodeBody(await handler(message))
       writer.push(encodeLocalFrame({ id, call: 'answer', form: answer.form }, answer.body))
     } catch (error) {
-      const { message, code } = (
-        error instanceof Error ? error : new Error(String(error))
-      ) as NodeJS.ErrnoException
+      const { message, code } = toError(error) as NodeJS.ErrnoException
       const text = message.slice(0, ERROR_CHARACTERS_MAX)
       const known = typeof code === 'string' ? { message: text, code } : { message: text }
       writer.push(encodeLocalFrame({ id, call: 'answer', form: 0, error: known }))
@@ -276,6 +274,6 @@ function refuse(): Promise<never> {
   )
 }
 
-function toError({ code, message, nextStep, details }: WireError): MeshError {
+function fromWireError({ code, message, nextStep, details }: WireError): MeshError {
   return new MeshError(code, message, { nextStep, details })
 }

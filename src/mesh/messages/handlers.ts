@@ -2,7 +2,7 @@
 import type { MessageHandler } from './types.ts'
 import type { Incoming } from './core/inbox.ts'
 import type { MessageFailure } from './core/types.ts'
-import { MeshError } from '../../base/errors.ts'
+import { MeshError, toError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
 import { encodeBody } from './wire/bodies.ts'
 import type { Answer } from './driver.ts'
@@ -154,9 +154,7 @@ export class Handlers {
     // Handlers of the product itself report their own error codes.
     if (error instanceof MeshError && type.startsWith(PRODUCT_PREFIX))
       return refuse(failureOf(error))
-    const { message, code } = (
-      error instanceof Error ? error : new Error(String(error))
-    ) as NodeJS.ErrnoException
+    const { message, code } = toError(error) as NodeJS.ErrnoException
     return refuse({
       code: 'ERR_HANDLER_FAILED',
       message: `the handler of ${type} at ${this.#selfName} failed: ${message}`,

@@ -14,6 +14,7 @@ import { ClientQuery } from './query.ts'
 import type { Compression } from '../compression.ts'
 import type { QueryResponse } from '../types.ts'
 import type { QueryRequest } from '../wire/types.ts'
+import { unlessAborted } from '../../base/unless-aborted.ts'
 
 export interface QueryConnectionsOptions extends Partial<ClientLimits> {
   /** Opens a stream to a peer, or to a local socket. */
@@ -92,17 +93,7 @@ export class QueryConnections {
         { details: { started: 'no' }, cause: error },
       )
     })
-    if (signal === undefined) return await opened
-    let onAbort = (): void => {}
-    const aborted = new Promise<never>((_resolve, reject) => {
-      onAbort = () => reject(cancelled())
-      signal.addEventListener('abort', onAbort)
-    })
-    try {
-      await Promise.race([opened, aborted])
-    } finally {
-      signal.removeEventListener('abort', onAbort)
-    }
+    await (signal === undefined ? opened : unlessAborted(opened, signal, cancelled))
   }
 
   /** Queries to a target that have not ended. Open transactions count only during a statement. */

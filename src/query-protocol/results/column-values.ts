@@ -3,6 +3,7 @@ import { dateText, timestampText, timeText } from './calendar.ts'
 import type { ColumnData, ColumnField, Layout } from './column-field.ts'
 import { createPrintedReader } from './printed-numbers.ts'
 import { type DecimalForm, ExactNumber, type ResultValue, type ValueReader } from './types.ts'
+import { setField } from '../core/query-value.ts'
 
 /**
  * @param decimals reads numbers for text output: see printed-numbers.ts. Null for the values of the
@@ -98,7 +99,7 @@ function structReader(
   }))
   return (row) => {
     const object: Record<string, ResultValue> = {}
-    for (const { name, read } of members) setOwn(object, name, read(row))
+    for (const { name, read } of members) setField(object, name, read(row))
     return object
   }
 }
@@ -116,7 +117,7 @@ function mapReader(
   return (row) => {
     const object: Record<string, ResultValue> = {}
     for (let i = offsets[row] as number; i < (offsets[row + 1] as number); i++)
-      setOwn(object, keyText(key(i)), value(i))
+      setField(object, keyText(key(i)), value(i))
     return object
   }
 }
@@ -138,18 +139,6 @@ function range(item: ValueReader, start: number, end: number): ResultValue[] {
   const items = new Array<ResultValue>(end - start)
   for (let i = start; i < end; i++) items[i - start] = item(i)
   return items
-}
-
-/** Assigning to `__proto__` would change the object's prototype. */
-function setOwn(object: Record<string, ResultValue>, name: string, value: ResultValue): void {
-  if (name === '__proto__')
-    Object.defineProperty(object, name, {
-      value,
-      enumerable: true,
-      configurable: true,
-      writable: true,
-    })
-  else object[name] = value
 }
 
 function keyText(key: ResultValue): string {

@@ -5,7 +5,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import { systemClock } from '../../base/system-clock.ts'
-import { MeshError } from '../../base/errors.ts'
+import { MeshError, errorMessage } from '../../base/errors.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
@@ -175,7 +175,7 @@ export class QueryServer {
       try {
         reader.push(chunk)
       } catch (error) {
-        abort(error instanceof Error ? error.message : String(error))
+        abort(errorMessage(error))
       }
     })
   }

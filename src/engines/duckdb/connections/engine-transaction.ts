@@ -9,17 +9,16 @@
  * depends on the kind of the error, and nobody should have to know that, so here every error breaks
  * it.
  */
-import duckdb from '@duckdb/node-bindings'
+import type duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Access, EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import type { OpenResult } from '../results/open-result.ts'
-import { cancelledError } from '../../engine-errors.ts'
+import { cancelledError, transactionEndedError, transactionBusyError } from '../../engine-errors.ts'
 import type { EngineConnection } from './engine-connection.ts'
 import type { EngineThreads } from './engine-threads.ts'
 import { interruptible } from './interruptible.ts'
-import { StreamBrokenError } from './query-run.ts'
 
 /** For a batch that is being computed when its reader leaves. */
 const LEAVE_GRACE_MS = 1_000
@@ -98,17 +97,9 @@ export class DuckDbTransaction implements EngineTransaction {
 
   /** In one turn with what then takes the room. */
   #checkRoom(): void {
-    if (this.#ending !== null)
-      throw new MeshError('ERR_TRANSACTION_LOST', 'the transaction has ended', {
-        details: { started: 'no' },
-      })
+    if (this.#ending !== null) throw transactionEndedError()
     if (this.#isBroken) throw abortedError()
-    if (this.#statement !== null)
-      throw new MeshError(
-        'ERR_TRANSACTION_BUSY',
-        'the result of the statement before is still being read',
-        { details: { started: 'no' } },
-      )
+    if (this.#statement !== null) throw transactionBusyError()
   }
 
   async commit(): Promise<void> {
@@ -242,14 +233,8 @@ export class TransactionStatement {
   /**
    * Null at the end of a result that is known to be complete. @throws StreamBrokenError; as `call`
    */
-  async fetch(): Promise<duckdb.DataChunk | null> {
-    const result = this.#result as OpenResult
-    if (result.isWhole) return result.nextChunk()
-    const chunk = await this.call(() => duckdb.fetch_chunk(result.raw))
-    if (chunk !== null && duckdb.data_chunk_get_size(chunk) > 0) return chunk
-    result.handleEnd()
-    if (result.isBroken) throw new StreamBrokenError('The engine ended the result early.')
-    return null
+  fetch(): Promise<duckdb.DataChunk | null> {
+    return (this.#result as OpenResult).fetch((work) => this.call(work))
   }
 
   handleChunk(bytes: number): void {

@@ -7,7 +7,7 @@
  * then asked by running the statement again under EXPLAIN ANALYZE, which keeps no rows and reports
  * errors.
  */
-import duckdb from '@duckdb/node-bindings'
+import type duckdb from '@duckdb/node-bindings'
 import type { Log } from '../../../base/log.ts'
 import { emptyChunk, type OpenResult } from '../results/open-result.ts'
 import { cancelledError } from '../../engine-errors.ts'
@@ -21,11 +21,6 @@ export interface QueryRunOptions {
   readonly threads: EngineThreads
   readonly release: (state: 'clean' | 'dirty') => void
   readonly log: Log
-}
-
-/** A stream ended early and the engine's reason is not known yet. */
-export class StreamBrokenError extends Error {
-  override readonly name = 'StreamBrokenError'
 }
 
 export class QueryRun {
@@ -114,14 +109,8 @@ export class QueryRun {
     this.#result?.handleChunk(bytes)
   }
 
-  async #fetch(): Promise<duckdb.DataChunk | null> {
-    const result = this.#result as OpenResult
-    if (result.isWhole) return result.nextChunk()
-    const chunk = await this.call(() => duckdb.fetch_chunk(result.raw))
-    if (chunk !== null && duckdb.data_chunk_get_size(chunk) > 0) return chunk
-    result.handleEnd()
-    if (result.isBroken) throw new StreamBrokenError('The engine ended the result early.')
-    return null
+  #fetch(): Promise<duckdb.DataChunk | null> {
+    return (this.#result as OpenResult).fetch((work) => this.call(work))
   }
 
   /** Resolves when the connection is back. Never rejects; any number of calls. */

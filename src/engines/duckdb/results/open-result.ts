@@ -30,24 +30,27 @@ export class OpenResult {
     return this.#hasMore
   }
 
-  /** After its end: the engine failed before the last chunk. */
-  get isBroken(): boolean {
-    return duckdb.result_return_type(this.raw) === duckdb.ResultType.INVALID
-  }
-
-  /** The next chunk of a result that is there as a whole; null at its end. */
-  nextChunk(): duckdb.DataChunk | null {
-    return this.#chunksRead < duckdb.result_chunk_count(this.raw)
-      ? duckdb.result_get_chunk(this.raw, this.#chunksRead++)
-      : null
+  /**
+   * Returns the next chunk, or null at the end of a complete result. `call` runs a blocking call.
+   * @throws StreamBrokenError; the errors of `call`
+   */
+  async fetch(
+    call: (work: () => Promise<duckdb.DataChunk | null>) => Promise<duckdb.DataChunk | null>,
+  ): Promise<duckdb.DataChunk | null> {
+    if (this.isWhole)
+      return this.#chunksRead < duckdb.result_chunk_count(this.raw)
+        ? duckdb.result_get_chunk(this.raw, this.#chunksRead++)
+        : null
+    const chunk = await call(() => duckdb.fetch_chunk(this.raw))
+    if (chunk !== null && duckdb.data_chunk_get_size(chunk) > 0) return chunk
+    this.#hasMore = false
+    if (duckdb.result_return_type(this.raw) === duckdb.ResultType.INVALID)
+      throw new StreamBrokenError('The engine ended the result early.')
+    return null
   }
 
   handleChunk(bytes: number): void {
     if (bytes > this.#chunkBytesMax) this.#chunkBytesMax = bytes
-  }
-
-  handleEnd(): void {
-    this.#hasMore = false
   }
 
   /** Nobody reads it any more. Once. */
@@ -59,4 +62,9 @@ export class OpenResult {
 /** Gives back what the chunk holds. Nothing of it may be read after. */
 export function emptyChunk(chunk: duckdb.DataChunk): void {
   duckdb.data_chunk_reset(chunk)
+}
+
+/** A stream ended early and the engine's reason is not known yet. */
+export class StreamBrokenError extends Error {
+  override readonly name = 'StreamBrokenError'
 }

@@ -20,6 +20,7 @@ import { HASHED_BYTES_MAX } from './table-digest.ts'
 import { TableRefresher } from './table-refresher.ts'
 import type { TableRecord } from '../cache/table-record.ts'
 import type { Store } from '../cache/table-store.ts'
+import { unlessAborted } from '../../../base/unless-aborted.ts'
 
 export interface LiveTablesOptions {
   readonly database: string
@@ -124,7 +125,7 @@ export class LiveTables {
         if (this.#isClosed) throw closedError()
         const listing = this.#list()
         if (listing !== null) {
-          await unlessAborted(listing, signal)
+          await unlessAborted(listing, signal, cancelledBeforeStart)
           continue
         }
         const all = wanted()
@@ -141,7 +142,7 @@ export class LiveTables {
         }
         const refreshed = Promise.all(changed.map((table) => this.#refresher.refresh(table)))
         const wait = this.#options.serveStaleMs === null ? refreshed : soon(refreshed)
-        await unlessAborted(wait, signal)
+        await unlessAborted<unknown>(wait, signal, cancelledBeforeStart)
       }
     } finally {
       for (const table of waitingFor) table.wanted--
@@ -323,15 +324,6 @@ async function soon(refreshed: Promise<unknown>): Promise<void> {
   }
 }
 
-function unlessAborted(promise: Promise<unknown>, signal: AbortSignal): Promise<unknown> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => {
-      reject(cancelledError({ started: 'no' }))
-    }
-    if (signal.aborted) onAbort()
-    signal.addEventListener('abort', onAbort, { once: true })
-    promise.then(resolve, reject).finally(() => {
-      signal.removeEventListener('abort', onAbort)
-    })
-  })
+function cancelledBeforeStart(): Error {
+  return cancelledError({ started: 'no' })
 }

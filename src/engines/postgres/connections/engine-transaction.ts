@@ -16,7 +16,7 @@ import { commitOn, cut, GRACE_MS, limitOf, type RunClient } from './query-run.ts
 import { clearSession } from './mesh-client.ts'
 import { Savepoints, type StatementTraits } from '../statements/statement-traits.ts'
 import { TransactionStatement } from './transaction-statement.ts'
-import { cancelledError } from '../../engine-errors.ts'
+import { cancelledError, transactionBusyError } from '../../engine-errors.ts'
 
 export interface PostgresTransactionOptions {
   readonly on: RunClient
@@ -185,12 +185,7 @@ export class PostgresTransaction implements EngineTransaction {
         { details: { started: 'no' } },
       )
     if (this.#isBroken && !isReturnToSavepoint) throw this.#withSavepoint(abortedError())
-    if (this.#statement !== null)
-      throw new MeshError(
-        'ERR_TRANSACTION_BUSY',
-        'the result of the statement before is still being read',
-        { details: { started: 'no' } },
-      )
+    if (this.#statement !== null) throw transactionBusyError()
   }
 
   async commit(): Promise<void> {

@@ -11,7 +11,7 @@
  * Some of them are dialled at once, drawn anew each time. Names are visited forever, since they
  * never lead to one known node.
  */
-import { MeshError } from '../../../base/errors.ts'
+import { MeshError, errorMessage } from '../../../base/errors.ts'
 import type { Random } from '../../../base/core/random.ts'
 import type { Clock, Timer } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
@@ -197,7 +197,11 @@ export class Seeds {
     try {
       addresses = await within(dialTimeoutMs, clock, resolve(host))
     } catch (error) {
-      this.#logFailure(door, { seed: host }, `the seed ${host} has no address: ${textOf(error)}`)
+      this.#logFailure(
+        door,
+        { seed: host },
+        `the seed ${host} has no address: ${errorMessage(error)}`,
+      )
       return false
     }
     const drawn = addresses
@@ -235,7 +239,7 @@ export class Seeds {
       this.#logFailure(
         door,
         { seed: address, code, nextStep: isSilentSeed ? seedNextStep : nextStep },
-        `${what} ${address} is not reachable: ${textOf(error)}`,
+        `${what} ${address} is not reachable: ${errorMessage(error)}`,
       )
       return false
     }
@@ -247,10 +251,6 @@ export class Seeds {
     const { log, aliveCount } = this.#parts
     log[what === 'seed' && aliveCount() === 0 ? 'warn' : 'debug'](fields, line)
   }
-}
-
-function textOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error)
 }
 
 /** A name server that does not answer must not hold up the other seeds. */

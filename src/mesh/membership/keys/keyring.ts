@@ -17,7 +17,7 @@ import {
 } from './core/ring.ts'
 import type { Mesh } from '../../transport/libp2p/mesh.ts'
 import { type Random, randomInteger } from '../../../base/core/random.ts'
-import { MeshError } from '../../../base/errors.ts'
+import { MeshError, errorMessage } from '../../../base/errors.ts'
 import type { Clock, Timer } from '../../../base/clock.ts'
 import type { KeysMemberView, KeysView } from './views.ts'
 import {
@@ -372,7 +372,7 @@ export class KeyringService {
 
 /** Begins with the kind of problem, for tables; the cause follows after a colon. */
 function problemOf(error: unknown): string {
-  const message = error instanceof Error ? error.message : String(error)
+  const message = errorMessage(error)
   if (!(error instanceof MeshError) || error.code !== 'ERR_PROTOCOL') return `no answer: ${message}`
   const { refused } = error.details
   return typeof refused === 'string'

@@ -1,4 +1,5 @@
 /** Results of the membership decoders, which never throw on what a peer sent. */
+import { errorMessage } from '../../../base/errors.ts'
 
 export type Decoded<Value> =
   { readonly ok: true; readonly value: Value } | { readonly ok: false; readonly reason: string }
@@ -24,7 +25,7 @@ export function contain<Value>(decode: () => Value): Decoded<Value> {
   try {
     return { ok: true, value: decode() }
   } catch (error) {
-    return refuse(error instanceof Error ? error.message : String(error))
+    return refuse(errorMessage(error))
   }
 }
 

@@ -5,13 +5,13 @@
  */
 import { publicKeyFromRaw } from '@libp2p/crypto/keys'
 import { peerIdFromString } from '@libp2p/peer-id'
-import { BoundedCache } from './cache.ts'
+import { LruMap } from '../../../base/core/lru-map.ts'
 
 export const publicKeyBytes = 32
 
-const bounds = { entriesMax: 8192, weightMax: 8192 }
-const keys = new BoundedCache<Uint8Array>(bounds)
-const peerIds = new BoundedCache<string>(bounds)
+const cacheEntriesMax = 8192
+const keys = new LruMap<Uint8Array>(cacheEntriesMax)
+const peerIds = new LruMap<string>(cacheEntriesMax)
 
 /** @throws RangeError when the PeerId does not name an Ed25519 key */
 export function publicKeyOfPeerId(peerId: string): Uint8Array {
@@ -20,7 +20,7 @@ export function publicKeyOfPeerId(peerId: string): Uint8Array {
   const parsed = peerIdFromString(peerId)
   if (parsed.type !== 'Ed25519') throw new RangeError(`${peerId} does not name an Ed25519 key`)
   const key = new Uint8Array(parsed.publicKey.raw)
-  keys.set(peerId, key, 1)
+  keys.set(peerId, key)
   return key
 }
 
@@ -34,6 +34,6 @@ export function peerIdOfPublicKey(key: Uint8Array): string | null {
   const known = peerIds.get(name)
   if (known !== undefined) return known
   const peerId = publicKeyFromRaw(key).toString()
-  peerIds.set(name, peerId, 1)
+  peerIds.set(name, peerId)
   return peerId
 }

@@ -12,7 +12,6 @@ import { createPrivateKey, createPublicKey, type KeyObject, sign, verify } from 
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import type { MemberRecord, SignedLeave, SignedRecord } from '../core/types.ts'
 import { SignedEnvelope } from './generated/membership.ts'
-import { BoundedCache } from './cache.ts'
 import { contain, type Decoded } from './decoding.ts'
 import { publicKeyOfPeerId } from './peer-id.ts'
 import {
@@ -23,6 +22,7 @@ import {
   recordBounds,
   toWire,
 } from './record.ts'
+import { LruMap } from '../../../base/core/lru-map.ts'
 
 const recordLabel = Buffer.from('reedbase-member-record-v1')
 const leaveLabel = Buffer.from('reedbase-member-leave-v1')
@@ -111,13 +111,14 @@ export function createRecordVerifier(options: RecordVerifierOptions = {}): Recor
 }
 
 class CachingVerifier implements RecordVerifier {
-  readonly #records: BoundedCache<SignedRecord>
-  readonly #leaves: BoundedCache<SignedLeave>
+  readonly #records: LruMap<SignedRecord>
+  readonly #leaves: LruMap<SignedLeave>
   checked = 0
 
   constructor({ entriesMax = 8192, bytesMax = 16 << 20 }: RecordVerifierOptions) {
-    this.#records = new BoundedCache({ entriesMax, weightMax: bytesMax })
-    this.#leaves = new BoundedCache({ entriesMax, weightMax: bytesMax })
+    // A key is its envelope, one character for each byte.
+    this.#records = new LruMap(entriesMax, bytesMax)
+    this.#leaves = new LruMap(entriesMax, bytesMax)
   }
 
   verifyRecord(envelope: Uint8Array): SignedRecord | null {
@@ -136,7 +137,7 @@ class CachingVerifier implements RecordVerifier {
 
   /** Caches valid envelopes only, so that forgeries cannot evict them. */
   #verify<Content extends { readonly peerId: string }, Signed>(
-    cache: BoundedCache<Signed>,
+    cache: LruMap<Signed>,
     envelope: Uint8Array,
     label: Uint8Array,
     decode: (payload: Uint8Array) => Decoded<Content>,
@@ -161,7 +162,7 @@ class CachingVerifier implements RecordVerifier {
     this.checked++
     if (!isSignedBy(content.value.peerId, Buffer.concat([label, payload]), signature)) return null
     const signed = join(content.value, bytes)
-    cache.set(name, signed, bytes.length)
+    cache.set(name, signed)
     return signed
   }
 }

@@ -6,6 +6,7 @@
 import { Socket } from 'node:net'
 import type { MultiaddrConnection } from '@libp2p/interface'
 import { TLS_FIRST_BYTE } from './handshake.ts'
+import { toError } from '../../../base/errors.ts'
 
 /**
  * Silence after which the kernel probes a connection, once a second and ten times. Without it, the
@@ -74,8 +75,7 @@ function watchFirstByte(
         socket.setTimeout(0)
         connection.onTransportClosed()
       },
-      (error: unknown) =>
-        connection.abort(error instanceof Error ? error : new Error(String(error))),
+      (error: unknown) => connection.abort(toError(error)),
     )
   })
 }

@@ -1,10 +1,6 @@
 /** Errors that several parts of the libp2p adapter throw. */
 import { MeshError, type MeshErrorInit } from '../../../base/errors.ts'
 
-export function toError(reason: unknown): Error {
-  return reason instanceof Error ? reason : new Error(String(reason))
-}
-
 export function unreachable(
   message: string,
   details: NonNullable<MeshErrorInit['details']>,

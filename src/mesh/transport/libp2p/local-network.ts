@@ -7,7 +7,7 @@ import type { ComponentLogger, Logger, PeerDiscovery } from '@libp2p/interface'
 import { mdns } from '@libp2p/mdns'
 import { multiaddr } from '@multiformats/multiaddr'
 import type { Log } from '../../../base/log.ts'
-import { toError } from './errors.ts'
+import { toError } from '../../../base/errors.ts'
 import { encrypterProtocol } from './handshake/encrypters.ts'
 
 /** Time between two queries for other nodes. The first is sent at once. */

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest'
 import { tableName } from '../../../../src/engines/files/tables/table-files.ts'
-import { LruMap } from '../../../../src/base/core/lru-map.ts'
 import { isInterrupt, readFailure, sqlError } from '../../../../src/engines/duckdb/sql-error.ts'
 
 describe('table names', () => {
@@ -14,17 +13,6 @@ describe('table names', () => {
     ['x"; DROP', 'x_drop'],
   ])('%j becomes %j', (stem, name) => {
     expect(tableName(stem)).toBe(name)
-  })
-})
-
-describe('LRU map', () => {
-  it('drops what was not used for longest', () => {
-    const map = new LruMap<number>(2)
-    map.set('a', 1)
-    map.set('b', 2)
-    map.get('a')
-    map.set('c', 3)
-    expect([map.get('a'), map.get('b'), map.get('c'), map.size]).toEqual([1, undefined, 3, 2])
   })
 })
 

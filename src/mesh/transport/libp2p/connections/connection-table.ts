@@ -9,7 +9,7 @@
 import type { Connection } from '@libp2p/interface'
 import type { Clock, Timer } from '../../../../base/clock.ts'
 import type { MeshCounters } from '../counters.ts'
-import { toError } from '../errors.ts'
+import { toError } from '../../../../base/errors.ts'
 
 export interface ConnectionEvent {
   readonly peerId: string

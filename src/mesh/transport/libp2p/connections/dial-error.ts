@@ -1,6 +1,5 @@
 /** Turns what libp2p throws at a dial into one sentence and a code that callers can act on. */
-import { type ErrorCode, MeshError } from '../../../../base/errors.ts'
-import { toError } from '../errors.ts'
+import { type ErrorCode, MeshError, toError } from '../../../../base/errors.ts'
 import { strangerReason } from '../handshake/stranger.ts'
 
 export interface DialContext {

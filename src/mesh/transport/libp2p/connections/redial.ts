@@ -6,7 +6,7 @@
 import type { Random } from '../../../../base/core/random.ts'
 import type { Clock, Timer } from '../../../../base/clock.ts'
 import type { Log } from '../../../../base/log.ts'
-import { toError } from '../errors.ts'
+import { toError } from '../../../../base/errors.ts'
 import { choosePeers } from './choose-peers.ts'
 
 export interface PeerAddresses {

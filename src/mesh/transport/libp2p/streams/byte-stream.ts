@@ -13,7 +13,8 @@
 import type { Stream } from '@libp2p/interface'
 import type { Clock, Timer } from '../../../../base/clock.ts'
 import type { ByteStream, StreamRemote } from '../../../../base/streams/streams.ts'
-import { toError, unreachable } from '../errors.ts'
+import { unreachable } from '../errors.ts'
+import { toError } from '../../../../base/errors.ts'
 
 export interface Libp2pByteStreamInit {
   readonly stream: Stream

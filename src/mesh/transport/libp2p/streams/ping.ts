@@ -5,12 +5,13 @@
  * stream after 10 s; the next ping opens another.
  */
 import { randomBytes } from 'node:crypto'
-import { MeshError } from '../../../../base/errors.ts'
+import { MeshError, toError } from '../../../../base/errors.ts'
 import type { Clock, Timer } from '../../../../base/clock.ts'
 import type { ByteStream } from '../../../../base/streams/streams.ts'
 import type { MeshCounters } from '../counters.ts'
 import { unreachable } from '../errors.ts'
-import { untilAborted, withDeadline } from './deadline.ts'
+import { withDeadline } from '../../../../base/with-deadline.ts'
+import { unlessAborted } from '../../../../base/unless-aborted.ts'
 
 export const PING_PROTOCOL = '/ipfs/ping/1.0.0'
 const pingBytes = 32
@@ -42,7 +43,8 @@ export class PingClient {
       round = this.#round(peerId).finally(() => this.#rounds.delete(peerId))
       this.#rounds.set(peerId, round)
     }
-    return signal === undefined ? await round : await untilAborted(round, signal)
+    if (signal === undefined) return await round
+    return await unlessAborted(round, signal, () => toError(signal.reason))
   }
 
   stop(): void {

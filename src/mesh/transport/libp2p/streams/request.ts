@@ -4,12 +4,12 @@
  * a protocol negotiation, so only rare exchanges use this (sync, keys, goodbye).
  */
 import { pipe } from 'it-pipe'
-import { MeshError } from '../../../../base/errors.ts'
+import { MeshError, toError } from '../../../../base/errors.ts'
 import type { Clock } from '../../../../base/clock.ts'
 import type { ByteStream } from '../../../../base/streams/streams.ts'
 import type { MeshCounters } from '../counters.ts'
-import { toError, unreachable } from '../errors.ts'
-import { withDeadline } from './deadline.ts'
+import { unreachable } from '../errors.ts'
+import { withDeadline } from '../../../../base/with-deadline.ts'
 
 const lengthBytes = 4
 

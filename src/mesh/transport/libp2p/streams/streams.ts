@@ -2,11 +2,11 @@
  * Opens and accepts the libp2p streams of a mesh, within a timeout and a bound for each protocol.
  */
 import type { Connection, Stream } from '@libp2p/interface'
-import { MeshError } from '../../../../base/errors.ts'
-import { notRunning, toError, unreachable } from '../errors.ts'
+import { MeshError, toError } from '../../../../base/errors.ts'
+import { notRunning, unreachable } from '../errors.ts'
 import type { MeshParts } from '../mesh-parts.ts'
 import { Libp2pByteStream } from './byte-stream.ts'
-import { withDeadline } from './deadline.ts'
+import { withDeadline } from '../../../../base/with-deadline.ts'
 import { type RequestHandler, type RequestOptions, sendRequest, serveRequest } from './request.ts'
 
 /** Streams of one protocol that this node opens on one connection at most. */

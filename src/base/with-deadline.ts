@@ -1,5 +1,6 @@
-import type { Clock } from '../../../../base/clock.ts'
-import { toError } from '../errors.ts'
+import type { Clock } from './clock.ts'
+import { toError } from './errors.ts'
+import { unlessAborted } from './unless-aborted.ts'
 
 export interface Deadline {
   readonly clock: Clock
@@ -22,21 +23,8 @@ export async function withDeadline<T>(
   const timer = clock.setTimer(timeoutMs, () => deadline.abort(timeoutError()))
   const either = signal === undefined ? deadline.signal : AbortSignal.any([signal, deadline.signal])
   try {
-    return await untilAborted(work(either), either)
+    return await unlessAborted(work(either), either, () => toError(either.reason))
   } finally {
     timer.cancel()
-  }
-}
-
-/** Settles as the promise does, or rejects as soon as the signal aborts. */
-export async function untilAborted<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
-  const aborted = Promise.withResolvers<never>()
-  const onAbort = (): void => aborted.reject(toError(signal.reason))
-
-  signal.addEventListener('abort', onAbort, { once: true })
-  try {
-    return await Promise.race([promise, aborted.promise])
-  } finally {
-    signal.removeEventListener('abort', onAbort)
   }
 }
