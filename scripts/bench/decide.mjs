@@ -15,7 +15,7 @@
  */
 import { LoadMonitor } from '../../dist/mesh/load/core/load-monitor.js'
 import { decide } from '../../dist/queries/routing/core/decide.js'
-import { NO_HINTS } from '../../dist/queries/routing/core/hints.js'
+import { NO_HINTS } from '../../dist/sql/hints.js'
 import { parseRoutingOptions } from '../../dist/queries/routing/core/options.js'
 import { createStrategy } from '../../dist/queries/routing/core/strategies/registry.js'
 import { STRATEGY_NAMES } from '../../dist/query-protocol/core/strategy-names.js'

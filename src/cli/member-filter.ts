@@ -1,6 +1,6 @@
 /** Filters of `rdb members`: `--state`, `--zone`, `--label` and `--database`. */
 import { Option, type Command } from 'commander'
-import { hasLabels, readWantedLabel } from '../mesh/membership/core/labels.ts'
+import { hasLabels, readWantedLabel } from '../base/core/labels.ts'
 import type { MemberState } from '../mesh/membership/core/types.ts'
 import { MeshError } from '../base/errors.ts'
 import { didYouMean } from '../base/options/suggestion.ts'

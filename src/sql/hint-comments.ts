@@ -12,10 +12,8 @@
  * quotes, E'…' with backslashes, $tag$ … $tag$. There are no strings before the first word, so text
  * in a string can never become a hint, even on a server with other rules.
  */
-import { NO_HINTS } from '../queries/routing/core/hints.ts'
 import { MeshError } from '../base/errors.ts'
-import { decodeHints, type RouteHints } from './hints.ts'
-import type { QueryRequest } from '../query-protocol/wire/types.ts'
+import { decodeHints, type RouteHints, NO_HINTS } from './hints.ts'
 
 export interface HintComments {
   /** The hints after `rdb:`, in source order. */
@@ -69,19 +67,6 @@ export function readHints(sql: string, requestHints: Partial<RouteHints>): Route
   let hints = NO_HINTS
   for (const text of texts) hints = { ...hints, ...decodeHints(text) }
   return { ...hints, ...requestHints }
-}
-
-/**
- * Returns a request for another node with its hints beside the statement, and without the labels:
- * nodes of released versions refuse that hint, and this node has chosen by it.
- */
-export function withoutLabels(request: QueryRequest, hints: RouteHints): QueryRequest {
-  if (hints.labels === null) return request
-  let { sql } = request
-  // Makes ordinary comments of them, of the same length, so that positions in errors stay true.
-  for (const at of findHintComments(sql).starts)
-    sql = `${sql.slice(0, at + 2)} ${sql.slice(at + 3)}`
-  return { ...request, sql, hints: { ...hints, labels: null } }
 }
 
 /**

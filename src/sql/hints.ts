@@ -5,7 +5,7 @@
  *
  * Unknown words are errors, because an ignored hint is worse than none.
  */
-import { readWantedLabel } from '../mesh/membership/core/labels.ts'
+import { readWantedLabel } from '../base/core/labels.ts'
 import { readDuration } from '../base/options/core/quantity.ts'
 import type { Priority } from '../base/core/priority.ts'
 import { MeshError } from '../base/errors.ts'
@@ -183,3 +183,17 @@ export interface RouteHints {
   /** PeerId of the node that has the tables cached: first choice if the query leaves this node. */
   readonly warmAt: string | null
 }
+
+export const NO_HINTS: RouteHints = Object.freeze({
+  localOnly: false,
+  preferRemote: false,
+  zone: null,
+  labels: null,
+  maxStalenessMs: null,
+  strategy: null,
+  priority: null,
+  session: null,
+  pinnedTo: null,
+  stickTo: null,
+  warmAt: null,
+})

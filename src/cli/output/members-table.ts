@@ -1,4 +1,4 @@
-import { labelTexts } from '../../mesh/membership/core/labels.ts'
+import { labelTexts } from '../../base/core/labels.ts'
 import type { PathFinding } from '../../mesh/membership/core/types.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { CliContext } from '../context.ts'

@@ -8,7 +8,7 @@ import {
   type OptionSpecs,
   type ValuesByKey,
 } from '../../base/options/specs.ts'
-import { type Label, type Labels, LABELS_MAX, labelsFault, readLabel } from './core/labels.ts'
+import { type Label, type Labels, LABELS_MAX, labelsFault, readLabel } from '../../base/core/labels.ts'
 import {
   MEMBERSHIP_OPTIONS,
   MEMBERSHIP_PRESETS,

@@ -8,7 +8,7 @@
  * transaction. Through it every node on the way learns at once when the sender is gone, and rolls
  * back, or when the node with the transaction is gone, and reports the loss.
  */
-import { NO_HINTS } from '../routing/core/hints.ts'
+import { NO_HINTS } from '../../sql/hints.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
 import { readOnlyError } from '../../engines/engine.ts'
 import type { StreamRemote } from '../../base/streams/streams.ts'

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import { NO_HINTS } from '../../../src/queries/routing/core/hints.ts'
+import { NO_HINTS } from '../../../src/sql/hints.ts'
 import { toRequest } from '../../../src/client/request.ts'
-import { findHintComments, readHints, withoutLabels } from '../../../src/sql/hint-comments.ts'
+import { findHintComments, readHints } from '../../../src/sql/hint-comments.ts'
+import { withoutLabels } from '../../../src/queries/routing/forwarded-hints.ts'
 
 describe('hint comments', () => {
   it.each<[string, string[]]>([

@@ -13,7 +13,7 @@ import { openDatabase, strings } from '../raw-database.ts'
 import { readFailure, sqlError } from '../sql-error.ts'
 import { descriptionPrefix } from './description.ts'
 import type { FunctionLookup } from './function-lookup.ts'
-import { calledNames, outlineSql, type SqlOutline, statementCount } from './sql-outline.ts'
+import { calledNames, outlineSql, type SqlOutline, statementCount } from '../../../sql/outline.ts'
 import {
   checkFunctions,
   checkKeywords,

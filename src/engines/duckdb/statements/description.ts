@@ -11,8 +11,8 @@ import {
 import type { ColumnField } from '../../../query-protocol/results/column-field.ts'
 import { engineField } from '../results/result-fields.ts'
 import { readFailure } from '../sql-error.ts'
-import { replaceParameters } from './replace-parameters.ts'
-import { outlineSql, type SqlToken } from './sql-outline.ts'
+import { replaceParameters } from '../../../sql/parameters.ts'
+import { outlineSql, type SqlToken } from '../../../sql/outline.ts'
 
 /** Number of tokens in front of the statement that ask for a description; 0 for none. */
 export function descriptionPrefix(tokens: readonly SqlToken[]): number {

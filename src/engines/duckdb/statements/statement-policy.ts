@@ -6,7 +6,7 @@
  */
 import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
-import type { SqlToken } from './sql-outline.ts'
+import type { SqlToken } from '../../../sql/outline.ts'
 
 const SESSION =
   'Connections are shared: settings and prepared statements of a session are not kept. Send one complete statement.'

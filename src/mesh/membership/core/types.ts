@@ -1,6 +1,6 @@
 /** The shapes that membership exchanges with its owner and its peers. */
 import type { Coordinate } from '../../latency/core/coordinate.ts'
-import type { Labels } from './labels.ts'
+import type { Labels } from '../../../base/core/labels.ts'
 
 export type MemberState = 'joining' | 'alive' | 'suspect' | 'failed' | 'left'
 

@@ -3,7 +3,13 @@
  * the bounds that both sides check.
  */
 import { BlockList, isIP } from 'node:net'
-import { type Label, LABELS_MAX, labelsFault, labelTexts, readLabel } from '../core/labels.ts'
+import {
+  type Label,
+  LABELS_MAX,
+  labelsFault,
+  labelTexts,
+  readLabel,
+} from '../../../base/core/labels.ts'
 import type { MemberRecord } from '../core/types.ts'
 import * as wire from './generated/membership.ts'
 import { contain, type Decoded, isCount, refuse } from './decoding.ts'

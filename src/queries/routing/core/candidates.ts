@@ -2,7 +2,7 @@
  * Sorts the peers that may run a query into tiers. A later tier is used only after all peers of the
  * earlier tiers.
  */
-import { hasLabels, type WantedLabel } from '../../../mesh/membership/core/labels.ts'
+import { hasLabels, type WantedLabel } from '../../../base/core/labels.ts'
 import { isInZone, isTooStale, wantedLabels } from './hints.ts'
 import type { RoutingOptions } from './options.ts'
 import type { LastResort, LocalView, PeerView, RouteRequest } from './types.ts'

@@ -1,21 +1,7 @@
 /** Checks of a query's routing hints against where a copy stands and how old it is. */
-import { readWantedLabel, type WantedLabel } from '../../../mesh/membership/core/labels.ts'
+import { readWantedLabel, type WantedLabel } from '../../../base/core/labels.ts'
 import type { LocalView, PeerView, Site } from './types.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
-
-export const NO_HINTS: RouteHints = Object.freeze({
-  localOnly: false,
-  preferRemote: false,
-  zone: null,
-  labels: null,
-  maxStalenessMs: null,
-  strategy: null,
-  priority: null,
-  session: null,
-  pinnedTo: null,
-  stickTo: null,
-  warmAt: null,
-})
 
 export function isInZone({ datacenter, rack }: Site, zone: string): boolean {
   return datacenter === zone || `${datacenter}/${rack}` === zone

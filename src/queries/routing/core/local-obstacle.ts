@@ -1,5 +1,5 @@
 /** Finds the reason not to run a query on the local node, and describes it for people. */
-import { hasLabels } from '../../../mesh/membership/core/labels.ts'
+import { hasLabels } from '../../../base/core/labels.ts'
 import { isInZone, isTooStale, wantedLabels } from './hints.ts'
 import type { LocalView, RefusalCode, RouteRequest } from './types.ts'
 

@@ -1,6 +1,6 @@
 /** The input of the router, its view of the mesh, and its decisions. */
 import type { PeerStatus } from '../../../mesh/latency/core/peer-status.ts'
-import type { Labels } from '../../../mesh/membership/core/labels.ts'
+import type { Labels } from '../../../base/core/labels.ts'
 import type { MemberState } from '../../../mesh/membership/core/types.ts'
 import type { Priority } from '../../../base/core/priority.ts'
 import type { RouteHints } from '../../../sql/hints.ts'

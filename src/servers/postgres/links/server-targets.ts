@@ -4,10 +4,9 @@
  */
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
-import { NO_HINTS } from '../../../queries/routing/core/hints.ts'
 import { findObstacle } from '../../../queries/routing/core/local-obstacle.ts'
 import type { LocalView, PeerView } from '../../../queries/routing/core/types.ts'
-import type { RouteHints } from '../../../sql/hints.ts'
+import { type RouteHints, NO_HINTS } from '../../../sql/hints.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { Access, QueryEngine } from '../../../engines/engine.ts'

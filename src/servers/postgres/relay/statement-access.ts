@@ -3,7 +3,7 @@
  * and writes go to different servers, and those of users who may only read.
  */
 import { LruMap } from '../../../base/core/lru-map.ts'
-import { outlineSql } from '../../../engines/duckdb/statements/sql-outline.ts'
+import { outlineSql } from '../../../sql/outline.ts'
 import type { Access } from '../../../engines/engine.ts'
 
 const ENTRIES_MAX = 1024

@@ -3,7 +3,7 @@
  * these settings. SHOW becomes a SELECT of the value, and a mistake becomes the server's error, so
  * that all answers come in their order. SET stays as it is: servers keep any name with a dot.
  */
-import { outlineSql } from '../../../engines/duckdb/statements/sql-outline.ts'
+import { outlineSql } from '../../../sql/outline.ts'
 import { quote } from '../relay/session-state.ts'
 import { MESH_PREFIX } from './mesh-settings.ts'
 import type { SessionSettings } from './session-settings.ts'

@@ -1,6 +1,6 @@
 /** COPY in all its formats, against what a PostgreSQL server sends and takes. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { outlineSql } from '../../../../src/engines/duckdb/statements/sql-outline.ts'
+import { outlineSql } from '../../../../src/sql/outline.ts'
 import { openCopyIn } from '../../../../src/servers/postgres/encoding/copy/copy-in.ts'
 import { openCopyOut } from '../../../../src/servers/postgres/encoding/copy/copy-out.ts'
 import {

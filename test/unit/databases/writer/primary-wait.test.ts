@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { NO_HINTS } from '../../../../src/queries/routing/core/hints.ts'
-import type { RouteHints } from '../../../../src/sql/hints.ts'
+import { type RouteHints, NO_HINTS } from '../../../../src/sql/hints.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
 import { PRIMARY_WAIT_MS, PrimaryWait } from '../../../../src/databases/writer/primary-wait.ts'
 import { VirtualClock } from '../../../support/clock.ts'

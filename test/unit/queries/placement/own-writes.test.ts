@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { SessionAffinity } from '../../../../src/queries/routing/core/affinity.ts'
-import { NO_HINTS } from '../../../../src/queries/routing/core/hints.ts'
-import type { RouteHints } from '../../../../src/sql/hints.ts'
+import { type RouteHints, NO_HINTS } from '../../../../src/sql/hints.ts'
 import { type ErrorCode, MeshError } from '../../../../src/base/errors.ts'
 import {
   awaitWrite,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { SessionAffinity } from '../../../../src/queries/routing/core/affinity.ts'
-import { NO_HINTS } from '../../../../src/queries/routing/core/hints.ts'
+import { NO_HINTS } from '../../../../src/sql/hints.ts'
 import { WarmPlaces } from '../../../../src/queries/routing/core/feedback/warm-peers.ts'
 import { Sessions, withPlace } from '../../../../src/queries/placement/sessions.ts'
 import { peerView } from '../../../contract/strategy.ts'

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { NO_HINTS } from '../../../../src/queries/routing/core/hints.ts'
-import type { RouteHints } from '../../../../src/sql/hints.ts'
+import { type RouteHints, NO_HINTS } from '../../../../src/sql/hints.ts'
 import { parseRoutingOptions } from '../../../../src/queries/routing/core/options.ts'
 import type { LocalView, PeerView } from '../../../../src/queries/routing/core/types.ts'
 import { createRandom } from '../../../../src/base/core/random.ts'

@@ -2,7 +2,7 @@
  * What the log, `rdb monitor` and `rdb members --watch` say after a member's name: "joined the
  * mesh", "refuted the suspicion". src/monitoring/events/event-text.ts adds who suspected it, and when.
  */
-import { labelTexts } from '../labels.ts'
+import { labelTexts } from '../../../../base/core/labels.ts'
 import type { Evidence, FailedUpdate, MemberRecord } from '../types.ts'
 
 export const EVIDENCE_REASONS: Readonly<Record<Evidence, string>> = {

@@ -1,5 +1,5 @@
 /** Reads COPY statements, in today's syntax and in the one before PostgreSQL 9.0. */
-import type { SqlToken } from '../../../../engines/duckdb/statements/sql-outline.ts'
+import type { SqlToken } from '../../../../sql/outline.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
 import { type CopyFormat, copyFormat, type OptionValue } from './copy-format.ts'
 

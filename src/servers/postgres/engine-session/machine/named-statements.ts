@@ -1,6 +1,6 @@
 /** PREPARE, EXECUTE and DEALLOCATE. */
-import { outlineSql } from '../../../../engines/duckdb/statements/sql-outline.ts'
-import { replaceParameters } from '../../../../engines/duckdb/statements/replace-parameters.ts'
+import { outlineSql } from '../../../../sql/outline.ts'
+import { replaceParameters } from '../../../../sql/parameters.ts'
 import { SessionError } from '../session-error.ts'
 import type { Command } from '../statements/commands.ts'
 import { readStatements } from '../statements/statements.ts'

@@ -2,7 +2,7 @@
  * Reads the commands that a session answers itself, because engines keep no state between queries:
  * transactions, cursors, prepared statements, settings. Everything else is a query.
  */
-import type { SqlToken } from '../../../../engines/duckdb/statements/sql-outline.ts'
+import type { SqlToken } from '../../../../sql/outline.ts'
 import { type CopyStatement, readCopyStatement } from '../../encoding/copy/copy-statement.ts'
 import type { TransactionModes } from '../../settings/session-settings.ts'
 import { SessionError } from '../session-error.ts'

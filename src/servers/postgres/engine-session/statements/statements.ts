@@ -1,5 +1,5 @@
 /** Splits the text of a query into statements. */
-import { outlineSql, type SqlToken } from '../../../../engines/duckdb/statements/sql-outline.ts'
+import { outlineSql, type SqlToken } from '../../../../sql/outline.ts'
 import { type Command, readCommand } from './commands.ts'
 
 export interface Statement {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { decide } from '../../../../../src/queries/routing/core/decide.ts'
-import { NO_HINTS } from '../../../../../src/queries/routing/core/hints.ts'
+import { NO_HINTS } from '../../../../../src/sql/hints.ts'
 import { createRandom } from '../../../../../src/base/core/random.ts'
 import { peerView } from '../../../../contract/strategy.ts'
 

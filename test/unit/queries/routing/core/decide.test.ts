@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { decide, type DecideInput } from '../../../../../src/queries/routing/core/decide.ts'
-import { NO_HINTS } from '../../../../../src/queries/routing/core/hints.ts'
-import type { RouteHints } from '../../../../../src/sql/hints.ts'
+import { type RouteHints, NO_HINTS } from '../../../../../src/sql/hints.ts'
 import {
   createStrategy,
   StrategySet,

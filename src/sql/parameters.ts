@@ -1,5 +1,5 @@
 /** Replaces parameters in the text of a statement. */
-import { outlineSql } from './sql-outline.ts'
+import { outlineSql } from './outline.ts'
 
 /** `replace` gets the name behind `$`, and returns null for one that stays. */
 export function replaceParameters(sql: string, replace: (name: string) => string | null): string {

@@ -1,14 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import {
-  calledNames,
-  outlineSql,
-  statementCount,
-} from '../../../../../src/engines/duckdb/statements/sql-outline.ts'
+import { calledNames, outlineSql, statementCount } from '../../../src/sql/outline.ts'
 import {
   checkFunctions,
   checkKeywords,
   explainPrefix,
-} from '../../../../../src/engines/duckdb/statements/statement-policy.ts'
+} from '../../../src/engines/duckdb/statements/statement-policy.ts'
 
 const tokenize = (sql: string) => outlineSql(sql).tokens
 

@@ -5,7 +5,7 @@ import {
   labelTexts,
   readLabel,
   readWantedLabel,
-} from '../../../../../src/mesh/membership/core/labels.ts'
+} from '../../../../src/base/core/labels.ts'
 
 describe('a label', () => {
   it.each([

@@ -1,0 +1,17 @@
+/** The hints of a query, as they are forwarded to another node. */
+import type { RouteHints } from '../../sql/hints.ts'
+import type { QueryRequest } from '../../query-protocol/wire/types.ts'
+import { findHintComments } from '../../sql/hint-comments.ts'
+
+/**
+ * Returns a request for another node with its hints beside the statement, and without the labels:
+ * nodes of released versions refuse that hint, and this node has chosen by it.
+ */
+export function withoutLabels(request: QueryRequest, hints: RouteHints): QueryRequest {
+  if (hints.labels === null) return request
+  let { sql } = request
+  // Makes ordinary comments of them, of the same length, so that positions in errors stay true.
+  for (const at of findHintComments(sql).starts)
+    sql = `${sql.slice(0, at + 2)} ${sql.slice(at + 3)}`
+  return { ...request, sql, hints: { ...hints, labels: null } }
+}
