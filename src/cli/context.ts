@@ -4,7 +4,11 @@ import { Socket } from 'node:net'
 import { addAbortSignal } from 'node:stream'
 import { isatty } from 'node:tty'
 import { styleText } from 'node:util'
-import type * as control from '../base/control/control-client.ts'
+import type { ControlClient, ControlTarget } from '../base/control/control-client.ts'
+import type { chooseDataDir } from '../base/local/choose-node.ts'
+import type { isStillNoted, untilGone } from '../base/local/node-end.ts'
+import type { isReturning, untilRestarted } from '../base/local/node-return.ts'
+import type { ControlMethods } from '../node/control/methods.ts'
 import type { Client, ConnectOptions } from '../client/types.ts'
 import { MeshError } from '../base/errors.ts'
 import type { NodeOptions } from '../node/config/options.ts'
@@ -32,16 +36,18 @@ export interface TextOutput {
   style(style: Style, text: string): string
 }
 
-export type ControlCalls = Pick<
-  typeof control,
-  | 'callControl'
-  | 'callControlOnce'
-  | 'chooseDataDir'
-  | 'isReturning'
-  | 'isStillNoted'
-  | 'untilGone'
-  | 'untilRestarted'
->
+/** Finds the nodes of this host, calls them, and waits for their end or return. */
+export interface ControlCalls {
+  readonly controlClient: (
+    target: ControlTarget,
+    signal: AbortSignal,
+  ) => ControlClient<ControlMethods>
+  readonly chooseDataDir: typeof chooseDataDir
+  readonly isStillNoted: typeof isStillNoted
+  readonly untilGone: typeof untilGone
+  readonly isReturning: typeof isReturning
+  readonly untilRestarted: typeof untilRestarted
+}
 
 export interface RunningNode {
   stop(reason: string): Promise<void>
@@ -127,7 +133,12 @@ export function processContext(argv: readonly string[]): CliContext {
       client: async () => ({
         connect: (await import('../client/connect.ts')).connectCommandLine,
       }),
-      control: () => import('../base/control/control-client.ts'),
+      control: async () => ({
+        ...(await import('../base/control/control-client.ts')),
+        ...(await import('../base/local/choose-node.ts')),
+        ...(await import('../base/local/node-end.ts')),
+        ...(await import('../base/local/node-return.ts')),
+      }),
       daemon: () => import('./node-process/daemon.ts'),
       node: () => import('../node/start-operated-node.ts'),
     },

@@ -37,11 +37,10 @@ export async function changeDatabaseEverywhere(
   context: CliContext,
 ): Promise<MeshSettingsView> {
   const key = `${DATABASE_PREFIX}${name}`
-  const { settings } = await node.ask<MeshSettingsView>({ method: 'settings-list', mesh: false })
+  const { settings } = await node.ask('settings-list', { mesh: false })
   const current = settings.find((setting) => setting.key === key)
   const fields = edit(current === undefined ? {} : databaseFieldsOf(current.value))
-  return await node.ask<MeshSettingsView>({
-    method: 'settings-change',
+  return await node.ask('settings-change', {
     key,
     value: Object.keys(fields).length === 0 ? null : databaseValueOf(fields),
     ifVersion: current?.version ?? 0,

@@ -1,46 +1,4 @@
-/** Requests and views of `rdb coordination:…`, `rdb leader` and `rdb lease:…`. */
-
-export type CoordinationControl =
-  /** Founds a group with the local node as its only voter. Returns a `GroupView`. */
-  | { readonly method: 'coordination-init' }
-  /** Returns a `GroupView`, or an `EtcdView`. */
-  | { readonly method: 'coordination-status' }
-  /**
-   * Continues with the local node as the only voter, after most others were lost for good. Returns
-   * a `GroupView`.
-   */
-  | { readonly method: 'coordination-recover' }
-  /** Returns a `LeaseView` for each lease. */
-  | { readonly method: 'leases' }
-  /**
-   * Waits for a lease and holds it as long as the connection is open. Returns a stream of
-   * `LeaseNews`. If the caller disappears, the lease ends after its time; `lease-release` ends it
-   * at once.
-   */
-  | {
-      readonly method: 'lease-hold'
-      readonly name: string
-      readonly ttlMs: number
-      /** Maximum wait; null for no limit. */
-      readonly waitMs: number | null
-      readonly purpose: string
-    }
-  | { readonly method: 'lease-release'; readonly name: string; readonly token: number }
-
-export type LeaseNews =
-  /** Another node holds the lease. */
-  | { readonly kind: 'waiting'; readonly holder: string; readonly purpose: string }
-  /** The caller holds the lease. Sent again after each renewal. */
-  | {
-      readonly kind: 'held'
-      readonly token: number
-      readonly remainingMs: number
-      /**
-       * End of the remaining time by the monotonic clock of this host, in milliseconds. It stays
-       * correct for a reader that was held up.
-       */
-      readonly endsAtMs: number
-    }
+/** Views of `rdb coordination:…` and `rdb leader`. */
 
 export interface GroupVoterView {
   readonly peerId: string

@@ -1,5 +1,5 @@
 /** The status of this node for `rdb status` and `GET /api/v1/status`. */
-import { groupView } from '../coordination/control.ts'
+import { groupView } from '../coordination/group/group-view.ts'
 import type { CoordinationPlane } from '../coordination/open-coordination.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import type { NodeStatusView } from './status-view.ts'

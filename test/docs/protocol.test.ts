@@ -40,7 +40,7 @@ describe('docs/PROTOCOL.md', () => {
         'src/mesh/transport/libp2p/connections/connections.ts',
         'src/mesh/transport/libp2p/handshake/invitations.ts',
         'src/mesh/transport/libp2p/handshake/stranger.ts',
-        'src/node/control/control.ts',
+        'src/base/control/wire.ts',
         'src/mesh/messages/wire/codec.ts',
         'src/query-protocol/wire/types.ts',
         'src/query-protocol/types.ts',

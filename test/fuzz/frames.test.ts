@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest'
 import { unframe } from '../../src/mesh/transport/libp2p/streams/request.ts'
 import { parseKnock } from '../../src/mesh/transport/libp2p/handshake/stranger.ts'
-import { parseControlRequest } from '../../src/node/control/control-request.ts'
+import { readControlRequest } from '../support/control-requests.ts'
 import { createRandom, randomInteger } from '../../src/base/core/random.ts'
 import { MeshError } from '../../src/base/errors.ts'
 import { keyFingerprint } from '../../src/mesh/transport/cluster.ts'
@@ -137,7 +137,7 @@ describe('texts', () => {
       (random) => mutate(random, requests),
       (bytes) => {
         try {
-          expect(parseControlRequest(Buffer.from(bytes).toString('utf8'))).toHaveProperty('method')
+          expect(readControlRequest(Buffer.from(bytes).toString('utf8'))).toHaveProperty('method')
         } catch (error) {
           expect(error).toBeInstanceOf(MeshError)
         }

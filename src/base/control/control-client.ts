@@ -1,16 +1,15 @@
 /** Calls to the local node over `/reedbase/control/1.0`. */
-import { setTimeout as delay } from 'node:timers/promises'
-import { isDataFolderLocked } from '../files/data-folder.ts'
 import { LineReader } from '../streams/line-reader.ts'
 import { isErrorCode, MeshError } from '../errors.ts'
 import type { ByteStream } from '../streams/streams.ts'
-import type { ControlRequest } from '../../node/control/control.ts'
-import { CONTROL_LINE_BYTES_MAX, CONTROL_PROTOCOL, type ControlReply } from './wire.ts'
-import { chooseDataDir } from '../local/choose-node.ts'
+import type { ArgumentsOf, CallName, ControlTable, ResultOf, StreamName } from './methods.ts'
+import {
+  CONTROL_LINE_BYTES_MAX,
+  CONTROL_PROTOCOL,
+  type ControlReply,
+  type ControlRequest,
+} from './wire.ts'
 import { findLocalNode, openLocal, silenceInit, silenceText } from '../local/find-node.ts'
-
-export { chooseDataDir } from '../local/choose-node.ts'
-export { isReturning, untilRestarted } from '../local/node-return.ts'
 
 export interface ControlTarget {
   /** The node's data folder. Default: that of `chooseDataDir`. */
@@ -21,9 +20,33 @@ export interface ControlTarget {
 const unreadLinesMax = 256
 /** Items of an answer in parts. More than any mesh has members. */
 const listItemsMax = 1_000_000
-const goneCheckMs = 50
 /** Time for an answer. The node has all of them in memory. */
 const replyWaitMs = 10_000
+
+/** Calls the methods of a table. Both functions throw as `callControl` does. */
+export interface ControlClient<Table extends ControlTable> {
+  call<Name extends CallName<Table>>(
+    name: Name,
+    ...fields: ArgumentsOf<Table[Name]>
+  ): Promise<ResultOf<Table[Name]>>
+  /** Leaving the loop ends the call. */
+  stream<Name extends StreamName<Table>>(
+    name: Name,
+    ...fields: ArgumentsOf<Table[Name]>
+  ): AsyncIterable<ResultOf<Table[Name]>>
+}
+
+/** Results are not checked: the node runs as the same user, and is trusted to follow the table. */
+export function controlClient<Table extends ControlTable>(
+  target: ControlTarget,
+  signal?: AbortSignal,
+): ControlClient<Table> {
+  return {
+    call: (method: string, fields?: object) =>
+      callControlOnce(target, { method, ...fields }, signal),
+    stream: (method: string, fields?: object) => callControl(target, { method, ...fields }, signal),
+  } as ControlClient<Table>
+}
 
 /**
  * Yields the answer of the node, or one event after the other. Leaving the loop or aborting the
@@ -88,30 +111,6 @@ export async function callControlOnce(
     throw new MeshError('ERR_NO_NODE', silenceText(node), silenceInit(node, error))
   }
   throw new MeshError('ERR_NO_NODE', 'the node ended the call without an answer')
-}
-
-/**
- * Resolves when no process holds the data folder. A stopping node releases it last.
- * @throws the reason of `signal`, MeshError ERR_DATA_DIR_UNUSABLE
- */
-export async function untilGone(target: ControlTarget, signal: AbortSignal): Promise<void> {
-  const dataDir = target.dataDir ?? (await chooseDataDir(process.cwd()))
-  while (await isDataFolderLocked(dataDir)) await delay(goneCheckMs, undefined, { signal })
-}
-
-/**
- * Whether the runtime file of the node still exists. A node that stops removes it first; a killed
- * node leaves it behind.
- * @throws MeshError ERR_DATA_DIR_UNUSABLE
- */
-export async function isStillNoted(target: ControlTarget): Promise<boolean> {
-  try {
-    await findLocalNode(target.dataDir)
-    return true
-  } catch (error) {
-    if (error instanceof MeshError && error.code === 'ERR_NO_NODE') return false
-    throw error
-  }
 }
 
 function parseReply(line: string): ControlReply {

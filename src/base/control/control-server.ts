@@ -3,17 +3,16 @@ import { MeshError } from '../errors.ts'
 import type { Clock } from '../clock.ts'
 import type { Log } from '../log.ts'
 import type { ByteStream } from '../streams/streams.ts'
-import type { ControlRequest } from '../../node/control/control.ts'
+import type { Fields } from './fields.ts'
 import { CONTROL_LINE_BYTES_MAX, type ControlReply } from './wire.ts'
 import { systemClock } from '../system-clock.ts'
-import { parseControlRequest } from '../../node/control/control-request.ts'
 import { LineReader } from '../streams/line-reader.ts'
 
 /**
  * Answers a request. Each item of an async iterable becomes an `event` line; anything else,
  * awaited, one `result`. The signal aborts when the caller is gone.
  */
-export type ControlHandler = (request: ControlRequest, signal: AbortSignal) => unknown
+export type ControlHandler = (request: Fields, signal: AbortSignal) => unknown
 
 export interface ServeControlOptions {
   /** Time after which a caller that reads nothing is disconnected. Default 30,000. */
@@ -138,6 +137,19 @@ class ControlCall {
     } finally {
       stall.cancel()
     }
+  }
+}
+
+/**
+ * Returns the unchecked fields of a request line; none if it is not an object.
+ * @throws MeshError ERR_PROTOCOL
+ */
+export function parseControlRequest(line: string): Fields {
+  try {
+    const parsed: unknown = JSON.parse(line)
+    return typeof parsed === 'object' && parsed !== null ? (parsed as Fields) : {}
+  } catch (error) {
+    throw new MeshError('ERR_PROTOCOL', 'the control request is not JSON', { cause: error })
   }
 }
 

@@ -10,6 +10,12 @@ export const CONTROL_PROTOCOL = '/reedbase/control/1.0'
 /** Size of a line of the control protocol. */
 export const CONTROL_LINE_BYTES_MAX = 1 << 20
 
+/** The name of a method, beside the fields that this method declares. */
+export interface ControlRequest {
+  readonly method: string
+  readonly [field: string]: unknown
+}
+
 export type ControlReply =
   /** Start of a list whose end comes as `result`. */
   | { readonly part: readonly unknown[] }

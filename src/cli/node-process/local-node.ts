@@ -2,12 +2,9 @@
 import { isDataFolderLocked } from '../../base/files/data-folder.ts'
 import { MeshError } from '../../base/errors.ts'
 import { onlyDatabase } from '../../queries/only-database.ts'
-import type { ControlRequest } from '../../node/control/control.ts'
-import type { RegistryProgress, RegistryView } from '../../node/control/views.ts'
-import type { DatabaseView } from '../../databases/views.ts'
+import type { ArgumentsOf, CallName, ResultOf, StreamName } from '../../base/control/methods.ts'
+import type { ControlMethods } from '../../node/control/methods.ts'
 import { type CliContext, Exit, signalExitCodes } from '../context.ts'
-import { counted } from '../output/format.ts'
-import { formatDuration } from '../../base/duration-text.ts'
 
 export class LocalNode {
   readonly dataDir: string
@@ -26,10 +23,22 @@ export class LocalNode {
     return new LocalNode(this.#context, dataDir, this.signal)
   }
 
-  /** Sends a request that has one answer. `View` is the type that control.ts gives the method. */
-  async ask<View>(request: ControlRequest): Promise<View> {
-    const { callControlOnce } = await this.#context.parts.control()
-    return (await callControlOnce(this, request, this.signal)) as View
+  /** Calls a method that has one result. */
+  async ask<Name extends CallName<ControlMethods>>(
+    name: Name,
+    ...fields: ArgumentsOf<ControlMethods[Name]>
+  ): Promise<ResultOf<ControlMethods[Name]>> {
+    const { controlClient } = await this.#context.parts.control()
+    return await controlClient(this, this.signal).call(name, ...fields)
+  }
+
+  /** Calls a method that answers with a stream. */
+  async *stream<Name extends StreamName<ControlMethods>>(
+    name: Name,
+    ...fields: ArgumentsOf<ControlMethods[Name]>
+  ): AsyncGenerator<ResultOf<ControlMethods[Name]>, void, void> {
+    const { controlClient } = await this.#context.parts.control()
+    yield* controlClient(this, this.signal).stream(name, ...fields)
   }
 
   /**
@@ -38,7 +47,7 @@ export class LocalNode {
    */
   async databaseOf(given: string | undefined): Promise<string> {
     if (given !== undefined) return given
-    const views = await this.ask<readonly DatabaseView[]>({ method: 'databases' })
+    const views = await this.ask('databases')
     return onlyDatabase(views.map(({ name }) => name))
   }
 
@@ -46,10 +55,13 @@ export class LocalNode {
    * Yields the items of a stream until the node stops.
    * @throws MeshError ERR_NO_NODE when the node crashed or was killed
    */
-  async *follow<Item>(request: ControlRequest): AsyncGenerator<Item, void, void> {
-    const { callControl, isStillNoted } = await this.#context.parts.control()
+  async *follow<Name extends StreamName<ControlMethods>>(
+    name: Name,
+    ...fields: ArgumentsOf<ControlMethods[Name]>
+  ): AsyncGenerator<ResultOf<ControlMethods[Name]>, void, void> {
+    const { isStillNoted } = await this.#context.parts.control()
     try {
-      yield* callControl(this, request, this.signal) as AsyncIterable<Item>
+      yield* this.stream(name, ...fields)
     } catch (error) {
       // A process that dies closes its socket in the middle of a line.
       if (!(error instanceof MeshError && error.code === 'ERR_PEER_UNREACHABLE')) throw error
@@ -78,23 +90,6 @@ export class LocalNode {
           : error
     }
     return await offline()
-  }
-
-  /** Registers or unregisters a database. Reports on stderr which queries the node waits for. */
-  async changeRegistry(request: ControlRequest): Promise<RegistryView> {
-    const { callControl } = await this.#context.parts.control()
-    let reported = -1
-    for await (const payload of callControl(this, request, this.signal)) {
-      const progress = payload as RegistryProgress
-      if (progress.kind === 'done') return progress.view
-      const { running, leftMs } = progress
-      if (running !== reported)
-        await this.#context.stderr.write(
-          `Waiting up to ${formatDuration(Math.ceil(leftMs / 1000) * 1000)} for ${counted(running, 'running query', 'running queries')}.\n`,
-        )
-      reported = running
-    }
-    throw new MeshError('ERR_NO_NODE', 'the node closed the connection without an answer')
   }
 }
 

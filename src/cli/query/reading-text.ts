@@ -1,4 +1,3 @@
-import type { TableReport } from '../../engines/file-tables.ts'
 import type { LocalNode } from '../node-process/local-node.ts'
 import { formatPercent, listed } from '../output/format.ts'
 
@@ -6,7 +5,7 @@ const tablesShown = 3
 
 /** The tables whose files the local node is reading, with their progress; null for none. */
 export async function readingText(node: LocalNode, database: string): Promise<string | null> {
-  const reports = await node.ask<readonly TableReport[]>({ method: 'tables', database })
+  const reports = await node.ask('tables', { database })
   const reading = reports
     .filter(({ state }) => state === 'reading')
     // Not every reader knows how far it is.

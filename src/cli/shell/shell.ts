@@ -1,8 +1,6 @@
 /** Runs the statements and dot commands of a shell, typed or piped. */
 import { MeshError } from '../../base/errors.ts'
-import type { TableReport } from '../../engines/file-tables.ts'
 import type { RouteReport } from '../../query-protocol/wire/types.ts'
-import type { ExplainView } from '../../queries/routing/views.ts'
 import type { NodesView } from '../../databases/views.ts'
 import type { DecimalForm } from '../../query-protocol/results/types.ts'
 import type { CliContext } from '../context.ts'
@@ -97,7 +95,7 @@ export class Shell {
 
   /** @throws MeshError ERR_NO_NODE, ERR_DATABASE_UNKNOWN */
   async nodes(signal: AbortSignal): Promise<NodesView> {
-    return await this.#node(signal).ask({ method: 'nodes', database: this.database })
+    return await this.#node(signal).ask('nodes', { database: this.database })
   }
 
   async #command(name: string, argument: string, signal: AbortSignal): Promise<void> {
@@ -113,9 +111,7 @@ export class Shell {
       case '.explain':
         return await this.#explain(argument, signal)
       case '.databases':
-        return await stdout.write(
-          databasesTable(await this.#node(signal).ask({ method: 'databases' }), stdout),
-        )
+        return await stdout.write(databasesTable(await this.#node(signal).ask('databases'), stdout))
       case '.tables':
         return await this.#showTables(argument, signal)
       case '.timing':
@@ -148,8 +144,7 @@ export class Shell {
       throw new MeshError('ERR_OPTION_INVALID', '.explain needs a statement', {
         nextStep: 'Type for example .explain SELECT 1.',
       })
-    const view = await this.#node(signal).ask<ExplainView>({
-      method: 'explain',
+    const view = await this.#node(signal).ask('explain', {
       database: this.database,
       sql,
       hints: '',
@@ -160,7 +155,7 @@ export class Shell {
 
   async #readCatalog(signal: AbortSignal): Promise<CatalogTable[]> {
     const reports = await this.#node(signal)
-      .ask<readonly TableReport[] | undefined>({ method: 'tables', database: this.database })
+      .ask('tables', { database: this.database })
       .catch(() => [])
     const isOfFiles = reports?.some(({ files }) => files.length > 0) === true
     return isOfFiles

@@ -1,13 +1,35 @@
 /** Holds leases for commands such as `rdb lease:run`. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { MeshError } from '../../base/errors.ts'
-import type { CoordinationControl, LeaseNews } from '../views.ts'
 import type { Lease, LeaseService } from './leases.ts'
 
 /** Time after which a waiting command is told who holds the lease. */
 const WAITING_NEWS_MS = 250
 /** Messages about a held lease within its ttl, so that a command notices when they stop. */
 const NEWS_PER_TTL = 8
+
+interface HoldRequest {
+  readonly name: string
+  readonly ttlMs: number
+  /** Maximum wait; null for no limit. */
+  readonly waitMs: number | null
+  readonly purpose: string
+}
+
+export type LeaseNews =
+  /** Another node holds the lease. */
+  | { readonly kind: 'waiting'; readonly holder: string; readonly purpose: string }
+  /** The caller holds the lease. Sent again after each renewal. */
+  | {
+      readonly kind: 'held'
+      readonly token: number
+      readonly remainingMs: number
+      /**
+       * End of the remaining time by the monotonic clock of this host, in milliseconds. It stays
+       * correct for a reader that was held up.
+       */
+      readonly endsAtMs: number
+    }
 
 export class LeasesOfCommands {
   readonly #leases: LeaseService
@@ -23,7 +45,7 @@ export class LeasesOfCommands {
    * lease ends.
    */
   async *hold(
-    { name, ttlMs, waitMs, purpose }: Extract<CoordinationControl, { method: 'lease-hold' }>,
+    { name, ttlMs, waitMs, purpose }: HoldRequest,
     caller: AbortSignal,
   ): AsyncGenerator<LeaseNews, void, void> {
     const signal = AbortSignal.any([caller, this.#stopped.signal])

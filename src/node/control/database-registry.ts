@@ -9,7 +9,6 @@ import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import type { DatabaseEntry, RegistryProgress, RegistryView } from './views.ts'
-import type { ControlRequest } from './control.ts'
 import type { DatabaseView } from '../../databases/views.ts'
 import { openInTime, REGISTER_OPEN_TIMEOUT_MS } from '../../databases/local/opening.ts'
 import type { EngineStates } from '../../databases/local/states.ts'
@@ -51,10 +50,16 @@ export interface DatabaseRegistryNeeds {
   readonly log: Log
 }
 
-type Request<Method extends ControlRequest['method']> = Omit<
-  Extract<ControlRequest, { method: Method }>,
-  'method'
->
+interface Registration {
+  readonly name: string
+  readonly entry: DatabaseEntry
+  /** Also changes the configuration file. */
+  readonly save: boolean
+}
+
+export interface Unregistration extends Omit<Registration, 'entry'> {
+  readonly force: boolean
+}
 
 interface Closing {
   readonly engine: QueryEngine
@@ -89,10 +94,7 @@ export class DatabaseRegistry {
    * @throws MeshError ERR_DATABASE_IN_USE, ERR_DATABASE_PATH, ERR_OPTION_INVALID,
    * ERR_OPTION_UNKNOWN, ERR_CONFIG_FILE, ERR_DRAINING; the signal's reason
    */
-  async register(
-    { name, entry, save }: Request<'database-register'>,
-    caller?: AbortSignal,
-  ): Promise<RegistryView> {
+  async register({ name, entry, save }: Registration, caller?: AbortSignal): Promise<RegistryView> {
     const { config, engines, log, open, clock } = this.#needs
     const database = this.#parse(name, entry)
     this.#checkFree(name)
@@ -143,7 +145,7 @@ export class DatabaseRegistry {
     name,
     save,
     force,
-  }: Request<'database-unregister'>): AsyncGenerator<RegistryProgress, void, void> {
+  }: Unregistration): AsyncGenerator<RegistryProgress, void, void> {
     const { config, engines, uses, clock, log, nodeName } = this.#needs
     const engine = engines.get(name)
     if (engine !== undefined && !this.#databases.has(name))

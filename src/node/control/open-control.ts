@@ -30,20 +30,19 @@ import type { NodeConfiguration } from '../config/options.ts'
 import type { NodeInspection } from '../../monitoring/inspection.ts'
 import { type Announced, nodeStatus, type StatusNeeds } from '../status.ts'
 import type { MessagesPlane } from '../../mesh/messages/open-messages.ts'
-import { answerRestart } from '../restarts/control.ts'
 import { type RestartsPlane, RETURN_MS } from '../restarts/open-restarts.ts'
 import type { Restarter } from '../restarts/own-restart.ts'
 import { softwareVersion } from '../../base/version.ts'
-import { answerCoordination } from '../../coordination/control.ts'
 import { DatabaseRegistry } from './database-registry.ts'
 import { DatabaseRouting, NODE_ROUTING_KEYS } from './database-routing.ts'
-import { createControlService, servedNodes } from './service.ts'
+import { controlMethods } from './methods.ts'
+import { controlHandler } from '../../base/control/methods.ts'
+import { servedNodes } from '../../queries/routing/served-nodes.ts'
 import { PEER_OPTION_KEYS } from '../../mesh/membership/access/options.ts'
 import type { SettingsAtStart } from '../mesh-settings/at-start.ts'
 import { type MeshSettingsPlane, openMeshSettings } from '../mesh-settings/open-mesh-settings.ts'
 import { Reloading } from './reloading.ts'
 import { Shutdown } from './shutdown.ts'
-import { tableReports } from '../../databases/copies/table-reports.ts'
 
 /** Sockets of local clients, some of which have several for large results. */
 const LOCAL_CONNECTIONS_MAX = 1_024
@@ -102,7 +101,18 @@ export async function openControl(needs: ControlNeeds): Promise<Control> {
     })
     const shutdown = openShutdown(needs, announced)
     const former = await readRestartNote(dataDir)
-    const service = openService(needs, { ...local, reloading, meshSettings, shutdown, status })
+    const service = controlHandler(controlMethods, {
+      ...needs,
+      ...needs.peers,
+      ...local,
+      localEngines: needs.engines.engines,
+      primaries: needs.engines.primaries,
+      servedNodes: (database: string) => servedNodes(needs.peers.views, database),
+      reloading,
+      meshSettings,
+      shutdown,
+      status,
+    })
     const socketPath = await socketPathFor(dataDir)
     const socket = await listen(socketPath, service, needs)
     closers.add('local socket', async () => {
@@ -220,75 +230,6 @@ function runtimeOf(
     ...(httpUrl === null ? {} : { http: httpUrl }),
     ...(postgres === null ? {} : { postgres }),
   }
-}
-
-/** Answers the requests of the command line with the planes of the node. */
-function openService(
-  needs: ControlNeeds,
-  {
-    routing,
-    registry,
-    reloading,
-    meshSettings,
-    shutdown,
-    status,
-  }: Pick<Control, 'registry' | 'reloading' | 'meshSettings' | 'shutdown' | 'status'> & {
-    readonly routing: DatabaseRouting
-  },
-): ControlHandler {
-  const { options, membership, users, coordination, engines, peers, queries, observation, log } =
-    needs
-  return createControlService({
-    coordination: (request, signal) =>
-      answerCoordination({ ...coordination, membership }, request, signal),
-    directory: peers.views,
-    loadDriver: peers.loadDriver,
-    keyring: membership.keyring,
-    access: membership.access,
-    users: users.service,
-    settings: (request) => meshSettings.service.answer(request),
-    meshDatabases: meshSettings.databases,
-    invitations: membership.invitations,
-    joiner: membership.joiner,
-    reachability: peers.reachability,
-    distances: peers.distances,
-    latency: peers.latencyService,
-    routing,
-    registry,
-    primaries: engines.primaries,
-    restarts: (request) =>
-      answerRestart(
-        {
-          ...needs.restarts,
-          self: membership.self,
-          localLoad: () => peers.views.localLoad(),
-          drainMs: options.drainMs,
-        },
-        request,
-      ),
-    tables: (database) =>
-      tableReports(database, {
-        engines: engines.engines,
-        nodes: (name) => servedNodes(peers.views, name),
-        differences: () => peers.views.differences(),
-        self: () => peers.views.self(),
-      }),
-    events: observation.events,
-    logs: observation.logs,
-    status,
-    explain: (request, signal) => queries.service.explain(request, signal),
-    drainMs: options.drainMs,
-    removeMember: (peerId) => {
-      membership.driver.removeMember(peerId)
-      return membership.members.member(peerId)?.state === 'left'
-    },
-    reload: () => reloading.run(),
-    leave: (reason) => {
-      shutdown.start(reason).catch((error: unknown) => {
-        log.error({ err: error }, 'leaving failed')
-      })
-    },
-  })
 }
 
 function configFileOf({ configuration }: NodeOrigin, reloading: Reloading): ConfigFile {

@@ -24,7 +24,6 @@ import type {
   SettingChangeView,
   SettingExceptionView,
   SettingsChange,
-  SettingsControl,
 } from './views.ts'
 import { readDatabaseSetting } from './database-settings.ts'
 import {
@@ -63,19 +62,6 @@ export class SettingsService {
 
   constructor(parts: SettingsServiceParts) {
     this.#parts = parts
-  }
-
-  async answer(request: SettingsControl): Promise<unknown> {
-    switch (request.method) {
-      case 'settings-list':
-        return await this.list(request)
-      case 'settings-change':
-        return await this.change(request)
-      case 'settings-history':
-        return this.history(request.key)
-      case 'settings-forget':
-        return await this.forget()
-    }
   }
 
   /** Returns the settings that this node knows. */

@@ -1,19 +1,4 @@
-/** Requests and views of `rdb settings:…`, for settings of the whole mesh. */
-
-export type SettingsControl =
-  /**
-   * Returns a `MeshSettingsView`. With `mesh`, the node first asks every member for its settings.
-   */
-  | { readonly method: 'settings-list'; readonly mesh: boolean }
-  /** Changes or removes a setting everywhere. Returns a `MeshSettingsView` with this setting. */
-  | ({ readonly method: 'settings-change' } & SettingsChange)
-  /** Returns a `SettingChangeView` for each change of the setting; with null, of all settings. */
-  | { readonly method: 'settings-history'; readonly key: string | null }
-  /**
-   * Drops settings that the node keeps although its mesh does not have them. Returns a
-   * `MeshSettingsView`.
-   */
-  | { readonly method: 'settings-forget' }
+/** Views of `rdb settings:…`, for settings of the whole mesh. */
 
 export interface SettingsStatusView {
   /** Version of the last change that this node has; 0 without settings. */

@@ -1,38 +1,75 @@
-/** Answers the requests of `rdb restart`. */
+/** Control methods of `rdb restart`, `rdb stop` and `rdb leave`. */
+import { flag, invalid, nullable, within } from '../../base/control/fields.ts'
+import { method } from '../../base/control/methods.ts'
+import type { Log } from '../../base/log.ts'
 import type { LoadView } from '../../mesh/load/views.ts'
-import type { RestartControl, RestartStep } from './views.ts'
-import type { OwnRestart } from './own-restart.ts'
-import type { RollingRestarts } from './rolling-restarts.ts'
+import { memberName } from '../../mesh/membership/control.ts'
+import { RESTART_WAIT_MS_MAX } from './core/plan.ts'
+import type { RestartsPlane } from './open-restarts.ts'
+import type { LeavingView, RestartStep } from './views.ts'
+import { RESTART_NODES_MAX } from './wire/restart-plan.ts'
 
-export interface RestartControlParts {
-  readonly own: Pick<OwnRestart, 'begin' | 'inability' | 'run'>
-  readonly rolling: Pick<RollingRestarts, 'begin' | 'status' | 'cancel'>
-  readonly self: { readonly name: string }
-  readonly localLoad: () => Pick<LoadView, 'inFlight'>
-  readonly drainMs: number
+interface Deps {
+  readonly restarts: RestartsPlane
+  readonly shutdown: { start(reason: string): Promise<void> }
+  readonly membership: { readonly self: { readonly name: string } }
+  readonly views: { self(): { readonly name: string }; localLoad(): LoadView }
+  readonly options: { readonly drainMs: number }
+  readonly log: Log
 }
 
-export function answerRestart(parts: RestartControlParts, request: RestartControl): unknown {
-  switch (request.method) {
-    case 'restart':
-      return restarting(parts, request.upgrade)
-    case 'restart-nodes':
-      return parts.rolling.begin({ ...request, isUpgrade: request.upgrade })
-    case 'restart-status':
-      return parts.rolling.status()
-    case 'restart-cancel':
-      return parts.rolling.cancel()
-  }
+export const restartMethods = {
+  /**
+   * Answers when the node starts to leave. The node has stopped when its data folder is unlocked,
+   * which happens last.
+   */
+  leave: method({}, ({ shutdown, views, options, log }: Deps): LeavingView => {
+    const { inFlight } = views.localLoad()
+    shutdown.start('rdb leave').catch((error: unknown) => {
+      log.error({ err: error }, 'leaving failed')
+    })
+    return { pid: process.pid, name: views.self().name, inFlight, drainMs: options.drainMs }
+  }),
+  /** Restarts the local node. */
+  restart: method({ upgrade: flag }, (deps: Deps, { upgrade }) => restarting(deps, upgrade)),
+  /**
+   * Restarts the named nodes one after the other; null for all nodes. Each may be away for
+   * `awayMsMax`.
+   */
+  'restart-nodes': method(
+    {
+      nodes: nullable(memberNames),
+      pauseMs: within(0, RESTART_WAIT_MS_MAX, 'the milliseconds between two restarts'),
+      awayMsMax: within(1_000, RESTART_WAIT_MS_MAX, 'the milliseconds of a restart'),
+      upgrade: flag,
+    },
+    ({ restarts }: Deps, { upgrade, ...order }) =>
+      restarts.rolling.begin({ ...order, isUpgrade: upgrade }),
+  ),
+  /** Returns the last rolling restart, or null. */
+  'restart-status': method({}, ({ restarts }: Deps) => restarts.rolling.status()),
+  'restart-cancel': method({}, ({ restarts }: Deps) => restarts.rolling.cancel()),
 }
 
 /** Streams the steps, because an upgrade may take longer than the timeout of a single response. */
 async function* restarting(
-  { own, self, localLoad, drainMs }: RestartControlParts,
+  { restarts: { own }, membership, views, options }: Deps,
   isUpgrade: boolean,
 ): AsyncGenerator<RestartStep, void, void> {
   if (isUpgrade && own.inability(true) === null) yield { kind: 'upgrading' }
   await own.begin({ plan: null, isUpgrade, reason: 'rdb restart' })
-  const { inFlight } = localLoad()
-  const { pid } = process
-  yield { kind: 'stopping', pid, name: self.name, inFlight, drainMs, startedWallMs: own.run }
+  yield {
+    kind: 'stopping',
+    pid: process.pid,
+    name: membership.self.name,
+    inFlight: views.localLoad().inFlight,
+    drainMs: options.drainMs,
+    startedWallMs: own.run,
+  }
+}
+
+function memberNames(value: unknown): readonly string[] {
+  if (Array.isArray(value) && value.length > 0 && value.length <= RESTART_NODES_MAX)
+    return value.map(memberName)
+  throw invalid(`a restart takes 1 to ${RESTART_NODES_MAX} nodes`)
 }

@@ -1,24 +1,5 @@
-/** Requests and views of `rdb restart`, `rdb stop` and `rdb leave`. */
+/** Views of `rdb restart`, `rdb stop` and `rdb leave`. */
 import type { NodeRestartState, RestartOutcome } from './core/plan.ts'
-
-export type RestartControl =
-  /** Restarts the local node. Returns a stream of `RestartStep`. */
-  | { readonly method: 'restart'; readonly upgrade: boolean }
-  /**
-   * Restarts the named nodes one after the other; null for all nodes. Each may be away for
-   * `awayMsMax`. Returns a `RollingRestartView`.
-   */
-  | {
-      readonly method: 'restart-nodes'
-      readonly nodes: readonly string[] | null
-      readonly pauseMs: number
-      readonly awayMsMax: number
-      readonly upgrade: boolean
-    }
-  /** Returns the `RollingRestartView` of the last restart, or null. */
-  | { readonly method: 'restart-status' }
-  /** Returns a `RollingRestartView`. */
-  | { readonly method: 'restart-cancel' }
 
 export interface LeavingView {
   readonly pid: number

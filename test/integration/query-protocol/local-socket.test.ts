@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { connectLocal } from '../../../src/base/local/connect-local.ts'
-import { serveControl } from '../../../src/base/control/control-server.ts'
+import { type ControlHandler, serveControl } from '../../../src/base/control/control-server.ts'
 import { listenLocal, type LocalListener } from '../../../src/base/local/listen-local.ts'
 import { callControl, callControlOnce } from '../../../src/base/control/control-client.ts'
 import { connect } from '../../../src/client/connect.ts'
@@ -19,7 +19,8 @@ import type { ByteStream } from '../../../src/base/streams/streams.ts'
 import { QueryConnections } from '../../../src/query-protocol/client/connections.ts'
 import { QueryServer } from '../../../src/query-protocol/server/server.ts'
 import { COMMAND_LINE_QUERY_PROTOCOL, QUERY_PROTOCOL } from '../../../src/query-protocol/types.ts'
-import type { ControlRequest } from '../../../src/node/control/control.ts'
+import { controlHandler } from '../../../src/base/control/methods.ts'
+import { loadMethods } from '../../../src/mesh/load/control.ts'
 import { CONTROL_PROTOCOL } from '../../../src/base/control/wire.ts'
 import {
   encodeFrame,
@@ -320,7 +321,7 @@ async function writeRuntime(): Promise<void> {
 
 describe('control calls', () => {
   async function serve(
-    handler: (asked: ControlRequest, signal: AbortSignal) => unknown,
+    handler: ControlHandler,
     options: Parameters<typeof serveControl>[2] = {},
   ): Promise<void> {
     await listen({ [CONTROL_PROTOCOL]: (stream) => serveControl(stream, handler, options) })
@@ -359,7 +360,7 @@ describe('control calls', () => {
   })
 
   it('validates requests', async () => {
-    await serve(() => 'never')
+    await serve(controlHandler(loadMethods, null as never))
     expect(
       (
         await failure(
@@ -370,13 +371,9 @@ describe('control calls', () => {
         )
       ).code,
     ).toBe('ERR_OPTION_INVALID')
-    expect(
-      (
-        await failure(
-          callControlOnce({ dataDir: folder }, { method: 'sudo' } as unknown as ControlRequest),
-        )
-      ).code,
-    ).toBe('ERR_PROTOCOL')
+    expect((await failure(callControlOnce({ dataDir: folder }, { method: 'sudo' }))).code).toBe(
+      'ERR_PROTOCOL',
+    )
   })
 
   it('streams events until the reader leaves, and then ends the source', async () => {

@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { addKey, generateKey } from '../../../src/mesh/membership/keys/keyring-file.ts'
 import { callControlOnce } from '../../../src/base/control/control-client.ts'
-import type { ControlRequest } from '../../../src/node/control/control.ts'
+import type { ControlRequest } from '../control-requests.ts'
 import type { NodeStatusView } from '../../../src/node/status-view.ts'
 import {
   type EventView,

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { openDataFolder } from '../../../src/base/files/data-folder.ts'
 import type { DetachedStart } from '../../../src/cli/node-process/daemon.ts'
 import { MeshError } from '../../../src/base/errors.ts'
-import type { ControlRequest } from '../../../src/node/control/control.ts'
+import type { ControlRequest } from '../../support/control-requests.ts'
 import type {
   MeasurementView,
   RegistryProgress,

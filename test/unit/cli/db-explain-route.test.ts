@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import { parseControlRequest } from '../../../src/node/control/control-request.ts'
+import { readControlRequest } from '../../support/control-requests.ts'
 import { typed } from '../../../src/query-protocol/core/query-value.ts'
 import { parametersFromTexts } from '../../../src/query-protocol/wire/json-values.ts'
 import { MeshError } from '../../../src/base/errors.ts'
-import type { ControlRequest } from '../../../src/node/control/control.ts'
+import type { ControlRequest } from '../../support/control-requests.ts'
 import type { ExplainCandidateView, ExplainView } from '../../../src/queries/routing/views.ts'
 import { FakeProcess } from './fake-context.ts'
 
@@ -94,7 +94,7 @@ describe('db:explain-route', () => {
       { method: 'explain' }
     >
     expect(parametersFromTexts(parameters)).toEqual([42, 'text', typed('DECIMAL(4,2)', '1.20')])
-    expect(parseControlRequest(JSON.stringify(process.requests[0]))).toEqual(process.requests[0])
+    expect(readControlRequest(JSON.stringify(process.requests[0]))).toEqual(process.requests[0])
   })
 
   it('refuses an invalid parameter', () => {
@@ -106,7 +106,7 @@ describe('db:explain-route', () => {
     )
     const request = { method: 'explain', database: 'db', sql: 'SELECT 1' }
     for (const parameters of [1, [1], 'x'])
-      expect(() => parseControlRequest(JSON.stringify({ ...request, parameters }))).toThrow(
+      expect(() => readControlRequest(JSON.stringify({ ...request, parameters }))).toThrow(
         expect.objectContaining({ code: 'ERR_OPTION_INVALID' }),
       )
   })

@@ -21,7 +21,7 @@ import type { ClientMessages } from '../../../src/mesh/messages/types.ts'
 import { run } from '../../../src/cli/program.ts'
 import { MeshError } from '../../../src/base/errors.ts'
 import type { QueryTrailer, RouteReport } from '../../../src/query-protocol/wire/types.ts'
-import type { ControlRequest } from '../../../src/node/control/control.ts'
+import type { ControlRequest } from '../../support/control-requests.ts'
 import type { ResultColumn, ResultValue } from '../../../src/query-protocol/results/types.ts'
 
 export interface FakeOutput extends TextOutput {
@@ -161,13 +161,17 @@ export class FakeProcess {
       return this.#options.control?.(request, { dataDir: target.dataDir ?? '' }, signal)
     }
     return {
-      callControlOnce: (target, request, signal) =>
-        new Promise((settle) => {
-          settle(answer(request, target, signal))
-        }),
-      async *callControl(target, request, signal) {
-        yield* answer(request, target, signal) as AsyncIterable<unknown>
-      },
+      controlClient: (target, signal) =>
+        ({
+          call: (method: string, fields?: object) =>
+            new Promise<unknown>((settle) => {
+              settle(answer({ method, ...fields } as ControlRequest, target, signal))
+            }),
+          async *stream(method: string, fields?: object) {
+            const request = { method, ...fields } as ControlRequest
+            yield* answer(request, target, signal) as AsyncIterable<unknown>
+          },
+        }) as ReturnType<ControlCalls['controlClient']>,
       chooseDataDir: (cwd, name) => Promise.resolve(resolve(cwd, name ?? '.reedbase')),
       untilRestarted: () => Promise.reject(new Error('no node restarts in this test')),
       isReturning: () => Promise.resolve(this.#options.isReturning === true),

@@ -1,10 +1,7 @@
 import { describe, expect, it, vi } from 'vitest'
 import type { Member } from '../../../src/mesh/membership/core/types.ts'
-import {
-  answerCoordination,
-  type CoordinationControlParts,
-  groupView,
-} from '../../../src/coordination/control.ts'
+import { coordinationMethods } from '../../../src/coordination/control.ts'
+import { groupView } from '../../../src/coordination/group/group-view.ts'
 import type { DiskFailure } from '../../../src/coordination/wire/frames.ts'
 import type { GroupView } from '../../../src/coordination/views.ts'
 
@@ -50,17 +47,19 @@ describe('founding a coordination group', () => {
     const found = vi.fn(() => Promise.reject(new Error('founded')))
     const belonging = { group: null as object | null }
     const other = { state: 'alive', signed: { record: { peerId: 'n2', coordination } } }
-    const parts = {
-      etcd: null,
-      agreement: { hearOfGroup: () => Promise.resolve() },
-      group: { found, belonging },
+    const { run } = coordinationMethods['coordination-init']
+    const deps = {
+      coordination: {
+        etcd: null,
+        agreement: { hearOfGroup: () => Promise.resolve() },
+        group: { found, belonging },
+      },
       membership: {
         members: { self: { record: {} }, members: () => [other] },
         nameOf: (peerId: string) => peerId,
       },
-    } as unknown as CoordinationControlParts
-    const init = () =>
-      answerCoordination(parts, { method: 'coordination-init' }, new AbortController().signal)
+    } as unknown as Parameters<typeof run>[0]
+    const init = () => run(deps, {}, new AbortController().signal)
     await expect(init()).rejects.toMatchObject({ code: 'ERR_OPTION_INVALID', message })
     other.state = 'left'
     await expect(init()).rejects.toThrow('founded')

@@ -2,7 +2,6 @@
 import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
 import { CONTROL_LINE_BYTES_MAX } from '../../../base/control/wire.ts'
-import type { ExplainView } from '../../../queries/routing/views.ts'
 import { parametersToTexts } from '../../../query-protocol/wire/json-values.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
@@ -39,7 +38,6 @@ export function configureExplainRoute(command: Command, context: CliContext): vo
       const sql = await readSql(given[0], file, context, node.signal)
       const hints = [route, session === undefined ? undefined : `session=${session}`]
       const request = {
-        method: 'explain',
         database: await node.databaseOf(named),
         sql,
         hints: hints.filter((hint) => hint !== undefined).join(', '),
@@ -47,15 +45,18 @@ export function configureExplainRoute(command: Command, context: CliContext): vo
         ...(param === undefined
           ? {}
           : { parameters: parametersToTexts(param.map(parseParameter)) }),
-      } as const
-      if (Buffer.byteLength(JSON.stringify(request)) >= CONTROL_LINE_BYTES_MAX)
+      }
+      if (
+        Buffer.byteLength(JSON.stringify({ method: 'explain', ...request })) >=
+        CONTROL_LINE_BYTES_MAX
+      )
         throw new MeshError(
           'ERR_QUERY_TOO_LARGE',
           `the statement is longer than ${formatBytes(CONTROL_LINE_BYTES_MAX)}`,
           { nextStep: 'Run it with rdb db:query --explain, which shows the decision, too.' },
         )
       try {
-        return await node.ask<ExplainView>(request)
+        return await node.ask('explain', request)
       } catch (error) {
         if (error instanceof MeshError && typeof error.details['position'] === 'number')
           await context.stderr.write(sqlExcerpt(sql, error.details['position']))

@@ -41,7 +41,7 @@ export function configureLatency(command: Command, context: CliContext): void {
           nextStep: 'Leave one of them out.',
         })
       const database = await node.databaseOf(name)
-      const view = await node.ask<LatencyView>({ method: 'latency', database, hours: hoursBack })
+      const view = await node.ask('latency', { database, hours: hoursBack })
       if (chart !== undefined) await writeChart(chart, view, context)
       return view
     },

@@ -7,11 +7,7 @@ import { MeshError } from '../../../base/errors.ts'
 import { OPTION_TABLE } from '../../../node/config/table.ts'
 import { maskPasswords } from '../../../base/options/values.ts'
 import { writeDuration } from '../../../base/options/core/quantity.ts'
-import type {
-  DatabaseEntry,
-  MeasurementView,
-  RoutingConfigView,
-} from '../../../node/control/views.ts'
+import type { DatabaseEntry } from '../../../node/control/views.ts'
 import { nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { intervalFlag } from '../../flag-values.ts'
@@ -133,7 +129,7 @@ async function adjust(
   { database, startArgs, intervalMs, databases, isJson }: Start,
   { stdout }: CliContext,
 ): Promise<void> {
-  const running = await node.ask<MeasurementView>({ method: 'measurement', database: null })
+  const running = await node.ask('measurement', { database: null })
   const given = databases.find((text) => text.startsWith(`${database}=`))
   if (given !== undefined && !running.databases.includes(database)) {
     const path = maskPasswords(given.slice(database.length + 1)).split(',')[0] ?? ''
@@ -150,8 +146,7 @@ async function adjust(
       { nextStep: 'Leave out the options after --, or run rdb db:measure:stop first.' },
     )
   if (intervalMs === null || intervalMs === running.pingIntervalMs) return
-  const view = await node.ask<RoutingConfigView>({
-    method: 'routing-config',
+  const view = await node.ask('routing-config', {
     database,
     change: { pingIntervalMs: intervalMs },
     save: true,

@@ -106,7 +106,7 @@ export async function reportStart(
 }
 
 async function measurementOf(node: LocalNode, database = ''): Promise<MeasurementView> {
-  return await node.ask({ method: 'measurement', database: database === '' ? null : database })
+  return await node.ask('measurement', { database: database === '' ? null : database })
 }
 
 /** The interval and thresholds of the node, its databases and its log file. */

@@ -1,6 +1,5 @@
 /** `rdb db:nodes` and `rdb db:databases`: which node serves which database. */
 import type { Command } from 'commander'
-import type { DatabaseView, NodesView } from '../../../databases/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { databasesTable } from '../../output/databases-table.ts'
@@ -16,7 +15,7 @@ export function configureNodes(command: Command, context: CliContext): void {
       'rdb db:nodes users_prod --json | jq .nodes[].status',
     ],
     look: async (node, _flags: ViewFlags, database?: string) =>
-      await node.ask<NodesView>({ method: 'nodes', database: await node.databaseOf(database) }),
+      await node.ask('nodes', { database: await node.databaseOf(database) }),
     text: (view) => nodesTable(view, context),
   })
 }
@@ -32,7 +31,7 @@ export function configureDatabases(command: Command, context: CliContext): void 
       `rdb db:databases --json | jq '.[] | select(.name == "users_prod").copies[].node'`,
       "rdb db:databases --json | jq -r '.[].differences[].summary'",
     ],
-    look: (node) => node.ask<readonly DatabaseView[]>({ method: 'databases' }),
+    look: (node) => node.ask('databases'),
     text: (databases) => databasesTable(databases, context.stdout),
   })
 }

@@ -186,7 +186,7 @@ class QueryRun {
   /** Asks while the query runs. Without an answer, the report goes without the thresholds. */
   askThresholds(node: LocalNode, database: string): void {
     this.#thresholds = node
-      .ask<NodesView | undefined>({ method: 'nodes', database })
+      .ask('nodes', { database })
       .then((view) => view?.thresholds ?? null)
       .catch(() => null)
   }

@@ -3,10 +3,11 @@ import { resolve } from 'node:path'
 import { Option, type Command } from 'commander'
 import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
 import { STRATEGY_NAMES } from '../../../query-protocol/core/strategy-names.ts'
+import { formatDuration } from '../../../base/duration-text.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { DatabaseFields } from '../../../node/mesh-settings/database-settings.ts'
 import { readNumber } from '../../../base/options/values.ts'
-import type { DatabaseEntry, RegistryView } from '../../../node/control/views.ts'
+import type { DatabaseEntry, RegistryProgress, RegistryView } from '../../../node/control/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import {
@@ -76,7 +77,7 @@ export function configureRegister(command: Command, context: CliContext): void {
         return await changeDatabaseEverywhere(node, name, edit, context)
       }
       return await node.onlineOrOffline(
-        () => node.changeRegistry({ method: 'database-register', name, entry, save }),
+        () => untilDone(node.stream('database-register', { name, entry, save }), context),
         async () => {
           const { registerOffline } = await import('../../node-process/offline-configuration.ts')
           const { dataDir } = node
@@ -116,7 +117,7 @@ export function configureUnregister(command: Command, context: CliContext): void
         return await changeDatabaseEverywhere(node, name, () => ({}), context)
       }
       return await node.onlineOrOffline(
-        () => node.changeRegistry({ method: 'database-unregister', name, save, force }),
+        () => untilDone(node.stream('database-unregister', { name, save, force }), context),
         async () => {
           const { unregisterOffline } = await import('../../node-process/offline-configuration.ts')
           return await unregisterOffline(name, { dataDir: node.dataDir, config, save }, context)
@@ -203,4 +204,22 @@ export function savedText(
 ): string {
   const saved = isSaved === true && file !== null ? `${verb} ${file}.\n` : ''
   return `${saved}${notes.map((note) => `${style('yellow', 'note:')} ${note}\n`).join('')}`
+}
+
+/** Waits for a change of the registry. Reports on stderr which queries the node waits for. */
+async function untilDone(
+  steps: AsyncIterable<RegistryProgress>,
+  { stderr }: CliContext,
+): Promise<RegistryView> {
+  let reported = -1
+  for await (const progress of steps) {
+    if (progress.kind === 'done') return progress.view
+    const { running, leftMs } = progress
+    if (running !== reported)
+      await stderr.write(
+        `Waiting up to ${formatDuration(Math.ceil(leftMs / 1000) * 1000)} for ${counted(running, 'running query', 'running queries')}.\n`,
+      )
+    reported = running
+  }
+  throw new MeshError('ERR_NO_NODE', 'the node closed the connection without an answer')
 }

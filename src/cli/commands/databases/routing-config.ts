@@ -61,8 +61,7 @@ export function configureRouting(command: Command, context: CliContext): void {
       return await node.onlineOrOffline(
         async () => {
           const database = await node.databaseOf(named)
-          return await node.ask<RoutingConfigView>({
-            method: 'routing-config',
+          return await node.ask('routing-config', {
             database,
             change,
             save,
@@ -115,9 +114,8 @@ async function changeEverywhere(
     )
   if (pingIntervalMs !== undefined) {
     // The interval applies to all databases. Still refuse the name of one that does not exist.
-    await node.ask({ method: 'routing-config', database, change: null, save: false })
-    return await node.ask<MeshSettingsView>({
-      method: 'settings-change',
+    await node.ask('routing-config', { database, change: null, save: false })
+    return await node.ask('settings-change', {
       key: 'pingInterval',
       value: writeDuration(pingIntervalMs),
       ifVersion: null,

@@ -65,8 +65,7 @@ async function readReports(
   context: CliContext,
   database: string,
 ): Promise<readonly TableReport[]> {
-  const ask = async (): Promise<readonly TableReport[]> =>
-    await node.ask<readonly TableReport[]>({ method: 'tables', database })
+  const ask = async (): Promise<readonly TableReport[]> => await node.ask('tables', { database })
   let reports: readonly TableReport[] = []
   let isServedHere = true
   try {

@@ -1,7 +1,7 @@
 /** `rdb coordination:…` and `rdb leader`: manage the coordination group of the mesh. */
 import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
-import type { EtcdView, GroupView } from '../../../coordination/views.ts'
+import type { GroupView } from '../../../coordination/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { counted, formatAddress, listed } from '../../output/format.ts'
@@ -11,7 +11,7 @@ export function configureCoordinationInit(command: Command, context: CliContext)
   viewCommand(command, context, {
     notes: `Run it once, on one node: it founds the group, and other nodes join by themselves. Of three nodes or more, three or five vote, spread over datacenters and racks. Routing and queries need no group.`,
     examples: ['rdb coordination:init', 'rdb coordination:status --watch'],
-    look: (node, _flags: ViewFlags) => node.ask<GroupView>({ method: 'coordination-init' }),
+    look: (node, _flags: ViewFlags) => node.ask('coordination-init'),
     text: ({ group }) =>
       `The coordination group ${group.slice(0, 8)} is founded. Other nodes join it within moments.\n`,
   })
@@ -22,8 +22,7 @@ export function configureCoordinationStatus(command: Command, context: CliContex
     canWatch: true,
     notes: `Exits with code 3 while nothing can be agreed.`,
     examples: ['rdb coordination:status', 'rdb coordination:status --json'],
-    look: (node, _flags: ViewFlags) =>
-      node.ask<GroupView | EtcdView>({ method: 'coordination-status' }),
+    look: (node, _flags: ViewFlags) => node.ask('coordination-status'),
     text: (view) =>
       'etcd' in view
         ? `The nodes agree through etcd at ${view.etcd.server}, which ${view.etcd.problem === null ? 'answers' : `fails: ${view.etcd.problem}`}.\n`
@@ -50,7 +49,7 @@ export function configureCoordinationRecover(command: Command, context: CliConte
               'Start the lost voters if you can. Otherwise add --lose-what-others-agreed; see --help for what may be lost.',
           },
         )
-      return node.ask<GroupView>({ method: 'coordination-recover' })
+      return node.ask('coordination-recover')
     },
     text: ({ group }) =>
       `The coordination group ${group.slice(0, 8)} continues from the local copy. Other nodes join it within moments.\n`,
@@ -63,7 +62,7 @@ export function configureLeader(command: Command, context: CliContext): void {
     notes: `Exits with code 3 while there is no leader.`,
     examples: ['rdb leader', 'rdb leader --json'],
     look: async (node, _flags: ViewFlags) => {
-      const view = await node.ask<GroupView | EtcdView>({ method: 'coordination-status' })
+      const view = await node.ask('coordination-status')
       if ('etcd' in view)
         throw new MeshError('ERR_OPTION_INVALID', 'no node leads: the nodes agree through etcd', {
           nextStep: 'To choose a leader among programs, let them acquire a lease.',

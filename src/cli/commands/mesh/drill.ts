@@ -42,7 +42,7 @@ export function configureDrill(command: Command, context: CliContext): void {
           throw new MeshError('ERR_OPTION_INVALID', '--end excludes --cpu and --memory', {
             nextStep: 'End the drill with rdb drill --end.',
           })
-        const load = await node.ask<LoadView>({ method: 'drill-end' })
+        const load = await node.ask('drill-end')
         return await context.stdout.write(`The drill is over. Measured: ${loadText(load)}\n`)
       }
       if (isEmpty)
@@ -50,8 +50,7 @@ export function configureDrill(command: Command, context: CliContext): void {
           nextStep: 'For example: rdb drill --cpu 95 --for 30s',
         })
       const forMs = durationFlag('--for', flags.for, { maxMs: DRILL_MS_MAX })
-      const request = { method: 'drill-start', cpuPercent, memoryPercent, forMs } as const
-      const load = await node.ask<LoadView>(request)
+      const load = await node.ask('drill-start', { cpuPercent, memoryPercent, forMs })
       await context.stdout.write(
         `Drill for ${formatDuration(forMs)}: this node reports ${loadText(load)}\nEnd it early with rdb drill --end.\n`,
       )

@@ -5,7 +5,6 @@ import {
   INVITATION_MS_MIN,
 } from '../../../mesh/membership/joining/core/invitations.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { InvitationView, JoinView } from '../../../mesh/membership/joining/views.ts'
 import { jsonText, nodeCommand, viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { writeDuration } from '../../../base/options/core/quantity.ts'
@@ -51,7 +50,7 @@ async function invite(
     minMs: INVITATION_MS_MIN,
     maxMs: INVITATION_MS_MAX,
   })
-  const view = await node.ask<InvitationView>({ method: 'invite', forMs })
+  const view = await node.ask('invite', { forMs })
   if (flags.json === true) return await stdout.write(jsonText(view))
   await stdout.write(`rdb ${(view.command ?? []).join(' ')}\n`)
   await stderr.write(
@@ -62,7 +61,7 @@ async function invite(
 }
 
 async function list(node: LocalNode, flags: InviteFlags, context: CliContext): Promise<void> {
-  const views = await node.ask<readonly InvitationView[]>({ method: 'invitations' })
+  const views = await node.ask('invitations')
   if (flags.json === true) return await context.stdout.write(jsonText(views))
   for (const { id, expiresWallMs } of views)
     await context.stdout.write(
@@ -73,7 +72,7 @@ async function list(node: LocalNode, flags: InviteFlags, context: CliContext): P
 
 async function revoke(node: LocalNode, flags: InviteFlags, context: CliContext): Promise<void> {
   const id = flags.revoke === true ? null : (flags.revoke ?? null)
-  const views = await node.ask<readonly InvitationView[]>({ method: 'invitations-revoke', id })
+  const views = await node.ask('invitations-revoke', { id })
   if (flags.json === true) return await context.stdout.write(jsonText(views))
   if (views.length === 0 && id !== null)
     throw new MeshError('ERR_INVITATION', `no open invitation begins with ${id}`, {
@@ -90,7 +89,7 @@ export function configureJoin(command: Command, context: CliContext): void {
   viewCommand(command, context, {
     notes: `Joins the running local node to the mesh of another one. An invitation also brings the cluster key. To start a new node and join it, run rdb start --join.`,
     examples: ['rdb join 10.0.0.1:7400', 'rdb join local'],
-    look: (node, _flags: ViewFlags, to: string) => node.ask<JoinView>({ method: 'join', to }),
+    look: (node, _flags: ViewFlags, to: string) => node.ask('join', { to }),
     text: ({ name, address, members }) =>
       `Joined ${name} at ${formatAddress(address)}. The mesh has ${counted(members, 'running member')}.\n`,
   })

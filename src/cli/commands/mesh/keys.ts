@@ -8,7 +8,6 @@ import {
   loadKeyring,
 } from '../../../mesh/membership/keys/keyring-file.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { ControlRequest } from '../../../node/control/control.ts'
 import type { KeysMemberView, KeysView } from '../../../mesh/membership/keys/views.ts'
 import { keyFingerprint } from '../../../mesh/transport/cluster.ts'
 import { jsonText, nodeCommand, type NodeFlags, type ViewFlags } from '../../command.ts'
@@ -66,7 +65,7 @@ export function configureInstall(command: Command, context: CliContext): void {
   rotationCommand(command, context, {
     notes: `Reads the keys that rdb keys:generate added to the keyring file, and sends every key of the local node to every member. A member saves the keys before it confirms, and keeps using its old one.`,
     examples: ['rdb keys:generate', 'rdb keys:install'],
-    requestOf: () => ({ method: 'keys-install' }),
+    ask: (node) => node.ask('keys-install'),
     outcomeOf: ({ fingerprints: [inUse = '', ...others] }) => ({
       done: `${others.length + 1} ${others.length === 0 ? 'key is' : 'keys are'} installed`,
       next:
@@ -81,7 +80,7 @@ export function configureUse(command: Command, context: CliContext): void {
   rotationCommand(addFingerprint(command), context, {
     notes: `Every member then uses this key for the connections it opens and the datagrams it sends. Members still accept the other keys.`,
     examples: ['rdb keys:use 3f9a0c2e'],
-    requestOf: (_flags, fingerprint) => ({ method: 'keys-use', fingerprint }),
+    ask: (node, _flags, fingerprint) => node.ask('keys-use', { fingerprint }),
     outcomeOf: ({ fingerprints: [inUse = '', old] }) => ({
       done: `The key ${inUse} is in use`,
       next:
@@ -100,7 +99,7 @@ export function configureRemove(command: Command, context: CliContext): void {
   rotationCommand(command, context, {
     notes: `Fails while a member uses the key. A node that has only this key can rejoin when the keyring file is copied to it.`,
     examples: ['rdb keys:remove 81d2e7aa'],
-    requestOf: ({ force = false }, fingerprint) => ({ method: 'keys-remove', fingerprint, force }),
+    ask: (node, { force = false }, fingerprint) => node.ask('keys-remove', { fingerprint, force }),
     outcomeOf: ({ removed }, fingerprint) => ({
       done: `The key ${removed.at(-1) ?? fingerprint} is removed`,
       next: 'Check the result with rdb keys:list --mesh.',
@@ -115,10 +114,11 @@ function addFingerprint(command: Command): Command {
 interface RotationStep {
   readonly notes: string
   readonly examples: readonly string[]
-  readonly requestOf: (
+  readonly ask: (
+    node: LocalNode,
     flags: { readonly force?: boolean },
     fingerprint: string,
-  ) => Extract<ControlRequest, { readonly method: `keys-${string}` }>
+  ) => Promise<KeysView>
   /** Names the completed step and the next one of a key rotation. */
   readonly outcomeOf: (
     view: KeysView,
@@ -130,12 +130,12 @@ interface RotationStep {
 function rotationCommand(
   command: Command,
   context: CliContext,
-  { requestOf, outcomeOf, ...help }: RotationStep,
+  { ask, outcomeOf, ...help }: RotationStep,
 ): void {
   nodeCommand(command.option('--json', 'print JSON'), context, {
     ...help,
     run: async (node, flags: ViewFlags & { readonly force?: true }, fingerprint: string) => {
-      const view = await node.ask<KeysView>(requestOf(flags, fingerprint))
+      const view = await ask(node, flags, fingerprint)
       if (flags.json === true) await context.stdout.write(jsonText(view))
       else await reportStep(view, outcomeOf(view, fingerprint), context)
     },
@@ -178,7 +178,7 @@ async function listOwn(dataDir: string, flags: ViewFlags, context: CliContext): 
 
 async function listMesh(node: LocalNode, flags: ViewFlags, context: CliContext): Promise<void> {
   const { stdout, stderr } = context
-  const view = await node.ask<KeysView>({ method: 'keys-list', mesh: true })
+  const view = await node.ask('keys-list', { mesh: true })
   if (flags.json === true) return await stdout.write(jsonText(view))
   await stdout.write(keysTable(view, stdout))
   const open = view.members.filter(isOpen).map(({ name }) => name)
@@ -194,7 +194,7 @@ function isOpen({ isUp, agrees }: KeysMemberView): boolean {
 
 async function isRunning(node: LocalNode): Promise<boolean> {
   try {
-    await node.ask({ method: 'keys-list', mesh: false })
+    await node.ask('keys-list', { mesh: false })
     return true
   } catch (error) {
     if (error instanceof MeshError && error.code === 'ERR_NO_NODE') return false

@@ -4,8 +4,7 @@ import type { Command } from 'commander'
 import { LEASE_TTL_MS } from '../../../coordination/leases/core/limits.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { writeDuration } from '../../../base/options/core/quantity.ts'
-import type { LeaseView } from '../../../coordination/core/types.ts'
-import type { LeaseNews } from '../../../coordination/views.ts'
+import type { LeaseNews } from '../../../coordination/leases/held-for-command.ts'
 import { nodeCommand, type NodeFlags, viewCommand, type ViewFlags } from '../../command.ts'
 import { type CliContext, Exit } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
@@ -56,7 +55,7 @@ export function configureLeaseRun(command: Command, context: CliContext): void {
       const waitMs =
         flags.wait === undefined ? null : durationFlag('--wait', flags.wait, { minMs: 0 })
       const purpose = words.join(' ')
-      const news = node.follow<LeaseNews>({ method: 'lease-hold', name, ttlMs, waitMs, purpose })
+      const news = node.follow('lease-hold', { name, ttlMs, waitMs, purpose })
       const run = new LeasedRun(node, context, { name, ttlMs, keepMs, words })
       throw new Exit(await run.follow(news))
     },
@@ -127,7 +126,7 @@ class LeasedRun {
       this.#node.dataDir,
       AbortSignal.timeout(RELEASE_MS_MAX),
     )
-    await node.ask({ method: 'lease-release', name, token }).catch(() => undefined)
+    await node.ask('lease-release', { name, token }).catch(() => undefined)
   }
 
   async #watch(news: AsyncIterable<LeaseNews>): Promise<void> {
@@ -203,7 +202,7 @@ export function configureLeaseList(command: Command, context: CliContext): void 
   viewCommand(command, context, {
     canWatch: true,
     examples: ['rdb lease:list', 'rdb lease:list --json'],
-    look: (node, _flags: ViewFlags) => node.ask<readonly LeaseView[]>({ method: 'leases' }),
+    look: (node, _flags: ViewFlags) => node.ask('leases'),
     text: (leases) =>
       leases.length === 0
         ? 'No lease is held.\n'

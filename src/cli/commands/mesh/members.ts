@@ -1,7 +1,5 @@
 /** `rdb members` and `rdb members:force-leave`. */
 import type { Command } from 'commander'
-import type { ForceLeaveView, MemberView } from '../../../mesh/membership/views.ts'
-import type { EventView } from '../../../monitoring/events/views.ts'
 import { jsonText, nodeCommand, viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import {
@@ -33,7 +31,7 @@ export function configureMembers(command: Command, context: CliContext): void {
     run: async (node, flags: Flags) => {
       const isJson = flags.json === true
       if (flags.watch !== true) {
-        const all = await node.ask<readonly MemberView[]>({ method: 'members' })
+        const all = await node.ask('members')
         const members = all.filter((member) => matchesMember(flags, member))
         return await stdout.write(
           isJson
@@ -41,7 +39,7 @@ export function configureMembers(command: Command, context: CliContext): void {
             : membersTable(members, { isWide: flags.wide === true }, context),
         )
       }
-      for await (const event of node.follow<EventView>({ method: 'events', snapshot: true }))
+      for await (const event of node.follow('events', { snapshot: true }))
         if (matchesEvent(flags, event))
           await stdout.write(`${isJson ? JSON.stringify(event) : eventLine(event, stdout)}\n`)
       if (!isJson) await stderr.write('The node has stopped.\n')
@@ -54,8 +52,7 @@ export function configureForceLeave(command: Command, context: CliContext): void
   viewCommand(command, context, {
     notes: `For a member that will not come back: nodes stop contacting it, and it no longer counts for the quorum. If it is running after all, it rejoins.`,
     examples: ['rdb members --state failed', 'rdb members:force-leave db3'],
-    look: (node, _flags: ViewFlags, member: string) =>
-      node.ask<ForceLeaveView>({ method: 'force-leave', member }),
+    look: (node, _flags: ViewFlags, member: string) => node.ask('force-leave', { member }),
     text: ({ name, wasGone }) =>
       wasGone
         ? `${name} was already removed.\n`

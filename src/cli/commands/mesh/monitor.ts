@@ -1,5 +1,5 @@
 import { Option, type Command } from 'commander'
-import type { LogLineLevel, MonitorLine } from '../../../monitoring/events/views.ts'
+import type { LogLineLevel } from '../../../monitoring/events/views.ts'
 import { nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { monitorLine } from '../../output/event-line.ts'
@@ -26,7 +26,7 @@ Exits with code 0 when the node stops, and with 3 when it ends unexpectedly.`,
     ],
     run: async (node, { level, json }: ViewFlags & { readonly level: LogLineLevel }) => {
       let reason: string | null = null
-      for await (const line of node.follow<MonitorLine>({ method: 'monitor', level })) {
+      for await (const line of node.follow('monitor', { level })) {
         if (json === true) await stdout.write(`${JSON.stringify(line)}\n`)
         else if (line.kind !== 'end') await stdout.write(`${monitorLine(line, stdout)}\n`)
         if (line.kind === 'end') {

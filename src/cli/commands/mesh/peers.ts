@@ -15,7 +15,7 @@ const examplePeer = '12D3KooWQYhTNQdmr3ArTeUHRYzFg94BKyTkoWBDWez9kSCVe2Xo'
 export function configureList(command: Command, context: CliContext): void {
   viewCommand(command, context, {
     examples: ['rdb peers:list', 'rdb peers:list --json'],
-    look: (node) => node.ask<PeersView>({ method: 'peers-list' }),
+    look: (node) => node.ask('peers-list'),
     text: (view) => peersText(view, context.stdout),
   })
 }
@@ -49,7 +49,7 @@ function changeCommand(
     notes,
     examples: [`rdb peers:${list} ${examplePeer}`],
     look: (node, { remove = false, force = false }: ChangeFlags, peerIds: readonly string[]) =>
-      node.ask<PeersView>({ method: 'peers-change', list, peerIds, remove, force }),
+      node.ask('peers-change', { list, peerIds, remove, force }),
     text: (view) => peersText(view, context.stdout),
   })
 }

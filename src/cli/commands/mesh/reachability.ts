@@ -38,7 +38,7 @@ export function configureReachability(command: Command, context: CliContext): vo
       `rdb reachability --json | jq '.paths[] | select(.finding != "direct")'`,
     ],
     look: (node, { mesh = false }: ViewFlags & { readonly mesh?: boolean }) =>
-      node.ask<ReachabilityView>({ method: 'reachability', mesh }),
+      node.ask('reachability', { mesh }),
     text: (view) => {
       const { mesh } = view
       return `${pathsText(view, context)}${mesh === null ? '' : meshText(mesh, context.stdout)}`

@@ -19,8 +19,7 @@ export function configureRtt(command: Command, context: CliContext): void {
       'rdb rtt --json | jq .[].measured.p99Ms',
     ],
     look: async (node, _flags: ViewFlags, a: string | undefined, b: string | undefined) => {
-      const request = { method: 'rtt', from: a ?? null, to: b ?? null } as const
-      const views = await node.ask<readonly RttView[]>(request)
+      const views = await node.ask('rtt', { from: a ?? null, to: b ?? null })
       return a === undefined ? views : views[0]
     },
     text: (view) => {

@@ -1,7 +1,7 @@
 /** `rdb settings:…`: changes the settings that all nodes of the mesh share. */
 import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
-import type { MeshSettingsView, SettingChangeView } from '../../../node/mesh-settings/views.ts'
+import type { SettingChangeView } from '../../../node/mesh-settings/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import { formatMoment } from '../../output/format.ts'
@@ -26,7 +26,7 @@ export function configureSettingsList(command: Command, context: CliContext): vo
     canWatch: true,
     notes: `Shows each setting with its version and the nodes where it does not apply. ${precedence}`,
     examples: ['rdb settings:list', 'rdb settings:list --json | jq .settings'],
-    look: (node) => node.ask<MeshSettingsView>({ method: 'settings-list', mesh: true }),
+    look: (node) => node.ask('settings-list', { mesh: true }),
     text: (view) => settingsText(view, context.stdout),
   })
 }
@@ -44,8 +44,7 @@ export function configureSettingsSet(command: Command, context: CliContext): voi
       'rdb settings:set peers.writes 12D3KooW…,12D3KooW… --everywhere',
     ],
     look: async (node, flags: ChangeFlags, key: string, value: string) =>
-      await node.ask<MeshSettingsView>({
-        method: 'settings-change',
+      await node.ask('settings-change', {
         key,
         value,
         ...conditions(flags, context),
@@ -62,8 +61,7 @@ export function configureSettingsUnset(command: Command, context: CliContext): v
     notes: 'Each node returns to its own value, or to the default.',
     examples: ['rdb settings:unset cpuThreshold --everywhere'],
     look: async (node, flags: ChangeFlags, key: string) =>
-      await node.ask<MeshSettingsView>({
-        method: 'settings-change',
+      await node.ask('settings-change', {
         key,
         value: null,
         ...conditions(flags, context),
@@ -79,7 +77,7 @@ export function configureSettingsHistory(command: Command, context: CliContext):
     notes: 'Shows the last ten changes of each setting, latest first.',
     examples: ['rdb settings:history', 'rdb settings:history cpuThreshold'],
     look: (node, _flags: ViewFlags, key?: string) =>
-      node.ask<readonly SettingChangeView[]>({ method: 'settings-history', key: key ?? null }),
+      node.ask('settings-history', { key: key ?? null }),
     text: (changes) => historyText(changes, context.stdout),
   })
 }
@@ -89,7 +87,7 @@ export function configureSettingsForget(command: Command, context: CliContext): 
     notes:
       'A node keeps its settings while no leader answers. Use this command when it has moved to a mesh without a coordination group, or when etcd was restored from an older backup. Settings that the mesh has agreed on stay.',
     examples: ['rdb settings:forget'],
-    look: (node) => node.ask<MeshSettingsView>({ method: 'settings-forget' }),
+    look: (node) => node.ask('settings-forget'),
     text: (view) => settingsText(view, context.stdout),
   })
 }

@@ -123,7 +123,7 @@ function checkNew(name: string, databases: readonly string[], tokens: readonly H
 /** Has the running node read the tokens again. */
 async function reportReload(node: LocalNode, context: CliContext, done: string): Promise<void> {
   try {
-    await node.ask({ method: 'reload' })
+    await node.ask('reload')
     await context.stderr.write(`${done}.\n`)
   } catch (error) {
     if (!(error instanceof MeshError && error.code === 'ERR_NO_NODE')) throw error

@@ -1,8 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import { Option, type Command } from 'commander'
-import type { NodeStatusView } from '../../../node/status-view.ts'
-import type { MemberView } from '../../../mesh/membership/views.ts'
-import type { EventView } from '../../../monitoring/events/views.ts'
 import { addNodeOptions, addHelp, findDataDir, jsonText, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
@@ -40,10 +37,7 @@ async function top(flags: Flags, context: CliContext): Promise<void> {
   const dataDir = await findDataDir(flags, context)
   const look = async (signal: AbortSignal): Promise<TopSample> => {
     const node = new LocalNode(context, dataDir, signal)
-    const [status, members] = await Promise.all([
-      node.ask<NodeStatusView>({ method: 'status' }),
-      node.ask<readonly MemberView[]>({ method: 'members' }),
-    ])
+    const [status, members] = await Promise.all([node.ask('status'), node.ask('members')])
     return { status, members, atWallMs: context.wallMs(), atMs: context.nowMs() }
   }
   if (!context.stdin.isTerminal || !context.stdout.isTerminal || flags.json === true)
@@ -52,11 +46,10 @@ async function top(flags: Flags, context: CliContext): Promise<void> {
     )
   const { runTerminalView } = await import('../../top/terminal-view.ts')
   async function* events(signal: AbortSignal): AsyncGenerator<string, void, void> {
-    const { callControl } = await context.parts.control()
-    const request = { method: 'events', snapshot: false } as const
+    const node = new LocalNode(context, dataDir, signal)
     // The screen cuts lines to its width, which would break colour codes.
-    for await (const event of callControl({ dataDir }, request, signal))
-      yield eventLine(event as EventView, { style: (_style, text) => text })
+    for await (const event of node.stream('events', { snapshot: false }))
+      yield eventLine(event, { style: (_style, text) => text })
   }
   await runTerminalView(context, { look, events }, { intervalMs, sort: flags.sort })
 }

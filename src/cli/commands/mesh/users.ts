@@ -109,7 +109,7 @@ async function noteUnserved(
   { stderr }: CliContext,
 ): Promise<void> {
   try {
-    await node.ask({ method: 'nodes', database })
+    await node.ask('nodes', { database })
   } catch (error) {
     if (!(error instanceof MeshError)) throw error
     // Without a running node, nobody knows the databases of the mesh.
@@ -146,7 +146,7 @@ async function change(
   }: { readonly flags: ViewFlags; readonly context: CliContext; readonly done: string },
 ): Promise<void> {
   const view = await node.onlineOrOffline<UserChangeView | null>(
-    () => node.ask({ method: 'users-change', command }),
+    () => node.ask('users-change', { command }),
     async () => {
       const tag = randomBytes(4).toString('hex')
       const moment = { nowWallMs: context.wallMs(), tag }

@@ -3,10 +3,7 @@ import { stripVTControlCharacters } from 'node:util'
 import { Argument, type Command } from 'commander'
 import { DATABASE_PREFIX, MESH_SETTING_KEYS } from '../../../node/mesh-settings/apply-settings.ts'
 import { OPTION_TABLE } from '../../../node/config/table.ts'
-import type { TableReport } from '../../../engines/file-tables.ts'
 import type { MemberView } from '../../../mesh/membership/views.ts'
-import type { KeysView } from '../../../mesh/membership/keys/views.ts'
-import type { DatabaseView } from '../../../databases/views.ts'
 import { addHelp, findDataDir } from '../../command.ts'
 import { type Offer, offersFor, type ValueKind } from '../../completion/offers.ts'
 import { completionScripts, type ShellName, shells } from '../../completion/scripts.ts'
@@ -81,9 +78,8 @@ async function knownValues(
     const node = new LocalNode(context, folder, AbortSignal.timeout(askMs))
     if (kind === 'settings') return await settingKeys(node)
     if (kind === 'tables') return await tableValues(node, words)
-    if (kind !== 'fingerprints')
-      return memberValues(kind, await node.ask<readonly MemberView[]>({ method: 'members' }))
-    const { fingerprints } = await node.ask<KeysView>({ method: 'keys-list', mesh: false })
+    if (kind !== 'fingerprints') return memberValues(kind, await node.ask('members'))
+    const { fingerprints } = await node.ask('keys-list', { mesh: false })
     return fingerprints.map((value, index) => ({ value, meaning: index === 0 ? 'in use' : '' }))
   } catch {
     // Without an answer there is nothing to offer.
@@ -97,7 +93,7 @@ async function settingKeys(node: LocalNode): Promise<Offer[]> {
     value,
     meaning: OPTION_TABLE.find(({ key }) => key === value)?.help ?? 'alert rule',
   }))
-  const databases = await node.ask<readonly DatabaseView[]>({ method: 'databases' })
+  const databases = await node.ask('databases')
   return [
     ...options,
     ...databases.map(({ name }) => ({ value: `${DATABASE_PREFIX}${name}`, meaning: 'database' })),
@@ -114,7 +110,7 @@ function valueOf(flag: string, words: readonly string[]): string | undefined {
 /** The tables of the database that the command names. */
 async function tableValues(node: LocalNode, words: readonly string[]): Promise<Offer[]> {
   const [, database = ''] = words.filter((word) => !word.startsWith('-'))
-  const reports = await node.ask<readonly TableReport[]>({ method: 'tables', database })
+  const reports = await node.ask('tables', { database })
   return reports.map(({ name, files }) => ({ value: name, meaning: listed(files, 1) }))
 }
 

@@ -6,10 +6,6 @@ import { MeshError } from '../../../base/errors.ts'
 import type { NodeOptions, OptionSources } from '../../../node/config/options.ts'
 import { CONFIG_ENV } from '../../../node/config/table.ts'
 import { softwareVersion } from '../../../base/version.ts'
-import type { TableReport } from '../../../engines/file-tables.ts'
-import type { NodeStatusView } from '../../../node/status-view.ts'
-import type { MemberView, ReachabilityView } from '../../../mesh/membership/views.ts'
-import type { KeysView } from '../../../mesh/membership/keys/views.ts'
 import { dataDirOf, viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import { fail, type Finding, type Level, ok } from '../../doctor/finding.ts'
@@ -127,10 +123,10 @@ async function servedTableFindings(
 ): Promise<Finding[]> {
   const { parquetFindings, tableFindings } = await import('../../doctor/table-checks.ts')
   try {
-    const { databases } = await node.ask<NodeStatusView>({ method: 'status' })
+    const { databases } = await node.ask('status')
     const served = databases.filter(({ engine, ready }) => engine === 'duckdb' && ready)
     const findings = served.map(async ({ name: database }) => {
-      const reports = await node.ask<readonly TableReport[]>({ method: 'tables', database })
+      const reports = await node.ask('tables', { database })
       const found = tableFindings(database, reports)
       const path = configured.find(({ name }) => name === database)?.path
       // The node reads a file when the first query needs it.
@@ -180,10 +176,10 @@ async function meshFindings(node: LocalNode): Promise<Finding[]> {
   let answers: MeshAnswers
   try {
     const [status, members, keys, reachability] = await Promise.all([
-      node.ask<NodeStatusView>({ method: 'status' }),
-      node.ask<readonly MemberView[]>({ method: 'members' }),
-      node.ask<KeysView>({ method: 'keys-list', mesh: true }),
-      node.ask<ReachabilityView>({ method: 'reachability', mesh: true }),
+      node.ask('status'),
+      node.ask('members'),
+      node.ask('keys-list', { mesh: true }),
+      node.ask('reachability', { mesh: true }),
     ])
     answers = { status, members, keys, reachability }
   } catch (error) {

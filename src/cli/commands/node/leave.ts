@@ -2,7 +2,6 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
-import type { NodeStatusView } from '../../../node/status-view.ts'
 import type { LeavingView } from '../../../node/restarts/views.ts'
 import { jsonText, nodeCommand, type NodeFlags, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
@@ -75,7 +74,7 @@ export async function stopNode(
   { stdout, parts }: Pick<CliContext, 'stdout' | 'parts'>,
 ): Promise<LeavingView> {
   const givenMs = timeout === undefined ? null : durationFlag('--timeout', timeout)
-  const view = await node.ask<LeavingView>({ method: 'leave' })
+  const view = await node.ask('leave')
   const { name, pid, inFlight, drainMs } = view
   const running =
     inFlight === 0
@@ -112,7 +111,7 @@ async function showProgress(
   try {
     for (;;) {
       await delay(progressMs, undefined, { signal: gone })
-      const { load } = await node.ask<NodeStatusView>({ method: 'status' })
+      const { load } = await node.ask('status')
       gone.throwIfAborted()
       if (load.inFlight < shown) await stdout.write(` ${load.inFlight} left…`)
       shown = Math.min(shown, load.inFlight)

@@ -8,7 +8,7 @@ export function configureReload(command: Command, context: CliContext): void {
   viewCommand<ReloadReport, object, []>(command, context, {
     notes: `Reads the configuration file, the TLS certificate and the tokens of HTTP again, as the signal SIGHUP does. Connections and queries go on. If anything is wrong with them, nothing changes.`,
     examples: ['rdb reload', 'systemctl reload reedbase-mesh'],
-    look: (node) => node.ask<ReloadReport>({ method: 'reload' }),
+    look: (node) => node.ask('reload'),
     text: reloadText,
   })
 }

@@ -54,7 +54,7 @@ export async function followRestart(
   for (;;) {
     const before = view
     try {
-      const next = await node.ask<RollingRestartView | null>({ method: 'restart-status' })
+      const next = await node.ask('restart-status')
       answeredMs = nowMs()
       await contact.handleAnswer()
       if (next?.id !== first.id) {

@@ -1,7 +1,7 @@
 /** `rdb restart`: restarts the local node, or all nodes one after the other. */
 import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
-import type { RestartStep, RollingRestartView } from '../../../node/restarts/views.ts'
+import type { RestartStep } from '../../../node/restarts/views.ts'
 import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
 import { type CliContext, Exit } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
@@ -106,11 +106,9 @@ async function restartHere(
   const write = async (text: string): Promise<void> => {
     if (json !== true) await stdout.write(text)
   }
-  const request = { method: 'restart', upgrade: upgrade === true } as const
-  const { callControl, untilRestarted } = await parts.control()
+  const { untilRestarted } = await parts.control()
   let stopping: Extract<RestartStep, { kind: 'stopping' }> | null = null
-  for await (const payload of callControl(node, request, node.signal)) {
-    const step = payload as RestartStep
+  for await (const step of node.stream('restart', { upgrade: upgrade === true })) {
     if (step.kind === 'upgrading') await write('Running the upgrade command…\n')
     else {
       stopping = step
@@ -150,8 +148,7 @@ async function restartNodes(
   { nodes, pause, timeout, upgrade, json }: RestartFlags,
   context: CliContext,
 ): Promise<void> {
-  const view = await node.ask<RollingRestartView>({
-    method: 'restart-nodes',
+  const view = await node.ask('restart-nodes', {
     nodes: nodes === undefined ? null : nodes.split(',').map((name) => name.trim()),
     pauseMs: pause === undefined ? waits.pauseMs : durationFlag('--pause', pause, { minMs: 0 }),
     awayMsMax: timeout === undefined ? waits.awayMs : durationFlag('--timeout', timeout),
@@ -179,7 +176,7 @@ async function showStatus(
   { json }: RestartFlags,
   { stdout, wallMs }: CliContext,
 ): Promise<void> {
-  const view = await node.ask<RollingRestartView | null>({ method: 'restart-status' })
+  const view = await node.ask('restart-status')
   if (json === true) await stdout.write(jsonText(view))
   else if (view === null) await stdout.write('No rolling restart has been run.\n')
   else await stdout.write(restartText(view, stdout, wallMs()))
@@ -190,7 +187,7 @@ async function cancel(
   { json }: RestartFlags,
   { stdout }: CliContext,
 ): Promise<void> {
-  const view = await node.ask<RollingRestartView>({ method: 'restart-cancel' })
+  const view = await node.ask('restart-cancel')
   const restarting = view.nodes.find(({ state }) => state === 'restarting')
   const left = view.nodes.filter(({ state }) => state === 'waiting').map(({ name }) => name)
   const facts = [

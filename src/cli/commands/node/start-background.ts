@@ -2,7 +2,6 @@
 import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
 import { inspectDatabasePath } from '../../../engines/duckdb/database-path.ts'
 import { loadNodeConfiguration } from '../../../node/config/options.ts'
-import type { NodeStatusView } from '../../../node/status-view.ts'
 import type { CliContext } from '../../context.ts'
 import { interruptible, LocalNode } from '../../node-process/local-node.ts'
 import { argsOf, nodeLogName } from '../../node-process/start-file.ts'
@@ -28,7 +27,7 @@ export async function startBackground(
   await interruptible(context, async (signal) => {
     const node = new LocalNode(context, dataDir, signal)
     await startInBackground(node, { args: argsOf(flags, { withSecrets: true }), env, cwd }, context)
-    const { name, databases, http, pid } = await node.ask<NodeStatusView>({ method: 'status' })
+    const { name, databases, http, pid } = await node.ask('status')
     const served = databases.map((database) => database.name)
     const what = served.length === 0 ? 'runs' : `serves ${listed(served, databasesShown)}`
     await stdout.write(

@@ -21,7 +21,7 @@ export function configureStatus(command: Command, context: CliContext): void {
   viewCommand(command, context, {
     canWatch: true,
     examples: ['rdb status', 'rdb status --watch', 'rdb status --json | jq .counters'],
-    look: (node) => node.ask<NodeStatusView>({ method: 'status' }),
+    look: (node) => node.ask('status'),
     text: (status) =>
       drawFields(
         [...nodeFields(status, context.stdout), ...counterFields(status.counters)],

@@ -10,7 +10,6 @@ import type { Member } from '../core/types.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { Datagrams } from '../../transport/datagrams.ts'
 import type { Log } from '../../../base/log.ts'
-import type { ControlRequest } from '../../../node/control/control.ts'
 import type { PeersView } from './views.ts'
 import type { PeerPermissions } from './peer-permissions.ts'
 
@@ -30,8 +29,13 @@ interface PeerAccessParts {
   readonly log: Log
 }
 
-/** `force` begins an allow list even if that cuts members off. */
-type PeerAccessChange = Omit<Extract<ControlRequest, { method: 'peers-change' }>, 'method'>
+interface PeerAccessChange {
+  readonly list: 'allow' | 'deny'
+  readonly peerIds: readonly string[]
+  readonly remove: boolean
+  /** Begins an allow list even if that cuts members off. */
+  readonly force: boolean
+}
 
 export class PeerAccess {
   readonly #parts: PeerAccessParts

@@ -1,8 +1,8 @@
 /** Gets an invitation from another node that this user runs on this host. */
 import { runningNodes } from '../../../base/local/running-nodes.ts'
-import { callControlOnce } from '../../../base/control/control-client.ts'
+import { controlClient } from '../../../base/control/control-client.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { InvitationView } from './views.ts'
+import type { joiningMethods } from './control.ts'
 
 /** The invitation is used at once. */
 const validMs = 60_000
@@ -23,8 +23,8 @@ export async function inviteFromLocalNode(
   )
   for (const { dataDir } of others) {
     try {
-      const view = await callControlOnce({ dataDir }, { method: 'invite', forMs: validMs })
-      return (view as InvitationView).invitation
+      const node = controlClient<typeof joiningMethods>({ dataDir })
+      return (await node.call('invite', { forMs: validMs })).invitation
     } catch (error) {
       failure = error
     }

@@ -4,7 +4,9 @@
  */
 import { describe, expect, it } from 'vitest'
 import { serveControl, type ControlHandler } from '../../../../src/base/control/control-server.ts'
-import { parseControlRequest } from '../../../../src/node/control/control-request.ts'
+import { readControlRequest } from '../../../support/control-requests.ts'
+import { controlHandler, method } from '../../../../src/base/control/methods.ts'
+import { databaseName } from '../../../../src/databases/control.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
 import { CONTROL_LINE_BYTES_MAX, type ControlReply } from '../../../../src/base/control/wire.ts'
 import { memoryStreamPair } from '../../../support/memory-byte-stream.ts'
@@ -36,15 +38,16 @@ const NODES = JSON.stringify({ method: 'nodes', database: 'd' })
 describe('control server', () => {
   it('refuses the name of a database that is longer than any, without echoing it', async () => {
     expect(
-      parseControlRequest(JSON.stringify({ method: 'nodes', database: 'd'.repeat(64) })),
+      readControlRequest(JSON.stringify({ method: 'nodes', database: 'd'.repeat(64) })),
     ).toMatchObject({ method: 'nodes' })
     const line = JSON.stringify({
       method: 'nodes',
       database: 'x'.repeat(CONTROL_LINE_BYTES_MAX - 60),
     })
-    const replies = await call(line, () => {
+    const nodes = method({ database: databaseName }, () => {
       throw new Error('asked')
     })
+    const replies = await call(line, controlHandler({ nodes }, null))
     expect(replies).toMatchObject([{ error: { code: 'ERR_OPTION_INVALID' } }])
     expect(JSON.stringify(replies).length).toBeLessThan(1000)
   })

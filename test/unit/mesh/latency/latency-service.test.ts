@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { parseControlRequest } from '../../../../src/node/control/control-request.ts'
+import { readControlRequest } from '../../../support/control-requests.ts'
 import { PeerLatencies } from '../../../../src/mesh/latency/core/peer-latencies.ts'
 import { createRandom } from '../../../../src/base/core/random.ts'
 import { LatencyDriver } from '../../../../src/mesh/latency/latency-driver.ts'
@@ -191,7 +191,7 @@ describe('passive measurement', () => {
 
 describe('the request', () => {
   const parse = (fields: object): unknown =>
-    parseControlRequest(JSON.stringify({ method: 'latency', ...fields }))
+    readControlRequest(JSON.stringify({ method: 'latency', ...fields }))
   it('takes a database and a period', () => {
     expect(parse({ database: 'users', hours: 24 })).toEqual({
       method: 'latency',

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { parseControlRequest } from '../../../../src/node/control/control-request.ts'
+import { readControlRequest } from '../../../support/control-requests.ts'
 
-const parse = (request: unknown): unknown => parseControlRequest(JSON.stringify(request))
+const parse = (request: unknown): unknown => readControlRequest(JSON.stringify(request))
 
 describe('requests that change a configuration', () => {
   it('come through as they are', () => {

@@ -6,7 +6,7 @@ import { DatabaseStrategies } from '../../../../src/queries/routing/database-str
 import type { DatabaseOptions } from '../../../../src/databases/options.ts'
 import { parseNodeOptions } from '../../../../src/node/config/options.ts'
 import { DatabaseRouting, entryOf } from '../../../../src/node/control/database-routing.ts'
-import { servedNodes } from '../../../../src/node/control/service.ts'
+import { servedNodes } from '../../../../src/queries/routing/served-nodes.ts'
 import type { NodesView, NodeView } from '../../../../src/databases/views.ts'
 import { createRecordingLog } from '../../../support/log.ts'
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { parseControlRequest } from '../../../../src/node/control/control-request.ts'
+import { readControlRequest } from '../../../support/control-requests.ts'
 
 const explain = {
   method: 'explain',
@@ -11,9 +11,9 @@ const explain = {
 
 describe('a request to explain', () => {
   it('is read as it is, without what does not belong to it', () => {
-    expect(parseControlRequest(JSON.stringify({ ...explain, more: 1 }))).toEqual(explain)
+    expect(readControlRequest(JSON.stringify({ ...explain, more: 1 }))).toEqual(explain)
     expect(
-      parseControlRequest(JSON.stringify({ method: 'explain', database: 'db', sql: '' })),
+      readControlRequest(JSON.stringify({ method: 'explain', database: 'db', sql: '' })),
     ).toEqual({ ...explain, sql: '', hints: '', priority: 'normal' })
   })
 
@@ -24,7 +24,7 @@ describe('a request to explain', () => {
     [{ hints: ['a'] }, 'the list of hints of a query to explain must be a text'],
     [{ priority: 'urgent' }, 'the priority of a query must be critical, high, normal, low'],
   ])('is refused with %j', (changes, message) => {
-    expect(() => parseControlRequest(JSON.stringify({ ...explain, ...changes }))).toThrow(
+    expect(() => readControlRequest(JSON.stringify({ ...explain, ...changes }))).toThrow(
       expect.objectContaining({ code: 'ERR_OPTION_INVALID', message }),
     )
   })

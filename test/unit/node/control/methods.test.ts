@@ -1,12 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import { parseControlRequest } from '../../../../src/node/control/control-request.ts'
-import {
-  createControlService,
-  type ControlServiceNeeds,
-} from '../../../../src/node/control/service.ts'
+import { readControlRequest } from '../../../support/control-requests.ts'
+import { controlHandler } from '../../../../src/base/control/methods.ts'
+import { controlMethods } from '../../../../src/node/control/methods.ts'
 import { eventText } from '../../../../src/monitoring/events/event-text.ts'
 import { recordView } from '../../../../src/mesh/membership/to-views.ts'
-import type { ControlRequest } from '../../../../src/node/control/control.ts'
+import type { ControlRequest } from '../../../support/control-requests.ts'
 import type { MemberEventView, MemberView } from '../../../../src/mesh/membership/views.ts'
 import { createTestRecord } from '../../../support/member-records.ts'
 
@@ -33,59 +31,45 @@ const load = { cpuPercent: 1, memoryPercent: 2, inFlight: 3, overloaded: false, 
 function setUp(members: readonly MemberView[] = [], isInMesh = true) {
   const removed: string[] = []
   const left: string[] = []
-  const refuse = (): never => {
-    throw new Error('not asked in this test')
-  }
-  const parts: ControlServiceNeeds = {
-    coordination: () => Promise.resolve(null),
-    directory: {
+  const deps = {
+    views: {
       self: () => ({ name: 'db1', peerId: 'a' }),
-      memberViews: () => [...members],
-      nodesView: refuse,
+      memberViews: () => members,
       localLoad: () => load,
-      databasesView: refuse,
     },
-    loadDriver: { startDrill: refuse, endDrill: refuse },
-    keyring: { list: refuse, install: refuse, use: refuse, remove: refuse },
-    access: { list: refuse, change: refuse },
-    users: { change: refuse },
-    meshDatabases: { checkOwn: () => undefined, takeOver: () => null },
-    settings: refuse,
-    invitations: { invite: refuse, list: refuse, revoke: refuse },
-    joiner: { join: refuse },
+    membership: {
+      driver: {
+        removeMember: (peerId: string) => {
+          if (isInMesh) removed.push(peerId)
+        },
+      },
+      members: {
+        member: (peerId: string) => ({ state: removed.includes(peerId) ? 'left' : 'failed' }),
+      },
+    },
     reachability: {
       paths: () => [],
       askMesh: () => Promise.resolve({ answered: 1, silent: [], degraded: [], omitted: 0 }),
     },
-    distances: { all: () => [], between: refuse },
-    latency: { view: refuse },
-    routing: { view: refuse, change: refuse, measurement: refuse },
-    registry: { list: refuse, register: refuse, unregister: refuse },
-    primaries: { choose: refuse },
-    restarts: refuse,
-    tables: refuse,
-    events: {
-      subscribe: (first = []) =>
-        (async function* () {
+    observation: {
+      events: {
+        async *subscribe(first: readonly MemberEventView[]) {
           for (const event of first) yield await Promise.resolve(event)
-        })(),
+        },
+      },
     },
-    logs: { subscribe: refuse },
-    explain: refuse,
-    status: refuse,
-    reload: () => Promise.resolve({ changed: ['http.tlsCert'], needsRestart: [] }),
-    drainMs: 10_000,
-    removeMember: (peerId) => {
-      if (isInMesh) removed.push(peerId)
-      return isInMesh
-    },
-    leave: (reason) => {
-      left.push(reason)
+    options: { drainMs: 10_000 },
+    shutdown: {
+      start: (reason: string) => {
+        left.push(reason)
+        return Promise.resolve()
+      },
     },
   }
-  const control = createControlService(parts)
-  const ask = (request: ControlRequest): Promise<unknown> =>
-    Promise.resolve(control(request, new AbortController().signal))
+  // The methods under test use only these dependencies.
+  const control = controlHandler(controlMethods, deps as never)
+  const ask = async (request: ControlRequest): Promise<unknown> =>
+    await control(request, new AbortController().signal)
   return { control, ask, removed, left }
 }
 
@@ -279,7 +263,7 @@ describe('requests', () => {
     ],
     [{ method: 'leave', more: 1 }, { method: 'leave' }],
   ])('%j', (sent, request) => {
-    expect(parseControlRequest(JSON.stringify(sent))).toEqual(request)
+    expect(readControlRequest(JSON.stringify(sent))).toEqual(request)
   })
 
   it.each([
@@ -290,7 +274,7 @@ describe('requests', () => {
     { method: 'force-leave' },
     { method: 'force-leave', member: 'x'.repeat(129) },
   ])('refuses %j', (sent) => {
-    expect(() => parseControlRequest(JSON.stringify(sent))).toThrow(
+    expect(() => readControlRequest(JSON.stringify(sent))).toThrow(
       expect.objectContaining({ code: 'ERR_OPTION_INVALID' }) as Error,
     )
   })

@@ -1,0 +1,31 @@
+/** Control methods of `rdb drill`. Both return the load that the node then reports. */
+import { invalid, nullable, within } from '../../base/control/fields.ts'
+import { method } from '../../base/control/methods.ts'
+import { DRILL_MS_MAX } from './core/types.ts'
+import type { LoadDriver } from './load-driver.ts'
+import type { LoadView } from './views.ts'
+
+interface Deps {
+  readonly loadDriver: LoadDriver
+  readonly views: { localLoad(): LoadView }
+}
+
+export const loadMethods = {
+  'drill-start': method(
+    {
+      cpuPercent: nullable(within(0, 100, 'the CPU of a drill')),
+      memoryPercent: nullable(within(0, 100, 'the memory of a drill')),
+      forMs: within(1, DRILL_MS_MAX, 'the milliseconds of a drill'),
+    },
+    ({ loadDriver, views }: Deps, drill) => {
+      if (drill.cpuPercent === null && drill.memoryPercent === null)
+        throw invalid('a drill needs --cpu, --memory or both')
+      loadDriver.startDrill(drill)
+      return views.localLoad()
+    },
+  ),
+  'drill-end': method({}, ({ loadDriver, views }: Deps) => {
+    loadDriver.endDrill()
+    return views.localLoad()
+  }),
+}

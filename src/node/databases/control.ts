@@ -1,0 +1,128 @@
+/** Control methods that list the databases, or change those of the running node. */
+import { type Fields, flag, invalid, nullable } from '../../base/control/fields.ts'
+import { method } from '../../base/control/methods.ts'
+import { databaseName } from '../../databases/control.ts'
+import type { MemberViews } from '../../mesh/member-views.ts'
+import type { DatabaseRegistry, Unregistration } from '../control/database-registry.ts'
+import type { DatabaseRouting } from '../control/database-routing.ts'
+import type { DatabaseEntry, RegistryProgress, RoutingChange } from '../control/views.ts'
+import type { MeshDatabases } from '../mesh-settings/mesh-databases.ts'
+
+const textCharactersMax = 4_096
+const settingsMax = 16
+
+interface Deps {
+  readonly registry: DatabaseRegistry
+  readonly routing: DatabaseRouting
+  readonly meshSettings: { readonly databases: Pick<MeshDatabases, 'checkOwn' | 'takeOver'> }
+  readonly views: Pick<MemberViews, 'databasesView'>
+}
+
+export const registryMethods = {
+  /** Lists the databases of the whole mesh. */
+  databases: method({}, ({ views, registry }: Deps) => views.databasesView(registry.list())),
+  /** A null `database` means the node as a whole. */
+  measurement: method({ database: nullable(databaseName) }, ({ routing }: Deps, { database }) =>
+    routing.measurement(database),
+  ),
+  /** A null `change` only shows the routing. */
+  'routing-config': method(
+    { database: databaseName, change: nullable(routingChange), save },
+    ({ routing }: Deps, { database, change, ...saving }) =>
+      change === null ? routing.view(database) : routing.change(database, change, saving),
+  ),
+  /**
+   * Streams, because opening an engine may take longer than the timeout of a single response.
+   * Completes even when the caller disconnects.
+   */
+  'database-register': method(
+    { name: databaseName, entry: databaseEntry, save },
+    async function* ({ registry }: Deps, request, signal): AsyncGenerator<RegistryProgress> {
+      yield { kind: 'done', view: await registry.register(request, signal) }
+    },
+  ),
+  /** Streams the progress, which ends with `done`. Completes even when the caller disconnects. */
+  'database-unregister': method({ name: databaseName, save, force: flag }, unregistering),
+}
+
+async function* unregistering(
+  { registry, meshSettings: { databases: meshDatabases } }: Deps,
+  request: Unregistration,
+): AsyncGenerator<RegistryProgress, void, void> {
+  const { name } = request
+  meshDatabases.checkOwn(name)
+  for await (const progress of registry.unregister(request)) {
+    const path = progress.kind === 'done' ? meshDatabases.takeOver(name) : null
+    if (progress.kind !== 'done' || path === null) yield progress
+    else {
+      const note = `The whole mesh serves ${name}, so this node now serves it from ${path}.`
+      const { view } = progress
+      yield { ...progress, view: { ...view, notes: [...view.notes, note] } }
+    }
+  }
+}
+
+/** A change also goes into the configuration file, unless the caller sends false. */
+function save(value: unknown): boolean {
+  return value !== false
+}
+
+function routingChange(value: unknown): RoutingChange {
+  const { cpuThresholdPercent, memoryThresholdPercent, strategy, pingIntervalMs } = mappingOf(
+    value,
+    'change of routing',
+  )
+  return {
+    ...(cpuThresholdPercent === undefined
+      ? {}
+      : { cpuThresholdPercent: thresholdOf(cpuThresholdPercent, 'CPU') }),
+    ...(memoryThresholdPercent === undefined
+      ? {}
+      : { memoryThresholdPercent: thresholdOf(memoryThresholdPercent, 'memory') }),
+    ...(strategy === undefined
+      ? {}
+      : { strategy: strategy === null ? null : textOf(strategy, 'strategy') }),
+    ...(pingIntervalMs === undefined ? {} : { pingIntervalMs: intervalOf(pingIntervalMs) }),
+  }
+}
+
+function databaseEntry(value: unknown): DatabaseEntry {
+  const given = mappingOf(value, 'database')
+  const settings = Object.entries(given)
+  if (settings.length > settingsMax) throw invalid(`a database has at most ${settingsMax} settings`)
+  const entry = Object.fromEntries(
+    settings.map(([key, setting]) => [
+      key,
+      typeof setting === 'number' ? setting : textOf(setting, key),
+    ]),
+  )
+  return { ...entry, path: textOf(given['path'], 'path') }
+}
+
+function mappingOf(value: unknown, what: string): Fields {
+  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Fields
+  throw invalid(`the ${what} must be a JSON object`)
+}
+
+function textOf(value: unknown, what: string): string {
+  if (
+    typeof value === 'string' &&
+    value !== '' &&
+    value.length <= textCharactersMax &&
+    !value.includes('\0')
+  )
+    return value
+  throw invalid(
+    `the ${what.slice(0, 64)} of a database must be a text of up to ${textCharactersMax} characters`,
+  )
+}
+
+function thresholdOf(value: unknown, what: string): number | null {
+  if (value === null || (typeof value === 'number' && value >= 1 && value <= 100)) return value
+  throw invalid(`the ${what} threshold must be a percentage from 1 to 100`)
+}
+
+function intervalOf(value: unknown): number {
+  if (typeof value === 'number' && value >= 100 && value <= 3_600_000) return value
+  throw invalid('the ping interval must be from 100ms to 1h')
+}

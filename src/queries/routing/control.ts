@@ -1,0 +1,65 @@
+/** Control methods of `rdb db:nodes`, `rdb db:latency` and `rdb db:explain-route`. */
+import { invalid, oneOf, text, within } from '../../base/control/fields.ts'
+import { method } from '../../base/control/methods.ts'
+import { databaseName } from '../../databases/control.ts'
+import type { LatencyService } from '../../mesh/latency/latency-service.ts'
+import { LATENCY_HOURS_MAX, LATENCY_HOURS_MIN } from '../../mesh/latency/views.ts'
+import { parametersFromTexts } from '../../query-protocol/wire/json-values.ts'
+import { decodeHints } from '../../sql/hints.ts'
+import type { QueryService } from '../query-service.ts'
+import type { NodesView } from '../../databases/views.ts'
+
+/** A query takes the same number of parameters. */
+const parametersMax = 65_535
+
+interface Deps {
+  /** @throws MeshError ERR_DATABASE_UNKNOWN */
+  readonly servedNodes: (database: string) => NodesView
+  readonly latencyService: Pick<LatencyService, 'view'>
+  readonly queries: { readonly service: Pick<QueryService, 'explain'> }
+}
+
+const hintsText = text('the list of hints of a query to explain')
+const priority = oneOf(['critical', 'high', 'normal', 'low'], 'the priority of a query')
+
+export const routingMethods = {
+  nodes: method({ database: databaseName }, ({ servedNodes }: Deps, { database }) =>
+    servedNodes(database),
+  ),
+  latency: method(
+    {
+      database: databaseName,
+      hours: within(LATENCY_HOURS_MIN, LATENCY_HOURS_MAX, 'the hours of latencies'),
+    },
+    ({ latencyService, servedNodes }: Deps, { database, hours }) =>
+      latencyService.view(servedNodes(database), hours),
+  ),
+  /** `hints` and `parameters` are encoded as in the request of a query. */
+  explain: method(
+    {
+      database: databaseName,
+      sql: text('the SQL of a query to explain'),
+      hints: (value) => hintsText(value ?? ''),
+      priority: (value) => priority(value ?? 'normal'),
+      parameters: parameterTexts,
+    },
+    ({ queries }: Deps, { hints, parameters = [], ...query }, signal) =>
+      queries.service.explain(
+        { ...query, hints: decodeHints(hints), parameters: parametersFromTexts(parameters) },
+        signal,
+      ),
+  ),
+}
+
+function parameterTexts(value: unknown): readonly string[] | undefined {
+  if (value === undefined) return undefined
+  if (
+    Array.isArray(value) &&
+    value.length <= parametersMax &&
+    value.every((item) => typeof item === 'string')
+  )
+    return value
+  throw invalid(
+    `the parameters of a query to explain must be a list of at most ${parametersMax} texts`,
+  )
+}
