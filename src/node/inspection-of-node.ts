@@ -1,4 +1,4 @@
-/** Gives operations its view of a running node. */
+/** Gives monitoring and the servers their view of a running node. */
 import { toRequest } from '../client/request.ts'
 import { MESH_DATABASE } from '../databases/views.ts'
 import type { Closers } from '../base/closers.ts'
@@ -8,6 +8,15 @@ import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
 import type { ServerLinksPlane } from '../servers/postgres/links/open-server-links.ts'
 import type { StatusNeeds } from './status.ts'
 import type { NodeInspection } from '../monitoring/inspection.ts'
+import type { Configured } from '../base/options/reload.ts'
+import type { LatencySummary } from '../mesh/latency/core/latency-window.ts'
+import type { Coordination } from '../coordination/coordination.ts'
+import type { AlertView } from '../monitoring/alerts/views.ts'
+import type { UserDirectory } from '../servers/access/users/user-directory.ts'
+import type { HttpInspection } from '../servers/http/inspection.ts'
+import type { PostgresInspection } from '../servers/postgres/inspection.ts'
+import type { NodeOptions } from './config/options.ts'
+import type { NodeStatusView } from './status-view.ts'
 
 export interface NodePlanes extends StatusNeeds {
   readonly control: Control
@@ -16,12 +25,27 @@ export interface NodePlanes extends StatusNeeds {
   readonly messages: MessagesPlane
 }
 
-export function inspectNode(planes: NodePlanes): NodeInspection {
+/** Serves monitoring and both servers, which each declare their part. */
+export type Inspection = OwnInspection & NodeInspection & HttpInspection & PostgresInspection
+
+/** What only src/node reads. */
+interface OwnInspection extends Configured<NodeOptions> {
+  /** Users of database protocols. */
+  readonly users: UserDirectory
+  /** Leases and values on which all nodes agree. */
+  readonly agreement: Coordination
+  status(): NodeStatusView
+  latencyTo(peerId: string): LatencySummary | null
+  /** Adds alerts to the status. */
+  announceAlerts(list: () => readonly AlertView[]): void
+}
+
+export function inspectNode(planes: NodePlanes): Inspection {
   return { ...inspectMesh(planes), ...inspectQueries(planes) }
 }
 
 type QueryInspection = Pick<
-  NodeInspection,
+  Inspection,
   | 'recentQueries'
   | 'followRelayed'
   | 'slowQueries'
@@ -64,16 +88,16 @@ function inspectMesh({
   startedWallMs,
   clock,
   log,
-  observation: { events, recentEvents, listeners, publish },
+  observation: { recentEvents, listeners, publish },
   engines: { processes: engineProcesses, engines },
   membership: { self, mesh, members, driver },
   users: { directory: users },
   coordination: { agreement, leases },
-  peers: { views, distances, latencies, latencyService, loads, loadDriver, reachability },
+  peers: { views, distances, latencies, latencyService, loads, loadDriver },
   serverLinks,
   control,
   closers,
-}: NodePlanes): Omit<NodeInspection, keyof QueryInspection> {
+}: NodePlanes): Omit<Inspection, keyof QueryInspection> {
   return {
     ...self,
     startedWallMs,
@@ -109,18 +133,15 @@ function inspectMesh({
     pingIntervalMs: () => latencies.options.pingIntervalMs,
     latencyTo: (peer) => latencies.summary(peer),
     traffic: (peer) => latencyService.traffic(peer),
-    reachability: () => ({ ...views.self(), paths: reachability.paths(), mesh: null }),
     clockOffsets: () => clockOffsets({ members, loads, clock }),
     load: () => views.localLoad(),
     reading: () => loadDriver.lastReading,
     connectedPeers: () => mesh.connectedPeers(),
     recentEvents: () => recentEvents.list(),
-    events: (signal) => events.subscribe([], signal),
     publish: (event) => {
       publish(event)
     },
     observe: (listener) => listeners.add(listener),
-    reload: () => control.reloading.run(),
     onReload: (keys, prepare) => control.reloading.add(keys, prepare),
     onDrain: (drain) => control.shutdown.onDrain(drain),
     onClose: (what, close) => {
@@ -135,7 +156,7 @@ function clockOffsets({
   clock,
 }: Pick<NodePlanes['membership'], 'members'> &
   Pick<NodePlanes['peers'], 'loads'> &
-  Pick<NodePlanes, 'clock'>): ReturnType<NodeInspection['clockOffsets']> {
+  Pick<NodePlanes, 'clock'>): ReturnType<Inspection['clockOffsets']> {
   return members.members().flatMap(({ state, signed: { record } }) => {
     const aheadMs =
       state === 'alive' ? loads.clockAheadMs(clock.nowMs(), clock.wallMs(), record.peerId) : null

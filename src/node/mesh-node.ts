@@ -10,8 +10,7 @@ import type { InvitationView, JoinView } from '../mesh/membership/joining/views.
 import type { NodeMessages } from '../mesh/messages/types.ts'
 import { toRequest } from '../client/request.ts'
 import type { LeaseService } from '../coordination/leases/leases.ts'
-import type { NodeInspection } from '../monitoring/inspection.ts'
-import { inspectNode, type NodePlanes } from './inspection-of-node.ts'
+import { type Inspection, inspectNode, type NodePlanes } from './inspection-of-node.ts'
 
 export interface MeshNode {
   readonly peerId: string
@@ -83,7 +82,7 @@ export interface MeshNode {
 
 /** A node with the interface for operations. */
 export interface InspectedNode extends MeshNode {
-  readonly inspection: NodeInspection
+  readonly inspection: Inspection
 }
 
 export function createMeshNode(planes: NodePlanes): InspectedNode {

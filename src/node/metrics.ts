@@ -36,13 +36,13 @@ import type { AlertView } from '../monitoring/alerts/views.ts'
 import { eventMetrics, EventMetrics } from '../monitoring/events/metrics.ts'
 import { isMemberEvent } from '../monitoring/events/views.ts'
 import { type CountedRecording, historyMetrics } from '../monitoring/history/metrics.ts'
-import type { NodeInspection } from '../monitoring/inspection.ts'
 import { processMetrics } from '../monitoring/metrics/process-metrics.ts'
 import { applicationMetrics, ApplicationRegistry } from '../monitoring/metrics/program-metrics.ts'
 import { type Rates, RateWindow } from '../monitoring/metrics/rates.ts'
 import type { AlertsSource } from '../monitoring/types.ts'
 import { httpMetrics, HttpMetrics } from '../servers/http/metrics.ts'
 import { postgresMetrics, PostgresMetrics } from '../servers/postgres/metrics.ts'
+import type { Inspection } from './inspection-of-node.ts'
 import { settingsMetrics } from './mesh-settings/metrics.ts'
 import { restartMetrics } from './restarts/metrics.ts'
 import type { NodeStatusView } from './status-view.ts'
@@ -122,7 +122,7 @@ export const readMetrics = Object.values(METRIC_GROUPS)
 
 interface NodeMetricsDeps {
   readonly inspection: Pick<
-    NodeInspection,
+    Inspection,
     | 'startedWallMs'
     | 'dataDir'
     | 'clock'
@@ -135,7 +135,8 @@ interface NodeMetricsDeps {
     | 'connectedPeers'
     | 'observe'
     | 'onClose'
-  > & { status(): NodeStatusView }
+    | 'status'
+  >
   readonly libp2p: Pick<Libp2pMetrics, 'registry' | 'bytes'>
   readonly readHost?: (folder: string) => Promise<HostTraffic>
 }

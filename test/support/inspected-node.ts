@@ -1,8 +1,9 @@
 /** A node as metrics see it, with as many members as a test wants, and a clock that it sets. */
 import type { MetricsSource } from '../../src/base/metrics/exporter.ts'
 import { createLibp2pMetrics } from '../../src/mesh/transport/libp2p-metrics.ts'
+import type { LoadReading } from '../../src/mesh/load/load-probe.ts'
 import type { HostTraffic } from '../../src/mesh/load/host/host-traffic.ts'
-import type { NodeInspection, NodeListener } from '../../src/monitoring/inspection.ts'
+import type { NodeListener } from '../../src/monitoring/inspection.ts'
 import { NodeMetrics } from '../../src/node/metrics.ts'
 import type { LatencySummary } from '../../src/mesh/latency/core/latency-window.ts'
 import type { NodeStatusView } from '../../src/node/status-view.ts'
@@ -90,7 +91,7 @@ export class InspectedNode {
   counters: Record<string, number> = {}
   latencies = new Map<string, LatencySummary>()
   status: Partial<NodeStatusView> = {}
-  reading: ReturnType<NodeInspection['reading']> = null
+  reading: LoadReading | null = null
   hostReads = 0
   host: () => Promise<HostTraffic> = () =>
     Promise.resolve({

@@ -7,3 +7,17 @@ export interface PreparedReload {
   /** Applies what was prepared. Must not fail. */
   apply(): void
 }
+
+/** The options of a running node, as far as one feature reads them. */
+export interface Configured<Options> {
+  /** Options at the start. The status and the views show later changes. */
+  readonly options: Options
+  /**
+   * Registers options that a part of the program can change while the node runs. `prepare` gets the
+   * new options at each reload, checks them and reads their files. If it throws, nothing changes.
+   */
+  onReload(
+    keys: readonly string[],
+    prepare: (options: Options) => Promise<PreparedReload> | PreparedReload,
+  ): void
+}

@@ -1,14 +1,14 @@
 /** Signals about databases with more than one primary. */
 import type { Signal } from './core/alert-book.ts'
 import { rivalPrimaries } from '../../databases/writer/rival-primaries.ts'
-import type { NodeStatusView } from '../../node/status-view.ts'
+import type { MonitoredStatus } from '../status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import { listOfNames } from './mesh-signals.ts'
 
 /** One for each database, whether the further primary gets writes or is refused. */
 export function primarySignals(
   members: readonly MemberView[],
-  { refusedPrimaries = [] }: Pick<NodeStatusView, 'refusedPrimaries'>,
+  { refusedPrimaries = [] }: Pick<MonitoredStatus, 'refusedPrimaries'>,
 ): Signal[] {
   const found = [
     ...rivalPrimaries(members).map(({ database, nodes }) => ({

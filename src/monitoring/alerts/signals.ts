@@ -7,7 +7,7 @@ import { Ring } from '../../base/core/ring.ts'
 import type { NodeInspection, NodeListener } from '../inspection.ts'
 import { wallOf } from '../../base/clock.ts'
 import type { GroupView } from '../../coordination/views.ts'
-import type { NodeStatusView } from '../../node/status-view.ts'
+import type { MonitoredStatus } from '../status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { TablesSource } from '../types.ts'
 import { certificateSignals, type ServedCertificate } from './certificate-signals.ts'
@@ -185,7 +185,7 @@ export class AlertSignals implements NodeListener {
   }
 
   #stateSignals(
-    { quorum, partition, coordination = null, etcd = null }: NodeStatusView,
+    { quorum, partition, coordination = null, etcd = null }: MonitoredStatus,
     members: readonly MemberView[],
   ): Signal[] {
     const problem = this.#sources.tables?.problem() ?? null
@@ -214,7 +214,7 @@ export class AlertSignals implements NodeListener {
     ]
   }
 
-  #meshSignals({ partition }: NodeStatusView, members: readonly MemberView[]): Signal[] {
+  #meshSignals({ partition }: MonitoredStatus, members: readonly MemberView[]): Signal[] {
     const { clock } = this.#inspection
     const offsetMs = wallOf(clock, 0)
     return meshSignals({
@@ -263,7 +263,7 @@ export class AlertSignals implements NodeListener {
 function agreementSignal({
   coordination,
   etcd,
-}: Required<Pick<NodeStatusView, 'coordination' | 'etcd'>>): Signal {
+}: Required<Pick<MonitoredStatus, 'coordination' | 'etcd'>>): Signal {
   const problem =
     etcd !== null
       ? etcd.problem && `etcd fails (${etcd.problem})`
@@ -280,7 +280,7 @@ function downVoters({ voters }: GroupView): string {
     : `${listOfNames(down)} of its voters ${down.length === 1 ? 'is' : 'are'} down`
 }
 
-function servedIn({ databases }: NodeStatusView): Set<string> {
+function servedIn({ databases }: MonitoredStatus): Set<string> {
   return new Set(databases.map(({ name }) => name))
 }
 

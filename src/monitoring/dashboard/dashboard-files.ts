@@ -3,7 +3,12 @@ import { readdir, readFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { dirname, extname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { HttpFiles } from '../../servers/http/http-context.ts'
+
+/** Files by URL path, such as `/` and `/assets/app.js`. */
+export type DashboardFiles = ReadonlyMap<
+  string,
+  { readonly contentType: string; readonly body: Buffer }
+>
 
 const contentTypes: Readonly<Record<string, string>> = {
   '.html': 'text/html; charset=utf-8',
@@ -14,7 +19,7 @@ const contentTypes: Readonly<Record<string, string>> = {
 }
 
 /** Returns the files by URL path; the page itself is at `/`. */
-export async function dashboardFiles(): Promise<HttpFiles> {
+export async function dashboardFiles(): Promise<DashboardFiles> {
   const page = fileURLToPath(new URL('page/', import.meta.url))
   const names = await readdir(page, { recursive: true })
   const { modules, others } = libraryFiles()
@@ -35,7 +40,7 @@ export async function dashboardFiles(): Promise<HttpFiles> {
 }
 
 /** Joins the style sheets of the page, because its first paint waits for each of them. */
-function withOneStyleSheet(files: HttpFiles): HttpFiles {
+function withOneStyleSheet(files: DashboardFiles): DashboardFiles {
   const page = files.get('/')
   if (page === undefined) return files
   const styles: Buffer[] = []

@@ -6,7 +6,7 @@ import { differencesOf } from '../../databases/copies/difference-views.ts'
 import { eventText } from '../events/event-text.ts'
 import type { NodeInspection } from '../inspection.ts'
 import type { LeaseView } from '../../coordination/coordination.ts'
-import type { NodeStatusView } from '../../node/status-view.ts'
+import type { MonitoredStatus } from '../status-view.ts'
 import { isMemberEvent } from '../events/views.ts'
 import type { QueryRecord } from '../../queries/log/views.ts'
 import type { AlertsSource } from '../types.ts'
@@ -16,7 +16,7 @@ export interface LiveSources {
   readonly inspection: Pick<
     NodeInspection,
     'members' | 'databases' | 'recentEvents' | 'recentQueries' | 'slowQueries' | 'clock'
-  > & { status(): Pick<NodeStatusView, 'coordination'> }
+  > & { status(): Pick<MonitoredStatus, 'coordination'> }
   /** All leases, read before a query of the table `leases`. */
   readonly leases?: readonly LeaseView[]
   readonly alerts: Pick<AlertsSource, 'list'> | null

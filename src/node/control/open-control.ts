@@ -27,7 +27,7 @@ import { CONTROL_PROTOCOL } from '../../base/control/wire.ts'
 import { LOCAL_MESSAGES_PROTOCOL } from '../../mesh/messages/wire/local-frames.ts'
 import { openPlane, type Stoppable } from '../../base/closers.ts'
 import type { NodeConfiguration } from '../config/options.ts'
-import type { NodeInspection } from '../../monitoring/inspection.ts'
+import type { ServerInspection } from '../../servers/inspection.ts'
 import { type Announced, nodeStatus, type StatusNeeds } from '../status.ts'
 import type { MessagesPlane } from '../../mesh/messages/open-messages.ts'
 import { type RestartsPlane, RETURN_MS } from '../restarts/open-restarts.ts'
@@ -70,7 +70,7 @@ interface ControlNeeds extends StatusNeeds, SettingsAtStart {
 }
 
 export interface Control extends Stoppable {
-  readonly formerPorts: NodeInspection['formerPorts']
+  readonly formerPorts: ServerInspection['formerPorts']
   readonly registry: DatabaseRegistry
   readonly shutdown: Shutdown
   readonly reloading: Reloading

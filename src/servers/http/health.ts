@@ -4,7 +4,7 @@
  * forwards what it cannot run, and without it the other nodes would have even more work.
  */
 import { overloadConsequence } from '../../queries/routing/overload-consequence.ts'
-import type { NodeStatusView } from '../../node/status-view.ts'
+import type { MonitoredStatus } from '../../monitoring/status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { AlertView } from '../../monitoring/alerts/views.ts'
 import type { DatabaseView } from '../../databases/views.ts'
@@ -28,7 +28,7 @@ export interface HealthVerdict {
 
 export interface HealthFacts {
   readonly status: Pick<
-    NodeStatusView,
+    MonitoredStatus,
     'state' | 'databases' | 'load' | 'localHealth' | 'partition' | 'quorum'
   >
   readonly isDraining: boolean

@@ -12,7 +12,7 @@ import { MeshError } from '../../base/errors.ts'
 import { EventFeed } from './events/event-feed.ts'
 import { EventStreams } from './events/event-streams.ts'
 import { LiveState } from './events/live-state.ts'
-import type { HttpSources } from './http-context.ts'
+import type { HttpDeps } from './http-context.ts'
 import { watchRequest } from './http-observer.ts'
 import { Connections, PIPELINED_MAX } from './protection/connections.ts'
 import { Guard, SECURITY_HEADERS } from './protection/guard.ts'
@@ -46,11 +46,8 @@ export interface HttpApp {
   close(): Promise<void>
 }
 
-export async function createHttpApp(
-  sources: HttpSources,
-  protection: Protection,
-): Promise<HttpApp> {
-  const { inspection, alerts, observer } = sources
+export async function createHttpApp(deps: HttpDeps, protection: Protection): Promise<HttpApp> {
+  const { inspection, alerts, observer } = deps
   const { clock, log, options } = inspection
   const { requestsMax } = options.http
   const live = new LiveState(inspection, alerts)
@@ -90,7 +87,7 @@ export async function createHttpApp(
     checkRequest(request, guard, methods)
   })
   methods.follow(app)
-  await addRoutes(app, { ...sources, guard, attempts, slots, live, streams })
+  await addRoutes(app, { ...deps, guard, attempts, slots, live, streams })
   await app.ready()
   feed
     .followAlerts(alerts, closing.signal)

@@ -1,7 +1,7 @@
 /** Serves health checks, API, metrics and dashboard on one port until the node closes. */
 import { listenForClients } from '../listening/listen.ts'
 import { createHttpApp } from './http-app.ts'
-import type { HttpSources } from './http-context.ts'
+import type { HttpDeps } from './http-context.ts'
 import type { Protection } from './protection/protection.ts'
 import { ProtectionReload, RELOADED_PROTECTION } from './protection/protection-reload.ts'
 
@@ -11,13 +11,10 @@ const DEFAULT_PLACE = { host: '127.0.0.1', port: 7480 }
  * Returns a function that tells the protection in use, which a reload changes.
  * @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE
  */
-export async function startHttp(
-  sources: HttpSources,
-  protection: Protection,
-): Promise<() => Protection> {
-  const { inspection } = sources
+export async function startHttp(deps: HttpDeps, protection: Protection): Promise<() => Protection> {
+  const { inspection } = deps
   const { log, options } = inspection
-  const { app, drain, close, protect } = await createHttpApp(sources, protection)
+  const { app, drain, close, protect } = await createHttpApp(deps, protection)
   inspection.onDrain(drain)
   inspection.onClose('HTTP', close)
   const reload = new ProtectionReload(protection, inspection, protect)

@@ -2,7 +2,7 @@
 import { createHmac, randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
-import type { NodeInspection } from '../../monitoring/inspection.ts'
+import type { PostgresInspection } from './inspection.ts'
 import type { ReportFields } from './wire/server-messages.ts'
 import { isLoopback, sourceOf } from '../listening/client-address.ts'
 import { Guesses } from '../listening/guesses.ts'
@@ -22,7 +22,7 @@ import { TlsUpgrade } from './tls-upgrade.ts'
 const NONCE_BYTES = 18
 
 export interface ClientsNeeds {
-  readonly inspection: NodeInspection
+  readonly inspection: PostgresInspection
   readonly users: PostgresUsers
   readonly observer: DoorObserver
 }

@@ -10,7 +10,8 @@ import type { PostgresServerOptions } from './options.ts'
 
 export const RELOADED_TLS = ['postgres.tlsCert', 'postgres.tlsKey', 'http.tlsCert', 'http.tlsKey']
 
-interface Options {
+export interface TlsOptions {
+  /** The certificate for HTTP also serves PostgreSQL clients, unless they have their own. */
   readonly http: HttpOptions
   readonly postgres: PostgresServerOptions
 }
@@ -20,7 +21,7 @@ interface Options {
  * @throws MeshError ERR_POSTGRES_UNPROTECTED beyond loopback without one; ERR_OPTION_INVALID for an
  * unusable file
  */
-export async function loadPostgresTls(options: Options, log: Log): Promise<TlsFiles | null> {
+export async function loadPostgresTls(options: TlsOptions, log: Log): Promise<TlsFiles | null> {
   const { listen } = options.postgres
   const tls = await loadTls(...namedFiles(options), log)
   if (tls === null && typeof listen === 'object' && !isLoopback(listen.host))
@@ -37,7 +38,7 @@ export async function loadPostgresTls(options: Options, log: Log): Promise<TlsFi
 
 /** @throws MeshError as `loadPostgresTls` */
 export async function prepareTls(
-  next: Options,
+  next: TlsOptions,
   inUse: TlsFiles | null,
   { log, apply }: { readonly log: Log; readonly apply: (tls: TlsFiles | null) => void },
 ): Promise<PreparedReload> {
@@ -53,7 +54,7 @@ export async function prepareTls(
 }
 
 /** Those of HTTP, unless there are others for PostgreSQL clients. */
-function namedFiles({ http, postgres }: Options): [group: 'http' | 'postgres', files: TlsPaths] {
+function namedFiles({ http, postgres }: TlsOptions): [group: 'http' | 'postgres', files: TlsPaths] {
   const hasOwn = postgres.tlsCert !== null || postgres.tlsKey !== null
   return hasOwn ? ['postgres', postgres] : ['http', http]
 }

@@ -4,7 +4,7 @@
  * messages to PostgreSQL servers, the other asks any engine of the mesh.
  */
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
-import type { NodeInspection } from '../../monitoring/inspection.ts'
+import type { PostgresInspection } from './inspection.ts'
 
 export interface ClientOutput {
   /**
@@ -31,7 +31,7 @@ export interface SessionNeeds {
   /** Identifies the session to its client, as `pg_backend_pid()` does. */
   readonly processId: number
   readonly output: ClientOutput
-  readonly inspection: NodeInspection
+  readonly inspection: PostgresInspection
 }
 
 export interface ClientSession {

@@ -6,7 +6,7 @@ import { createServer, type Server } from 'node:net'
 import { readDirectly } from '../../base/streams/direct-socket.ts'
 import { MeshError } from '../../base/errors.ts'
 import { type HostPort, writeHostPort } from '../../base/options/values.ts'
-import type { NodeInspection } from '../../monitoring/inspection.ts'
+import type { PostgresInspection } from './inspection.ts'
 import { isLoopback } from '../listening/client-address.ts'
 import { listenForClients } from '../listening/listen.ts'
 import type { TlsFiles } from '../listening/tls-files.ts'
@@ -21,8 +21,8 @@ const DEFAULT_PLACE = { host: '127.0.0.1', port: 7432 }
 /** Hosts that disappeared are noticed a few minutes later. */
 const KEEP_ALIVE_MS = 60_000
 
-export interface PostgresServerNeeds {
-  readonly inspection: NodeInspection
+export interface PostgresServerDeps {
+  readonly inspection: PostgresInspection
   /** Null: connections are not encrypted. */
   readonly tls: TlsFiles | null
   readonly users: PostgresUsers
@@ -35,7 +35,7 @@ export async function startPostgresServer({
   tls,
   users,
   observer,
-}: PostgresServerNeeds): Promise<void> {
+}: PostgresServerDeps): Promise<void> {
   const { log } = inspection
   const { listen } = inspection.options.postgres
   checkUsers(inspection, users)
@@ -90,7 +90,7 @@ export async function startPostgresServer({
 }
 
 /** A node that joins others may get its users from them. */
-function checkUsers({ options }: NodeInspection, { isEmpty }: PostgresUsers): void {
+function checkUsers({ options }: PostgresInspection, { isEmpty }: PostgresUsers): void {
   const { postgres, seeds, join } = options
   const isAlone = seeds.length === 0 && join === null
   if (!isEmpty || !isAlone || typeof postgres.listen !== 'object') return

@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { openPostgres } from '../../../src/engines/postgres/open-postgres.ts'
 import type { PostgresEngine } from '../../../src/engines/postgres/engine-options.ts'
-import type { NodeInspection } from '../../../src/monitoring/inspection.ts'
+import type { PostgresInspection } from '../../../src/servers/postgres/inspection.ts'
 import type { LinkSource } from '../../../src/servers/postgres/relay/link-source.ts'
 import { RelaySession } from '../../../src/servers/postgres/relay/relay-session.ts'
 import { StatementAccess } from '../../../src/servers/postgres/relay/statement-access.ts'
@@ -33,7 +33,7 @@ export async function openDoor(url: string): Promise<Door> {
     log: silentLog,
     clock: { nowMs: () => performance.now(), wallMs: () => Date.now() },
     publish: (event: EventView) => events.push(event),
-  } as unknown as NodeInspection
+  } as unknown as PostgresInspection
   const source: LinkSource = {
     isSplit: () => engine.role !== 'primary',
     take: ({ access, receiver, signal }) => engine.lend(receiver, signal, access),
@@ -57,7 +57,7 @@ export async function openDoor(url: string): Promise<Door> {
   }
 }
 
-function serve(socket: Socket, source: LinkSource, inspection: NodeInspection): void {
+function serve(socket: Socket, source: LinkSource, inspection: PostgresInspection): void {
   const messages = new ClientMessages(1 << 20)
   let session: RelaySession | null = null
   const output: ClientOutput = {

@@ -4,7 +4,7 @@
  * restarts.
  */
 import { Ring } from '../../../base/core/ring.ts'
-import type { NodeInspection } from '../../../monitoring/inspection.ts'
+import type { HttpInspection } from '../inspection.ts'
 import type { AlertsSource } from '../../../monitoring/types.ts'
 
 export const FEED_KEPT = 1_000
@@ -27,7 +27,7 @@ export class EventFeed {
   #second = -1
   #queries = 0
 
-  constructor(inspection: Pick<NodeInspection, 'clock' | 'startedWallMs' | 'observe'>) {
+  constructor(inspection: Pick<HttpInspection, 'clock' | 'startedWallMs' | 'observe'>) {
     this.#epoch = Math.round(inspection.startedWallMs).toString(36)
     this.#nowMs = () => inspection.clock.nowMs()
     inspection.observe({

@@ -1,10 +1,9 @@
 /** The mesh as the dashboard shows it. However many clients watch, it is computed once a second. */
 import { Ring } from '../../../base/core/ring.ts'
 import { differencesOf } from '../../../databases/copies/difference-views.ts'
-import type { NodeInspection } from '../../../monitoring/inspection.ts'
+import type { HttpInspection, RestartProgress } from '../inspection.ts'
 import type { RttView } from '../../../mesh/latency/views.ts'
 import type { MemberView } from '../../../mesh/membership/views.ts'
-import type { RollingRestartView } from '../../../node/restarts/views.ts'
 import type {
   LiveDistanceView,
   LiveHistoryView,
@@ -26,9 +25,9 @@ const historyStepMs = 10_000
 const historyPointsMax = 90
 
 export type LiveInspection = Pick<
-  NodeInspection,
-  'peerId' | 'clock' | 'members' | 'differences' | 'status' | 'observe'
-> & { readonly distances: Pick<NodeInspection['distances'], 'nearest'> }
+  HttpInspection,
+  'peerId' | 'clock' | 'members' | 'differences' | 'status' | 'observe' | 'distances'
+>
 
 export class LiveState {
   readonly #inspection: LiveInspection
@@ -143,7 +142,7 @@ export class LiveState {
 function liveRestart({
   nodes,
   startedWallMs,
-}: RollingRestartView): NonNullable<LiveStateView['restart']> {
+}: RestartProgress): NonNullable<LiveStateView['restart']> {
   return {
     node: nodes.find(({ state }) => state === 'restarting')?.name ?? null,
     restarted: nodes.filter(({ state }) => state === 'restarted').length,

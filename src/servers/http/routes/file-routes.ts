@@ -2,10 +2,11 @@
 import { createHash } from 'node:crypto'
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify'
 import { MeshError } from '../../../base/errors.ts'
-import type { HttpContext, HttpFiles } from '../http-context.ts'
+import type { DashboardFiles } from '../../../monitoring/dashboard/dashboard-files.ts'
+import type { HttpContext } from '../http-context.ts'
 
 export function addFileRoutes(app: FastifyInstance, { files }: HttpContext): void {
-  let served: Promise<HttpFiles> | null = null
+  let served: Promise<DashboardFiles> | null = null
   const etags = new Map<string, string>()
 
   const send = async (

@@ -6,7 +6,7 @@ import type { FastifyInstance } from 'fastify'
 import * as z from 'zod'
 import { MeshError } from '../../../base/errors.ts'
 import { readDuration } from '../../../base/options/core/quantity.ts'
-import type { NodeStatusView } from '../../../node/status-view.ts'
+import type { MonitoredStatus } from '../../../monitoring/status-view.ts'
 import type { HttpContext } from '../http-context.ts'
 import { databaseParameter, PROBE_METHODS, sendProbe } from './health-routes.ts'
 import { readParameters } from './request-input.ts'
@@ -71,7 +71,7 @@ interface RoleQuestion {
 }
 
 export function roleVerdict(
-  { databases, quorum }: Pick<NodeStatusView, 'databases' | 'quorum'>,
+  { databases, quorum }: Pick<MonitoredStatus, 'databases' | 'quorum'>,
   isDraining: boolean,
   { role, database, lagMsMax }: RoleQuestion,
 ): RoleVerdict {
@@ -102,7 +102,7 @@ export function roleVerdict(
 }
 
 function copyProblem(
-  { role, ready, lagMs }: NodeStatusView['databases'][number],
+  { role, ready, lagMs }: MonitoredStatus['databases'][number],
   wanted: RoleQuestion['role'],
   lagMsMax: number | null,
 ): string | null {

@@ -3,7 +3,7 @@ import { toRequest } from '../../../client/request.ts'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { RemoteEngine } from '../../../engines/processes/remote-engine.ts'
-import type { NodeInspection } from '../../../monitoring/inspection.ts'
+import type { PostgresInspection } from '../inspection.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../../query-protocol/types.ts'
 import { encodeArrowSchema } from '../../../query-protocol/results/arrow-schema.ts'
@@ -24,7 +24,7 @@ const MEMORY_BYTES_MAX = 128 * 2 ** 20
 const CONCURRENT_QUERIES_MAX = 4
 
 export class CatalogEngine {
-  readonly #inspection: NodeInspection
+  readonly #inspection: PostgresInspection
   readonly #database: string
   readonly #engine: RemoteEngine
   /** The list of tables as text, to see whether it has changed. */
@@ -35,7 +35,7 @@ export class CatalogEngine {
   #changedMs = -Infinity
   #hasPublic = false
 
-  constructor(inspection: NodeInspection, database: string) {
+  constructor(inspection: PostgresInspection, database: string) {
     this.#inspection = inspection
     this.#database = database
     const name = `PostgreSQL catalogue of ${database}`

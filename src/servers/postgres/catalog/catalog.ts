@@ -7,7 +7,7 @@ import { StatementParser } from '../../../engines/postgres/statements/statement-
 import { LruMap } from '../../../base/core/lru-map.ts'
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { NodeInspection } from '../../../monitoring/inspection.ts'
+import type { PostgresInspection } from '../inspection.ts'
 import type { QueryResponse } from '../../../query-protocol/types.ts'
 import { CatalogEngine } from './catalog-engine.ts'
 import { checkNumberedColumns } from './rewriting/numbered-columns.ts'
@@ -32,11 +32,11 @@ interface SharedCatalogs {
   readonly plans: LruMap<StatementPlan>
 }
 
-const shared = new WeakMap<NodeInspection, SharedCatalogs>()
+const shared = new WeakMap<PostgresInspection, SharedCatalogs>()
 
 /** Costs nothing until the first statement that names something of PostgreSQL's. */
 export function openCatalog(
-  inspection: NodeInspection,
+  inspection: PostgresInspection,
   database: string,
   session: CatalogSession,
 ): Catalog {
@@ -46,7 +46,7 @@ export function openCatalog(
 }
 
 interface SessionCatalogNeeds extends SharedCatalogs {
-  readonly inspection: NodeInspection
+  readonly inspection: PostgresInspection
   readonly database: string
   readonly session: CatalogSession
   /** Engines of other kinds get statements as they are. */
@@ -118,7 +118,7 @@ function ignoreSyntax(error: unknown): null {
   throw error
 }
 
-function sharedOf(inspection: NodeInspection): SharedCatalogs {
+function sharedOf(inspection: PostgresInspection): SharedCatalogs {
   const known = shared.get(inspection)
   if (known !== undefined) return known
   const catalogs: SharedCatalogs = {

@@ -6,13 +6,13 @@
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import type { ServerLink } from '../../../engines/postgres/links/server-link.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
-import type { NodeInspection } from '../../../monitoring/inspection.ts'
+import type { PostgresInspection } from '../inspection.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import { type LinkRequest, type LinkSource, localLinks } from '../relay/link-source.ts'
 import { StatementAccess } from '../relay/statement-access.ts'
 
 export interface MeshLinksParts {
-  readonly inspection: NodeInspection
+  readonly inspection: PostgresInspection
   readonly database: string
   /** The same object as long as they are the same. */
   readonly hints: () => Partial<RouteHints>
@@ -25,7 +25,7 @@ export interface MeshLinksParts {
 const LOOK_MS = 250
 const LOOK_AGAIN_MS = 3_000
 /** Statements on databases without a local server, by node and database. */
-const statementsElsewhere = new WeakMap<NodeInspection, Map<string, StatementAccess>>()
+const statementsElsewhere = new WeakMap<PostgresInspection, Map<string, StatementAccess>>()
 
 export class MeshLinks implements LinkSource {
   readonly #parts: MeshLinksParts

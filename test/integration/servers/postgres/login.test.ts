@@ -5,7 +5,7 @@ import { connect as connectTls } from 'node:tls'
 import pg from 'pg'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { MeshError } from '../../../../src/base/errors.ts'
-import type { NodeInspection } from '../../../../src/monitoring/inspection.ts'
+import type { PostgresInspection } from '../../../../src/servers/postgres/inspection.ts'
 import { Clients } from '../../../../src/servers/postgres/clients.ts'
 import type { PostgresUsers } from '../../../../src/servers/postgres/login/users.ts'
 import { createVerifier } from '../../../../src/servers/postgres/login/scram.ts'
@@ -34,7 +34,7 @@ beforeEach(async () => {
     ...node.inspection,
     engineOf: () => undefined,
     postgresServers: { serves: () => false },
-  } as unknown as NodeInspection
+  } as unknown as PostgresInspection
   clients = new Clients({
     inspection,
     users,

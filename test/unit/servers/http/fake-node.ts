@@ -6,7 +6,8 @@ import type { EngineBatch } from '../../../../src/query-protocol/results/encoded
 import type { QueryResponse } from '../../../../src/query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../../../src/query-protocol/wire/types.ts'
 import { createHttpApp, type HttpApp } from '../../../../src/servers/http/http-app.ts'
-import type { HttpInspection, HttpSources } from '../../../../src/servers/http/http-context.ts'
+import type { HttpDeps } from '../../../../src/servers/http/http-context.ts'
+import type { HttpInspection } from '../../../../src/servers/http/inspection.ts'
 import type { HttpObserver } from '../../../../src/servers/http/http-observer.ts'
 import type { Protection } from '../../../../src/servers/http/protection/protection.ts'
 import type { NodeStatusView } from '../../../../src/node/status-view.ts'
@@ -257,7 +258,7 @@ export const unobserved: HttpObserver = {
 }
 
 /** Sources of a node without alerts, tables, traces and files. */
-export const quietSources: Omit<HttpSources, 'inspection'> = {
+export const quietSources: Omit<HttpDeps, 'inspection'> = {
   metrics: {
     contentType: 'text/plain',
     text: () => Promise.resolve(''),
@@ -289,7 +290,7 @@ export async function fakeApp(
   {
     protection = { token: null, tls: null },
     ...sources
-  }: { readonly protection?: Protection } & Partial<HttpSources> = {},
+  }: { readonly protection?: Protection } & Partial<HttpDeps> = {},
 ): Promise<HttpApp & { readonly app: FastifyInstance }> {
   return await createHttpApp(
     { inspection: node.inspection, ...quietSources, ...sources },

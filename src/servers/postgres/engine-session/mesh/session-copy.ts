@@ -1,8 +1,8 @@
 /** Follows which node answers a session, and reports when it moves because that node is gone. */
-import type { NodeInspection } from '../../../../monitoring/inspection.ts'
+import type { PostgresInspection } from '../../inspection.ts'
 import type { RouteReport } from '../../../../query-protocol/wire/types.ts'
 
-type CopyInspection = Pick<NodeInspection, 'peerId' | 'clock' | 'connectedPeers' | 'publish'>
+type CopyInspection = Pick<PostgresInspection, 'peerId' | 'clock' | 'connectedPeers' | 'publish'>
 
 export class SessionCopy {
   readonly #inspection: CopyInspection

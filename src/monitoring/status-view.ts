@@ -1,0 +1,25 @@
+/** The part of a node's status that alerts, mesh tables and health checks read. */
+import type { LoadView } from '../mesh/load/views.ts'
+import type { MemberState } from '../mesh/membership/core/types.ts'
+import type { PartitionStatusView, QuorumStatusView } from '../mesh/membership/partitions/views.ts'
+import type { LocalHealthView } from '../mesh/membership/views.ts'
+import type { EtcdView, GroupView } from '../coordination/views.ts'
+import type { LocalCopyView, RefusedPrimaryView } from '../databases/views.ts'
+
+export interface MonitoredStatus {
+  readonly state: MemberState
+  readonly uptimeMs: number
+  readonly databases: readonly LocalCopyView[]
+  /** Servers that call themselves primary and get no writes. Older nodes omit it. */
+  readonly refusedPrimaries?: readonly RefusedPrimaryView[]
+  readonly load: LoadView
+  readonly members: Readonly<Record<MemberState, number>>
+  readonly localHealth: LocalHealthView
+  /** Null without a partition. */
+  readonly partition: PartitionStatusView | null
+  readonly quorum: QuorumStatusView
+  /** Null without a coordination group. Older nodes omit it. */
+  readonly coordination?: GroupView | null
+  /** Null unless the nodes agree through etcd. Older nodes omit it. */
+  readonly etcd?: EtcdView['etcd'] | null
+}
