@@ -7,7 +7,7 @@ import type { CoordinationPlane } from './open-coordination.ts'
 import { rivalsOf } from './rivals.ts'
 import type { EtcdView, GroupView } from './views.ts'
 
-interface Deps {
+export interface Deps {
   readonly coordination: CoordinationPlane
   readonly membership: MembershipPlane
 }

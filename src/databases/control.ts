@@ -5,7 +5,7 @@ import type { QueryEngine } from '../engines/engine.ts'
 import { tableReports } from './copies/table-reports.ts'
 import type { NodesView, TableDifferenceView } from './views.ts'
 
-interface Deps {
+export interface Deps {
   readonly localEngines: ReadonlyMap<string, QueryEngine>
   readonly primaries: { choose(database: string): void }
   readonly views: {

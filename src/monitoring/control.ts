@@ -4,7 +4,7 @@ import { method } from '../base/control/methods.ts'
 import type { MemberEventView, MemberView } from '../mesh/membership/views.ts'
 import type { Observation } from './open-observation.ts'
 
-interface Deps {
+export interface Deps {
   readonly observation: Observation
   readonly views: { memberViews(): readonly MemberView[] }
 }

@@ -9,7 +9,7 @@ import {
 import type { LeasesOfCommands } from './held-for-command.ts'
 import type { Leases } from './leases.ts'
 
-interface Deps {
+export interface Deps {
   readonly coordination: { readonly leases: Leases; readonly forCommands: LeasesOfCommands }
 }
 

@@ -4,7 +4,7 @@ import { method } from '../../base/control/methods.ts'
 import { memberName } from '../membership/control.ts'
 import type { Distances } from './distances.ts'
 
-interface Deps {
+export interface Deps {
   readonly distances: Distances
 }
 

@@ -5,7 +5,7 @@ import { DRILL_MS_MAX } from './core/types.ts'
 import type { LoadDriver } from './load-driver.ts'
 import type { LoadView } from './views.ts'
 
-interface Deps {
+export interface Deps {
   readonly loadDriver: LoadDriver
   readonly views: { localLoad(): LoadView }
 }

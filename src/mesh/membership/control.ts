@@ -8,7 +8,7 @@ import type { MembershipPlane } from './open-membership.ts'
 import type { ReachabilityService } from './reachability.ts'
 import type { ForceLeaveView, MemberView, ReachabilityView } from './views.ts'
 
-interface Deps {
+export interface Deps {
   readonly membership: MembershipPlane
   readonly reachability: ReachabilityService
   readonly views: {

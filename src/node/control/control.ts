@@ -3,7 +3,7 @@ import { method } from '../../base/control/methods.ts'
 import type { NodeStatusView } from '../status-view.ts'
 import type { Reloading } from './reloading.ts'
 
-interface Deps {
+export interface Deps {
   readonly status: () => NodeStatusView
   readonly reloading: Reloading
 }

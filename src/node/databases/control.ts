@@ -11,7 +11,7 @@ import type { MeshDatabases } from '../mesh-settings/mesh-databases.ts'
 const textCharactersMax = 4_096
 const settingsMax = 16
 
-interface Deps {
+export interface Deps {
   readonly registry: DatabaseRegistry
   readonly routing: DatabaseRouting
   readonly meshSettings: { readonly databases: Pick<MeshDatabases, 'checkOwn' | 'takeOver'> }

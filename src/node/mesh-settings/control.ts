@@ -6,7 +6,7 @@ import type { SettingsService } from './settings-service.ts'
 /** Longest key of a setting: `databases.` and a name. */
 const keyCharactersMax = 128
 
-interface Deps {
+export interface Deps {
   readonly meshSettings: { readonly service: SettingsService }
 }
 

@@ -9,7 +9,7 @@ import type { RestartsPlane } from './open-restarts.ts'
 import type { LeavingView, RestartStep } from './views.ts'
 import { RESTART_NODES_MAX } from './wire/restart-plan.ts'
 
-interface Deps {
+export interface Deps {
   readonly restarts: RestartsPlane
   readonly shutdown: { start(reason: string): Promise<void> }
   readonly membership: { readonly self: { readonly name: string } }

@@ -12,7 +12,7 @@ import type { NodesView } from '../../databases/views.ts'
 /** A query takes the same number of parameters. */
 const parametersMax = 65_535
 
-interface Deps {
+export interface Deps {
   /** @throws MeshError ERR_DATABASE_UNKNOWN */
   readonly servedNodes: (database: string) => NodesView
   readonly latencyService: Pick<LatencyService, 'view'>

@@ -5,7 +5,7 @@ import { peerIdPattern } from '../../transport/cluster.ts'
 import type { PeerAccess } from './peer-access.ts'
 import { peersMax } from './peer-lists-file.ts'
 
-interface Deps {
+export interface Deps {
   readonly membership: { readonly access: PeerAccess }
 }
 

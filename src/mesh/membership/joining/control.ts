@@ -9,7 +9,7 @@ import type { Joiner } from './running.ts'
 /** Twice the length of an invitation with 8 long host names. */
 const targetCharactersMax = 4_096
 
-interface Deps {
+export interface Deps {
   readonly membership: { readonly invitations: InvitationService; readonly joiner: Joiner }
 }
 

@@ -3,7 +3,7 @@ import { flag, invalid } from '../../../base/control/fields.ts'
 import { method } from '../../../base/control/methods.ts'
 import type { KeyringService } from './keyring.ts'
 
-interface Deps {
+export interface Deps {
   readonly membership: { readonly keyring: KeyringService }
 }
 

@@ -5,7 +5,7 @@ import type { UserCommand } from './core/commands.ts'
 import type { UserService } from './user-service.ts'
 import { readUserCommand } from './wire/users.ts'
 
-interface Deps {
+export interface Deps {
   readonly users: { readonly service: UserService }
 }
 
