@@ -4,13 +4,13 @@
  */
 import { readFile } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
-import { describe, expect, it } from 'vitest'
+import { describe, expect, expectTypeOf, it } from 'vitest'
 import * as library from '../../src/index.ts'
 import type { NodeSettings } from '../../src/index.ts'
 import { ROUTING_GROUPS, ROUTING_OPTION_TABLE } from '../../src/queries/routing/options.ts'
 import { DATABASE_SETTINGS } from '../../src/databases/options.ts'
 import { parseNodeOptions } from '../../src/node/config/options.ts'
-import { OPTION_TABLE } from '../../src/node/config/table.ts'
+import { OPTION_TABLE, type OptionKey } from '../../src/node/config/table.ts'
 
 const textOf = (path: string): Promise<string> =>
   readFile(fileURLToPath(new URL(`../../${path}`, import.meta.url)), 'utf8')
@@ -21,7 +21,18 @@ const keysOf = (name: string): string[] => {
   return [...body.matchAll(/^ {2}readonly (\w+)\??:/gm)].map(([, key]) => key ?? '')
 }
 
+/** The keys of NodeSettings, and the keys of each mapping in it as `outer.inner`. */
+type SettingKey = {
+  [Outer in keyof NodeSettings]-?:
+    Outer | `${Outer}.${keyof NonNullable<NodeSettings[Outer]> & string}`
+}[keyof NodeSettings]
+
 describe('NodeSettings', () => {
+  // The type checker enforces this test; its error names the missing key.
+  it('has every declared option, nested ones included', () => {
+    expectTypeOf((key: OptionKey): SettingKey => key).toBeFunction()
+  })
+
   it('has the keys of the option table, and databases their fields', () => {
     expect(keysOf('NodeSettings').toSorted()).toEqual(
       [

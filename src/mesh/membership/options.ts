@@ -83,7 +83,7 @@ const machineNames = Object.fromEntries(
   Object.keys(MEMBERSHIP_OPTIONS).map((name) => [`membership.${name.replace(/Ms$/, '')}`, name]),
 ) as Readonly<Record<string, keyof MembershipOptions>>
 
-export const FAILURE_DETECTION_OPTION_SPECS: OptionSpecs = {
+export const FAILURE_DETECTION_OPTION_SPECS = {
   ...PRESET_OPTION_SPECS,
   ...Object.fromEntries(
     Object.entries(machineNames).map(([key, name]) => [key, presetOverride(name)]),

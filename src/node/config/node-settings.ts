@@ -1,6 +1,8 @@
 /**
  * The options of `createNode`: the configuration file as an object. Values carry their unit
- * (`'30s'`, `'512MB'`). docs/OPTIONS.md has their ranges, defaults and meanings.
+ * (`'30s'`, `'512MB'`). docs/OPTIONS.md has their ranges, defaults and meanings. The types are
+ * written out, so that editors and docs/api show them plainly; a test holds them to the options that
+ * the features declare.
  */
 import type { AlertRuleName } from '../../monitoring/alerts/core/rules.ts'
 import type { AdmissionOptions } from '../../queries/admission/core/options.ts'

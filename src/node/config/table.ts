@@ -52,7 +52,7 @@ export interface Option extends OptionSpec {
 }
 
 /** The declarations of each group. A key that stands in two of them keeps its first position. */
-const groups: Readonly<Record<string, readonly OptionSpecs[]>> = {
+const groups = {
   'Identity and network': [
     only(MEMBER_OPTION_SPECS, 'name'),
     DATA_DIR_OPTION_SPECS,
@@ -75,17 +75,26 @@ const groups: Readonly<Record<string, readonly OptionSpecs[]>> = {
   'Tables, alerts and traces': [MONITORING_OPTION_SPECS],
   Restarts: [RESTART_OPTION_SPECS],
   Log: [LOG_OPTION_SPECS],
-}
+} as const satisfies Readonly<Record<string, readonly OptionSpecs[]>>
 
-export const OPTION_TABLE: readonly Option[] = Object.entries(groups).flatMap(
-  ([group, declarations]) =>
-    Array.from(new Map(declarations.flatMap((specs) => Object.entries(specs))), ([key, spec]) =>
-      optionOf(group, key, spec),
-    ),
+/** The key of every declared option, except those that derive from the ranges of a machine. */
+export type OptionKey = KeysOf<(typeof groups)[keyof typeof groups][number]>
+type KeysOf<Specs> = Specs extends unknown
+  ? string extends keyof Specs
+    ? never
+    : keyof Specs
+  : never
+
+export const OPTION_TABLE: readonly Option[] = Object.entries<readonly OptionSpecs[]>(
+  groups,
+).flatMap(([group, declarations]) =>
+  Array.from(new Map(declarations.flatMap((specs) => Object.entries(specs))), ([key, spec]) =>
+    optionOf(group, key, spec),
+  ),
 )
 
 /** The options that most operators set, in the order of the help text and docs/OPTIONS.md. */
-export const BASIC_OPTIONS: readonly Option[] = [
+const basicKeys: readonly OptionKey[] = [
   'databases',
   'name',
   'listen',
@@ -107,8 +116,13 @@ export const BASIC_OPTIONS: readonly Option[] = [
   'postgres.listen',
   'alerts.webhook',
   'logLevel',
-].map((key) => OPTION_TABLE.find((option) => option.key === key)!)
+]
 
+export const BASIC_OPTIONS = basicKeys.map((key) =>
+  OPTION_TABLE.find((option) => option.key === key)!,
+)
+
+/** Picks options of a declaration, to list them earlier than the rest of it. */
 function only<Specs extends OptionSpecs>(
   specs: Specs,
   ...keys: ReadonlyArray<keyof Specs>
