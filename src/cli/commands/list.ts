@@ -38,17 +38,17 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'doctor',
       summary: 'find problems and show how to fix them',
-      load: async () => (await import('./node/doctor.ts')).configureDoctor,
+      load: async () => (await import('./doctor/doctor.ts')).configureDoctor,
     },
     {
       name: 'monitor',
       summary: 'follow the events and the log of the local node',
-      load: async () => (await import('./mesh/monitor.ts')).configureMonitor,
+      load: async () => (await import('./node/monitor.ts')).configureMonitor,
     },
     {
       name: 'drill',
       summary: 'simulate load on the local node',
-      load: async () => (await import('./mesh/drill.ts')).configureDrill,
+      load: async () => (await import('./node/drill.ts')).configureDrill,
     },
     {
       name: 'reload',
@@ -64,12 +64,12 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'db:measure:start',
       summary: 'start a node in the background and show what it measures',
-      load: async () => (await import('./databases/measure-start.ts')).configureMeasureStart,
+      load: async () => (await import('./node/measure-start.ts')).configureMeasureStart,
     },
     {
       name: 'db:measure:status',
       summary: 'show whether a node is running and what it measures',
-      load: async () => (await import('./databases/measurement.ts')).configureMeasureStatus,
+      load: async () => (await import('./node/measurement.ts')).configureMeasureStatus,
     },
     {
       name: 'db:measure:stop',
@@ -81,24 +81,24 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       name: 'db:measure:restart',
       summary: 'restart the local node with the options of its last start',
       ends: true,
-      load: async () => (await import('./databases/measurement.ts')).configureMeasureRestart,
+      load: async () => (await import('./node/measurement.ts')).configureMeasureRestart,
     },
   ],
   'Databases:': [
     {
       name: 'db:query',
       summary: 'run a query on the nearest healthy copy',
-      load: async () => (await import('./databases/query.ts')).configureQuery,
+      load: async () => (await import('./queries/query.ts')).configureQuery,
     },
     {
       name: 'shell',
       summary: 'run SQL interactively or from a file',
-      load: async () => (await import('./node/shell.ts')).configureShell,
+      load: async () => (await import('./queries/shell.ts')).configureShell,
     },
     {
       name: 'db:explain-route',
       summary: 'show where a query would run and why, without running it',
-      load: async () => (await import('./databases/explain-route.ts')).configureExplainRoute,
+      load: async () => (await import('./queries/explain-route.ts')).configureExplainRoute,
     },
     {
       name: 'db:databases',
@@ -146,7 +146,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'top',
       summary: 'watch nodes, load, latency and query rates live',
-      load: async () => (await import('./mesh/top.ts')).configureTop,
+      load: async () => (await import('./top/top.ts')).configureTop,
     },
     {
       name: 'invite',
@@ -184,172 +184,174 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'coordination:init',
       summary: 'create the coordination group, which elects a leader',
-      load: async () => (await import('./mesh/coordination.ts')).configureCoordinationInit,
+      load: async () => (await import('./coordination/coordination.ts')).configureCoordinationInit,
     },
     {
       name: 'coordination:status',
       summary: 'show the voters of the coordination group',
-      load: async () => (await import('./mesh/coordination.ts')).configureCoordinationStatus,
+      load: async () =>
+        (await import('./coordination/coordination.ts')).configureCoordinationStatus,
     },
     {
       name: 'coordination:recover',
       summary: 'continue with one voter after most were lost for good',
       ends: true,
-      load: async () => (await import('./mesh/coordination.ts')).configureCoordinationRecover,
+      load: async () =>
+        (await import('./coordination/coordination.ts')).configureCoordinationRecover,
     },
     {
       name: 'lease:run',
       summary: 'run a command on one node at a time',
-      load: async () => (await import('./mesh/lease.ts')).configureLeaseRun,
+      load: async () => (await import('./coordination/lease.ts')).configureLeaseRun,
     },
     {
       name: 'lease:list',
       summary: 'show which node holds which lease',
-      load: async () => (await import('./mesh/lease.ts')).configureLeaseList,
+      load: async () => (await import('./coordination/lease.ts')).configureLeaseList,
     },
     {
       name: 'leader',
       summary: 'show which node leads the coordination group',
-      load: async () => (await import('./mesh/coordination.ts')).configureLeader,
+      load: async () => (await import('./coordination/coordination.ts')).configureLeader,
     },
   ],
   'Messages:': [
     {
       name: 'message:send',
       summary: 'send a message to the program at a member',
-      load: async () => (await import('./mesh/messages.ts')).configureSend,
+      load: async () => (await import('./messages/messages.ts')).configureSend,
     },
     {
       name: 'message:request',
       summary: 'send a request to the program at a member, and print the reply',
-      load: async () => (await import('./mesh/messages.ts')).configureRequest,
+      load: async () => (await import('./messages/messages.ts')).configureRequest,
     },
     {
       name: 'message:broadcast',
       summary: 'send a message to the programs at all members',
-      load: async () => (await import('./mesh/messages.ts')).configureBroadcast,
+      load: async () => (await import('./messages/messages.ts')).configureBroadcast,
     },
     {
       name: 'message:listen',
       summary: 'print or handle messages that reach the local node',
-      load: async () => (await import('./mesh/messages.ts')).configureListen,
+      load: async () => (await import('./messages/messages.ts')).configureListen,
     },
   ],
   'Settings of the whole mesh:': [
     {
       name: 'settings:list',
       summary: 'list the settings of the whole mesh, and the nodes that deviate',
-      load: async () => (await import('./mesh/settings.ts')).configureSettingsList,
+      load: async () => (await import('./settings/settings.ts')).configureSettingsList,
     },
     {
       name: 'settings:set',
       summary: 'set an option for all nodes',
-      load: async () => (await import('./mesh/settings.ts')).configureSettingsSet,
+      load: async () => (await import('./settings/settings.ts')).configureSettingsSet,
     },
     {
       name: 'settings:unset',
       summary: 'remove a setting from all nodes',
       ends: true,
-      load: async () => (await import('./mesh/settings.ts')).configureSettingsUnset,
+      load: async () => (await import('./settings/settings.ts')).configureSettingsUnset,
     },
     {
       name: 'settings:history',
       summary: 'show the latest changes of settings, with time and author',
-      load: async () => (await import('./mesh/settings.ts')).configureSettingsHistory,
+      load: async () => (await import('./settings/settings.ts')).configureSettingsHistory,
     },
     {
       name: 'settings:forget',
       summary: 'drop settings that the local node keeps from an earlier mesh',
       ends: true,
-      load: async () => (await import('./mesh/settings.ts')).configureSettingsForget,
+      load: async () => (await import('./settings/settings.ts')).configureSettingsForget,
     },
   ],
   'Access:': [
     {
       name: 'keys:generate',
       summary: 'create a cluster key, which lets nodes join the mesh',
-      load: async () => (await import('./mesh/keys.ts')).configureGenerate,
+      load: async () => (await import('./access/keys.ts')).configureGenerate,
     },
     {
       name: 'keys:list',
       summary: 'list the fingerprints of the cluster keys',
-      load: async () => (await import('./mesh/keys.ts')).configureList,
+      load: async () => (await import('./access/keys.ts')).configureList,
     },
     {
       name: 'keys:install',
       summary: 'send the cluster keys of the local node to every member',
-      load: async () => (await import('./mesh/keys.ts')).configureInstall,
+      load: async () => (await import('./access/keys.ts')).configureInstall,
     },
     {
       name: 'keys:use',
       summary: 'make every member use a cluster key',
-      load: async () => (await import('./mesh/keys.ts')).configureUse,
+      load: async () => (await import('./access/keys.ts')).configureUse,
     },
     {
       name: 'keys:remove',
       summary: 'remove a cluster key from every member',
       ends: true,
-      load: async () => (await import('./mesh/keys.ts')).configureRemove,
+      load: async () => (await import('./access/keys.ts')).configureRemove,
     },
     {
       name: 'peers:list',
       summary: 'list the allowed and denied peers',
-      load: async () => (await import('./mesh/peers.ts')).configureList,
+      load: async () => (await import('./access/peers.ts')).configureList,
     },
     {
       name: 'peers:allow',
       summary: 'admit only listed peers',
-      load: async () => (await import('./mesh/peers.ts')).configureAllow,
+      load: async () => (await import('./access/peers.ts')).configureAllow,
     },
     {
       name: 'peers:deny',
       summary: 'block a peer immediately',
       ends: true,
-      load: async () => (await import('./mesh/peers.ts')).configureDeny,
+      load: async () => (await import('./access/peers.ts')).configureDeny,
     },
     {
       name: 'users:add',
       summary: 'create a user for PostgreSQL clients, with its rights',
-      load: async () => (await import('./mesh/users.ts')).configureUsersAdd,
+      load: async () => (await import('./access/users.ts')).configureUsersAdd,
     },
     {
       name: 'users:list',
       summary: 'list the users of PostgreSQL clients',
-      load: async () => (await import('./mesh/users.ts')).configureUsersList,
+      load: async () => (await import('./access/users.ts')).configureUsersList,
     },
     {
       name: 'users:password',
       summary: 'change the password of a user',
-      load: async () => (await import('./mesh/users.ts')).configureUsersPassword,
+      load: async () => (await import('./access/users.ts')).configureUsersPassword,
     },
     {
       name: 'users:remove',
       summary: 'remove a user from every node',
       ends: true,
-      load: async () => (await import('./mesh/users.ts')).configureUsersRemove,
+      load: async () => (await import('./access/users.ts')).configureUsersRemove,
     },
     {
       name: 'tokens:add',
       summary: 'create a token for an HTTP client, with its rights',
-      load: async () => (await import('./mesh/tokens.ts')).configureTokensAdd,
+      load: async () => (await import('./access/tokens.ts')).configureTokensAdd,
     },
     {
       name: 'tokens:list',
       summary: 'list the tokens of HTTP clients',
-      load: async () => (await import('./mesh/tokens.ts')).configureTokensList,
+      load: async () => (await import('./access/tokens.ts')).configureTokensList,
     },
     {
       name: 'tokens:remove',
       summary: 'refuse the token of an HTTP client from now on',
       ends: true,
-      load: async () => (await import('./mesh/tokens.ts')).configureTokensRemove,
+      load: async () => (await import('./access/tokens.ts')).configureTokensRemove,
     },
   ],
   'Other:': [
     {
       name: 'completion',
       summary: 'print the script that completes commands in a shell',
-      load: async () => (await import('./node/completion.ts')).configureCompletion,
+      load: async () => (await import('./completion/completion.ts')).configureCompletion,
     },
     {
       name: 'version',
@@ -363,5 +365,5 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
 export const completeCommand: CommandEntry = {
   name: 'complete',
   summary: 'answer the completion script of a shell',
-  load: async () => (await import('./node/completion.ts')).configureComplete,
+  load: async () => (await import('./completion/completion.ts')).configureComplete,
 }

@@ -1,4 +1,4 @@
-import type { LocalNode } from '../node-process/local-node.ts'
+import type { LocalNode } from '../local-node.ts'
 import { formatPercent, listed } from '../output/format.ts'
 
 const tablesShown = 3

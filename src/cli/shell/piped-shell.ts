@@ -1,7 +1,7 @@
 /** A shell that reads its statements from a file or a program. */
 import { MeshError } from '../../base/errors.ts'
 import type { CliContext } from '../context.ts'
-import { interruptible } from '../node-process/local-node.ts'
+import { interruptible } from '../local-node.ts'
 import { dotCommand } from './dot-commands.ts'
 import type { Shell } from './shell.ts'
 import { StatementReader, INPUT_CHARACTERS_MAX } from './statements.ts'

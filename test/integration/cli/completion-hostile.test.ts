@@ -7,7 +7,7 @@ import { access, chmod, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { completionScripts, type ShellName } from '../../../src/cli/completion/scripts.ts'
+import { completionScripts, type ShellName } from '../../../src/cli/commands/completion/scripts.ts'
 import { until } from '../../support/processes/nodes.ts'
 import { isInstalled, Terminal } from '../../support/processes/terminal.ts'
 

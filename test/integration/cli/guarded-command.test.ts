@@ -6,11 +6,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import { startGuarded } from '../../../src/cli/node-process/guarded-command.ts'
+import { startGuarded } from '../../../src/cli/commands/coordination/guarded-command.ts'
 import { hasEnded } from '../../support/processes/has-ended.ts'
 import { until } from '../../support/processes/nodes.ts'
 
-const module = new URL('../../../src/cli/node-process/guarded-command.ts', import.meta.url)
+const module = new URL('../../../src/cli/commands/coordination/guarded-command.ts', import.meta.url)
 
 let folder: string
 beforeEach(async () => {

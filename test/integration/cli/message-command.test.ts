@@ -2,7 +2,7 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { answerOfCommand } from '../../../src/cli/node-process/message-command.ts'
+import { answerOfCommand } from '../../../src/cli/commands/messages/message-command.ts'
 
 let folder: string
 beforeEach(async () => {

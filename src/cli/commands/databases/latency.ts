@@ -10,7 +10,7 @@ import {
 } from '../../../mesh/latency/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
-import { latencyTable } from '../../output/latency-table.ts'
+import { latencyTable } from './latency-table.ts'
 
 interface Flags extends ViewFlags {
   readonly hours: string
@@ -54,7 +54,7 @@ async function writeChart(
   view: LatencyView,
   { cwd, stderr, wallMs }: CliContext,
 ): Promise<void> {
-  const { latencyChart } = await import('../../output/latency-chart.ts')
+  const { latencyChart } = await import('./latency-chart.ts')
   try {
     await writeFile(resolve(cwd, path), latencyChart(view, wallMs()))
   } catch (error) {

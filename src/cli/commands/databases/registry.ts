@@ -14,10 +14,10 @@ import {
   addEverywhereOption,
   changeDatabaseEverywhere,
   refuseWithEverywhere,
-} from '../../everywhere.ts'
+} from '../settings/everywhere.ts'
 import { thresholdFlag } from '../../flag-values.ts'
 import { counted } from '../../output/format.ts'
-import { changedSettingExitCode, changedSettingText } from '../../output/settings-text.ts'
+import { changedSettingExitCode, changedSettingText } from '../settings/settings-text.ts'
 
 interface RegistryFlags extends ViewFlags {
   readonly save: boolean
@@ -79,7 +79,7 @@ export function configureRegister(command: Command, context: CliContext): void {
       return await node.onlineOrOffline(
         () => untilDone(node.stream('database-register', { name, entry, save }), context),
         async () => {
-          const { registerOffline } = await import('../../node-process/offline-configuration.ts')
+          const { registerOffline } = await import('./offline-configuration.ts')
           const { dataDir } = node
           return await registerOffline(name, entry, { dataDir, config, save }, context)
         },
@@ -119,7 +119,7 @@ export function configureUnregister(command: Command, context: CliContext): void
       return await node.onlineOrOffline(
         () => untilDone(node.stream('database-unregister', { name, save, force }), context),
         async () => {
-          const { unregisterOffline } = await import('../../node-process/offline-configuration.ts')
+          const { unregisterOffline } = await import('./offline-configuration.ts')
           return await unregisterOffline(name, { dataDir: node.dataDir, config, save }, context)
         },
       )

@@ -13,11 +13,11 @@ import {
   addEverywhereOption,
   changeDatabaseEverywhere,
   refuseWithEverywhere,
-} from '../../everywhere.ts'
+} from '../settings/everywhere.ts'
 import { intervalFlag, thresholdFlag } from '../../flag-values.ts'
-import type { LocalNode } from '../../node-process/local-node.ts'
+import type { LocalNode } from '../../local-node.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
-import { changedSettingExitCode, changedSettingText } from '../../output/settings-text.ts'
+import { changedSettingExitCode, changedSettingText } from '../settings/settings-text.ts'
 import { drawFields } from '../../output/table.ts'
 import { addThresholdOptions, savedText } from './registry.ts'
 
@@ -68,8 +68,7 @@ export function configureRouting(command: Command, context: CliContext): void {
           })
         },
         async () => {
-          const { configureRoutingOffline } =
-            await import('../../node-process/offline-configuration.ts')
+          const { configureRoutingOffline } = await import('./offline-configuration.ts')
           const { dataDir } = node
           return await configureRoutingOffline(named, change, { dataDir, save }, context)
         },

@@ -9,7 +9,7 @@ import { jsonText, nodeCommand, viewCommand, type ViewFlags } from '../../comman
 import type { CliContext } from '../../context.ts'
 import { writeDuration } from '../../../base/options/core/quantity.ts'
 import { durationFlag } from '../../flag-values.ts'
-import type { LocalNode } from '../../node-process/local-node.ts'
+import type { LocalNode } from '../../local-node.ts'
 import { counted, formatAddress } from '../../output/format.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
 

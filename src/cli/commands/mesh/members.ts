@@ -2,14 +2,9 @@
 import type { Command } from 'commander'
 import { jsonText, nodeCommand, viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
-import {
-  addFilterOptions,
-  type FilterFlags,
-  matchesEvent,
-  matchesMember,
-} from '../../member-filter.ts'
+import { addFilterOptions, type FilterFlags, matchesEvent, matchesMember } from './member-filter.ts'
 import { eventLine } from '../../output/event-line.ts'
-import { membersTable } from '../../output/members-table.ts'
+import { membersTable } from './members-table.ts'
 
 type Flags = ViewFlags & FilterFlags & { readonly wide?: true }
 

@@ -6,7 +6,7 @@ import type { LeavingView } from '../../../node/restarts/views.ts'
 import { jsonText, nodeCommand, type NodeFlags, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
-import type { LocalNode } from '../../node-process/local-node.ts'
+import type { LocalNode } from '../../local-node.ts'
 import { counted } from '../../output/format.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
 

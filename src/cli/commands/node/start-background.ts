@@ -3,11 +3,11 @@ import { isUrl } from '../../../engines/postgres/connections/connection-target.t
 import { inspectDatabasePath } from '../../../engines/duckdb/database-path.ts'
 import { loadNodeConfiguration } from '../../../node/config/options.ts'
 import type { CliContext } from '../../context.ts'
-import { interruptible, LocalNode } from '../../node-process/local-node.ts'
+import { interruptible, LocalNode } from '../../local-node.ts'
 import { argsOf, nodeLogName } from '../../node-process/start-file.ts'
 import type { StartPlan } from '../../node-process/start-plan.ts'
 import { listed } from '../../output/format.ts'
-import { startInBackground } from '../databases/measurement.ts'
+import { startInBackground } from './measurement.ts'
 
 const databasesShown = 5
 

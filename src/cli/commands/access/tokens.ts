@@ -1,0 +1,154 @@
+/** `rdb tokens:…`: tokens of HTTP clients, each with a name and rights. */
+import { createHash, randomBytes } from 'node:crypto'
+import type { Command } from 'commander'
+import {
+  HTTP_TOKENS_MAX,
+  type HttpToken,
+  loadHttpTokens,
+  saveHttpTokens,
+} from '../../../servers/access/tokens/tokens-file.ts'
+import { MeshError } from '../../../base/errors.ts'
+import { databaseNameForm, labelForm } from '../../../base/name-forms.ts'
+import { jsonText, nodeCommand, type NodeFlags, type ViewFlags } from '../../command.ts'
+import type { CliContext, TextOutput } from '../../context.ts'
+import type { LocalNode } from '../../local-node.ts'
+import { drawTable } from '../../output/table.ts'
+
+interface AddFlags extends NodeFlags {
+  readonly readOnly?: true
+  readonly db?: readonly string[]
+}
+
+export function configureTokensAdd(command: Command, context: CliContext): void {
+  command
+    .argument('<name>', 'name of the client, shown in the query log')
+    .option('--read-only', 'refuse statements that write')
+    .option(
+      '--db <name>',
+      'a database that the client may use; repeat it for several (default: all)',
+      (name: string, previous: readonly string[] = []) => [...previous, name],
+    )
+  nodeCommand(command, context, {
+    notes: `Prints the token once; the data folder keeps only its digest. Once a node has a token, HTTP asks every client for one, except for health checks.`,
+    examples: [
+      'rdb tokens:add grafana --read-only',
+      'rdb tokens:add webshop --db orders --db stock',
+    ],
+    run: async (node, { readOnly, db }: AddFlags, name: string) => {
+      const tokens = await loadHttpTokens(node.dataDir)
+      checkNew(name, db ?? [], tokens)
+      const secret = randomBytes(32).toString('hex')
+      const token: HttpToken = {
+        name,
+        digest: createHash('sha256').update(secret).digest('hex'),
+        databases: db ?? 'all',
+        writes: readOnly !== true,
+        createdWallMs: context.wallMs(),
+      }
+      await saveHttpTokens(node.dataDir, [...tokens, token])
+      await context.stdout.write(`${secret}\n`)
+      await reportReload(node, context, `${name} ${rightsText(token)}`)
+    },
+  })
+}
+
+export function configureTokensList(command: Command, context: CliContext): void {
+  command.option('--json', 'print JSON')
+  nodeCommand(command, context, {
+    examples: ['rdb tokens:list'],
+    run: async (node, flags: ViewFlags) => {
+      const tokens = await loadHttpTokens(node.dataDir)
+      const shown = tokens.map(({ digest: _, ...token }) => token)
+      await context.stdout.write(
+        flags.json === true ? jsonText(shown) : tokensTable(tokens, context.stdout),
+      )
+    },
+  })
+}
+
+export function configureTokensRemove(command: Command, context: CliContext): void {
+  command.argument('<name>', 'name of the client')
+  nodeCommand(command, context, {
+    notes: `The token is refused at once, and its browser sessions end. Without any token, users of the node's host may send HTTP requests without one.`,
+    examples: ['rdb tokens:remove grafana'],
+    run: async (node, _flags: NodeFlags, name: string) => {
+      const tokens = await loadHttpTokens(node.dataDir)
+      const others = tokens.filter((token) => token.name !== name)
+      if (others.length === tokens.length)
+        throw new MeshError('ERR_OPTION_INVALID', `no token is called ${name}`, {
+          nextStep: 'List the tokens with rdb tokens:list.',
+        })
+      await saveHttpTokens(node.dataDir, others)
+      try {
+        await reportReload(node, context, `The token ${name} is removed`)
+      } catch (error) {
+        // The node goes on with the tokens that it has.
+        await saveHttpTokens(node.dataDir, tokens)
+        if (!(error instanceof MeshError && error.code === 'ERR_HTTP_UNPROTECTED')) throw error
+        throw new MeshError(
+          'ERR_HTTP_UNPROTECTED',
+          `${name} is the only token, and other hosts reach the HTTP port of this node`,
+          { nextStep: 'Create another token first: rdb tokens:add NAME.', cause: error },
+        )
+      }
+      if (others.length === 0)
+        await context.stderr.write(
+          `note: ${name} was the last token. Unless http.tokenFile is set, every user of this host may now read and write over HTTP without one. To prevent it, create another: rdb tokens:add NAME\n`,
+        )
+    },
+  })
+}
+
+/** @throws MeshError ERR_OPTION_INVALID */
+function checkNew(name: string, databases: readonly string[], tokens: readonly HttpToken[]): void {
+  const refuse = (message: string, nextStep: string): MeshError =>
+    new MeshError('ERR_OPTION_INVALID', message, { nextStep })
+  if (!labelForm.test(name))
+    throw refuse(
+      `a token cannot be called ${JSON.stringify(name)}`,
+      'Use up to 63 letters, digits, dots, hyphens and underscores, a letter or digit first.',
+    )
+  if (tokens.some((token) => token.name === name))
+    throw refuse(
+      `there is a token ${name}`,
+      `Choose another name, or remove the old one first: rdb tokens:remove ${name}`,
+    )
+  const wrong = databases.find((database) => !databaseNameForm.test(database))
+  if (wrong !== undefined)
+    throw refuse(`--db is ${JSON.stringify(wrong)}`, 'Name a database, as rdb db:databases does.')
+  if (tokens.length >= HTTP_TOKENS_MAX)
+    throw refuse(`${HTTP_TOKENS_MAX} tokens exist, which is the limit`, 'Remove unused tokens.')
+}
+
+/** Has the running node read the tokens again. */
+async function reportReload(node: LocalNode, context: CliContext, done: string): Promise<void> {
+  try {
+    await node.ask('reload')
+    await context.stderr.write(`${done}.\n`)
+  } catch (error) {
+    if (!(error instanceof MeshError && error.code === 'ERR_NO_NODE')) throw error
+    await context.stderr.write(`${done}, from the next start of the node.\n`)
+  }
+}
+
+function rightsText({ databases, writes }: HttpToken): string {
+  const scope = databases === 'all' ? 'all databases' : databasesText(databases)
+  return `may ${writes ? 'read and write' : 'read'} ${scope}`
+}
+
+function databasesText(databases: HttpToken['databases']): string {
+  return typeof databases === 'string' ? databases : databases.join(', ')
+}
+
+function tokensTable(tokens: readonly HttpToken[], output: TextOutput): string {
+  return drawTable(
+    [{ title: 'Name' }, { title: 'Databases' }, { title: 'Access' }, { title: 'Created' }],
+    tokens.map(({ name, databases, writes, createdWallMs }) => [
+      name,
+      databasesText(databases),
+      writes ? 'read and write' : 'read',
+      new Date(createdWallMs).toISOString().slice(0, 10),
+    ]),
+    output,
+  )
+}

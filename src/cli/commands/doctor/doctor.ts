@@ -1,0 +1,209 @@
+/** `rdb doctor`: checks the host, the configuration, the data folder and the mesh. */
+import { existsSync } from 'node:fs'
+import type { Command } from 'commander'
+import type { StartFile } from '../../../node/restarts/start-file.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { NodeOptions, OptionSources } from '../../../node/config/options.ts'
+import { CONFIG_ENV } from '../../../node/config/table.ts'
+import { softwareVersion } from '../../../base/version.ts'
+import { dataDirOf, viewCommand, type ViewFlags } from '../../command.ts'
+import type { CliContext, TextOutput } from '../../context.ts'
+import { fail, type Finding, type Level, ok } from './finding.ts'
+import type { MeshAnswers } from './mesh-checks.ts'
+import type { LocalNode } from '../../local-node.ts'
+import { counted, wrapWords } from '../../output/format.ts'
+
+const levelStyles = { ok: 'green', warn: 'yellow', fail: 'red' } as const
+
+interface Flags extends ViewFlags {
+  readonly config?: string
+}
+
+interface Report {
+  readonly ok: boolean
+  readonly counts: Readonly<Record<Level, number>>
+  readonly findings: readonly Finding[]
+}
+
+export function configureDoctor(command: Command, context: CliContext): void {
+  command.option('--config <file>', 'configuration file of the node (env REEDBASE_CONFIG)')
+  viewCommand(command, context, {
+    notes: `Checks the host, the configuration and the data folder. If a node is running, it also checks the mesh as that node sees it. Otherwise it checks the ports and seeds of the last start or, without one, of the configuration. Changes nothing. Exits with code 1 if a check fails.`,
+    examples: [
+      'rdb doctor',
+      'rdb doctor --config /etc/reedbase.yaml',
+      `rdb doctor --json | jq '.findings[] | select(.level != "ok")'`,
+    ],
+    look: async (node, flags: Flags): Promise<Report> => {
+      const findings = await examine(node, flags, context)
+      const count = (level: Level): number =>
+        findings.filter((finding) => finding.level === level).length
+      const counts = { ok: count('ok'), warn: count('warn'), fail: count('fail') }
+      return { ok: counts.fail === 0, counts, findings }
+    },
+    text: (report) => reportText(report, context.stdout),
+    exitCode: (report) => (report.ok ? 0 : 1),
+  })
+}
+
+async function examine(node: LocalNode, flags: Flags, context: CliContext): Promise<Finding[]> {
+  const [host, folder, network] = await Promise.all([
+    import('./host-checks.ts'),
+    import('./folder-checks.ts'),
+    import('./network-checks.ts'),
+  ])
+  const { env, cwd } = context
+  const isNamed = flags.config !== undefined || env[CONFIG_ENV] !== undefined
+  // A named configuration may name the data folder, too. Any other lies in the data folder.
+  const isFolderOpen = isNamed && flags.dataDir === undefined && flags.node === undefined
+  const configured = await loadConfiguration(
+    () => ({
+      flags: { config: flags.config, dataDir: isFolderOpen ? undefined : node.dataDir },
+      env,
+      cwd,
+    }),
+    'there is no configuration file, and the environment is valid',
+  )
+  const configuredDir = configured.options?.dataDir ?? node.dataDir
+  const dataDir =
+    isFolderOpen && configuredDir !== dataDirOf({}, { env: {}, cwd }) ? configuredDir : node.dataDir
+  const state = await folder.examineFolder(dataDir)
+  const { options, finding } =
+    isNamed || configured.options === null || state.lastStart === null
+      ? configured
+      : await lastConfiguration(state.lastStart, dataDir)
+  const found = [
+    ...(await host.softwareFindings()),
+    finding,
+    ...state.findings,
+    ...(options === null
+      ? []
+      : await startFindings({ ...options, dataDir }, { isRunning: state.isAnswering })),
+    ...(state.isAnswering
+      ? [
+          ...(await meshFindings(node.at(dataDir))),
+          ...(await servedTableFindings(node.at(dataDir), options?.databases ?? [])),
+        ]
+      : options === null
+        ? []
+        : await network.networkFindings({ ...options, dataDir })),
+    host.yearFinding(context.wallMs()),
+    state.exists ? await host.diskFinding(dataDir) : null,
+    await host.filesFinding(state.isAnswering ? (state.runtime?.pid ?? null) : null),
+    await host.udpBufferFinding(),
+  ].filter((one) => one !== null)
+  const areas = [...new Set(found.map(({ area }) => area))]
+  return areas.flatMap((area) => found.filter((one) => one.area === area))
+}
+
+/** A running node keeps its connections, but its next start reads the files again. */
+async function startFindings(
+  options: NodeOptions,
+  { isRunning }: { readonly isRunning: boolean },
+): Promise<Finding[]> {
+  const { checkStart } = await import('../../../node/check-start.ts')
+  const problems = await checkStart(options, { connects: !isRunning })
+  const findings = problems.map(({ area, isRefusal, text, nextStep }): Finding => ({
+    area,
+    level: isRefusal ? 'fail' : 'warn',
+    text: text.replace(/\.$/, ''),
+    remedy: nextStep,
+  }))
+  // A running node tells which tables it cannot read.
+  if (isRunning) return findings
+  const { parquetFindings } = await import('./table-checks.ts')
+  const files = options.databases.map(({ name, path }) => parquetFindings(name, path))
+  return [...findings, ...(await Promise.all(files)).flat()]
+}
+
+/** Asks the running node for the tables of its data files. */
+async function servedTableFindings(
+  node: LocalNode,
+  configured: NodeOptions['databases'],
+): Promise<Finding[]> {
+  const { parquetFindings, tableFindings } = await import('./table-checks.ts')
+  try {
+    const { databases } = await node.ask('status')
+    const served = databases.filter(({ engine, ready }) => engine === 'duckdb' && ready)
+    const findings = served.map(async ({ name: database }) => {
+      const reports = await node.ask('tables', { database })
+      const found = tableFindings(database, reports)
+      const path = configured.find(({ name }) => name === database)?.path
+      // The node reads a file when the first query needs it.
+      return found.length > 0 || path === undefined ? found : await parquetFindings(database, path)
+    })
+    return (await Promise.all(findings)).flat()
+  } catch (error) {
+    if (!(error instanceof MeshError) || node.signal.aborted) throw error
+    return [fail('databases', error.message, error.nextStep)]
+  }
+}
+
+interface Configuration {
+  readonly options: NodeOptions | null
+  readonly finding: Finding
+}
+
+/** The options of the last start, which may differ from the environment of this shell. */
+async function lastConfiguration(
+  { args, env, cwd }: StartFile,
+  dataDir: string,
+): Promise<Configuration> {
+  const { startFlagsOf } = await import('../node/start.ts')
+  return await loadConfiguration(
+    () => ({ flags: { ...startFlagsOf(args, 'start.json'), dataDir }, env, cwd }),
+    'there is no configuration file, and the options of the last start are valid',
+  )
+}
+
+async function loadConfiguration(
+  sources: () => OptionSources,
+  withoutFile: string,
+): Promise<Configuration> {
+  const { loadNodeConfiguration } = await import('../../../node/config/options.ts')
+  try {
+    const { options, file } = loadNodeConfiguration(sources())
+    const text = existsSync(file) ? `${file} is valid` : withoutFile
+    return { options, finding: ok('configuration', text) }
+  } catch (error) {
+    if (!(error instanceof MeshError)) throw error
+    return { options: null, finding: fail('configuration', error.message, error.nextStep) }
+  }
+}
+
+async function meshFindings(node: LocalNode): Promise<Finding[]> {
+  const checks = await import('./mesh-checks.ts')
+  let answers: MeshAnswers
+  try {
+    const [status, members, keys, reachability] = await Promise.all([
+      node.ask('status'),
+      node.ask('members'),
+      node.ask('keys-list', { mesh: true }),
+      node.ask('reachability', { mesh: true }),
+    ])
+    answers = { status, members, keys, reachability }
+  } catch (error) {
+    if (!(error instanceof MeshError) || node.signal.aborted) throw error
+    return [fail('node', error.message, error.nextStep)]
+  }
+  return checks.meshFindings(answers, { version: softwareVersion })
+}
+
+function reportText({ findings, counts }: Report, output: TextOutput): string {
+  const width = Math.max(...findings.map(({ area }) => area.length))
+  const indent = ' '.repeat(6 + width + 1)
+  const room = output.isTerminal ? Math.max(20, output.columns() - indent.length) : Infinity
+  const lines = findings.flatMap(({ area, level, text, remedy }) => {
+    const label = `${output.style(levelStyles[level], level.padEnd(5))} ${area.padEnd(width)} `
+    const advice = remedy === null ? [] : wrapWords(`→ ${remedy}`, room)
+    return [
+      ...wrapWords(text, room).map((line, index) => `${index === 0 ? label : indent}${line}`),
+      ...advice.map((line) => `${indent}${output.style('cyan', line)}`),
+    ]
+  })
+  const verdict =
+    counts.fail > 0
+      ? output.style('red', counted(counts.fail, 'failure'))
+      : output.style('green', 'no failures')
+  return `${lines.join('\n')}\n${counted(findings.length, 'finding')}: ${verdict}, ${counted(counts.warn, 'warning')}.\n`
+}

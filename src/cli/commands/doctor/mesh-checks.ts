@@ -1,0 +1,321 @@
+/** Checks the mesh as a running node sees it: health, versions, clocks, keys and paths. */
+import { rivalPrimaries } from '../../../databases/writer/rival-primaries.ts'
+import { overloadConsequence } from '../../../queries/routing/overload-consequence.ts'
+import type { NodeStatusView } from '../../../node/status-view.ts'
+import type { MemberView, ReachabilityView } from '../../../mesh/membership/views.ts'
+import type { KeysView } from '../../../mesh/membership/keys/views.ts'
+import { counted, listed } from '../../output/format.ts'
+import { formatDuration } from '../../../base/duration-text.ts'
+import { pathProblem } from '../../output/path-problem.ts'
+import { isUp } from '../../output/state-text.ts'
+import { fail, type Finding, ok, warn } from './finding.ts'
+
+/** Smaller differences may come from the way of the messages. */
+const skewMsNoted = 2_000
+const skewMsHarmful = 30_000
+const listedMax = 5
+
+export interface MeshAnswers {
+  readonly status: NodeStatusView
+  readonly members: readonly MemberView[]
+  readonly keys: KeysView
+  readonly reachability: ReachabilityView
+}
+
+/** @param options.version of this command */
+export function meshFindings(
+  { status, members, keys, reachability }: MeshAnswers,
+  { version }: { readonly version: string },
+): Finding[] {
+  const up = members.filter(isUp)
+  return [
+    ...nodeFindings(status, members, version),
+    versionFinding(up),
+    ...clockFindings(members),
+    ...keyFindings(keys),
+    ...pathFindings(reachability),
+  ]
+}
+
+function nodeFindings(
+  status: NodeStatusView,
+  members: readonly MemberView[],
+  version: string,
+): Finding[] {
+  const { quorum, partition, localHealth, listen, http } = status
+  const addresses = [...listen.tcpMultiaddrs, `udp ${listen.udp}`, ...(http === null ? [] : [http])]
+  return [
+    ok('ports', `the node listens on ${addresses.join(', ')}`),
+    status.version === version
+      ? null
+      : warn(
+          'versions',
+          `the node runs version ${status.version}, but this command is version ${version}`,
+          'Restart the node: rdb db:measure:restart',
+        ),
+    quorum.hasQuorum
+      ? ok('mesh', `quorum: ${quorum.reachable} of ${quorum.known} members are here`)
+      : fail(
+          'mesh',
+          `quorum lost: ${quorum.reachable} of ${quorum.known} members are here, ${quorum.needed} are needed`,
+          'Find the missing ones with rdb members --state failed. Remove those that will not come back: rdb members:force-leave',
+        ),
+    partition === null
+      ? null
+      : fail(
+          'mesh',
+          `network partition: ${counted(partition.away, 'member is', 'members are')} away`,
+          'See who reaches whom: rdb reachability --mesh',
+        ),
+    localHealth.score === 0
+      ? null
+      : warn(
+          'mesh',
+          `this node runs late or misses answers (local health ${localHealth.score} of ${localHealth.max})`,
+          'Check its load with rdb top. Give it more CPU or fewer queries.',
+        ),
+    overloadFinding(status, members),
+    status.nameConflict
+      ? warn(
+          'mesh',
+          `another member is also called ${status.name}`,
+          'Give each node its own --name.',
+        )
+      : null,
+    ...status.databases.map(copyFinding),
+    ...alertFindings(status),
+    ...settingFindings(status),
+    ...primaryFindings(members),
+    ...(status.refusedPrimaries ?? []).map(({ database, node, reason, nextStep }) =>
+      fail(
+        'databases',
+        `the server of ${node} is a second primary of ${database} and gets no writes: ${reason}`,
+        nextStep,
+      ),
+    ),
+  ].filter((finding) => finding !== null)
+}
+
+/** Alerts about members, databases and certificates that no other check here covers. */
+const alertRules = new Set([
+  'memberFailed',
+  'noReadyCopy',
+  'noPrimary',
+  'lastCopy',
+  'noLeader',
+  'coordinationGroups',
+  'certificate',
+])
+
+function alertFindings({ alerts }: NodeStatusView): Finding[] {
+  return alerts
+    .filter(({ rule, summary }) => alertRules.has(rule) && !summary.startsWith('Fire drill:'))
+    .slice(0, listedMax)
+    .map(({ severity, summary }) => ({
+      area: 'alerts',
+      level: severity === 'critical' ? 'fail' : 'warn',
+      text: summary,
+      // The summary ends with the next step.
+      remedy: null,
+    }))
+}
+
+function settingFindings({ settings }: NodeStatusView): Finding[] {
+  if (settings === undefined) return []
+  const { version, problems } = settings
+  if (problems.length > 0)
+    return problems.map(({ key, reason, nextStep }) =>
+      warn('settings', `the mesh's setting ${key} does not apply here: ${reason}`, nextStep),
+    )
+  return version === 0
+    ? []
+    : [ok('settings', `the settings of the whole mesh apply here, version ${version}`)]
+}
+
+function primaryFindings(members: readonly MemberView[]): Finding[] {
+  return rivalPrimaries(members).map(({ database, nodes }) =>
+    fail(
+      'databases',
+      `${database} has ${nodes.length} primaries, whose data drift apart: ${listed(nodes, listedMax)}`,
+      'Keep the one with the right data. Restart the others without role=primary, on a copy of its file.',
+    ),
+  )
+}
+
+function copyFinding({
+  name,
+  ready,
+  problem = null,
+}: NodeStatusView['databases'][number]): Finding | null {
+  if (ready)
+    return problem === null
+      ? null
+      : warn('databases', `${name} on this node: ${problem.reason}`, problem.nextStep)
+  return problem === null
+    ? fail('databases', `${name} is not ready on this node`, 'See why in its log: rdb monitor')
+    : fail('databases', problem.reason, problem.nextStep)
+}
+
+function overloadFinding({ load }: NodeStatusView, members: readonly MemberView[]): Finding | null {
+  if (!load.overloaded) return null
+  const figures = `CPU ${Math.round(load.cpuPercent)}%, memory ${Math.round(load.memoryPercent)}%`
+  if (load.drill)
+    return warn('mesh', `a drill overloads this node (${figures})`, 'End it: rdb drill --end')
+  const consequence = overloadConsequence(members)
+  return warn(
+    'mesh',
+    `this node is overloaded (${figures})`,
+    `Check its load with rdb top${consequence === null ? '' : `; ${consequence}`}.`,
+  )
+}
+
+function versionFinding(up: readonly MemberView[]): Finding {
+  const different = (versionOf: (member: MemberView) => string | number): string | null =>
+    new Set(up.map(versionOf)).size > 1
+      ? listed(
+          up.map((member) => `${member.name} ${versionOf(member)}`),
+          listedMax,
+        )
+      : null
+  const wire = different(({ record }) => record.wireVersion)
+  if (wire !== null)
+    return warn(
+      'versions',
+      `members use different protocol versions: ${wire}`,
+      'Upgrade all of them to the newer version, one by one.',
+    )
+  const software = different(({ record }) => record.softwareVersion)
+  if (software !== null)
+    return warn(
+      'versions',
+      `members run different versions: ${software}`,
+      'This is fine during an upgrade. Then bring all of them to the newer version.',
+    )
+  const { softwareVersion = '', wireVersion = '' } = up[0]?.record ?? {}
+  return ok(
+    'versions',
+    `${up.length === 1 ? 'this member runs' : `all ${up.length} members run`} version ${softwareVersion}, protocol version ${wireVersion}`,
+  )
+}
+
+function clockFindings(members: readonly MemberView[]): Finding[] {
+  const known = members.flatMap(({ name, clockAheadMs }) =>
+    typeof clockAheadMs === 'number' ? [{ name, aheadMs: clockAheadMs }] : [],
+  )
+  const off = known.filter(({ aheadMs }) => Math.abs(aheadMs) >= skewMsNoted)
+  const [first] = off
+  if (known.length === 0) return []
+  if (first === undefined)
+    return [
+      ok(
+        'clock',
+        `agrees with ${counted(known.length, 'other member')} within ${formatDuration(skewMsNoted)}`,
+      ),
+    ]
+  // If most members differ in the same direction, the clock of this host is wrong.
+  const isHere =
+    known.length > 1 &&
+    off.length > known.length / 2 &&
+    new Set(off.map(({ aheadMs }) => Math.sign(aheadMs))).size === 1
+  const text = isHere
+    ? `the clock of this host is ${formatDuration(Math.abs(first.aheadMs))} ${first.aheadMs > 0 ? 'ahead of' : 'behind'} those of ${off.length} of ${known.length} other members`
+    : `clocks differ: ${listed(
+        off.map(
+          ({ name, aheadMs }) =>
+            `${name} is ${formatDuration(Math.abs(aheadMs))} ${aheadMs > 0 ? 'behind' : 'ahead'}`,
+        ),
+        listedMax,
+      )}`
+  const isHarmful = off.some(({ aheadMs }) => Math.abs(aheadMs) >= skewMsHarmful)
+  return [
+    (isHarmful ? fail : warn)(
+      'clock',
+      text,
+      'Synchronize the clocks with a time service: timedatectl set-ntp true; check it with timedatectl timesync-status',
+    ),
+  ]
+}
+
+function keyFindings({ fingerprints: own, members }: KeysView): Finding[] {
+  // Nodes without a key have none to compare. The check of the data folder reports the lack.
+  if (own.length === 0) return []
+  const asked = members.filter((member) => member.isUp)
+  const silent = asked.filter(({ fingerprints }) => fingerprints === null)
+  const different = asked.filter(({ fingerprints, agrees }) => fingerprints !== null && !agrees)
+  const findings: Finding[] = []
+  if (different.length > 0)
+    findings.push(
+      fail(
+        'keys',
+        `${listed(
+          different.map(({ name }) => name),
+          listedMax,
+        )} ${different.length === 1 ? 'has' : 'have'} other keys than this node, or another key in use`,
+        'Compare them with rdb keys:list --mesh, then send those of this node: rdb keys:install',
+      ),
+    )
+  if (silent.length > 0)
+    findings.push(
+      warn(
+        'keys',
+        listed(
+          silent.map(({ name, problem }) => `${name}: ${problem ?? 'no answer'}`),
+          listedMax,
+        ),
+        'Ask again: rdb keys:list --mesh',
+      ),
+    )
+  if (asked.length > 0 && findings.length === 0)
+    findings.push(
+      ok(
+        'keys',
+        `${asked.length === 1 ? 'the other member has' : `all ${asked.length} other members have`} the same keys`,
+      ),
+    )
+  return findings
+}
+
+function pathFindings({ name: here, paths, mesh }: ReachabilityView): Finding[] {
+  const up = paths.filter((path) => isUp(path) && !path.denied)
+  const findings = up
+    .map((path) => pathProblem(path, here))
+    .filter((problem) => problem !== null)
+    .slice(0, listedMax)
+    .map(({ text, remedy }) => fail('reachability', text, remedy))
+  if (mesh !== null && mesh.degraded.length > 0) {
+    const count = mesh.degraded.length + mesh.omitted
+    const pairs = mesh.degraded.map(({ from, to, finding }) => `${from} → ${to} ${finding}`)
+    findings.push(
+      warn(
+        'reachability',
+        `${counted(count, 'path between members is', 'paths between members are')} degraded: ${listed(pairs, listedMax)}`,
+        'See all of them: rdb reachability --mesh',
+      ),
+    )
+  }
+  if (mesh !== null && mesh.silent.length > 0)
+    findings.push(
+      warn(
+        'reachability',
+        `${listed(
+          mesh.silent.map(({ name }) => name),
+          listedMax,
+        )} did not report which members they reach`,
+        'Ask again: rdb reachability --mesh',
+      ),
+    )
+  if (findings.length > 0) return findings
+  if (up.length === 0)
+    return [
+      warn(
+        'reachability',
+        'this node knows no other member',
+        'Connect it to the mesh with --seed, unless it should run alone.',
+      ),
+    ]
+  const others =
+    up.length === 1
+      ? 'the other member and this node'
+      : `all ${up.length} other members and this node`
+  return [ok('reachability', `${others} reach each other over UDP and TCP`)]
+}

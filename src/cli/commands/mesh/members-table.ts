@@ -1,0 +1,114 @@
+import { labelTexts } from '../../../base/core/labels.ts'
+import type { PathFinding } from '../../../mesh/membership/core/types.ts'
+import type { MemberView } from '../../../mesh/membership/views.ts'
+import type { CliContext } from '../../context.ts'
+import {
+  counted,
+  formatAddress,
+  formatAge,
+  formatClock,
+  formatLatency,
+  formatPercent,
+} from '../../output/format.ts'
+import { drillMark, isUp, memberStateText, withRole } from '../../output/state-text.ts'
+import { drawTable, type TableColumn } from '../../output/table.ts'
+
+interface MemberColumn extends TableColumn {
+  /** Hides the column unless it returns true for a member. */
+  readonly isShownFor?: (member: MemberView) => boolean
+  readonly text: (member: MemberView) => string
+}
+
+export function membersTable(
+  members: readonly MemberView[],
+  { isWide }: { readonly isWide: boolean },
+  { stdout: output, wallMs }: Pick<CliContext, 'stdout' | 'wallMs'>,
+): string {
+  const columns: readonly MemberColumn[] = [
+    { title: 'Name', text: ({ name, local }) => `${name}${local ? ' (this node)' : ''}` },
+    { title: 'PeerId', need: 9, isShownFor: () => isWide, text: ({ record }) => record.peerId },
+    {
+      title: 'State',
+      text: (member) =>
+        `${memberStateText(member, output)}${drillMark(member.load?.drill ?? false)}`,
+    },
+    {
+      title: 'Since',
+      need: 2,
+      text: ({ stateSinceWallMs }) => formatAge(stateSinceWallMs, wallMs()),
+    },
+    {
+      title: 'Zone',
+      need: 3,
+      isShownFor: ({ record }) => isWide || zoneOf(record) !== 'default/default',
+      text: ({ record }) => zoneOf(record),
+    },
+    {
+      title: 'Labels',
+      need: 4,
+      isShownFor: ({ record }) => labelTexts(record.labels).length > 0,
+      text: ({ record }) => labelTexts(record.labels).join(', ') || '–',
+    },
+    {
+      title: 'Address',
+      need: 1,
+      text: ({ record: { tcpMultiaddrs } }) => formatAddress(tcpMultiaddrs[0] ?? '–'),
+    },
+    {
+      title: 'RTT',
+      align: 'right',
+      need: 6,
+      text: ({ local, latency }) => (local ? '–' : formatLatency(latency?.smoothedMs ?? null)),
+    },
+    {
+      title: 'Databases',
+      need: 5,
+      text: ({ record }) => record.databases.map(withRole).join(', ') || '–',
+    },
+    ...(['cpuPercent', 'memoryPercent'] as const).map((figure): MemberColumn => ({
+      title: figure === 'cpuPercent' ? 'CPU' : 'Mem',
+      align: 'right',
+      need: 4,
+      text: ({ load }) => formatPercent(load?.[figure] ?? null),
+    })),
+    {
+      title: 'Notes',
+      isShownFor: (member) => notesOf(member) !== '',
+      text: (member) => output.style('yellow', notesOf(member)),
+    },
+  ]
+  const shown = columns.filter(
+    ({ isShownFor }) => isShownFor === undefined || members.some(isShownFor),
+  )
+  const rows = members.map((member) => shown.map(({ text }) => text(member)))
+  return `${drawTable(shown, rows, output)}${counted(members.length, 'member')}\n`
+}
+
+function zoneOf({ datacenter, rack }: MemberView['record']): string {
+  return `${datacenter}/${rack}`
+}
+
+const pathNotes: Readonly<Record<PathFinding, string | null>> = {
+  unknown: null,
+  direct: null,
+  'inbound-only': 'does not hear this node',
+  'indirect-only': 'reached by others only',
+  'stream-only': 'no UDP',
+  none: 'no path',
+}
+
+function notesOf(member: MemberView): string {
+  const { probationUntilWallMs, removedBy, path } = member
+  return [
+    member.nameConflict ? 'name taken twice' : null,
+    member.denied ? 'denied here' : null,
+    member.flapping ? 'flapping' : null,
+    probationUntilWallMs === null
+      ? null
+      : `returning, readmitted at ${formatClock(probationUntilWallMs)}`,
+    removedBy === null ? null : `removed at ${removedBy}`,
+    isUp(member) && path !== null ? pathNotes[path] : null,
+  ]
+    .filter((note) => note !== null)
+    .join('; ')
+}

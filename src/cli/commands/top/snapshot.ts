@@ -1,0 +1,174 @@
+/** One moment of the mesh, as `rdb top` shows it. Rates are differences of the node's counters. */
+import type { PeerStatus } from '../../../mesh/latency/core/peer-status.ts'
+import type { MemberState } from '../../../mesh/membership/core/types.ts'
+import type { NodeStatusView } from '../../../node/status-view.ts'
+import type { MemberView } from '../../../mesh/membership/views.ts'
+import { listed } from '../../output/format.ts'
+import { withRole } from '../../output/state-text.ts'
+
+export interface TopNode {
+  readonly name: string
+  readonly peerId: string
+  readonly isLocal: boolean
+  readonly state: MemberState
+  readonly status: PeerStatus
+  readonly cpuPercent: number | null
+  readonly memoryPercent: number | null
+  readonly inFlight: number | null
+  readonly overloaded: boolean
+  readonly drill: boolean
+  /** Null for the local node and until the first measurement, like `p99Ms` and `lossPercent`. */
+  readonly latencyMs: number | null
+  readonly p99Ms: number | null
+  readonly lossPercent: number | null
+  /** `datacenter/rack`. */
+  readonly place: string
+  readonly databases: readonly string[]
+}
+
+/** Events a second on the local node. */
+export interface TopRates {
+  readonly queries: number
+  readonly local: number
+  readonly forwarded: number
+  readonly forPeers: number
+  readonly failed: number
+  readonly datagrams: number
+  readonly datagramBytes: number
+}
+
+export interface TopSnapshot extends Pick<
+  NodeStatusView,
+  'name' | 'version' | 'uptimeMs' | 'http' | 'members' | 'quorum' | 'partition'
+> {
+  readonly atWallMs: number
+  /** Null for the first snapshot. */
+  readonly rates: TopRates | null
+  /** Sentences about problems, the most severe first. */
+  readonly attention: readonly string[]
+  readonly nodes: readonly TopNode[]
+}
+
+export interface TopSample {
+  readonly atWallMs: number
+  /** Monotonic time of the status. */
+  readonly atMs: number
+  readonly status: NodeStatusView
+  readonly members: readonly MemberView[]
+}
+
+export function toSnapshot(sample: TopSample, before: TopSample | null): TopSnapshot {
+  const { status, members, atWallMs } = sample
+  const { name, version, uptimeMs, http, quorum, partition } = status
+  const nodes = members.filter(({ state }) => state !== 'left').map(toNode)
+  return {
+    atWallMs,
+    name,
+    version,
+    uptimeMs,
+    http,
+    members: status.members,
+    quorum,
+    partition,
+    rates: before === null ? null : ratesBetween(before, sample),
+    attention: attentionTo(status, nodes),
+    nodes,
+  }
+}
+
+function toNode({ record, name, local, state, status, latency, load }: MemberView): TopNode {
+  const measured = local ? null : latency
+  return {
+    name,
+    peerId: record.peerId,
+    isLocal: local,
+    state,
+    status,
+    cpuPercent: load?.cpuPercent ?? null,
+    memoryPercent: load?.memoryPercent ?? null,
+    inFlight: load?.inFlight ?? null,
+    overloaded: load?.overloaded ?? false,
+    drill: load?.drill ?? false,
+    latencyMs: measured?.smoothedMs ?? null,
+    p99Ms: measured?.p99Ms ?? null,
+    lossPercent: measured === null ? null : measured.lossRatio * 100,
+    place: `${record.datacenter}/${record.rack}`,
+    databases: record.databases.map(withRole),
+  }
+}
+
+const localCounters = ['queriesLocal', 'queriesLocalOverloaded']
+const failureCounters = ['queriesRefused', 'queryServerFailed', 'queryServerTimedOut']
+
+/** Null if the node was restarted in between. */
+function ratesBetween(before: TopSample, after: TopSample): TopRates | null {
+  const seconds = (after.atMs - before.atMs) / 1_000
+  if (before.status.pid !== after.status.pid || !(seconds > 0)) return null
+  const increase = (name: string): number =>
+    Math.max(0, (after.status.counters[name] ?? 0) - (before.status.counters[name] ?? 0))
+  const rate = (...names: readonly string[]): number =>
+    names.reduce((sum, name) => sum + increase(name), 0) / seconds
+  return {
+    queries: rate(...localCounters, 'queriesForwarded'),
+    local: rate(...localCounters),
+    forwarded: rate('queriesForwarded'),
+    forPeers: rate('queriesServedForPeers'),
+    failed: rate(...failureCounters),
+    datagrams: rate('datagramsSent', 'datagramsReceived'),
+    datagramBytes: rate('datagramsSentBytes', 'datagramsReceivedBytes'),
+  }
+}
+
+function attentionTo(status: NodeStatusView, nodes: readonly TopNode[]): string[] {
+  const { quorum, partition, localHealth, databases, nameConflict, alerts } = status
+  const sentence = (items: ReadonlyArray<{ readonly name: string }>, text: string): string[] =>
+    items.length === 0
+      ? []
+      : [
+          `${listed(
+            items.map(({ name }) => name),
+            3,
+          )} ${text}`,
+        ]
+  return [
+    ...(quorum.hasQuorum
+      ? []
+      : [`quorum lost: ${quorum.reachable} of ${quorum.known} here, ${quorum.needed} needed`]),
+    ...(partition === null
+      ? []
+      : [`partition: ${partition.away} of ${partition.lost} lost members are away`]),
+    ...alerts
+      // The sentences above say more about these two.
+      .filter(({ rule }) => rule !== 'quorum' && rule !== 'partition')
+      .map(
+        ({ rule, severity, subject }) =>
+          `${severity} alert ${rule}${subject === '' ? '' : ` (${subject})`}`,
+      ),
+    ...sentence(
+      nodes.filter(({ state }) => state === 'failed'),
+      'failed',
+    ),
+    ...sentence(
+      nodes.filter(({ state }) => state === 'suspect'),
+      'suspected',
+    ),
+    ...sentence(
+      databases.filter(({ ready }) => !ready),
+      'not ready here',
+    ),
+    ...sentence(
+      nodes.filter(({ overloaded }) => overloaded),
+      'overloaded',
+    ),
+    ...sentence(
+      nodes.filter(
+        (node) => node.state === 'alive' && node.status !== 'healthy' && !node.overloaded,
+      ),
+      'degraded',
+    ),
+    ...(localHealth.score > 0
+      ? [`this node runs late (local health ${localHealth.score} of ${localHealth.max})`]
+      : []),
+    ...(nameConflict ? ['another member has the name of this node'] : []),
+  ]
+}
