@@ -24,7 +24,7 @@ import { PeerDirectory } from '../../dist/queries/routing/directory.js'
 import { NO_PLUGINS } from '../../dist/node/plugins.js'
 import { createLibp2pMetrics } from '../../dist/mesh/transport/libp2p-metrics.js'
 import { NodeMetrics } from '../../dist/node/metrics.js'
-import { startTables } from '../../dist/monitoring/history/recording/start-recording.js'
+import { startRecording } from '../../dist/monitoring/history/recording/start-recording.js'
 import { readFlags } from '../flags.ts'
 
 const { values: flags } = readFlags(
@@ -218,7 +218,7 @@ function startCycledTables(watched, metrics) {
     },
   }
   let sampled = Promise.resolve()
-  const tables = startTables({
+  const tables = startRecording({
     inspection: { ...watched, clock },
     metrics: { samples: () => (sampled = metrics.samples()) },
   })

@@ -11,7 +11,7 @@ import { mkdtemp, readdir, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseNodeOptions } from '../../dist/node/config/options.js'
-import { startTables } from '../../dist/monitoring/history/recording/start-recording.js'
+import { startRecording } from '../../dist/monitoring/history/recording/start-recording.js'
 import { readFlags } from '../flags.ts'
 
 const { values: flags } = readFlags(
@@ -81,7 +81,7 @@ const samples = async () => {
     value: index % 3 === 0 ? round * index : index,
   }))
 }
-const tables = startTables({
+const tables = startRecording({
   metrics: { samples },
   inspection: {
     clock,

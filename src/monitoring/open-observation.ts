@@ -22,7 +22,7 @@ export interface Observation extends Stoppable {
   readonly events: Pick<EventStream<EventView>, 'subscribe'>
   /** The last 1,000 events. */
   readonly recentEvents: Ring<EventView>
-  /** Metrics, tables, alerts and HTTP. The node never waits for them. */
+  /** Metrics, history, alerts and HTTP. The node never waits for them. */
   readonly listeners: Listeners<NodeListener>
   /** Logs the event and tells everybody. `partition`: the network partition that it belongs to. */
   publish(event: EventView, partition?: string | null): void

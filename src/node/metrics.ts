@@ -39,7 +39,7 @@ import { type CountedRecording, historyMetrics } from '../monitoring/history/met
 import { processMetrics } from '../monitoring/metrics/process-metrics.ts'
 import { applicationMetrics, ApplicationRegistry } from '../monitoring/metrics/program-metrics.ts'
 import { type Rates, RateWindow } from '../monitoring/metrics/rates.ts'
-import type { AlertsSource } from '../monitoring/types.ts'
+import type { AlertsSource } from '../monitoring/alerts/alerts.ts'
 import { httpMetrics, HttpMetrics } from '../servers/http/metrics.ts'
 import { postgresMetrics, PostgresMetrics } from '../servers/postgres/metrics.ts'
 import type { Inspection } from './inspection-of-node.ts'

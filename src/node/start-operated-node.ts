@@ -1,5 +1,5 @@
 /**
- * Starts a node with its operations: metrics, tables, alerts, traces, HTTP and the mesh's own
+ * Starts a node with its operations: metrics, history, alerts, traces, HTTP and the mesh's own
  * database. A failure of these parts never stops a running node, but a configured part that cannot
  * start, such as HTTP on a busy port, makes the start fail.
  */
@@ -21,7 +21,7 @@ import { withMeshDatabase } from './with-mesh-database.ts'
 import type { ApplicationMetrics } from '../monitoring/metrics/program-metrics.ts'
 import type { Libp2pMetrics } from '../mesh/transport/libp2p-metrics.ts'
 import type { OpenTracing } from '../monitoring/traces/open-telemetry.ts'
-import type { Tables } from '../monitoring/history/recording/start-recording.ts'
+import type { Recording } from '../monitoring/history/recording/start-recording.ts'
 import { tracedLog } from '../monitoring/traces/traced-log.ts'
 import type { MetricsSource } from '../base/metrics/exporter.ts'
 
@@ -97,13 +97,13 @@ async function openTraces({
   )
 }
 
-async function openTables(
+async function openRecording(
   inspection: InspectedNode['inspection'],
   metrics: MetricsSource,
-): Promise<Tables> {
+): Promise<Recording> {
   const { createHistoryPacker } = await import('../monitoring/history/recording/packing-engine.ts')
-  const { startTables } = await import('../monitoring/history/recording/start-recording.ts')
-  return startTables({ inspection, metrics, packer: createHistoryPacker(inspection) })
+  const { startRecording } = await import('../monitoring/history/recording/start-recording.ts')
+  return startRecording({ inspection, metrics, packer: createHistoryPacker(inspection) })
 }
 
 /** Starts the parts, which close themselves through `inspection.onClose`. */
@@ -126,9 +126,11 @@ async function operate(
   const { NodeMetrics } = await import('./metrics.ts')
   const nodeMetrics = new NodeMetrics({ inspection, libp2p: libp2pMetrics })
   const { exporter: metrics, application, http, postgres } = nodeMetrics
-  const tables = inspection.options.tables.isWritten ? await openTables(inspection, metrics) : null
+  const recording = inspection.options.tables.isWritten
+    ? await openRecording(inspection, metrics)
+    : null
   // Runs in the background.
-  if (tables !== null)
+  if (recording !== null)
     void (await import('../monitoring/history/recording/restored-latency.ts')).restoreLatency({
       inspection,
     })
@@ -137,14 +139,14 @@ async function operate(
     const tls = protectionInUse()?.tls ?? null
     return tls === null ? [] : [{ path: tls.certPath, pem: tls.cert }]
   }
-  const alerts = new Alerts({ inspection, tables, certificates })
-  if (tables !== null && inspection.options.queryLog !== 'off')
+  const alerts = new Alerts({ inspection, recording, certificates })
+  if (recording !== null && inspection.options.queryLog !== 'off')
     void (await import('../monitoring/history/recording/slow-query-file.ts')).keepSlowQueries({
       inspection,
     })
   inspection.announceAlerts(() => alerts.list())
   inspection.onClose('alerts', () => alerts.stop())
-  nodeMetrics.recording = tables
+  nodeMetrics.recording = recording
   nodeMetrics.alerts = alerts
   meshEngine.bind({
     inspection,
@@ -153,18 +155,18 @@ async function operate(
     dataDir: inspection.dataDir,
     processes: inspection.engineProcesses,
     flush: async () => {
-      await tables?.flush()
+      await recording?.flush()
     },
   })
   if (protection !== null) {
     const { startHttp } = await import('../servers/http/http-server.ts')
     const { openHistory } = await import('../monitoring/history/open-history.ts')
-    const isRecorded = tables !== null
+    const isRecorded = recording !== null
     const history = openHistory({ engine: meshEngine, inspection, alerts, isRecorded })
     const files = async () =>
       await (await import('../monitoring/dashboard/dashboard-files.ts')).dashboardFiles()
     protectionInUse = await startHttp(
-      { inspection, metrics, alerts, tables, history, observer: http, tracing, files },
+      { inspection, metrics, alerts, recording, history, observer: http, tracing, files },
       protection,
     )
   }

@@ -11,7 +11,6 @@ import { EventStream } from '../events/event-stream.ts'
 import type { NodeInspection } from '../inspection.ts'
 import { type Timer, wallOf } from '../../base/clock.ts'
 import type { AlertView } from './views.ts'
-import type { AlertsSource } from '../types.ts'
 import { AlertSignals, type SignalSources } from './signals.ts'
 import { Pager } from './pager.ts'
 
@@ -143,4 +142,11 @@ export class Alerts implements AlertsSource {
       resolvedAtWallMs: resolvedAtMs === null ? null : wallOf(clock, resolvedAtMs),
     }
   }
+}
+
+export interface AlertsSource {
+  /** Returns pending and firing alerts, and those resolved within the last hour. */
+  list(): AlertView[]
+  /** Yields each alert that fires or is resolved, until the signal aborts. */
+  changes(signal: AbortSignal): AsyncIterableIterator<AlertView>
 }

@@ -9,7 +9,7 @@ import { wallOf } from '../../base/clock.ts'
 import type { GroupView } from '../../coordination/views.ts'
 import type { MonitoredStatus } from '../status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
-import type { TablesSource } from '../types.ts'
+import type { RecordingState } from '../history/recording/disk-health.ts'
 import { certificateSignals, type ServedCertificate } from './certificate-signals.ts'
 import { listOfNames, membersAway, meshSignals } from './mesh-signals.ts'
 import { primarySignals } from './primary-signals.ts'
@@ -32,7 +32,7 @@ interface Timed {
 export interface SignalSources {
   readonly inspection: NodeInspection
   /** Null if the node writes none. */
-  readonly tables: Pick<TablesSource, 'problem'> | null
+  readonly recording: Pick<RecordingState, 'problem'> | null
   readonly certificates: () => readonly ServedCertificate[]
 }
 
@@ -188,7 +188,7 @@ export class AlertSignals implements NodeListener {
     { quorum, partition, coordination = null, etcd = null }: MonitoredStatus,
     members: readonly MemberView[],
   ): Signal[] {
-    const problem = this.#sources.tables?.problem() ?? null
+    const problem = this.#sources.recording?.problem() ?? null
     const away = membersAway({ members, partition })
     return [
       {

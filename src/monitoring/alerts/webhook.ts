@@ -18,7 +18,7 @@ const staleAfterMs = 3_600_000
 /** The part of an answer that is read and logged. */
 const reasonCharactersMax = 300
 
-export interface WebhookParts extends Pick<Notice, 'node' | 'cluster'> {
+export interface WebhookDeps extends Pick<Notice, 'node' | 'cluster'> {
   readonly receiver: AlertReceiver
   readonly clock: Clock
   readonly log: Log
@@ -35,7 +35,7 @@ interface Delivery {
 class RefusedError extends Error {}
 
 export class Webhook {
-  readonly #parts: WebhookParts
+  readonly #deps: WebhookDeps
   /** For logs, without the path and the credentials, which may be secret. */
   readonly #name: string
   readonly #waiting: Delivery[] = []
@@ -48,9 +48,9 @@ export class Webhook {
   /** `dropped`: refused, not delivered for an hour, or removed from a full queue. */
   readonly counters = { delivered: 0, failures: 0, dropped: 0 }
 
-  constructor(parts: WebhookParts) {
-    this.#parts = parts
-    const { format, url } = parts.receiver
+  constructor(deps: WebhookDeps) {
+    this.#deps = deps
+    const { format, url } = deps.receiver
     this.#name = `${format === 'json' ? 'the webhook' : format} at ${new URL(url).host}`
   }
 
@@ -59,7 +59,7 @@ export class Webhook {
   }
 
   send(alerts: readonly AlertView[]): void {
-    if (takesSeveral(this.#parts.receiver)) this.#add(alerts)
+    if (takesSeveral(this.#deps.receiver)) this.#add(alerts)
     else for (const alert of alerts) this.#add([alert])
   }
 
@@ -77,7 +77,7 @@ export class Webhook {
       this.#waiting.shift()
       this.counters.dropped++
     }
-    const { clock, node } = this.#parts
+    const { clock, node } = this.#deps
     this.#waiting.push({
       id: `${node.peerId}-${clock.wallMs()}-${++this.#sent}`,
       alerts,
@@ -103,7 +103,7 @@ export class Webhook {
   }
 
   async #post({ id, alerts }: Delivery): Promise<void> {
-    const { receiver, node, cluster, clock, post = fetch } = this.#parts
+    const { receiver, node, cluster, clock, post = fetch } = this.#deps
     const notice = { id, alerts, node, cluster, atWallMs: clock.wallMs() }
     const { url, headers, body } = requestOf(receiver, notice)
     const response = await post(url, {
@@ -148,16 +148,16 @@ export class Webhook {
     this.counters.dropped++
     this.#failures = 0
     // Alertmanager gets firing alerts again and again.
-    if (message === this.#lastRefusal && this.#parts.receiver.format === 'alertmanager') return
+    if (message === this.#lastRefusal && this.#deps.receiver.format === 'alertmanager') return
     this.#lastRefusal = message
-    this.#parts.log.error(
+    this.#deps.log.error(
       { receiver: this.#name, rules: rulesOf(delivery) },
       `${this.#name} refused an alert (${message}); check its URL and key`,
     )
   }
 
   #handleFailure(delivery: Delivery, error: Error): void {
-    const { clock, log } = this.#parts
+    const { clock, log } = this.#deps
     this.#failures++
     const fields = { receiver: this.#name, rules: rulesOf(delivery) }
     const reason = reasonOf(error)

@@ -11,7 +11,7 @@ import type { Timer } from '../../base/clock.ts'
 import type { EventView } from '../events/views.ts'
 import type { HistoryEventView } from './views.ts'
 import { HISTORY_FOLDER } from './recording/columns.ts'
-import type { AlertsSource } from '../types.ts'
+import type { AlertsSource } from '../alerts/alerts.ts'
 
 /** Events in memory, and at least as many in the file and its predecessor. */
 export const JOURNAL_EVENTS_MAX = 2_000
@@ -31,18 +31,18 @@ const KINDS: readonly string[] = [
   'alert',
 ] satisfies ReadonlyArray<HistoryEventView['kind']>
 
-export interface EventJournalParts {
+export interface EventJournalDeps {
   readonly inspection: Pick<
     NodeInspection,
     'name' | 'clock' | 'log' | 'dataDir' | 'observe' | 'onClose' | 'status'
   >
   readonly alerts: Pick<AlertsSource, 'changes'>
-  /** False if the node writes no tables. */
+  /** False if the node records no history. */
   readonly isRecorded: boolean
 }
 
 export class EventJournal {
-  readonly #parts: EventJournalParts
+  readonly #deps: EventJournalDeps
   readonly #path: string
   readonly #startedMs: number
   readonly #stop = new AbortController()
@@ -57,13 +57,13 @@ export class EventJournal {
   #drillCheckMs = 0
 
   /** Starts at once. */
-  constructor(parts: EventJournalParts) {
-    const { inspection, alerts } = parts
+  constructor(deps: EventJournalDeps) {
+    const { inspection, alerts } = deps
     const { clock, log, name, dataDir } = inspection
-    this.#parts = parts
+    this.#deps = deps
     this.#path = join(dataDir, HISTORY_FOLDER, 'events.csv')
     this.#startedMs = clock.nowMs()
-    this.#earlier = parts.isRecorded ? this.#readEarlier() : Promise.resolve()
+    this.#earlier = deps.isRecorded ? this.#readEarlier() : Promise.resolve()
     this.#writing = this.#earlier
     this.#add(clock.wallMs(), 'joined', `${name} started`)
     const unobserve = inspection.observe({
@@ -90,22 +90,22 @@ export class EventJournal {
   #handleEvent(event: EventView): void {
     if (!('record' in event)) return
     const { type, name, atWallMs } = event
-    const isStart = this.#parts.inspection.clock.nowMs() - this.#startedMs < START_MS
+    const isStart = this.#deps.inspection.clock.nowMs() - this.#startedMs < START_MS
     if (type === 'member-failed') this.#add(atWallMs, 'failed', `${name} failed`)
     else if (type === 'member-left') this.#add(atWallMs, 'left', `${name} left`)
     else if (type === 'member-joined' && !isStart) this.#add(atWallMs, 'joined', `${name} joined`)
   }
 
-  async #followAlerts(alerts: EventJournalParts['alerts']): Promise<void> {
+  async #followAlerts(alerts: EventJournalDeps['alerts']): Promise<void> {
     for await (const { state, isDrill, summary, firedAtWallMs } of alerts.changes(
       this.#stop.signal,
     ))
       if (state === 'firing' && !isDrill)
-        this.#add(firedAtWallMs ?? this.#parts.inspection.clock.wallMs(), 'alert', summary)
+        this.#add(firedAtWallMs ?? this.#deps.inspection.clock.wallMs(), 'alert', summary)
   }
 
   #checkDrill(): void {
-    const { clock, status } = this.#parts.inspection
+    const { clock, status } = this.#deps.inspection
     const nowMs = clock.nowMs()
     if (nowMs < this.#drillCheckMs) return
     this.#drillCheckMs = nowMs + DRILL_CHECK_MS
@@ -118,9 +118,9 @@ export class EventJournal {
   #add(atWallMs: number, kind: HistoryEventView['kind'], title: string): void {
     const event = { atWallMs: Math.round(atWallMs), kind, title }
     pushBounded(this.#events, event)
-    if (!this.#parts.isRecorded) return
+    if (!this.#deps.isRecorded) return
     pushBounded(this.#pending, event)
-    this.#timer ??= this.#parts.inspection.clock.setTimer(FLUSH_DELAY_MS, () => {
+    this.#timer ??= this.#deps.inspection.clock.setTimer(FLUSH_DELAY_MS, () => {
       this.#timer = null
       void this.#flush()
     })
@@ -162,7 +162,7 @@ export class EventJournal {
   }
 
   #warn(error: unknown, message: string): void {
-    if (!this.#hasFailed) this.#parts.inspection.log.warn({ err: error }, message)
+    if (!this.#hasFailed) this.#deps.inspection.log.warn({ err: error }, message)
     this.#hasFailed = true
   }
 }

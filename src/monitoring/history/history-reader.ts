@@ -1,5 +1,5 @@
 /**
- * Reads the tables on disk for charts. Pages that show the same range share one read, and its
+ * Reads the history files for charts. Pages that show the same range share one read, and its
  * answer for a while, because a long range changes slowly.
  */
 import { ClientQueryResult } from '../../client/query-result.ts'
@@ -20,11 +20,11 @@ export interface HistoryQuestion {
   readonly selected: string | null
 }
 
-export interface HistoryReaderParts {
+export interface HistoryReaderDeps {
   /** The mesh database. */
   readonly engine: Pick<QueryEngine, 'execute'>
   readonly inspection: Pick<NodeInspection, 'clock' | 'members'>
-  /** False if the node writes no tables. */
+  /** False if the node records no history. */
   readonly isRecorded: boolean
 }
 
@@ -35,7 +35,7 @@ const NO_TABLES =
 /** Each answer has at most 8 lines, and about 100 kB. */
 const ANSWERS_MAX = 32
 const TIMEOUT_MS = 30_000
-/** The tables get a row each minute. */
+/** The history gets a row each minute. */
 const KEPT_MS_MIN = 10_000
 const KEPT_MS_MAX = 300_000
 
@@ -45,11 +45,11 @@ interface Answer {
 }
 
 export class HistoryReader {
-  readonly #parts: HistoryReaderParts
+  readonly #deps: HistoryReaderDeps
   readonly #answers = new RecentMap<string, Answer>(ANSWERS_MAX)
 
-  constructor(parts: HistoryReaderParts) {
-    this.#parts = parts
+  constructor(deps: HistoryReaderDeps) {
+    this.#deps = deps
   }
 
   /** @throws MeshError as the engine does */
@@ -61,7 +61,7 @@ export class HistoryReader {
     selected,
   }: HistoryQuestion): Promise<HistoryView> {
     const steps = timeSteps({ fromWallMs, toWallMs }, pointsMax)
-    const { clock } = this.#parts.inspection
+    const { clock } = this.#deps.inspection
     const key = JSON.stringify([metric, steps, selected])
     const known = this.#answers.get(key)
     if (known !== undefined && clock.nowMs() < known.untilMs) return known.view
@@ -80,7 +80,7 @@ export class HistoryReader {
     steps: TimeSteps,
     selected: string | null,
   ): Promise<HistoryView> {
-    const { inspection, isRecorded } = this.#parts
+    const { inspection, isRecorded } = this.#deps
     const { fromWallMs, stepMs } = steps
     const view = { metric, unit: UNITS[metric], fromWallMs, stepMs }
     if (!isRecorded) return { ...view, lines: [], problem: NO_TABLES }
@@ -94,7 +94,7 @@ export class HistoryReader {
   }
 
   async #rows(sql: string): Promise<HistoryRow[]> {
-    const { engine, inspection } = this.#parts
+    const { engine, inspection } = this.#deps
     const timeout = new AbortController()
     const timer = inspection.clock.setTimer(TIMEOUT_MS, () => timeout.abort())
     try {

@@ -1,5 +1,5 @@
 /**
- * Statements that read the tables on disk through the mesh database, one row for each step and
+ * Statements that read the history files through the mesh database, one row for each step and
  * series. They contain only numbers and names of this file, so that DuckDB opens no other files
  * than those of the asked days: it does not skip any for a bound parameter.
  */

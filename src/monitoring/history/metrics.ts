@@ -1,10 +1,8 @@
 /** Metrics of the history files in the data folder. Their names call these files tables. */
 import { counterBy, gauge, type Metrics } from '../../base/metrics/definition.ts'
-import type { TablesSource } from '../types.ts'
+import type { Recording } from './recording/start-recording.ts'
 
-export interface CountedRecording extends TablesSource {
-  readonly counters: { readonly rowsWritten: number; readonly rowsDropped: number }
-}
+export type CountedRecording = Omit<Recording, 'flush'>
 
 export const historyMetrics: Metrics<{ readonly recording: CountedRecording | null }> = [
   gauge(

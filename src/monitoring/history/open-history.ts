@@ -1,8 +1,8 @@
 /**
- * Opens what charts show of earlier hours and days: figures from the tables on disk, and events.
+ * Opens what charts show of earlier hours and days: figures from the history files, and events.
  */
-import { EventJournal, type EventJournalParts } from './event-journal.ts'
-import { HistoryReader, type HistoryReaderParts } from './history-reader.ts'
+import { EventJournal, type EventJournalDeps } from './event-journal.ts'
+import { HistoryReader, type HistoryReaderDeps } from './history-reader.ts'
 
 export interface HistorySource {
   readonly figures: Pick<HistoryReader, 'read'>
@@ -10,6 +10,6 @@ export interface HistorySource {
 }
 
 /** The journal closes itself through `inspection.onClose`. */
-export function openHistory(parts: EventJournalParts & HistoryReaderParts): HistorySource {
-  return { figures: new HistoryReader(parts), events: new EventJournal(parts) }
+export function openHistory(deps: EventJournalDeps & HistoryReaderDeps): HistorySource {
+  return { figures: new HistoryReader(deps), events: new EventJournal(deps) }
 }

@@ -14,7 +14,7 @@ export interface HistoryView {
   readonly fromWallMs: number
   readonly stepMs: number
   readonly lines: readonly HistoryLineView[]
-  /** Why nothing is recorded; null if the node keeps tables. */
+  /** Why nothing is recorded; null if the node records its history. */
   readonly problem: string | null
 }
 

@@ -9,7 +9,7 @@ import type { LeaseView } from '../../coordination/coordination.ts'
 import type { MonitoredStatus } from '../status-view.ts'
 import { isMemberEvent } from '../events/views.ts'
 import type { QueryRecord } from '../../queries/log/views.ts'
-import type { AlertsSource } from '../types.ts'
+import type { AlertsSource } from '../alerts/alerts.ts'
 import { summariseRoutes } from './route-summary.ts'
 
 export interface LiveSources {

@@ -19,7 +19,7 @@ import {
   type Tree,
 } from './member-conditions.ts'
 
-export interface MemberTablesParts {
+export interface MemberTablesDeps {
   readonly inspection: Pick<NodeInspection, 'clock' | 'members' | 'askMember'>
   readonly engine: Pick<QueryEngine, 'execute'> & {
     define(statements: readonly OwnStatement[], signal: AbortSignal): Promise<void>
@@ -50,12 +50,12 @@ const NAME = /^(?:"(?:[^"]|"")*"|[^\s.,();"]+)(?:\s*\.\s*(?:"(?:[^"]|"")*"|[^\s.
 type Cells = ReadonlyArray<string | null>
 
 export class MemberTables {
-  readonly #parts: MemberTablesParts
+  readonly #deps: MemberTablesDeps
   #running = 0
   #sequence = 0
 
-  constructor(parts: MemberTablesParts) {
-    this.#parts = parts
+  constructor(deps: MemberTablesDeps) {
+    this.#deps = deps
   }
 
   /**
@@ -78,16 +78,16 @@ export class MemberTables {
       this.#running--
       const drops = made.map((name) => ({ sql: `DROP TABLE IF EXISTS ${sqlIdentifier(name)}` }))
       // Fails only if the engine has ended, with all its tables.
-      this.#parts.engine.define(drops, new AbortController().signal).catch(() => undefined)
+      this.#deps.engine.define(drops, new AbortController().signal).catch(() => undefined)
     }
     try {
-      const places: string[] = []
+      const sources: string[] = []
       for (const table of asked) {
         const name = `${table.table} of members ${++this.#sequence}`
         made.push(name)
-        places.push(await this.#fill(name, table, form, signal))
+        sources.push(await this.#fill(name, table, form, signal))
       }
-      return { sql: replaced(sql, asked, places), release }
+      return { sql: replaced(sql, asked, sources), release }
     } catch (error) {
       release()
       throw error
@@ -103,7 +103,7 @@ export class MemberTables {
     const wanted = new Set(
       (await this.#read(`SELECT peer_id FROM (${whoText})`, [], signal)).map(([id]) => id),
     )
-    const members = this.#parts.inspection
+    const members = this.#deps.inspection
       .members()
       .filter(({ state, record }) => state !== 'left' && wanted.has(record.peerId))
     if (members.length === 0)
@@ -119,7 +119,7 @@ export class MemberTables {
       (column, index) =>
         `CAST(entry[${index + 1}] AS ${column.type}) AS ${sqlIdentifier(column.name)}`,
     )
-    await this.#parts.engine.define(
+    await this.#deps.engine.define(
       [
         {
           sql: `CREATE TABLE ${sqlIdentifier(name)} AS SELECT ${values.join(', ')} FROM (SELECT unnest(from_json($1::JSON, '[["VARCHAR"]]')) AS entry)`,
@@ -168,7 +168,7 @@ export class MemberTables {
   }
 
   async #askMember(peerId: string, sql: string, signal: AbortSignal): Promise<Cells[]> {
-    const { clock, askMember } = this.#parts.inspection
+    const { clock, askMember } = this.#deps.inspection
     const timeout = new AbortController()
     const timer = clock.setTimer(ANSWER_TIMEOUT_MS, () => timeout.abort())
     try {
@@ -200,7 +200,7 @@ export class MemberTables {
   }
 
   async #read(sql: string, parameters: readonly string[], signal: AbortSignal): Promise<Cells[]> {
-    const result = await this.#parts.engine.execute({ sql, parameters, signal })
+    const result = await this.#deps.engine.execute({ sql, parameters, signal })
     return await cellsOf(new ClientQueryResult({ ...result, route: null, trailer: () => null }))
   }
 }
@@ -225,14 +225,14 @@ function tooManyRows(): MeshError {
   )
 }
 
-/** Puts `places` where the statement names the tables. DuckDB counts bytes. */
-function replaced(sql: string, asked: readonly AskedTable[], places: readonly string[]): string {
+/** Puts `sources` where the statement names the tables. DuckDB counts bytes. */
+function replaced(sql: string, asked: readonly AskedTable[], sources: readonly string[]): string {
   const bytes = Buffer.from(sql)
   let text = ''
   let from = 0
   for (const [index, { at, table, alias }] of asked.entries()) {
     const [name = ''] = NAME.exec(bytes.toString('utf8', at)) ?? []
-    text += `${bytes.toString('utf8', from, at)}${places[index] ?? ''}`
+    text += `${bytes.toString('utf8', from, at)}${sources[index] ?? ''}`
     if (alias === null) text += ` AS ${sqlIdentifier(table)}`
     from = at + Buffer.byteLength(name)
   }

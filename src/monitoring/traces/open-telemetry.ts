@@ -115,18 +115,18 @@ function parentOf(traceparent: string): Context {
 }
 
 class OtelSpan implements TraceSpan {
-  readonly #parts: { readonly tracer: Tracer; readonly active: AsyncLocalStorage<OtelSpan> }
+  readonly #deps: { readonly tracer: Tracer; readonly active: AsyncLocalStorage<OtelSpan> }
   readonly #span: Span
   #isEnded = false
 
   constructor(
-    parts: { readonly tracer: Tracer; readonly active: AsyncLocalStorage<OtelSpan> },
+    deps: { readonly tracer: Tracer; readonly active: AsyncLocalStorage<OtelSpan> },
     name: string,
     { kind, attributes, sinceMs }: SpanStart,
     parent: Context,
   ) {
-    this.#parts = parts
-    this.#span = parts.tracer.startSpan(
+    this.#deps = deps
+    this.#span = deps.tracer.startSpan(
       name,
       {
         kind: kinds[kind],
@@ -151,7 +151,7 @@ class OtelSpan implements TraceSpan {
   }
 
   child(name: string, start: SpanStart): TraceSpan {
-    return new OtelSpan(this.#parts, name, start, trace.setSpan(ROOT_CONTEXT, this.#span))
+    return new OtelSpan(this.#deps, name, start, trace.setSpan(ROOT_CONTEXT, this.#span))
   }
 
   end(error?: unknown): void {
@@ -169,6 +169,6 @@ class OtelSpan implements TraceSpan {
   }
 
   run<T>(work: () => T): T {
-    return this.#parts.active.run(this, work)
+    return this.#deps.active.run(this, work)
   }
 }

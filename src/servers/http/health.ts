@@ -8,7 +8,7 @@ import type { MonitoredStatus } from '../../monitoring/status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { AlertView } from '../../monitoring/alerts/views.ts'
 import type { DatabaseView } from '../../databases/views.ts'
-import type { TablesSource } from '../../monitoring/types.ts'
+import type { RecordingState } from '../../monitoring/history/recording/disk-health.ts'
 
 export type HealthStatus = 'pass' | 'warn' | 'fail'
 
@@ -34,7 +34,7 @@ export interface HealthFacts {
   readonly isDraining: boolean
   readonly databases: readonly DatabaseView[]
   readonly alerts: readonly AlertView[]
-  readonly tablesProblem: ReturnType<TablesSource['problem']>
+  readonly recordingProblem: ReturnType<RecordingState['problem']>
   /** All members with the local node; called only for an overloaded node. */
   readonly members: () => readonly MemberView[]
 }
@@ -126,7 +126,7 @@ function partitionReasons({ status: { partition } }: StateFacts): HealthReason[]
 function resourceReasons({
   status: { load, localHealth },
   alerts,
-  tablesProblem,
+  recordingProblem,
   members,
 }: HealthFacts): HealthReason[] {
   const reasons: HealthReason[] = []
@@ -142,8 +142,8 @@ function resourceReasons({
         `this node responds slowly: its local health score is ${localHealth.score} of ${localHealth.max}, where 0 is healthy`,
       ),
     )
-  if (tablesProblem !== null)
-    reasons.push(warn('tables', `cannot write the tables on disk: ${tablesProblem.code}`))
+  if (recordingProblem !== null)
+    reasons.push(warn('tables', `cannot write the tables on disk: ${recordingProblem.code}`))
   for (const { severity, rule, state, isDrill } of alerts)
     if (state === 'firing' && !isDrill)
       reasons.push(warn('alerts', `the ${severity} alert ${rule} is firing`))

@@ -3,7 +3,8 @@ import type { Tracing } from '../../base/tracing.ts'
 import type { DashboardFiles } from '../../monitoring/dashboard/dashboard-files.ts'
 import type { HistorySource } from '../../monitoring/history/open-history.ts'
 import type { MetricsSource } from '../../base/metrics/exporter.ts'
-import type { AlertsSource, TablesSource } from '../../monitoring/types.ts'
+import type { RecordingState } from '../../monitoring/history/recording/disk-health.ts'
+import type { AlertsSource } from '../../monitoring/alerts/alerts.ts'
 import type { EventStreams } from './events/event-streams.ts'
 import type { LiveState } from './events/live-state.ts'
 import type { HttpObserver } from './http-observer.ts'
@@ -17,7 +18,7 @@ export interface HttpDeps {
   readonly metrics: MetricsSource
   readonly alerts: AlertsSource
   /** Null when the node records no history. */
-  readonly tables: TablesSource | null
+  readonly recording: RecordingState | null
   readonly history: HistorySource
   /** Loads the dashboard at its first request. */
   readonly files: () => Promise<DashboardFiles>

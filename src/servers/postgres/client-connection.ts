@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { ClientMessages, ProtocolViolation } from './wire/client-messages.ts'
 import { type ReportFields, ServerMessages } from './wire/server-messages.ts'
 import type { CancelKeys } from './cancel-keys.ts'
-import type { DoorEnd } from './connection-metrics.ts'
+import type { CloseReason } from './connection-metrics.ts'
 import { reportError } from './engine-session/sql-states.ts'
 import type { MessageHolder, MessageMemory } from './limits/message-memory.ts'
 import type { Guest } from './limits/connection-slots.ts'
@@ -43,7 +43,7 @@ export interface ConnectionParts {
   openSession(needs: Pick<SessionNeeds, 'login' | 'output' | 'processId'>): ClientSession
   /** Takes the socket over. `isDirect`: the client has not asked for TLS in PostgreSQL's way. */
   secure(socket: Socket, isDirect: boolean): Promise<SecuredSocket>
-  handleEnd(reason: DoorEnd, text: string): void
+  handleEnd(reason: CloseReason, text: string): void
   handleWrongPassword(): void
   handleClosed(connection: ClientConnection): void
 }
@@ -247,7 +247,7 @@ export class ClientConnection implements ClientOutput, Guest, MessageHolder {
     }
   }
 
-  #refuse(reason: DoorEnd, fields: ReportFields): void {
+  #refuse(reason: CloseReason, fields: ReportFields): void {
     if (this.#isEnding) return
     this.#parts.handleEnd(reason, fields['M'] ?? '')
     this.end(new ServerMessages().error({ ...FATAL, ...fields, ...FATAL }).take())

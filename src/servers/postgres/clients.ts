@@ -10,7 +10,7 @@ import type { TlsFiles } from '../listening/tls-files.ts'
 import { WarningDigest } from '../listening/warning-digest.ts'
 import { CancelKeys } from './cancel-keys.ts'
 import { ClientConnection, type ConnectionParts } from './client-connection.ts'
-import type { DoorEnd, DoorObserver } from './connection-metrics.ts'
+import type { CloseReason, ConnectionMetrics } from './connection-metrics.ts'
 import { MessageMemory } from './limits/message-memory.ts'
 import { Places } from './limits/connection-slots.ts'
 import type { LoginRules } from './login/login-machine.ts'
@@ -24,7 +24,7 @@ const NONCE_BYTES = 18
 export interface ClientsNeeds {
   readonly inspection: PostgresInspection
   readonly users: PostgresUsers
-  readonly observer: DoorObserver
+  readonly observer: ConnectionMetrics
 }
 
 export class Clients {
@@ -36,7 +36,7 @@ export class Clients {
   readonly #guesses: Guesses
   readonly #decoySecret: Uint8Array
   readonly #warnings: WarningDigest
-  #unlogged: Partial<Record<DoorEnd, number>> = {}
+  #unlogged: Partial<Record<CloseReason, number>> = {}
   #tls: TlsUpgrade | null = null
   #isDraining = false
 
@@ -125,7 +125,7 @@ export class Clients {
       this.#needs.observer.handleLogout(applicationOf(connection.login))
   }
 
-  #handleEnd(reason: DoorEnd, text: string, source: string): void {
+  #handleEnd(reason: CloseReason, text: string, source: string): void {
     const { inspection, observer } = this.#needs
     observer.handleEnd(reason)
     inspection.log.debug({ reason, text, source }, 'closed the connection of a PostgreSQL client')

@@ -1,11 +1,11 @@
 /** Reports of the PostgreSQL server to its metrics. */
 
 /**
- * Why a connection ended other than by its client: `refused` without a place, `unauthenticated` by
+ * Why a connection ended other than by its client: `refused` without a slot, `unauthenticated` by
  * a wrong password or none in time, `junk` for what is not the protocol, `stalled` when the client
  * stopped reading, `memory` when it held back the rest of large messages, `stopped` with the node.
  */
-export const DOOR_ENDS = [
+export const CLOSE_REASONS = [
   'refused',
   'unauthenticated',
   'junk',
@@ -13,10 +13,10 @@ export const DOOR_ENDS = [
   'memory',
   'stopped',
 ] as const
-export type DoorEnd = (typeof DOOR_ENDS)[number]
+export type CloseReason = (typeof CLOSE_REASONS)[number]
 
-export interface DoorObserver {
+export interface ConnectionMetrics {
   handleLogin(application: string): void
   handleLogout(application: string): void
-  handleEnd(reason: DoorEnd): void
+  handleEnd(reason: CloseReason): void
 }

@@ -1,6 +1,6 @@
 /** Metrics of PostgreSQL clients. */
 import { Gauge, Registry } from 'prom-client'
-import { DOOR_ENDS, type DoorEnd, type DoorObserver } from './connection-metrics.ts'
+import { CLOSE_REASONS, type CloseReason, type ConnectionMetrics } from './connection-metrics.ts'
 import {
   type Counted,
   countedBy,
@@ -28,7 +28,7 @@ const definitions = {
     'postgres_connections_closed',
     ['reason'],
     'Connections of PostgreSQL clients closed by this node. reason: refused (no place, or the session could not begin), unauthenticated (a wrong password, or no login in time), junk (another protocol), stalled (the client stopped reading), memory (too many unfinished large messages) or stopped (with the node, or for changed rights).',
-    DOOR_ENDS,
+    CLOSE_REASONS,
   ),
 } satisfies Readonly<Record<string, ObservedDefinition>>
 
@@ -47,7 +47,7 @@ export const postgresMetrics: Metrics<Counted> = [
   ),
 ]
 
-export class PostgresMetrics implements DoorObserver {
+export class PostgresMetrics implements ConnectionMetrics {
   readonly registry = new Registry()
   readonly #logins = new Tally(definitions.logins, this.registry)
   readonly #ends = new Tally(definitions.ends, this.registry)
@@ -80,7 +80,7 @@ export class PostgresMetrics implements DoorObserver {
     else this.#sessions.set(application, left)
   }
 
-  handleEnd(reason: DoorEnd): void {
+  handleEnd(reason: CloseReason): void {
     this.#ends.add(1, reason)
   }
 }

@@ -11,7 +11,7 @@ import { isLoopback } from '../listening/client-address.ts'
 import { listenForClients } from '../listening/listen.ts'
 import type { TlsFiles } from '../listening/tls-files.ts'
 import type { Clients } from './clients.ts'
-import type { DoorObserver } from './connection-metrics.ts'
+import type { ConnectionMetrics } from './connection-metrics.ts'
 import type { PostgresUsers } from './login/users.ts'
 import { prepareTls, RELOADED_TLS } from './protection.ts'
 
@@ -26,7 +26,7 @@ export interface PostgresServerDeps {
   /** Null: connections are not encrypted. */
   readonly tls: TlsFiles | null
   readonly users: PostgresUsers
-  readonly observer: DoorObserver
+  readonly observer: ConnectionMetrics
 }
 
 /** @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE, ERR_POSTGRES_UNPROTECTED */

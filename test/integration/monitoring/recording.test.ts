@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect, createNode } from '../../../src/index.ts'
-import { startTables } from '../../../src/monitoring/history/recording/start-recording.ts'
+import { startRecording } from '../../../src/monitoring/history/recording/start-recording.ts'
 import { collect } from '../../support/collect.ts'
 import { TestMesh, until } from '../../support/processes/nodes.ts'
 import { createRecordingLog } from '../../support/log.ts'
@@ -69,25 +69,25 @@ describe.skipIf(!canMount)('a disk', () => {
   it('keeps complete lines while it is full, and is written again when there is room', async () => {
     const node = await measuredNode('2026-11-20T12:00:00.000Z')
     const dataDir = await disk('size=256k')
-    const tables = startTables({ inspection: { ...node.inspection, dataDir } })
+    const recording = startRecording({ inspection: { ...node.inspection, dataDir } })
     for (let second = 0; second < 100; second++) {
       node.load(second, 0)
       node.clock.advance(1_000)
     }
-    await tables.flush()
+    await recording.flush()
     await fill(join(dataDir, 'other'))
     for (let second = 0; second < 200; second++) {
       node.load(1_000 + second, 0)
       node.clock.advance(1_000)
     }
-    await tables.flush()
-    expect(tables.problem()).toMatchObject({ code: 'disk-full' })
+    await recording.flush()
+    expect(recording.problem()).toMatchObject({ code: 'disk-full' })
     const whole = await readFile(join(dataDir, 'load.csv'), 'utf8')
     expect(whole.endsWith('\n')).toBe(true)
     await unlink(join(dataDir, 'other'))
     node.clock.advance(60_000)
-    await tables.flush()
-    expect(tables.problem()).toBeNull()
+    await recording.flush()
+    expect(recording.problem()).toBeNull()
     const figures = (await readFile(join(dataDir, 'load.csv'), 'utf8'))
       .split('\n')
       .slice(1, -1)
@@ -103,20 +103,20 @@ describe.skipIf(!canMount)('a disk', () => {
   it('is reported when it becomes read-only', async () => {
     const node = await measuredNode('2026-11-20T12:00:00.000Z')
     const dataDir = await disk('size=256k')
-    const tables = startTables({ inspection: { ...node.inspection, dataDir } })
+    const recording = startRecording({ inspection: { ...node.inspection, dataDir } })
     node.load(1, 1)
-    await tables.flush()
+    await recording.flush()
     execFileSync('mount', ['-o', 'remount,ro', dataDir])
     node.load(2, 2)
-    await tables.flush()
-    expect(tables.problem()).toMatchObject({
+    await recording.flush()
+    expect(recording.problem()).toMatchObject({
       code: 'read-only',
       message: expect.stringContaining('EROFS') as string,
     })
     execFileSync('mount', ['-o', 'remount,rw', dataDir])
     node.clock.advance(60_000)
-    await tables.flush()
-    expect(tables.problem()).toBeNull()
+    await recording.flush()
+    expect(recording.problem()).toBeNull()
     expect((await readFile(join(dataDir, 'load.csv'), 'utf8')).split('\n')).toHaveLength(4)
     await node.close()
     await node.remove()

@@ -11,7 +11,7 @@ import type { Log } from '../../../base/log.ts'
 import { columnNames, HISTORY_FOLDER, TABLE_FILES, type TableName } from './columns.ts'
 import { type HistoryName, historyName, readHistoryName } from './history-names.ts'
 
-export interface DayFileParts {
+export interface DayFileDeps {
   readonly table: TableName
   readonly resolution: TableResolution
   readonly dataDir: string
@@ -21,7 +21,7 @@ export interface DayFileParts {
 }
 
 export class DayFile {
-  readonly #parts: DayFileParts
+  readonly #deps: DayFileDeps
   readonly #columns: readonly string[]
   #isOpen = false
   #file: CsvTable | null = null
@@ -30,10 +30,10 @@ export class DayFile {
   #bytes = 0
   #ended = 0
 
-  constructor(parts: DayFileParts) {
-    this.#parts = parts
-    const { raw, aggregates } = TABLE_FILES[parts.table]
-    this.#columns = columnNames(parts.resolution === 'raw' ? raw : aggregates)
+  constructor(deps: DayFileDeps) {
+    this.#deps = deps
+    const { raw, aggregates } = TABLE_FILES[deps.table]
+    this.#columns = columnNames(deps.resolution === 'raw' ? raw : aggregates)
   }
 
   get bytes(): number {
@@ -47,7 +47,7 @@ export class DayFile {
 
   /** Name in the history; null if the file is not there. */
   get historyName(): string | null {
-    const { table, resolution } = this.#parts
+    const { table, resolution } = this.#deps
     return resolution === 'raw' || this.#day === null
       ? null
       : historyName({ table, resolution, day: this.#day, part: 1 })
@@ -62,8 +62,8 @@ export class DayFile {
     this.#isOpen = true
     if (this.#day === null) return
     const isOver = day > this.#day
-    if (!isOver && !isPartFull(this.#bytes, this.#parts)) return
-    if (this.#parts.resolution === 'raw' || !isOver) await this.#moveOn(this.#day)
+    if (!isOver && !isPartFull(this.#bytes, this.#deps)) return
+    if (this.#deps.resolution === 'raw' || !isOver) await this.#moveOn(this.#day)
     this.#day = null
     this.#bytes = 0
     this.#ended++
@@ -85,7 +85,7 @@ export class DayFile {
 
   async #open(today: number): Promise<void> {
     const days =
-      this.#parts.resolution === 'raw'
+      this.#deps.resolution === 'raw'
         ? [today]
         : (await this.#history())
             .filter(({ day, part, isPacked }) => day <= today && part === 1 && isPacked !== true)
@@ -99,11 +99,11 @@ export class DayFile {
     const wallMs = Date.parse(row[this.#columns.indexOf('timestamp')] ?? '')
     this.#file = file
     this.#bytes = bytes
-    this.#day = this.#parts.resolution === '1m' || Number.isNaN(wallMs) ? day : dayOf(wallMs)
+    this.#day = this.#deps.resolution === '1m' || Number.isNaN(wallMs) ? day : dayOf(wallMs)
   }
 
   async #moveOn(day: number): Promise<void> {
-    const { table, resolution, dataDir, files } = this.#parts
+    const { table, resolution, dataDir, files } = this.#deps
     const parts = (await this.#history()).filter((name) => name.day === day).map(({ part }) => part)
     // The current file of aggregates has the name of part 1.
     const part = Math.max(resolution === '1m' ? 1 : 0, ...parts) + 1
@@ -114,7 +114,7 @@ export class DayFile {
   }
 
   async #history(): Promise<HistoryName[]> {
-    const { table, resolution, dataDir, files } = this.#parts
+    const { table, resolution, dataDir, files } = this.#deps
     try {
       const names = await files.readdir(join(dataDir, HISTORY_FOLDER))
       return names
@@ -127,7 +127,7 @@ export class DayFile {
   }
 
   #fileOf(day: number): CsvTable {
-    const { table, resolution, dataDir, files } = this.#parts
+    const { table, resolution, dataDir, files } = this.#deps
     const path =
       resolution === 'raw'
         ? TABLE_FILES[table].path
@@ -137,7 +137,7 @@ export class DayFile {
 
   #note(healed: HealedTable | null): void {
     if (healed === null) return
-    const { table, resolution, log } = this.#parts
+    const { table, resolution, log } = this.#deps
     const header = {
       kept: '',
       added: ' Added the missing header.',

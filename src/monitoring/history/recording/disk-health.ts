@@ -1,9 +1,19 @@
-/** Tracks whether the tables can be written, and when to try again after an error. */
+/** Tracks whether the history can be written, and when to try again after an error. */
 import { MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
-import type { TablesSource } from '../../types.ts'
 
-type Problem = NonNullable<ReturnType<TablesSource['problem']>>
+export interface Problem {
+  readonly code: 'disk-full' | 'read-only' | 'unwritable'
+  readonly message: string
+  readonly sinceWallMs: number
+}
+
+export interface RecordingState {
+  /** Size of the history files. */
+  readonly bytes: number
+  /** Returns why the history cannot be written; null if it can. */
+  problem(): Problem | null
+}
 
 const RETRY_MS = 60_000
 

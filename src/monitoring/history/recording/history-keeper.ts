@@ -1,4 +1,4 @@
-/** Deletes history files that are too old, or that make the tables too large. */
+/** Deletes history files that are too old, or that make the history too large. */
 import { join } from 'node:path'
 import type { TableFileSystem } from './csv-table.ts'
 import { ignoreMissing } from '../../../base/files/atomic-write.ts'
@@ -8,7 +8,7 @@ import type { Log } from '../../../base/log.ts'
 import { HISTORY_FOLDER } from './columns.ts'
 import { readHistoryName } from './history-names.ts'
 
-export interface HistoryKeeperParts {
+export interface HistoryKeeperDeps {
   readonly dataDir: string
   readonly limits: RetentionLimits
   readonly files: TableFileSystem
@@ -16,13 +16,13 @@ export interface HistoryKeeperParts {
 }
 
 export class HistoryKeeper {
-  readonly #parts: HistoryKeeperParts
+  readonly #deps: HistoryKeeperDeps
   readonly #trust = new WallClockTrust()
   #isFirst = true
   #closedBytes = 0
 
-  constructor(parts: HistoryKeeperParts) {
-    this.#parts = parts
+  constructor(deps: HistoryKeeperDeps) {
+    this.#deps = deps
   }
 
   /** Size of the finished history files, as of the last `keep`. */
@@ -38,7 +38,7 @@ export class HistoryKeeper {
       openBytes,
     }: { readonly openNames: ReadonlySet<string>; readonly openBytes: number },
   ): Promise<void> {
-    const { dataDir, limits, files, log } = this.#parts
+    const { dataDir, limits, files, log } = this.#deps
     const closed = await this.#closedFiles(openNames)
     const doubts = [
       ...this.#trust.handleWallTime(nowMs, wallMs),
@@ -72,7 +72,7 @@ export class HistoryKeeper {
   }
 
   async #closedFiles(openNames: ReadonlySet<string>): Promise<HistoryFile[]> {
-    const { dataDir, files } = this.#parts
+    const { dataDir, files } = this.#deps
     const folder = join(dataDir, HISTORY_FOLDER)
     const found: HistoryFile[] = []
     for (const name of await files.readdir(folder).catch((error: unknown) => {

@@ -14,7 +14,7 @@ import { figures, HISTORY_FOLDER, TABLE_FILES } from './columns.ts'
 import { csvSource } from './csv-source.ts'
 import { type HistoryName, historyName, readHistoryName } from './history-names.ts'
 
-export interface HistoryPackerParts {
+export interface HistoryPackerDeps {
   readonly dataDir: string
   readonly clock: Clock
   readonly log: Log
@@ -33,16 +33,16 @@ const SORTED_BY = {
 const TEMPORARY = '.tmp'
 
 export class HistoryPacker {
-  readonly #parts: HistoryPackerParts
+  readonly #deps: HistoryPackerDeps
   readonly #files: TableFileSystem
   /** Files that could not be packed. They stay as they are until the next start. */
   readonly #refused = new Set<string>()
   #isPacking = false
   #isStopped = false
 
-  constructor(parts: HistoryPackerParts) {
-    this.#parts = parts
-    this.#files = parts.files ?? tableFileSystem
+  constructor(deps: HistoryPackerDeps) {
+    this.#deps = deps
+    this.#files = deps.files ?? tableFileSystem
   }
 
   stop(): void {
@@ -60,7 +60,7 @@ export class HistoryPacker {
         if (await this.#packOne(name)) packed++
       }
     } catch (error) {
-      this.#parts.log.warn({ err: error }, 'could not list the history to compress it')
+      this.#deps.log.warn({ err: error }, 'could not list the history to compress it')
     } finally {
       this.#isPacking = false
     }
@@ -68,7 +68,7 @@ export class HistoryPacker {
   }
 
   async #finished(openNames: ReadonlySet<string>): Promise<string[]> {
-    const { dataDir, clock } = this.#parts
+    const { dataDir, clock } = this.#deps
     const names = await this.#files.readdir(join(dataDir, HISTORY_FOLDER)).catch((error) => {
       ignoreMissing(error)
       return []
@@ -89,7 +89,7 @@ export class HistoryPacker {
   }
 
   async #packOne(name: string): Promise<boolean> {
-    const { dataDir, log, run } = this.#parts
+    const { dataDir, log, run } = this.#deps
     const at = (file: string): string => join(dataDir, HISTORY_FOLDER, file)
     const read = readHistoryName(name) as HistoryName
     let packedName = historyName({ ...read, isPacked: true })
@@ -130,7 +130,7 @@ export class HistoryPacker {
   }
 
   async #freeName({ table, resolution, day }: HistoryName): Promise<string> {
-    const names = await this.#files.readdir(join(this.#parts.dataDir, HISTORY_FOLDER))
+    const names = await this.#files.readdir(join(this.#deps.dataDir, HISTORY_FOLDER))
     const parts = names
       .map(readHistoryName)
       .map((read) =>

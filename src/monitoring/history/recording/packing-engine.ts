@@ -7,7 +7,7 @@ import { HistoryPacker } from './history-packer.ts'
 
 /** Not a valid name of a user's database. */
 const DATABASE = 'reedbase history'
-/** Enough to sort the largest file that the tables write. */
+/** Enough to sort the largest file of the history. */
 const MEMORY_BYTES_MAX = 512 * 2 ** 20
 
 export function createHistoryPacker({

@@ -30,7 +30,7 @@ const [peerAt = 0, wallAt = 0, countAt = 0, minAt = 0, meanAt = 0, maxAt = 0] = 
   'max_ms',
 ].map((name) => columns.indexOf(name))
 
-export interface RestoredLatencyParts {
+export interface RestoredLatencyDeps {
   readonly inspection: Pick<
     NodeInspection,
     'clock' | 'log' | 'dataDir' | 'onClose' | 'restoreLatency'
@@ -50,7 +50,7 @@ export async function restoreLatency({
   inspection: { clock, log, dataDir, onClose, restoreLatency: restore },
   files = tableFileSystem,
   bytesMax = RESTORED_BYTES_MAX,
-}: RestoredLatencyParts): Promise<void> {
+}: RestoredLatencyDeps): Promise<void> {
   const stop = new AbortController()
   onClose('latency of earlier runs', () => stop.abort())
   let bytesLeft = bytesMax

@@ -17,7 +17,7 @@ export const FILE_BYTES_MAX = 8 << 20
 /** Lines that wait for a slow disk; further ones are dropped. */
 const WAITING_MAX = 100
 
-export interface SlowQueryFileParts {
+export interface SlowQueryFileDeps {
   readonly inspection: Pick<
     NodeInspection,
     'dataDir' | 'log' | 'observe' | 'onClose' | 'restoreSlowQueries'
@@ -31,7 +31,7 @@ export async function keepSlowQueries({
   inspection: { dataDir, log, observe, onClose, restoreSlowQueries },
   files = tableFileSystem,
   bytesMax = FILE_BYTES_MAX,
-}: SlowQueryFileParts): Promise<void> {
+}: SlowQueryFileDeps): Promise<void> {
   const path = join(dataDir, SLOW_QUERIES_FILE)
   const earlierPath = join(dataDir, EARLIER_SLOW_QUERIES_FILE)
   let waiting: string[] = []

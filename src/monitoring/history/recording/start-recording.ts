@@ -14,10 +14,9 @@ import { dayOf, type TableResolution } from '../core/retention.ts'
 import type { NodeInspection } from '../../inspection.ts'
 import type { Timer } from '../../../base/clock.ts'
 import type { MetricSample, MetricsSource } from '../../../base/metrics/exporter.ts'
-import type { TablesSource } from '../../types.ts'
 import { NODES_FILE, TABLE_FILES, type TableName } from './columns.ts'
 import { DayFile } from './day-file.ts'
-import { DiskHealth } from './disk-health.ts'
+import { DiskHealth, type RecordingState } from './disk-health.ts'
 import { HistoryKeeper } from './history-keeper.ts'
 import type { HistoryPacker } from './history-packer.ts'
 import { nodesTable } from './nodes-table.ts'
@@ -36,19 +35,19 @@ import {
 } from './table-rows.ts'
 import { type Cell, type TableRow, TableWriter } from './table-writer.ts'
 
-export interface TablesCounters {
+export interface RecordingCounters {
   readonly rowsWritten: number
   /** Rows dropped because too many rows, peers or series were waiting. */
   readonly rowsDropped: number
 }
 
-export interface Tables extends TablesSource {
-  readonly counters: TablesCounters
+export interface Recording extends RecordingState {
+  readonly counters: RecordingCounters
   /** Writes all earlier samples, if the files can be written. Never rejects. */
   flush(): Promise<void>
 }
 
-export interface TablesParts {
+export interface RecordingDeps {
   readonly inspection: Pick<
     NodeInspection,
     'clock' | 'log' | 'dataDir' | 'options' | 'pingIntervalMs' | 'members' | 'observe' | 'onClose'
@@ -72,17 +71,17 @@ const SERIES_MAX = 20_000
 const tableNames = Object.keys(TABLE_FILES) as TableName[]
 const nodesLeftover = /^nodes\.csv\.[0-9a-f]{12}\.tmp$/
 
-export function startTables(parts: TablesParts): Tables {
-  const tables = new RunningTables(parts)
-  tables.start()
-  return tables
+export function startRecording(deps: RecordingDeps): Recording {
+  const recorder = new Recorder(deps)
+  recorder.start()
+  return recorder
 }
 
 /** A writer of any kind of row. */
 type AnyWriter = Pick<TableWriter<TableRow>, 'file' | 'written' | 'dropped' | 'write'>
 
-class RunningTables implements Tables {
-  readonly #parts: TablesParts
+class Recorder implements Recording {
+  readonly #deps: RecordingDeps
   readonly #health: DiskHealth
   readonly #keeper: HistoryKeeper
   readonly #thinning = new LatencyThinning()
@@ -112,8 +111,8 @@ class RunningTables implements Tables {
   #samplingFailed = false
   readonly #timers = new Map<'flush' | 'metrics', Timer>()
 
-  constructor(parts: TablesParts) {
-    this.#parts = parts
+  constructor(deps: RecordingDeps) {
+    this.#deps = deps
     const {
       inspection: {
         dataDir,
@@ -121,7 +120,7 @@ class RunningTables implements Tables {
         options: { tables: limits },
       },
       files = tableFileSystem,
-    } = parts
+    } = deps
     this.#health = new DiskHealth(log)
     this.#keeper = new HistoryKeeper({ dataDir, limits, files, log })
     const writer = <Row extends TableRow>(
@@ -150,7 +149,7 @@ class RunningTables implements Tables {
     return this.#keeper.closedBytes + this.#openBytes()
   }
 
-  get counters(): TablesCounters {
+  get counters(): RecordingCounters {
     const sum = (of: (writer: AnyWriter) => number): number =>
       this.#writers.reduce((total, writer) => total + of(writer), 0)
     return {
@@ -162,8 +161,8 @@ class RunningTables implements Tables {
     }
   }
 
-  problem(): ReturnType<TablesSource['problem']> {
-    const { clock } = this.#parts.inspection
+  problem(): ReturnType<RecordingState['problem']> {
+    const { clock } = this.#deps.inspection
     if (
       this.#health.problem !== null ||
       this.#writeStartedMs === null ||
@@ -181,7 +180,7 @@ class RunningTables implements Tables {
     const {
       inspection: { clock, observe, onClose, options },
       metrics,
-    } = this.#parts
+    } = this.#deps
     const stopObserving = observe({
       handleRtt: (peerId, rttMs, source) => {
         if (this.#thinning.handleRtt(clock.nowMs(), peerId, source))
@@ -224,7 +223,7 @@ class RunningTables implements Tables {
     if (this.#isEnded) return
     this.#timers.set(
       name,
-      this.#parts.inspection.clock.setTimer(intervalMs, () => {
+      this.#deps.inspection.clock.setTimer(intervalMs, () => {
         // Start the next interval after this write, so that a slow disk gets no more work.
         void work().finally(() => this.#every(name, intervalMs, work))
       }),
@@ -232,20 +231,20 @@ class RunningTables implements Tables {
   }
 
   #handleLatency(peerId: string, latencyMs: number | null): void {
-    const wallMs = this.#parts.inspection.clock.wallMs()
+    const wallMs = this.#deps.inspection.clock.wallMs()
     this.#latency.push({ wallMs, peerId, latencyMs })
     this.#push('latency', this.#aggregates.latency.handleSample(wallMs, peerId, latencyMs))
   }
 
   #handleLoad(cpuPercent: number, memoryPercent: number): void {
-    const wallMs = this.#parts.inspection.clock.wallMs()
+    const wallMs = this.#deps.inspection.clock.wallMs()
     this.#load.push({ wallMs, cpuPercent, memoryPercent })
     this.#push('load', this.#aggregates.load.handleSample(wallMs, 'cpu', cpuPercent))
     this.#aggregates.load.handleSample(wallMs, 'memory', memoryPercent)
   }
 
   async #sample(metrics: Pick<MetricsSource, 'samples'>): Promise<void> {
-    const { clock, log } = this.#parts.inspection
+    const { clock, log } = this.#deps.inspection
     let samples: MetricSample[]
     try {
       samples = await metrics.samples()
@@ -280,7 +279,7 @@ class RunningTables implements Tables {
 
   /** Never rejects. */
   async #write(): Promise<void> {
-    const { clock } = this.#parts.inspection
+    const { clock } = this.#deps.inspection
     if (!this.#health.canTry(clock.nowMs())) return
     this.#writeStartedMs = clock.nowMs()
     this.#writeStartedWallMs = clock.wallMs()
@@ -300,7 +299,7 @@ class RunningTables implements Tables {
 
   /** A sample gets the status that its peer has some seconds later, when it is written. */
   async #readMembers(): Promise<void> {
-    const { clock, dataDir, members } = this.#parts.inspection
+    const { clock, dataDir, members } = this.#deps.inspection
     const views = members()
     this.#statuses = new Map(views.map(({ record: { peerId }, status }) => [peerId, status]))
     if (!this.#areNodesDue()) return
@@ -312,13 +311,13 @@ class RunningTables implements Tables {
 
   /** True once per ping interval. */
   #areNodesDue(): boolean {
-    const { clock, pingIntervalMs } = this.#parts.inspection
+    const { clock, pingIntervalMs } = this.#deps.inspection
     return clock.nowMs() - this.#nodesAtMs >= pingIntervalMs()
   }
 
-  /** True at intervals, if the tables are too large, and after a file moved into the history. */
+  /** True at intervals, if the history is too large, and after a file moved into the history. */
   #isCleanupDue(): boolean {
-    const { clock, options } = this.#parts.inspection
+    const { clock, options } = this.#deps.inspection
     return (
       clock.nowMs() >= this.#nextKeepMs ||
       this.bytes > options.tables.bytesMax ||
@@ -331,7 +330,7 @@ class RunningTables implements Tables {
   }
 
   async #keep(): Promise<void> {
-    const { clock, dataDir } = this.#parts.inspection
+    const { clock, dataDir } = this.#deps.inspection
     this.#nextKeepMs = clock.nowMs() + KEEP_INTERVAL_MS
     this.#keptAfterEnded = this.#endedFiles()
     const openNames = new Set(
@@ -344,7 +343,7 @@ class RunningTables implements Tables {
       { openNames, openBytes: this.#openBytes() },
     )
     // Runs in the background. Packed files have other sizes, so look at them with the next write.
-    void this.#parts.packer?.pack(openNames).then((packed) => {
+    void this.#deps.packer?.pack(openNames).then((packed) => {
       if (packed > 0) this.#nextKeepMs = 0
     })
     if (!this.#isFirst) return

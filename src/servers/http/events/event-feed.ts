@@ -5,7 +5,7 @@
  */
 import { Ring } from '../../../base/core/ring.ts'
 import type { HttpInspection } from '../inspection.ts'
-import type { AlertsSource } from '../../../monitoring/types.ts'
+import type { AlertsSource } from '../../../monitoring/alerts/alerts.ts'
 
 export const FEED_KEPT = 1_000
 /** Further queries of the same second are only counted. */

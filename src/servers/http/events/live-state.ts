@@ -14,7 +14,7 @@ import type {
 } from '../../../monitoring/live-views.ts'
 import type { QueryRecord } from '../../../queries/log/views.ts'
 import { MESH_DATABASE, type TableDifferenceView } from '../../../databases/views.ts'
-import type { AlertsSource } from '../../../monitoring/types.ts'
+import type { AlertsSource } from '../../../monitoring/alerts/alerts.ts'
 
 /** Estimated distances shown for each member. */
 const nearestShown = 4

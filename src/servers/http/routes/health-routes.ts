@@ -20,7 +20,7 @@ export const PROBE_METHODS: ['GET', 'OPTIONS'] = ['GET', 'OPTIONS']
 
 export function addHealthRoutes(
   app: FastifyInstance,
-  { inspection, alerts, tables, live, slots }: HttpContext,
+  { inspection, alerts, recording, live, slots }: HttpContext,
 ): void {
   const { name, peerId } = inspection
   const facts = (): HealthFacts & { status: ReturnType<typeof inspection.status> } => ({
@@ -28,7 +28,7 @@ export function addHealthRoutes(
     isDraining: inspection.isDraining(),
     databases: inspection.databases(),
     alerts: alerts.list(),
-    tablesProblem: tables?.problem() ?? null,
+    recordingProblem: recording?.problem() ?? null,
     members: () => inspection.members(),
   })
 

@@ -7,7 +7,7 @@ import type { HttpContext } from '../http-context.ts'
 import { readParameters } from './request-input.ts'
 
 const HOUR_MS = 3_600_000
-/** Ten years, the longest time for which tables can be kept. */
+/** Ten years, the longest time for which the history can be kept. */
 const RANGE_MS_MAX = 87_600 * HOUR_MS
 
 /** ISO 8601, or milliseconds since 1970. */

@@ -24,8 +24,8 @@ export interface Peer {
   }>
 }
 
-/** Parts of a node that has neither tables nor certificates. */
-export const plain = { tables: null, certificates: () => [] } as const
+/** Parts of a node that has neither history nor certificates. */
+export const plain = { recording: null, certificates: () => [] } as const
 
 export function inspected(settings: object = {}) {
   const clock = new VirtualClock()

@@ -6,7 +6,7 @@ function signals(problem: string | null = null) {
   const node = inspected()
   const source = new AlertSignals({
     inspection: node.inspection,
-    tables: {
+    recording: {
       problem: () =>
         problem === null ? null : { code: 'disk-full', message: problem, sinceWallMs: 0 },
     },

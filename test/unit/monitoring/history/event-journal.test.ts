@@ -5,7 +5,7 @@ import type { NodeListener } from '../../../../src/monitoring/inspection.ts'
 import { EventStream } from '../../../../src/monitoring/events/event-stream.ts'
 import {
   EventJournal,
-  type EventJournalParts,
+  type EventJournalDeps,
   JOURNAL_EVENTS_MAX,
 } from '../../../../src/monitoring/history/event-journal.ts'
 import type { AlertView } from '../../../../src/monitoring/alerts/views.ts'
@@ -43,7 +43,7 @@ function open(isRecorded = true): EventJournal {
       },
       onClose: (_what: string, close: () => Promise<void>) => closers.push(close),
       status: () => ({ load: { drill: isDrill } }),
-    } as unknown as EventJournalParts['inspection'],
+    } as unknown as EventJournalDeps['inspection'],
     alerts: { changes: (signal) => alerts.subscribe([], signal) },
     isRecorded,
   })

@@ -257,7 +257,7 @@ export const unobserved: HttpObserver = {
   handleConnectionEnd: () => undefined,
 }
 
-/** Sources of a node without alerts, tables, traces and files. */
+/** Sources of a node without alerts, history, traces and files. */
 export const quietSources: Omit<HttpDeps, 'inspection'> = {
   metrics: {
     contentType: 'text/plain',
@@ -265,7 +265,7 @@ export const quietSources: Omit<HttpDeps, 'inspection'> = {
     samples: () => Promise.resolve([]),
   },
   alerts: { list: () => [], changes: async function* () {} },
-  tables: null,
+  recording: null,
   history: {
     figures: {
       read: ({ metric, fromWallMs }) =>

@@ -40,7 +40,7 @@ const facts = (
   isDraining: false,
   databases: [database('users', [[true, true]])],
   alerts: [],
-  tablesProblem: null,
+  recordingProblem: null,
   members: () => [],
   ...changes,
 })
@@ -154,7 +154,9 @@ describe('overall health', () => {
     ['a low local health score', facts({}, { localHealth: { score: 3, max: 8 } }), 'pass', ''],
     [
       'tables that cannot be written',
-      facts({ tablesProblem: { code: 'disk-full', message: 'ENOSPC at /path', sinceWallMs: 0 } }),
+      facts({
+        recordingProblem: { code: 'disk-full', message: 'ENOSPC at /path', sinceWallMs: 0 },
+      }),
       'warn',
       'disk-full',
     ],
@@ -197,7 +199,7 @@ describe('overall health', () => {
       facts({
         isDraining: true,
         alerts: [alert('firing')],
-        tablesProblem: { code: 'disk-full', message: 'ENOSPC at /path', sinceWallMs: 0 },
+        recordingProblem: { code: 'disk-full', message: 'ENOSPC at /path', sinceWallMs: 0 },
       }),
     )
     expect(verdict.reasons.map(({ status }) => status)).toEqual(['fail', 'warn', 'warn'])

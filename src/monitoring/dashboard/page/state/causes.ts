@@ -7,8 +7,8 @@ import type { AlertView } from '../../../alerts/views.ts'
 import type { DashboardState } from './dashboard-state.ts'
 import { asSentence } from './sentence.ts'
 
-/** The node or database to look at. */
-export interface Place {
+/** The page of the node or database to look at. */
+export interface SubjectPage {
   readonly page: 'node' | 'database'
   readonly name: string
 }
@@ -17,8 +17,8 @@ export interface Cause {
   readonly key: string
   readonly weight: 'bad' | 'warning' | 'plain'
   /** Null for the mesh as a whole. */
-  readonly place: Place | null
-  /** Follows the name of the place; empty when `detail` says it all. */
+  readonly subjectPage: SubjectPage | null
+  /** Follows the name of the node or database; empty when `detail` says it all. */
   readonly title: string
   readonly detail: string
   readonly sinceWallMs: number | null
@@ -81,7 +81,7 @@ function restartCause({
   return {
     key: 'restart',
     weight: 'plain',
-    place: node === null ? null : { page: 'node', name: node },
+    subjectPage: node === null ? null : { page: 'node', name: node },
     title: node === null ? 'Rolling restart' : 'restarts',
     detail: `${restarted} of ${nodes} nodes are back.`,
     sinceWallMs: startedWallMs,
@@ -122,7 +122,7 @@ function meshCause({
   return {
     key: 'mesh',
     weight: 'bad',
-    place: null,
+    subjectPage: null,
     title: [
       hasQuorum ? '' : 'No quorum',
       partition === null ? '' : hasQuorum ? 'Partition' : 'partition',
@@ -145,7 +145,7 @@ function failureCause(
   return {
     key: `node ${peerId}`,
     weight: 'bad',
-    place: { page: 'node', name },
+    subjectPage: { page: 'node', name },
     title: 'failed',
     detail: [asSentence(reason), ...consequences.map(({ summary }) => summary)]
       .filter((text) => text !== '')
@@ -160,7 +160,7 @@ function alertCause(alert: AlertView, members: readonly LiveMemberView[]): Cause
   return {
     key: `alert ${rule} ${subject} ${isDrill}`,
     weight: isDrill ? 'plain' : severity === 'critical' ? 'bad' : 'warning',
-    place: placeOf(alert, members),
+    subjectPage: pageOf(alert, members),
     title: '',
     detail: summary,
     sinceWallMs,
@@ -169,7 +169,7 @@ function alertCause(alert: AlertView, members: readonly LiveMemberView[]): Cause
 }
 
 /** Returns the node or database that the alert is about: by default the node that reports it. */
-function placeOf(alert: AlertView, members: readonly LiveMemberView[]): Place | null {
+function pageOf(alert: AlertView, members: readonly LiveMemberView[]): SubjectPage | null {
   const node = nodeOf(alert)
   const isDatabase = members.some(({ databases }) =>
     databases.some(({ name }) => name === alert.subject),

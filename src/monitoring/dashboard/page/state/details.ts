@@ -12,7 +12,7 @@ const refreshMs = 5_000
 const settingsRefreshMs = 15_000
 const slowestMax = 10
 
-type Place = Exclude<Route, { readonly page: 'overview' }>
+type DetailsRoute = Exclude<Route, { readonly page: 'overview' }>
 
 /** Returns a function that follows the route, and loads again while a page stays open. */
 export function createDetailsLoader({
@@ -22,8 +22,8 @@ export function createDetailsLoader({
 }): (route: Route) => void {
   let timer: ReturnType<typeof setTimeout> | undefined
   let opened = 0
-  const load = async (place: Place, turn: number): Promise<void> => {
-    const details = document.hidden ? null : await detailsOf(place)
+  const load = async (route: DetailsRoute, turn: number): Promise<void> => {
+    const details = document.hidden ? null : await detailsOf(route)
     // Another page was opened in the meantime.
     if (turn !== opened) return
     // Without an answer, the last known settings stay.
@@ -33,7 +33,7 @@ export function createDetailsLoader({
         details: { ...details, settings: details.settings ?? state.details?.settings ?? null },
       }))
     const hasSettings = details !== null && details.settings !== null
-    timer = setTimeout(() => void load(place, turn), hasSettings ? settingsRefreshMs : refreshMs)
+    timer = setTimeout(() => void load(route, turn), hasSettings ? settingsRefreshMs : refreshMs)
   }
   return (route) => {
     clearTimeout(timer)
@@ -45,9 +45,9 @@ export function createDetailsLoader({
 
 const none: Details = { members: [], copies: [], slowest: [], settings: null }
 
-async function detailsOf(place: Place): Promise<Details> {
-  if (place.page === 'settings') return { ...none, settings: await getSettings().catch(() => null) }
-  const { page, name } = place
+async function detailsOf(route: DetailsRoute): Promise<Details> {
+  if (route.page === 'settings') return { ...none, settings: await getSettings().catch(() => null) }
+  const { page, name } = route
   if (page === 'database') {
     const [copies, slowest] = await Promise.all([copiesOf(name), slowestOf(name)])
     return { ...none, copies, slowest }

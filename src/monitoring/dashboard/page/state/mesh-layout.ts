@@ -35,7 +35,7 @@ const movedMin = 0.05
 const updatesBeforeNarrower = 60
 /** Half the width of the strip above the middle, which holds the labels of the rings. */
 const axisHalfWidth = 0.13
-/** If a smaller share of the members moves, the others keep their places. */
+/** If a smaller share of the members moves, the others keep their positions. */
 const freeAllShare = 0.3
 const ticksFirst = 220
 const ticksLater = 90
@@ -44,7 +44,7 @@ export class MeshLayout {
   #scale: RttScale | null = null
   #updatesNarrower = 0
   readonly #placed = new Map<string, Placed>()
-  /** Keeps failed members in their places. */
+  /** Keeps failed members in their positions. */
   readonly #lastRttMs = new Map<string, number>()
 
   get scale(): RttScale {

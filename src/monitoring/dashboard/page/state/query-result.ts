@@ -46,8 +46,8 @@ export function readResult(body: unknown): ShownResult {
 export function placeText(sql: string, position: number): string {
   const before = sql.slice(0, position).split('\n')
   const rest = (sql.slice(position).split('\n', 1)[0] ?? '').slice(0, 40)
-  const place = `Line ${before.length}, column ${(before.at(-1) ?? '').length + 1}`
-  return rest.trim() === '' ? `${place}.` : `${place}: ${rest}`
+  const lineAndColumn = `Line ${before.length}, column ${(before.at(-1) ?? '').length + 1}`
+  return rest.trim() === '' ? `${lineAndColumn}.` : `${lineAndColumn}: ${rest}`
 }
 
 function readRoute({ decision, executedBy, latencyMs, reason }: Fields): ShownRoute {

@@ -77,15 +77,15 @@ export function conditionMark(condition: Condition): SVGSVGElement {
 }
 
 export function nodeLink(name: string): HTMLAnchorElement {
-  return placeLink({ page: 'node', name })
+  return pageLink({ page: 'node', name })
 }
 
 export function databaseLink(name: string): HTMLAnchorElement {
-  return placeLink({ page: 'database', name })
+  return pageLink({ page: 'database', name })
 }
 
 /** Links to the page of a node or database. */
-export function placeLink({
+export function pageLink({
   page,
   name,
 }: {

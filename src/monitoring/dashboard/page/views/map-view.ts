@@ -294,18 +294,18 @@ class MeshMap {
       const bottom = -radius * this.#radius
       return { left: -22, right: 22, top: bottom - 14, bottom }
     })
-    const places = placeLabels(
+    const positions = placeLabels(
       wanted,
       { width: this.#size.width / 2, height: this.#size.height / 2 },
       ringTexts,
     )
-    const shown = new Set(places.map(({ key }) => key))
+    const shown = new Set(positions.map(({ key }) => key))
     for (const [key, text] of this.#texts) {
       if (shown.has(key)) continue
       text.remove()
       this.#texts.delete(key)
     }
-    for (const { key, text: name, x, y, anchor } of places) {
+    for (const { key, text: name, x, y, anchor } of positions) {
       let text = this.#texts.get(key)
       if (text === undefined) {
         text = svgElement('text', { 'data-peer': key })

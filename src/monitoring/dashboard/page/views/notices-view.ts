@@ -2,7 +2,7 @@
 import { type Cause, causesOf } from '../state/causes.ts'
 import { type Connection, type DashboardState, standingOf } from '../state/dashboard-state.ts'
 import type { View } from '../state/store.ts'
-import { byId, element, placeLink, setText } from './elements.ts'
+import { byId, element, pageLink, setText } from './elements.ts'
 import { formatClock, formatSince } from './format.ts'
 
 /** More would push the mesh off the screen. */
@@ -61,13 +61,13 @@ function createCauseBars(
   }
 }
 
-function createBar({ weight, place, title, detail, isDrill }: Cause, signature: string): Bar {
+function createBar({ weight, subjectPage, title, detail, isDrill }: Cause, signature: string): Bar {
   const since = element('span', { class: 'notice-since' })
   const head = element(
     'strong',
     {},
-    place === null ? null : placeLink(place),
-    place === null || title === '' ? title : ` ${title}`,
+    subjectPage === null ? null : pageLink(subjectPage),
+    subjectPage === null || title === '' ? title : ` ${title}`,
   )
   const bar = element(
     'div',

@@ -51,10 +51,10 @@ export class StatementMenu {
       this.#history.clear()
       this.#show(false)
     })
-    const place = isInMemory
+    const storageNote = isInMemory
       ? 'Only until this page closes: the node keeps no texts of queries.'
       : 'Only in this browser.'
-    const text = statements.length === 0 ? 'No statements yet.' : place
+    const text = statements.length === 0 ? 'No statements yet.' : storageNote
     this.#region.replaceChildren(
       list,
       element('p', { class: 'statements-foot' }, element('span', { class: 'hint' }, text), clear),

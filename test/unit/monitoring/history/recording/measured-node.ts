@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { NodeListener } from '../../../../../src/monitoring/inspection.ts'
 import { type NodeOptions, parseNodeOptions } from '../../../../../src/node/config/options.ts'
-import type { TablesParts } from '../../../../../src/monitoring/history/recording/start-recording.ts'
+import type { RecordingDeps } from '../../../../../src/monitoring/history/recording/start-recording.ts'
 import type { MetricSample } from '../../../../../src/base/metrics/exporter.ts'
 import type { MemberView } from '../../../../../src/mesh/membership/views.ts'
 import { VirtualClock } from '../../../../support/clock.ts'
@@ -31,7 +31,7 @@ export interface MeasuredNode {
   readonly dataDir: string
   readonly clock: DatedClock
   readonly log: RecordingLog
-  readonly inspection: TablesParts['inspection']
+  readonly inspection: RecordingDeps['inspection']
   readonly tell: Required<Pick<NodeListener, 'handleRtt' | 'handleLost' | 'handleReading'>>
   members: MemberView[]
   pingIntervalMs: number

@@ -5,9 +5,9 @@ import { tableFileSystem } from '../../../../../src/monitoring/history/recording
 import type { EarlierMinute } from '../../../../../src/mesh/latency/latency-service.ts'
 import {
   restoreLatency,
-  type RestoredLatencyParts,
+  type RestoredLatencyDeps,
 } from '../../../../../src/monitoring/history/recording/restored-latency.ts'
-import { startTables } from '../../../../../src/monitoring/history/recording/start-recording.ts'
+import { startRecording } from '../../../../../src/monitoring/history/recording/start-recording.ts'
 import { type MeasuredNode, measuredNode } from './measured-node.ts'
 
 const nodes: MeasuredNode[] = []
@@ -20,7 +20,7 @@ afterEach(async () => {
 
 async function restored(
   kept: Readonly<Record<string, string>>,
-  parts: Partial<RestoredLatencyParts> = {},
+  parts: Partial<RestoredLatencyDeps> = {},
 ): Promise<{ readonly minutes: readonly EarlierMinute[]; readonly node: MeasuredNode }> {
   const node = await measuredNode('2026-11-20T12:00:00.000Z')
   nodes.push(node)
@@ -32,7 +32,7 @@ async function restored(
 
 async function restoredOf(
   node: MeasuredNode,
-  parts: Partial<RestoredLatencyParts> = {},
+  parts: Partial<RestoredLatencyDeps> = {},
 ): Promise<EarlierMinute[]> {
   const minutes: EarlierMinute[] = []
   await restoreLatency({
@@ -54,7 +54,7 @@ describe('latency of earlier runs', () => {
   it('is read from the saved tables', async () => {
     const node = await measuredNode('2026-11-20T12:00:30.000Z')
     nodes.push(node)
-    startTables({ inspection: node.inspection })
+    startRecording({ inspection: node.inspection })
     node.tell.handleRtt('peer-far', 1.5, 'ping')
     node.tell.handleRtt('peer-far', 2.5, 'ping')
     await node.close()

@@ -10,9 +10,9 @@ import {
   TABLE_FILES,
 } from '../../../../../src/monitoring/history/recording/columns.ts'
 import {
-  startTables,
-  type Tables,
-  type TablesParts,
+  startRecording,
+  type Recording,
+  type RecordingDeps,
 } from '../../../../../src/monitoring/history/recording/start-recording.ts'
 import { PENDING_ROWS_MAX } from '../../../../../src/monitoring/history/recording/table-writer.ts'
 import { settle } from '../../../../support/clock.ts'
@@ -33,20 +33,24 @@ async function start(
   }: {
     readonly options?: object
     readonly before?: (node: MeasuredNode) => Promise<void>
-  } & Partial<TablesParts> = {},
-): Promise<{ node: MeasuredNode; tables: Tables; read: (name: string) => Promise<string[]> }> {
+  } & Partial<RecordingDeps> = {},
+): Promise<{
+  node: MeasuredNode
+  recording: Recording
+  read: (name: string) => Promise<string[]>
+}> {
   const node = await measuredNode(at, options)
   nodes.push(node)
   await before?.(node)
-  const tables = startTables({
+  const recording = startRecording({
     inspection: node.inspection,
     metrics: { samples: () => node.samples() },
     ...parts,
   })
-  await tables.flush()
+  await recording.flush()
   return {
     node,
-    tables,
+    recording,
     read: async (name) =>
       (await fs.readFile(join(node.dataDir, name), 'utf8')).split('\n').slice(0, -1),
   }
@@ -79,14 +83,14 @@ const failing = (
 
 describe('tables on disk', () => {
   it('contain each sample with the status of its peer', async () => {
-    const { node, tables, read } = await start('2026-11-20T12:00:00.000Z')
+    const { node, recording, read } = await start('2026-11-20T12:00:00.000Z')
     node.members = [memberView('near', { local: true }), memberView('far', { status: 'degraded' })]
     node.tell.handleRtt('peer-far', 1.23456, 'ping')
     node.clock.advance(1_500)
     node.tell.handleLost('peer-far', 'ping')
     node.tell.handleRtt('peer-gone', 2, 'ping')
     node.load(12.345, 50)
-    await tables.flush()
+    await recording.flush()
     expect(await read('latency.csv')).toEqual([
       'peer_id,latency_ms,timestamp,status',
       'peer-far,1.235,2026-11-20T12:00:00.000Z,degraded',
@@ -97,17 +101,17 @@ describe('tables on disk', () => {
       'cpu_percent,memory_percent,timestamp',
       '12.35,50,2026-11-20T12:00:01.500Z',
     ])
-    expect(tables.problem()).toBeNull()
-    expect(tables.counters).toEqual({ rowsWritten: 4, rowsDropped: 0 })
+    expect(recording.problem()).toBeNull()
+    expect(recording.counters).toEqual({ rowsWritten: 4, rowsDropped: 0 })
   })
 
   it('contain at most one ack of a peer every ten seconds', async () => {
-    const { node, tables, read } = await start('2026-11-20T12:00:00.000Z')
+    const { node, recording, read } = await start('2026-11-20T12:00:00.000Z')
     for (let second = 0; second < 25; second++) {
       node.tell.handleRtt('peer-far', 1, 'datagram')
       node.clock.advance(1_000)
     }
-    await tables.flush()
+    await recording.flush()
     expect((await read('latency.csv')).slice(1).map((line) => line.split(',')[2])).toEqual([
       '2026-11-20T12:00:00.000Z',
       '2026-11-20T12:00:10.000Z',
@@ -116,7 +120,7 @@ describe('tables on disk', () => {
   })
 
   it('contain changed metrics with their labels as JSON', async () => {
-    const { node, tables, read } = await start('2026-11-20T12:00:00.000Z', {
+    const { node, recording, read } = await start('2026-11-20T12:00:00.000Z', {
       options: { tables: { metricsInterval: '10s' } },
     })
     let value = 1
@@ -129,7 +133,7 @@ describe('tables on disk', () => {
       node.clock.advance(10_000)
       await settle()
     }
-    await tables.flush()
+    await recording.flush()
     expect(await read('metrics/p2p.csv')).toEqual([
       'metric,labels,value,timestamp',
       'a_total,"{""peer"":""x \\""y\\"", z""}",7,2026-11-20T12:00:10.000Z',
@@ -140,14 +144,14 @@ describe('tables on disk', () => {
   })
 
   it('contain aggregates of each minute', async () => {
-    const { node, tables, read } = await start('2026-11-20T12:00:30.000Z')
+    const { node, recording, read } = await start('2026-11-20T12:00:30.000Z')
     for (let second = 0; second < 30; second++) {
       node.tell.handleRtt('peer-far', second, 'ping')
       node.load(second, 50)
       node.clock.advance(1_000)
     }
     node.tell.handleLost('peer-far', 'ping')
-    await tables.flush()
+    await recording.flush()
     expect(await read('history/latency-1m-2026-11-20.csv')).toEqual([
       'peer_id,timestamp,count,lost,min_ms,mean_ms,max_ms,p50_ms,p99_ms',
       'peer-far,2026-11-20T12:00:00.000Z,30,0,0,14.5,29,14,29',
@@ -162,7 +166,7 @@ describe('tables on disk', () => {
   })
 
   it('contain the current state of all members', async () => {
-    const { node, tables, read } = await start('2026-11-20T12:00:00.000Z')
+    const { node, recording, read } = await start('2026-11-20T12:00:00.000Z')
     const [header, near, far] = await read('nodes.csv')
     expect(header).toBe(
       'name,peer_id,state,status,latency_ms,cpu_percent,memory_percent,in_flight,databases,timestamp',
@@ -176,19 +180,19 @@ describe('tables on disk', () => {
     node.members = [memberView('near', { local: true })]
     node.clock.advance(29_000)
     node.tell.handleRtt('peer-far', 1, 'ping')
-    await tables.flush()
+    await recording.flush()
     expect(await read('nodes.csv')).toHaveLength(3)
     node.clock.advance(1_000)
-    await tables.flush()
+    await recording.flush()
     expect(await read('nodes.csv')).toHaveLength(2)
   })
 
   it('are rewritten at the current interval', async () => {
-    const { node, tables, read } = await start('2026-11-20T12:00:00.000Z')
-    await tables.flush()
+    const { node, recording, read } = await start('2026-11-20T12:00:00.000Z')
+    await recording.flush()
     const stampAfter = async (seconds: number): Promise<string | undefined> => {
       node.clock.advance(1_000 * seconds)
-      await tables.flush()
+      await recording.flush()
       return (await read('nodes.csv'))[1]?.split(',').at(-1)
     }
     node.pingIntervalMs = 10_000
@@ -201,12 +205,12 @@ describe('tables on disk', () => {
 
 describe('days', () => {
   it('end at midnight UTC', async () => {
-    const { node, tables, read } = await start('2026-11-20T23:59:58.000Z')
+    const { node, recording, read } = await start('2026-11-20T23:59:58.000Z')
     for (let second = 0; second < 4; second++) {
       node.load(second, 0)
       node.clock.advance(1_000)
     }
-    await tables.flush()
+    await recording.flush()
     expect(
       (await read('history/load-2026-11-20.csv')).slice(1).map((line) => line.split(',')[0]),
     ).toEqual(['0', '1'])
@@ -221,23 +225,23 @@ describe('days', () => {
   })
 
   it('end without another row, too', async () => {
-    const { node, tables, read } = await start('2026-11-20T23:59:58.000Z')
+    const { node, recording, read } = await start('2026-11-20T23:59:58.000Z')
     node.load(1, 1)
-    await tables.flush()
+    await recording.flush()
     node.clock.advance(10_000)
-    await tables.flush()
+    await recording.flush()
     expect(await read('history/load-2026-11-20.csv')).toHaveLength(2)
     expect(await fs.readdir(node.dataDir)).not.toContain('load.csv')
   })
 
   it('are not reopened when the clock is set back', async () => {
-    const { node, tables, read } = await start('2026-11-20T00:00:01.000Z')
+    const { node, recording, read } = await start('2026-11-20T00:00:01.000Z')
     node.load(1, 1)
-    await tables.flush()
+    await recording.flush()
     const { wallMs } = node.clock
     node.clock.wallMs = () => wallMs.call(node.clock) - 60_000
     node.load(2, 2)
-    await tables.flush()
+    await recording.flush()
     expect(await read('load.csv')).toHaveLength(3)
     expect(await fs.readdir(join(node.dataDir, 'history')).catch(() => [])).not.toContain(
       'load-2026-11-20.csv',
@@ -267,7 +271,7 @@ describe('days', () => {
   })
 
   it('continue in the same files after a restart', async () => {
-    const { node, tables, read } = await start('2026-11-20T12:00:00.000Z', {
+    const { node, recording, read } = await start('2026-11-20T12:00:00.000Z', {
       before: async (node) => {
         await write(
           'load.csv',
@@ -282,7 +286,7 @@ describe('days', () => {
     expect(await read('history/latency-1m-2026-11-20.csv')).toHaveLength(2)
     node.load(2, 2)
     node.tell.handleRtt('peer-far', 1, 'ping')
-    await tables.flush()
+    await recording.flush()
     await node.close()
     expect(await read('load.csv')).toHaveLength(3)
     expect(await read('history/latency-1m-2026-11-20.csv')).toHaveLength(3)
@@ -297,7 +301,7 @@ describe('a start', () => {
       'load.csv',
       'cpu_percent,memory_percent,timestamp\n1,1,2026-11-20T10:00:00.000Z\n2,2',
     )(node)
-    startTables({ inspection: node.inspection })
+    startRecording({ inspection: node.inspection })
     await vi.waitFor(() => {
       expect(node.log.lines).toContainEqual(expect.stringContaining('repaired the table load'))
     })
@@ -337,14 +341,14 @@ describe('the history', () => {
 
   it('survives a clock that is ten days ahead for less than a day', async () => {
     const names = ['15', '16', '17', '18', '19'].map((day) => `load-2026-11-${day}.csv`)
-    const { node, tables } = await start('2026-11-20T12:00:00.000Z', {
+    const { node, recording } = await start('2026-11-20T12:00:00.000Z', {
       before: async (node) => {
         for (const name of names) await write(`history/${name}`, 'x\n')(node)
       },
     })
     const run = async (hours: number): Promise<string[]> => {
       node.clock.advance(hours * 3_600_000)
-      await tables.flush()
+      await recording.flush()
       return (await fs.readdir(join(node.dataDir, 'history'))).sort()
     }
     expect(await run(1)).toEqual(names)
@@ -363,7 +367,7 @@ describe('the history', () => {
 
   it('is deleted at the earliest a day after the start', async () => {
     const names = ['05', '06', '07', '08', '09'].map((day) => `load-2026-11-${day}.csv`)
-    const { node, tables } = await start('2026-11-20T12:00:00.000Z', {
+    const { node, recording } = await start('2026-11-20T12:00:00.000Z', {
       before: async (node) => {
         for (const name of names) await write(`history/${name}`, 'x\n')(node)
       },
@@ -380,14 +384,14 @@ describe('the history', () => {
       [1, 0],
     ] as const) {
       node.clock.advance(hours * 3_600_000)
-      await tables.flush()
+      await recording.flush()
       expect(await left()).toEqual(names.slice(5 - kept))
     }
   })
 
   it('is deleted from the oldest day on to respect the size limit', async () => {
     const bytesMax = 1_000_000
-    const { node, tables } = await start('2026-11-20T00:00:00.000Z', {
+    const { node, recording } = await start('2026-11-20T00:00:00.000Z', {
       options: { tables: { sizeMax: '1MB' } },
       before: write('history/load-2026-11-19.csv', 'x'.repeat(300_000)),
     })
@@ -396,8 +400,8 @@ describe('the history', () => {
         node.load(row, row)
         node.clock.advance(10)
       }
-      await tables.flush()
-      expect(tables.bytes).toBeLessThanOrEqual(bytesMax)
+      await recording.flush()
+      expect(recording.bytes).toBeLessThanOrEqual(bytesMax)
     }
     const names = await fs.readdir(join(node.dataDir, 'history'))
     expect(names).not.toContain('load-2026-11-19.csv')
@@ -407,7 +411,7 @@ describe('the history', () => {
     let bytes = 0
     for (const name of [...names.map((name) => join('history', name)), 'load.csv', 'nodes.csv'])
       bytes += (await fs.stat(join(node.dataDir, name))).size
-    expect(tables.bytes).toBe(bytes)
+    expect(recording.bytes).toBe(bytes)
   })
 
   it('ignores temporary files that a crash left', async () => {
@@ -431,14 +435,14 @@ describe('a disk that cannot be written', () => {
     'is reported with %s, retried each minute, and cleared by the next success',
     async (code, problem) => {
       const state = { code: null as string | null, attempts: 0 }
-      const { node, tables, read } = await start('2026-11-20T12:00:00.000Z', {
+      const { node, recording, read } = await start('2026-11-20T12:00:00.000Z', {
         files: failing(state),
       })
       state.code = code
       node.clock.advance(1_000)
       node.load(1, 1)
-      await tables.flush()
-      expect(tables.problem()).toMatchObject({
+      await recording.flush()
+      expect(recording.problem()).toMatchObject({
         code: problem,
         sinceWallMs: Date.parse('2026-11-20T12:00:01.000Z'),
         message: expect.stringContaining(code) as string,
@@ -446,16 +450,16 @@ describe('a disk that cannot be written', () => {
       const { attempts } = state
       node.clock.advance(59_000)
       node.load(2, 2)
-      await tables.flush()
+      await recording.flush()
       expect(state.attempts).toBe(attempts)
       node.clock.advance(1_000)
-      await tables.flush()
+      await recording.flush()
       expect(state.attempts).toBeGreaterThan(attempts)
-      expect(tables.problem()?.sinceWallMs).toBe(Date.parse('2026-11-20T12:00:01.000Z'))
+      expect(recording.problem()?.sinceWallMs).toBe(Date.parse('2026-11-20T12:00:01.000Z'))
       state.code = null
       node.clock.advance(60_000)
-      await tables.flush()
-      expect(tables.problem()).toBeNull()
+      await recording.flush()
+      expect(recording.problem()).toBeNull()
       expect((await read('load.csv')).slice(1)).toEqual([
         '1,1,2026-11-20T12:00:01.000Z',
         '2,2,2026-11-20T12:01:00.000Z',
@@ -468,37 +472,37 @@ describe('a disk that cannot be written', () => {
 
   it('drops and counts the oldest samples beyond a limit', async () => {
     const state = { code: 'ENOSPC' as string | null, attempts: 0 }
-    const { node, tables, read } = await start('2026-11-20T12:00:00.000Z', {
+    const { node, recording, read } = await start('2026-11-20T12:00:00.000Z', {
       files: failing(state),
     })
     for (let row = 0; row < PENDING_ROWS_MAX + 5_000; row++) node.load(row, 0)
-    const dropped = tables.counters.rowsDropped
+    const dropped = recording.counters.rowsDropped
     expect(dropped).toBeGreaterThanOrEqual(4_000)
     state.code = null
     node.clock.advance(60_000)
-    await tables.flush()
+    await recording.flush()
     expect((await read('load.csv'))[1]).toMatch(new RegExp(`^${dropped},`))
     expect(await read('load.csv')).toHaveLength(1 + PENDING_ROWS_MAX + 5_000 - dropped)
   })
 
   it('does not affect other tables when only one fails', async () => {
-    const { node, tables, read } = await start('2026-11-20T12:00:00.000Z', {
+    const { node, recording, read } = await start('2026-11-20T12:00:00.000Z', {
       before: async ({ dataDir }) => {
         await fs.mkdir(join(dataDir, 'latency.csv'))
       },
     })
-    expect(tables.problem()?.code).toBe('unwritable')
+    expect(recording.problem()?.code).toBe('unwritable')
     node.load(1, 1)
     node.tell.handleRtt('peer-far', 1, 'ping')
     node.clock.advance(60_000)
-    await tables.flush()
+    await recording.flush()
     expect(await read('load.csv')).toHaveLength(2)
   })
 
   it('is reported when it hangs, and does not delay a shutdown', async () => {
     let isHanging = false
     const { promise: forever } = Promise.withResolvers<never>()
-    const { node, tables } = await start('2026-11-20T12:00:00.000Z', {
+    const { node, recording } = await start('2026-11-20T12:00:00.000Z', {
       files: {
         ...tableFileSystem,
         open: async (...args) => (isHanging ? await forever : await fs.open(...args)),
@@ -507,14 +511,14 @@ describe('a disk that cannot be written', () => {
     isHanging = true
     node.load(1, 1)
     let isWritten = false
-    void tables.flush().then(() => {
+    void recording.flush().then(() => {
       isWritten = true
     })
     await settle()
     node.clock.advance(29_000)
-    expect(tables.problem()).toBeNull()
+    expect(recording.problem()).toBeNull()
     node.clock.advance(1_000)
-    expect(tables.problem()).toMatchObject({
+    expect(recording.problem()).toMatchObject({
       code: 'unwritable',
       sinceWallMs: Date.parse('2026-11-20T12:00:00.000Z'),
     })
@@ -528,7 +532,7 @@ describe('a disk that cannot be written', () => {
 
 describe('metrics that cannot be read', () => {
   it('are reported once, and read again', async () => {
-    const { node, tables, read } = await start('2026-11-20T12:00:00.000Z', {
+    const { node, recording, read } = await start('2026-11-20T12:00:00.000Z', {
       options: { tables: { metricsInterval: '10s' } },
     })
     node.samples = () => Promise.reject(new Error('no figures'))
@@ -540,7 +544,7 @@ describe('metrics that cannot be read', () => {
     node.samples = () => Promise.resolve([{ name: 'a', labels: {}, value: 1 }])
     node.clock.advance(10_000)
     await settle()
-    await tables.flush()
+    await recording.flush()
     expect(await read('metrics/p2p.csv')).toHaveLength(2)
   })
 })

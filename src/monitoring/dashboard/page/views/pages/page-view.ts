@@ -8,7 +8,7 @@ import { NodePage } from './node-page.ts'
 import { SettingsPage } from './settings-page.ts'
 
 export function createPlaceView(): View {
-  const region = byId('place')
+  const region = byId('details')
   const node = new NodePage()
   const database = new DatabasePage()
   const settings = new SettingsPage()

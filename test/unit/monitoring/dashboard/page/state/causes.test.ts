@@ -63,12 +63,12 @@ describe('the causes of trouble', () => {
     )
     expect(found).toMatchObject([
       {
-        place: { page: 'node', name: 'milan-2' },
+        subjectPage: { page: 'node', name: 'milan-2' },
         title: 'failed',
         detail: 'crm has one copy.',
         sinceWallMs: failed.stateSinceWallMs,
       },
-      { place: { page: 'node', name: 'lyon-1' }, detail: 'cpu is wrong.' },
+      { subjectPage: { page: 'node', name: 'lyon-1' }, detail: 'cpu is wrong.' },
     ])
   })
 
@@ -89,11 +89,11 @@ describe('the causes of trouble', () => {
     expect(found[0]?.detail).toContain(
       '3 nodes became unreachable together (milan-2, oslo-3, ohio-4)',
     )
-    expect(found[1]?.place?.name).toBe('tokyo-5')
+    expect(found[1]?.subjectPage?.name).toBe('tokyo-5')
   })
 
   it('link an alert to its database', () => {
-    expect(causes(alert('noPrimary', { subject: 'crm' }))[0]?.place).toEqual({
+    expect(causes(alert('noPrimary', { subject: 'crm' }))[0]?.subjectPage).toEqual({
       page: 'database',
       name: 'crm',
     })
