@@ -6,9 +6,11 @@
  * change can name the version that it replaces. When the signal is a timeout, the method rejects
  * with ERR_NO_COORDINATION; otherwise with the reason of the signal.
  */
-import type { AgreedValue, Claim, ClaimState, LeaseView, ValueChange } from './core/types.ts'
+import type { AgreedValue, ValueChange } from './core/types.ts'
+import type { Claim, ClaimState, LeaseView } from './leases/core/types.ts'
 
 export type * from './core/types.ts'
+export type * from './leases/core/types.ts'
 
 /** Callbacks for changes. They are called synchronously, so they must be short. */
 export interface CoordinationListener {

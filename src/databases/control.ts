@@ -16,7 +16,9 @@ export interface Deps {
   readonly servedNodes: (database: string) => NodesView
 }
 
-export const databaseName = nameOf('database', 64)
+/** Length of a database name in a control request. */
+export const databaseCharactersMax = 64
+export const databaseName = nameOf('database', databaseCharactersMax)
 
 export const databaseMethods = {
   /** Reports on each table that the local node makes of data files. */

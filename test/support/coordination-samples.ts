@@ -10,7 +10,7 @@ import type {
   CoordinationAnswer,
   CoordinationRequest,
 } from '../../src/coordination/core/requests.ts'
-import type { Claim, ClaimState } from '../../src/coordination/core/types.ts'
+import type { Claim, ClaimState } from '../../src/coordination/leases/core/types.ts'
 import type { ConsensusFrame } from '../../src/coordination/wire/frames.ts'
 import type { Save } from '../../src/coordination/wire/log.ts'
 

@@ -7,7 +7,7 @@
  *   an earlier leader had confirmed;
  * - an expired claim cannot be renewed, even while its removal is under way.
  */
-import type { Claim } from './types.ts'
+import type { Claim } from '../leases/core/types.ts'
 
 /**
  * Delay after which a leader counts as held up, because it was suspended or busy. It has not read

@@ -1,5 +1,6 @@
 /** Commands that change the agreed state, their replies, and the state as a whole. */
-import type { AgreedValue, Claim, ClaimState, ValueChange } from './types.ts'
+import type { AgreedValue, ValueChange } from './types.ts'
+import type { Claim, ClaimState } from '../leases/core/types.ts'
 
 export type RemovalCause = 'released' | 'expired'
 

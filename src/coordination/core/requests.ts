@@ -1,6 +1,7 @@
 /** Requests of nodes to the leader of the coordination group, and its answers. */
 import type { Command, CommandReply } from './commands.ts'
-import type { AgreedValue, ClaimState, LeaseView } from './types.ts'
+import type { AgreedValue } from './types.ts'
+import type { ClaimState, LeaseView } from '../leases/core/types.ts'
 
 /** A request to the leader. */
 export type CoordinationRequest =

@@ -15,7 +15,8 @@ import type {
   RemovalCause,
   StateChange,
 } from './commands.ts'
-import type { AgreedValue, Claim, ClaimState, LeaseView, ValueChange } from './types.ts'
+import type { AgreedValue, ValueChange } from './types.ts'
+import type { Claim, ClaimState, LeaseView } from '../leases/core/types.ts'
 
 /** Maximum claims for all leases together. */
 export const CLAIMS_MAX = 16_384

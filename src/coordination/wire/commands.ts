@@ -2,7 +2,8 @@
  * Encodes commands, which are the data of log entries, and the whole state, the data of snapshots.
  */
 import type { Command, CoordinationSnapshot, RemovalCause } from '../core/commands.ts'
-import type { AgreedValue, Claim, LeaseHolder } from '../core/types.ts'
+import type { AgreedValue } from '../core/types.ts'
+import type { Claim, LeaseHolder } from '../leases/core/types.ts'
 import { contain, type Decoded } from '../../mesh/membership/wire/decoding.ts'
 import * as wire from './generated/coordination.ts'
 import { counted, malformed, named, present } from './consensus.ts'

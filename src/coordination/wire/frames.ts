@@ -6,7 +6,7 @@
 import type { Message } from '../raft/core/types.ts'
 import type { CommandReply } from '../core/commands.ts'
 import type { CoordinationAnswer, CoordinationRequest } from '../core/requests.ts'
-import type { ClaimState, LeaseView } from '../core/types.ts'
+import type { ClaimState, LeaseView } from '../leases/core/types.ts'
 import { contain, type Decoded } from '../../mesh/membership/wire/decoding.ts'
 import * as wire from './generated/coordination.ts'
 import {

@@ -3,9 +3,9 @@ import { type Fields, flag, invalid, nullable } from '../../base/control/fields.
 import { method } from '../../base/control/methods.ts'
 import { databaseName } from '../../databases/control.ts'
 import type { MemberViews } from '../../mesh/member-views.ts'
-import type { DatabaseRegistry, Unregistration } from '../control/database-registry.ts'
-import type { DatabaseRouting } from '../control/database-routing.ts'
-import type { DatabaseEntry, RegistryProgress, RoutingChange } from '../control/views.ts'
+import type { DatabaseRegistry, Unregistration } from './database-registry.ts'
+import type { DatabaseRouting } from './database-routing.ts'
+import type { DatabaseEntry, RegistryProgress, RoutingChange } from './views.ts'
 import type { MeshDatabases } from '../mesh-settings/mesh-databases.ts'
 
 const textCharactersMax = 4_096

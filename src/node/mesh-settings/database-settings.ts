@@ -6,9 +6,13 @@ import { isAbsolute } from 'node:path'
 import { isUrl } from '../../engines/postgres/connections/connection-target.ts'
 import type { MeshSetting } from './core/settings.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { DatabaseEntry } from '../control/views.ts'
-import { DATABASE_SETTINGS, DATABASE_THRESHOLDS, databaseOfText } from '../../databases/options.ts'
-import type { DatabaseOptions } from '../../databases/options.ts'
+import type { DatabaseEntry } from '../databases/views.ts'
+import {
+  DATABASE_SETTINGS,
+  DATABASE_THRESHOLDS,
+  databaseOfText,
+  type DatabaseOptions,
+} from '../../databases/options.ts'
 import { DATABASE_PREFIX } from './apply-settings.ts'
 import { parseNodeOptions } from '../config/options.ts'
 

@@ -5,12 +5,12 @@
 import { isDeepStrictEqual } from 'node:util'
 import { APPLIED, type MeshSetting, type SettingState } from './core/settings.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { DatabaseEntry } from '../control/views.ts'
+import type { DatabaseEntry } from '../databases/views.ts'
 import { type DatabaseSetting, readDatabaseSetting } from './database-settings.ts'
 import { DATABASE_THRESHOLDS } from '../../databases/options.ts'
 import { DATABASE_PREFIX } from './apply-settings.ts'
-import type { DatabaseRegistry } from '../control/database-registry.ts'
-import type { DatabaseRouting } from '../control/database-routing.ts'
+import type { DatabaseRegistry } from '../databases/database-registry.ts'
+import type { DatabaseRouting } from '../databases/database-routing.ts'
 
 export interface MeshDatabasesParts {
   readonly registry: Pick<DatabaseRegistry, 'get' | 'register' | 'unregister'>

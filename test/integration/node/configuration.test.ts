@@ -10,7 +10,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { connect } from '../../../src/client/connect.ts'
 import { callControlOnce } from '../../../src/base/control/control-client.ts'
 import type { Client } from '../../../src/client/types.ts'
-import type { MeasurementView } from '../../../src/node/control/views.ts'
+import type { MeasurementView } from '../../../src/node/databases/views.ts'
 import type { DatabaseView, NodesView } from '../../../src/databases/views.ts'
 import {
   type CommandResult,

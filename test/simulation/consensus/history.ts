@@ -1,5 +1,5 @@
 /** Records the calls and answers of all clients, and checks them against the model. */
-import type { ClaimState } from '../../../src/coordination/core/types.ts'
+import type { ClaimState } from '../../../src/coordination/leases/core/types.ts'
 import {
   checkLinearizability,
   describeRefusal,

@@ -5,12 +5,8 @@
  * If the answer to a claim was lost, nobody knows its token yet; the same goes for the version of a
  * change. The first client that sees the number defines it, if it fits between its neighbours.
  */
-import type {
-  AgreedValue,
-  Claim,
-  ClaimState,
-  ValueChange,
-} from '../../../src/coordination/core/types.ts'
+import type { AgreedValue, ValueChange } from '../../../src/coordination/core/types.ts'
+import type { Claim, ClaimState } from '../../../src/coordination/leases/core/types.ts'
 import type { SequentialModel } from '../../support/linearizability.ts'
 
 export type LeaseInput =

@@ -17,7 +17,7 @@ import type {
   RegistryView,
   RoutingChange,
   RoutingConfigView,
-} from '../../../node/control/views.ts'
+} from '../../../node/databases/views.ts'
 import type { CliContext } from '../../context.ts'
 
 interface Offline {

@@ -7,7 +7,11 @@ import { formatDuration } from '../../../base/duration-text.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { DatabaseFields } from '../../../node/mesh-settings/database-settings.ts'
 import { readNumber } from '../../../base/options/values.ts'
-import type { DatabaseEntry, RegistryProgress, RegistryView } from '../../../node/control/views.ts'
+import type {
+  DatabaseEntry,
+  RegistryProgress,
+  RegistryView,
+} from '../../../node/databases/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import {

@@ -5,7 +5,7 @@ import { writeDuration } from '../../../base/options/core/quantity.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { DatabaseFields } from '../../../node/mesh-settings/database-settings.ts'
 import type { MeshSettingsView } from '../../../node/mesh-settings/views.ts'
-import type { RoutingChange, RoutingConfigView } from '../../../node/control/views.ts'
+import type { RoutingChange, RoutingConfigView } from '../../../node/databases/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import {

@@ -10,7 +10,7 @@
  * that another node may have. Only a suspended machine can: it wakes up and still believes that it
  * holds the lease. Resources should therefore check the fencing token.
  */
-import type { ClaimState } from '../../core/types.ts'
+import type { ClaimState } from './types.ts'
 
 /**
  * Share of the ttl after which a holder gives up. Clocks of two machines differ by far less than

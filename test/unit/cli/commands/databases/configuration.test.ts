@@ -11,7 +11,7 @@ import type {
   RegistryProgress,
   RegistryView,
   RoutingConfigView,
-} from '../../../../../src/node/control/views.ts'
+} from '../../../../../src/node/databases/views.ts'
 import { differingOrders } from '../../../../support/differing-copies.ts'
 import { type FakeOptions, FakeProcess, type Outcome } from '../../fake-context.ts'
 

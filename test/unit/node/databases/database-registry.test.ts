@@ -5,10 +5,10 @@ import { MeshError } from '../../../../src/base/errors.ts'
 import {
   DatabaseRegistry,
   type DatabaseRegistryNeeds,
-} from '../../../../src/node/control/database-registry.ts'
+} from '../../../../src/node/databases/database-registry.ts'
 import { EngineUses } from '../../../../src/databases/local/uses.ts'
 import type { QueryEngine } from '../../../../src/engines/engine.ts'
-import type { RegistryProgress } from '../../../../src/node/control/views.ts'
+import type { RegistryProgress } from '../../../../src/node/databases/views.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 import { collect } from '../../../support/collect.ts'
 import { createRecordingLog } from '../../../support/log.ts'

@@ -1,0 +1,87 @@
+/** The databases of a running node, as the control protocol shows and changes them. */
+
+/** A change of routing. Missing keys stay; null restores the node's own value. */
+export interface RoutingChange {
+  readonly cpuThresholdPercent?: number | null
+  readonly memoryThresholdPercent?: number | null
+  readonly strategy?: string | null
+  /** Applies to all databases of the node. */
+  readonly pingIntervalMs?: number
+}
+
+export interface RoutingConfigView {
+  readonly database: string
+  /** Name of the answering node. */
+  readonly node: string
+  readonly isServedHere: boolean
+  /** Names of all nodes that serve the database. */
+  readonly servers: readonly string[]
+  readonly cpuThresholdPercent: number
+  readonly memoryThresholdPercent: number
+  readonly overloadLeaveMarginPercent: number
+  readonly overloadDwellMs: number
+  readonly latencyThresholdMs: number
+  readonly strategy: string
+  readonly pingIntervalMs: number
+  /** Settings that the database overrides; the others are the node's. */
+  readonly own: ReadonlyArray<
+    'cpuThreshold' | 'memoryThreshold' | 'overloadLeaveMargin' | 'overloadDwell' | 'strategy'
+  >
+  /** Settings that come from the whole mesh's `databases.NAME`. Older nodes omit it. */
+  readonly shared?: RoutingConfigView['own']
+  /** The configuration file; null when a program gave the options. */
+  readonly file: string | null
+  /** Whether this call changed the file; null when it changed nothing. */
+  readonly isSaved: boolean | null
+  /** Sentences for people, such as what changes at the next start. */
+  readonly notes: readonly string[]
+}
+
+export interface MeasurementView {
+  readonly node: string
+  readonly pid: number
+  readonly uptimeMs: number
+  /** Null for the node as a whole. */
+  readonly database: string | null
+  readonly databases: readonly string[]
+  readonly pingIntervalMs: number
+  readonly thresholds: {
+    readonly cpuPercent: number
+    readonly memoryPercent: number
+    readonly latencyMs: number
+  }
+  /** Other members whose latency is measured. */
+  readonly peers: number
+  /** Time of the last measurement of this host's load or of a peer. */
+  readonly lastCheckWallMs: number | null
+  /** The log file; null when it is not in the data folder. */
+  readonly log: string | null
+}
+
+/** A database in the configuration file, without its name. */
+export type DatabaseEntry = Readonly<Record<string, string | number>> & { readonly path: string }
+
+export type RegistryProgress =
+  /** Queries and transactions still running, and the time left for them. */
+  | { readonly kind: 'draining'; readonly running: number; readonly leftMs: number }
+  | { readonly kind: 'done'; readonly view: RegistryView }
+
+export interface RegistryView {
+  readonly name: string
+  readonly node: string
+  /** Null when the database was only in the file. */
+  readonly database: {
+    readonly path: string
+    readonly role: string
+    readonly engine: string
+    readonly ready: boolean
+  } | null
+  /** Names of the other nodes that serve it. */
+  readonly otherNodes: readonly string[]
+  /** Queries and transactions that were ended with an error after their time was up. */
+  readonly ended: number
+  /** See `RoutingConfigView`. */
+  readonly file: string | null
+  readonly isSaved: boolean
+  readonly notes: readonly string[]
+}
