@@ -1,7 +1,7 @@
 openapi: 3.1.0
 info:
   title: ReedBase Mesh, HTTP beside a node
-  version: 0.2.0
+  version: 0.3.0
   summary: Health, queries, views, events and metrics of one node.
   description: |
     Served on 127.0.0.1:7480 unless `http.listen` says otherwise; `rdb status` shows where. On loopback a request must name loopback in its Host
@@ -1311,6 +1311,9 @@ components:
         pid: { type: integer }
         state: { $ref: '#/components/schemas/MemberState' }
         version: { type: string }
+        build:
+          description: The commit of the build, with `-dirty` after local changes; null if unknown.
+          type: [string, 'null']
         uptimeMs: { type: number }
         listen:
           {
@@ -1490,6 +1493,8 @@ components:
             peerId: { type: string }
             databases: { type: array, items: { type: object, required: [name, role, engine] } }
             labels: { type: object, additionalProperties: { type: string } }
+            softwareBuild:
+              { type: string, description: The commit of the build; absent if unknown. }
         name: { type: string }
         local: { type: boolean }
         state: { $ref: '#/components/schemas/MemberState' }

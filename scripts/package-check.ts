@@ -8,6 +8,7 @@
  * when anything of it fails, or when the package holds what is of no use to its users.
  */
 import { execFile, spawn } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -86,7 +87,9 @@ async function main(): Promise<void> {
   const { version } = JSON.parse(await readFile(join(repository, 'package.json'), 'utf8')) as {
     readonly version: string
   }
-  expect('rdb version', (await run(rdb, ['version'], { cwd: app, env })).stdout.includes(version))
+  const { stdout: versionLine } = await run(rdb, ['version'], { cwd: app, env })
+  expect('rdb version', versionLine.includes(version))
+  expect('the build', versionLine.includes('build') === existsSync(join(repository, '.git')))
   await withNode(rdb, async () => {
     const answered = await run(
       rdb,

@@ -70,12 +70,13 @@ interface Snapshot extends NodeStatusView {
 const identityMetrics: Metrics<Snapshot> = [
   gaugeBy(
     'info',
-    ['version', 'node', 'peer_id', 'datacenter', 'rack'],
-    'Always 1. version: of the software. node: its name. peer_id, datacenter, rack: from its member record.',
+    ['version', 'build', 'node', 'peer_id', 'datacenter', 'rack'],
+    'Always 1. version: of the software. build: its commit, if known. node: its name. peer_id, datacenter, rack: from its member record.',
     ({ self: { record }, ...status }) => [
       [
         {
           version: status.version,
+          build: status.build ?? '',
           node: status.name,
           peer_id: status.peerId,
           datacenter: record.datacenter,

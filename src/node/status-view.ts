@@ -12,6 +12,8 @@ export interface NodeStatusView extends MonitoredStatus {
   readonly nameConflict: boolean
   readonly pid: number
   readonly version: string
+  /** The commit that the node was built from; null if unknown. Older nodes omit it. */
+  readonly build?: string | null
   readonly listen: { readonly tcpMultiaddrs: readonly string[]; readonly udp: string }
   /** URL of the HTTP server; null without one. */
   readonly http: string | null

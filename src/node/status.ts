@@ -7,7 +7,7 @@ import type { CopyProblemView } from '../databases/views.ts'
 import type { AlertView } from '../monitoring/alerts/views.ts'
 import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
 import type { Queries, QueriesNeeds } from '../queries/open-queries.ts'
-import { softwareVersion } from '../base/version.ts'
+import { softwareBuild, softwareVersion } from '../base/version.ts'
 import { flattenCounters } from '../base/metrics/counters.ts'
 import type { UsersPlane } from '../servers/access/users/open-users.ts'
 import type { ServerLinksPlane } from '../servers/postgres/links/open-server-links.ts'
@@ -57,6 +57,7 @@ export function nodeStatus(
     pid: process.pid,
     state: members.selfState,
     version: softwareVersion,
+    build: softwareBuild,
     uptimeMs: clock.wallMs() - startedWallMs,
     http: httpUrl,
     postgres,

@@ -75,6 +75,14 @@ describe.each(Object.entries(RELEASED_COMMITS))('%s and today', (version, commit
       },
     )
 
+    it('show the version of each other, and the build where they know it', async () => {
+      const { version: today, build } = await newNode.status()
+      const [own, other] = (await newNode.members()).map(({ record }) => record)
+      expect([own?.softwareVersion, own?.softwareBuild ?? null]).toEqual([today, build])
+      expect(other).toMatchObject({ softwareVersion: (await oldNode.status()).version })
+      expect(await oldNode.members()).toMatchObject([{}, { record: { softwareVersion: today } }])
+    })
+
     it('query each other', async () => {
       expect(await old.rdb(['db:query', 'of_new', ...words], oldNode.dataDir)).toMatchObject({
         code: 0,

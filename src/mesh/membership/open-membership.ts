@@ -23,7 +23,7 @@ import { type Closers, openPlane, type Stoppable } from '../../base/closers.ts'
 import type { Engines } from '../../databases/local/open-engines.ts'
 import { Listeners } from '../../base/listeners.ts'
 import { memberEventView } from './to-views.ts'
-import { softwareVersion } from '../../base/version.ts'
+import { softwareBuild, softwareVersion } from '../../base/version.ts'
 import { MembershipDriver, type MemberListener } from './driver.ts'
 import { MemberMemory } from './member-memory.ts'
 import { NameWatch } from './names.ts'
@@ -196,6 +196,7 @@ async function openTable(
       alertReceivers,
       databases: engines.states.offers,
       softwareVersion,
+      ...(softwareBuild === null ? {} : { softwareBuild }),
       wireVersion,
       nameSinceMs: memory.nameSinceWallMs,
     },

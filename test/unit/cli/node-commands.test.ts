@@ -244,6 +244,19 @@ describe('members', () => {
     expect(stdout).toMatch(/│ denied here; no UDP +│/)
   })
 
+  it('shows versions with --wide, and whenever builds differ', async () => {
+    const shown = async (builds: readonly string[], ...flags: string[]): Promise<string> => {
+      const built = builds.map((softwareBuild) => ({
+        ...members[0],
+        record: { ...record('local1'), softwareBuild },
+      }))
+      return (await new FakeProcess({ control: () => built }).run('members', ...flags)).stdout
+    }
+    expect(await shown(['ebb01667', 'ebb01667'])).not.toContain('Version')
+    expect(await shown(['ebb01667', 'ebb01667'], '--wide')).toContain('│ 0.1.0+ebb01667 │')
+    expect(await shown(['ebb01667', '240a9c54'])).toContain('│ 0.1.0+240a9c54 │')
+  })
+
   it('shows full PeerIds with --wide', async () => {
     expect(
       (await new FakeProcess({ control: () => members }).run('members', '--wide')).stdout,

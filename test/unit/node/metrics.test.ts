@@ -32,7 +32,7 @@ describe('the text', () => {
       'reedbase_database_replication_lag_seconds{database="flights"} 1.5',
     ])
     expect(linesOf(text, 'reedbase_info')).toEqual([
-      'reedbase_info{version="1.2.3",node="self",peer_id="self",datacenter="north",rack="r1"} 1',
+      'reedbase_info{version="1.2.3",build="",node="self",peer_id="self",datacenter="north",rack="r1"} 1',
     ])
   })
 

@@ -1,11 +1,12 @@
 /** `rdb doctor`: checks the host, the configuration, the data folder and the mesh. */
 import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
+import { versionText } from '../../../base/core/version-text.ts'
 import type { StartFile } from '../../../node/restarts/start-file.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { NodeOptions, OptionSources } from '../../../node/config/options.ts'
 import { CONFIG_ENV } from '../../../node/config/table.ts'
-import { softwareVersion } from '../../../base/version.ts'
+import { softwareBuild, softwareVersion } from '../../../base/version.ts'
 import { dataDirOf, viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import { fail, type Finding, type Level, ok } from './finding.ts'
@@ -186,7 +187,7 @@ async function meshFindings(node: LocalNode): Promise<Finding[]> {
     if (!(error instanceof MeshError) || node.signal.aborted) throw error
     return [fail('node', error.message, error.nextStep)]
   }
-  return checks.meshFindings(answers, { version: softwareVersion })
+  return checks.meshFindings(answers, { version: versionText(softwareVersion, softwareBuild) })
 }
 
 function reportText({ findings, counts }: Report, output: TextOutput): string {

@@ -1,4 +1,5 @@
 /** Checks the mesh as a running node sees it: health, versions, clocks, keys and paths. */
+import { versionText } from '../../../base/core/version-text.ts'
 import { rivalPrimaries } from '../../../databases/writer/rival-primaries.ts'
 import { overloadConsequence } from '../../../queries/routing/overload-consequence.ts'
 import type { NodeStatusView } from '../../../node/status-view.ts'
@@ -22,7 +23,7 @@ export interface MeshAnswers {
   readonly reachability: ReachabilityView
 }
 
-/** @param options.version of this command */
+/** @param options.version of this command, with its build */
 export function meshFindings(
   { status, members, keys, reachability }: MeshAnswers,
   { version }: { readonly version: string },
@@ -43,14 +44,15 @@ function nodeFindings(
   version: string,
 ): Finding[] {
   const { quorum, partition, localHealth, listen, http } = status
+  const running = versionText(status.version, status.build)
   const addresses = [...listen.tcpMultiaddrs, `udp ${listen.udp}`, ...(http === null ? [] : [http])]
   return [
     ok('ports', `the node listens on ${addresses.join(', ')}`),
-    status.version === version
+    running === version
       ? null
       : warn(
           'versions',
-          `the node runs version ${status.version}, but this command is version ${version}`,
+          `the node runs version ${running}, but this command is version ${version}`,
           'Restart the node: rdb db:measure:restart',
         ),
     quorum.hasQuorum
@@ -184,17 +186,19 @@ function versionFinding(up: readonly MemberView[]): Finding {
       `members use different protocol versions: ${wire}`,
       'Upgrade all of them to the newer version, one by one.',
     )
-  const software = different(({ record }) => record.softwareVersion)
+  const software = different(({ record }) =>
+    versionText(record.softwareVersion, record.softwareBuild),
+  )
   if (software !== null)
     return warn(
       'versions',
       `members run different versions: ${software}`,
       'This is fine during an upgrade. Then bring all of them to the newer version.',
     )
-  const { softwareVersion = '', wireVersion = '' } = up[0]?.record ?? {}
+  const { softwareVersion = '', softwareBuild, wireVersion = '' } = up[0]?.record ?? {}
   return ok(
     'versions',
-    `${up.length === 1 ? 'this member runs' : `all ${up.length} members run`} version ${softwareVersion}, protocol version ${wireVersion}`,
+    `${up.length === 1 ? 'this member runs' : `all ${up.length} members run`} version ${versionText(softwareVersion, softwareBuild)}, protocol version ${wireVersion}`,
   )
 }
 

@@ -1,3 +1,4 @@
+import { versionText } from '../../../base/core/version-text.ts'
 import { labelTexts } from '../../../base/core/labels.ts'
 import type { PathFinding } from '../../../mesh/membership/core/types.ts'
 import type { MemberView } from '../../../mesh/membership/views.ts'
@@ -24,6 +25,7 @@ export function membersTable(
   { isWide }: { readonly isWide: boolean },
   { stdout: output, wallMs }: Pick<CliContext, 'stdout' | 'wallMs'>,
 ): string {
+  const versions = new Set(members.filter(isUp).map(versionOf))
   const columns: readonly MemberColumn[] = [
     { title: 'Name', text: ({ name, local }) => `${name}${local ? ' (this node)' : ''}` },
     { title: 'PeerId', need: 9, isShownFor: () => isWide, text: ({ record }) => record.peerId },
@@ -49,6 +51,7 @@ export function membersTable(
       isShownFor: ({ record }) => labelTexts(record.labels).length > 0,
       text: ({ record }) => labelTexts(record.labels).join(', ') || '–',
     },
+    { title: 'Version', need: 4, isShownFor: () => isWide || versions.size > 1, text: versionOf },
     {
       title: 'Address',
       need: 1,
@@ -82,6 +85,10 @@ export function membersTable(
   )
   const rows = members.map((member) => shown.map(({ text }) => text(member)))
   return `${drawTable(shown, rows, output)}${counted(members.length, 'member')}\n`
+}
+
+function versionOf({ record }: MemberView): string {
+  return versionText(record.softwareVersion, record.softwareBuild)
 }
 
 function zoneOf({ datacenter, rack }: MemberView['record']): string {

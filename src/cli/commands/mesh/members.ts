@@ -12,7 +12,7 @@ export function configureMembers(command: Command, context: CliContext): void {
   const { stdout, stderr } = context
   command.option('-w, --watch', 'list the members that have not left, then print events')
   addFilterOptions(command)
-    .option('--wide', 'show full PeerIds and zones')
+    .option('--wide', 'show full PeerIds, zones and versions')
     .option('--json', 'print a JSON array; with --watch one JSON object a line')
   nodeCommand(command, context, {
     notes: `A member is shown if it matches every filter. With a filter, --watch prints only events about matching members. --watch exits with code 0 when the node stops, and with 3 when it ends unexpectedly.`,

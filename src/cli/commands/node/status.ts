@@ -1,5 +1,6 @@
 /** `rdb status`: the local node, its load, its view of the mesh and its counters. */
 import type { Command } from 'commander'
+import { versionText } from '../../../base/core/version-text.ts'
 import type { NodeStatusView } from '../../../node/status-view.ts'
 import type { RollingRestartView } from '../../../node/restarts/views.ts'
 import { viewCommand } from '../../command.ts'
@@ -47,7 +48,10 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
   return [
     ['Name', `${name}, ${state}${conflict}`],
     ['PeerId', status.peerId],
-    ['Process', `${status.pid}, version ${status.version}, up ${formatDuration(status.uptimeMs)}`],
+    [
+      'Process',
+      `${status.pid}, version ${versionText(status.version, status.build)}, up ${formatDuration(status.uptimeMs)}`,
+    ],
     ['Listens on', [...listen.tcpMultiaddrs, `udp ${listen.udp}`].join(', ')],
     ...(http === null ? [] : [['HTTP', http] as const]),
     ...(typeof postgres === 'string' ? [['PostgreSQL', postgres] as const] : []),

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { softwareVersion } from '../../../base/version.ts'
+import { softwareBuild, softwareVersion } from '../../../base/version.ts'
 import { wireVersion } from '../../../mesh/transport/cluster.ts'
 import { addHelp, jsonText } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
@@ -13,6 +13,7 @@ export function configureVersion(command: Command, context: CliContext): void {
     await context.stdout.write(
       jsonText({
         software: softwareVersion,
+        build: softwareBuild,
         wire: wireVersion,
         node: versions.node,
         platform: `${platform}-${arch}`,
@@ -22,5 +23,6 @@ export function configureVersion(command: Command, context: CliContext): void {
 }
 
 export async function writeVersion({ stdout }: Pick<CliContext, 'stdout'>): Promise<void> {
-  await stdout.write(`rdb ${softwareVersion} (node ${process.versions.node})\n`)
+  const build = softwareBuild === null ? '' : `, build ${softwareBuild}`
+  await stdout.write(`rdb ${softwareVersion} (node ${process.versions.node}${build})\n`)
 }

@@ -44,6 +44,8 @@ export interface MemberRecord {
   readonly capacity: number
   readonly databases: readonly DatabaseOffer[]
   readonly softwareVersion: string
+  /** The commit that the software was built from. Absent if unknown, as in version 0.2. */
+  readonly softwareBuild?: string
   readonly wireVersion: number
   /** Unix milliseconds since when this identity bears its name, across restarts; see names.ts. */
   readonly nameSinceMs: number

@@ -96,6 +96,8 @@ export function findFault(record: MemberRecord): string | null {
     return 'the age of the name is out of range'
   if (!(capacity > 0 && capacity <= recordBounds.capacityMax)) return 'the capacity is out of range'
   if (!softwareVersionForm.test(record.softwareVersion)) return 'the software version is malformed'
+  if (record.softwareBuild !== undefined && !softwareVersionForm.test(record.softwareBuild))
+    return 'the software build is malformed'
   if (!isCount(wireVersion) || wireVersion > 65_535) return 'the wire version is out of range'
   if (!record.databases.every(({ engine }) => engineForm.test(engine)))
     return 'a database engine is malformed'
@@ -153,6 +155,7 @@ function encodeWithServers(record: MemberRecord, serversMax: number): Uint8Array
     labels: [...labelTexts(record.labels)],
     alertReceivers: [...(record.alertReceivers ?? [])],
     coordination: record.coordination ?? '',
+    softwareBuild: record.softwareBuild ?? '',
   })
 }
 
@@ -177,6 +180,7 @@ export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
     labels: labelled,
     alertReceivers,
     coordination,
+    softwareBuild,
     ...fields
   } = message.value
   const peerId = peerIdOfPublicKey(publicKey)
@@ -199,6 +203,7 @@ export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
     labels: Object.fromEntries(labels as readonly Label[]),
     ...(alertReceivers.length === 0 ? {} : { alertReceivers }),
     ...(coordination === '' ? {} : { coordination }),
+    ...(softwareBuild === '' ? {} : { softwareBuild }),
   }
   const fault = findFault(record)
   return fault === null ? { ok: true, value: record } : refuse(fault)

@@ -2,6 +2,7 @@
  * What the log, `rdb monitor` and `rdb members --watch` say after a member's name: "joined the
  * mesh", "refuted the suspicion". src/monitoring/events/event-text.ts adds who suspected it, and when.
  */
+import { versionText } from '../../../../base/core/version-text.ts'
 import { labelTexts } from '../../../../base/core/labels.ts'
 import type { Evidence, FailedUpdate, MemberRecord } from '../types.ts'
 
@@ -96,7 +97,7 @@ const RECORD_ASPECTS: Readonly<Record<string, (record: MemberRecord) => string>>
   rack: ({ rack }) => rack,
   capacity: ({ capacity }) => String(capacity),
   labels: ({ labels }) => labelTexts(labels).join(', ') || 'none',
-  software: ({ softwareVersion }) => softwareVersion,
+  software: ({ softwareVersion, softwareBuild }) => versionText(softwareVersion, softwareBuild),
   'wire version': ({ wireVersion }) => String(wireVersion),
 }
 

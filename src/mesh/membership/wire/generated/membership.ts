@@ -358,6 +358,7 @@ export interface MemberRecord {
   labels: string[]
   alertReceivers: number[]
   coordination: string
+  softwareBuild: string
 }
 
 export namespace MemberRecord {
@@ -475,6 +476,11 @@ export namespace MemberRecord {
           w.string(obj.coordination)
         }
 
+        if ((obj.softwareBuild != null && obj.softwareBuild !== '')) {
+          w.uint32(258)
+          w.string(obj.softwareBuild)
+        }
+
         if (opts.lengthDelimited !== false) {
           w.ldelim()
         }
@@ -498,7 +504,8 @@ export namespace MemberRecord {
           moreDatabases: [],
           labels: [],
           alertReceivers: [],
-          coordination: ''
+          coordination: '',
+          softwareBuild: ''
         }
 
         const end = length == null ? reader.len : reader.pos + length
@@ -605,6 +612,10 @@ export namespace MemberRecord {
             }
             case 31: {
               obj.coordination = reader.string()
+              break
+            }
+            case 32: {
+              obj.softwareBuild = reader.string()
               break
             }
             default: {

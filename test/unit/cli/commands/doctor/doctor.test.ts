@@ -307,6 +307,16 @@ describe('doctor: mesh', () => {
       'warn versions: members run different versions: b 0.1.0, c 0.2.0',
     ],
     [
+      'builds of one version',
+      {
+        members: [
+          member('b', 1, { softwareBuild: '240a9c54' }),
+          member('c', 1, { softwareBuild: 'ebb01667' }),
+        ],
+      },
+      'warn versions: members run different versions: b 0.1.0+240a9c54, c 0.1.0+ebb01667',
+    ],
+    [
       'wire versions',
       { members: [member('b', 1), member('c', 1, { wireVersion: 2 })] },
       'warn versions: members use different protocol versions: b 1, c 2',
@@ -367,6 +377,11 @@ describe('doctor: mesh', () => {
       'another version of the node',
       { status: { ...status, version: '0.0.9' } },
       'warn versions: the node runs version 0.0.9, but this command is version 0.1.0',
+    ],
+    [
+      'another build of the node',
+      { status: { ...status, build: 'ebb01667' } },
+      'warn versions: the node runs version 0.1.0+ebb01667, but this command is version 0.1.0',
     ],
     [
       'a database that is not ready',

@@ -1,6 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import { findFault } from '../../../../../src/mesh/membership/wire/record.ts'
-import { createTestRecord } from '../../../../support/member-records.ts'
+import {
+  decodeRecord,
+  encodeRecord,
+  findFault,
+} from '../../../../../src/mesh/membership/wire/record.ts'
+import { createTestRecord, createTestSigner } from '../../../../support/member-records.ts'
 
 describe('the UDP host of a record', () => {
   it.each([
@@ -43,5 +47,18 @@ describe('the UDP host of a record', () => {
     '::ffff:10.0.0.5',
   ])('may be %s', (udpHost) => {
     expect(findFault(createTestRecord('12D3a', { udpHost }))).toBeNull()
+  })
+})
+
+describe('the build in a record', () => {
+  it.each([{}, { softwareBuild: 'ebb01667-dirty' }])('travels as %j', async (build) => {
+    const record = createTestRecord((await createTestSigner(1)).peerId, build)
+    expect(decodeRecord(encodeRecord(record))).toEqual({ ok: true, value: record })
+  })
+
+  it.each(['', '<b>', 'a'.repeat(65)])('is not %j', (softwareBuild) => {
+    expect(findFault(createTestRecord('12D3a', { softwareBuild }))).toBe(
+      'the software build is malformed',
+    )
   })
 })

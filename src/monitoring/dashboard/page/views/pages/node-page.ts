@@ -1,4 +1,5 @@
 /** The page of a node: why and since when it is in its state, where it runs, and its databases. */
+import { versionText } from '../../../../../base/core/version-text.ts'
 import type { MemberView } from '../../../../../mesh/membership/views.ts'
 import type { EventView } from '../../../../events/views.ts'
 import type { LiveMemberView, LiveStateView } from '../../../../live-views.ts'
@@ -166,7 +167,7 @@ function factsOf(
     ['Queries in flight', String(inFlight ?? UNKNOWN)],
     ['Place', formatPlace(place)],
     ['Coordination', voteText(member)],
-    ['Version', record?.softwareVersion ?? ''],
+    ['Version', versionText(record?.softwareVersion ?? '', record?.softwareBuild)],
     ['Labels', record === undefined ? '' : labelsText(record)],
     [
       'Clock',
