@@ -17,6 +17,7 @@ import { PassedBatches } from '../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
 import { MESH_DATABASE } from '../databases/views.ts'
+import { firstWord } from '../sql/statements.ts'
 import type { NodeLink, RequestSender } from './node-link.ts'
 import { type Release, Semaphore } from '../base/semaphore.ts'
 
@@ -49,8 +50,9 @@ const HANGS_AFTER_MS = 1_000
 /** Reads that are sent again at a time, so that the next node is not flooded. */
 const AGAIN_MAX = 16
 /** Statements that need no try to know that they write. */
-const certainWrite =
-  /^\s*(?:insert|update|delete|merge|truncate|create|alter|drop|copy|call|grant|revoke)\b/i
+const WRITE_WORDS: ReadonlySet<string> = new Set(
+  'INSERT UPDATE DELETE MERGE TRUNCATE CREATE ALTER DROP COPY CALL GRANT REVOKE'.split(' '),
+)
 
 export class SeveralNodes implements RequestSender {
   readonly #options: SeveralNodesOptions
@@ -108,7 +110,7 @@ export class SeveralNodes implements RequestSender {
         // A begin that was not answered has kept nothing.
         mayHaveStarted ||= error.details['started'] !== 'no' && transaction === undefined
         loss ??= error
-        if (mayHaveStarted && certainWrite.test(request.sql)) throw loss
+        if (mayHaveStarted && isCertainWrite(request.sql)) throw loss
       }
     }
     throw loss as unknown
@@ -140,7 +142,7 @@ export class SeveralNodes implements RequestSender {
     try {
       const first = await Promise.race([answer, silence.promise])
       if (first !== null) return first
-      if (request.transaction === undefined && certainWrite.test(request.sql)) return await answer
+      if (request.transaction === undefined && isCertainWrite(request.sql)) return await answer
       const other = await this.#askBeside(request, signal)
       if (other === null) return await answer
       left.abort()
@@ -379,4 +381,8 @@ function isLoss(error: unknown): error is MeshError {
   return (
     error instanceof MeshError && (error.code === 'ERR_NO_NODE' || error.code === 'ERR_DRAINING')
   )
+}
+
+function isCertainWrite(sql: string): boolean {
+  return WRITE_WORDS.has(firstWord(sql, 'duckdb'))
 }

@@ -4,13 +4,17 @@
  * list of 100,000 values as quickly as that of one. The engine's own parser decides what a
  * statement does; the tokens serve for leading keywords and for the names of called functions.
  */
+import { SqlLexer } from './lexer.ts'
+import { nameValue } from './quoting.ts'
+import { hasUnicodeSpace } from './unicode-spaces.ts'
 
 export interface SqlToken {
   readonly kind: 'word' | 'name' | 'value' | 'mark'
-  /** A word in upper case, a quoted name as it is, a single mark; empty for a value. */
+  /** A word in upper case, a name without its quotes, a mark, operator or `$1`; empty for a value. */
   readonly text: string
-  /** UTF-16 position in the statement. */
+  /** UTF-16 positions in the statement. */
   readonly start: number
+  readonly end: number
 }
 
 export interface SqlOutline {
@@ -19,100 +23,87 @@ export interface SqlOutline {
 }
 
 interface Part extends SqlToken {
+  /** Its text in the outline. */
   readonly written: string
-  readonly isApart: boolean
 }
 
-const SPACE = /[\s\u00a0\ufeff]+/uy
-const WORD = /[\p{L}_\u{80}-\u{10ffff}][\p{L}\p{N}_$\u{80}-\u{10ffff}]*/uy
-const NUMBER = /\d[\w.]*/y
-const DOLLAR_QUOTE = /\$(?:[\p{L}_][\p{L}\p{N}_]*)?\$/uy
 const VALUE_WORDS: ReadonlySet<string> = new Set(['NULL', 'TRUE', 'FALSE'])
 /** After these a text may be the name of a table. */
 const BEFORE_TABLE: ReadonlySet<string> = new Set(['FROM', 'JOIN', ','])
 
+/** Reads the statement by DuckDB's rules. */
 export function outlineSql(sql: string): SqlOutline {
-  const parts = new OutlineParts()
-  let at = 0
-  while (at < sql.length) {
-    const start = at
-    const char = sql[at] as string
-    const ahead = sql[at + 1]
-    if ((at = endOf(SPACE, sql, start)) > start) parts.separate()
-    else if (char === '-' && ahead === '-') {
-      at = indexOrEnd(sql, '\n', at)
-      parts.separate()
-    } else if (char === '/' && ahead === '*') {
-      at = endOfComment(sql, at)
-      parts.separate()
-    } else if (char === "'") {
-      at = endOfQuoted(sql, start, "'", parts.endsWithEscapePrefix(start))
-      parts.addText(sql, start, at)
-    } else if (char === '"') {
-      at = endOfQuoted(sql, start, '"', false)
-      const text = sql.slice(start + 1, at - 1).replaceAll('""', '"')
-      parts.add({ kind: 'name', text, start }, sql.slice(start, at))
-    } else if ((at = endOf(WORD, sql, start)) > start) parts.addWord(sql.slice(start, at), start)
-    else if ((at = endOf(NUMBER, sql, start)) > start) parts.addNumber(sql, start, at)
-    else if (char === '$' && (at = endOf(DOLLAR_QUOTE, sql, start)) > start) {
-      at = indexOrEnd(sql, sql.slice(start, at), at)
-      parts.addText(sql, start, at)
-    } else {
-      at = start + 1
-      parts.addMark(char, start)
-    }
-  }
-  return parts.outline
+  const lexer = new SqlLexer(sql, 'duckdb')
+  const parts = new OutlineParts(lexer)
+  while (lexer.next() !== null) parts.addToken()
+  // Without the comments and values, DuckDB might replace a space that it keeps in the statement.
+  return { tokens: parts.tokens, text: parts.hasSpaceInName ? sql : parts.text }
 }
 
 class OutlineParts {
+  /** A word or the tag of a dollar quote holds a Unicode space. */
+  hasSpaceInName = false
+  readonly #lexer: SqlLexer
   readonly #parts: Part[] = []
-  #isApart = false
   #namesTables = false
+  /** End of the previous token, even if it was dropped. */
+  #lastEnd = 0
 
-  get outline(): SqlOutline {
-    const text = this.#parts.map(({ written, isApart }) => (isApart ? ` ${written}` : written))
-    return { tokens: this.#parts, text: text.join('') }
+  constructor(lexer: SqlLexer) {
+    this.#lexer = lexer
   }
 
-  separate(): void {
-    this.#isApart = true
+  get tokens(): readonly SqlToken[] {
+    return this.#parts
   }
 
-  add(token: SqlToken, written: string): void {
-    this.#parts.push({ ...token, written, isApart: this.#isApart })
-    this.#isApart = false
+  get text(): string {
+    return this.#parts.map(({ written }) => written).join('')
   }
 
-  /** `E'…'` has escapes with a backslash. */
-  endsWithEscapePrefix(start: number): boolean {
-    const last = this.#parts.at(-1)
-    return last?.kind === 'word' && last.text === 'E' && last.start === start - 1
+  /** Takes the token at which the lexer stands. */
+  addToken(): void {
+    const { kind, text } = this.#lexer
+    if (kind === 'word') this.#addWord(text)
+    else if (kind === 'string') this.#addString(text)
+    else if (kind === 'number') this.#addNumber(text)
+    else if (kind === 'name') this.#add('name', nameValue(text), text)
+    else if (text !== ')' || !this.#repeatsRow()) this.#add('mark', text, text)
+    this.#lastEnd = this.#lexer.end
   }
 
-  addWord(word: string, start: number): void {
+  #add(kind: SqlToken['kind'], text: string, written: string): void {
+    const { start, end } = this.#lexer
+    // A word must not become part of the number in front of it: `1.0e1e1`.
+    const isApart =
+      start > this.#lastEnd || (kind === 'word' && this.#parts.at(-1)?.kind === 'value')
+    this.#parts.push({ kind, text, start, end, written: isApart ? ` ${written}` : written })
+  }
+
+  #addWord(word: string): void {
     const text = word.toUpperCase()
     if (VALUE_WORDS.has(text) && this.#repeatsValue()) return
     if (text === 'QUERY_TABLE') this.#namesTables = true
-    this.add({ kind: 'word', text, start }, word)
+    this.hasSpaceInName ||= hasUnicodeSpace(word)
+    this.#add('word', text, word)
   }
 
-  addText(sql: string, start: number, end: number): void {
+  #addString(written: string): void {
     if (this.#repeatsValue()) return
     const isTable = this.#namesTables || BEFORE_TABLE.has(this.#parts.at(-1)?.text ?? '')
-    this.add({ kind: 'value', text: '', start }, isTable ? sql.slice(start, end) : "''")
+    const isDollarQuote = written.startsWith('$')
+    if (isDollarQuote)
+      this.hasSpaceInName ||= hasUnicodeSpace(written.slice(0, written.indexOf('$', 1)))
+    const empty = isDollarQuote ? '$$$$' : `${written.slice(0, written.indexOf("'"))}''`
+    this.#add('value', '', isTable ? written : empty)
   }
 
-  addNumber(sql: string, start: number, end: number): void {
+  #addNumber(written: string): void {
     if (this.#repeatsValue()) return
     // The number of a parameter or a column.
-    const isNamed = !this.#isApart && /[$?#]/.test(this.#parts.at(-1)?.text ?? '')
-    this.add({ kind: 'value', text: '', start }, isNamed ? sql.slice(start, end) : '1')
-  }
-
-  addMark(mark: string, start: number): void {
-    if (mark === ')' && this.#repeatsRow()) return
-    this.add({ kind: 'mark', text: mark, start }, mark)
+    const last = this.#parts.at(-1)
+    const isNamed = last?.end === this.#lexer.start && /[?#]$/.test(last.text)
+    this.#add('value', '', isNamed ? written : written.startsWith('.') ? '.1' : '1')
   }
 
   /** Drops `, ` before another value of a list in parentheses: `(1, 2` stays `(1`. */
@@ -122,7 +113,6 @@ class OutlineParts {
     if (parts[comma]?.text !== ',' || !isValue(parts[comma - 1])) return false
     if (parts[this.#skipSign(comma - 2)]?.text !== '(') return false
     parts.length = comma
-    this.#isApart = false
     return true
   }
 
@@ -134,7 +124,6 @@ class OutlineParts {
     if (parts[opening]?.text !== '(' || parts[opening - 1]?.text !== ',') return false
     if (parts[opening - 2]?.text !== ')' || !isValue(parts[opening - 3])) return false
     parts.length = opening - 1
-    this.#isApart = false
     return true
   }
 
@@ -171,37 +160,4 @@ export function statementCount(tokens: readonly SqlToken[]): number {
 
 function isMark(token: SqlToken | undefined, mark: string): boolean {
   return token?.kind === 'mark' && token.text === mark
-}
-
-function endOf(pattern: RegExp, sql: string, from: number): number {
-  pattern.lastIndex = from
-  return pattern.test(sql) ? pattern.lastIndex : from
-}
-
-function indexOrEnd(sql: string, mark: string, from: number): number {
-  const at = sql.indexOf(mark, from)
-  return at === -1 ? sql.length : at + mark.length
-}
-
-function endOfComment(sql: string, from: number): number {
-  const edge = /\/\*|\*\//g
-  edge.lastIndex = from
-  let depth = 0
-  for (let found = edge.exec(sql); found !== null; found = edge.exec(sql)) {
-    depth += found[0] === '/*' ? 1 : -1
-    if (depth === 0) return edge.lastIndex
-  }
-  return sql.length
-}
-
-function endOfQuoted(sql: string, from: number, quote: string, escapes: boolean): number {
-  let at = from + 1
-  for (;;) {
-    const end = sql.indexOf(quote, at)
-    if (end === -1) return sql.length
-    const escape = escapes ? sql.indexOf('\\', at) : -1
-    if (escape !== -1 && escape < end) at = escape + 2
-    else if (sql[end + 1] === quote) at = end + 2
-    else return end + 1
-  }
 }

@@ -1,19 +1,25 @@
-/** Replaces parameters in the text of a statement. */
-import { outlineSql } from './outline.ts'
+/** Replaces the parameters `$1` and `$name` in the text of a statement. */
+import { type Dialect, SqlLexer } from './lexer.ts'
 
 /** `replace` gets the name behind `$`, and returns null for one that stays. */
-export function replaceParameters(sql: string, replace: (name: string) => string | null): string {
-  const parts: string[] = []
+export function replaceParameters(
+  sql: string,
+  dialect: Dialect,
+  replace: (name: string) => string | null,
+): string {
+  const lexer = new SqlLexer(sql, dialect)
+  let text = ''
   let from = 0
-  const { tokens } = outlineSql(sql)
-  for (const [index, { kind, text, start }] of tokens.entries()) {
-    const next = tokens[index + 1]
-    if (kind !== 'mark' || text !== '$' || next?.start !== start + 1) continue
-    const name = /^\w+/.exec(sql.slice(next.start))?.[0] ?? ''
-    const replacement = replace(name)
+  let dollarEnd = -1
+  while (lexer.next() !== null) {
+    const isNamed = lexer.kind === 'word' && lexer.start === dollarEnd
+    if (lexer.isMark('$')) dollarEnd = lexer.end
+    if (!isNamed && lexer.kind !== 'parameter') continue
+    const dollar = isNamed ? lexer.start - 1 : lexer.start
+    const replacement = replace(sql.slice(dollar + 1, lexer.end))
     if (replacement === null) continue
-    parts.push(sql.slice(from, start), replacement)
-    from = next.start + name.length
+    text += sql.slice(from, dollar) + replacement
+    from = lexer.end
   }
-  return parts.join('') + sql.slice(from)
+  return text + sql.slice(from)
 }

@@ -1,4 +1,4 @@
-/** Users' text as parts of SQL. */
+/** Users' text as parts of SQL, and back. */
 
 export function sqlString(text: string): string {
   return `'${text.replaceAll("'", "''")}'`
@@ -6,4 +6,40 @@ export function sqlString(text: string): string {
 
 export function sqlIdentifier(name: string): string {
   return `"${name.replaceAll('"', '""')}"`
+}
+
+/** The name in a `name` token. The escapes of U&"…" stay as they are written. */
+export function nameValue(token: string): string {
+  return token.slice(token.indexOf('"') + 1, -1).replaceAll('""', '"')
+}
+
+/** A doubled quote, or the gap before the continuation of a string. */
+const INNER_QUOTES = /'(?:--[^\n\r]*|[^'])*'/g
+const INNER_QUOTES_OR_ESCAPE = new RegExp(
+  String.raw`${INNER_QUOTES.source}|\\(?:(x[\da-fA-F]{1,2}|u[\da-fA-F]{4})|([0-7]{1,3})|([^]))`,
+  'g',
+)
+const ESCAPES: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' }
+
+/** The text in a closed `string` token. Null for bit strings and U&'…', which are not decoded. */
+export function stringValue(token: string): string | null {
+  if (token.startsWith('$')) {
+    const tagLength = token.indexOf('$', 1) + 1
+    return token.slice(tagLength, -tagLength)
+  }
+  if (/^[bxu]/i.test(token)) return null
+  const body = token.slice(token.indexOf("'") + 1, -1)
+  return /^e/i.test(token)
+    ? body.replace(INNER_QUOTES_OR_ESCAPE, unescaped)
+    : body.replace(INNER_QUOTES, unquoted)
+}
+
+function unquoted(quotes: string): string {
+  return quotes === "''" ? "'" : ''
+}
+
+function unescaped(written: string, hex?: string, octal?: string, other?: string): string {
+  if (hex !== undefined) return String.fromCharCode(parseInt(hex.slice(1), 16))
+  if (octal !== undefined) return String.fromCharCode(parseInt(octal, 8))
+  return other === undefined ? unquoted(written) : (ESCAPES[other] ?? other)
 }

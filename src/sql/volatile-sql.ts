@@ -1,4 +1,5 @@
 /** Recognises reads whose result changes with each run and must not be shared. */
+import { withoutComments } from './statements.ts'
 
 /**
  * Functions and clauses of DuckDB and PostgreSQL that depend on chance, the clock, sequences,
@@ -54,5 +55,8 @@ const names = [
 const volatile = new RegExp(`(?<![\\w$])(?:${names.join('|')})(?![\\w$])`, 'i')
 
 export function mayBeVolatile(sql: string): boolean {
-  return volatile.test(sql)
+  if (volatile.test(sql)) return true
+  // A comment may stand between the words of a clause.
+  const bare = withoutComments(sql, 'duckdb')
+  return bare !== sql && volatile.test(bare)
 }

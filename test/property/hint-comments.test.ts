@@ -59,7 +59,7 @@ function expected(sql: string, tokens: readonly ScanToken[]): Omit<HintComments,
       continue
     }
     expect(sql.slice(start, end)).toBe(text)
-    isBehindFirstWord = words++ === 0 && /^[a-z_]/i.test(text)
+    isBehindFirstWord = words++ === 0 && /^[a-z_][\w$]*$/i.test(text)
   }
   return { texts, strayAt: null }
 }
@@ -126,7 +126,8 @@ describe('hint comments', () => {
         body,
         (before, between, head, tail) => {
           const start = before.join(' ')
-          const join = (parts: readonly string[]): string => parts.join(' ')
+          // A block comment keeps a string from continuing the one on the line before.
+          const join = (parts: readonly string[]): string => parts.join(' /**/ ')
           expect(findHintComments(`${start} SELECT ${join(head)}`)).toMatchObject({
             texts: [],
             strayAt: null,

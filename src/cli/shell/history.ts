@@ -2,6 +2,7 @@
 import { appendFile, chmod, mkdir, readFile, rename, stat, writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
+import { SqlLexer } from '../../sql/lexer.ts'
 
 export const HISTORY_ENTRIES_MAX = 1_000
 export const HISTORY_ENTRY_CHARACTERS_MAX = 10_000
@@ -73,7 +74,11 @@ export function isKept(entry: string): boolean {
 /** Joins the lines of a statement. Null if that would change it, because of a comment or a text. */
 export function asOneLine(sql: string): string | null {
   const lines = sql.split('\n')
-  if (lines.length > 1 && /--|'[^']*\n|\$\$/.test(sql)) return null
+  const lexer = new SqlLexer(sql, 'duckdb')
+  while (lines.length > 1 && lexer.nextWithComments() !== null) {
+    const { kind, text } = lexer
+    if (kind === 'comment' ? text.startsWith('--') : text.includes('\n')) return null
+  }
   return lines
     .map((line, index) => (index === 0 ? line.trimEnd() : line.trim()))
     .filter((line) => line !== '')

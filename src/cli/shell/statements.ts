@@ -1,8 +1,7 @@
-/**
- * Splits SQL into statements at each `;` outside of texts, quoted names, dollar quotes and
- * comments, as DuckDB and PostgreSQL write them.
- */
+/** Splits the lines of the shell into statements, and recognizes those that the shell handles. */
 import type { IsolationLevel } from '../../client/types.ts'
+import { SqlLexer } from '../../sql/lexer.ts'
+import { firstWord, withoutComments } from '../../sql/statements.ts'
 
 export interface Statement {
   /** The text before the `;`. */
@@ -16,13 +15,6 @@ export interface Statement {
 /** Bounds the memory for a statement whose end is missing. */
 export const INPUT_CHARACTERS_MAX = 16 << 20
 
-type Inside =
-  | { readonly kind: 'code' | 'line-comment' }
-  | { readonly kind: 'comment'; readonly depth: number }
-  | { readonly kind: 'quoted'; readonly end: string; readonly escapes: boolean }
-
-const code: Inside = { kind: 'code' }
-
 export class StatementReader {
   /** Text of the unfinished statement, and the line on which it begins. */
   #text = ''
@@ -30,16 +22,18 @@ export class StatementReader {
   #line = 1
   /** Line of its first word, or null until there is one. */
   #startLine: number | null = null
-  #inside: Inside = code
+  /** Opens again the token that the last line left unfinished: see `SqlLexer.reopening`. */
+  #reopening = ''
+  #isQuoted = false
 
   /** Whether a statement has begun and not ended. */
   get isOpen(): boolean {
-    return this.#startLine !== null || this.#inside.kind === 'comment'
+    return this.#startLine !== null || this.#isQuoted
   }
 
   /** Whether the next character is inside a text, a quoted name or a comment. */
   get isQuoted(): boolean {
-    return this.#inside.kind !== 'code'
+    return this.#isQuoted
   }
 
   get isTooLong(): boolean {
@@ -52,22 +46,31 @@ export class StatementReader {
   }
 
   /** Takes whole lines, so that no token is split. Returns the statements that end in them. */
-  push(text: string): Statement[] {
+  push(lines: string): Statement[] {
     const statements: Statement[] = []
-    for (let at = 0; at < text.length;) {
-      const character = text[at] ?? ''
-      if (character === ';' && this.#inside.kind === 'code') {
+    const text = this.#reopening + lines
+    let from = this.#reopening.length
+    let reopening = ''
+    let isQuoted = false
+    const lexer = new SqlLexer(text, 'duckdb')
+    while (lexer.nextWithComments() !== null) {
+      // A line comment may stand between a string and its continuation.
+      if (!text.startsWith('--', lexer.start)) reopening = lexer.reopening
+      isQuoted = !lexer.isClosed
+      if (lexer.isMark(';')) {
+        this.#append(text.slice(from, lexer.start))
+        from = lexer.end
         const statement = this.end()
         if (statement !== null) statements.push(statement)
-        at++
-        continue
+      } else if (lexer.kind !== 'comment' && this.#startLine === null) {
+        this.#append(text.slice(from, lexer.start))
+        from = lexer.start
+        this.#startLine = this.#line
       }
-      const length = this.#take(text, at)
-      const taken = text.slice(at, at + length)
-      this.#text += taken
-      for (const one of taken) if (one === '\n') this.#line++
-      at += length
     }
+    this.#append(text.slice(from))
+    this.#reopening = reopening
+    this.#isQuoted = isQuoted
     return statements
   }
 
@@ -88,69 +91,14 @@ export class StatementReader {
     this.#text = ''
     this.#textLine = this.#line
     this.#startLine = null
-    this.#inside = code
+    this.#reopening = ''
+    this.#isQuoted = false
   }
 
-  /** Reads one token at the position and returns its length. */
-  #take(text: string, at: number): number {
-    const inside = this.#inside
-    const character = text[at] ?? ''
-    const two = text.slice(at, at + 2)
-    switch (inside.kind) {
-      case 'line-comment':
-        if (character === '\n') this.#inside = code
-        return 1
-      case 'comment':
-        if (two === '/*') this.#inside = { kind: 'comment', depth: inside.depth + 1 }
-        else if (two === '*/')
-          this.#inside = inside.depth === 1 ? code : { kind: 'comment', depth: inside.depth - 1 }
-        else return 1
-        return 2
-      case 'quoted':
-        if (inside.escapes && character === '\\') return Math.min(2, text.length - at)
-        // A doubled quote ends this text and starts the next one, which has the same effect.
-        if (!text.startsWith(inside.end, at)) return 1
-        this.#inside = code
-        return inside.end.length
-      case 'code':
-        if (two === '--') {
-          this.#inside = { kind: 'line-comment' }
-          return 2
-        }
-        if (two === '/*') {
-          this.#inside = { kind: 'comment', depth: 1 }
-          return 2
-        }
-        if (/\s/.test(character)) return 1
-        this.#startLine ??= this.#line
-        return this.#open(text, at)
-    }
+  #append(text: string): void {
+    this.#text += text
+    this.#line += text.split('\n').length - 1
   }
-
-  #open(text: string, at: number): number {
-    const character = text[at] ?? ''
-    const before = at === 0 ? '' : (text[at - 1] ?? '')
-    if (character === '"') this.#inside = { kind: 'quoted', end: '"', escapes: false }
-    // Only PostgreSQL's E'…' has backslash escapes.
-    else if (character === "'")
-      this.#inside = {
-        kind: 'quoted',
-        end: "'",
-        escapes: /[eE]/.test(before) && !/\w/.test(text[at - 2] ?? ''),
-      }
-    else if (character === '$' && !/\w/.test(before)) {
-      const tag = /^\$(?:[\p{L}_][\p{L}\p{N}_]*)?\$/u.exec(text.slice(at, at + 128))?.[0]
-      if (tag === undefined) return 1
-      this.#inside = { kind: 'quoted', end: tag, escapes: false }
-      return tag.length
-    }
-    return 1
-  }
-}
-
-/** The first word after comments and brackets, in capitals. */
-function firstWord(sql: string): string {
-  return /^(?:\s+|--[^\n]*(?:\n|$)|\/\*[^]*?\*\/|\()*([a-z]+)/i.exec(sql)?.[1]?.toUpperCase() ?? ''
 }
 
 const readWords: ReadonlySet<string> = new Set([
@@ -170,7 +118,7 @@ const readWords: ReadonlySet<string> = new Set([
 /** Whether the statement surely has no effects, so that its result need not be read to the end. */
 export function isSurelyRead(sql: string): boolean {
   return (
-    readWords.has(firstWord(sql)) &&
+    readWords.has(firstWord(sql, 'duckdb')) &&
     !/\b(?:INSERT|UPDATE|DELETE|MERGE|INTO|CREATE|DROP|ALTER)\b/i.test(sql)
   )
 }
@@ -186,11 +134,7 @@ export type TransactionWord =
 
 /** Recognizes statements that control a transaction. Savepoints are ordinary statements. */
 export function transactionWord(sql: string): TransactionWord | null {
-  const text = sql
-    .replace(/--[^\n]*(?:\n|$)|\/\*[^]*?\*\//g, ' ')
-    .trim()
-    .replace(/\s+/g, ' ')
-    .toUpperCase()
+  const text = withoutComments(sql, 'duckdb').trim().replace(/\s+/g, ' ').toUpperCase()
   const begin =
     /^(?:BEGIN(?: TRANSACTION| WORK)?|START TRANSACTION)(?: ISOLATION LEVEL (READ COMMITTED|REPEATABLE READ|SERIALIZABLE),?)?( READ ONLY| READ WRITE)?$/.exec(
       text,

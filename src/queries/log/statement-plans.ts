@@ -6,6 +6,7 @@ import { ClientQueryResult } from '../../client/query-result.ts'
 import { RecentMap } from '../../base/core/recent-map.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
+import { firstWord } from '../../sql/statements.ts'
 import type { QueryRecord } from './views.ts'
 import { executeGated, type GatedEngineParts } from '../admission/admitted-run.ts'
 import type { Plan } from './slow-queries.ts'
@@ -22,8 +23,7 @@ const ENGINES = ['duckdb', 'postgres']
  * The first word of a statement that has a plan, after comments and parentheses. After others, such
  * as ANALYZE, `EXPLAIN` could mean something else and run the statement.
  */
-const explainable =
-  /^(?:\s|\(|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*(?:select|with|from|values|table|insert|update|delete|merge)\b/i
+const EXPLAINABLE = 'SELECT WITH FROM VALUES TABLE INSERT UPDATE DELETE MERGE'.split(' ')
 
 export interface StatementPlansParts extends GatedEngineParts {
   readonly self: { readonly peerId: string }
@@ -58,7 +58,8 @@ export class StatementPlans {
     if (!isHere || engine === undefined) return noPlan('No node ran the query.')
     if (!ENGINES.includes(engine.kind))
       return noPlan(`The engine ${engine.kind} has no EXPLAIN known to this node.`)
-    if (!explainable.test(sql)) return noPlan('EXPLAIN takes only queries and changes of rows.')
+    if (!EXPLAINABLE.includes(firstWord(sql, engine.kind === 'postgres' ? 'postgres' : 'duckdb')))
+      return noPlan('EXPLAIN takes only queries and changes of rows.')
     const key = `${database}\n${sql}`
     const kept = this.#kept.get(key)
     if (kept !== undefined && clock.nowMs() < kept.untilMs) return await kept.plan

@@ -2,7 +2,7 @@
  * Read or write, by DuckDB's own parser and without binding: `json_serialize_sql` turns SELECT-like
  * statements into a tree and refuses the rest. What it refuses is a write; in the tree, a call to a
  * function with side effects makes one too. What nothing is known of is a write. The parser gets
- * the outline of a statement (sql-outline.ts), and what it finds holds for all that share it.
+ * the outline of a statement (sql/outline.ts), and what it finds holds for all that share it.
  */
 import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
@@ -11,9 +11,16 @@ import { cancelledError } from '../../engine-errors.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { openDatabase, strings } from '../raw-database.ts'
 import { readFailure, sqlError } from '../sql-error.ts'
+import { blankUnicodeSpaces } from '../../../sql/unicode-spaces.ts'
 import { descriptionPrefix } from './description.ts'
 import type { FunctionLookup } from './function-lookup.ts'
-import { calledNames, outlineSql, type SqlOutline, statementCount } from '../../../sql/outline.ts'
+import {
+  calledNames,
+  outlineSql,
+  type SqlOutline,
+  type SqlToken,
+  statementCount,
+} from '../../../sql/outline.ts'
 import {
   checkFunctions,
   checkKeywords,
@@ -245,6 +252,12 @@ export class StatementClassifier implements Classifier {
     const explained = explainPrefix(tokens)
     const body = tokens.slice(explained)
     const from = body[0]?.start ?? sql.length
+    // The text after EXPLAIN is parsed alone, where DuckDB may replace other Unicode spaces.
+    if (
+      explained > 0 &&
+      blankUnicodeSpaces(sql).slice(from) !== blankUnicodeSpaces(sql.slice(from))
+    )
+      return await this.#inspectOther(text, statements, body)
     let tree = await this.#queue.run(() =>
       this.#parse(explained === 0 ? text : outlineSql(sql.slice(from)).text),
     )
@@ -253,10 +266,7 @@ export class StatementClassifier implements Classifier {
       tree = await this.#queue.run(() => this.#parse(sql.slice(from)))
     if (tree.error) {
       if (tree.error_type === 'parser') throw parserError(tree, sql, from)
-      await this.#checkOther(text, statements)
-      checkKeywords(body)
-      checkFunctions(calledNames(body))
-      return OTHER_STATEMENT
+      return await this.#inspectOther(text, statements, body)
     }
     const count = tree.statements?.length ?? 0
     if (count === 0) throw emptyStatement()
@@ -274,7 +284,11 @@ export class StatementClassifier implements Classifier {
   }
 
   /** Not a SELECT: allowed or refused, but a write in any case. */
-  async #checkOther(text: string, statements: number): Promise<void> {
+  async #inspectOther(
+    text: string,
+    statements: number,
+    body: readonly SqlToken[],
+  ): Promise<Inspection> {
     let parsed: number
     try {
       const { statement_count: count, extracted_statements: extracted } = await this.#queue.run(
@@ -286,6 +300,9 @@ export class StatementClassifier implements Classifier {
       throw error instanceof MeshError ? error : sqlError(readFailure(error), text)
     }
     if (parsed > 1) throw statements === 1 ? pivotNeedsValues() : oneStatementOnly()
+    checkKeywords(body)
+    checkFunctions(calledNames(body))
+    return OTHER_STATEMENT
   }
 
   async #areWriting(functions: Iterable<string>, depth: number): Promise<boolean> {

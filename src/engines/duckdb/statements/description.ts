@@ -95,7 +95,7 @@ async function guess(
   for (const type of GUESSED_TYPES) {
     // A value in the place of the parameter: the engine may leave even a cast one open.
     const value = `CAST(NULL AS ${type})`
-    const guessed = replaceParameters(sql, (name) => (unknown.has(name) ? value : null))
+    const guessed = replaceParameters(sql, 'duckdb', (name) => (unknown.has(name) ? value : null))
     try {
       const columns = await inspect(guessed, prepare, columnsOf)
       const [field] = (await inspect(`SELECT ${value}`, prepare, columnsOf)) as [ColumnField]

@@ -9,6 +9,7 @@ import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { PostgresInspection } from '../inspection.ts'
 import type { QueryResponse } from '../../../query-protocol/types.ts'
+import { firstWord } from '../../../sql/statements.ts'
 import { CatalogEngine } from './catalog-engine.ts'
 import { checkNumberedColumns } from './rewriting/numbered-columns.ts'
 import { mentionsPostgres, planStatement } from './rewriting/plan-statement.ts'
@@ -21,7 +22,7 @@ const KEPT_CHARACTERS_MAX = 16_384
 const PARSED_CHARACTERS_MAX = 131_072
 const VERSION = '15.0'
 const PUBLIC = /\bpublic\b/i
-const CHANGE = /^\s*(?:create|alter|drop|comment)\b/i
+const CHANGES: ReadonlySet<string> = new Set(['CREATE', 'ALTER', 'DROP', 'COMMENT'])
 /** The plan of such a statement holds values of its session. */
 const ABOUT_SESSION = /\b(?:user|current_role|session_user|current_user|current_setting)\b/i
 
@@ -62,7 +63,7 @@ class SessionCatalog implements Catalog {
 
   async plan(sql: string): Promise<StatementPlan> {
     const { engines, database, isDuckDb, plans } = this.#needs
-    if (CHANGE.test(sql)) {
+    if (CHANGES.has(firstWord(sql, 'duckdb'))) {
       if (isDuckDb) checkNumberedColumns(sql)
       engines.get(database)?.handleChange()
     }

@@ -1,6 +1,6 @@
 /** Decides what becomes of a client's work when the server connection behind it has ended. */
 import type { ReportFields } from '../wire/server-messages.ts'
-import { type StatementAccess, stepOf } from './statement-access.ts'
+import { isAmbiguous, splitStatements, type StatementAccess, stepOf } from './statement-access.ts'
 
 /**
  * `rerun`: nothing was kept and the client has no answer, so that another server can do it.
@@ -23,10 +23,13 @@ export function isRollback(statements: readonly string[]): boolean {
 }
 
 export async function fateOf(
-  { statements, isInTransaction, isAnswered }: LostWork,
+  { statements: texts, isInTransaction, isAnswered }: LostWork,
   access: Pick<StatementAccess, 'find'>,
 ): Promise<Fate> {
-  if (statements === null) return isInTransaction ? 'undone' : 'unknown'
+  if (texts === null) return isInTransaction ? 'undone' : 'unknown'
+  // One message may hold a whole transaction.
+  if (texts.some(isAmbiguous)) return 'unknown'
+  const statements = texts.flatMap(splitStatements)
   if (!isAnswered && statements.every((sql) => stepOf(sql) === 'rollback')) return 'rerun'
   let isOpen = isInTransaction
   let hasWritten = isInTransaction

@@ -3,8 +3,9 @@
  * and writes go to different servers, and those of users who may only read.
  */
 import { LruMap } from '../../../base/core/lru-map.ts'
-import { outlineSql } from '../../../sql/outline.ts'
 import type { Access } from '../../../engines/engine.ts'
+import { dependsOnStringSetting, SqlLexer } from '../../../sql/lexer.ts'
+import { fromFirstToken, splitAtSemicolons, withoutComments } from '../../../sql/statements.ts'
 
 const ENTRIES_MAX = 1024
 const KEPT_CHARACTERS_MAX = 8192
@@ -19,9 +20,7 @@ const STEPS: ReadonlyArray<readonly [RegExp, StatementStep]> = [
 /** One statement that changes the session at most, or moves within its transaction. */
 const OF_SESSION =
   /^\s*(?:(?:set|reset|show|discard|deallocate|savepoint|release|rollback|unlisten|fetch|move|close|execute)\b[^;]*|select\s+pg_advisory_unlock_all\(\s*\)\s*)?;?\s*$/i
-/** Statements around another one, which decides. */
-const AROUND =
-  /^\s*(?:copy\s*\((?<copied>.*)\)\s*to\s+stdout\b[^;]*;?\s*$|declare\s[^;]*?\sfor\s(?<declared>.*)|prepare\s[^;]*?\sas\s(?<prepared>.*))/is
+const TO_CLIENT = /^\s*to\s+stdout\b[^;]*;?\s*$/i
 const COPIED_TABLE = /^\s*copy\s+[\w."]+\s*(?:\([^()]*\))?\s*to\s+stdout\b[^;]*;?\s*$/i
 
 function isSingle(text: string): boolean {
@@ -29,38 +28,46 @@ function isSingle(text: string): boolean {
   return end < 0 || text.slice(end + 1).trim() === ''
 }
 
-/**
- * A session may have set `standard_conforming_strings` off, and then a text goes on after a quote
- * behind a backslash. So nobody can tell where the statements of such a message end.
- */
-function isAmbiguous(text: string): boolean {
-  return text.includes("\\'") && !isSingle(text)
+/** Whether a setting of the session decides where the statements of a message end. */
+export function isAmbiguous(text: string): boolean {
+  return dependsOnStringSetting(text) && !isSingle(text)
 }
 
 /** Returns the statements of a message, without the comments in front of them. */
 export function splitStatements(text: string): readonly string[] {
-  if (isSingle(text) || isAmbiguous(text)) return [text]
-  const statements: string[] = []
-  let start = -1
-  for (const token of outlineSql(text).tokens) {
-    const isEnd = token.kind === 'mark' && token.text === ';'
-    if (!isEnd && start < 0) start = token.start
-    if (!isEnd || start < 0) continue
-    statements.push(text.slice(start, token.start))
-    start = -1
-  }
-  if (start >= 0) statements.push(text.slice(start))
-  return statements
+  if (isSingle(text) || isAmbiguous(text)) return [fromFirstToken(text, 'postgres')]
+  return splitAtSemicolons(text, 'postgres')
+    .map((part) => fromFirstToken(part, 'postgres'))
+    .filter((statement) => statement !== '')
 }
 
 /** Step of a transaction that the statement takes; null for others. */
 export function stepOf(sql: string): StatementStep | null {
-  return STEPS.find(([pattern]) => pattern.test(sql))?.[1] ?? null
+  const words = withoutComments(sql, 'postgres')
+  return STEPS.find(([pattern]) => pattern.test(words))?.[1] ?? null
 }
 
-/** Whether a transaction that the statement begins may write. */
+/** Whether the transaction that the statement begins may only read. */
 export function beginsReadOnly(sql: string): boolean {
-  return /^[^;]*\bread\s+only\b/i.test(sql)
+  return /^[^;]*\bread\s+only\b/i.test(withoutComments(sql, 'postgres'))
+}
+
+/** The statement within `COPY (…) TO STDOUT`, `DECLARE … FOR …` or `PREPARE … AS …`, or null. */
+function innerStatement(sql: string): string | null {
+  const lexer = new SqlLexer(sql, 'postgres')
+  lexer.next()
+  const command = lexer.keyword
+  lexer.next()
+  if (command === 'COPY' && lexer.isMark('(')) {
+    const start = lexer.end
+    for (let depth = 1; depth > 0 && lexer.next() !== null;)
+      depth += lexer.isMark('(') ? 1 : lexer.isMark(')') ? -1 : 0
+    return TO_CLIENT.test(sql.slice(lexer.end)) ? sql.slice(start, lexer.start) : null
+  }
+  if (command !== 'DECLARE' && command !== 'PREPARE') return null
+  while (lexer.next() !== null && !lexer.isMark(';'))
+    if (lexer.keyword === (command === 'DECLARE' ? 'FOR' : 'AS')) return sql.slice(lexer.end)
+  return null
 }
 
 /** Whether the statement would allow a session to write that is set not to. */
@@ -95,7 +102,6 @@ export class StatementAccess {
     if (isAmbiguous(sql)) return 'write'
     if ((stepOf(sql) !== null && isSingle(sql)) || OF_SESSION.test(sql) || COPIED_TABLE.test(sql))
       return 'read'
-    const { copied, declared, prepared } = AROUND.exec(sql)?.groups ?? {}
-    return await this.#classify(copied ?? declared ?? prepared ?? sql).catch(() => 'write' as const)
+    return await this.#classify(innerStatement(sql) ?? sql).catch(() => 'write' as const)
   }
 }

@@ -3,6 +3,9 @@
  * themselves are told by their tags (`isStateTag`); a function shows in the text only.
  */
 import { KNOWN_READS } from '../../../engines/postgres/statements/statement-policy.ts'
+import { dependsOnStringSetting } from '../../../sql/lexer.ts'
+import { nameValue } from '../../../sql/quoting.ts'
+import { withoutComments } from '../../../sql/statements.ts'
 
 export interface TextMarks {
   /** The server has to be asked for the session's state after it. */
@@ -51,10 +54,11 @@ const NO_CALLS: ReadonlySet<string> = new Set(
   ),
 )
 
-export function marksOf(sql: string): TextMarks {
-  if (!MAY_MATTER.test(sql)) return NO_MARKS
-  if (sql.length > SEARCHED_CHARACTERS_MAX)
+export function marksOf(text: string): TextMarks {
+  if (!MAY_MATTER.test(text)) return NO_MARKS
+  if (text.length > SEARCHED_CHARACTERS_MAX)
     return { ...NO_MARKS, changesState: true, callsUnknown: true }
+  const sql = dependsOnStringSetting(text) ? text : withoutComments(text, 'postgres')
   const lasting = sql.replace(LOCAL_CONFIG, '')
   const configured = [...lasting.matchAll(CONFIG_NAME)].map(([, name]) => name)
   const set = [...sql.matchAll(DOTTED_SET)].map(([, name]) => unquoted(name as string))
@@ -79,9 +83,7 @@ function mayDoAnything(name: string): boolean {
 
 function nameIn(written: string | undefined): string | null {
   if (written === undefined) return null
-  return written.startsWith('"')
-    ? written.slice(1, -1).replaceAll('""', '"')
-    : written.toLowerCase()
+  return written.startsWith('"') ? nameValue(written) : written.toLowerCase()
 }
 
 function unquoted(name: string): string {

@@ -3,7 +3,7 @@
  * these settings. SHOW becomes a SELECT of the value, and a mistake becomes the server's error, so
  * that all answers come in their order. SET stays as it is: servers keep any name with a dot.
  */
-import { outlineSql } from '../../../sql/outline.ts'
+import { splitAtSemicolons, withoutComments } from '../../../sql/statements.ts'
 import { quote } from '../relay/session-state.ts'
 import { MESH_PREFIX } from './mesh-settings.ts'
 import type { SessionSettings } from './session-settings.ts'
@@ -58,10 +58,11 @@ export function boundNames(messages: Buffer): string[] {
 
 /** Applies the statements of a text about the mesh's settings, and returns it for the server. */
 export function applyMeshSettings(sql: string, settings: SessionSettings): string {
-  return statementsOf(sql)
+  return splitAtSemicolons(sql, 'postgres')
     .map((statement) => {
-      if (RESET.test(statement)) settings.resetAll()
-      return STATEMENT.test(statement) ? applyOne(statement, settings) : statement
+      const words = withoutComments(statement, 'postgres')
+      if (RESET.test(words)) settings.resetAll()
+      return STATEMENT.test(words) ? applyOne(statement, settings) : statement
     })
     .join(';')
 }
@@ -83,17 +84,6 @@ function applyOne(sql: string, settings: SessionSettings): string {
 export function raise({ message, sqlState, hint = '' }: SettingError): string {
   const fields = `ERRCODE = ${quote(sqlState)}, MESSAGE = ${quote(message)}, HINT = ${quote(hint)}`
   return `DO $reedbase$BEGIN RAISE EXCEPTION USING ${fields}; END$reedbase$`
-}
-
-/** Cuts a text at the semicolons between its statements. */
-function statementsOf(sql: string): string[] {
-  if (!sql.includes(';')) return [sql]
-  const cuts = outlineSql(sql)
-    .tokens.filter(({ kind, text }) => kind === 'mark' && text === ';')
-    .map(({ start }) => start)
-  return [...cuts, sql.length].map((end, index) =>
-    sql.slice(index === 0 ? 0 : (cuts[index - 1] as number) + 1, end),
-  )
 }
 
 /** Whether a text may have something for this file. */

@@ -2,6 +2,8 @@
  * Reads the statements that ask for settings or change them: SET, RESET, SHOW, and SELECT of
  * nothing but `current_setting()` and `set_config()`, which drivers send by themselves.
  */
+import { SqlLexer } from '../../../sql/lexer.ts'
+import { nameValue, stringValue } from '../../../sql/quoting.ts'
 import { SettingError } from './setting-error.ts'
 
 export type SettingStatement =
@@ -38,17 +40,9 @@ interface Token {
   readonly text: string
 }
 
-const SPACE = /(?:\s+|--[^\n]*|\/\*(?:[^*]|\*(?!\/))*\*\/)+/y
-const TOKENS: ReadonlyArray<readonly [Token['kind'], RegExp]> = [
-  ['text', /(?:[eE]?)'(?:[^']|'')*'/y],
-  ['name', /"(?:[^"]|"")+"/y],
-  ['word', /[\p{L}_][\p{L}\p{N}_$]*/uy],
-  ['number', /[+-]?\d+(?:\.\d+)?(?:[a-zA-Z]+)?/y],
-  ['mark', /::|[^\s]/y],
-]
 /** A longer one is no setting of a driver, and is left to the engine. */
 const CHARACTERS_MAX = 10_000
-const FIRST = /^(?:\s+|--[^\n]*\n|\/\*(?:[^*]|\*(?!\/))*\*\/)*(set|reset|show|select)\b/i
+const FIRST_WORDS: ReadonlySet<string> = new Set(['set', 'reset', 'show', 'select'])
 const CALL = /\b(?:set_config|current_setting)\s*\(/i
 
 /**
@@ -57,10 +51,11 @@ const CALL = /\b(?:set_config|current_setting)\s*\(/i
  */
 export function readSettingStatement(sql: string): SettingStatement | null {
   if (sql.length > CHARACTERS_MAX) return null
-  const first = FIRST.exec(sql)?.[1]?.toLowerCase()
-  if (first === undefined || (first === 'select' && !CALL.test(sql))) return null
-  const reader = new Reader(tokensOf(sql))
-  reader.takeWord(first)
+  const lexer = new SqlLexer(sql, 'duckdb')
+  lexer.next()
+  const first = lexer.keyword.toLowerCase()
+  if (!FIRST_WORDS.has(first) || (first === 'select' && !CALL.test(sql))) return null
+  const reader = new Reader(remainingTokens(lexer))
   if (first === 'select') return readSelect(reader)
   if (first === 'set') return readSet(reader)
   const name = reader.takeWord('all') ? null : readName(reader)
@@ -185,31 +180,30 @@ function readCall(reader: Reader): SettingCall | null {
 
 const isTrue = (word: string | undefined): boolean => /^t(rue)?$/i.test(word ?? '')
 
-function tokensOf(sql: string): Token[] {
+function remainingTokens(lexer: SqlLexer): Token[] {
   const tokens: Token[] = []
-  for (let at = endOf(SPACE, sql, 0); at < sql.length; at = endOf(SPACE, sql, at)) {
-    for (const [kind, pattern] of TOKENS) {
-      const end = endOf(pattern, sql, at)
-      if (end === at) continue
-      tokens.push({ kind, text: valueOf(kind, sql.slice(at, end)) })
-      at = end
-      break
-    }
+  let lastEnd = 0
+  while (lexer.next() !== null) {
+    const token = tokenAt(lexer)
+    const last = lexer.start === lastEnd ? tokens.at(-1) : undefined
+    // A number takes the sign and the unit that touch it: -5ms.
+    const isSigned = last?.kind === 'mark' && /^[+-]$/.test(last.text) && token.kind === 'number'
+    if (isSigned || (last?.kind === 'number' && token.kind === 'word'))
+      tokens[tokens.length - 1] = { kind: 'number', text: last.text + token.text }
+    else tokens.push(token)
+    lastEnd = lexer.end
   }
   while (tokens.at(-1)?.text === ';' && tokens.at(-1)?.kind === 'mark') tokens.pop()
   return tokens
 }
 
-function endOf(pattern: RegExp, sql: string, from: number): number {
-  pattern.lastIndex = from
-  return pattern.test(sql) ? pattern.lastIndex : from
-}
-
-function valueOf(kind: Token['kind'], written: string): string {
-  if (kind === 'name') return written.slice(1, -1).replaceAll('""', '"')
-  if (kind !== 'text') return written
-  const text = written.slice(written.indexOf("'") + 1, -1).replaceAll("''", "'")
-  return written.startsWith("'") ? text : text.replaceAll(/\\(.)/gs, '$1')
+/** Whatever is no name and no value is a mark. */
+function tokenAt({ kind, text, isClosed }: SqlLexer): Token {
+  if (kind === 'word' || kind === 'number') return { kind, text }
+  if (kind === 'name' && isClosed && text.startsWith('"') && text !== '""')
+    return { kind, text: nameValue(text) }
+  const value = kind === 'string' && isClosed ? stringValue(text) : null
+  return value === null ? { kind: 'mark', text } : { kind: 'text', text: value }
 }
 
 class Reader {

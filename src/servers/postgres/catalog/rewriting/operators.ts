@@ -128,7 +128,7 @@ function widenPattern(text: StatementText, at: number, ignoresCase: boolean): vo
   const token = text.tokens[at]
   if (token === undefined || ANY_OR_ALL.has(token.text)) return
   const written = text.written(at)
-  if (token.kind === 'text' && text.text(at + 1) !== '::' && /^e?'/i.test(written)) {
+  if (token.kind === 'string' && text.text(at + 1) !== '::' && /^e?'/i.test(written)) {
     const quote = written.indexOf("'") + 1
     const pattern = written.slice(quote, -1)
     text.replace(at, at, `${written.slice(0, quote)}${opening}${pattern}${closing}'`)

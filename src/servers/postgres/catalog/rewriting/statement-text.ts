@@ -2,10 +2,11 @@
  * The text of a statement, which is changed token by token, so that everything else stays as the
  * client wrote it. Positions count bytes, as those of PostgreSQL's parser do.
  */
+import { SqlLexer, type TokenKind } from '../../../../sql/lexer.ts'
+import { nameValue } from '../../../../sql/quoting.ts'
 
 export interface Token {
-  /** `word`: a keyword or plain name; `name`: in double quotes; `mark`: a single character. */
-  readonly kind: 'word' | 'name' | 'text' | 'number' | 'parameter' | 'operator' | 'mark'
+  readonly kind: Exclude<TokenKind, 'comment'>
   /** A word in lower case, a quoted name without its quotes; everything else as written. */
   readonly text: string
   readonly start: number
@@ -17,19 +18,6 @@ interface Edit {
   readonly end: number
   readonly text: string
 }
-
-const PATTERNS: ReadonlyArray<readonly [Token['kind'] | null, RegExp]> = [
-  [null, /\s+|--[^\n]*/y],
-  ['text', /[eE]'(?:[^'\\]|''|\\[\s\S])*'/y],
-  ['text', /(?:[bBxXnN]|[uU]&)?'(?:[^']|'')*'/y],
-  ['text', /\$([A-Za-z_\x80-\xff][\w\x80-\xff]*)?\$[\s\S]*?\$\1\$/y],
-  ['name', /(?:[uU]&)?"(?:[^"]|"")*"/y],
-  ['word', /[A-Za-z_\x80-\xff][\w$\x80-\xff]*/y],
-  ['number', /(?:\d[\d_]*\.?[\d_]*|\.\d+)(?:[eE][+-]?\d+)?/y],
-  ['parameter', /\$\d+/y],
-  ['operator', /::|(?:(?!--|\/\*)[-+*/<>=~!@#%^&|`?])+/y],
-  ['mark', /[\s\S]/y],
-]
 
 /** Words before a parenthesis that is not the argument list of a function. */
 const BEFORE_PARENTHESIS = new Set(
@@ -218,42 +206,15 @@ function latin1(text: string): string {
   return Buffer.from(text).toString('latin1')
 }
 
+/** Bytes beyond ASCII are letters, as they are for PostgreSQL's scanner. */
 function tokenize(bytes: string): Token[] {
+  const lexer = new SqlLexer(bytes, 'postgres')
   const tokens: Token[] = []
-  let at = 0
-  while (at < bytes.length) {
-    if (bytes.startsWith('/*', at)) {
-      at = endOfComment(bytes, at)
-      continue
-    }
-    for (const [kind, pattern] of PATTERNS) {
-      pattern.lastIndex = at
-      if (!pattern.test(bytes)) continue
-      const end = pattern.lastIndex
-      if (kind !== null)
-        tokens.push({ kind, text: tokenText(kind, bytes, at, end), start: at, end })
-      at = end
-      break
-    }
+  for (let kind = lexer.next(); kind !== null; kind = lexer.next()) {
+    const { text: written, start, end } = lexer
+    const text =
+      kind === 'word' ? written.toLowerCase() : kind === 'name' ? nameValue(written) : written
+    tokens.push({ kind, text, start, end })
   }
   return tokens
-}
-
-function tokenText(kind: Token['kind'], bytes: string, start: number, end: number): string {
-  const written = bytes.slice(start, end)
-  if (kind === 'word') return written.toLowerCase()
-  if (kind === 'name') return written.slice(1, -1).replaceAll('""', '"')
-  return written
-}
-
-/** Comments nest. */
-function endOfComment(bytes: string, start: number): number {
-  const edge = /\/\*|\*\//g
-  edge.lastIndex = start
-  let depth = 0
-  for (let found = edge.exec(bytes); found !== null; found = edge.exec(bytes)) {
-    depth += found[0] === '/*' ? 1 : -1
-    if (depth === 0) return edge.lastIndex
-  }
-  return bytes.length
 }

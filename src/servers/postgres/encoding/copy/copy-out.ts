@@ -7,6 +7,7 @@ import { ServerMessages } from '../../wire/server-messages.ts'
 import type { ColumnField } from '../../../../query-protocol/results/column-field.ts'
 import { decodeColumns, decodeFields } from '../../../../query-protocol/results/decoder.ts'
 import { type EncodedRows, RowEncoder } from '../row-encoder.ts'
+import { firstWord } from '../../../../sql/statements.ts'
 import type { CopyFormat } from './copy-format.ts'
 import { type CopyStatement, quoteName } from './copy-statement.ts'
 import { lineQuery } from './line-query.ts'
@@ -99,7 +100,7 @@ function tableQuery({
 
 /** Whether the query can stand in the FROM of another one. In doubt, it runs as it is. */
 function isSelect(sql: string): boolean {
-  return /^\s*\(*\s*(?:select|from|values|table)\b/i.test(sql)
+  return ['SELECT', 'FROM', 'VALUES', 'TABLE'].includes(firstWord(sql, 'duckdb'))
 }
 
 /** Asks for no rows: older nodes cannot describe a query either. */

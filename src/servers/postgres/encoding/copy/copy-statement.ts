@@ -1,5 +1,7 @@
 /** Reads COPY statements, in today's syntax and in the one before PostgreSQL 9.0. */
+import { SqlLexer } from '../../../../sql/lexer.ts'
 import type { SqlToken } from '../../../../sql/outline.ts'
+import { stringValue } from '../../../../sql/quoting.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
 import { type CopyFormat, copyFormat, type OptionValue } from './copy-format.ts'
 
@@ -110,20 +112,12 @@ class CopyReader {
 
   /** A text, a number, a word or `*`. */
   #value(): string {
-    const token = this.#tokens[this.#at]
-    if (token?.kind === 'word' && token.text === 'E' && this.#sql[token.start + 1] === "'") {
-      this.#at++
-      return unescaped(this.#literal(/^'((?:[^'\\]|''|\\[^])*)'/))
-    }
-    if (token?.kind === 'value') return this.#literal(/^(?:'((?:[^']|'')*)'|[\d.]+)/)
-    return this.#take('*') ? '*' : this.#name()
-  }
-
-  #literal(form: RegExp): string {
-    const { start } = this.#tokens[this.#at++] as SqlToken
-    const text = form.exec(this.#sql.slice(start))
-    if (text === null) throw this.#syntaxError()
-    return text[1]?.replaceAll("''", "'") ?? text[0]
+    if (this.#tokens[this.#at]?.kind !== 'value') return this.#take('*') ? '*' : this.#name()
+    const lexer = new SqlLexer(this.#sql.slice(this.#start), 'duckdb')
+    const value = lexer.next() === 'number' ? lexer.text : stringValue(lexer.text)
+    if (value === null || !lexer.isClosed) throw this.#syntaxError()
+    this.#at++
+    return value
   }
 
   #names(): string[] {
@@ -175,17 +169,4 @@ class CopyReader {
 
 export function quoteName(name: string): string {
   return `"${name.replaceAll('"', '""')}"`
-}
-
-const ESCAPES: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' }
-
-/** The text of `E'…'`. */
-function unescaped(text: string): string {
-  return text.replaceAll(
-    /\\(?:x([\da-fA-F]{1,2})|([0-7]{1,3})|([^]))/g,
-    (_, hex?: string, octal?: string, other?: string) =>
-      other === undefined
-        ? String.fromCharCode(hex === undefined ? parseInt(octal ?? '0', 8) : parseInt(hex, 16))
-        : (ESCAPES[other] ?? other),
-  )
 }

@@ -1,5 +1,5 @@
 /** PREPARE, EXECUTE and DEALLOCATE. */
-import { outlineSql } from '../../../../sql/outline.ts'
+import { SqlLexer } from '../../../../sql/lexer.ts'
 import { replaceParameters } from '../../../../sql/parameters.ts'
 import { SessionError } from '../session-error.ts'
 import type { Command } from '../statements/commands.ts'
@@ -39,7 +39,7 @@ export function executedPortal(
   const { statement, typeNames = [] } = state.statement(name)
   const values = splitList(text)
   const used = new Set<string>()
-  const sql = replaceParameters(statement?.sql ?? '', (parameter) => {
+  const sql = replaceParameters(statement?.sql ?? '', 'duckdb', (parameter) => {
     used.add(parameter)
     const value = values[Number(parameter) - 1]
     const type = typeNames[Number(parameter) - 1]
@@ -59,8 +59,9 @@ function splitList(text: string): string[] {
   const items: string[] = []
   let depth = 0
   let from = 0
-  for (const { kind, text: mark, start } of outlineSql(text).tokens) {
-    if (kind !== 'mark') continue
+  const lexer = new SqlLexer(text, 'duckdb')
+  while (lexer.next() !== null) {
+    const { text: mark, start } = lexer
     if (mark === '(' || mark === '[') depth++
     else if (mark === ')' || mark === ']') depth--
     else if (mark === ',' && depth === 0) {

@@ -1,5 +1,6 @@
 /** Splits the text of a query into statements. */
 import { outlineSql, type SqlToken } from '../../../../sql/outline.ts'
+import { splitAtSemicolons } from '../../../../sql/statements.ts'
 import { type Command, readCommand } from './commands.ts'
 
 export interface Statement {
@@ -14,34 +15,22 @@ export interface Statement {
 
 /** Returns no statement for a text that is empty. @throws SessionError for a malformed command */
 export function readStatements(text: string): Statement[] {
-  const { tokens } = outlineSql(text)
   const statements: Statement[] = []
   let offset = 0
-  let own: SqlToken[] = []
-  const end = (at: number): void => {
-    const sql = text.slice(offset, at)
-    if (own.length > 0) {
-      const command = readCommand(sql, own)
-      statements.push({ sql, offset, command, parameters: countParameters(sql, own) })
+  for (const sql of splitAtSemicolons(text, 'duckdb')) {
+    const { tokens } = outlineSql(sql)
+    if (tokens.length > 0) {
+      const command = readCommand(sql, tokens)
+      statements.push({ sql, offset, command, parameters: countParameters(tokens) })
     }
-    own = []
-    offset = at + 1
+    offset += sql.length + 1
   }
-  for (const token of tokens) {
-    if (token.kind === 'mark' && token.text === ';') end(token.start)
-    else own.push({ ...token, start: token.start - offset })
-  }
-  end(text.length)
   return statements
 }
 
-function countParameters(sql: string, tokens: readonly SqlToken[]): number {
+function countParameters(tokens: readonly SqlToken[]): number {
   let count = 0
-  if (!sql.includes('$')) return count
-  for (const { kind, text, start } of tokens) {
-    if (kind !== 'mark' || text !== '$') continue
-    const number = /^\$(\d{1,5})/.exec(sql.slice(start, start + 6))?.[1]
-    count = Math.max(count, Number(number ?? 0))
-  }
+  for (const { kind, text } of tokens)
+    if (kind === 'mark' && text.startsWith('$')) count = Math.max(count, Number(text.slice(1, 6)))
   return count
 }

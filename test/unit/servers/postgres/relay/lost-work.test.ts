@@ -21,6 +21,15 @@ it.each([
   ],
   ['a commit may have happened', ['COMMIT'], true, false, 'unknown'],
   ['a commit of reads runs again', ['BEGIN', 'SELECT 1', 'COMMIT'], false, false, 'rerun'],
+  [
+    'a transaction in one message may have happened',
+    ['BEGIN; DELETE; COMMIT'],
+    false,
+    false,
+    'unknown',
+  ],
+  ['so may one that cannot be split', ["BEGIN; DELETE '\\'; COMMIT"], false, false, 'unknown'],
+  ['a commit after a comment may have happened', ['/* app */ COMMIT'], true, false, 'unknown'],
   ['a rollback has nothing to lose', ['ROLLBACK'], true, false, 'rerun'],
 ] as const)('%s', async (_, statements, isInTransaction, isAnswered, fate) => {
   expect(await fateOf({ statements, isInTransaction, isAnswered }, access)).toBe(fate)

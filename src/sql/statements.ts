@@ -1,0 +1,47 @@
+/** Where statements end, and how they begin. */
+import { type Dialect, SqlLexer } from './lexer.ts'
+
+/** Like `split(';')`, but not within quotes and comments. Parts may be empty. */
+export function splitAtSemicolons(sql: string, dialect: Dialect): string[] {
+  const last = sql.lastIndexOf(';')
+  if (last < 0) return [sql]
+  const parts: string[] = []
+  const lexer = new SqlLexer(sql, dialect)
+  let from = 0
+  while (lexer.end <= last && lexer.next() !== null) {
+    if (!lexer.isMark(';')) continue
+    parts.push(sql.slice(from, lexer.start))
+    from = lexer.end
+  }
+  parts.push(sql.slice(from))
+  return parts
+}
+
+/** The text from its first token on; empty if it has only white space and comments. */
+export function fromFirstToken(sql: string, dialect: Dialect): string {
+  const lexer = new SqlLexer(sql, dialect)
+  lexer.next()
+  return sql.slice(lexer.start)
+}
+
+/** The first word after comments and opening parentheses, in upper case; otherwise empty. */
+export function firstWord(sql: string, dialect: Dialect): string {
+  const lexer = new SqlLexer(sql, dialect)
+  do lexer.next()
+  while (lexer.isMark('('))
+  return lexer.keyword
+}
+
+/** Replaces each comment by a space, for patterns that expect only white space between words. */
+export function withoutComments(sql: string, dialect: Dialect): string {
+  if (!sql.includes('--') && !sql.includes('/*')) return sql
+  const lexer = new SqlLexer(sql, dialect)
+  let text = ''
+  let from = 0
+  while (lexer.nextWithComments() !== null) {
+    if (lexer.kind !== 'comment' || !lexer.isClosed) continue
+    text += `${sql.slice(from, lexer.start)} `
+    from = lexer.end
+  }
+  return text + sql.slice(from)
+}
