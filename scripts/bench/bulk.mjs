@@ -43,7 +43,7 @@ const { values: flags } = readFlags(usage, {
   },
 })
 const rounds = Number(flags.rounds ?? (flags.short === true ? 1 : 5))
-const rowsAsked = flags.short === true ? 100_000 : 1_000_000
+const rowCount = flags.short === true ? 100_000 : 1_000_000
 const smallQueries = flags.short === true ? 200 : 2_000
 const heavyBytes = 64 << 20
 const sql = 'SELECT * FROM flights'
@@ -59,7 +59,7 @@ const database = await duckdb.open(':memory:', duckdb.create_config())
 const connection = await duckdb.connect(database)
 await duckdb.query(
   connection,
-  `COPY (SELECT * FROM '${source}' LIMIT ${rowsAsked}) TO '${join(folder, 'flights.parquet')}'`,
+  `COPY (SELECT * FROM '${source}' LIMIT ${rowCount}) TO '${join(folder, 'flights.parquet')}'`,
 )
 duckdb.disconnect_sync(connection)
 duckdb.close_sync(database)
@@ -86,7 +86,7 @@ const mesh = await createMesh({
   clock: systemClock,
 })
 await mesh.start()
-const target = await mesh.dial(addresses.ours)
+const dialled = await mesh.dial(addresses.ours)
 const client = new QueryConnections({
   open: (peerId, protocol, signal) =>
     flags.direct ? mesh.openDirect(peerId, protocol, signal) : mesh.open(peerId, protocol, signal),
@@ -94,7 +94,7 @@ const client = new QueryConnections({
 
 async function read(database) {
   const startedMs = performance.now()
-  const response = await client.query(target, {
+  const response = await client.query(dialled, {
     ...toRequest(sql, { database, timeoutMs: 60_000 }),
     access: 'read',
     visited: [mesh.peerId],
@@ -218,7 +218,7 @@ const smallSamples = { ours: [], bare: [] }
 for (let round = -1; round < rounds; round++) {
   for (const [name, { run }] of flags.only === 'small' ? [] : Object.entries(contestants)) {
     const { rows, bytes = null, tookMs } = await run()
-    if (rows !== rowsAsked) throw new Error(`${name}: ${rows} rows instead of ${rowsAsked}`)
+    if (rows !== rowCount) throw new Error(`${name}: ${rows} rows instead of ${rowCount}`)
     // The first round is warm-up.
     if (round >= 0)
       samples[name].push({
@@ -256,7 +256,7 @@ const results = {}
 const checks = []
 if (flags.only !== 'small') {
   const table = new Table({
-    head: [`${rowsAsked.toLocaleString('en')} rows of flights`, 'rows/s', 'MB/s'],
+    head: [`${rowCount.toLocaleString('en')} rows of flights`, 'rows/s', 'MB/s'],
     style: { head: [], border: [] },
     colAligns: ['left', 'right', 'right'],
   })
@@ -281,12 +281,12 @@ if (flags.only !== 'small') {
     )
   checks.push(
     {
-      asked: 'forwarded at 80 % of the local rate or more',
+      target: 'forwarded at 80 % of the local rate or more',
       value: ratio('local'),
       isMet: (value) => value >= 0.8,
     },
     {
-      asked: 'forwarded at 8 times JSON over HTTP or more',
+      target: 'forwarded at 8 times JSON over HTTP or more',
       value: ratio('json'),
       isMet: (value) => value >= 8,
     },
@@ -320,7 +320,7 @@ if (flags.only !== 'rows') {
   }
   process.stdout.write(`${table.toString()}\n`)
   checks.push({
-    asked: 'a result of 64 MB adds at most 2 ms to the p99 of small queries',
+    target: 'a result of 64 MB adds at most 2 ms to the p99 of small queries',
     value: small.ours.addedMs,
     isMet: (value) => value <= 2,
   })
@@ -330,11 +330,11 @@ for (const check of checks)
     value: Math.round(100 * check.value) / 100,
     met: check.isMet(check.value),
   })
-for (const { asked, value, met } of checks)
-  process.stdout.write(`${met ? 'met' : 'MISSED'}: ${asked} (${value.toFixed(2)})\n`)
+for (const { target, value, met } of checks)
+  process.stdout.write(`${met ? 'met' : 'MISSED'}: ${target} (${value.toFixed(2)})\n`)
 if (flags.json !== undefined)
   writeFileSync(
     flags.json,
-    `${JSON.stringify({ rounds, node: process.version, results, small, checks: checks.map(({ asked, value, met }) => ({ asked, value, met })) }, null, 2)}\n`,
+    `${JSON.stringify({ rounds, node: process.version, results, small, checks: checks.map(({ target, value, met }) => ({ target, value, met })) }, null, 2)}\n`,
   )
 process.exitCode = flags.check === true && checks.some(({ met }) => !met) ? 1 : 0

@@ -169,13 +169,13 @@ if (flags.only !== 'idle') {
   )
 }
 const table = new Table({ head: ['', 'measured', 'at most'], style: { head: [], border: [] } })
-for (const [name, value, unit, asked] of rows)
+for (const [name, value, unit, target] of rows)
   table.push([
     name,
     unit === '%' ? `${value.toFixed(2)} %` : value,
-    asked === null ? '' : `${asked}${unit === '%' ? ' %' : ''}`,
+    target === null ? '' : `${target}${unit === '%' ? ' %' : ''}`,
   ])
 console.log(table.toString())
-const missed = rows.filter(([, value, , asked]) => asked !== null && value > asked)
+const missed = rows.filter(([, value, , target]) => target !== null && value > target)
 for (const [name] of missed) console.log(`missed: ${name}`)
 process.exitCode = flags.check && missed.length > 0 ? 1 : 0

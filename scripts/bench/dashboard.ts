@@ -14,7 +14,7 @@ import { readFlags } from '../flags.ts'
 const usage = `npm run bench:dashboard [-- options]
   --seconds N  how long 100 nodes are watched (20)
   --json       figures as JSON
-  --check      exit 1 when an asked figure is missed`
+  --check      exit 1 when a target is missed`
 const { values: flags } = readFlags(usage, {
   options: {
     seconds: { type: 'string', default: '20' },
@@ -29,7 +29,7 @@ interface Figure {
   readonly value: number
   readonly worst: number | null
   readonly unit: 'ms' | '%'
-  /** Null: nothing was asked. */
+  /** Null: the figure has no target. */
   readonly below: number | null
 }
 
@@ -212,7 +212,7 @@ try {
 const missed = figures.filter(({ value, below }) => below !== null && !(value < below))
 if (flags.json) process.stdout.write(`${JSON.stringify({ figures }, null, 2)}\n`)
 else {
-  process.stdout.write('| | median | worst | asked | |\n| --- | ---: | ---: | ---: | --- |\n')
+  process.stdout.write('| | median | worst | target | |\n| --- | ---: | ---: | ---: | --- |\n')
   for (const { what, value, worst, unit, below } of figures) {
     const shown = (number: number | null): string =>
       number === null ? '' : `${number.toFixed(unit === '%' ? 1 : 0)} ${unit}`

@@ -5,7 +5,7 @@
  *
  *   node scripts/bench/decide.mjs [--json] [--check]
  *
- * Needs `npm run build`. --check exits 1 when an asked figure is missed.
+ * Needs `npm run build`. --check exits 1 when a target is missed.
  *
  * All rows take turns in several rounds, so that a neighbour who is busy for a while disturbs one
  * round of each and not one row in all of them. A row is judged by its quietest round, the one with
@@ -23,7 +23,7 @@ import { createRandom, randomInteger } from '../../dist/base/core/random.js'
 import { readFlags } from '../flags.ts'
 
 const { values: flags } = readFlags(
-  'npm run bench:decide [-- --json] [--check]\n\n  --json   figures as JSON\n  --check  exit 1 when an asked figure is missed',
+  'npm run bench:decide [-- --json] [--check]\n\n  --json   figures as JSON\n  --check  exit 1 when a target is missed',
   {
     options: {
       json: { type: 'boolean', default: false },
@@ -158,14 +158,14 @@ function inRounds(measurements) {
       if (round >= 0) rounds[index].push(figures)
     }
   }
-  return measurements.map(({ name, askedP50Us, askedP99Us }, index) => {
+  return measurements.map(({ name, targetP50Us, targetP99Us }, index) => {
     const byP50 = rounds[index].toSorted((a, b) => a.p50Us - b.p50Us)
     return {
       name,
       ...byP50[0],
       medianP50Us: byP50[(roundsCounted - 1) / 2].p50Us,
-      askedP50Us,
-      askedP99Us,
+      targetP50Us,
+      targetP99Us,
     }
   })
 }
@@ -222,32 +222,32 @@ const rows = inRounds([
   {
     name: 'load check',
     time: timeBatches(100_000, () => (monitor.overloaded || monitor.inFlight >= 64 ? 1 : 0)),
-    askedP50Us: 1,
-    askedP99Us: 1,
+    targetP50Us: 1,
+    targetP99Us: 1,
   },
   {
     name: 'local, 1,000 peers known',
     time: timeBatches(10_000, decideAmong(many, { local })),
-    askedP50Us: null,
-    askedP99Us: null,
+    targetP50Us: null,
+    targetP99Us: null,
   },
   {
     name: 'forward, 100 candidates',
     time: timeEach(5_000, decideAmong(few, {})),
-    askedP50Us: 100,
-    askedP99Us: 100,
+    targetP50Us: 100,
+    targetP99Us: 100,
   },
   {
     name: 'forward, 100 candidates, explained',
     time: timeEach(1_000, decideAmong(few, { explain: true })),
-    askedP50Us: null,
-    askedP99Us: null,
+    targetP50Us: null,
+    targetP99Us: null,
   },
   ...STRATEGY_NAMES.map((name) => ({
     name: `forward, 1,000 candidates, ${name}`,
     time: timeEach(1_000, decideAmong(many, { strategy: createStrategy(name, random) })),
-    askedP50Us: 100,
-    askedP99Us: null,
+    targetP50Us: 100,
+    targetP99Us: null,
   })),
 ])
 const allocatedBytes = {
@@ -257,8 +257,9 @@ const allocatedBytes = {
 // A decision itself is an object or two; a list of a thousand peers would be 8,000 bytes at least.
 const allocatesWithPeers = !(allocatedBytes.with1000 < allocatedBytes.with10 + 500)
 const missed = rows.filter(
-  ({ p50Us, p99Us, askedP50Us, askedP99Us }) =>
-    (askedP50Us !== null && p50Us >= askedP50Us) || (askedP99Us !== null && p99Us >= askedP99Us),
+  ({ p50Us, p99Us, targetP50Us, targetP99Us }) =>
+    (targetP50Us !== null && p50Us >= targetP50Us) ||
+    (targetP99Us !== null && p99Us >= targetP99Us),
 )
 const missedNames = [
   ...missed.map(({ name }) => name),
@@ -279,21 +280,21 @@ if (flags.json) {
         .map((cell) => cell.padStart(12))
         .join('')}\n`,
     )
-  line('µs', 'p50', 'p99', 'median p50', 'asked p50', 'asked p99')
+  line('µs', 'p50', 'p99', 'median p50', 'target p50', 'target p99')
   for (const row of rows)
     line(
       row.name,
       number(row.p50Us),
       number(row.p99Us),
       number(row.medianP50Us),
-      number(row.askedP50Us),
-      number(row.askedP99Us),
+      number(row.targetP50Us),
+      number(row.targetP99Us),
     )
   process.stdout.write(
     `p50 and p99 of the quietest of ${roundsCounted} rounds; median p50: of all rounds\n`,
   )
   process.stdout.write(
-    `local decision: ${allocatedBytes.with10} bytes allocated with 10 peers known, ${allocatedBytes.with1000} with 1,000; asked: no growth\n`,
+    `local decision: ${allocatedBytes.with10} bytes allocated with 10 peers known, ${allocatedBytes.with1000} with 1,000; target: no growth\n`,
   )
   process.stdout.write(
     `load check and local decision: means of batches, the worst batch as p99; checksum ${kept}\n`,

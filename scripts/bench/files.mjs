@@ -15,7 +15,7 @@ const { values: flags } = readFlags(
 Serves 3,000,000 flights as a CSV file of 106 MB, and asks for the same by DuckDB alone. About 2 minutes.
 
   --short      fewer rounds, and no file of ten times the size
-  --check      exit 1 when an asked figure is missed
+  --check      exit 1 when a target is missed
   --json FILE  the figures as JSON`,
   {
     options: {
@@ -183,7 +183,7 @@ try {
 }
 
 const table = new Table({
-  head: ['Measure', 'Median', 'Asked', ''],
+  head: ['Measure', 'Median', 'Target', ''],
   colAligns: ['left', 'right', 'right', 'left'],
   style: { head: [], border: [] },
 })

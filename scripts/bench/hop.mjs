@@ -1,5 +1,5 @@
 // What a hop costs: two processes on loopback, an engine that does nothing, an answer of 100 bytes;
-// ours encrypted and authenticated, the others in the clear. It holds two sets of asked figures:
+// ours encrypted and authenticated, the others in the clear. It holds two sets of targets:
 // those of bench:hop and the earlier, weaker ones (bench:forward).
 import { spawn } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -21,8 +21,8 @@ import { readFlags } from '../flags.ts'
 import { freePort, grpcAnswer, moleculerOptions, rawFrames, silentLog } from './hop-parts.mjs'
 
 const usage = `npm run bench:hop [-- options]
-  --check          exit with 1 unless every asked figure is met
-  --asked SET      hop (default): with 64 in flight at least 0.65 times the requests a second of raw TLS, 1.5 times Moleculer's and 4 times
+  --check          exit with 1 unless every target is met
+  --targets SET    hop (default): with 64 in flight at least 0.65 times the requests a second of raw TLS, 1.5 times Moleculer's and 4 times
                    gRPC's; with one in flight a p50 no worse than HTTP's; CPU for a request at most Moleculer's, with one and with 64.
                    forward: with 64 at least Moleculer's requests a second, with one at most twice HTTP's p50
   --short          2 rounds of 100 ms: that it runs to its end, not for figures
@@ -37,7 +37,7 @@ const usage = `npm run bench:hop [-- options]
 const { values: flags } = readFlags(usage, {
   options: {
     check: { type: 'boolean' },
-    asked: { type: 'string', default: 'hop' },
+    targets: { type: 'string', default: 'hop' },
     short: { type: 'boolean' },
     rounds: { type: 'string' },
     'round-ms': { type: 'string' },
@@ -47,8 +47,8 @@ const { values: flags } = readFlags(usage, {
     profile: { type: 'string' },
   },
 })
-if (!['hop', 'forward'].includes(flags.asked))
-  throw new Error(`--asked is hop or forward, not ${flags.asked}`)
+if (!['hop', 'forward'].includes(flags.targets))
+  throw new Error(`--targets is hop or forward, not ${flags.targets}`)
 const rounds = Number(flags.rounds ?? (flags.short === true ? 2 : 15))
 const roundMs = Number(flags['round-ms'] ?? (flags.short === true ? 100 : 200))
 const loads = flags.at.split(',').map(Number)
@@ -103,7 +103,7 @@ const contestants = {
         clock: systemClock,
       })
       await mesh.start()
-      const target = await mesh.dial(addresses.ours)
+      const dialled = await mesh.dial(addresses.ours)
       const client = new QueryConnections({
         open: (peerId, protocol, signal) => mesh.openDirect(peerId, protocol, signal),
       })
@@ -118,7 +118,7 @@ const contestants = {
       }
       return {
         async call() {
-          const response = await client.query(target, request)
+          const response = await client.query(dialled, request)
           let bytes = 0
           for await (const batch of response.batches) bytes += batch.bytes.length
           if (response.trailer().rows !== 1) throw new Error('the trailer is wrong')
@@ -350,7 +350,7 @@ function ratio(figure, load, other) {
   )
 }
 
-const asked = {
+const targets = {
   hop: [
     [
       '64 in flight: at least 0.65 times the requests a second of raw TLS',
@@ -399,16 +399,16 @@ const asked = {
     ],
     ["1 in flight: p50 at most twice HTTP's", 'p50Us', 1, 'http', (value) => value <= 2],
   ],
-}[flags.asked]
-const checks = asked
+}[flags.targets]
+const checks = targets
   .filter(
     ([, , load, other]) => loads.includes(load) && names.includes('ours') && names.includes(other),
   )
   .map(([text, figure, load, other, isMet]) => {
     const value = ratio(figure, load, other)
-    return { asked: text, ratio: Math.round(100 * value) / 100, met: isMet(value) }
+    return { target: text, ratio: Math.round(100 * value) / 100, met: isMet(value) }
   })
-for (const { asked: text, ratio: value, met } of checks)
+for (const { target: text, ratio: value, met } of checks)
   process.stdout.write(`${met ? 'met' : 'MISSED'}: ${text} (ratio ${value.toFixed(2)})\n`)
 if (flags.json !== undefined)
   writeFileSync(
@@ -416,4 +416,4 @@ if (flags.json !== undefined)
     `${JSON.stringify({ rounds, roundMs, node: process.version, results, checks }, null, 2)}\n`,
   )
 process.exitCode =
-  flags.check === true && (checks.length < asked.length || checks.some(({ met }) => !met)) ? 1 : 0
+  flags.check === true && (checks.length < targets.length || checks.some(({ met }) => !met)) ? 1 : 0

@@ -15,7 +15,7 @@ Starts three node processes on loopback, encrypted, without a database, lets the
 /metrics is read every 15 s, as Prometheus does.
 
   --short      one minute
-  --check      exit 1 when an asked figure is missed
+  --check      exit 1 when a target is missed
   --json FILE  the figures as JSON`,
   {
     options: {
@@ -35,7 +35,7 @@ if (!hasProcessFigures) {
 const plan = flags.short
   ? { settleSeconds: 30, parts: 4, partSeconds: 15 }
   : { settleSeconds: 30, parts: 20, partSeconds: 30 }
-const asked = { cpuPercent: 1, rssBytes: 160e6 }
+const targets = { cpuPercent: 1, rssBytes: 160e6 }
 const scrapeIntervalMs = 15_000
 
 const mesh = await BenchMesh.create()
@@ -110,15 +110,15 @@ for (const { name, cpuPercent, cpuPercentMin, cpuPercentMax, rssBytes: bytes } o
     `${cpuPercentMin.toFixed(2)}–${cpuPercentMax.toFixed(2)} %`,
     `${(bytes / 1e6).toFixed(0)} MB`,
   ])
-table.push(['asked', '< 1 %', '', '< 160 MB'])
+table.push(['target', '< 1 %', '', '< 160 MB'])
 console.log(table.toString())
 const worst = {
   cpuPercent: Math.max(...nodes.map(({ cpuPercent }) => cpuPercent)),
   rssBytes: Math.max(...nodes.map(({ rssBytes: bytes }) => bytes)),
 }
 const missed = [
-  ...(worst.cpuPercent < asked.cpuPercent ? [] : ['CPU']),
-  ...(worst.rssBytes < asked.rssBytes ? [] : ['RSS']),
+  ...(worst.cpuPercent < targets.cpuPercent ? [] : ['CPU']),
+  ...(worst.rssBytes < targets.rssBytes ? [] : ['RSS']),
 ]
 const figures = {
   bench: 'idle',

@@ -21,7 +21,7 @@ const { values: flags } = readFlags(
   },
 )
 const seconds = Number(flags.seconds)
-const askedPercent = 1
+const targetPercent = 1
 
 /** Per cent of one core over the given seconds, doing `each` once a second. */
 async function cpuPercent(each) {
@@ -49,7 +49,7 @@ const result = {
   idlePercent,
   probingPercent,
   costPercent: Math.max(0, probingPercent - idlePercent),
-  askedPercent,
+  targetPercent,
 }
 if (flags.json) process.stdout.write(`${JSON.stringify(result)}\n`)
 else {
@@ -57,9 +57,9 @@ else {
     ['timer alone', idlePercent],
     ['with one reading a second', probingPercent],
     ['cost of the readings', result.costPercent],
-    ['asked, of the whole node', askedPercent],
+    ['target for the whole node', targetPercent],
   ]) {
     process.stdout.write(`${name.padEnd(28)}${percent.toFixed(3).padStart(8)} % of a core\n`)
   }
 }
-if (flags.check && result.costPercent >= askedPercent) process.exitCode = 1
+if (flags.check && result.costPercent >= targetPercent) process.exitCode = 1

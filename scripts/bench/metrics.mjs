@@ -35,7 +35,7 @@ text of /metrics, and a cycle of measurement: a ping to each of the 100, all tha
 sample of every metric, and the rows of all that on disk. Judged is the quietest round: what else runs on the machine only ever adds time.
 
   --short   fewer rounds: 15 instead of 25
-  --check   exit 1 when an asked figure is missed
+  --check   exit 1 when a target is missed
   --json    figures as JSON`,
   {
     options: {
@@ -48,7 +48,7 @@ sample of every metric, and the rows of all that on disk. Judged is the quietest
 const peers = 100
 const rounds = flags.short ? 15 : 25
 const warmUps = 5
-const asked = { textMs: 20, cycleCpuMs: 100 }
+const targets = { textMs: 20, cycleCpuMs: 100 }
 
 const log = {
   debug() {},
@@ -308,23 +308,23 @@ const worst = (all, of) => Math.max(...all.map(of))
 const wall = ({ wallMs }) => wallMs
 const cpu = ({ cpuMs }) => cpuMs
 const rows = [
-  [`text of /metrics, ${figures.lines} lines of figures, time`, figures.text, wall, asked.textMs],
+  [`text of /metrics, ${figures.lines} lines of figures, time`, figures.text, wall, targets.textMs],
   ['the same, CPU', figures.text, cpu, null],
   [
     `cycle: ${peers} pings, what is kept of them, samples, ${figures.rows} rows on disk; CPU`,
     figures.cycle,
     cpu,
-    asked.cycleCpuMs,
+    targets.cycleCpuMs,
   ],
   [`of this, ${peers} pings and what is kept of them; CPU`, figures.pings, cpu, null],
   ['of this, the samples; CPU', figures.samples, cpu, null],
-].map(([what, all, of, askedMs]) => ({
+].map(([what, all, of, targetMs]) => ({
   what,
   quietestMs: quietest(all, of),
   medianMs: median(all, of),
   worstMs: worst(all, of),
-  askedMs,
-  met: askedMs === null ? null : quietest(all, of) < askedMs,
+  targetMs,
+  met: targetMs === null ? null : quietest(all, of) < targetMs,
 }))
 figures.rowsJudged = rows
 figures.missed = rows.filter(({ met }) => met === false).map(({ what }) => what)
@@ -333,17 +333,17 @@ if (flags.json) console.log(JSON.stringify(figures))
 else {
   const ms = (value) => `${value.toFixed(1)} ms`
   const table = new Table({
-    head: ['Measure', 'Quietest', 'Median', 'Worst', 'Asked', ''],
+    head: ['Measure', 'Quietest', 'Median', 'Worst', 'Target', ''],
     colAligns: ['left', 'right', 'right', 'right', 'right', 'left'],
     style: { head: [], border: [] },
   })
-  for (const { what, quietestMs, medianMs, worstMs, askedMs, met } of rows)
+  for (const { what, quietestMs, medianMs, worstMs, targetMs, met } of rows)
     table.push([
       what,
       ms(quietestMs),
       ms(medianMs),
       ms(worstMs),
-      askedMs === null ? '' : `< ${askedMs} ms`,
+      targetMs === null ? '' : `< ${targetMs} ms`,
       met === null ? '' : met ? 'met' : 'MISSED',
     ])
   console.log(table.toString())

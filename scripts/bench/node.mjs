@@ -14,7 +14,7 @@ const { values: flags } = readFlags(
 Starts three node processes on loopback, encrypted, each beside a copy of 3,000,000 flights, and measures them. About 2 minutes.
 
   --short      fewer runs, and 10 s of idling instead of 60 s; about 1 minute
-  --check      exit 1 when an asked figure is missed
+  --check      exit 1 when a target is missed
   --json FILE  the figures as JSON`,
   {
     options: {
@@ -34,7 +34,7 @@ if (!hasProcessFigures) {
 const plan = flags.short
   ? { settleSeconds: 5, idleSeconds: 10, commandRuns: 7, resultRuns: 1, joinRuns: 3 }
   : { settleSeconds: 15, idleSeconds: 60, commandRuns: 15, resultRuns: 3, joinRuns: 5 }
-const asked = { idleCpuPercent: 1, commandMs: 600, growthBytes: 200e6 }
+const targets = { idleCpuPercent: 1, commandMs: 600, growthBytes: 200e6 }
 
 const say = (text) => {
   console.error(text)
@@ -45,12 +45,12 @@ const ms = ({ median, max }) => [`${number(median)} ms`, `${number(max)} ms`]
 const megabytes = (bytes) => `${number(bytes / 1e6)} MB`
 
 /**
- * One line of the table: what was measured, its value, the worst of its runs, what was asked, and
- * whether that is met (null: nothing asked).
+ * One line of the table: what was measured, its value, the worst of its runs, its target, and
+ * whether that is met (null: no target).
  */
 const rows = []
-function report(what, value, worst, askedText = null, met = null) {
-  rows.push({ what, value, worst, asked: askedText, met })
+function report(what, value, worst, targetText = null, met = null) {
+  rows.push({ what, value, worst, target: targetText, met })
 }
 
 const figures = { bench: 'node', node: process.version, short: flags.short }
@@ -82,7 +82,7 @@ try {
     `${number(cpu[1], 2)} %`,
     `${number(cpu[2], 2)} %`,
     '< 1 %',
-    cpu[2] < asked.idleCpuPercent,
+    cpu[2] < targets.idleCpuPercent,
   )
   report('idle node, RSS (median and worst of 3 nodes)', megabytes(rss[1]), megabytes(rss[2]))
 
@@ -95,7 +95,7 @@ try {
     `rdb db:query flights "SELECT 1 AS one" (${plan.commandRuns} runs)`,
     ...ms(figures.command.query),
     '< 600 ms',
-    figures.command.query.median < asked.commandMs,
+    figures.command.query.median < targets.commandMs,
   )
 
   say('reading 3,000,000 rows, forwarded …')
@@ -145,7 +145,7 @@ try {
         '',
         megabytes(growthBytes),
         '≤ 200 MB',
-        growthBytes <= asked.growthBytes,
+        growthBytes <= targets.growthBytes,
       )
     }
   }
@@ -170,12 +170,12 @@ try {
 }
 
 const table = new Table({
-  head: ['Measure', 'Median', 'Worst', 'Asked', ''],
+  head: ['Measure', 'Median', 'Worst', 'Target', ''],
   colAligns: ['left', 'right', 'right', 'right', 'left'],
   style: { head: [], border: [] },
 })
-for (const { what, value, worst, asked: askedText, met } of rows)
-  table.push([what, value, worst, askedText ?? '', met === null ? '' : met ? 'met' : 'MISSED'])
+for (const { what, value, worst, target: targetText, met } of rows)
+  table.push([what, value, worst, targetText ?? '', met === null ? '' : met ? 'met' : 'MISSED'])
 console.log(table.toString())
 const missed = rows.filter(({ met }) => met === false).map(({ what }) => what.trim())
 figures.missed = missed

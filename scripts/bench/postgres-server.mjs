@@ -244,9 +244,9 @@ try {
     ...(figures.idleMB === undefined
       ? []
       : [[`${IDLE_CLIENTS} idle clients`, figures.idleMB, 'MB', 'at most', 20]]),
-  ].map(([what, value, unit, bound, asked]) => ({
-    ...{ what, value, unit, bound, asked },
-    isMet: bound === 'at most' ? value <= asked : value >= asked,
+  ].map(([what, value, unit, bound, target]) => ({
+    ...{ what, value, unit, bound, target },
+    isMet: bound === 'at most' ? value <= target : value >= target,
   }))
 } finally {
   await stop()
@@ -269,9 +269,9 @@ for (const name of ['postgres', 'pgbouncer', 'mesh']) {
   ])
 }
 console.log(table.toString())
-for (const { what, value, unit, bound, asked, isMet } of figures.checks)
+for (const { what, value, unit, bound, target, isMet } of figures.checks)
   console.log(
-    `${isMet ? 'met' : 'MISSED'}: ${what} ${value.toFixed(2)} ${unit} (asked: ${bound} ${asked})`,
+    `${isMet ? 'met' : 'MISSED'}: ${what} ${value.toFixed(2)} ${unit} (target: ${bound} ${target})`,
   )
 if (flags.json !== undefined)
   writeFileSync(flags.json, `${JSON.stringify({ rounds, ...figures }, null, 2)}\n`)

@@ -225,10 +225,10 @@ try {
     ['forwarded: p50, 1 in flight, to PgBouncer', 'p50Ms', 'forwarded', 'pgbouncer', 3],
     ['forwarded: rate, 32 in flight, to PgBouncer', 'perSecond', 'forwarded', 'pgbouncer', 0.375],
     ['local: large result, to pg', 'largeMBps', 'local', 'pg', 0.8],
-  ].flatMap(([what, key, name, other, asked]) => {
+  ].flatMap(([what, key, name, other, target]) => {
     const value = ratio(key, name, other)
     if (value === null) return []
-    return [{ what, value, asked, isMet: key === 'p50Ms' ? value <= asked : value >= asked }]
+    return [{ what, value, target, isMet: key === 'p50Ms' ? value <= target : value >= target }]
   })
 } finally {
   await stop()
@@ -262,8 +262,8 @@ for (const name of ['pg', 'pgbouncer', 'local', 'forwarded']) {
 console.log(table.toString())
 for (const [name, peakMB] of Object.entries(figures.peakMB))
   console.log(`peak memory of the node ${name}: ${peakMB} MB`)
-for (const { what, value, asked, isMet } of figures.checks)
-  console.log(`${isMet ? 'met' : 'MISSED'}: ${what} ${value.toFixed(2)} × (asked: ${asked})`)
+for (const { what, value, target, isMet } of figures.checks)
+  console.log(`${isMet ? 'met' : 'MISSED'}: ${what} ${value.toFixed(2)} × (target: ${target})`)
 if (flags.json !== undefined)
   writeFileSync(flags.json, `${JSON.stringify({ rounds, ...figures }, null, 2)}\n`)
 process.exit(flags.check && figures.checks.some(({ isMet }) => !isMet) ? 1 : 0)

@@ -1,5 +1,5 @@
-// What forwarding adds to a query that has work to do: a group-by over 3,000,000 flights, asked of
-// the node that has them and of a node that has none and forwards it there. Two node processes on
+// What forwarding adds to a query that has work to do: a group-by over 3,000,000 flights, sent to
+// the node that has them and to a node that has none and forwards it there. Two node processes on
 // loopback, encrypted, and one client.
 import { writeFileSync } from 'node:fs'
 import Table from 'cli-table3'
@@ -34,7 +34,7 @@ if (![rounds, pairs].every((count) => Number.isInteger(count) && count >= 1)) {
 const sql =
   flags.sql ??
   'SELECT origin, count(*) AS flights, avg(delay) AS delay, max(distance) AS farthest FROM flights GROUP BY origin ORDER BY origin'
-const asked = 1.03
+const target = 1.03
 
 const sorted = (values) => values.toSorted((a, b) => a - b)
 const quantile = (values, share) =>
@@ -141,8 +141,8 @@ const table = new Table({
   colAligns: ['left', 'right', 'right', 'right', 'right'],
 })
 for (const [way, title] of [
-  ['direct', 'asked of the node that has them'],
-  ['forwarded', 'asked of another node, forwarded'],
+  ['direct', 'sent to the node that has them'],
+  ['forwarded', 'sent to another node, forwarded'],
 ]) {
   const { medianMs, p99Ms, engineMs, besideEngineMs } = results[way]
   table.push([title, ms(medianMs), ms(p99Ms), ms(engineMs), ms(besideEngineMs)])
@@ -150,9 +150,9 @@ for (const [way, title] of [
 process.stdout
   .write(`${table.toString()}\n${rounds} rounds of ${pairs} pairs after one of warm-up; forwarding adds ${ms(addedMs)} beside the engine, ${((100 * addedMs) / results.direct.engineMs).toFixed(1)} % of what that takes
 ratio of the medians of a round: ${ratio.toFixed(3)} (quartiles ${spread.map((value) => value.toFixed(3)).join(' and ')})\n`)
-const check = { asked: 'forwarding takes at most 3 % longer', value: ratio, met: ratio <= asked }
+const check = { target: 'forwarding takes at most 3 % longer', value: ratio, met: ratio <= target }
 process.stdout.write(
-  `${check.met ? 'met' : 'MISSED'}: ${check.asked} (${((ratio - 1) * 100).toFixed(1)} %)\n`,
+  `${check.met ? 'met' : 'MISSED'}: ${check.target} (${((ratio - 1) * 100).toFixed(1)} %)\n`,
 )
 if (flags.json !== undefined)
   writeFileSync(

@@ -1,10 +1,10 @@
 // What bench:startup makes of its timings: the quietest round of each command, and whether it keeps
-// to what is asked beside a bare Node.
+// to their targets, relative to a bare Node.
 
 /** Beyond a bare node; and a query: so many times a bare node, and so much more. */
-export const askedHelpBeyondMs = 150
-export const askedQueryTimes = 1.5
-export const askedQueryBeyondMs = 250
+export const targetHelpBeyondMs = 150
+export const targetQueryTimes = 1.5
+export const targetQueryBeyondMs = 250
 
 export function median(numbers: readonly number[]): number {
   const sorted = [...numbers].sort((left, right) => left - right)
@@ -17,8 +17,8 @@ export interface StartupRow {
   readonly name: string
   readonly mediansMs: readonly number[]
   readonly quietestMs: number
-  /** Null where nothing is asked. */
-  readonly askedMs: number | null
+  /** Null: the figure has no target. */
+  readonly targetMs: number | null
   readonly isMet: boolean
 }
 
@@ -37,12 +37,12 @@ export function judge(
   })
   const bareMs = rows[0]?.quietestMs ?? 0
   return rows.map((row) => {
-    const askedMs = askedOf(row.name, bareMs)
-    return { ...row, askedMs, isMet: askedMs === null || row.quietestMs <= askedMs }
+    const targetMs = targetOf(row.name, bareMs)
+    return { ...row, targetMs, isMet: targetMs === null || row.quietestMs <= targetMs }
   })
 }
 
-function askedOf(name: string, bareMs: number): number | null {
-  if (name === 'rdb --help') return bareMs + askedHelpBeyondMs
-  return name === 'rdb db:query' ? askedQueryTimes * bareMs + askedQueryBeyondMs : null
+function targetOf(name: string, bareMs: number): number | null {
+  if (name === 'rdb --help') return bareMs + targetHelpBeyondMs
+  return name === 'rdb db:query' ? targetQueryTimes * bareMs + targetQueryBeyondMs : null
 }

@@ -4,7 +4,7 @@
  *
  *   node scripts/bench/startup.mjs [--json] [--check] [--short]
  *
- * Needs `npm run build`. --check exits 1 when an asked figure is missed.
+ * Needs `npm run build`. --check exits 1 when a target is missed.
  *
  * All commands take turns within a round, so that a neighbour who is busy for a while disturbs one
  * round of each. Each is judged by its quietest round.
@@ -20,7 +20,7 @@ import { readFlags } from '../flags.ts'
 import { judge } from './startup-figures.ts'
 
 const { values: flags } = readFlags(
-  'npm run bench:startup [-- --json] [--check] [--short]\n\n  --json   figures as JSON\n  --check  exit 1 when an asked figure is missed\n  --short  fewer rounds and runs',
+  'npm run bench:startup [-- --json] [--check] [--short]\n\n  --json   figures as JSON\n  --check  exit 1 when a target is missed\n  --short  fewer rounds and runs',
   {
     options: {
       json: { type: 'boolean', default: false },
@@ -132,20 +132,20 @@ try {
 
 function print(rows) {
   const number = (ms) => ms.toFixed(1)
-  const line = (name, quietest, asked, all) => {
+  const line = (name, quietest, target, all) => {
     process.stdout.write(
-      `${name.padEnd(16)}${quietest.padStart(10)}${asked.padStart(10)}   ${all}\n`,
+      `${name.padEnd(16)}${quietest.padStart(10)}${target.padStart(10)}   ${all}\n`,
     )
   }
   process.stdout.write(
     `From start to end, Node ${process.versions.node}; ${rounds} rounds of ${runsOfRound} runs each, in turns.\n`,
   )
-  line('ms', 'quietest', 'asked', 'medians of the rounds')
-  for (const { name, quietestMs, askedMs, isMet, mediansMs } of rows)
+  line('ms', 'quietest', 'target', 'medians of the rounds')
+  for (const { name, quietestMs, targetMs, isMet, mediansMs } of rows)
     line(
       name,
       number(quietestMs),
-      askedMs === null ? '–' : `≤ ${number(askedMs)}`,
+      targetMs === null ? '–' : `≤ ${number(targetMs)}`,
       `${mediansMs.map(number).join(' ')}${isMet ? '' : '  missed'}`,
     )
 }

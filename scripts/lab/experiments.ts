@@ -92,7 +92,7 @@ async function detections(
   return found
 }
 
-function detectionFigures(name: string, found: readonly Detection[], askedMs: number): Figure[] {
+function detectionFigures(name: string, found: readonly Detection[], targetMs: number): Figure[] {
   const lasts = found.map(({ lastMs }) => lastMs)
   return [
     {
@@ -105,7 +105,7 @@ function detectionFigures(name: string, found: readonly Detection[], askedMs: nu
       name: `${name}: last survivor, worst of ${lasts.length}`,
       value: worst(lasts),
       unit: 'ms',
-      asked: askedMs,
+      target: targetMs,
     },
   ]
 }
@@ -177,7 +177,7 @@ const killThird: Experiment = async (fleet, { runs, progress }) => {
   const name = `SIGKILL of a third of ${fleet.network.size}: all agree`
   return [
     { name: `${name}, median`, value: median(found), unit: 'ms' },
-    { name: `${name}, worst of ${runs}`, value: worst(found), unit: 'ms', asked: 5000 },
+    { name: `${name}, worst of ${runs}`, value: worst(found), unit: 'ms', target: 5000 },
   ]
 }
 
@@ -196,13 +196,13 @@ async function falseAlarms(
       name: `${name}: false failures, all observers`,
       value: failures.length,
       unit: 'count',
-      asked: 0,
+      target: 0,
     },
     {
       name: `${name}: members falsely failed`,
       value: new Set(failures.map(({ about }) => about)).size,
       unit: 'count',
-      asked: 0,
+      target: 0,
     },
     { name: `${name}: suspicions, all observers`, value: suspicions.length, unit: 'count' },
   ]
@@ -270,7 +270,7 @@ const spread: Experiment = async (fleet, { runs, progress }) => {
   const all = Object.values(spans).flat()
   const name = `news, from the first to the last of ${fleet.network.size}`
   return [
-    { name: `${name}: median`, value: median(all), unit: 'ms', asked: 50 },
+    { name: `${name}: median`, value: median(all), unit: 'ms', target: 50 },
     { name: `${name}: leave, median`, value: median(spans.left), unit: 'ms' },
     { name: `${name}: join, median`, value: median(spans.joined), unit: 'ms' },
     { name: `${name}: failure, median`, value: median(spans.failed), unit: 'ms' },
@@ -295,19 +295,19 @@ const idle: Experiment = async (fleet, { seconds }) => {
     values.reduce((sum, value) => sum + value, 0) / values.length
   const name = `idle for ${seconds} s, a node of ${fleet.network.size}`
   return [
-    { name: `${name}: CPU, mean`, value: 100 * mean(rates('cpuSeconds')), unit: '%', asked: 1 },
+    { name: `${name}: CPU, mean`, value: 100 * mean(rates('cpuSeconds')), unit: '%', target: 1 },
     { name: `${name}: CPU, worst node`, value: 100 * worst(rates('cpuSeconds')), unit: '%' },
     {
       name: `${name}: datagrams sent`,
       value: mean(rates('sentDatagramBytes')),
       unit: 'B/s',
-      asked: 'serf',
+      target: 'serf',
     },
     {
       name: `${name}: datagrams received`,
       value: mean(rates('receivedDatagramBytes')),
       unit: 'B/s',
-      asked: 'serf',
+      target: 'serf',
     },
     { name: `${name}: all packets sent`, value: mean(rates('sentBytes')), unit: 'B/s' },
     { name: `${name}: all packets received`, value: mean(rates('receivedBytes')), unit: 'B/s' },
@@ -315,7 +315,7 @@ const idle: Experiment = async (fleet, { seconds }) => {
       name: `${name}: resident memory`,
       value: mean(after.map(({ rssBytes }) => rssBytes)) / 1e6,
       unit: 'MB',
-      asked: 130,
+      target: 130,
     },
   ]
 }
@@ -356,8 +356,13 @@ const join: Experiment = async (fleet, { runs, progress }) => {
   return [
     { name: `${name}: sees all, median`, value: median(waits.sees), unit: 'ms' },
     { name: `${name}: seen by all, median`, value: median(waits.isSeen), unit: 'ms' },
-    { name: `${name}: both, median of ${runs}`, value: median(waits.both), unit: 'ms', asked: 500 },
-    { name: `${name}: both, worst of ${runs}`, value: worst(waits.both), unit: 'ms', asked: 2000 },
+    {
+      name: `${name}: both, median of ${runs}`,
+      value: median(waits.both),
+      unit: 'ms',
+      target: 500,
+    },
+    { name: `${name}: both, worst of ${runs}`, value: worst(waits.both), unit: 'ms', target: 2000 },
   ]
 }
 

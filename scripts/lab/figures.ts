@@ -1,4 +1,4 @@
-/** What was measured, beside what is asked, and the table of it. */
+/** What was measured, beside its target, and the table of it. */
 import type { TextOutput } from '../../src/cli/context.ts'
 import { drawTable } from '../../src/cli/output/table.ts'
 import type { System } from './programs.ts'
@@ -11,7 +11,7 @@ export interface Figure {
   readonly value: number
   readonly unit: Unit
   /** Of this project, at most; `serf`: at most serf's own figure of the same run. */
-  readonly asked?: number | 'serf'
+  readonly target?: number | 'serf'
 }
 
 export type Verdict = 'met' | 'MISSED' | 'not compared' | ''
@@ -19,7 +19,7 @@ export type Verdict = 'met' | 'MISSED' | 'not compared' | ''
 export interface Row {
   readonly name: string
   readonly unit: Unit
-  readonly asked: number | 'serf' | null
+  readonly target: number | 'serf' | null
   readonly mesh: number | null
   readonly serf: number | null
   readonly verdict: Verdict
@@ -47,14 +47,14 @@ export function compare(figures: ReadonlyMap<System, readonly Figure[]>): Row[] 
     const valueIn = (list: readonly Figure[]): number | null =>
       list.find((one) => one.name === name)?.value ?? null
     const [mesh, serf] = [valueIn(ours), valueIn(theirs)]
-    const { unit, asked = null } = figure
-    return [{ name, unit, asked, mesh, serf, verdict: verdictOf({ mesh, serf, asked }) }]
+    const { unit, target = null } = figure
+    return [{ name, unit, target, mesh, serf, verdict: verdictOf({ mesh, serf, target }) }]
   })
 }
 
-function verdictOf({ mesh, serf, asked }: Pick<Row, 'mesh' | 'serf' | 'asked'>): Verdict {
-  if (mesh === null || asked === null) return ''
-  const limit = asked === 'serf' ? serf : asked
+function verdictOf({ mesh, serf, target }: Pick<Row, 'mesh' | 'serf' | 'target'>): Verdict {
+  if (mesh === null || target === null) return ''
+  const limit = target === 'serf' ? serf : target
   if (limit === null) return 'not compared'
   return mesh <= limit ? 'met' : 'MISSED'
 }
@@ -62,14 +62,14 @@ function verdictOf({ mesh, serf, asked }: Pick<Row, 'mesh' | 'serf' | 'asked'>):
 export function drawRows(rows: readonly Row[]): string {
   const columns = [
     { title: 'figure' },
-    { title: 'asked', align: 'right' },
+    { title: 'target', align: 'right' },
     { title: 'this project', align: 'right' },
     { title: 'serf', align: 'right' },
     { title: 'verdict' },
   ] as const
-  const cells = rows.map(({ name, unit, asked, mesh, serf, verdict }) => [
+  const cells = rows.map(({ name, unit, target, mesh, serf, verdict }) => [
     name,
-    asked === null ? '' : asked === 'serf' ? "at most serf's" : `at most ${text(asked, unit)}`,
+    target === null ? '' : target === 'serf' ? "at most serf's" : `at most ${text(target, unit)}`,
     text(mesh, unit),
     text(serf, unit),
     verdict,

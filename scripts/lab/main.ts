@@ -255,7 +255,7 @@ async function onOneFleet({
           name: `${experiment} of ${nodes}: ${error.message}`,
           value: Infinity,
           unit: 'count',
-          asked: 0,
+          target: 0,
         })
         return steps.slice(index + 1)
       }

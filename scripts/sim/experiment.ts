@@ -17,11 +17,11 @@ export interface ExperimentInput {
 /** One line of the report. */
 export interface Finding {
   readonly figure: string
-  readonly asked: string
+  readonly target: string
   readonly published: string
   readonly baseline: string
   readonly ours: string
-  /** Null: nothing is asked, it is shown for information. */
+  /** Null: the figure has no target, and is shown for information. */
   readonly isMet: boolean | null
 }
 

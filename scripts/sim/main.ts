@@ -29,7 +29,7 @@ ${Object.entries(EXPERIMENTS)
   --json          figures as JSON
 consensus holds leases and values to their rules while hosts, disks and the network fail, under 200
   seeds, or under the one of --seed
-report runs all that is asked under several seeds (5; with --quick 1) and prints one table of medians;
+report runs every experiment that has a target under several seeds (5; with --quick 1) and prints one table of medians;
   --check         exits 1 when a figure is missed
   --write         writes docs/EXPERIMENTS.md`
 

@@ -1,5 +1,5 @@
 /**
- * All that is asked of the simulator in one table: medians over several seeds, beside what is
+ * All targets of the simulator in one table: medians over several seeds, beside what is
  * published and what the baseline did in the same runs.
  */
 import { writeFileSync } from 'node:fs'
@@ -23,7 +23,7 @@ export interface Reported extends Finding {
   readonly experiment: string
 }
 
-/** Exit code: 1 when something asked is missed and `check` is set. */
+/** Exit code: 1 when a target is missed and `check` is set. */
 export function report(options: ReportOptions): number {
   const findings: Reported[] = []
   const medians: Record<string, Figures> = {}
@@ -64,7 +64,7 @@ export function report(options: ReportOptions): number {
   process.stdout.write(
     options.json
       ? `${JSON.stringify({ seeds: options.seeds, findings, medians, worst })}\n`
-      : `${tableOf(findings)}\n${missed.length === 0 ? 'Everything asked is met.' : `${missed.length} missed.`}\n`,
+      : `${tableOf(findings)}\n${missed.length === 0 ? 'Every target is met.' : `${missed.length} missed.`}\n`,
   )
   if (options.write)
     writeFileSync(
@@ -82,16 +82,16 @@ export function report(options: ReportOptions): number {
 export function tableOf(findings: readonly Finding[]): string {
   const verdict = (isMet: boolean | null): string =>
     isMet === null ? '' : isMet ? 'met' : '**missed**'
-  const rows = findings.map(({ figure, asked, published, baseline, ours, isMet }) => [
+  const rows = findings.map(({ figure, target, published, baseline, ours, isMet }) => [
     figure,
-    asked,
+    target,
     published,
     baseline,
     ours,
     verdict(isMet),
   ])
   return [
-    ['figure', 'asked', 'published', 'baseline, same run', 'ours', ''],
+    ['figure', 'target', 'published', 'baseline, same run', 'ours', ''],
     ['---', '---', '---', '---', '---', '---'],
     ...rows,
   ]

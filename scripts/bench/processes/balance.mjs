@@ -9,7 +9,7 @@ const SIGMA = 0.4
 const sql = 'SELECT 1'
 
 /**
- * Who sends where. The first of each kind is what is asked for; `plain round robin` is the client
+ * Who sends where. The first of each kind has the target; `plain round robin` is the client
  * itself, which knows the servers and asks them in turn.
  */
 const ways = {
@@ -43,7 +43,7 @@ const benches = {
     ],
     checks: (figures) =>
       ['gateway: default (nearest)', 'mesh: default (nearest, local first)'].map((way) => ({
-        asked: `${way}: at least 99.9 % within 1 s`,
+        target: `${way}: at least 99.9 % within 1 s`,
         value: figures[way].within,
         met: figures[way].within >= 0.999,
       })),
@@ -71,7 +71,7 @@ const benches = {
       ['gateway: default (nearest)', 'mesh: default (nearest, local first)'].map((way) => {
         const value = figures[way].p99Ms / figures[baseline].p99Ms
         return {
-          asked: `${way}: p99 at most a tenth of plain round robin's`,
+          target: `${way}: p99 at most a tenth of plain round robin's`,
           value,
           met: value <= 0.1,
         }

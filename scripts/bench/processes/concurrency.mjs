@@ -83,7 +83,7 @@ export async function runConcurrency(_name, { short, rounds, seed, say }) {
   const table = new Table({
     head: [
       `${queries.toLocaleString('en')} queries at once`,
-      'the asked node grows by',
+      'the entry node grows by',
       'the one that runs them',
       'answered within',
     ],
@@ -100,7 +100,7 @@ export async function runConcurrency(_name, { short, rounds, seed, say }) {
   const checks = shapes.map(({ shape, entryGrowthBytes, holderGrowthBytes }) => {
     const value = Math.max(entryGrowthBytes, holderGrowthBytes)
     return {
-      asked: `${shape}: neither process grows by more than ${QUERY_BYTES_MAX / 1000} kB a query`,
+      target: `${shape}: neither process grows by more than ${QUERY_BYTES_MAX / 1000} kB a query`,
       value: value / queries,
       met: value <= QUERY_BYTES_MAX * queries,
     }

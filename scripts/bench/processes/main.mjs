@@ -13,11 +13,11 @@ const usage = `npm run bench:processes -- <name> [options]
 
 Names: ${Object.keys(benches).join(', ')}
 
-  --check        exit 1 when an asked figure is missed
+  --check        exit 1 when a target is missed
   --short        fewer queries for a shorter time: that it runs to its end, not for figures
   --rounds N     rounds, in each of which every way has its turn; medians count (1; concurrency: 5)
-  --rate N       queries a second, instead of those asked
-  --seconds N    of measuring for each way and round, instead of those asked
+  --rate N       queries a second, instead of the default
+  --seconds N    of measuring for each way and round, instead of the default
   --only TEXT    only ways whose name contains it; nothing is judged then
   --seed N       of arrivals and service times (1)
   --json FILE    the figures, for programs
@@ -62,9 +62,9 @@ const { text, results, checks } = await benches[name](name, {
   },
 })
 process.stdout.write(`${text}\n`)
-for (const { asked, value, met } of checks)
+for (const { target, value, met } of checks)
   process.stdout.write(
-    `${met ? 'met' : 'MISSED'}: ${asked} (${value < 100 ? value.toFixed(4) : Math.round(value).toLocaleString('en')})\n`,
+    `${met ? 'met' : 'MISSED'}: ${target} (${value < 100 ? value.toFixed(4) : Math.round(value).toLocaleString('en')})\n`,
   )
 if (flags.json !== undefined)
   writeFileSync(

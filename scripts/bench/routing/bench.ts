@@ -1,5 +1,5 @@
 /**
- * What a routing bench is: one run under one seed in one configuration, and what is asked of the
+ * What a routing bench is: one run under one seed in one configuration, and the targets of the
  * medians.
  */
 import type { StrategyName } from '../../../src/query-protocol/core/strategy-names.ts'
@@ -35,14 +35,14 @@ export interface Configuration {
 }
 
 export interface Verdict {
-  readonly asked: string
+  readonly target: string
   readonly configuration: string
   /** NaN where what it is held against was not run. */
   readonly measured: number
   readonly bound: { readonly atLeast: number } | { readonly atMost: number }
   readonly show: (value: number) => string
   /** False: told, but --check does not hinge on it. */
-  readonly isAsked: boolean
+  readonly isRequired: boolean
 }
 
 export function isMet({ measured, bound }: Verdict): boolean {

@@ -103,7 +103,7 @@ const plans = {
   },
 } as const satisfies Record<string, Routing>
 
-const ASKED = 0.1
+const TARGET = 0.1
 
 export const fastSlow: RoutingBench = {
   summary: `${FAST} fast nodes and ${SLOW} that take ${FACTOR} times as long, sleeping engines with a median of ${MEDIAN_MS} ms (lognormal, sigma ${SIGMA}), ${PER_SECOND} queries/s in an open loop for 30 s.\nmesh: every node has a copy and clients; gateway: one node without a copy sends to the sixteen. Baselines: plain-balancer.ts.`,
@@ -125,10 +125,10 @@ export const fastSlow: RoutingBench = {
       .filter(([name]) => !name.includes('baseline'))
       .map(([name, { shape }]) => ({
         configuration: name,
-        asked: `p99 at most ${percent(0)(ASKED)} of round robin's`,
-        bound: { atMost: ASKED },
+        target: `p99 at most ${percent(0)(TARGET)} of round robin's`,
+        bound: { atMost: TARGET },
         show: percent(1),
-        isAsked: name.includes('default'),
+        isRequired: name.includes('default'),
         measured:
           (figures.get(name)?.['p99Ms'] ?? NaN) /
           (figures.get(`${shape}: plain round robin (baseline)`)?.['p99Ms'] ?? NaN),

@@ -137,7 +137,7 @@ function plansOf(isShort: boolean): Readonly<Record<string, Omit<HerdPlan, 'meas
   )
 }
 
-const ASKED = 1.3
+const TARGET = 1.3
 
 export const herd: RoutingBench = {
   summary: `${SENDERS} overloaded senders, ${TARGETS} alike peers, sleeping engines with a median of ${MEDIAN_MS} ms (lognormal, sigma ${SIGMA}), ${PER_SECOND} queries/s in an open loop for 20 s, snapshots of the load every 0.5 to 30 s.\n"gossip alone": load travels neither on answers nor on datagrams, as it does in a node. Shares of the busiest peer in multiples of the mean, over windows of ${WINDOW_MS / 1000} s.`,
@@ -157,10 +157,10 @@ export const herd: RoutingBench = {
   verdicts: (figures) =>
     [...figures].map(([configuration, { worst = NaN }]) => ({
       configuration,
-      asked: `at most ${ASKED} × the mean in any window`,
+      target: `at most ${TARGET} × the mean in any window`,
       measured: worst,
-      bound: { atMost: ASKED },
+      bound: { atMost: TARGET },
       show: plain(3),
-      isAsked: !configuration.includes('alone'),
+      isRequired: !configuration.includes('alone'),
     })),
 }

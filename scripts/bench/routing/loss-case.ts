@@ -106,7 +106,7 @@ const plans = {
   },
 } as const satisfies Record<string, Omit<LossCasePlan, 'measuredMs'>>
 
-const ASKED = 0.97
+const TARGET = 0.97
 
 export const lossCase: RoutingBench = {
   summary: `${NODES} nodes of ${CORES} cores, CPU-bound queries with a median of ${MEDIAN_MS} ms (lognormal, sigma ${SIGMA}), ${CLIENTS} clients in a closed loop, as many at each node (mesh), at a node without a copy (gateway), or all at the first (one-sided); carrying a query to a peer costs ${CARRY_CPU_MS} ms of CPU at each end.`,
@@ -129,10 +129,10 @@ export const lossCase: RoutingBench = {
       .filter((name) => !name.includes('baseline'))
       .map((name) => ({
         configuration: name,
-        asked: `at least ${percent(0)(ASKED)} of round robin's throughput`,
-        bound: { atLeast: ASKED },
+        target: `at least ${percent(0)(TARGET)} of round robin's throughput`,
+        bound: { atLeast: TARGET },
         show: percent(1),
-        isAsked: name.includes('default'),
+        isRequired: name.includes('default'),
         measured:
           (figures.get(name)?.['perSecond'] ?? NaN) /
           (figures.get(`${name.split(':')[0] ?? ''}: plain round robin (baseline)`)?.[

@@ -28,7 +28,7 @@ Names: ${Object.keys(BENCHES).join(', ')}
   --seed S     the first seed; the others follow it (1)
   --only text  only configurations whose name contains it
   --short      smaller runs and one seed, for continuous integration
-  --check      exit 1 when an asked figure is missed
+  --check      exit 1 when a target is missed
   --json       figures as JSON`
 
 function refuse(message: string): number {
@@ -98,7 +98,7 @@ async function main(): Promise<number> {
       },
     ]
   })
-  const missed = verdicts.filter((verdict) => verdict.isAsked && !verdict.isMet)
+  const missed = verdicts.filter((verdict) => verdict.isRequired && !verdict.isMet)
 
   if (flags.json) {
     const worst = Object.fromEntries(
@@ -119,16 +119,16 @@ async function main(): Promise<number> {
         ...bench.columns.map(({ figure, show }) => show(figures[figure] ?? NaN)),
       ])
     const judged = new Table({
-      head: ['asked', 'of', 'median', 'worst seed', ''],
+      head: ['target', 'of', 'median', 'worst seed', ''],
       style: { head: [], border: [], compact: true },
     })
-    for (const { asked, configuration, measured, worst, show, isMet: met, isAsked } of verdicts)
+    for (const { target, configuration, measured, worst, show, isMet: met, isRequired } of verdicts)
       judged.push([
-        asked,
+        target,
         configuration,
         show(measured),
         show(worst),
-        `${met ? 'met' : 'missed'}${isAsked ? '' : ' (told only)'}`,
+        `${met ? 'met' : 'missed'}${isRequired ? '' : ' (for information)'}`,
       ])
     process.stdout.write(
       `${bench.summary}\nMedians over the seeds ${seeds.join(', ')}${flags.short ? ', short form' : ''}.\n${table.toString()}\n${judged.toString()}\n`,

@@ -129,7 +129,7 @@ const plans = {
   },
 } as const satisfies Record<string, Routing>
 
-const ASKED = 0.999
+const TARGET = 0.999
 
 export const tail: RoutingBench = {
   summary: `${SERVERS} nodes, sleeping engines with a median of ${MEDIAN_MS} ms (lognormal, sigma ${SIGMA}), ${PER_SECOND} queries/s in an open loop for 60 s, one node fixed at ${SLOW_MS / 1000} s for 30 s.\nmesh: every node has a copy and clients; gateway: one node without a copy sends to the eleven. Baselines: plain-balancer.ts.`,
@@ -147,7 +147,7 @@ export const tail: RoutingBench = {
     { figure: 'ejected', title: 'ejections', show: plain(0) },
   ],
   // The short form has fewer seeds only: what it costs to notice that a node is slow is the same
-  // however long that lasts, and the share asked is of a minute.
+  // however long that lasts, and the target is a share of a minute.
   configurations: () =>
     Object.entries(plans).map(([name, plan]): Configuration => ({
       name,
@@ -158,10 +158,10 @@ export const tail: RoutingBench = {
       .filter((name) => !name.includes('baseline'))
       .map((name) => ({
         configuration: name,
-        asked: `at least ${percent(1)(ASKED)} within 1 s`,
+        target: `at least ${percent(1)(TARGET)} within 1 s`,
         measured: figures.get(name)?.['within'] ?? NaN,
-        bound: { atLeast: ASKED },
+        bound: { atLeast: TARGET },
         show: percent(3),
-        isAsked: name.includes('default'),
+        isRequired: name.includes('default'),
       })),
 }

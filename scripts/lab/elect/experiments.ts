@@ -13,7 +13,7 @@ export interface ElectFigure {
   readonly value: number
   readonly unit: 'ms' | 'count'
   /** Highest accepted value for this project; null for no limit. */
-  readonly asked: number | null
+  readonly target: number | null
 }
 
 export interface ElectSettings {
@@ -57,15 +57,15 @@ async function elections(
 function figuresOf(
   name: string,
   tookMs: readonly number[],
-  asked: { readonly median: number | null; readonly worst: number },
+  target: { readonly median: number | null; readonly worst: number },
 ): readonly ElectFigure[] {
   return [
-    { name: `${name}, median`, value: median(tookMs), unit: 'ms', asked: asked.median },
+    { name: `${name}, median`, value: median(tookMs), unit: 'ms', target: target.median },
     {
       name: `${name}, worst of ${tookMs.length}`,
       value: worst(tookMs),
       unit: 'ms',
-      asked: asked.worst,
+      target: target.worst,
     },
   ]
 }
@@ -115,10 +115,10 @@ const load: ElectExperiment = async (cluster, { seconds, progress }) => {
     const name = `${seconds} s of full CPU load and slow disks`
     const uses = cluster.lines.filter(({ text }) => text.startsWith('{"holding"')).length
     return [
-      { name: `${name}: leaders elected`, value: leaders.size, unit: 'count', asked: 0 },
+      { name: `${name}: leaders elected`, value: leaders.size, unit: 'count', target: 0 },
       // A group whose processes have ended elects nobody either.
-      { name: `${name}: processes that ended`, value: cluster.ended, unit: 'count', asked: 0 },
-      { name: `${name}: uses of a lease`, value: uses, unit: 'count', asked: null },
+      { name: `${name}: processes that ended`, value: cluster.ended, unit: 'count', target: 0 },
+      { name: `${name}: uses of a lease`, value: uses, unit: 'count', target: null },
     ]
   } finally {
     stopHogs()

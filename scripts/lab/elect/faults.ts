@@ -47,11 +47,11 @@ export const faults: ElectExperiment = async (cluster, { seconds, progress }) =>
   }
   for (const violation of violations) progress(violation)
   const name = `${seconds} s of leases and values under ${count} faults`
-  const figure = (what: string, value: number, asked: number | null): ElectFigure => ({
+  const figure = (what: string, value: number, target: number | null): ElectFigure => ({
     name: `${name}: ${what}`,
     value,
     unit: 'count',
-    asked,
+    target,
   })
   return [
     figure('calls', history.size, null),

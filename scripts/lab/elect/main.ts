@@ -164,8 +164,8 @@ function createElector(system: System, { pace, isBusy }: Setup, folder: string):
   return isBusy ? createWorkers(folder) : createMesh(folder, pace)
 }
 
-function isMissed({ value, asked }: ElectFigure): boolean {
-  return asked !== null && value > asked
+function isMissed({ value, target }: ElectFigure): boolean {
+  return target !== null && value > target
 }
 
 function drawFigures(figures: ReadonlyMap<System, readonly ElectFigure[]>): string {
@@ -173,13 +173,13 @@ function drawFigures(figures: ReadonlyMap<System, readonly ElectFigure[]>): stri
   const names = [...new Set([...ours, ...theirs].map(({ name }) => name))]
   const rows = names.map((name) => {
     const [own, other] = [ours, theirs].map((list) => list.find((one) => one.name === name))
-    const asked = own?.asked ?? null
+    const target = own?.target ?? null
     return [
       name,
-      asked === null ? '' : textOf(asked, own),
+      target === null ? '' : textOf(target, own),
       own === undefined ? '' : textOf(own.value, own),
       other === undefined ? '' : textOf(other.value, other),
-      own === undefined || asked === null ? '' : isMissed(own) ? 'MISSED' : 'met',
+      own === undefined || target === null ? '' : isMissed(own) ? 'MISSED' : 'met',
     ]
   })
   const columns = [

@@ -138,7 +138,7 @@ async function measure(
     const text = `${kind}: ${failure.code}: ${failure.message}`
     failures[text] = (failures[text] ?? 0) + 1
   }
-  const missed = missedFigures(findings, run.askedResumedMs)
+  const missed = missedFigures(findings, run.targetResumedMs)
   return { run: name, title: run.title, ...findings, failures, missed }
 }
 

@@ -1,9 +1,9 @@
-/** The findings of each run beside what is asked, as a table and as JSON. */
+/** The findings of each run beside their targets, as a table and as JSON. */
 import type { TextOutput } from '../../../src/cli/context.ts'
 import { drawTable } from '../../../src/cli/output/table.ts'
 import type { Findings } from './judge.ts'
 
-/** One figure that is asked for, and its name in the JSON. */
+/** One figure with a target, and its name in the JSON. */
 export type Figure = keyof Findings
 
 export interface RunReport extends Findings {
@@ -23,9 +23,9 @@ const zeros = [
   'strayWrites',
 ] as const satisfies readonly Figure[]
 
-/** `askedResumedMs`: null accepts any pause of writes that ends. */
-export function missedFigures(findings: Findings, askedResumedMs: number | null): Figure[] {
-  const isResumed = findings.writesResumedMs <= (askedResumedMs ?? Number.MAX_VALUE)
+/** `targetResumedMs`: null accepts any pause of writes that ends. */
+export function missedFigures(findings: Findings, targetResumedMs: number | null): Figure[] {
+  const isResumed = findings.writesResumedMs <= (targetResumedMs ?? Number.MAX_VALUE)
   return [
     ...zeros.filter((figure) => findings[figure] > 0),
     ...(isResumed ? [] : (['writesResumedMs'] as const)),

@@ -21,7 +21,7 @@ export interface Aftermath {
 export interface Run {
   readonly title: string
   /** Longest pause of writes that is accepted, from `writableAtMs` on; null if none was set. */
-  readonly askedResumedMs: number | null
+  readonly targetResumedMs: number | null
   /** The deployment has another primary afterwards, and serves no other run. */
   readonly isFailover?: true
   act(deployment: Deployment, pace: Pace): Promise<Aftermath>
@@ -42,7 +42,7 @@ async function failOver(deployment: Deployment, { brokenMs }: Pace): Promise<Aft
 export const runs: Readonly<Record<string, Run>> = {
   'killed-replica': {
     title: 'replica killed, started again',
-    askedResumedMs: null,
+    targetResumedMs: null,
     act: async (deployment, { brokenMs }) => {
       const writableAtMs = Date.now()
       deployment.signalServer('db2', 'SIGKILL')
@@ -53,7 +53,7 @@ export const runs: Readonly<Record<string, Run>> = {
   },
   'hung-replica': {
     title: 'replica hangs, goes on',
-    askedResumedMs: null,
+    targetResumedMs: null,
     act: async (deployment, { brokenMs }) => {
       const writableAtMs = Date.now()
       deployment.signalServer('db2', 'SIGSTOP')
@@ -64,7 +64,7 @@ export const runs: Readonly<Record<string, Run>> = {
   },
   'restarted-primary': {
     title: 'primary restarted',
-    askedResumedMs: resumedMs,
+    targetResumedMs: resumedMs,
     act: async (deployment) => {
       await deployment.stopServer('db1')
       return { writableAtMs: await deployment.startServer('db1') }
@@ -72,7 +72,7 @@ export const runs: Readonly<Record<string, Run>> = {
   },
   'killed-node': {
     title: "primary's node killed, started again",
-    askedResumedMs: null,
+    targetResumedMs: null,
     act: async (deployment) => {
       deployment.signalNode('db1', 'SIGKILL')
       await delay(restartMs)
@@ -82,7 +82,7 @@ export const runs: Readonly<Record<string, Run>> = {
   },
   'paused-node': {
     title: "primary's node paused",
-    askedResumedMs: null,
+    targetResumedMs: null,
     act: async (deployment, { brokenMs }) => {
       deployment.signalNode('db1', 'SIGSTOP')
       await delay(brokenMs)
@@ -92,7 +92,7 @@ export const runs: Readonly<Record<string, Run>> = {
   },
   'killed-client-node': {
     title: "clients' node killed",
-    askedResumedMs: null,
+    targetResumedMs: null,
     act: async (deployment, { brokenMs }) => {
       const writableAtMs = Date.now()
       deployment.signalNode('app', 'SIGKILL')
@@ -103,13 +103,13 @@ export const runs: Readonly<Record<string, Run>> = {
   },
   promotion: {
     title: 'promotion, old primary dead',
-    askedResumedMs: resumedMs,
+    targetResumedMs: resumedMs,
     isFailover: true,
     act: failOver,
   },
   'old-primary-returns': {
     title: 'promotion, old primary returns',
-    askedResumedMs: resumedMs,
+    targetResumedMs: resumedMs,
     isFailover: true,
     act: async (deployment, pace) => {
       const aftermath = await failOver(deployment, pace)

@@ -32,7 +32,7 @@ export const bootstrap: Experiment = {
   findings: ({ seconds = NaN }, nodes) => [
     {
       figure: `Cold start, one seed, N = ${nodes}: all see all`,
-      asked: 'under 41 s at N = 2,000',
+      target: 'under 41 s at N = 2,000',
       published: 'Rapid: 2–5.8 times faster than memberlist and ZooKeeper',
       baseline: '',
       ours: `${seconds} s`,

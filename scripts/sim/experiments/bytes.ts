@@ -79,7 +79,7 @@ export const bytes: Experiment = {
     return [
       {
         figure: `Bytes per node and second, N = ${nodes}, 10 crashes: mean received / sent`,
-        asked: '≤ 0.6 KB/s each way',
+        target: '≤ 0.6 KB/s each way',
         published: '',
         baseline: '',
         ours: `${kilobytes('receivedMean')} / ${kilobytes('sentMean')} KB/s`,
@@ -87,7 +87,7 @@ export const bytes: Experiment = {
       },
       {
         figure: 'the same, 99th percentile',
-        asked: '≤ 3.7 KB/s each way',
+        target: '≤ 3.7 KB/s each way',
         published: '',
         baseline: '',
         ours: `${kilobytes('receivedP99')} / ${kilobytes('sentP99')} KB/s (most in one second: ${kilobytes('receivedMax')} KB)`,
@@ -95,7 +95,7 @@ export const bytes: Experiment = {
       },
       {
         figure: 'load gossip apart, by the cost model',
-        asked: '',
+        target: '',
         published: '',
         baseline: '',
         ours: `${kilobytes('loadGossipMean')} KB/s each way at N = ${nodes}, a snapshot per node and ${LOAD_INTERVAL_S} s`,

@@ -30,11 +30,11 @@ export const coordinates: Experiment = {
   findings: (medians, nodes) =>
     (Object.keys(SCENARIOS) as Array<keyof typeof SCENARIOS>).map((name) => {
       const errorPercent = medians[`${name}ErrorPercent`] ?? NaN
-      const asked = `≤ ${SCENARIOS[name]} %`
+      const target = `≤ ${SCENARIOS[name]} %`
       return {
         figure: `Coordinates, ${TITLES[name]}, N = ${nodes}: mean error`,
-        asked,
-        published: `Serf’s test: ${asked}`,
+        target,
+        published: `Serf’s test: ${target}`,
         baseline: '',
         ours: `${errorPercent} %`,
         isMet: errorPercent <= SCENARIOS[name],

@@ -70,7 +70,7 @@ export const heal: Experiment = {
   findings: (medians, nodes) => [
     {
       figure: `Partition 60/40 of ${nodes} nodes for longer than every timer: heal with no operator`,
-      asked: 'all agree again, nobody flaps',
+      target: 'all agree again, nobody flaps',
       published: '',
       baseline: '',
       ours: `after ${medians['healSeconds']} s; ${medians['failuresAfterHeal']} failures declared after it; suspected as a partition by ${rounded(100 * (medians['partitionSuspectedShare'] ?? 0), 0)} % of the nodes, each side lost the other within ${medians['declaredSeconds']} s`,

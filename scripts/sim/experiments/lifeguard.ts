@@ -189,14 +189,14 @@ export const lifeguard: Experiment = {
       `${percent(name, what)} % (${of(name, what)})`
     const row = (
       figure: string,
-      asked: string,
+      target: string,
       published: string,
       baseline: string,
       shown: string,
       isMet: boolean | null,
     ): Finding => ({
       figure: `Anomalies at N = ${nodes}: ${figure}`,
-      asked,
+      target,
       published,
       baseline,
       ours: shown,

@@ -98,7 +98,7 @@ export const rapid: Experiment = {
       const of = (what: string): number => medians[name + what] ?? NaN
       return {
         figure: `N = ${nodes}, 1 % of the nodes: ${CASES[name]}`,
-        asked: 'exactly the faulty removed, no healthy member ever, no flapping',
+        target: 'exactly the faulty removed, no healthy member ever, no flapping',
         published: name.startsWith('flip')
           ? 'Rapid: exactly the faulty; memberlist and ZooKeeper flap'
           : 'Rapid: exactly the faulty; memberlist never settles',

@@ -109,7 +109,7 @@ export const swim: Experiment = {
     return [
       {
         figure: `Periods until a crash is first detected, N = ${sizes}`,
-        asked: '≈ 1.58 or less, flat in N',
+        target: '≈ 1.58 or less, flat in N',
         published: 'SWIM: 1.58',
         baseline: `plain SWIM ${list('swimPeriods')}`,
         ours: `${list('oursPeriods')} (first suspicion after ${list('oursSuspectedPeriods')} periods; plain SWIM ${list('swimSuspectedPeriods')})`,
@@ -117,7 +117,7 @@ export const swim: Experiment = {
       },
       {
         figure: `Messages per member and period, N = ${sizes}`,
-        asked: 'flat in N',
+        target: 'flat in N',
         published: 'SWIM: constant',
         baseline: `plain SWIM ${list('swimMessages')}`,
         ours: list('oursMessages'),

@@ -16,7 +16,7 @@ describe('bench:startup', () => {
   it('compares the fastest rounds of each command and of bare Node.js', () => {
     const rows = judge([round(20, 171, 279), round(24, 170, 281), round(22, 500, 280)])
     expect(
-      rows.map(({ name, quietestMs, askedMs, isMet }) => [name, quietestMs, askedMs, isMet]),
+      rows.map(({ name, quietestMs, targetMs, isMet }) => [name, quietestMs, targetMs, isMet]),
     ).toEqual([
       ['node -e 0', 20, null, true],
       ['rdb --help', 170, 170, true],

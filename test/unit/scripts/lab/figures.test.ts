@@ -14,22 +14,22 @@ function verdict(ours: Partial<Figure> | null, theirs: Partial<Figure> | null): 
 
 describe('verdicts', () => {
   it('accept a figure equal to its target', () => {
-    expect(verdict({ value: 1000, asked: 1000 }, null)).toBe('met')
-    expect(verdict({ value: 1001, asked: 1000 }, null)).toBe('MISSED')
+    expect(verdict({ value: 1000, target: 1000 }, null)).toBe('met')
+    expect(verdict({ value: 1001, target: 1000 }, null)).toBe('MISSED')
   })
 
   it('fail without a figure', () => {
-    expect(verdict({ value: Infinity, asked: 1000 }, { value: Infinity })).toBe('MISSED')
+    expect(verdict({ value: Infinity, target: 1000 }, { value: Infinity })).toBe('MISSED')
   })
 
   it('compare with Serf in the same run only', () => {
-    expect(verdict({ value: 300, asked: 'serf' }, { value: 310 })).toBe('met')
-    expect(verdict({ value: 320, asked: 'serf' }, { value: 310 })).toBe('MISSED')
-    expect(verdict({ value: 320, asked: 'serf' }, null)).toBe('not compared')
+    expect(verdict({ value: 300, target: 'serf' }, { value: 310 })).toBe('met')
+    expect(verdict({ value: 320, target: 'serf' }, { value: 310 })).toBe('MISSED')
+    expect(verdict({ value: 320, target: 'serf' }, null)).toBe('not compared')
   })
 
   it("do not apply to Serf's own figures", () => {
-    expect(verdict(null, { value: 7000, asked: 1000 })).toBe('')
+    expect(verdict(null, { value: 7000, target: 1000 })).toBe('')
     expect(verdict({ value: 7000 }, { value: 7000 })).toBe('')
   })
 })
@@ -43,7 +43,7 @@ it('use the median of an even number of values', () => {
 
 it('are shown with their targets', () => {
   const drawn = drawRows([
-    { name: 'idle', unit: '%', asked: 1, mesh: 0.5, serf: Infinity, verdict: 'met' },
+    { name: 'idle', unit: '%', target: 1, mesh: 0.5, serf: Infinity, verdict: 'met' },
   ])
   expect(drawn).toMatch(/idle .* at most 1\.00 % .* 0\.50 % .* never .* met/)
 })
