@@ -5,7 +5,7 @@ import { withConstants } from './constant-tables.ts'
 import { pages } from './pages.ts'
 
 for (const [path, render] of Object.entries(pages)) {
-  await writeFile(fileURLToPath(new URL(`../../${path}`, import.meta.url)), render())
+  await writeFile(fileURLToPath(new URL(`../../${path}`, import.meta.url)), await render())
   process.stdout.write(`${path}\n`)
 }
 

@@ -1,10 +1,12 @@
 /** The pages that derive from tables in the code. test/docs compares the files with them. */
 import { ERRORS, type ErrorEntry } from '../../src/base/errors.ts'
+import { commandsPage } from './commands-page.ts'
 import { code, notice, table } from './markdown.ts'
 import { metricsPage } from './metrics-page.ts'
 import { optionsPage } from './options-page.ts'
 
-export const pages: Readonly<Record<string, () => string>> = {
+export const pages: Readonly<Record<string, () => string | Promise<string>>> = {
+  'docs/COMMANDS.md': commandsPage,
   'docs/OPTIONS.md': optionsPage,
   'docs/ERRORS.md': errorsPage,
   'docs/METRICS.md': metricsPage,

@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import { pages } from '../../scripts/docs/pages.ts'
+import { commandNames } from '../../src/cli/command-names.ts'
 import { ERRORS } from '../../src/base/errors.ts'
 import { ROUTING_OPTION_TABLE } from '../../src/queries/routing/options.ts'
 import { OPTION_TABLE } from '../../src/node/config/table.ts'
@@ -17,9 +18,14 @@ describe('generated pages', () => {
   it.each(Object.keys(pages))(
     '%s is what the code generates (node scripts/docs/generate.ts)',
     async (path) => {
-      expect(await read(path)).toBe(pages[path]?.())
+      expect(await read(path)).toBe(await pages[path]?.())
     },
   )
+
+  it('docs/COMMANDS.md has the help of every command', async () => {
+    const usages = (await read('docs/COMMANDS.md')).matchAll(/^Usage: rdb (\S+)/gm)
+    expect([...usages].map(([, name]) => name)).toEqual(commandNames)
+  })
 
   it('docs/ERRORS.md and the error table name the same codes', async () => {
     expect(firstColumn(await read('docs/ERRORS.md'))).toEqual(Object.keys(ERRORS))
