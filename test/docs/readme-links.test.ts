@@ -48,6 +48,29 @@ describe('links', () => {
   })
 })
 
+describe('paths in the repository that pages name', () => {
+  it.each(pages)('exist, in %s', async (page) => {
+    const named = (await read(page)).match(/(?<=`)(?:src|test|scripts)\/[\w/.-]+(?=`)/g) ?? []
+    expect(named.filter((path) => !existsSync(join(root, path)))).toEqual([])
+  })
+})
+
+describe('installation', () => {
+  const globalInstalls = async (page: string): Promise<string[]> =>
+    (await read(page)).match(/npm install (?:-g|--global) [^`\n]+/g) ?? []
+
+  // The package is in no registry: its name there could be anybody's.
+  it.each(pages)('is from a file, never by name, in %s', async (page) => {
+    const byName = (await globalInstalls(page)).filter((line) => /\sreedbase-mesh\b/.test(line))
+    expect(byName).toEqual([])
+  })
+
+  it('of an upgrade is that of the README', async () => {
+    const [first] = await globalInstalls('README.md')
+    expect(await globalInstalls('docs/UPGRADING.md')).toEqual([first])
+  })
+})
+
 describe('docs/ARCHITECTURE.md', () => {
   it('shows every folder of src, and no other', async () => {
     const [, tree = ''] =
