@@ -4,7 +4,7 @@ import zlib from 'node:zlib'
 
 const PIECE_BYTES = 2 ** 20
 
-/** Reads a file piece by piece, unpacked if its name ends in `.gz` or `.zst`. */
+/** Reads a file in chunks, decompressing it if its name ends in `.gz` or `.zst`. */
 export function readBytes(path: string, start = 0): AsyncIterable<Buffer> {
   const file = createReadStream(path, { highWaterMark: PIECE_BYTES, start })
   const unpacked = unpacker(path)

@@ -1,13 +1,13 @@
 import { MeshError } from '../../base/errors.ts'
 
 export interface FilePlace {
-  /** As the user knows it, relative to the folder of the database. */
+  /** The name that the user knows, relative to the folder of the database. */
   readonly file: string
   readonly line?: number
   readonly column?: string
 }
 
-/** An error of one data file, which leaves other tables alone. */
+/** Creates the error for one data file. Other tables are not affected by it. */
 export function fileError(
   place: FilePlace,
   problem: string,
@@ -22,7 +22,7 @@ export function fileError(
   })
 }
 
-/** Turns an error of the file system into one that says what the file lacks. */
+/** Turns a file system error into one that says whether the file is missing or unreadable. */
 export function accessError(file: string, error: unknown): MeshError {
   const { code, message } = error as NodeJS.ErrnoException
   if (code === 'ENOENT')

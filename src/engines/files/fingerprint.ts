@@ -4,8 +4,8 @@ import type { FileHandle } from 'node:fs/promises'
 const PRINTED_BYTES = 2 ** 12
 
 /**
- * A hash of the first and the last bytes of a text, to see whether a longer file begins with it.
- * Null when the text does not end with a line end.
+ * Hashes the first and the last bytes of a text, to check later whether a longer file begins with
+ * it. Returns null when the text does not end with a line end.
  */
 export async function fingerprint(
   file: FileHandle,

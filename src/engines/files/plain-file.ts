@@ -1,4 +1,4 @@
-/** Opens a data file for reading, unpacked if it is compressed. */
+/** Opens a data file for reading, and decompresses it first if necessary. */
 import { createReadStream, createWriteStream } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { pipeline } from 'node:stream/promises'
@@ -9,11 +9,11 @@ export interface PlainFile {
   readonly path: string
   readonly handle: FileHandle
   readonly isUnpacked: boolean
-  /** Size of the file as it is in its folder. */
+  /** Size of the original file, before decompression. */
   readonly fileBytes: number
 }
 
-/** @param scratch a path for the unpacked file */
+/** @param scratch a path for the decompressed file */
 export async function openPlainFile(
   path: string,
   name: string,

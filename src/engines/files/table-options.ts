@@ -29,7 +29,7 @@ const types: Form<Readonly<Record<string, string>>> = {
       ? (value as Readonly<Record<string, string>>)
       : null,
 }
-/** A name with its parameters: the type becomes part of a statement. */
+/** A type name with its parameters. The pattern is strict, because the type goes into SQL. */
 const typePattern = /^[A-Za-z][A-Za-z0-9_ ]{0,60}(\(\d{1,3}(, ?\d{1,3})?\))?(\[\])?$/
 
 const tableForms = {
@@ -59,7 +59,7 @@ const help: Readonly<Record<keyof TableSettings, string>> = {
   types: 'DuckDB types of columns by name. The other columns find theirs from the files.',
 }
 
-/** For docs/OPTIONS.md. */
+/** The rows of the table settings in docs/OPTIONS.md. */
 export const TABLE_SETTINGS_HELP = Object.entries(help).map(([key, text]) => ({
   key,
   allowed: tableForms[key as keyof TableSettings].allowed,
@@ -83,7 +83,7 @@ function readTables(value: Mapping): Readonly<Record<string, TableSettings>> {
   )
 }
 
-/** Null for a value that is no mapping, which `allowed` explains. */
+/** Lists the mistakes in a mapping. Returns null for any other value, which `allowed` explains. */
 function problemOf(value: unknown): string | null {
   if (!isMapping(value)) return null
   const problems = Object.entries(value).flatMap(([name, given]) =>
@@ -94,7 +94,7 @@ function problemOf(value: unknown): string | null {
   return problems.length === 0 ? null : `has mistakes: ${problems.join(', and ')}`
 }
 
-/** Lists the keys that are no settings of a table, each with the path to it. */
+/** Lists the keys that are not table settings, each with its path. */
 export function unknownTableSettings(
   value: unknown,
 ): ReadonlyArray<{ readonly keyPath: readonly string[]; readonly hint: string }> {

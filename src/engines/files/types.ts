@@ -1,6 +1,6 @@
 /**
- * Reads data files whole into one table. A table may come from several files, whose columns are
- * matched by name.
+ * The contract of the readers, which load whole data files into one table. A table may come from
+ * several files, whose columns are matched by name.
  */
 import type duckdb from '@duckdb/node-bindings'
 import type { TableColumn, TableNotice, TableSettings } from '../file-tables.ts'
@@ -10,22 +10,22 @@ export interface SourceFile {
   readonly path: string
   /** The name for messages, relative to the folder of the database. */
   readonly name: string
-  /** Values of `key=value` folders on the way to the file. They become columns. */
+  /** Values of the `key=value` folders in the file's path. They become columns. */
   readonly partitions: Readonly<Record<string, string>>
   /** The sheet of a workbook. By default the first that has cells. */
   readonly sheet?: string
 }
 
 export interface ReadOptions {
-  /** May create tables, and read the files and the scratch folder. */
+  /** A connection that may create tables, and read the files and the scratch folder. */
   readonly connection: duckdb.Connection
-  /** For converted copies of files. Everything in it is deleted after the read. */
+  /** A folder for converted copies of files. Everything in it is deleted after the read. */
   readonly scratchDir: string
   /** The table to create, as SQL: quoted, with its schema. It does not exist yet. */
   readonly target: string
   readonly settings: TableSettings
   readonly signal: AbortSignal
-  /** Called now and then with a share from 0 to 1. */
+  /** Reports progress as a fraction from 0 to 1. */
   readonly onProgress: (share: number) => void
 }
 
@@ -35,8 +35,8 @@ export interface ReadTable {
   readonly encodings: readonly string[]
   readonly notices: readonly TableNotice[]
   /**
-   * JSON that `appendFile` needs to go on where this read ended. Null when the files can only be
-   * read anew.
+   * JSON that lets an `AppendFile` resume where this read ended. Null when the files can only be
+   * read again in full.
    */
   readonly resume: string | null
 }
@@ -45,9 +45,9 @@ export interface ReadTable {
 export type ReadFiles = (files: readonly SourceFile[], options: ReadOptions) => Promise<ReadTable>
 
 /**
- * Adds the lines that a file has got since `before` was read to the table `target`, which exists.
- * Returns null, and changes nothing, when the new lines do not fit the types of the table or the
- * old part of the file has changed.
+ * Appends the lines that were added to a file since `before` was read to the existing table
+ * `target`. Returns null, and changes nothing, when the new lines do not fit the types of the table
+ * or the old part of the file has changed.
  * @throws MeshError ERR_TABLE_FILE
  */
 export type AppendFile = (

@@ -1,6 +1,6 @@
 /**
- * One engine process, from its start to its end: commands over its channel, queries over its
- * socket, and a look at its memory and its answers while it works.
+ * One engine process, from start to exit. Commands go over its IPC channel and queries over its
+ * socket. A watchdog checks its memory and its responsiveness while it works.
  */
 import { type ChildProcess, fork } from 'node:child_process'
 import { readFile, rm } from 'node:fs/promises'
@@ -33,20 +33,20 @@ export type EndReason = string
 export const STOPPED: EndReason = 'was stopped'
 
 const START_TIMEOUT_MS = 30_000
-/** DuckDB finishes at the next start what it did not write within this time. */
+/** Timeout for closing the databases. DuckDB finishes any remaining writes at its next start. */
 const CLOSE_TIMEOUT_MS = 10_000
 const WATCH_INTERVAL_MS = 250
 const PING_AFTER_MS = 1_000
-/** A process that answers nothing for this long is ended. */
+/** A process that does not respond for this long is killed. */
 const HUNG_MS = 15_000
-/** The last words of a process, such as the reason of an abort. */
+/** Length of the tail of stderr that is reported at exit, such as the reason for an abort. */
 const STDERR_CHARACTERS_MAX = 2_000
 /** Each large result that is being read takes a connection. */
 const LARGE_RESULTS_MAX = 2_048
 const PAGE_BYTES = 4_096
 /**
- * Memory of a process beside the limit that DuckDB keeps for a database: code, results on their
- * way, and very wide rows. A process with more is ended.
+ * Memory that a process may use beyond DuckDB's limit for a database: code, results in transit, and
+ * very wide rows. A process that uses more is killed.
  */
 const MEMORY_ALLOWANCE_BYTES = 768 << 20
 
@@ -66,7 +66,7 @@ export class EngineProcess {
   readonly #commands = new Map<number, PromiseWithResolvers<unknown>>()
   readonly #databases = new Map<string, Promise<void>>()
   readonly #opened = new Set<string>()
-  /** The largest limit of a database in the process. */
+  /** The largest memory limit of a database in the process. */
   #databaseBytesMax = 0
   #lastId = 0
   #users = 0
@@ -115,7 +115,7 @@ export class EngineProcess {
         handleEnd(`failed (${error.message})`)
       })
     })
-    // Whoever waits for the start gets the error.
+    // Callers that await the start get the error.
     this.started.catch(() => undefined)
     this.#child.stderr?.on('data', (text: Buffer) => {
       this.#stderr = (this.#stderr + text.toString()).slice(-STDERR_CHARACTERS_MAX).trim()
@@ -142,7 +142,7 @@ export class EngineProcess {
     return this.#isEnded || this.#reason !== null
   }
 
-  /** Infinity while a query or command is at work. */
+  /** Infinity while a query or command is running. */
   get lastUsedMs(): number {
     return this.#users > 0 ? Infinity : this.#lastUsedMs
   }
@@ -165,7 +165,7 @@ export class EngineProcess {
 
   async close(database: string): Promise<void> {
     this.#databases.delete(database)
-    // One that has not opened yet, and may never do, keeps nothing that could be lost.
+    // A database that has not opened yet, and may never open, holds nothing that could be lost.
     if (!this.#opened.delete(database) || this.isEnded) return
     try {
       await this.ask('close', { database })
@@ -179,7 +179,7 @@ export class EngineProcess {
     return [...this.#databases.keys()]
   }
 
-  /** @throws MeshError what the engine answers; ERR_PEER_UNREACHABLE when the process ends */
+  /** @throws MeshError the engine's error; ERR_PEER_UNREACHABLE when the process ends */
   async ask<Name extends EngineCommand>(
     command: Name,
     value: EngineCommands[Name]['takes'],
@@ -255,7 +255,7 @@ export class EngineProcess {
   #handleEnd(): void {
     this.#watch?.cancel()
     for (const command of this.#commands.values()) command.reject(endedError())
-    // Its sockets may close later than it ends.
+    // The sockets may close later than the process exits.
     this.#connections.close(endedError()).catch(() => undefined)
     rm(this.#options.socketPath, { force: true }).catch(() => undefined)
   }
@@ -282,7 +282,9 @@ export class EngineProcess {
     }
   }
 
-  /** Linux tells the memory of a process cheaply. Elsewhere only DuckDB's own limit holds. */
+  /**
+   * Only Linux reports the memory of a process cheaply. Elsewhere only DuckDB's own limit holds.
+   */
   async #checkMemory(): Promise<void> {
     if (process.platform !== 'linux') return
     const memoryBytesMax = this.#databaseBytesMax + MEMORY_ALLOWANCE_BYTES

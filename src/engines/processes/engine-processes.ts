@@ -1,7 +1,7 @@
 /**
- * The engine processes of a node. Small databases share one; a large one, and one whose queries
- * were in a process that died, has its own. Databases without queries close, and a process without
- * databases ends.
+ * The engine processes of a node. Small databases share a process. A large database gets its own,
+ * and so does one whose queries were running in a process that died. Idle databases close, and a
+ * process without databases ends.
  */
 import { socketPathBeside } from '../../base/local/runtime-file.ts'
 import type { DatabaseToOpen } from './messages.ts'
@@ -12,7 +12,7 @@ import type { Access } from '../engine.ts'
 import { type EndReason, EngineProcess, STOPPED } from './engine-process.ts'
 
 export interface EngineProcessesOptions {
-  /** The node's own socket. Those of the engines lie beside it. */
+  /** The node's own socket. The sockets of the engines are created beside it. */
   readonly nodeSocketPath: string
   readonly clock: Clock
   readonly log: Log
@@ -20,14 +20,14 @@ export interface EngineProcessesOptions {
 
 export interface PlacedDatabase {
   readonly database: string
-  /** Bytes of its files. */
+  /** Total size of the database's files. */
   readonly bytes: number
   /** Called each time that a process opens the database. */
   readonly options: () => DatabaseToOpen
 }
 
 const SMALL_BYTES = 64 << 20
-/** Each takes some 6 MB and two threads. Opening one again takes some 50 ms. */
+/** Each open database takes about 6 MB and two threads. Reopening one takes about 50 ms. */
 const OPEN_DATABASES_MAX = 32
 const OPENING_ATTEMPTS_MAX = 3
 const IDLE_MS = 5 * 60_000
@@ -58,14 +58,14 @@ export class EngineProcesses {
     this.#options = options
   }
 
-  /** Numbers of the processes that run. */
+  /** Ids of the running processes. */
   get pids(): readonly number[] {
     return [...this.#processes].flatMap(({ pid }) => (pid === undefined ? [] : [pid]))
   }
 
   /**
-   * The process of the database, which is open there. `release` must be called at the end of what
-   * the caller does with it.
+   * Returns the process of the database, with the database open in it. The caller must call
+   * `release` when it has finished.
    * @throws MeshError ERR_DATABASE_PATH, ERR_NOT_SERVING
    */
   async enter(database: PlacedDatabase): Promise<EnteredProcess> {
@@ -87,7 +87,7 @@ export class EngineProcesses {
       } catch (error) {
         release()
         if (!process.isEnded) throw error
-        // Something else may have ended it, such as a query on another database.
+        // Retry: something else may have ended the process, such as a query on another database.
         if (attempt === OPENING_ATTEMPTS_MAX)
           throw notStarted(
             'ERR_NOT_SERVING',
@@ -108,7 +108,7 @@ export class EngineProcesses {
     this.#isolated.add(database)
   }
 
-  /** Knows DuckDB's own functions only. */
+  /** Classifies statements without a database, so it knows only DuckDB's built-in functions. */
   readonly classifier = {
     classify: async (sql: string): Promise<Access> =>
       (await this.#sharedProcess().ask('classify', { database: null, sql })).access,
@@ -174,7 +174,7 @@ export class EngineProcesses {
       )
   }
 
-  /** Makes room for another database. */
+  /** Closes the least recently used idle database when too many are open. */
   #closeOldest(opening: string): void {
     if (this.#uses.size <= OPEN_DATABASES_MAX) return
     const idle = [...this.#uses].filter(([name, { running }]) => running === 0 && name !== opening)

@@ -1,6 +1,6 @@
 /**
- * Messages between a node and its engine processes, over the channel that Node.js opens between a
- * process and its child. Queries and their results travel over a socket, in the query protocol.
+ * Messages between a node and its engine processes, over the IPC channel of Node.js. Queries and
+ * their results travel over a socket, in the query protocol.
  */
 import { isErrorCode, MeshError } from '../../base/errors.ts'
 import type { TableDigest, TableReport } from '../file-tables.ts'
@@ -37,7 +37,7 @@ export interface EngineCommands {
     readonly takes: { readonly database: string }
     readonly gives: readonly TableDigest[] | null
   }
-  /** Answered by a thread of the pool that the engine computes on: it shows whether one is free. */
+  /** Shows whether the engine's thread pool has a free thread: one of them answers the ping. */
   ping: { readonly takes: null; readonly gives: null }
 }
 

@@ -1,10 +1,9 @@
 /**
  * A DuckDB database behind the engine port, which runs in an engine process.
  *
- * When that process dies, nobody knows which of its queries was the reason. Each read among them is
- * tried once more, one at a time, while new queries of the database wait for a moment. The one that
- * ends the process again is refused from then on. A write may have taken effect, and is not tried
- * again.
+ * When that process dies, it is unknown which of its queries was the cause. The reads among them
+ * are retried one at a time, while new queries of the database wait briefly. The read that kills
+ * the process again is refused for a while. A write may have taken effect, and is not retried.
  */
 import { LruMap } from '../../base/core/lru-map.ts'
 import type { Classified, EngineCommand, EngineCommands } from './messages.ts'
@@ -38,12 +37,12 @@ export interface RemoteEngineNeeds {
 }
 
 const STATEMENTS_MAX = 1_024
-/** Longer statements are classified each time rather than kept. */
+/** Longer statements are classified each time rather than cached. */
 const KEPT_CHARACTERS_MAX = 8_192
-/** New queries wait no longer for those that are tried once more. */
+/** Maximum time that new queries wait for the retries after a crash. */
 const TRIAL_WAIT_MS = 1_000
 const TRIALS_MAX = 4_096
-/** The engine answers its deadline a little later than the node, which reports it. */
+/** The engine times out a little later than the node, so that the node reports the timeout. */
 const DEADLINE_ALLOWANCE_MS = 5_000
 
 /** A connection breaks a moment before its process is seen to end. */
@@ -92,7 +91,7 @@ export class RemoteEngine implements QueryEngine {
   readonly #suspects: SuspectQueries
   readonly #trials = new Semaphore({ slots: 1, waitingMax: TRIALS_MAX, abortError: cancelledError })
   #trialCount = 0
-  /** Resolves when no query is on trial. */
+  /** Resolves when no retry is running or queued. */
   #trialsEnded: PromiseWithResolvers<void> | null = null
   #writes = 0
   #openings = 0
@@ -150,7 +149,7 @@ export class RemoteEngine implements QueryEngine {
     await this.#ask('define', { database: this.database, statements }, signal)
   }
 
-  /** Unknown while the database is closed: other programs may change it then. */
+  /** Returns null while the database is closed, because other programs may change it then. */
   async dataVersion(): Promise<string | null> {
     const process = this.#needs.processes.openIn(this.database)
     if (process === null) return null
@@ -210,7 +209,9 @@ export class RemoteEngine implements QueryEngine {
     }
   }
 
-  /** A file on a server that is gone may keep the database from opening. */
+  /**
+   * Opens the database, unless cancelled: a file on an unreachable server can block the opening.
+   */
   async #enter(signal: AbortSignal): Promise<EnteredProcess> {
     if (this.#isClosed)
       throw notStarted('ERR_NOT_SERVING', `${this.database} is being closed on this node`)
@@ -223,7 +224,7 @@ export class RemoteEngine implements QueryEngine {
     }
   }
 
-  /** @throws EngineEndedError; MeshError as the engine */
+  /** @throws EngineEndedError; any MeshError of the engine */
   async #run(request: EngineRequest, access: Access): Promise<Work<EngineResult>> {
     const { sql, parameters, signal, timeZone, dividesIntegers } = request
     const { timeoutMs = TIMEOUT_MS_MAX } = request
@@ -252,7 +253,7 @@ export class RemoteEngine implements QueryEngine {
         return error
       }
       const batches = new PassedBatches(response.batches, { handleEnded, explain })
-      // A reader with rows cannot start again, so wait for the first ones here.
+      // A query cannot be retried once the caller has rows, so wait for the first ones here.
       await batches.prefetch()
       const { format, header } = response
       return { value: { format, header, batches }, ended: ended.promise }
@@ -262,7 +263,7 @@ export class RemoteEngine implements QueryEngine {
     }
   }
 
-  /** Runs the work, and once more if a read was in a process that died. */
+  /** Runs the work, and retries a read once if its process died. */
   async #runSafely<T>(
     query: SuspectQuery,
     access: Access,
@@ -285,7 +286,7 @@ export class RemoteEngine implements QueryEngine {
     }
   }
 
-  /** Runs one such query at a time. */
+  /** Retries a query whose process died. Retries run one at a time, to find the cause. */
   async #tryAgain<T>(
     query: SuspectQuery,
     signal: AbortSignal,
@@ -329,7 +330,7 @@ export class RemoteEngine implements QueryEngine {
     timer.cancel()
   }
 
-  /** Tells the end of the process from errors of the engine. */
+  /** Distinguishes the end of the process from errors that the engine reports. */
   async #explainEnd(error: unknown, process: EngineProcess): Promise<unknown> {
     if (!(error instanceof MeshError) || !isBreak(error)) return error
     const late = Promise.withResolvers<null>()

@@ -15,7 +15,7 @@ export interface RemoteTransactionNeeds {
   readonly onEnded: () => void
 }
 
-/** A step without a caller who may leave. */
+/** The signal for steps that no caller can cancel. */
 const noSignal = new AbortController().signal
 
 export class RemoteTransaction implements EngineTransaction {
@@ -74,7 +74,7 @@ export class RemoteTransaction implements EngineTransaction {
     try {
       await drain(await this.#step('rollback', {}, noSignal))
     } catch {
-      // The engine process rolls back whatever it does not know any more.
+      // The engine process rolls back any transaction that it has lost track of.
     }
     this.#life.abort()
   }
@@ -87,7 +87,7 @@ export class RemoteTransaction implements EngineTransaction {
     return this.#needs.send({ ...request, transaction: { id: this.#id, step } }, signal)
   }
 
-  /** The answer to the begin ends with the transaction, and breaks with its process. */
+  /** Watches the response to `begin`, which ends with the transaction or fails with its process. */
   async #watch(lease: QueryResponse, onLost: BeginOptions['onLost']): Promise<void> {
     try {
       await drain(lease)
@@ -108,7 +108,7 @@ export class RemoteTransaction implements EngineTransaction {
   }
 }
 
-/** The connection to the process broke, as opposed to an error that the engine reports. */
+/** Whether the connection to the process broke, as opposed to an error that the engine reports. */
 export function isBreak({ code }: MeshError): boolean {
   return code === 'ERR_PEER_UNREACHABLE' || code === 'ERR_QUERY_BROKEN'
 }

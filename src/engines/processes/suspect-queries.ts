@@ -1,6 +1,6 @@
 /**
- * Remembers the queries that ran in an engine process when it died. One that was there twice is
- * refused for a while.
+ * Remembers the queries that were running in an engine process when it died. A query that was
+ * involved twice is refused for a while.
  */
 import { createHash } from 'node:crypto'
 import { MeshError } from '../../base/errors.ts'
@@ -21,7 +21,7 @@ interface Suspicion {
 
 export class SuspectQueries {
   readonly #database: string
-  /** By a digest of the query; oldest first. */
+  /** Keyed by a digest of the query; oldest first. */
   readonly #suspicions = new Map<string, Suspicion>()
 
   constructor(database: string) {
@@ -38,7 +38,7 @@ export class SuspectQueries {
       this.#suspicions.delete(oldest.value)
   }
 
-  /** The query ran by itself without harm. */
+  /** Clears the suspicion against a query that ran alone without a crash. */
   handleSuccess(query: SuspectQuery): void {
     this.#suspicions.delete(keyOf(query))
   }

@@ -1,6 +1,6 @@
 /**
- * The DuckDB file that holds the tables of a database of data files. It can be made again from the
- * files, so one that is damaged or from another version of DuckDB is replaced.
+ * The DuckDB file that holds the tables of a database of data files. It can be rebuilt from the
+ * files, so it is replaced when it is damaged or comes from another version of DuckDB.
  */
 import { createHash } from 'node:crypto'
 import { existsSync, utimesSync } from 'node:fs'
@@ -14,7 +14,7 @@ import { readFailure } from '../../duckdb/sql-error.ts'
 
 export interface CacheFile {
   readonly instance: duckdb.Database
-  /** Null in memory. */
+  /** Null for an in-memory cache. */
   readonly path: string | null
   /** Call it after the instance is closed. */
   readonly release: () => void
@@ -22,7 +22,7 @@ export interface CacheFile {
 
 export interface CacheFileOptions {
   readonly database: string
-  /** A folder of the database's own. */
+  /** A folder that only this database uses. */
   readonly folder: string
   /** The real path of the data files. */
   readonly source: string
@@ -30,7 +30,7 @@ export interface CacheFileOptions {
   readonly log: Log
 }
 
-/** A process that has just ended, or is about to, still locks the file. */
+/** Maximum wait for the file's lock, which a process that is ending may still hold. */
 const LOCKED_MS_MAX = 10_000
 const LOCKED_RETRY_MS = 100
 
@@ -70,7 +70,7 @@ export async function openCacheFile(options: CacheFileOptions): Promise<CacheFil
   }
 }
 
-/** The time of the file tells when the cache was last used. */
+/** Sets the file's modification time, which records when the cache was last used. */
 function markUsed(path: string): void {
   const now = new Date()
   if (existsSync(path)) utimesSync(path, now, now)

@@ -1,7 +1,7 @@
 /**
- * Keeps the caches of all databases of a node within their space. A database that needs room
- * removes caches that nobody has open, then rows of its own tables, in both cases those unused for
- * longest. A cache that another engine has open shrinks when that engine reads or ends.
+ * Keeps the caches of all databases of a node within their size limit. A database that needs space
+ * first removes caches that nobody has open, then rows of its own tables, in both cases the least
+ * recently used. A cache that another engine has open shrinks when that engine reads or ends.
  */
 import { statSync } from 'node:fs'
 import { readdir, rm, stat, statfs } from 'node:fs/promises'
@@ -15,11 +15,11 @@ import { isOpenHere } from './cache-file.ts'
 export interface RoomOptions {
   /** The cache file of the database, in a folder of its own. */
   readonly path: string
-  /** Null: half of the free space, with what the caches hold already. */
+  /** Null means half of the free disk space, plus what the caches hold already. */
   readonly bytesMax: number | null
   /** Bytes that the tables of the database take in its file. */
   readonly usedBytes: () => Promise<number>
-  /** Removes the rows of the table unused for longest. False when all tables are in use. */
+  /** Removes the rows of the least recently used table. Returns false when all are in use. */
   readonly evict: () => Promise<boolean>
 }
 
@@ -31,7 +31,7 @@ interface OtherCache {
 }
 
 const WATCH_EVERY_MS = 500
-/** Reads add up to this before the space is measured: small files stay quick. */
+/** The space is measured only after reads add up to this size, so that small files stay fast. */
 const UNMEASURED_BYTES_MAX = 16e6
 const UNMEASURED_SHARE_MAX = 1 / 16
 
@@ -44,8 +44,8 @@ export class CacheRoom {
   }
 
   /**
-   * Makes room for further bytes, as far as nobody needs what is there. Returns the limit, or null
-   * when so few bytes need no measuring.
+   * Frees space for further bytes by evicting what is not in use. Returns the limit, or null when
+   * the bytes are too few to measure the space.
    */
   async make(bytes: number): Promise<number | null> {
     const { path, bytesMax, usedBytes, evict } = this.#options
@@ -110,7 +110,7 @@ export class CacheRoom {
   }
 }
 
-/** Caches of other databases, unused for longest first. */
+/** Lists the caches of other databases, least recently used first. */
 async function otherCaches(own: string): Promise<OtherCache[]> {
   const all = dirname(own)
   const caches: OtherCache[] = []
@@ -137,7 +137,7 @@ async function freeBytes(path: string): Promise<number> {
   return bavail * bsize
 }
 
-/** DuckDB locks a file that it has open, and only DuckDB can tell. */
+/** Tests whether a cache is closed by opening it: only DuckDB can detect its own lock. */
 async function isClosed({ files }: OtherCache): Promise<boolean> {
   if (files.some(isOpenHere)) return false
   for (const file of files)

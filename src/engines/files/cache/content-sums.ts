@@ -1,18 +1,18 @@
 /**
- * Tells whether a file that got longer still begins with what was read. A program may as well have
- * written it anew, with another value in the middle.
+ * Checks whether a file that has grown still begins with what was read. A program may also have
+ * rewritten it, with another value in the middle.
  */
 import { type FileHandle, open } from 'node:fs/promises'
 import { crc32 } from 'node:zlib'
 
 const BLOCK_BYTES = 2 ** 20
-/** Blocks that a query waits for. Of a longer file they are others each time. */
+/** Blocks that a quick check compares while a query waits. Longer files get a random sample. */
 const QUICK_BLOCKS_MAX = 8
 
 /** Checksums of the blocks of a file; the last block may be shorter. */
 export type ContentSums = readonly number[]
 
-/** Sums the blocks of the first `bytes` of a file. `before` holds those that are known. */
+/** Computes the block checksums of the first `bytes` of a file. `before` holds the known ones. */
 export async function sumContent(
   path: string,
   bytes: number,
@@ -23,8 +23,8 @@ export async function sumContent(
 }
 
 /**
- * Whether the first `bytes` of a file have the sums of before. A quick answer about a long file
- * rests on some of its blocks.
+ * Whether the first `bytes` of a file still have the given checksums. For a long file, a quick
+ * check compares only a sample of the blocks.
  */
 export async function hasContent(
   path: string,
@@ -40,13 +40,13 @@ export async function hasContent(
   return found.every((sum, index) => sum === sums[blocks[index] ?? 0])
 }
 
-/** One block of each stretch of the file. */
+/** Picks one random block from each equal section of the file. */
 function someBlocks(count: number): number[] {
   const stretch = count / QUICK_BLOCKS_MAX
   return range(0, QUICK_BLOCKS_MAX).map((index) => Math.floor((index + Math.random()) * stretch))
 }
 
-/** Sums of whole blocks stay valid when the file grows. */
+/** Returns the checksums of the whole blocks, which stay valid when the file grows. */
 export function wholeBlocks(sums: ContentSums, bytes: number): ContentSums {
   return bytes % BLOCK_BYTES === 0 ? sums : sums.slice(0, -1)
 }
@@ -59,7 +59,7 @@ function range(from: number, to: number): number[] {
   return Array.from({ length: Math.max(0, to - from) }, (_, index) => from + index)
 }
 
-/** Reads a block while the one before is summed. */
+/** Reads each block while the checksum of the previous one is computed. */
 async function sumBlocks(
   path: string,
   bytes: number,

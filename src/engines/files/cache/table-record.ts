@@ -1,6 +1,6 @@
 /**
- * What the cache knows of a table. It is kept as the comment of the table in DuckDB, so that it is
- * committed with the rows.
+ * The cache's metadata for a table. It is stored as the comment of the table in DuckDB, so that it
+ * is committed with the rows.
  */
 import type { ReadTable } from '../types.ts'
 import type { TableSettings } from '../../file-tables.ts'
@@ -18,19 +18,19 @@ export interface TableRecord extends ReadTable {
   readonly settings: TableSettings
   /** The files as they were when they were read. */
   readonly files: readonly SeenFile[]
-  /** Of the one file that new lines may be read from; null when there is none. */
+  /** Checksums of the table's only file, if new lines can be appended from it; otherwise null. */
   readonly content: ContentSums | null
   /** Sum of the hashes of all rows; null when it is unknown. */
   readonly hashSum: string | null
   readonly readAtMs: number
-  /** The table had to make room for others: it has its columns, and no rows. */
+  /** The table was evicted to free space: it has its columns, but no rows. */
   readonly isEvicted?: true
 }
 
-/** Raise it when a reader makes another table of the same file, so that caches are built anew. */
+/** Raise this version when a reader makes a different table of the same file: caches rebuild. */
 export const READ_RULES = 2
 
-/** Null for a comment that is not a record of today's rules. */
+/** Returns null for a comment that is not a record of the current `READ_RULES`. */
 export function parseRecord(comment: string): TableRecord | null {
   try {
     const record = JSON.parse(comment) as TableRecord | null
@@ -60,7 +60,7 @@ export interface Growth {
   readonly bytes: number
 }
 
-/** Tells a table whose one file got longer, as far as times and sizes say. Null for others. */
+/** Detects by inode and size that the only file of a table has grown. Returns null otherwise. */
 export function growthOf(
   record: TableRecord | null,
   looks: ReadonlyArray<FileLook | null>,

@@ -1,6 +1,6 @@
 /**
- * The tables of data files in DuckDB. A table is made under a name of its own and takes its place
- * in one transaction, so that running queries keep what they began with.
+ * Stores the tables of data files in DuckDB. A table is built under a temporary name and replaces
+ * the old one in one transaction, so that running queries keep their snapshot.
  */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -31,7 +31,7 @@ export interface MadeTable {
   readonly hashSum: string | null
 }
 
-/** Tables have no dot in their names, so that no statement of a user reaches it. */
+/** Suffix of a table that is being built. Served tables have no dot, so no query reaches it. */
 const UNFINISHED = '.reading'
 
 /** The public part of the store, which tests replace. */
@@ -42,15 +42,15 @@ export class TableStore {
   readonly #scratchDir: string
   readonly #views = new Set<string>()
 
-  /** `scratchDir` is made when it is needed. */
+  /** `scratchDir` is created when it is needed. */
   constructor(instance: duckdb.Database, scratchDir: string) {
     this.#instance = instance
     this.#scratchDir = scratchDir
   }
 
   /**
-   * Records of the tables that were made with the given settings, by name. Drops the others, and
-   * what an ended process left unfinished.
+   * Returns the records of the tables that were built with the given settings, by name. Drops the
+   * other tables, and those that an earlier process left unfinished.
    */
   async load(settings: Readonly<Record<string, TableSettings>>): Promise<Map<string, TableRecord>> {
     await rm(this.#scratchDir, { recursive: true, force: true })
@@ -93,14 +93,14 @@ export class TableStore {
     })
   }
 
-  /** Removes what a failed read left, and its space. */
+  /** Removes what a failed read left behind, and frees its space. */
   async discard(table: string): Promise<void> {
-    // Another read of the table starts with the same.
+    // A failure is harmless: the next read of the table starts with the same drop.
     await this.drop(table + UNFINISHED).catch(() => undefined)
     await this.shrink()
   }
 
-  /** Puts the table that `make` made in the place of the one before. */
+  /** Replaces the table with the one that `make` built. */
   async publish(table: string, record: TableRecord): Promise<void> {
     const made = table + UNFINISHED
     const kind = this.#views.has(made) ? 'VIEW' : 'TABLE'
@@ -118,8 +118,8 @@ export class TableStore {
   }
 
   /**
-   * Adds the lines that the one file of a table has got. Returns null, and changes nothing, when
-   * the file must be read anew. `recordOf` may say so as well.
+   * Appends the new lines of a table's only file. Returns null, and changes nothing, when the file
+   * must be read again in full, or when `recordOf` returns null.
    */
   async append(
     request: ReadRequest,
@@ -135,7 +135,7 @@ export class TableStore {
       const options = { connection, scratchDir, target, settings, signal, onProgress }
       await runStatement(connection, 'BEGIN')
       const read = await append(file, before, options)
-      // The end of the connection undoes what was added.
+      // Closing the connection rolls back the added rows.
       if (read === null) return null
       const added = await sumHashes(connection, target, read.columns, before.rows)
       const hashSum =
@@ -162,8 +162,8 @@ export class TableStore {
   }
 
   /**
-   * Gives free space back to the disk. Fails while queries read what was there; DuckDB then does it
-   * later by itself.
+   * Returns free space to the disk. The checkpoint fails while queries read old data; DuckDB then
+   * runs it later by itself.
    */
   async shrink(): Promise<void> {
     await this.#connected((connection) => runStatement(connection, 'CHECKPOINT')).catch(
@@ -171,7 +171,7 @@ export class TableStore {
     )
   }
 
-  /** Sums the hashes of all rows of a table that is there. */
+  /** Sums the hashes of all rows of an existing table. */
   async hash(table: string, columns: readonly TableColumn[], signal: AbortSignal): Promise<string> {
     return await this.#connected((connection) =>
       interruptible(connection, signal, () =>
@@ -180,7 +180,7 @@ export class TableStore {
     )
   }
 
-  /** Keeps the record of a table whose rows stay as they are. */
+  /** Stores a new record for a table whose rows stay as they are. */
   async note(table: string, record: TableRecord): Promise<void> {
     const kind = this.#views.has(table) ? 'VIEW' : 'TABLE'
     await this.#connected((connection) => comment(connection, kind, table, record))
@@ -208,7 +208,7 @@ export class TableStore {
     return `DROP ${kind} IF EXISTS main.${sqlIdentifier(table)}`
   }
 
-  /** A reader's temporary tables end with its connection, and so does a transaction that failed. */
+  /** Runs work on a new connection, which takes temporary tables and a failed transaction along. */
   async #connected<T>(work: (connection: duckdb.Connection) => Promise<T>): Promise<T> {
     const connection = await duckdb.connect(this.#instance)
     try {

@@ -1,6 +1,7 @@
 /**
- * The ways in which text cells write numbers, dates, times and truth values. A column converts when
- * all its cells fit one format, so that no value changes its meaning and no identifier its digits.
+ * The formats in which text cells write numbers, dates, times and booleans. A column converts only
+ * when all its cells fit one format, so that no value changes its meaning and no identifier loses
+ * digits.
  */
 import { sqlString } from '../../../sql/quoting.ts'
 
@@ -10,11 +11,11 @@ export interface CellFormat {
   readonly type: string
   /** A regular expression for a whole cell, the same in RE2 and JavaScript. */
   readonly pattern: string
-  /** What a cell must fulfil beyond the pattern, in SQL. */
+  /** A further SQL condition that a cell must meet, beyond the pattern. */
   readonly check?: (cell: string) => string
-  /** A cell that fits, as SQL that casts to `type`. */
+  /** Converts a cell that fits into SQL that casts to `type`. */
   readonly value: (cell: string) => string
-  /** Formats that every cell of this format fits, too. */
+  /** Ids of the wider formats, which every cell of this format also fits. */
   readonly within: readonly string[]
   /** The decimal sign that a column reveals when it fits this format and none of the other sign. */
   readonly decimal?: DecimalSign
@@ -29,14 +30,15 @@ export function isMissing(cell: string): string {
 
 /** DOUBLE keeps any 15 digits. */
 const SAFE_INTEGER = '-?(?:0|[1-9][0-9]{0,14})'
-/** Spaces and apostrophes between thousands, which no decimal sign looks like. */
+/** Spaces and apostrophes that separate thousands. They cannot be mistaken for a decimal sign. */
 const GAPS = " '\u2019\u00a0\u202f"
 
 const padded = (pattern: string): string => ` *(?:${pattern}) *`
 
 /**
- * Whether a number prints back its digits as DOUBLE. DOUBLE keeps any 15 digits; more are compared
- * with the shortest text of the value. Programs write an exponent only after a DOUBLE of their own.
+ * Returns an SQL condition: the number keeps its digits as a DOUBLE. A DOUBLE keeps any 15 digits;
+ * longer numbers are compared with the shortest text of the value. A number with an exponent
+ * passes, because programs write those only for values that were a DOUBLE already.
  */
 function keepsDigits(number: string): string {
   const digits = (text: string): string =>
@@ -45,7 +47,7 @@ function keepsDigits(number: string): string {
   return `CASE WHEN strlen(${number}) <= 15 THEN true WHEN regexp_matches(${number}, '[eE]') THEN true ELSE ${digits(number)} = ${digits(printed)} END`
 }
 
-/** Up to 15 digits in groups of three. */
+/** Returns a pattern for up to 15 digits in groups of three. */
 function groups(separators: string): string {
   return `-?[1-9][0-9]{0,2}(?:[${separators}][0-9]{3}){1,4}`
 }
@@ -98,7 +100,7 @@ const NUMBERS: readonly CellFormat[] = [
     within: ['long integer', 'spaced integer', ...bothSigns('decimal', 'grouped integer')],
   },
   {
-    // No DOUBLE has its digits: one decimal among such numbers leaves the column text.
+    // These numbers do not fit a DOUBLE, so one decimal among them leaves the column text.
     id: 'long integer',
     type: 'BIGINT',
     pattern: padded('-?(?:0|[1-9][0-9]{0,18})'),
@@ -117,7 +119,7 @@ const NUMBERS: readonly CellFormat[] = [
   ...decimalFormats(','),
 ]
 
-/** In small letters, capitals, and with a capital first. */
+/** Spells each word in lower case, in upper case, and capitalised. */
 const spellings = (...words: readonly string[]): string[] =>
   words.flatMap((word) => [
     word,
@@ -137,9 +139,7 @@ const BOOLEANS: readonly CellFormat[] = [
   within: [],
 }))
 
-/**
- * A column of nothing but `NO` may hold Norway: one answer alone does not make yes and no of it.
- */
+/** A column with only one of the two answers stays text: `NO` may mean Norway. */
 const ONE_ANSWER: readonly CellFormat[] = ['yes', 'no', 't', 'f'].map((word) => ({
   id: `only ${word}`,
   type: 'VARCHAR',
@@ -189,7 +189,7 @@ const TIMES: readonly CellFormat[] = [
 
 const CLOCK_FORMATS = ['%H:%M:%S', '%H:%M', '%H:%M:%S.%f', '%I:%M:%S %p', '%I:%M %p']
 
-/** Dates, and dates with a time of day, by a strftime format. */
+/** Returns the cell formats for a strftime format: the date, and the date with a time of day. */
 export function formatsOfDate(format: string, date = '.+'): readonly CellFormat[] {
   const read = (cell: string, formats: readonly string[]): string =>
     `strptime(trim(${cell}), [${formats.map(sqlString).join(', ')}])`
@@ -228,8 +228,8 @@ export function formatsOfDate(format: string, date = '.+'): readonly CellFormat[
 }
 
 /**
- * Dates as the locales of Unicode write them. With dots, all put the day first; 12.31.2024 is read
- * all the same, as it has one meaning only.
+ * Date formats of the Unicode locales. All locales that use dots put the day first; 12.31.2024 is
+ * still read, because it has only one meaning.
  */
 const DATES: readonly CellFormat[] = [
   '%Y/%m/%d',
@@ -250,7 +250,7 @@ const DATES: readonly CellFormat[] = [
   '%d-%b-%Y',
   '%d-%b-%y',
 ].flatMap((format) => {
-  // Versions such as 1.12.3 are no dates.
+  // Versions such as 1.12.3 are not dates.
   const part = format === '%d.%m.%y' ? '[0-9]{2}' : '[0-9]{1,2}'
   const pattern = format
     .replace('%b', '[A-Za-z]{3}')
@@ -261,7 +261,7 @@ const DATES: readonly CellFormat[] = [
   return formatsOfDate(format, pattern)
 })
 
-/** In order of preference. */
+/** All formats, in order of preference. */
 export const CELL_FORMATS: readonly CellFormat[] = [
   ...NUMBERS,
   ...ONE_ANSWER,

@@ -1,6 +1,6 @@
 /**
- * What the cells of a text column leave open: the formats that all of them fit. Evidence of several
- * files, or of a file and the lines added to it, is the intersection.
+ * The evidence of a text column is the set of formats that all its cells fit. The evidence of
+ * several files, or of a file and the lines added to it, is the intersection.
  */
 import type { CellFormat, DecimalSign } from './cell-formats.ts'
 
@@ -10,7 +10,7 @@ export type ColumnEvidence = readonly string[] | null
 export type ColumnDoubt = 'dates' | 'numbers'
 
 export interface ColumnChoice {
-  /** Null for text. */
+  /** Null when the column stays text. */
   readonly format: CellFormat | null
   /** Why the column stays text although its cells look like something else. */
   readonly doubt: ColumnDoubt | null
@@ -39,8 +39,8 @@ export function matching(
 const WHOLE_CELLS = new WeakMap<CellFormat, RegExp>()
 
 /**
- * Chooses the format of each column. A column such as `1,234` has two readings; the decimal sign
- * that other columns reveal decides, then `usual`, the sign that files of this kind have.
+ * Chooses the format of each column. A column such as `1,234` is ambiguous: the decimal sign that
+ * other columns reveal decides, or else `usual`, the usual sign for files of this kind.
  */
 export function chooseFormats(
   columns: readonly ColumnEvidence[],
@@ -77,7 +77,7 @@ function choose(
     const certain = candidates.length === 1 || first.id.endsWith(' %d.%m.%Y')
     return certain || asked !== undefined ? { format: asked ?? first, doubt: null } : text('dates')
   }
-  // Identifiers are written like this, too.
+  // Digits in spaced groups may also be an identifier.
   if (first.id === 'spaced integer') return text(null)
   if (first.decimal === undefined || revealedSign(candidates) !== null)
     return { format: first, doubt: null }

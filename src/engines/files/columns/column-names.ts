@@ -1,6 +1,6 @@
 /**
- * Names for columns as DuckDB gives them: column0, column1, … where the file has none, and a number
- * after a name that an earlier column has.
+ * Names columns as DuckDB does: column0, column1, … where the file has no name, and a numeric
+ * suffix for a duplicate name.
  */
 export function columnNames(header: readonly string[] | null, width: number): string[] {
   const digits = String(width - 1).length

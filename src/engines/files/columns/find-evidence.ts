@@ -5,7 +5,7 @@ import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
 import { CELL_FORMATS, type CellFormat } from './cell-formats.ts'
 import { type ColumnEvidence, matching } from './column-evidence.ts'
 
-/** One chunk of DuckDB. */
+/** The size of one DuckDB chunk. */
 const SAMPLE_ROWS = 2048
 
 /** A column while its formats are being found. */
@@ -65,7 +65,7 @@ export async function scanColumns(
           ? []
           : valueQuestions(column, formats, () => empty.add(column)),
     )
-    // Text columns raise no question, but a source that cannot be read to its end fails here.
+    // Scan at least once, even if all columns are text, so that an unreadable source fails here.
     if (questions.length === 0 && rows !== null) break
     const [answers = []] = await queryTexts(
       `SELECT ${['count(*)', ...questions.map(({ sql }) => sql)].join(', ')} FROM ${source}`,
@@ -80,8 +80,8 @@ export async function scanColumns(
 }
 
 /**
- * A cell that does not fit, for each format that no other open one lies within. A FILTER clause
- * instead of CASE would take the square of the number of columns.
+ * Asks for a cell that does not fit, for each of the narrowest unproven formats. The query uses
+ * CASE, because the cost of FILTER clauses grows with the square of the number of columns.
  */
 function formatQuestions(column: OpenColumn, candidates: readonly CellFormat[]): Question[] {
   const open = candidates.filter(({ id }) => !column.proven.has(id))
@@ -99,7 +99,7 @@ function formatQuestions(column: OpenColumn, candidates: readonly CellFormat[]):
     }))
 }
 
-/** Two values of a column whose first cells are all empty. */
+/** Asks for two values of a column whose first cells are all empty. */
 function valueQuestions(
   column: OpenColumn,
   formats: readonly CellFormat[],
@@ -115,8 +115,8 @@ function valueQuestions(
 }
 
 /**
- * The condition of a cell that has a value but not this format. CASE evaluates only what it needs,
- * where AND and OR evaluate all.
+ * Returns an SQL condition: the cell has a value, but not this format. It uses CASE, which
+ * evaluates only what it needs, whereas AND and OR evaluate both sides.
  */
 export function misfits({ pattern, check }: CellFormat, cell: string): string {
   const matches = `regexp_full_match(${cell}, ${sqlString(pattern)})`

@@ -9,7 +9,7 @@ export interface JoinedColumn {
   readonly cells: ReadonlyArray<string | null>
 }
 
-/** Columns in the order of their first file. Those without a name and a value are no columns. */
+/** Returns the columns in order of first appearance, without those that lack name and values. */
 export function joinColumns(
   sources: ReadonlyArray<Pick<TextSource, 'layout' | 'evidence'>>,
 ): JoinedColumn[] {

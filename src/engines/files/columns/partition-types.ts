@@ -19,7 +19,7 @@ export function partitionTypes(files: readonly SourceFile[]): ReadonlyMap<string
   )
 }
 
-/** Options of DuckDB's readers, which find the values in the paths. */
+/** Returns the partition options for DuckDB's readers, which take the values from the paths. */
 export function partitionOptions(files: readonly SourceFile[]): Readonly<Record<string, string>> {
   const types = [...partitionTypes(files)]
   if (types.length === 0) return { hive_partitioning: 'false' }

@@ -1,4 +1,4 @@
-/** Tells why a column is text although its first cells look like numbers or dates. */
+/** Explains why a column is text although its first cells look like numbers or dates. */
 import duckdb from '@duckdb/node-bindings'
 import type { TableNotice } from '../../file-tables.ts'
 import { nullableStrings } from '../../duckdb/raw-database.ts'
@@ -6,16 +6,16 @@ import { sqlString } from '../../../sql/quoting.ts'
 import type { ColumnEvidence } from './column-evidence.ts'
 import type { TextLayout } from '../text/layout.ts'
 
-/** With a greater share of other cells, a column is simply text. */
+/** A column with a greater share of stray cells is plain text and gets no notice. */
 const STRAY_SHARE = 0.01
 
 export interface StrayCells {
-  /** Whether cells of spaces or a repeated header are to blame, which a clean copy leaves out. */
+  /** Whether blank cells or a repeated header are the cause. A clean copy leaves those out. */
   readonly isCurable: boolean
   readonly notices: readonly Omit<TableNotice, 'file'>[]
 }
 
-/** @param source what follows FROM: columns c0, c1, … of text */
+/** @param source an SQL FROM item with the text columns c0, c1, … */
 export async function findStrayCells(
   connection: duckdb.Connection,
   source: string,

@@ -11,7 +11,7 @@ import {
 import { chooseFormats, type ColumnDoubt, type ColumnEvidence } from './column-evidence.ts'
 
 export interface TypedColumn extends TableColumn {
-  /** The value of a text cell in SQL. */
+  /** Converts a text cell to the column's type, in SQL. */
   readonly value: (cell: string) => string
 }
 
@@ -28,8 +28,9 @@ export function cellFormats({ dateFormat }: TableSettings): readonly CellFormat[
 }
 
 /**
- * Gives each column its type, and says which ones stay text for a doubt that a setting would end.
- * @param usual the decimal sign to assume where no cell tells
+ * Gives each column its type, and reports the columns that stay text because of an ambiguity that a
+ * setting would resolve.
+ * @param usual the decimal sign to assume when no cell reveals one
  */
 export function typeColumns(
   names: readonly string[],
@@ -80,7 +81,7 @@ const DOUBTS: Readonly<
   }),
 }
 
-/** @param value converts a cell; null when the type alone says how */
+/** @param value converts a cell; null when a plain cast is enough */
 function forcedColumn(name: string, type: string, value: TypedColumn['value'] | null): TypedColumn {
   const isText = type.toUpperCase() === 'VARCHAR'
   return {
@@ -92,7 +93,7 @@ function forcedColumn(name: string, type: string, value: TypedColumn['value'] | 
 
 /**
  * Converts each cell by the format that it fits, for a column that no format fits as a whole.
- * `NULL` and `\N` become null, and a plus before a number goes.
+ * `NULL` and `\N` become null, and a plus sign before a number is dropped.
  */
 function convertEach(
   formats: readonly CellFormat[],

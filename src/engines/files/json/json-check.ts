@@ -1,8 +1,8 @@
-/** Finds the first fault in JSON: in one value, or in several after each other. */
+/** Finds the first syntax error in JSON, which may be one value or a sequence of values. */
 import { jsonTokens } from './json-tokens.ts'
 
 export interface JsonFault {
-  /** From 1. */
+  /** Counted from 1. */
   readonly line: number
   readonly what: string
 }
@@ -25,7 +25,7 @@ export async function findFault(pieces: AsyncIterable<Buffer>): Promise<JsonFaul
   return check.isOpen ? { line, what: 'the file ends in the middle of a value' } : null
 }
 
-/** What may come next. At the top, a value may follow a value without a comma. */
+/** The token that may come next. At the top level, values follow each other without commas. */
 type Expected = 'value' | 'first value' | 'key' | 'first key' | 'colon' | 'comma'
 
 interface Open {
@@ -35,7 +35,7 @@ interface Open {
 
 const SCALAR = /^(?:"[^]+"|""|-?\d[\d.eE+-]*|true|false|null|-?(?:nan|inf|infinity))$/i
 
-/** One half of a character that has two escapes, such as \ud83d\ude00. */
+/** Matches one half of an escaped surrogate pair such as \ud83d\ude00 without the other. */
 const HALF_PAIR =
   /\\u[dD][89abAB][0-9a-fA-F]{2}(?!\\u[dD][c-fC-F])|(?<!\\u[dD][89abAB][0-9a-fA-F]{2})\\u[dD][c-fC-F]/
 

@@ -14,11 +14,11 @@ import { type TypedColumn, typeColumns } from '../columns/typed-columns.ts'
 import { columnShapes, type Conversion, type Leaf, leavesOf } from './json-types.ts'
 
 const DECIMAL_DIGITS_MAX = 38
-/** With a greater share of texts, a column is simply text. */
+/** A column with a greater share of strings is plain text and gets no notice. */
 const STRAY_SHARE = 0.01
 
 export interface SettledTypes {
-  /** What to do with values of other types, by the path of their leaf. */
+  /** The conversions for leaves that need another type, by the path of the leaf. */
   readonly conversions: ReadonlyMap<string, Conversion>
   readonly notices: readonly TableNotice[]
 }
@@ -48,7 +48,7 @@ export async function settleTypes(
   return { conversions, notices }
 }
 
-/** The column as the settings want it; null when they leave its type to the values. */
+/** Returns the column with the type from the settings; null when the settings name no type. */
 export function toldColumn(name: string, settings: TableSettings): TypedColumn | null {
   const isTold = Object.keys(settings.types ?? {}).some(
     (column) => column.toLowerCase() === name.toLowerCase(),
@@ -56,7 +56,7 @@ export function toldColumn(name: string, settings: TableSettings): TypedColumn |
   return isTold ? (typeColumns([name], [null], settings, null).columns[0] ?? null) : null
 }
 
-/** Says which of the columns are text because of a few texts among numbers. */
+/** Reports the columns that are text because of a few strings among numbers. */
 export async function mixedNotices(
   connection: duckdb.Connection,
   target: string,
@@ -94,12 +94,12 @@ function fitsBigint(cell: string): string {
   return `coalesce(min(${cell}) >= -9223372036854775808 AND max(${cell}) <= 9223372036854775807, true)`
 }
 
-/** DuckDB makes a mixture of strings and numbers JSON, in which strings have quotes. */
+/** DuckDB types a mixture of strings and numbers as JSON, in which strings have quotes. */
 function hasScalarsOnly(cell: string): string {
   return `count(*) FILTER (WHERE ${SCALARS.misfits?.(cell)}) = 0`
 }
 
-/** Returns the leaves whose values give true. */
+/** Returns the leaves for which the aggregate condition is true. */
 async function fulfilling(
   connection: duckdb.Connection,
   leaves: readonly Leaf[],
@@ -114,7 +114,7 @@ async function fulfilling(
   return found
 }
 
-/** The type of numbers that are text so far, because a DOUBLE does not hold all digits of some. */
+/** Chooses the type for numbers that were read as text, because a DOUBLE would lose digits. */
 async function numberType(
   connection: duckdb.Connection,
   { source, name }: Leaf,

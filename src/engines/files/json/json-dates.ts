@@ -27,7 +27,7 @@ export const ISO_DATES: readonly CellFormat[] = [
   },
 ]
 
-/** With the day or the month first. A column that fits both has dates with two meanings. */
+/** Dates with the day or the month first. A column that fits both formats is ambiguous. */
 export const LOCAL_DATES: readonly CellFormat[] = ['%d-%m-%Y', '%m-%d-%Y'].flatMap((format) =>
   formatsOfDate(format, '[0-9]{1,2}-[0-9]{1,2}-[0-9]{4}'),
 )

@@ -1,4 +1,4 @@
-/** Looks through JSON files for what their reader must know and DuckDB does not tell. */
+/** Surveys JSON files for facts that their reader needs and DuckDB does not report. */
 import { isUtf8 } from 'node:buffer'
 import type { MeshError } from '../../../base/errors.ts'
 import { readBytes } from '../file-bytes.ts'
@@ -6,7 +6,7 @@ import { fileError } from '../file-error.ts'
 import type { JsonInput } from './json-input.ts'
 import { JsonScan } from './json-scan.ts'
 
-/** DuckDB overflows its stack somewhere above 20,000. */
+/** DuckDB overflows its stack at a nesting depth somewhere above 20,000. */
 const DEPTH_MAX = 1000
 
 export interface JsonFacts {
@@ -33,7 +33,7 @@ export class JsonLook {
   }
 
   /**
-   * Goes on for at least so many bytes, or to the end.
+   * Scans at least `bytes` more bytes, or to the end.
    * @throws MeshError ERR_TABLE_FILE when a file is nested too deeply for DuckDB
    */
   async advance(bytes: number): Promise<void> {
@@ -65,7 +65,7 @@ export class JsonLook {
   }
 }
 
-/** Where the last complete character of UTF-8 ends. */
+/** Returns the offset at which the last complete UTF-8 character ends. */
 function endOfCharacters(bytes: Buffer): number {
   for (let back = 1; back <= Math.min(3, bytes.length); back++) {
     const byte = bytes[bytes.length - back] as number

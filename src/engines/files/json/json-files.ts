@@ -16,7 +16,7 @@ import { resumeJson } from './json-resume.ts'
 import { columnShapes, type Leaf, leavesOf } from './json-types.ts'
 import type { ReadFiles, ReadOptions } from '../types.ts'
 
-/** Looked at before DuckDB starts, which values nested too deeply would crash. */
+/** Bytes that are scanned before DuckDB starts, because values nested too deeply crash it. */
 const AHEAD_BYTES = 64 * 2 ** 20
 const LEGACY_ENCODING = 'windows-1252'
 const NUMBERS = ['BIGINT', 'HUGEINT', 'DOUBLE']
@@ -42,7 +42,7 @@ export const readJsonFiles: ReadFiles = async (files, options) => {
   }
 }
 
-/** Lets a single file of lines be read on where this read has ended. */
+/** Returns the resume state for a single file of JSON lines; otherwise null. */
 async function resumeOf([facts, ...others]: readonly JsonFacts[]): Promise<string | null> {
   if (facts === undefined || others.length > 0 || !facts.input.mayGrow) return null
   return facts.scan.hasWholeLines
@@ -55,7 +55,7 @@ interface ImportedFiles {
   readonly notices: readonly TableNotice[]
 }
 
-/** Returns what the files turned out to be, in the form in which DuckDB has read them. */
+/** Imports the files, and returns the facts about the originals or copies that DuckDB read. */
 async function importFiles(
   inputs: readonly JsonInput[],
   options: ReadOptions,
@@ -140,7 +140,7 @@ async function importExactNumbers(
   })
 }
 
-/** Whether a whole number beyond the exact ones became a DOUBLE. */
+/** Whether a DOUBLE column holds a number beyond the range of exact integers. */
 async function hasHuge(connection: duckdb.Connection, doubles: readonly Leaf[]): Promise<boolean> {
   for (const { source, name } of doubles) {
     const cell = sqlIdentifier(name)

@@ -20,12 +20,12 @@ import {
 
 /** Deeper values stay JSON. */
 const TYPE_DEPTH_MAX = 32
-/** Largest record, which may be the whole file. */
+/** Maximum size of a record, which may be the whole file. */
 const RECORD_BYTES_MAX = 256 * 2 ** 20
 /** An object with more keys is a dictionary, not a row. */
 const COLUMNS_MAX = 1000
 const SAMPLE_ROWS = 500
-/** A format that no date has. DuckDB would guess whether 02-03 is in February or in March. */
+/** A format that matches no date. It keeps DuckDB from guessing whether 02-03 is in February. */
 const NO_DATE = sqlString('\uffff')
 
 const ARRAY = "'array'"
@@ -51,8 +51,8 @@ export interface ImportOptions {
 }
 
 /**
- * The first records suggest how text converts, mostly to dates, and the import checks each value.
- * What they leave open or get wrong follows from all values afterwards.
+ * Imports the records. The first ones suggest how text converts, mostly to dates, and the import
+ * checks each value. A second pass over all values settles what the sample missed or got wrong.
  * @throws the engine's own error
  */
 export async function importJson(
@@ -61,7 +61,7 @@ export async function importJson(
 ): Promise<readonly TableNotice[]> {
   const { connection, target, settings, numbers } = options
   const { source, shapes } = await readSample(inputs, options)
-  // Few numbers do not tell whether a cast would round others.
+  // A sample of numbers does not show whether a cast would round others.
   const suggested =
     numbers.size > 0
       ? new Map<string, Conversion>()
@@ -91,7 +91,7 @@ export async function importJson(
       `ALTER TABLE ${target} ALTER ${name} TYPE ${type} USING ${value(name)}`,
     )
   }
-  // DuckDB has read a mixture as JSON.
+  // DuckDB reads a mixture of types as JSON.
   const wasJson = new Set(shapes.flatMap(({ name, type }) => (type.alias === 'JSON' ? [name] : [])))
   const texts = (await columnShapes(connection, target)).filter(
     ({ name, type }) => wasJson.has(name) && type.alias === undefined,
@@ -101,7 +101,7 @@ export async function importJson(
 }
 
 interface Sample {
-  /** Reads all records, in SQL. */
+  /** An SQL FROM item that reads all records. */
   readonly source: string
   readonly shapes: readonly ColumnShape[]
 }
@@ -112,7 +112,7 @@ async function readSample(inputs: readonly JsonInput[], options: ImportOptions):
   const read = async (more: ReaderOptions): Promise<Sample> => {
     const detecting = readerCall(inputs, { ...DETECT, ...more })
     const columns = knownColumns(inputs, await columnShapes(connection, detecting))
-    // Without known columns, DuckDB looks through the files once more.
+    // Without known columns, DuckDB scans the files once more.
     const source =
       columns === null ? detecting : readerCall(inputs, { ...DETECT, ...more, columns })
     await replaceTable(options, `FROM ${source} LIMIT ${SAMPLE_ROWS}`)
@@ -132,7 +132,7 @@ async function readSample(inputs: readonly JsonInput[], options: ImportOptions):
       throw error
     }
   }
-  // DuckDB takes long to tell that a file is an array.
+  // DuckDB takes long to detect that a file is an array.
   const isArray = inputs.every(({ isLongArray }) => isLongArray)
   const format: ReaderOptions = isArray ? { format: ARRAY } : {}
   const sample = await readAny(format)
@@ -149,8 +149,8 @@ function readerCall(inputs: readonly JsonInput[], options: ReaderOptions): strin
 }
 
 /**
- * The names and types of the keys. Null when DuckDB may have renamed a column, for an empty key or
- * for keys that differ in case only.
+ * Returns the names and types of the keys, for `read_json`. Returns null when DuckDB may have
+ * renamed a column, for an empty key or for keys that differ in case only.
  */
 function knownColumns(inputs: readonly JsonInput[], shapes: readonly ColumnShape[]): string | null {
   const partitions = new Set(inputs.flatMap(({ file }) => Object.keys(file.partitions)))
@@ -165,7 +165,7 @@ function knownColumns(inputs: readonly JsonInput[], shapes: readonly ColumnShape
   return `{${pairs.join(', ')}}`
 }
 
-/** DuckDB takes "infinity" and "epoch" for dates in any format. */
+/** Turns date types into VARCHAR: DuckDB reads "infinity" and "epoch" as dates in any format. */
 function typeWithoutDates(shape: ColumnShape): string {
   const dates = leavesOf(shape, '').filter(({ type }) => type === 'DATE' || type === 'TIMESTAMP')
   return columnConversion(shape, new Map(dates.map(({ path }) => [path, { type: 'VARCHAR' }]))).type
@@ -187,8 +187,8 @@ async function largestRecord(inputs: readonly JsonInput[]): Promise<number> {
 }
 
 /**
- * Whether DuckDB has taken records for dictionaries. It does when they have 200 keys of one type,
- * and when each has few of all keys.
+ * Whether DuckDB has mistaken records for dictionaries. It does so when they have 200 keys of one
+ * type, and when each record has only a few of all the keys.
  */
 async function hasWideRows(
   connection: duckdb.Connection,

@@ -1,6 +1,6 @@
 /**
- * Prepares a JSON file for DuckDB, which reads UTF-8 without a byte-order mark only, and nothing of
- * a file whose last line is not complete yet.
+ * Prepares a JSON file for DuckDB, which reads only UTF-8 without a byte-order mark, and refuses a
+ * file whose last line is incomplete.
  */
 import { constants, createWriteStream } from 'node:fs'
 import { copyFile, mkdir, open, truncate } from 'node:fs/promises'
@@ -21,7 +21,7 @@ export interface JsonInput {
   readonly encoding: string
   /** Whether the file itself is UTF-8 and does not begin with an array. */
   readonly mayGrow: boolean
-  /** Whether the file begins with an array that goes on in the next line. */
+  /** Whether the file begins with an array that continues on the next line. */
   readonly isLongArray: boolean
   /** Whether the copy lacks the last line, which is not complete yet. */
   readonly isCut: boolean
@@ -79,7 +79,7 @@ export async function copyWithQuotes(input: JsonInput, copyPath: string): Promis
   return { ...input, path }
 }
 
-/** DuckDB finds the values of partitions in the path of a file. */
+/** Creates the folders for a copy, named after its partitions: DuckDB reads them from the path. */
 async function placeCopy(file: SourceFile, copyPath: string): Promise<string> {
   const partitions = Object.entries(file.partitions).map(
     ([key, value]) => `${encodeURIComponent(key)}=${encodeURIComponent(value)}`,
@@ -98,7 +98,10 @@ async function firstBytes(path: string): Promise<Buffer> {
   return Buffer.alloc(0)
 }
 
-/** By the mark, or by the zeros around the first character. Null for UTF-8 without a mark. */
+/**
+ * Detects the encoding by the byte-order mark, or by the zeros around the first character. Returns
+ * null for UTF-8 without a mark.
+ */
 function markedEncoding(head: Buffer): string | null {
   const [first, second, third] = head
   if (first === 0xef && second === 0xbb && third === 0xbf) return 'utf-8'
@@ -108,8 +111,8 @@ function markedEncoding(head: Buffer): string | null {
 }
 
 /**
- * Where the complete lines of a file of lines end, when a program is still writing the one after
- * them. Null when there is no such line.
+ * Returns the offset at which the complete lines end, if a program is still writing the last line.
+ * Returns null when the last line is complete.
  */
 async function endOfLastLine(
   connection: duckdb.Connection,

@@ -1,4 +1,4 @@
-/** Adds to a table the lines that its JSON file has got since it was read. */
+/** Appends to a table the lines that were added to its JSON file since it was read. */
 import { createReadStream, createWriteStream } from 'node:fs'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
@@ -11,7 +11,7 @@ import { type JsonResume, resumeJson } from './json-resume.ts'
 import { columnShapes, type Leaf, leavesOf } from './json-types.ts'
 import type { AppendFile, ReadOptions, ReadTable, SourceFile } from '../types.ts'
 
-/** Holds the added lines for a moment. No table of a user has a dot in its name. */
+/** A temporary table for the added lines. No table of a user has a dot in its name. */
 const ADDED = 'main."added.lines"'
 
 export const appendJsonFile: AppendFile = async (file, before, options) => {
@@ -42,7 +42,7 @@ export const appendJsonFile: AppendFile = async (file, before, options) => {
   }
 }
 
-/** Null for lines with a fault, whose place in the whole file a full read tells. */
+/** Returns null for faulty lines: only a full read can report their position in the file. */
 async function readAdded(file: SourceFile, options: ReadOptions): Promise<ReadTable | null> {
   try {
     return await readJsonFiles([file], options)

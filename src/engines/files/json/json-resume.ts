@@ -1,4 +1,4 @@
-/** What a later read needs to know to go on at the end of a file of JSON lines. */
+/** The state that a later read needs to resume at the end of a file of JSON lines. */
 import { open } from 'node:fs/promises'
 import { fingerprint } from '../fingerprint.ts'
 import type { SourceFile } from '../types.ts'
@@ -10,7 +10,7 @@ export interface JsonResume {
   readonly fingerprint: string
 }
 
-/** Null for files whose next lines may change the meaning of those before. */
+/** Returns null for a file whose next bytes may change the meaning of its last line. */
 export async function resumeJson(
   file: SourceFile,
   { bytes, lines }: Pick<JsonResume, 'bytes' | 'lines'>,

@@ -1,6 +1,7 @@
 /**
- * Looks through the bytes of JSON for what DuckDB's reader gets wrong without a word: nesting that
- * overflows its stack, and numbers with more digits than a DOUBLE keeps. Does not check the syntax.
+ * Scans the bytes of JSON for what DuckDB's reader cannot handle and does not report: nesting that
+ * overflows its stack, and numbers with more digits than a DOUBLE keeps. The scan does not check
+ * the syntax.
  */
 /** Kinds of bytes. All others are 0. */
 const DIGIT = 1
@@ -29,13 +30,13 @@ const LONG_DIGITS = 16
 
 export class JsonScan {
   lineEnds = 0
-  /** Whether no value goes on in the next line. */
+  /** Whether no value continues on the next line. */
   hasWholeLines = true
   /** Levels of the deepest nesting. */
   deepest = 0
   /** Whether a number with a fraction or an exponent has digits that a DOUBLE does not keep. */
   hasLongFraction = false
-  /** The same of a whole number. */
+  /** Whether an integer has digits that a DOUBLE does not keep. */
   hasLongInteger = false
   #depth = 0
   #isInString = false
@@ -83,7 +84,7 @@ export class JsonScan {
     if (this.#digits >= LONG_DIGITS) this.#judge(Buffer.alloc(0), 0)
   }
 
-  /** Position after the closing quote, or after the last byte when the string goes on. */
+  /** Returns the offset after the closing quote, or after the last byte if the string continues. */
   #endOfString(bytes: Buffer, start: number): number {
     const end = bytes.length
     let at = start

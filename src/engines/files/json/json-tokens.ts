@@ -2,8 +2,8 @@
 const TOKEN = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"|[{}[\],:\n]|[^\s"{}[\],:]+|"/g
 
 /**
- * Splits JSON into tokens, and returns those of each piece together. Leaves out white space except
- * line ends. A quote that no other ends in its line is a token.
+ * Splits JSON into tokens, and yields them chunk by chunk. Leaves out white space except line ends.
+ * A quote that is not closed on its line is a token of its own.
  */
 export async function* jsonTokens(pieces: AsyncIterable<Buffer>): AsyncGenerator<string[]> {
   const decoder = new TextDecoder()
@@ -17,7 +17,7 @@ export async function* jsonTokens(pieces: AsyncIterable<Buffer>): AsyncGenerator
   yield split(`${text}${decoder.decode()}\n`).tokens.slice(0, -1)
 }
 
-/** Stops before a token that may go on in the next piece. */
+/** Stops before a token that may continue in the next chunk. */
 function split(text: string): { readonly tokens: string[]; readonly end: number } {
   const tokens: string[] = []
   const lastLine = text.lastIndexOf('\n')

@@ -15,22 +15,22 @@ export interface ColumnShape {
   readonly type: DuckDBType
 }
 
-/** All values at one place, which lists, maps and objects may lead to. */
+/** All scalar values at one path, which may lead through lists, maps and objects. */
 export interface Leaf {
   readonly type: string
   /** A table, or a query in SQL, that has the values in the column `name`. */
   readonly source: string
   readonly name: string
-  /** Equal paths in two tables mean the same place. */
+  /** Identifies the leaf, also across two tables. */
   readonly path: string
 }
 
-/** What becomes of the values at one place. Each part is SQL. */
+/** The conversion of the values of one leaf. Each part is SQL. */
 export interface Conversion {
   readonly type: string
   /** The value to cast to the type, if it is not the cell itself. */
   readonly value?: (cell: string) => string
-  /** The condition of a cell that does not convert, unless the cast tells. */
+  /** A condition that is true for a cell that does not convert, if the cast does not detect it. */
   readonly misfits?: (cell: string) => string
 }
 
@@ -76,7 +76,7 @@ interface ColumnConversion {
   readonly value: (cell: string) => string
 }
 
-/** Puts the conversions of the leaves, by path, together to that of the column. */
+/** Combines the conversions of the leaves, by path, into the conversion of the column. */
 export function columnConversion(
   { name, type }: ColumnShape,
   conversions: ReadonlyMap<string, Conversion>,

@@ -1,6 +1,6 @@
 /**
- * Serves data files as tables. Opens DuckDB again when the path of the database leads elsewhere,
- * because the sandbox names the folder, and when the cache turns out to be damaged.
+ * Serves data files as tables. Reopens DuckDB when the path of the database resolves to another
+ * target, because the sandbox names the folder, and when the cache turns out to be damaged.
  */
 import { realpath } from 'node:fs/promises'
 import { MeshError } from '../../../base/errors.ts'
@@ -24,7 +24,7 @@ export class DataFilesEngine implements DuckDbEngine {
   readonly #options: DuckDbOptions
   readonly #files: Pick<DataFiles, 'kind' | 'path'>
   #current: Current
-  /** Tells whether the path may lead elsewhere. */
+  /** A change of the inode shows that the path may resolve to another target. */
   #inode: number | null
   #reopening: Promise<void> | null = null
   /** Engines of earlier folders that still run queries. */
@@ -96,7 +96,7 @@ export class DataFilesEngine implements DuckDbEngine {
     return this.#use((engine) => engine.begin(options))
   }
 
-  /** Repeats work that met an engine on its way out, or the first to find the cache damaged. */
+  /** Runs work, and retries it once if it hit a closing engine or a damaged cache. */
   async #use<T>(work: (engine: Current['engine']) => Promise<T>): Promise<T> {
     if (this.#reopening !== null || lookAt(this.#files.path)?.ino !== this.#inode)
       await this.#follow()
@@ -111,12 +111,12 @@ export class DataFilesEngine implements DuckDbEngine {
     }
   }
 
-  /** Opens the folder or the file that the path leads to, if it is another one. */
+  /** Reopens the engine if the path now resolves to another folder or file. */
   async #follow(): Promise<void> {
     if (this.#reopening !== null) return await this.#reopening
     const inode = lookAt(this.#files.path)?.ino ?? null
     const before = this.#current
-    // A path that leads nowhere keeps its engine, which says what is missing.
+    // A dangling path keeps its engine, which reports what is missing.
     const target = await realpath(this.#files.path).catch(() => before.realPath)
     if (target !== before.realPath) await this.#reopen(before, { isDamaged: false })
     this.#inode = inode

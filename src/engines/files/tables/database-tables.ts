@@ -1,7 +1,7 @@
 /**
  * The tables of a DuckDB file. Their columns come from its catalogue. Their rows are counted and
- * hashed in the background when somebody asks, once after each write. A report waits a second for
- * that at most. Files above 256 MiB are counted only.
+ * hashed in the background on request, once after each write. A report waits at most a second for
+ * that. In files above 256 MiB, rows are only counted.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import duckdb from '@duckdb/node-bindings'
@@ -13,7 +13,7 @@ import { strings } from '../../duckdb/raw-database.ts'
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { HASHED_BYTES_MAX, sumOfHashes, tableDigest } from './table-digest.ts'
 
-/** Time without a write before the mesh hears new digests. */
+/** Time without a write before new digests are computed for the mesh. */
 const QUIET_MS = 10_000
 const PATIENCE_MS = 1_000
 
@@ -28,14 +28,14 @@ const SIZE = `SELECT (used_blocks * block_size)::VARCHAR FROM pragma_database_si
 export interface DatabaseTablesNeeds {
   readonly database: string
   readonly instance: duckdb.Database
-  /** Writes that have ended. */
+  /** Returns the number of finished writes. */
   readonly writes: () => number
   readonly log: Log
 }
 
 interface StoredTable {
   readonly name: string
-  /** As SQL writes it. */
+  /** The quoted name with its schema, for SQL. */
   readonly source: string
   /** False for a view. */
   readonly hasRows: boolean
@@ -58,7 +58,7 @@ export class DatabaseTables {
   readonly #needs: DatabaseTablesNeeds
   readonly #closing = new AbortController()
   #state: State | null = null
-  /** The last of all readings, which run one after the other. */
+  /** The tail of the queue of reads, which run one after the other. */
   #readings: Promise<void> = Promise.resolve()
 
   constructor(needs: DatabaseTablesNeeds) {
@@ -86,7 +86,7 @@ export class DatabaseTables {
     }))
   }
 
-  /** Null until the rows have been read after the last write. */
+  /** Returns null until the rows have been read after the last write. */
   async digests(): Promise<TableDigest[] | null> {
     const state = this.#current()
     if (state.writes === 0 || Date.now() - state.sinceMs >= QUIET_MS) void this.#read(state)

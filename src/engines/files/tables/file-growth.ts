@@ -1,17 +1,19 @@
-/** Adds the lines that the one file of a table has got, if its old part is what was read. */
+/**
+ * Checks whether the only file of a table has just grown, so that its new lines can be appended.
+ */
 import { isDeepStrictEqual } from 'node:util'
 import { type ContentSums, hasContent, sumContent, wholeBlocks } from '../cache/content-sums.ts'
 import type { LiveTable } from './live-table.ts'
 import type { Looks } from './settled-files.ts'
 import { type Growth, growthOf } from '../cache/table-record.ts'
 
-/** The comparison of a file that got longer with what was read of it. */
+/** The running comparison of a grown file with what was read of it. */
 export interface Growing {
   readonly looks: Looks
   readonly isSame: Promise<boolean>
 }
 
-/** Begins early, so that it costs no time of its own. Null when no file has just got longer. */
+/** Starts the comparison early, to overlap with other waits. Null when the file has not grown. */
 export function compareGrowing(table: LiveTable): Growing | null {
   const looks = table.looks()
   const growth = growthOf(table.record, looks)
@@ -21,7 +23,7 @@ export function compareGrowing(table: LiveTable): Growing | null {
     : { looks, isSame: awaitedOrNot(hasContent(path, growth.bytes, growth.content, 'quick')) }
 }
 
-/** What is known of a file that has got longer, by the time its new lines are committed. */
+/** A file that has grown. The promises are awaited before its new lines are committed. */
 export interface GrownFile {
   readonly growth: Growth
   readonly path: string
@@ -29,7 +31,7 @@ export interface GrownFile {
   readonly content: Promise<ContentSums>
 }
 
-/** Null when the table must be read as a whole. */
+/** Returns null when the table must be read in full. */
 export function grownFile(
   table: LiveTable,
   looks: Looks,
@@ -47,7 +49,7 @@ export function grownFile(
   return { growth, path, isSame, content }
 }
 
-/** Whether the one file of a table has other times only, as after a copy or a backup. */
+/** Whether only the timestamps of a table's only file changed, as after a copy or a backup. */
 export async function isOnlyTouched(table: LiveTable, looks: Looks): Promise<boolean> {
   const { record } = table
   const [file] = record?.files ?? []
@@ -59,7 +61,7 @@ export async function isOnlyTouched(table: LiveTable, looks: Looks): Promise<boo
   return await hasContent(path, file.look.size, record.content, 'whole')
 }
 
-/** A read that fails before it needs the promise must not leave a failure to nobody. */
+/** Prevents an unhandled rejection when a read fails before it awaits the promise. */
 function awaitedOrNot<T>(promise: Promise<T>): Promise<T> {
   promise.catch(() => undefined)
   return promise

@@ -1,7 +1,7 @@
-/** Tells whether a file has changed without reading it. */
+/** Detects whether a file has changed, without reading it. */
 import { statSync } from 'node:fs'
 
-/** A program that sets the time of a file back changes the time of its entry (`ctimeMs`). */
+/** Includes `ctimeMs`, which changes even when a program sets the modification time back. */
 export interface FileLook {
   readonly ino: number
   readonly size: number
@@ -16,8 +16,8 @@ export interface FileLook {
 export const TICK_MS = 12
 
 /**
- * Follows links. Null when there is nothing. Blocks, which takes some 4 µs; a promise costs ten
- * times that.
+ * Follows links, and returns null for a missing file. The call blocks for about 4 µs; a promise
+ * costs ten times that.
  */
 export function lookAt(path: string): FileLook | null {
   const found = statSync(path, { throwIfNoEntry: false })
@@ -31,7 +31,7 @@ export function isSameLook(a: FileLook | null, b: FileLook | null): boolean {
   return a.size === b.size && a.mtimeMs === b.mtimeMs && a.ctimeMs === b.ctimeMs && a.ino === b.ino
 }
 
-/** Time until a further change would show. */
+/** Returns the time until a further change would get a different timestamp. */
 export function unsettledMs({ ctimeMs }: FileLook, wallMs: number): number {
   // The clock of a file server may be ahead.
   return Math.min(Math.max(0, ctimeMs + TICK_MS - wallMs), TICK_MS)

@@ -1,6 +1,6 @@
 /**
- * Lists the data files of a folder and notices, by the times of its folders alone, when files were
- * added, removed or renamed.
+ * Lists the data files of a folder, and detects added, removed and renamed files by the timestamps
+ * of the folders alone.
  */
 import { type Dirent, readdirSync, realpathSync, statSync } from 'node:fs'
 import { basename, join, sep } from 'node:path'
@@ -19,7 +19,7 @@ const DEPTH_MAX = 16
 
 interface Folder {
   readonly path: string
-  /** Null when a further change might not show. */
+  /** Null when the folder changed so recently that a further change might not show. */
   readonly look: FileLook | null
 }
 
@@ -111,7 +111,7 @@ class FolderWalk {
     try {
       const real = realpathSync.native(join(this.#root, name))
       if (!isWithin(this.#root, real)) this.#refuse(name, outsideProblem(name, real))
-      // A link to a folder above would lead round in circles.
+      // A link to an ancestor folder would cause a loop.
       else if (!above.includes(real)) this.walk(name, above)
     } catch (error) {
       this.#refuse(name, {
@@ -127,7 +127,7 @@ class FolderWalk {
   }
 }
 
-/** Programs that write whole folders keep their own files under names with an underscore. */
+/** Programs that write whole folders give their metadata files a leading underscore. */
 function isHidden(name: string, depth: number): boolean {
   return name.startsWith('.') || name === 'lost+found' || (depth > 0 && name.startsWith('_'))
 }

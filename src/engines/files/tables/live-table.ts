@@ -1,5 +1,5 @@
 /**
- * One table of data files: what the files look like, what the cache holds of them, and the reading
+ * One table of data files: the state of its files, what the cache holds of them, and the refresh
  * that brings the cache up to date.
  */
 import { join } from 'node:path'
@@ -14,9 +14,9 @@ import { typesOfMissingColumns } from './table-settings.ts'
 
 export interface Failure {
   readonly error: MeshError
-  /** The files that could not be read. */
+  /** The state of the files that could not be read. */
   readonly looks: ReadonlyArray<FileLook | null>
-  /** Time from which the same files are tried again; infinite when they are at fault. */
+  /** Time of the next retry with unchanged files; infinite when the files are at fault. */
   readonly retryAtMs: number
 }
 
@@ -47,18 +47,18 @@ export class LiveTable {
   }
 
   setFiles(root: string, files: TableFiles): void {
-    // What was wrong with other files says nothing about these.
+    // The failure of earlier files does not apply to these.
     if (this.#files === null) this.failure = null
     this.#files = files
     this.#paths = files.files.map(({ name }) => join(root, name))
   }
 
-  /** The file had another content than was read, so the record is that of no file. */
+  /** Marks the record as outdated, because the file's content differs from what was read. */
   handleOtherContent(): void {
     if (this.record !== null) this.record = { ...this.record, files: [] }
   }
 
-  /** `others` are the tables that there are. */
+  /** Records that the files are gone. `others` are the tables that exist now. */
   handleGone(others: Iterable<TableFiles>): void {
     const files = this.record?.files ?? this.#files?.files ?? []
     const names = files.map(({ name }) => name)
@@ -93,8 +93,8 @@ export class LiveTable {
   }
 
   /**
-   * Whether the record or the failure is that of the files as they are. Columns alone are enough
-   * for the catalogue.
+   * Whether the record or the failure matches the current files. The catalogue needs only the
+   * columns.
    */
   isCurrent(wallMs: number, needs: 'rows' | 'columns' = 'rows'): boolean {
     const { record, failure } = this
@@ -111,7 +111,7 @@ export class LiveTable {
     return record !== null && isCurrent(record, this.#files.files, looks)
   }
 
-  /** Whether the cache holds another state than the files. */
+  /** Whether the cached table differs from its files. */
   get isOutdated(): boolean {
     return this.record !== null && !this.isCurrent(Date.now(), 'columns')
   }
@@ -131,7 +131,7 @@ export class LiveTable {
     return this.#holds > 0
   }
 
-  /** Whether its rows may make room for others. */
+  /** Whether the rows may be evicted to free space for other tables. */
   get isEvictable(): boolean {
     return (
       this.record !== null &&
@@ -156,7 +156,7 @@ export class LiveTable {
     return (this.record?.files ?? []).reduce((sum, { look }) => sum + look.size, 0)
   }
 
-  /** Null while the files have a state that has not been read. */
+  /** Null while the current files have not been read. */
   get digest(): string | null {
     const { record } = this
     return record === null || !this.isCurrent(Date.now(), 'columns') ? null : tableDigest(record)

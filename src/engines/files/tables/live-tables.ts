@@ -24,13 +24,13 @@ import { unlessAborted } from '../../../base/unless-aborted.ts'
 
 export interface LiveTablesOptions {
   readonly database: string
-  /** The real path of the folder that the names of files start from. */
+  /** The real path of the folder that file names are relative to. */
   readonly root: string
   readonly listing: Pick<SheetTables, 'tables'>
   readonly settings: Readonly<Record<string, TableSettings>>
-  /** Null: queries wait until changed files are read. */
+  /** Null means that queries wait until changed files are read. */
   readonly serveStaleMs: number | null
-  /** The file of the cache; null in memory. */
+  /** The cache file; null for an in-memory cache. */
   readonly cachePath: string | null
   readonly cacheBytesMax: number | null
   readonly store: Store
@@ -38,9 +38,9 @@ export interface LiveTablesOptions {
   readonly log: Log
 }
 
-/** Files that change all the time are looked at again for this long before each query. */
+/** A query rechecks files that keep changing for this long, then takes the last complete state. */
 const LOOK_AGAIN_MS = 1000
-/** Queries wait this long for a new state, even where they may get an old one. */
+/** Queries wait this long for a refresh, even if they may be served stale rows. */
 const PATIENCE_MS = 1000
 const GONE_MAX = 1000
 const LOOK_EVERY_MS = 100
@@ -150,8 +150,8 @@ export class LiveTables {
   }
 
   /**
-   * Whether a query may get the last whole states of tables: they change again and again, or their
-   * files take long to read and the settings allow it.
+   * Whether a query may get the last complete state of the tables: either they keep changing, or
+   * their files take long to read and the settings allow stale rows.
    */
   #isGoodEnough(changed: readonly LiveTable[], wallMs: number, startMs: number | null): boolean {
     const { serveStaleMs } = this.#options
@@ -205,7 +205,7 @@ export class LiveTables {
     return [...this.#tables.values()]
   }
 
-  /** Takes over which files there are. Null when that is done already. */
+  /** Applies the current listing of files. Returns null when there is nothing to wait for. */
   #list(): Promise<void> | null {
     const listed = this.#options.listing.tables()
     if (listed instanceof Promise)
@@ -230,12 +230,14 @@ export class LiveTables {
       if (table.files !== null || table.failure === null) table.handleGone(listed.values())
       if (table.record !== null) void this.#refresher.refresh(table)
     }
-    // Their names are kept, so that a query hears what happened, but not for ever.
+    // Remember a bounded number of removed tables, so that a query can report what happened.
     for (const { name, record } of gone.slice(0, -GONE_MAX))
       if (record === null) this.#tables.delete(name)
   }
 
-  /** The name may be misspelt, or the table may come later. */
+  /**
+   * Only warns about settings without a table: the name may be misspelt, or the file come later.
+   */
   #warnOfIdleSettings(listed: ReadonlyMap<string, TableFiles>): void {
     const { settings, database, log } = this.#options
     for (const table of Object.keys(settings))
@@ -246,7 +248,7 @@ export class LiveTables {
         )
   }
 
-  /** Tables whose files are there, sorted by name. */
+  /** Reports the tables whose files exist, sorted by name. */
   async reports(): Promise<TableReport[]> {
     await this.#list()
     const tables = this.#all().filter(({ files }) => files !== null)
@@ -263,7 +265,7 @@ export class LiveTables {
     return tables.map(({ name, digest }) => ({ name, digest }))
   }
 
-  /** Removes the rows of the table unused for longest. False when all tables are in use. */
+  /** Removes the rows of the least recently used table. Returns false when all are in use. */
   async #evict(): Promise<boolean> {
     const [oldest] = this.#all()
       .filter((table) => table.isEvictable)
@@ -273,7 +275,7 @@ export class LiveTables {
     return true
   }
 
-  /** Identifies what all files hold. Null while one has just been changed. */
+  /** Returns a version of the content of all files; null while one has just changed. */
   async version(): Promise<string | null> {
     await this.#list()
     // Queries may still get an older state.

@@ -19,9 +19,9 @@ import { TableStore } from '../cache/table-store.ts'
 
 export interface DataFiles {
   readonly kind: 'file' | 'folder'
-  /** As it was given. */
+  /** The path as the user gave it. */
   readonly path: string
-  /** With links resolved. */
+  /** The path with links resolved. */
   readonly realPath: string
 }
 
@@ -111,7 +111,7 @@ async function openCache(
   }
 }
 
-/** The file names the table, also when it is a link to one with another name. */
+/** Lists a single file. The given path names the table, even if it links to another name. */
 function oneFile(path: string, realPath: string): Listing {
   const table = tableName(stemOf(basename(path)))
   const files: TableFiles = {

@@ -1,6 +1,6 @@
 /**
- * Parquet files are read in place: their table is a view. It is made anew when a file changes, so
- * that columns and partitions are found once, not with each query.
+ * Parquet files are read in place: their table is a view. The view is recreated when a file
+ * changes, so that columns and partitions are found once, not with each query.
  */
 import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
@@ -17,7 +17,7 @@ export const viewParquet: ReadFiles = async (files, { connection, target }) => {
     ...(files.length > 1 ? ['union_by_name = true'] : []),
     ...Object.entries(partitionOptions(files)).map((pair) => pair.join(' = ')),
   ].join(', ')
-  // DuckDB also finds partitions in the path to the folder, which say nothing about its tables.
+  // DuckDB also finds partitions in the path above the folder. They are not columns of the table.
   const outer =
     partitions.size > 0 ? outerPartitions(files).filter((key) => !partitions.has(key)) : []
   const columns = outer.length > 0 ? `* EXCLUDE (${outer.map(sqlIdentifier).join(', ')})` : '*'
@@ -56,7 +56,7 @@ function outerPartitions(files: readonly SourceFile[]): string[] {
   return folders.flatMap((folder) => /^([^=]+)=/.exec(folder)?.[1] ?? [])
 }
 
-/** DuckDB takes paths for patterns. */
+/** DuckDB treats paths as glob patterns. */
 function escapePattern(path: string): string {
   return path.replace(/[[*?]/g, '[$&]')
 }

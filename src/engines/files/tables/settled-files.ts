@@ -3,7 +3,7 @@ import { closeSync, openSync, readSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type FileLook, lookAt, unsettledMs } from './file-look.ts'
 
-/** Most time that a program has to complete a file. */
+/** Maximum time that a program gets to complete a file. */
 export const SETTLE_MS = 1000
 /** A file that has not changed for this long is complete, whatever its last character is. */
 const QUIET_MS = 100
@@ -12,8 +12,8 @@ const LOOK_EVERY_MS = 10
 export type Looks = ReadonlyArray<FileLook | null>
 
 /**
- * Looks at files once a further change would show. A text file that has just been written and does
- * not end with a line end gets a moment for the rest.
+ * Returns the stats of files as soon as a further change would show in them. Waits briefly for the
+ * rest of a text file that was just written and does not end with a line end.
  */
 export async function settledLooks(
   paths: readonly string[],

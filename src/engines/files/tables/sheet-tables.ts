@@ -34,7 +34,7 @@ export class SheetTables {
     this.#root = root
   }
 
-  /** A promise only while sheets must be looked up, which the change of a workbook needs. */
+  /** Returns a promise only when a workbook has changed, so that its sheets must be read. */
   tables(): Tables | Promise<Tables> {
     const listed = this.#listing.tables()
     if (listed === this.#listed && this.#isCurrent()) return this.#tables
@@ -101,7 +101,7 @@ export class SheetTables {
   }
 }
 
-/** Files of a subfolder are one table, which takes the first sheet of each. */
+/** Whether each sheet gets a table. A subfolder is one table, of the first sheet of each file. */
 function isWorkbook({ format, files, problem }: TableFiles): boolean {
   const [file, ...others] = files
   return (

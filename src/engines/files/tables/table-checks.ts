@@ -1,6 +1,6 @@
 /**
- * Work on tables that no query waits for: comparing all of a file that has grown, and hashing the
- * rows of Parquet files. It takes at most a tenth of the time.
+ * Background work on tables: comparing the whole of a file that has grown, and hashing the rows of
+ * Parquet files. It takes at most a tenth of the time.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hasContent } from '../cache/content-sums.ts'
@@ -20,7 +20,7 @@ export class TableChecks {
     this.#store = store
   }
 
-  /** Has the whole file read anew when an old part of it has changed after all. */
+  /** Marks the table for a full read if the old part of its file has changed after all. */
   compare(table: LiveTable, path: string, { bytes, content }: Growth): void {
     this.#run(table, async () => {
       if (!(await hasContent(path, bytes, content, 'whole'))) table.handleOtherContent()
@@ -47,7 +47,7 @@ export class TableChecks {
     const startMs = Date.now()
     const running = work(signal)
       .then(() => sleep((Date.now() - startMs) * REST_RATIO, undefined, { signal }))
-      // The next query finds out what is wrong with a file, and closing ends all checks.
+      // The next query reports what is wrong with a file, and closing aborts all checks.
       .catch(() => undefined)
       .finally(() => this.#running.delete(table))
     this.#running.set(table, running)

@@ -10,7 +10,10 @@ import type { TableRecord } from '../cache/table-record.ts'
  */
 export const HASHED_BYTES_MAX = 256 << 20
 
-/** Equal for equal columns and rows, in any order. Null when the rows have not been hashed. */
+/**
+ * Returns a digest that is equal for equal columns and rows, in any order; null when the rows have
+ * not been hashed.
+ */
 export function tableDigest({
   columns,
   rows,

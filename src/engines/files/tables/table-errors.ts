@@ -1,4 +1,6 @@
-/** Refuses files that cannot be tables, and tells their faults from those of the cache. */
+/**
+ * Refuses files that cannot be tables, and distinguishes errors of files from errors of the cache.
+ */
 import { accessSync, constants, realpathSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { MeshError } from '../../../base/errors.ts'
@@ -7,8 +9,8 @@ import { isWithin, outsideProblem } from './folder-listing.ts'
 import type { TableProblem } from './table-files.ts'
 
 /**
- * Returns the path of a regular file within the folder: a link may point at another file of it, not
- * elsewhere, and a pipe would never end.
+ * Returns the real path of a regular file within the folder. Refuses links that leave the folder,
+ * and special files such as pipes, whose read would never end.
  * @throws MeshError ERR_TABLE_FILE
  */
 export function checkedPath(root: string, name: string): string {
@@ -36,7 +38,7 @@ export function tableError({ message, nextStep }: TableProblem): MeshError {
   return new MeshError('ERR_TABLE_FILE', message, { nextStep })
 }
 
-/** Whether the disk or the memory had no room; readers report it as an error of the file. */
+/** Whether the disk or the memory was full. Readers report that as an error of the file. */
 export function isOfCache({ message }: Pick<Error, 'message'>): boolean {
   return /No space left|quota exceeded|Could not write|Out of Memory/i.test(message)
 }

@@ -1,6 +1,6 @@
 /**
- * Which files of a folder make which table. `orders.csv` is the table `orders`, and so are all
- * files below the folder `orders/`, whose subfolders may be partitions such as `year=2024`.
+ * Maps the files of a folder to tables. `orders.csv` is the table `orders`, and so are all files
+ * below the folder `orders/`, whose subfolders may be partitions such as `year=2024`.
  */
 
 export type TableFormat = 'text' | 'json' | 'workbook' | 'parquet'
@@ -8,7 +8,7 @@ export type TableFormat = 'text' | 'json' | 'workbook' | 'parquet'
 export interface TableFile {
   /** Relative to the folder of the database, with `/` between its parts. */
   readonly name: string
-  /** Values of `key=value` folders on the way to the file. */
+  /** Values of the `key=value` folders in the file's path. */
   readonly partitions: Readonly<Record<string, string>>
   /** One sheet of a workbook with several. */
   readonly sheet?: string
@@ -49,7 +49,7 @@ const DATA_FILE = new RegExp(
   'i',
 )
 
-/** Null for a file that is no data file, such as a note, a hidden file or an editor's backup. */
+/** Returns null for any other file, such as a note, a hidden file or an editor's backup. */
 export function formatOf(file: string): TableFormat | null {
   const [, , extension = '', compression] = DATA_FILE.exec(file) ?? []
   const format = FORMATS[extension.toLowerCase()] ?? null
@@ -76,7 +76,7 @@ export function stemOf(file: string): string {
 }
 
 interface Group {
-  /** Entries of the folder that want to be this table. */
+  /** Entries of the folder that map to this table's name. */
   readonly owners: Set<string>
   readonly files: Array<TableFile & { readonly format: TableFormat }>
 }

@@ -9,11 +9,11 @@ import type { TableFormat } from './table-files.ts'
 
 interface Reader {
   readonly read: ReadFiles
-  /** Null for files that can only be read anew. */
+  /** Null for formats that can only be read again in full. */
   readonly append: AppendFile | null
 }
 
-/** Loading the library for workbooks takes longer than starting an engine should. */
+/** Imports the workbook library on first use, because loading it would slow the engine's start. */
 const readWorkbooks: ReadFiles = async (files, options) =>
   (await import('../workbook/workbook.ts')).readWorkbooks(files, options)
 

@@ -25,19 +25,19 @@ export interface RefresherOptions {
   readonly root: string
   readonly settings: Readonly<Record<string, TableSettings>>
   readonly store: Store
-  /** Null for a cache in memory, which DuckDB bounds. */
+  /** Null for an in-memory cache, which DuckDB bounds. */
   readonly room: CacheRoom | null
   readonly log: Log
 }
 
 const READS_MAX = 10
 const READ_AGAIN_MS = 100
-/** Time after which a failure that the files did not cause is tried again. */
+/** Delay before the retry of a failure that the files did not cause. */
 const RETRY_AFTER_MS = 1000
-/** Most time that a new state waits for queries that are about to start. */
+/** Maximum time that a new state waits for queries that are about to start. */
 const PUBLISH_WAIT_MS = 1000
 
-/** Reading files leaves threads for the queries of other tables. */
+/** Reads use at most half of the threads, which leaves some for the queries of other tables. */
 const readerThreads = new EngineThreads(
   Math.max(1, Math.floor(threadsForQueries(process.env.UV_THREADPOOL_SIZE) / 2)),
 )
@@ -54,8 +54,8 @@ export class TableRefresher {
   }
 
   /**
-   * Resolves when the cache or the failure of the table is that of its files. Goes on when nobody
-   * waits any more, so that the next query finds what this one began.
+   * Resolves when the record or the failure of the table matches its files. The refresh continues
+   * when nobody waits any more, so that the next query benefits from it.
    */
   refresh(table: LiveTable): Promise<void> {
     return table.refreshing ?? this.#run(table, () => this.#refresh(table))
@@ -166,7 +166,7 @@ export class TableRefresher {
     }
   }
 
-  /** Returns false when the files must be read. */
+  /** Keeps the rows if only the file's timestamps changed. Returns false when it must be read. */
   async #keep(table: LiveTable, looks: Looks): Promise<boolean> {
     const { record } = table
     if (record === null || !(await isOnlyTouched(table, looks))) return false
@@ -176,7 +176,7 @@ export class TableRefresher {
     return true
   }
 
-  /** Returns false when the files must be read as a whole. */
+  /** Appends the new lines of a grown file. Returns false when it must be read in full. */
   async #append(
     table: LiveTable,
     looks: Looks,
@@ -199,7 +199,7 @@ export class TableRefresher {
     return true
   }
 
-  /** @throws `CHANGED` when the files were changed under the read */
+  /** @throws `CHANGED` when the files changed during the read */
   async #make(
     table: LiveTable,
     looks: Looks,
@@ -251,7 +251,7 @@ export class TableRefresher {
       retryAtMs: isOfFiles ? Infinity : Date.now() + RETRY_AFTER_MS,
     }
     log.warn({ database, table: table.name }, `${database}.${table.name}: ${failure.message}`)
-    // Old rows under a new file's name would be wrong; a full disk makes them no less right.
+    // Old rows are wrong once the files are faulty. After a full disk they are still right.
     if (isOfFiles) await this.#drop(table)
     await this.#options.store.discard(table.name)
   }
@@ -278,10 +278,10 @@ function bytesOf(looks: Looks): number {
   return looks.reduce((sum, look) => sum + (look?.size ?? 0), 0)
 }
 
-/** The files were changed under the read. */
+/** Thrown when the files changed during a read. */
 const CHANGED = new Error('changed')
 
-/** Lets queries start that have seen the table as it is. */
+/** Waits briefly for the queries that hold the table to take their snapshots. */
 async function free(table: LiveTable): Promise<void> {
   if (table.isHeld) await Promise.race([table.untilFree(), sleep(PUBLISH_WAIT_MS)])
 }

@@ -1,4 +1,4 @@
-/** Matches the settings of tables with the tables, the columns and the types that there are. */
+/** Matches the settings of tables with the existing tables, columns and types. */
 import duckdb from '@duckdb/node-bindings'
 import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
@@ -8,7 +8,7 @@ import type { TableRecord } from '../cache/table-record.ts'
 
 export type SettingsByTable = Readonly<Record<string, TableSettings>>
 
-/** People write the name of the file, such as `Orders`, where the table is `orders`. */
+/** Normalises the keys: users write the file's name, such as `Orders`, for the table `orders`. */
 export function settingsByTable(settings: SettingsByTable): SettingsByTable {
   return Object.fromEntries(Object.entries(settings).map(([name, of]) => [tableName(name), of]))
 }
@@ -40,7 +40,7 @@ async function refusal(connection: duckdb.Connection, type: string): Promise<str
   }
 }
 
-/** A misspelt column would otherwise keep its type without a word. */
+/** Reports types set for unknown columns. A misspelt name would otherwise be ignored silently. */
 export function typesOfMissingColumns({ settings, columns }: TableRecord): TableNotice[] {
   const names = columns.map(({ name }) => name)
   return Object.keys(settings.types ?? {})

@@ -1,4 +1,4 @@
-/** Adds to a table the lines that its text file has got since it was read. */
+/** Appends to a table the lines that were added to its text file since it was read. */
 import { randomUUID } from 'node:crypto'
 import type { FileHandle } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -62,7 +62,7 @@ async function append(
   try {
     rows = await insertRows(added.sql, plan.values[0] ?? [], options)
   } catch (error) {
-    // A type from the settings does not fit, which a reader of the whole text explains.
+    // A type from the settings does not fit. The full read that follows reports where.
     if (readFailure(error).kind === 'Conversion') return null
     throw error
   }
@@ -75,7 +75,7 @@ async function append(
   }
 }
 
-/** Null when the new lines of a text that was short give it another layout. */
+/** Returns null when the new lines change the layout of a text that was short. */
 async function layoutOf(
   handle: FileHandle,
   { encoding, layout, isLayoutFinal }: TextResume,
@@ -88,7 +88,7 @@ async function layoutOf(
   return isSameLayout(found, layout) ? { layout: found, isLayoutFinal: head.isFinal } : null
 }
 
-/** Null for lines that only a reader of the whole text can judge. */
+/** Returns null when only a full read can interpret the new lines. */
 async function readLines(
   handle: FileHandle,
   { encoding, bytes }: TextResume,

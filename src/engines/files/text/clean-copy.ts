@@ -13,7 +13,7 @@ export interface TextRange {
   readonly isStrict: boolean
 }
 
-/** @throws TypeError for such bytes in a strict range */
+/** @throws TypeError for zero bytes or invalid bytes in a strict range */
 export async function writeCleanCopy(
   source: FileHandle,
   { encoding, start, end, isStrict }: TextRange,

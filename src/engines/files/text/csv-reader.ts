@@ -1,12 +1,12 @@
-/** DuckDB's CSV reader without any guessing of its own: it reads a text as told, or refuses it. */
+/** Calls DuckDB's CSV reader with detection off: it reads a text in the given dialect, or fails. */
 import { sqlString } from '../../../sql/quoting.ts'
 import type { Dialect } from './text-records.ts'
 
 export interface CsvText {
   readonly path: string
   /**
-   * Whether all rows end with a line feed. Other line ends can only be left to DuckDB, which takes
-   * the first that it sees, even in a cell.
+   * Whether the text is a clean copy, in which all rows end with a line feed. Other line ends must
+   * be left to DuckDB, which takes the first that it sees, even in a cell.
    */
   readonly isCopy: boolean
   readonly dialect: Dialect
@@ -19,10 +19,10 @@ export interface CsvText {
 }
 
 const LINE_BYTES_MIN = 2 ** 21
-/** How clean copies of texts are written. */
+/** The dialect of clean copies. */
 export const COPY_DIALECT: Dialect = { delimiter: ',', quote: '"', escape: '"' }
 
-/** What follows FROM: the columns c0, c1, … as text, with null for empty cells. */
+/** Returns an SQL FROM item with the text columns c0, c1, …, and null for empty cells. */
 export function csvSource(text: CsvText): string {
   const cells = cellNames(text.width)
   const { delimiter, quote, escape } = text.dialect
@@ -47,7 +47,7 @@ export function cellNames(width: number): string[] {
   return Array.from({ length: width }, (_, index) => `c${index}`)
 }
 
-/** Reader functions take patterns: `a[1].csv` would also match `a1.csv`. */
+/** DuckDB treats paths as glob patterns: `a[1].csv` would also match `a1.csv`. */
 function exactPath(path: string): string {
   return path.replaceAll(/[*?[]/g, '[$&]').replaceAll("'", "''")
 }

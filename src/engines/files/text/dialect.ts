@@ -7,12 +7,12 @@ const DELIMITERS = [',', ';', '\t', '|']
 const RECORDS_MAX = 1000
 /** Share of equally long records below which a text has one column. */
 const REGULAR_MIN = 0.55
-/** What a record that lacks its last cells counts, compared with a whole one. */
+/** Weight of a record that lacks its last cells, relative to a complete one. */
 const SHORT_WEIGHT = 0.6
 
 export interface FoundDialect {
   readonly dialect: Dialect
-  /** Cells of most records. */
+  /** The most common number of cells in a record. */
   readonly width: number
   /** Lines at the start that only say what the delimiter is. */
   readonly preludeLines: number
@@ -49,8 +49,8 @@ export function isBlank({ cells }: TextRecord): boolean {
 }
 
 /**
- * How equal the records are in length, from 0 to 1, and up to 0.1 more for cells that look whole.
- * Rows may lack their last cells when the first record is the longest.
+ * Scores how equal the records are in length, from 0 to 1, plus up to 0.1 for cells that look
+ * complete. Rows may lack their last cells when the first record is the longest.
  */
 function regularity(records: readonly TextRecord[]): { width: number; score: number } {
   const counts = new Map<number, number>()
@@ -75,7 +75,7 @@ function regularity(records: readonly TextRecord[]): { width: number; score: num
 
 const DECIMAL_COMMA = /^ *-?[0-9]{1,3}(?:[0-9]*|(?:[.][0-9]{3})*),[0-9]+ *$/
 
-/** One column of numbers such as 12,50. */
+/** Whether the text is one column of numbers such as 12,50. */
 function isDecimalColumn(text: string): boolean {
   const [first = '', ...rest] = text.split(/\r\n|\n|\r/).filter((line) => line.trim() !== '')
   return !first.includes(',') && rest.length > 0 && rest.every((line) => DECIMAL_COMMA.test(line))

@@ -12,7 +12,7 @@ export interface TextLayout {
   readonly names: readonly string[]
   /** Cells of the header; null without one. */
   readonly header: readonly string[] | null
-  /** Lines above the first row; null while there is none. */
+  /** Number of lines above the first row; null while there is no row. */
   readonly skipLines: number | null
   /** Whether each line above the first row is a record of its own. */
   readonly isRegular: boolean
@@ -69,7 +69,7 @@ function isNote({ cells }: TextRecord): boolean {
   return cells[0]?.startsWith('#') === true
 }
 
-/** Quoted cells have lost their space already, so that a share of them must do. */
+/** Whether a space follows each delimiter. A share is enough: quoted cells have lost theirs. */
 function isSpaced(records: readonly TextRecord[]): boolean {
   const [first = [], ...others] = records.map(({ cells }) =>
     cells.slice(1).filter((cell) => cell !== ''),
@@ -100,7 +100,7 @@ function namesInNote(
     : null
 }
 
-/** Where the text goes on after some lines. */
+/** Returns the offset at which the text continues after some lines. */
 function lineStart(text: string, lines: number): number {
   const ends = /\r\n|\n|\r/g
   let position = 0

@@ -11,7 +11,7 @@ export class LineCensus {
   hasOnlyReturns = false
   #lineBytes = 0
 
-  /** Lines with the last one, which may have no end. */
+  /** The number of lines, including a last one without a line end. */
   get lines(): number {
     return this.lineEnds + (this.#lineBytes === 0 ? 0 : 1)
   }

@@ -22,7 +22,7 @@ const NEXT_STEPS: Readonly<Record<LineKind, string | null>> = {
   total: 'If it is a total, delete the line, or leave it out in queries.',
 }
 
-/** Lines of each kind that get a notice of their own. */
+/** Maximum number of lines of each kind that get a notice of their own. */
 export const NAMED_LINES_MAX = 10
 
 export class LineNotices {

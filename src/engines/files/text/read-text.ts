@@ -13,7 +13,7 @@ const FINDING_SHARE = 0.4
 
 export const readTextFiles: ReadFiles = (files, options) =>
   interruptible(options.connection, options.signal, async () => {
-    // What is added to a file while DuckDB reads it would be half in the table.
+    // Rows appended during the read could be imported in part, so retry with whole lines only.
     const table = (await read(files, options, false)) ?? (await read(files, options, true))
     if (table !== null) return table
     throw fileError(
@@ -23,7 +23,7 @@ export const readTextFiles: ReadFiles = (files, options) =>
     )
   })
 
-/** Null, and without a table, when a file has changed meanwhile. */
+/** Returns null, and drops the table, when a file changed during the read. */
 async function read(
   files: readonly SourceFile[],
   options: ReadOptions,

@@ -1,6 +1,6 @@
 /**
- * Picks the rows of a table from the records of a text, and writes them as the plain CSV that
- * DuckDB reads without doubt: commas, quotes where needed, equally many cells in each row.
+ * Picks the rows of a table from the records of a text, and writes them as plain CSV that DuckDB
+ * reads unambiguously: commas, quotes where needed, and the same number of cells in each row.
  */
 import { matching } from '../columns/column-evidence.ts'
 import { isBlank } from './dialect.ts'
@@ -9,7 +9,9 @@ import type { LineNotices } from './line-notices.ts'
 import type { TextRecord } from './text-records.ts'
 import { looksLikeTotal } from './total-row.ts'
 
-/** Lines that may be a footer are held back until a row follows; more of them are rows. */
+/**
+ * Lines that may be a footer are held back until a row follows. Beyond this count they are rows.
+ */
 const HELD_MAX = 100
 
 export class TableRows {
@@ -18,9 +20,9 @@ export class TableRows {
   #held: TextRecord[] = []
   #afterBlank = false
   rows = 0
-  /** Cells of the longest record. */
+  /** Number of cells in the longest record. */
   widest = 0
-  /** More bytes than the longest row has. */
+  /** An upper bound for the bytes of the longest row. */
   longestBytes = 0
   last: TextRecord | null = null
 
@@ -49,7 +51,7 @@ export class TableRows {
     return csv
   }
 
-  /** Whether the last lines are no rows unless others follow. */
+  /** Whether the last lines are held back: they are rows only if other rows follow. */
   get isHoldingBack(): boolean {
     return this.#held.length > 0
   }
@@ -122,7 +124,7 @@ function isFooter(
   const isAlone = cells.every((other, position) => position === index || other.trim() === '')
   if (!isAlone && !looksLikeTotal(record)) return false
   const expected = formats[index] ?? null
-  // Text from a chat or a README has its fence below.
+  // Text copied from a chat or a README ends with a code fence.
   return expected === null
     ? isAlone && index === 0 && (afterBlank || cell === '```')
     : matching(expected, [cell]).length === 0

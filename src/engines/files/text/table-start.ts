@@ -5,7 +5,7 @@ import { isBlank } from './dialect.ts'
 import type { TextRecord } from './text-records.ts'
 import { looksLikeTotal } from './total-row.ts'
 
-/** Records whose cells tell the formats of the columns. */
+/** Number of records from which the formats of the columns are inferred. */
 const COMPARED_MAX = 50
 
 export interface TableStart {
@@ -16,7 +16,7 @@ export interface TableStart {
   readonly passedOver: readonly TextRecord[]
 }
 
-/** @param told the setting `header` */
+/** @param hasHeader the setting `header` */
 export function findTableStart(
   records: readonly TextRecord[],
   width: number,
@@ -81,7 +81,7 @@ function usualReach(records: readonly TextRecord[]): number {
   return [...counts].reduce((a, b) => (b[1] > a[1] || (b[1] === a[1] && b[0] > a[0]) ? b : a))[0]
 }
 
-/** The formats of each column, apart from totals and remarks; null for text and for nothing. */
+/** Returns the formats of each column, ignoring totals and remarks; null for text or no cells. */
 export function columnFormats(
   records: readonly TextRecord[],
   width: number,
@@ -126,7 +126,7 @@ function areConsecutive(years: readonly number[]): boolean {
   return years.length > 1 && years.every((year, index) => year === (years[0] ?? 0) + index)
 }
 
-/** A row such as `,kg,€` between the header and the data. */
+/** Whether a record is a row of units, such as `,kg,€`, between the header and the data. */
 function looksLikeUnits(
   { cells }: TextRecord,
   below: readonly TextRecord[],

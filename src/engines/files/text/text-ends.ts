@@ -11,11 +11,11 @@ const LINE_END = /\r\n|\n|\r/
 
 export interface TextHead {
   readonly text: string
-  /** Whether it stays the same when the text gets longer. */
+  /** Whether the head stays the same when the text grows. */
   readonly isFinal: boolean
 }
 
-/** The start of the text in whole lines, which tells the dialect, the header and the formats. */
+/** Reads the start of the text in whole lines, to detect the dialect, header and formats. */
 export async function readHead(
   file: FileHandle,
   { encoding, bytes }: Pick<TextSurvey, 'encoding' | 'bytes'>,
@@ -38,7 +38,7 @@ export interface TextTail {
   readonly firstLine: number
 }
 
-/** The end of a plain text in whole lines, and the line that it begins with. */
+/** Reads the end of a plain text in whole lines, with the number of the first of them. */
 export async function readTail(
   file: FileHandle,
   { bytes, census }: Pick<TextSurvey, 'bytes' | 'census'>,
@@ -52,7 +52,7 @@ export async function readTail(
   return { text: whole, firstLine: census.lineEnds - (whole.split(LINE_END).length - 1) + 1 }
 }
 
-/** The text without a last line that has no end yet. */
+/** Shortens the survey to leave out a last line that has no line end yet. */
 export async function withWholeLines<T extends Pick<TextSurvey, 'bytes'>>(
   file: FileHandle,
   survey: T,

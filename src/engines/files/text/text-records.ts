@@ -1,6 +1,6 @@
 /**
- * Splits delimited text into records of cells, and forgives what people's files have: quotes that
- * are ordinary characters, quotes that never end, spaces around quotes, all kinds of line ends.
+ * Splits delimited text into records of cells. Tolerates what hand-made files contain: quotes as
+ * ordinary characters, unclosed quotes, spaces around quotes, and all kinds of line ends.
  */
 export interface Dialect {
   readonly delimiter: string
@@ -21,7 +21,7 @@ const QUOTED_MAX = 2 ** 23
 /** Splits one text that arrives in pieces. */
 export class RecordSplitter {
   readonly #dialect: Dialect
-  /** The number of cells to expect. It decides between two readings of stray quotes. */
+  /** The expected number of cells, which decides between two interpretations of stray quotes. */
   readonly #width: number
   #text = ''
   #line: number
@@ -61,7 +61,7 @@ export class RecordSplitter {
     return records
   }
 
-  /** Null when the record goes on in the next piece. */
+  /** Returns null when the record continues in the next chunk. */
   #record(text: string, start: number, end: number, last: boolean): Cells | null {
     const line = text.slice(start, end)
     const { delimiter, quote } = this.#dialect
@@ -87,13 +87,13 @@ export class RecordSplitter {
 
 interface Cells {
   readonly cells: readonly string[]
-  /** Position of the line end after them. */
+  /** Offset of the line end after the cells. */
   readonly end: number
 }
 
 /**
- * A quote that neither ends its cell nor is escaped: refused; or a sign that the whole cell is
- * unquoted; or a character inside the cell, whose end comes later.
+ * The treatment of a quote that neither ends its cell nor is escaped: `refuse` fails, `literal`
+ * reads the whole cell as unquoted, and `inside` takes it as a character of the quoted cell.
  */
 type StrayQuotes = 'refuse' | 'literal' | 'inside'
 

@@ -1,4 +1,4 @@
-/** What a later read needs to know to go on at the end of a text. */
+/** The state that a later read needs to resume at the end of a text. */
 import { isDeepStrictEqual } from 'node:util'
 import type { CellFormat } from '../columns/cell-formats.ts'
 import type { ColumnEvidence } from '../columns/column-evidence.ts'
@@ -14,14 +14,14 @@ export interface TextResume {
   readonly encoding: string
   /** Position after the last line that was read. */
   readonly bytes: number
-  /** Of the first and the last bytes that were read. */
+  /** Hash of the first and the last bytes that were read. */
   readonly fingerprint: string
   readonly layout: StoredLayout
   readonly isLayoutFinal: boolean
   readonly evidence: readonly ColumnEvidence[]
 }
 
-/** Null for a text whose lines may mean something else once others follow. */
+/** Returns null for a text whose last lines may mean something else once others follow. */
 export function resumeText({
   encoding,
   end,

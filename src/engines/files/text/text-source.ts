@@ -23,7 +23,7 @@ import { cellFormats } from '../columns/typed-columns.ts'
 import type { ReadOptions, SourceFile } from '../types.ts'
 
 export interface TextSource {
-  /** What follows FROM: columns c0, c1, … of text. */
+  /** An SQL FROM item with the text columns c0, c1, …. */
   readonly sql: string
   readonly layout: TextLayout
   /** Whether the layout stays the same when the text gets longer. */
@@ -31,18 +31,18 @@ export interface TextSource {
   readonly evidence: readonly ColumnEvidence[]
   readonly encoding: string
   readonly notices: readonly TableNotice[]
-  /** Size of the file when its text was looked through. */
+  /** Size of the file when its text was surveyed. */
   readonly fileBytes: number
-  /** Where a later read goes on; null when the file must be read anew. */
+  /** The position at which a later read resumes; null when the file must be read again in full. */
   readonly end: { readonly bytes: number; readonly fingerprint: string } | null
 }
 
-/** With a greater share of longer rows, the table has more columns than its first rows show. */
+/** If a greater share of rows is too long, the table has more columns than its first rows show. */
 const LONGER_SHARE = 0.01
 const TAIL_STARTS_MAX = 8
 
 /**
- * @param isGrowing whether a program is writing to the file, so that its last line may be a part
+ * @param isGrowing whether a program is writing to the file, so that its last line may be partial
  */
 export async function openTextSource(
   file: SourceFile,
@@ -88,11 +88,13 @@ function scratchPath(folder: string): string {
 interface ReadSource extends Pick<TextSource, 'sql' | 'layout' | 'evidence'> {
   readonly lines: LineNotices
   readonly columnNotices: StrayCells['notices']
-  /** Whether the last lines would be read otherwise if others followed. */
+  /** Whether the last lines would be read differently if others followed. */
   readonly isFinal: boolean
 }
 
-/** Null when DuckDB refuses the text, or would take the lines below the table for rows. */
+/**
+ * Returns null when DuckDB refuses the text, or would mistake the lines below the table for rows.
+ */
 async function readDirectly(
   { path, handle }: PlainFile,
   survey: TextSurvey,
@@ -121,7 +123,7 @@ async function readDirectly(
   }
 }
 
-/** The records at the end of a text, from a line on that most likely begins outside of quotes. */
+/** Splits the end of a text into records, from a line that most likely begins outside of quotes. */
 function lastRecords({ text, firstLine }: TextTail, layout: TextLayout): readonly TextRecord[] {
   const width = layout.names.length
   let best: readonly TextRecord[] = []

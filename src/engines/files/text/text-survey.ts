@@ -1,4 +1,4 @@
-/** Reads the bytes of a text file once, to learn its encoding and to see its start and its end. */
+/** Reads the bytes of a text file once, to detect its encoding and count its lines. */
 import { isAscii, isUtf8 } from 'node:buffer'
 import type { FileHandle } from 'node:fs/promises'
 import type { TableNotice } from '../../file-tables.ts'
@@ -6,22 +6,22 @@ import { fileError } from '../file-error.ts'
 import { LineCensus } from './line-census.ts'
 
 export interface TextSurvey {
-  /** A name of the WHATWG, such as utf-8. */
+  /** A WHATWG encoding name, such as utf-8. */
   readonly encoding: string
   /** Whether DuckDB can read the bytes as they are. */
   readonly isPlain: boolean
-  /** Whether the encoding was chosen for want of a better one. */
+  /** Whether the encoding is a fallback, because detection failed. */
   readonly isGuess: boolean
   /** First line with bytes that the encoding does not have. */
   readonly damagedLine: number | null
   readonly bytes: number
-  /** Of a plain text. */
+  /** Line counts, which are complete only for a plain text. */
   readonly census: LineCensus
 }
 
 const CHUNK_BYTES = 2 ** 20
 
-/** @param told a label of the WHATWG from the settings */
+/** @param label the WHATWG encoding label from the settings */
 export async function surveyText(
   file: FileHandle,
   name: string,
@@ -70,7 +70,7 @@ export async function surveyText(
   return survey('utf-8', { isPlain: !census.hasOnlyReturns })
 }
 
-/** The length without a character whose last bytes are missing. */
+/** Returns the length without an incomplete last character. */
 function wholeCharacters(bytes: Buffer): number {
   for (let back = 1; back <= 3; back++) {
     const byte = bytes[bytes.length - back] ?? 0
@@ -80,7 +80,7 @@ function wholeCharacters(bytes: Buffer): number {
   return bytes.length
 }
 
-/** Where the first bytes are that are no UTF-8, and whether most other letters are. */
+/** Finds the first line with invalid UTF-8, and whether most other letters are valid. */
 function damageOf(bytes: Buffer): { readonly line: number; readonly isRare: boolean } {
   const text = new TextDecoder().decode(bytes)
   const damaged = text.match(/\ufffd/g)?.length ?? 0
@@ -89,7 +89,7 @@ function damageOf(bytes: Buffer): { readonly line: number; readonly isRare: bool
   return { line, isRare: letters > 4 * damaged }
 }
 
-/** The encoding that a byte-order mark or the zeros of UTF-16 tell. */
+/** Detects the encoding by a byte-order mark or by the zeros of UTF-16. */
 export function encodingOfStart(bytes: Uint8Array): string | null {
   if (bytes[0] === 0xff && bytes[1] === 0xfe) return 'utf-16le'
   if (bytes[0] === 0xfe && bytes[1] === 0xff) return 'utf-16be'

@@ -65,8 +65,8 @@ export async function insertRows(
 }
 
 /**
- * Explains why rows could not be added. Types that the cells tell fit all of them; types from the
- * settings may not.
+ * Explains why rows could not be inserted. Inferred types fit all cells; types from the settings
+ * may not.
  */
 export async function insertError(
   error: unknown,
@@ -94,7 +94,7 @@ export async function insertError(
   return error
 }
 
-/** The folders `key=value` on the way to the files, as columns. */
+/** Turns the `key=value` folders in the paths of the files into columns. */
 async function partitionColumns(
   files: readonly SourceFile[],
   { connection, settings }: ReadOptions,

@@ -1,4 +1,4 @@
-/** Writes the cells of a workbook as CSV, and keeps what their owner should know. */
+/** Writes the cells of a workbook as CSV, and collects the problems to report to the user. */
 import type { CellValue } from 'hucre/xlsx'
 
 const DAY_MS = 86_400_000
@@ -11,10 +11,10 @@ const ERROR = /^#(?:N\/A|(?:DIV\/0|[A-Z]+)!|NAME\?|GETTING_DATA)$/
 const NAMED_ERRORS_MAX = 10
 
 export class SheetCells {
-  /** Places of the first cells that have an error instead of a value, such as B7. */
+  /** References, such as B7, of the first cells that have an error instead of a value. */
   readonly errors: string[] = []
   errorCount = 0
-  /** Place of the first number that may have lost digits. */
+  /** Reference of the first cell whose number may have lost digits. */
   cutNumber: string | null = null
   readonly #days = new Set<number>()
   readonly #times = new Set<number>()
@@ -63,7 +63,7 @@ export class SheetCells {
   }
 }
 
-/** The name that Excel shows, such as B7. */
+/** Returns the reference that Excel shows, such as B7. */
 function place(row: number, column: number): string {
   let letters = ''
   for (let rest = column + 1; rest > 0; rest = Math.floor((rest - 1) / 26))

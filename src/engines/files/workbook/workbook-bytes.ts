@@ -1,15 +1,15 @@
-/** Reads the bytes of a workbook, and refuses what is none or would not fit into memory. */
+/** Reads the bytes of a workbook, and refuses other files and those too large for memory. */
 import { open } from 'node:fs/promises'
 import type { MeshError } from '../../../base/errors.ts'
 import { accessError, fileError } from '../file-error.ts'
 
 const FILE_BYTES_MAX = 256 * 2 ** 20
-/** Parts of a workbook such as its texts are unpacked as a whole. Its sheets are not. */
+/** Parts of a workbook such as its shared strings are unpacked whole. Its sheets are streamed. */
 const PART_BYTES_MAX = 256 * 2 ** 20
 const SHEET_BYTES_MAX = 2 ** 31
 
 const ZIP = 0x504b0304
-/** Files of Excel before 2007, and encrypted ones of today. */
+/** Signature of Excel files from before 2007, and of encrypted workbooks. */
 const COMPOUND = 0xd0cf11e0
 const DIRECTORY_END = Buffer.from('PK\x05\x06', 'latin1')
 const DIRECTORY_ENTRY = 0x02014b50
@@ -74,7 +74,7 @@ function tooLarge(file: string, what: string, bytes: number): MeshError {
   )
 }
 
-/** The sizes in the directory of a ZIP archive. Unpacking stops at them. */
+/** Lists the sizes in the directory of a ZIP archive. Unpacking never exceeds them. */
 function* unpackedParts(
   bytes: Buffer,
 ): Generator<{ readonly name: string; readonly bytes: number }> {

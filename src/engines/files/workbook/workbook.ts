@@ -1,4 +1,4 @@
-/** Reads Excel workbooks, a table a sheet. */
+/** Reads Excel workbooks, one table per sheet. */
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import { readXlsx, streamXlsxRows } from 'hucre/xlsx'

@@ -1,4 +1,4 @@
-/** The databases of one engine process, and the commands of its node about them. */
+/** The databases of one engine process, and the handlers of the node's commands for them. */
 import { stat } from 'node:fs/promises'
 import { MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
@@ -18,7 +18,7 @@ export class HostedDatabases {
   readonly #engines = new Map<string, Promise<DuckDbEngine>>()
   /** DuckDB must not open a file that is still being closed. */
   readonly #closing = new Map<string, Promise<void>>()
-  /** For databases that no engine here serves. */
+  /** Classifies statements for databases that no engine in this process serves. */
   #parser: Promise<Classifier> | null = null
   readonly #handlers: Handlers = {
     open: async (options) => {
@@ -62,7 +62,7 @@ export class HostedDatabases {
     this.#log = log
   }
 
-  /** @throws MeshError as the engine */
+  /** @throws any MeshError of the engine */
   async handle({ command, value }: ToEngine): Promise<unknown> {
     return await (this.#handlers[command] as (value: ToEngine['value']) => Promise<unknown>)(value)
   }

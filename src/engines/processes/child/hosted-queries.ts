@@ -11,7 +11,7 @@ const ENDED = { done: true, value: undefined } as const
 
 interface Open {
   readonly transaction: EngineTransaction
-  /** Ends the answer to the begin. */
+  /** Ends the response to `begin`. */
   readonly lease: PromiseWithResolvers<void>
 }
 
@@ -43,7 +43,7 @@ export class HostedQueries {
     try {
       await open.transaction.commit()
     } catch (error) {
-      // The transaction goes on, unlike after every other failure.
+      // The transaction stays open, unlike after every other failure.
       if (error instanceof MeshError && error.code === 'ERR_TRANSACTION_BUSY') throw error
       this.#end(id)
       throw error
@@ -52,7 +52,7 @@ export class HostedQueries {
     return answer(NO_ROWS)
   }
 
-  /** The answer ends with the transaction, and whoever gives it up rolls the transaction back. */
+  /** The response ends with the transaction. Abandoning it rolls the transaction back. */
   async #begin(
     id: string,
     { database, access }: QueryRequest,

@@ -1,7 +1,7 @@
 /**
  * The entry point of an engine process. The node that starts it passes the path of a socket, sends
- * commands over the channel to its child, and queries over the socket. The process ends with the
- * node, also in the middle of a query.
+ * commands over the IPC channel, and sends queries over the socket. The process ends with the node,
+ * even in the middle of a query.
  */
 import { writeFileSync } from 'node:fs'
 import { listenLocal } from '../../../base/local/listen-local.ts'
@@ -14,12 +14,12 @@ import { HostedDatabases } from './hosted-databases.ts'
 import { HostedQueries } from './hosted-queries.ts'
 import { errorMessage, type FromEngine, type LogLevel, type ToEngine } from '../messages.ts'
 
-/** The node judges slow readers. It may hold a result for as long as its own caller does. */
+/** The node handles slow readers itself, and may hold a result for as long as its caller does. */
 const STALL_MS = 24 * 3_600_000
 const CONNECTIONS_MAX = 4096
 
 function tell(message: FromEngine): void {
-  // A channel that just closed has a handler of its own below.
+  // Ignore a failed send: the `disconnect` handler below deals with a closed channel.
   process.send?.(message, undefined, undefined, () => undefined)
 }
 
