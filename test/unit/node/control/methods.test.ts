@@ -1,3 +1,4 @@
+import { globSync } from 'node:fs'
 import { describe, expect, it } from 'vitest'
 import { readControlRequest } from '../../../support/control-requests.ts'
 import { controlHandler } from '../../../../src/base/control/methods.ts'
@@ -72,6 +73,19 @@ function setUp(members: readonly MemberView[] = [], isInMesh = true) {
     await control(request, new AbortController().signal)
   return { control, ask, removed, left }
 }
+
+describe('the table of control methods', () => {
+  it('has the methods of every control.ts, and none hides another', async () => {
+    const src = new URL('../../../../src/', import.meta.url)
+    const declared: Array<[string, unknown]> = []
+    for (const path of globSync('**/control.ts', { cwd: src })) {
+      const module = (await import(new URL(path, src).href)) as Record<string, object>
+      for (const [name, methods] of Object.entries(module))
+        if (name.endsWith('Methods')) declared.push(...Object.entries(methods))
+    }
+    expect(declared.map(([name]) => name).sort()).toEqual(Object.keys(controlMethods).sort())
+  })
+})
 
 describe('force-leave', () => {
   it('removes a failed member by name', async () => {
