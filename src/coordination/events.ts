@@ -4,9 +4,6 @@ import type { CoordinationEventView } from './views.ts'
 
 /** Time without a leader before a warning: most elections are faster. */
 const LEADERLESS_MS = 2_000
-/** Maximum lease events in a minute. Programs may acquire thousands; metrics count them all. */
-const LEASE_EVENTS_MAX = 30
-const MINUTE_MS = 60_000
 
 export interface CoordinationEventsParts {
   readonly clock: Clock
@@ -19,8 +16,6 @@ export class CoordinationEvents {
   #leader: string | null = null
   #isLeaderless = false
   #waiting: Timer | null = null
-  #leaseEvents = 0
-  #minuteMs = -Infinity
 
   constructor(parts: CoordinationEventsParts) {
     this.#parts = parts
@@ -53,30 +48,11 @@ export class CoordinationEvents {
     this.#publish(type, `${what} ${group.slice(0, 8)}`, null)
   }
 
-  handleLease(type: 'lease-acquired' | 'lease-lost', lease: string, purpose: string): void {
-    const nowMs = this.#parts.clock.nowMs()
-    if (nowMs - this.#minuteMs >= MINUTE_MS) {
-      this.#minuteMs = nowMs
-      this.#leaseEvents = 0
-    }
-    if (++this.#leaseEvents > LEASE_EVENTS_MAX) return
-    const reason =
-      type === 'lease-lost'
-        ? `this node lost the lease ${lease}, which could not be renewed in time`
-        : `this node holds the lease ${lease}${purpose === '' ? '' : `: ${purpose}`}`
-    this.#publish(type, reason, null, lease)
-  }
-
   stop(): void {
     this.#waiting?.cancel()
   }
 
-  #publish(
-    type: CoordinationEventView['type'],
-    reason: string,
-    peerId: string | null,
-    lease: string | null = null,
-  ): void {
-    this.#parts.publish({ type, atWallMs: this.#parts.clock.wallMs(), reason, peerId, lease })
+  #publish(type: CoordinationEventView['type'], reason: string, peerId: string | null): void {
+    this.#parts.publish({ type, atWallMs: this.#parts.clock.wallMs(), reason, peerId, lease: null })
   }
 }

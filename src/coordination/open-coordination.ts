@@ -19,6 +19,7 @@ import { localMember, managedMember } from './voters/managed-member.ts'
 import { MeshGroup } from './group/mesh-group.ts'
 import { markOf } from './group/foreign-groups.ts'
 import { retire, RETIRE_MS } from './voters/retirement.ts'
+import { leaseEvents } from './leases/events.ts'
 import { LeasesOfCommands } from './leases/held-for-command.ts'
 import { Leases } from './leases/leases.ts'
 import type { CoordinationOptions } from './options.ts'
@@ -82,7 +83,7 @@ export async function openCoordination(deps: CoordinationDeps): Promise<Coordina
       holder: () => membership.self,
       clock,
       log,
-      onLease: (type, name, purpose) => events.handleLease(type, name, purpose),
+      onLease: leaseEvents(clock, publish),
     })
     closers.keep('leases', leases)
     const forCommands = closers.keep('leases of commands', new LeasesOfCommands(leases))

@@ -157,7 +157,7 @@ export class Shell {
     const reports = await this.#node(signal)
       .ask('tables', { database: this.database })
       .catch(() => [])
-    const isOfFiles = reports?.some(({ files }) => files.length > 0) === true
+    const isOfFiles = reports.some(({ files }) => files.length > 0)
     return isOfFiles
       ? catalogOf(reports)
       : await readCatalog(await this.session.client(signal), this.database, signal)

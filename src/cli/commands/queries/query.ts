@@ -187,7 +187,7 @@ class QueryRun {
   askThresholds(node: LocalNode, database: string): void {
     this.#thresholds = node
       .ask('nodes', { database })
-      .then((view) => view?.thresholds ?? null)
+      .then((view) => view.thresholds)
       .catch(() => null)
   }
 

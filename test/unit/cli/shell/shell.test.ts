@@ -9,6 +9,7 @@ const sqlError = new MeshError('ERR_SQL', 'no such table', { details: { position
 
 function shell(stdin: string, query: (sql: string) => QueryResult = () => numbers(1)): FakeProcess {
   return new FakeProcess({
+    control: () => [],
     stdin,
     query: (sql) =>
       new Promise((resolve) => {
