@@ -20,7 +20,7 @@ import { LatencyService } from '../../dist/mesh/latency/latency-service.js'
 import { startNode } from '../../dist/node/node.js'
 import { parseNodeOptions } from '../../dist/node/config/options.js'
 import { MemberViews } from '../../dist/mesh/member-views.js'
-import { PeerDirectory } from '../../dist/queries/routing/directory.js'
+import { PeerHealth } from '../../dist/mesh/latency/peer-health.js'
 import { NO_PLUGINS } from '../../dist/node/plugins.js'
 import { createLibp2pMetrics } from '../../dist/mesh/transport/libp2p-metrics.js'
 import { NodeMetrics } from '../../dist/node/metrics.js'
@@ -166,7 +166,10 @@ function inspectWith(found) {
     }
   })
   const byPeerId = new Map(members.map((member) => [member.signed.record.peerId, member]))
-  const shared = {
+  const monitor = new LoadMonitor({ peerId: self.peerId })
+  const thresholds = { latencyMs: 200, failures: 3 }
+  const health = new PeerHealth({ latencies, monitor, loads, isAllowed: () => true, thresholds })
+  const views = new MemberViews({
     membership: {
       members: {
         self: { record: self },
@@ -179,23 +182,15 @@ function inspectWith(found) {
       nameOf: (peerId) => byPeerId.get(peerId)?.signed.record.name ?? self.name,
       access: { isAllowed: () => true },
     },
-    latencies,
-    monitor: new LoadMonitor({ peerId: self.peerId }),
-    loads,
-    engines: new Map(),
+    load: { monitor, peers: loads },
+    latency: { peers: latencies, health },
     clock: systemClock,
-    thresholds: { cpuPercent: 80, memoryPercent: 90, latencyMs: 200, failures: 3 },
-  }
-  const views = new MemberViews({
-    ...shared,
-    directory: new PeerDirectory({ ...shared, routeTo: () => null }),
     startedWallMs: 0,
-    lastReadingWallMs: () => 0,
   })
   const observers = []
   const watched = {
     ...inspection,
-    members: () => views.memberViews(),
+    members: () => views.list(),
     latencyTo: (peerId) => latencies.summary(peerId),
     traffic: (peerId) => service.traffic(peerId),
     connectedPeers: () => mesh.connectedPeers(),

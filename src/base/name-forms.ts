@@ -24,3 +24,8 @@ export function cleanShownName(text: string): string {
         .replace(/[^A-Za-z0-9._~-]/g, '_')
         .replace(/^[.~-]/, '_')
 }
+
+/**
+ * The database with the tables of the mesh itself. Every node has its own and does not announce it.
+ */
+export const MESH_DATABASE = 'reedbase'

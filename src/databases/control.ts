@@ -3,15 +3,15 @@ import { nameOf } from '../base/control/fields.ts'
 import { method } from '../base/control/methods.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import { tableReports } from './copies/table-reports.ts'
-import type { NodesView, TableDifferenceView } from './views.ts'
+import type { DatabaseViews } from './database-views.ts'
+import type { Databases } from './databases.ts'
+import type { NodesView } from './views.ts'
 
 export interface Deps {
-  readonly localEngines: ReadonlyMap<string, QueryEngine>
-  readonly primaries: { choose(database: string): void }
-  readonly views: {
-    self(): { readonly name: string }
-    differences(): readonly TableDifferenceView[]
-  }
+  readonly engines: { readonly engines: ReadonlyMap<string, QueryEngine> }
+  readonly databases: Pick<Databases, 'get'>
+  readonly databaseViews: Pick<DatabaseViews, 'differences'>
+  readonly memberViews: { self(): { readonly name: string } }
   /** @throws MeshError ERR_DATABASE_UNKNOWN */
   readonly servedNodes: (database: string) => NodesView
 }
@@ -24,20 +24,20 @@ export const databaseMethods = {
   /** Reports on each table that the local node makes of data files. */
   tables: method(
     { database: databaseName },
-    ({ localEngines, servedNodes, views }: Deps, { database }) =>
+    ({ engines, servedNodes, databaseViews, memberViews }: Deps, { database }) =>
       tableReports(database, {
-        engines: localEngines,
+        engines: engines.engines,
         nodes: servedNodes,
-        differences: () => views.differences(),
-        self: () => views.self(),
+        differences: () => databaseViews.differences(),
+        self: () => memberViews.self(),
       }),
   ),
   /** Lets the server beside this node take the writes of a database. */
   'database-promote': method(
     { database: databaseName },
-    ({ primaries, views }: Deps, { database }) => {
-      primaries.choose(database)
-      return { database, node: views.self().name }
+    ({ databases, memberViews }: Deps, { database }) => {
+      databases.get(database).promoteLocal()
+      return { database, node: memberViews.self().name }
     },
   ),
 }

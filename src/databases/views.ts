@@ -27,11 +27,6 @@ export interface RefusedPrimaryView {
   readonly nextStep: string
 }
 
-/**
- * The database with the tables of the mesh itself. Every node has its own and does not announce it.
- */
-export const MESH_DATABASE = 'reedbase'
-
 /** A database of the mesh, as this node knows it. */
 export interface DatabaseView {
   readonly name: string

@@ -6,13 +6,13 @@ import type { Observation } from './open-observation.ts'
 
 export interface Deps {
   readonly observation: Observation
-  readonly views: { memberViews(): readonly MemberView[] }
+  readonly memberViews: { list(): readonly MemberView[] }
 }
 
 export const monitoringMethods = {
   /** Streams events. With `snapshot`, the stream starts with an event for each known member. */
-  events: method({ snapshot: flag }, ({ observation, views }: Deps, { snapshot }, signal) =>
-    observation.events.subscribe(snapshot ? memberEvents(views.memberViews()) : [], signal),
+  events: method({ snapshot: flag }, ({ observation, memberViews }: Deps, { snapshot }, signal) =>
+    observation.events.subscribe(snapshot ? memberEvents(memberViews.list()) : [], signal),
   ),
   /** Streams events, and the log lines that are at least as severe as `level`. */
   monitor: method(

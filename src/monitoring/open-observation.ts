@@ -24,6 +24,12 @@ export interface Observation extends Stoppable {
   readonly recentEvents: Ring<EventView>
   /** Metrics, history, alerts and HTTP. The node never waits for them. */
   readonly listeners: Listeners<NodeListener>
+  /** Callbacks for the planes, which pass each measurement to `listeners`. */
+  readonly measurements: {
+    readonly [
+      Name in 'Rtt' | 'Lost' | 'Reading' | 'Query' | 'QuerySum' | 'SlowQuery' as `on${Name}`
+    ]: NonNullable<NodeListener[`handle${Name}`]>
+  }
   /** Logs the event and tells everybody. `partition`: the network partition that it belongs to. */
   publish(event: EventView, partition?: string | null): void
 }
@@ -40,6 +46,16 @@ export function openObservation(programLog: Log, clock: Clock): Observation {
     events,
     recentEvents,
     listeners,
+    measurements: {
+      onRtt: (peerId, rttMs, source) =>
+        listeners.tell((listener) => listener.handleRtt?.(peerId, rttMs, source)),
+      onLost: (peerId, source) =>
+        listeners.tell((listener) => listener.handleLost?.(peerId, source)),
+      onReading: (reading) => listeners.tell((listener) => listener.handleReading?.(reading)),
+      onQuery: (query) => listeners.tell((listener) => listener.handleQuery?.(query)),
+      onQuerySum: (sum) => listeners.tell((listener) => listener.handleQuerySum?.(sum)),
+      onSlowQuery: (query) => listeners.tell((listener) => listener.handleSlowQuery?.(query)),
+    },
     publish: (event, partition) => {
       logEvent(log, event, partition)
       logs.handleEvent(event)

@@ -1,6 +1,6 @@
 /** Gives monitoring and the servers their view of a running node. */
 import { toRequest } from '../client/request.ts'
-import { MESH_DATABASE } from '../databases/views.ts'
+import { MESH_DATABASE } from '../base/name-forms.ts'
 import type { Closers } from '../base/closers.ts'
 import type { Control } from './control/open-control.ts'
 import { servedNodes } from '../queries/routing/served-nodes.ts'
@@ -57,7 +57,7 @@ type QueryInspection = Pick<
 
 function inspectQueries({
   membership: { self },
-  peers: { connections },
+  routing: { connections },
   queries: { ownQueries, queryLog, relayed, slowQueries, service },
 }: NodePlanes): QueryInspection {
   return {
@@ -93,7 +93,10 @@ function inspectMesh({
   membership: { self, mesh, members, driver },
   users: { directory: users },
   coordination: { agreement, leases },
-  peers: { views, distances, latencies, latencyService, loads, loadDriver },
+  load: { peers: loads, driver: loadDriver },
+  latency: { distances, peers: latencies, service: latencyService },
+  memberViews,
+  databaseViews,
   serverLinks,
   control,
   closers,
@@ -121,12 +124,12 @@ function inspectMesh({
       driver.updateSelf({ alertReceivers })
     },
     isDraining: () => members.selfState === 'left',
-    members: () => views.memberViews(),
+    members: () => memberViews.list(),
     settings: control.meshSettings.service,
-    databases: () => views.databasesView(control.registry.list()),
-    differences: () => views.differences(),
-    nodes: (database) => servedNodes(views, database),
-    latency: (database, hours) => latencyService.view(servedNodes(views, database), hours),
+    databases: () => databaseViews.databasesView(control.registry.list()),
+    differences: () => databaseViews.differences(),
+    nodes: (database) => servedNodes(databaseViews, database),
+    latency: (database, hours) => latencyService.view(servedNodes(databaseViews, database), hours),
     restoreLatency: (minutes) => {
       latencyService.restore(minutes)
     },
@@ -134,7 +137,7 @@ function inspectMesh({
     latencyTo: (peer) => latencies.summary(peer),
     traffic: (peer) => latencyService.traffic(peer),
     clockOffsets: () => clockOffsets({ members, loads, clock }),
-    load: () => views.localLoad(),
+    load: () => memberViews.localLoad(),
     reading: () => loadDriver.lastReading,
     connectedPeers: () => mesh.connectedPeers(),
     recentEvents: () => recentEvents.list(),
@@ -154,9 +157,9 @@ function clockOffsets({
   members,
   loads,
   clock,
-}: Pick<NodePlanes['membership'], 'members'> &
-  Pick<NodePlanes['peers'], 'loads'> &
-  Pick<NodePlanes, 'clock'>): ReturnType<Inspection['clockOffsets']> {
+}: Pick<NodePlanes['membership'], 'members'> & {
+  readonly loads: NodePlanes['load']['peers']
+} & Pick<NodePlanes, 'clock'>): ReturnType<Inspection['clockOffsets']> {
   return members.members().flatMap(({ state, signed: { record } }) => {
     const aheadMs =
       state === 'alive' ? loads.clockAheadMs(clock.nowMs(), clock.wallMs(), record.peerId) : null

@@ -86,7 +86,7 @@ export interface InspectedNode extends MeshNode {
 }
 
 export function createMeshNode(planes: NodePlanes): InspectedNode {
-  const { membership, messages, coordination, observation, peers, queries, control } = planes
+  const { membership, messages, coordination, observation, memberViews, queries, control } = planes
   const { ownQueries, service } = queries
   return {
     inspection: inspectNode(planes),
@@ -95,7 +95,7 @@ export function createMeshNode(planes: NodePlanes): InspectedNode {
     leases: coordination.leases,
     status: control.status,
     members: {
-      list: () => peers.views.memberViews(),
+      list: () => memberViews.list(),
       events: (signal) => observation.events.subscribe([], signal),
     },
     messages: messages.programs,

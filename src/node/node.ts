@@ -16,7 +16,12 @@ import { fixedOptions, optionsAtStart } from './mesh-settings/at-start.ts'
 import { createMeshNode, type InspectedNode } from './mesh-node.ts'
 import { receiverMark } from '../monitoring/alerts/receiver-option.ts'
 import { openObservation } from '../monitoring/open-observation.ts'
-import { openPeers } from '../queries/routing/open-peers.ts'
+import { openLoad } from '../mesh/load/open-load.ts'
+import { openLatency } from '../mesh/latency/open-latency.ts'
+import { MemberViews } from '../mesh/member-views.ts'
+import { openDatabases } from '../databases/open-databases.ts'
+import { DatabaseViews } from '../databases/database-views.ts'
+import { openRouting } from '../queries/routing/open-routing.ts'
 import { NO_PLUGINS, type NodePlugins } from './plugins.ts'
 import { openQueries } from '../queries/open-queries.ts'
 import { openUsers } from '../servers/access/users/open-users.ts'
@@ -48,43 +53,41 @@ export async function startNode(given: NodeOptions, needs: StartNeeds): Promise<
     const { context, ...start } = await readFolder(folder, given, { ...needs, observation })
     const { identity, origin } = start
 
-    const engines = await openEngines({ ...context, selfPeerId: identity.publicKey.toString() })
+    const engines = await openEngines(context)
     closers.keep('engines', engines)
     const membership = await openMembership({
       ...context,
       identity,
-      engines,
+      offers: engines.offers,
       libp2pMetrics: context.plugins.libp2pMetrics,
       alertReceivers: context.options.alerts.receivers.map(receiverMark),
     })
     closers.keep('membership', membership)
+    const { measurements } = observation
+    const load = closers.keep('load', await openLoad({ ...context, ...measurements, membership }))
+    const latency = await openLatency({ ...context, ...measurements, membership, load })
+    closers.keep('latency', latency)
+    const memberViews = new MemberViews({ ...context, membership, load, latency })
+    const mesh = { ...context, membership, load, latency, memberViews }
     const messages = await openMessages({ ...context, membership })
     closers.keep('messages', messages)
     const users = await openUsers({ ...context, membership, identity })
     closers.keep('users', users)
     const coordination = await openCoordination({ ...context, membership, messages })
     closers.keep('coordination', coordination)
-    const peers = await openPeers({ ...context, engines, membership })
-    closers.keep('peers', peers)
-    const queries = await openQueries({ ...context, engines, membership, peers })
-    closers.keep('queries', queries)
-    const serverLinks = await openServerLinks({ ...context, engines, membership, peers, queries })
+    const databases = closers.keep('databases', await openDatabases({ ...mesh, engines }))
+    const databaseViews = new DatabaseViews({ ...mesh, databases })
+    const routing = closers.keep('routing', await openRouting({ ...mesh, databases }))
+    const routed = { ...mesh, engines, databases, databaseViews, routing }
+    const queries = closers.keep('queries', await openQueries({ ...routed, ...measurements }))
+    const serverLinks = await openServerLinks({ ...routed, queries })
     closers.keep('server links', serverLinks)
+    await load.start()
     await membership.start()
     await users.start(coordination.agreement)
     await messages.start()
     await coordination.start()
-    const planes = {
-      ...context,
-      engines,
-      membership,
-      messages,
-      users,
-      coordination,
-      peers,
-      queries,
-      serverLinks,
-    }
+    const planes = { ...routed, messages, users, coordination, queries, serverLinks }
     const restarts = closers.keep('restarts', await openRestarts({ ...planes, identity, origin }))
     const own = { ...start, restarts, close: closers.close }
     const control = await openControl({ ...planes, ...own })

@@ -1,19 +1,33 @@
 /** The status of this node for `rdb status` and `GET /api/v1/status`. */
 import { groupView } from '../coordination/group/group-view.ts'
 import type { CoordinationPlane } from '../coordination/open-coordination.ts'
-import type { QueryEngine } from '../engines/engine.ts'
 import type { NodeStatusView } from './status-view.ts'
-import type { CopyProblemView } from '../databases/views.ts'
 import type { AlertView } from '../monitoring/alerts/views.ts'
 import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
-import type { Queries, QueriesNeeds } from '../queries/open-queries.ts'
+import type { Queries } from '../queries/open-queries.ts'
+import type { RoutingPlane } from '../queries/routing/open-routing.ts'
+import type { Databases } from '../databases/databases.ts'
+import type { Engines } from '../databases/local/open-engines.ts'
+import type { LatencyPlane } from '../mesh/latency/open-latency.ts'
+import type { LoadPlane } from '../mesh/load/open-load.ts'
+import type { MemberViews } from '../mesh/member-views.ts'
+import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
+import type { NodeContext } from './context.ts'
 import { softwareBuild, softwareVersion } from '../base/version.ts'
 import { flattenCounters } from '../base/metrics/counters.ts'
 import type { UsersPlane } from '../servers/access/users/open-users.ts'
 import type { ServerLinksPlane } from '../servers/postgres/links/open-server-links.ts'
-import { orphaned, shownLagMs } from '../mesh/member-views.ts'
+import type { DatabaseViews } from '../databases/database-views.ts'
 
-export interface StatusNeeds extends QueriesNeeds {
+export interface StatusNeeds extends NodeContext {
+  readonly engines: Engines
+  readonly membership: MembershipPlane
+  readonly load: LoadPlane
+  readonly latency: LatencyPlane
+  readonly memberViews: MemberViews
+  readonly databases: Databases
+  readonly databaseViews: DatabaseViews
+  readonly routing: RoutingPlane
   readonly users: UsersPlane
   readonly coordination: CoordinationPlane
   readonly messages: Pick<MessagesPlane, 'counters'>
@@ -33,11 +47,14 @@ export interface Announced {
 export function nodeStatus(
   {
     options,
-    engines,
     membership,
+    load,
+    latency,
+    memberViews,
+    databaseViews,
     coordination,
     messages,
-    peers,
+    routing,
     queries,
     serverLinks,
     startedWallMs,
@@ -46,13 +63,8 @@ export function nodeStatus(
   { httpUrl, postgres, alerts }: Announced,
 ): NodeStatusView {
   const { mesh, datagrams, members, names, partitions } = membership
-  const refusedPrimaries = engines.primaries.refusedPrimaries()
-  const isRefused = (database: string): boolean =>
-    refusedPrimaries.some(
-      (refused) => refused.database === database && refused.peerId === members.self.record.peerId,
-    )
   return {
-    ...peers.views.self(),
+    ...memberViews.self(),
     nameConflict: names.isContested(options.name),
     pid: process.pid,
     state: members.selfState,
@@ -66,17 +78,10 @@ export function nodeStatus(
       tcpMultiaddrs: mesh.multiaddrs(),
       udp: `${datagrams.local.host}:${datagrams.local.port}`,
     },
-    databases: [...engines.engines.values()]
-      .filter(({ isPrivate }) => isPrivate !== true)
-      .map((engine) => copyStatus(engine, isRefused(engine.database))),
-    refusedPrimaries: refusedPrimaries.map(({ database, peerId, reason, nextStep }) => ({
-      database,
-      node: membership.nameOf(peerId),
-      reason,
-      nextStep,
-    })),
-    load: peers.views.localLoad(),
-    members: peers.views.membersByState(),
+    databases: databaseViews.localCopies(),
+    refusedPrimaries: databaseViews.refusedPrimaries(),
+    load: memberViews.localLoad(),
+    members: memberViews.countByState(),
     partition: partitions.partitionStatus(),
     quorum: partitions.quorumStatus(),
     coordination:
@@ -87,7 +92,9 @@ export function nodeStatus(
     localHealth: { score: members.localHealth, max: options.membership.localHealthMax },
     counters: flattenCounters({
       ...membership.counters(),
-      ...peers.counters(),
+      ...load.counters(),
+      ...latency.counters(),
+      ...routing.counters(),
       ...queries.counters(),
       serverLinks: serverLinks.counters(),
       coordination: coordination.counters(),
@@ -106,31 +113,4 @@ function firingAlerts(alerts: readonly AlertView[]): NodeStatusView['alerts'] {
       summary,
       sinceWallMs,
     }))
-}
-
-function copyStatus(engine: QueryEngine, isRefused: boolean): NodeStatusView['databases'][number] {
-  return {
-    name: engine.database,
-    role: engine.role,
-    engine: engine.kind,
-    ready: engine.isReady(),
-    lagMs: shownLagMs(engine.role, engine.lagMs?.()),
-    problem: isRefused ? null : copyProblem(engine),
-  }
-}
-
-/** Null if the copy answers and follows its primary, or cannot tell what is wrong. */
-export function copyProblem(
-  engine: Pick<QueryEngine, 'isReady' | 'refusal' | 'failover'>,
-): CopyProblemView | null {
-  if (!engine.isReady()) {
-    const refusal = engine.refusal?.() ?? null
-    return refusal === null ? null : { reason: refusal.message, nextStep: refusal.nextStep }
-  }
-  if (engine.failover?.isOrphaned() !== true) return null
-  return {
-    reason: orphaned.reason,
-    nextStep:
-      'Start the primary, or let the replica follow the new one (primary_conninfo). If the log of its server says that the new timeline forked before its own position, build it anew with pg_basebackup or pg_rewind.',
-  }
 }

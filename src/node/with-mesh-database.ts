@@ -1,7 +1,7 @@
 /** Adds the mesh database to the plugins of a node. */
 import { MeshError } from '../base/errors.ts'
 import type { NodePlugins } from './plugins.ts'
-import { MESH_DATABASE } from '../databases/views.ts'
+import { MESH_DATABASE } from '../base/name-forms.ts'
 import { MeshEngine } from '../monitoring/mesh-tables/mesh-engine.ts'
 
 /**

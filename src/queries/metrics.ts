@@ -14,7 +14,7 @@ import {
   DatabaseLabels,
   type DatabaseLabelsDeps,
 } from '../databases/database-labels.ts'
-import { MESH_DATABASE } from '../databases/views.ts'
+import { MESH_DATABASE } from '../base/name-forms.ts'
 import type { QuerySum } from './log/relayed-queries.ts'
 import type { QueryRecord } from './log/views.ts'
 

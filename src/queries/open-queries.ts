@@ -13,21 +13,44 @@ import { DatabaseStrategies } from './routing/database-strategies.ts'
 import { HotspotDriver } from './routing/hotspots.ts'
 import { gateCounters } from './admission/admission-driver.ts'
 import { QueryLog, type QueryLogParts } from './log/query-log.ts'
-import { RelayedQueries } from './log/relayed-queries.ts'
-import { SlowQueries } from './log/slow-queries.ts'
-import type { Peers } from './routing/open-peers.ts'
+import type { QueryRecord, SlowQueryView } from './log/views.ts'
+import { type QuerySum, RelayedQueries } from './log/relayed-queries.ts'
+import { SlowQueries, type SlowQueriesParts } from './log/slow-queries.ts'
+import type { RoutingDeps, RoutingPlane } from './routing/open-routing.ts'
 import { OwnQueries } from './own-queries.ts'
-import { PrimaryWait } from '../databases/writer/primary-wait.ts'
-import { ReturnWait } from '../databases/copies/return-wait.ts'
+import { Waits } from './placement/waits.ts'
+import type { Tracing } from '../base/tracing.ts'
+import type { Engines } from '../databases/local/open-engines.ts'
+import type { DatabasesOptions } from '../databases/options.ts'
+import type { QueriesOptions } from './options.ts'
+import type { StrategyFactory } from './routing/core/strategies/registry.ts'
 import { QueryService, type QueryServiceParts } from './query-service.ts'
 import { Sessions } from './placement/sessions.ts'
 import { SharedReads } from './cache/shared-reads.ts'
-import type { PeersNeeds } from './routing/open-peers.ts'
 import { StatementPlans } from './log/statement-plans.ts'
 import { UnservedClassifier } from './placement/unserved-classifier.ts'
 
-export interface QueriesNeeds extends PeersNeeds {
-  readonly peers: Peers
+export interface QueriesDeps extends Omit<RoutingDeps, 'options' | 'memberViews'> {
+  readonly options: QueriesOptions &
+    DatabasesOptions & {
+      readonly queryLog: QueryLogParts['mode']
+      readonly slowQueries: SlowQueriesParts['limits']
+    }
+  /** What the program that runs the node adds to the options. */
+  readonly plugins: {
+    readonly strategies: Readonly<Record<string, StrategyFactory>>
+    readonly strategy: string | null
+    readonly strategyOf: ReadonlyMap<string, string>
+    readonly tracing?: Tracing | undefined
+  }
+  readonly engines: Engines
+  readonly routing: RoutingPlane
+  /** Called when a query has ended. */
+  readonly onQuery: (query: QueryRecord) => void
+  /** Called for further queries of PostgreSQL clients, which are too many for `onQuery`. */
+  readonly onQuerySum: (sum: QuerySum) => void
+  /** Called when the plan of a slow query is known. */
+  readonly onSlowQuery: (query: SlowQueryView) => void
 }
 
 export interface Queries extends Stoppable {
@@ -46,17 +69,28 @@ export interface Queries extends Stoppable {
   counters(): object
 }
 
-export async function openQueries(needs: QueriesNeeds): Promise<Queries> {
-  const { options, plugins, membership, observation, peers, clock, log } = needs
+export async function openQueries(deps: QueriesDeps): Promise<Queries> {
+  const {
+    options,
+    plugins,
+    membership,
+    load,
+    databases,
+    routing,
+    onQuery,
+    onQuerySum,
+    clock,
+    log,
+  } = deps
   return await openPlane(log, async (closers) => {
-    const routing = openRouting(needs, closers)
-    const { service } = routing
+    const placement = openPlacement(deps, closers)
+    const { service } = placement
     membership.listeners.add({
       handleUnreachable: (peerId) => {
         service.handlePeerDown(peerId)
       },
     })
-    const slowQueries = openSlowQueries(needs)
+    const slowQueries = openSlowQueries(deps)
     const logParts = {
       clock,
       mode: options.queryLog,
@@ -64,7 +98,7 @@ export async function openQueries(needs: QueriesNeeds): Promise<Queries> {
       nameOf: membership.nameOf,
       isSlow: (database, facts) => slowQueries.isSlow(database, facts),
       onEnd: (query, request) => {
-        observation.listeners.tell((listener) => listener.handleQuery?.(query))
+        onQuery(query)
         if (query.isSlow) slowQueries.handleSlow(query, request)
       },
       tracing: plugins.tracing,
@@ -74,16 +108,14 @@ export async function openQueries(needs: QueriesNeeds): Promise<Queries> {
     const relayed = new RelayedQueries({
       ...logParts,
       keep: (query) => queryLog.keep(query),
-      onSum: (sum) => observation.listeners.tell((listener) => listener.handleQuerySum?.(sum)),
-      inFlightChanged: (inFlight) => needs.engines.monitor.setRelayed(inFlight),
+      onSum: onQuerySum,
+      inFlightChanged: (inFlight) => load.monitor.setRelayed(inFlight),
     })
-    observation.listeners.add({ handleReading: () => relayed.flush() })
-    const handler = withOnlyDatabase(queryLog.watched(service.handle), () =>
-      peers.views.databasesView([]).map(({ name }) => name),
-    )
+    load.listeners.add({ handleReading: () => relayed.flush() })
+    const handler = withOnlyDatabase(queryLog.watched(service.handle), () => databases.names())
     const server = new QueryServer({
       handler,
-      compression: peers.compression,
+      compression: routing.compression,
       localClientsMax: LOCAL_CLIENTS_MAX,
       clock,
       log,
@@ -96,25 +128,26 @@ export async function openQueries(needs: QueriesNeeds): Promise<Queries> {
       { inboundStreamsMax: STREAMS_PER_CONNECTION_MAX, isDirect: true },
     )
     return {
-      ...routing,
+      ...placement,
       queryLog,
       slowQueries,
       relayed,
       server,
       ownQueries: new OwnQueries({ handler, clock, log }),
-      counters: () => ({ ...routing.counters(), queryServer: server.counters() }),
+      counters: () => ({ ...placement.counters(), queryServer: server.counters() }),
     }
   })
 }
 
 function openSlowQueries({
   options,
-  observation,
+  onSlowQuery,
   membership,
-  engines: { engines, gate, uses },
+  engines: { engines, uses },
+  routing: { gate },
   clock,
   log,
-}: QueriesNeeds): SlowQueries {
+}: QueriesDeps): SlowQueries {
   const { self } = membership
   const plans = new StatementPlans({ self, engines, gate, uses, clock, mode: options.queryLog })
   const slowQueries = new SlowQueries({
@@ -123,30 +156,29 @@ function openSlowQueries({
     mode: options.queryLog,
     limits: options.slowQueries,
     planOf: (query, request) => plans.planOf(query, request),
-    onKept: (query) => {
-      observation.listeners.tell((listener) => listener.handleSlowQuery?.(query))
-    },
+    onKept: onSlowQuery,
   })
   for (const { name, slowQueries: limits } of options.databases) slowQueries.setLimits(name, limits)
   return slowQueries
 }
 
-function openRouting(
-  needs: QueriesNeeds,
+function openPlacement(
+  deps: QueriesDeps,
   closers: Closers,
 ): Pick<Queries, 'service' | 'strategies' | 'forget' | 'counters'> {
-  const { options, clock } = needs
-  const { engines, gate } = needs.engines
+  const { options, databases, clock } = deps
+  const { engines } = deps.engines
+  const { gate } = deps.routing
   closers.add('queue', () => {
     gate.close(notStarted('ERR_DRAINING', 'the node has stopped'))
   })
-  const unserved = openClassifier(needs)
+  const unserved = openClassifier(deps)
   closers.add('classifier', () => unserved.close())
-  const hotspots = openHotspots(needs)
+  const hotspots = openHotspots(deps)
   closers.add('hotspots', () => {
     hotspots.stop()
   })
-  const strategies = openStrategies(needs)
+  const strategies = openStrategies(deps)
   const sharedReads = new SharedReads({
     cache: new ResultCache({ bytesMax: options.cacheBytes, ageMsMax: options.cacheAgeMs }),
     coalescer: options.coalesce ? new QueryCoalescer(clock) : null,
@@ -156,21 +188,13 @@ function openRouting(
   closers.add('shared reads', () => {
     sharedReads.stop()
   })
-  const primaryWait = new PrimaryWait({
-    primaryOf: (database) => needs.engines.primaries.inUse(database)?.peerId ?? null,
-    isPrimaryUp: (database) => needs.peers.directory.hasPrimary(database),
-    clock,
-  })
-  closers.add('waiting writes', () => {
-    primaryWait.stop()
-  })
-  const parts = engineParts(needs)
+  const parts = engineParts(deps)
   const { retryBudget } = parts
-  const returnWait = new ReturnWait({ returning: needs.peers.returning, retryBudget, clock })
+  const waits = new Waits({ databases, retryBudget, clock })
   const service = new QueryService({
-    primaryWait,
-    returnWait,
-    ...peerParts(needs),
+    databases,
+    waits,
+    ...peerParts(deps),
     ...parts,
     classifyUnserved: unserved.classify,
     hotspots,
@@ -192,18 +216,15 @@ function openRouting(
       hotspots: hotspots.counters,
       queue: gateCounters(gate),
       sharedReads: sharedReads.counters,
-      returning: returnWait.counters,
+      returning: waits.counters,
       ...gate.services.counters,
     }),
   }
 }
 
-function openClassifier({
-  engines: { processes },
-  peers: { directory },
-}: QueriesNeeds): UnservedClassifier {
+function openClassifier({ engines: { processes }, databases }: QueriesDeps): UnservedClassifier {
   return new UnservedClassifier({
-    kindsOf: (database) => directory.engineKinds(database),
+    kindsOf: (database) => databases.get(database).remoteEngineKinds(),
     create: {
       duckdb: () => Promise.resolve(processes.classifier),
       postgres: async () =>
@@ -214,20 +235,19 @@ function openClassifier({
   })
 }
 
-function openHotspots({ options, peers, observation, ...needs }: QueriesNeeds): HotspotDriver {
+function openHotspots({ options, routing, ...deps }: QueriesDeps): HotspotDriver {
   return new HotspotDriver({
-    ...needs,
+    ...deps,
     options: options.routing.hotspots,
     otherCopies: (database) =>
-      peers.directory
+      routing.directory
         .peerViews(database)
         .filter(({ status, ready, overloaded }) => status === 'healthy' && ready && !overloaded)
         .length,
-    publish: observation.publish,
   })
 }
 
-function openStrategies({ options, plugins, random }: QueriesNeeds): DatabaseStrategies {
+function openStrategies({ options, plugins, random }: QueriesDeps): DatabaseStrategies {
   return new DatabaseStrategies({
     standard: plugins.strategy ?? options.strategy,
     custom: plugins.strategies,
@@ -242,9 +262,10 @@ function openStrategies({ options, plugins, random }: QueriesNeeds): DatabaseStr
 }
 
 /** Parts of the local node that the query service uses. */
-function engineParts({ options, clock, random, ...needs }: QueriesNeeds) {
-  const { engines, gate, uses, monitor } = needs.engines
-  const { experience } = needs.peers
+function engineParts({ options, clock, random, ...deps }: QueriesDeps) {
+  const { engines, uses } = deps.engines
+  const { monitor } = deps.load
+  const { gate, experience } = deps.routing
   return {
     engines,
     gate,
@@ -273,19 +294,19 @@ function engineParts({ options, clock, random, ...needs }: QueriesNeeds) {
   } satisfies Partial<QueryServiceParts>
 }
 
-/** Parts of the peer plane that the query service uses. */
-function peerParts({ engines, membership, peers, clock }: QueriesNeeds) {
-  const { connections, directory, experience, twoHop, latencyService, refusals, views } = peers
-  const { services } = engines.gate
+/** What the query service needs to reach peers. */
+function peerParts({ membership, latency, routing, clock }: QueriesDeps) {
+  const { connections, directory, experience, refusals } = routing
+  const { services } = routing.gate
+  const { twoHop, health } = latency
   return {
     self: membership.self,
     permissions: membership.permissions,
     refusalOf: (access) => membership.partitions.refusalOf(access),
     localView: (database, isForwarded) => directory.localView(database, isForwarded),
     peerViews: (database) => directory.peerViews(database),
-    databaseNames: () => views.databasesView([]).map(({ name }) => name),
     peerName: membership.nameOf,
-    latencyTo: (peerId) => directory.latencyTo(peerId),
+    latencyTo: (peerId) => health.latencyTo(peerId),
     ping: (peerId) => membership.mesh.ping(peerId),
     routeTo: (peerId) => twoHop.routeTo(peerId),
     isReachable: (peerId) => twoHop.isReachable(peerId),
@@ -320,7 +341,7 @@ function peerParts({ engines, membership, peers, clock }: QueriesNeeds) {
       services.handleOutcome(attempt)
     },
     onDelivered: (peerId, traffic) => {
-      latencyService.handleQuery(clock.nowMs(), peerId, traffic)
+      latency.service.handleQuery(clock.nowMs(), peerId, traffic)
     },
   } satisfies Partial<QueryServiceParts>
 }

@@ -121,7 +121,7 @@ export class QueryService {
   async explain(request: ExplainRequest, signal: AbortSignal): Promise<ExplainView> {
     const { sql, parameters } = request
     const database =
-      request.database === '' ? onlyDatabase(this.#parts.databaseNames?.() ?? []) : request.database
+      request.database === '' ? onlyDatabase(this.#parts.databases.names()) : request.database
     const engine = this.#parts.engines.get(database)
     const hints = readHints(sql, request.hints)
     const asked = { database, sql, access: 'unknown', visited: [] } as const

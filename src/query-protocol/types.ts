@@ -4,7 +4,6 @@
  * with a handler that calls a client, and the results pass through undecoded.
  */
 import type { ClientRights } from './core/client-rights.ts'
-import type { Decision, Explanation } from '../queries/routing/core/types.ts'
 import type { Priority } from '../base/core/priority.ts'
 import type { StreamRemote } from '../base/streams/streams.ts'
 import type { EngineResult } from './results/encoded-result.ts'
@@ -38,9 +37,9 @@ export type ExplainRequest = Pick<
 export interface QueryWatch {
   handleClassified(access: QueryRequest['access'], priority: Priority): void
   handleDecision(
-    kind: Decision['kind'],
+    kind: RouteReport['decision'] | 'refuse',
     decisionUs: number,
-    explanation: Pick<Explanation, 'reason' | 'strategy'>,
+    explanation: Pick<RouteReport, 'reason' | 'strategy'>,
   ): void
   /** The query is sent to that peer. */
   handleAttempt(peerId: string): void

@@ -2,7 +2,7 @@
 import { generateKeyPairFromSeed } from '@libp2p/crypto/keys'
 import * as commands from '../../src/coordination/wire/commands.ts'
 import * as consensus from '../../src/coordination/wire/frames.ts'
-import * as position from '../../src/databases/copies/wire/position.ts'
+import * as position from '../../src/databases/writer/wire/position.ts'
 import { MeshError } from '../../src/index.ts'
 import * as invitation from '../../src/mesh/membership/joining/wire/invitation.ts'
 import * as keys from '../../src/mesh/membership/keys/wire/keys.ts'

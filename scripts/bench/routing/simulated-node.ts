@@ -36,6 +36,7 @@ import type { QueryResponse } from '../../../src/query-protocol/types.ts'
 import type { QueryRequest } from '../../../src/query-protocol/wire/types.ts'
 import { DATABASE, type CpuBoundEngine, type SleepingEngine } from './engines.ts'
 import type { VirtualTime } from './virtual-time.ts'
+import { testDatabases } from '../../../test/support/databases.ts'
 import { silentLog } from '../../../test/support/log.ts'
 
 export type BenchEngine = SleepingEngine | CpuBoundEngine
@@ -162,6 +163,7 @@ export class SimulatedNode {
       ...common,
       self: { peerId, name: peerId },
       engines: new Map(engine === null ? [] : [[DATABASE, engine]]),
+      databases: testDatabases({ engines: engine === null ? [] : [engine], clock: time }).databases,
       localView: (_database, isForwarded = false) => this.#localView(isForwarded),
       peerViews: () => this.#peerViews(),
       peerName: (id) => id,

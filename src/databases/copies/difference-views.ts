@@ -2,7 +2,7 @@
 import type { TableDifference } from './core/copy-comparison.ts'
 import { type Clock, wallOf } from '../../base/clock.ts'
 import type { TableDifferenceView } from '../views.ts'
-import { listText } from '../../monitoring/events/event-text.ts'
+import { listText } from '../../base/list-text.ts'
 
 export function differenceView(
   { database, table, contents, sinceMs }: TableDifference,

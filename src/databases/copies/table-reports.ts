@@ -3,7 +3,7 @@ import type { TableNotice, TableReport } from '../../engines/file-tables.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import type { TableDifferenceView, NodesView } from '../views.ts'
 import { contentsText } from './difference-views.ts'
-import { listText } from '../../monitoring/events/event-text.ts'
+import { listText } from '../../base/list-text.ts'
 
 /**
  * What the local node knows of the tables of a database, and where other nodes have other content.

@@ -1,45 +1,46 @@
 /**
- * The plane of the databases that this node serves: an engine for each, what they can do at the
- * moment, how loaded the host is, and the queue in front of them.
+ * Opens an engine for each database that this node serves. It comes before the membership, so that
+ * a node with a wrong path fails to start before any peer has seen it.
  */
 import { availableParallelism, totalmem } from 'node:os'
 import { join } from 'node:path'
 import { socketPathFor } from '../../base/local/runtime-file.ts'
 import { isUrl } from '../../engines/postgres/connections/connection-target.ts'
-import { loadPrimaryMemories, savePrimaryMemories } from '../writer/primaries-file.ts'
-import { QueryGate } from '../../queries/admission/core/admission.ts'
-import { LoadMonitor } from '../../mesh/load/core/load-monitor.ts'
 import { inspectDatabasePath } from '../../engines/duckdb/database-path.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import { type Closers, openPlane, type Stoppable } from '../../base/closers.ts'
-import type { DatabaseOptions } from '../options.ts'
-import { thresholdsOf } from '../../mesh/load/options.ts'
-import { Listeners } from '../../base/listeners.ts'
-import { QueryGateDriver } from '../../queries/admission/admission-driver.ts'
+import type { Log } from '../../base/log.ts'
+import type { PlaneDeps } from '../../base/plane.ts'
+import type { DatabaseOffer } from '../../mesh/membership/core/types.ts'
+import type { DatabaseOptions, DatabasesOptions } from '../options.ts'
+import { LocalCopy } from './local-copy.ts'
 import { openInTime, START_OPEN_TIMEOUT_MS } from './opening.ts'
-import { ServiceWatch } from '../../queries/routing/service-times.ts'
-import { type EngineListener, EngineStates } from './states.ts'
-import type { NodeContext } from '../../node/context.ts'
 import { EngineProcesses } from '../../engines/processes/engine-processes.ts'
 import { RemoteEngine } from '../../engines/processes/remote-engine.ts'
-import { Primaries } from '../writer/primaries.ts'
 import { EngineUses } from './uses.ts'
 
-/** Share of the memory of the cgroup or host. The application on the same host needs the rest. */
+/** Share of the memory of the cgroup or host. The application on the same host deps the rest. */
 const memoryShareDefault = 0.25
 
-interface EnginesNeeds extends NodeContext {
-  readonly selfPeerId: string
+export interface EnginesDeps extends PlaneDeps {
+  readonly options: DatabasesOptions & {
+    readonly inFlightMax: number
+    readonly transactionsMax: number
+  }
+  /** Databases with engines of the program that runs the node. */
+  readonly plugins: {
+    readonly databases: ReadonlyArray<{
+      readonly name: string
+      readonly open: (log: Log) => Promise<QueryEngine>
+    }>
+  }
 }
 
 export interface Engines extends Stoppable {
   /** Engines by database name. Only the registry adds and removes them. */
   readonly engines: Map<string, QueryEngine>
-  readonly states: EngineStates
-  readonly primaries: Primaries
-  readonly listeners: Listeners<EngineListener>
-  readonly monitor: LoadMonitor
-  readonly gate: QueryGateDriver
+  /** What the first record of this node says of them. */
+  readonly offers: readonly DatabaseOffer[]
   readonly uses: EngineUses
   readonly processes: EngineProcesses
   /** @throws MeshError ERR_DATABASE_PATH, ERR_OPTION_INVALID */
@@ -47,8 +48,8 @@ export interface Engines extends Stoppable {
 }
 
 /** @throws MeshError ERR_DATABASE_PATH; whatever a plug-in throws */
-export async function openEngines(needs: EnginesNeeds): Promise<Engines> {
-  const { options, plugins, selfPeerId, dataDir, clock, log } = needs
+export async function openEngines(deps: EnginesDeps): Promise<Engines> {
+  const { dataDir, clock, log } = deps
   return await openPlane(log, async (closers) => {
     const processes = new EngineProcesses({
       nodeSocketPath: await socketPathFor(dataDir),
@@ -56,54 +57,23 @@ export async function openEngines(needs: EnginesNeeds): Promise<Engines> {
       log,
     })
     closers.add('engine processes', () => processes.stop())
-    const engines = await openDatabases(needs, processes, closers)
-    const monitor = new LoadMonitor({
-      peerId: selfPeerId,
-      intervalMs: options.loadIntervalMs,
-      thresholds: thresholdsOf(options),
-      thresholdsOf: new Map([
-        ...options.databases
-          .filter(({ thresholds }) => Object.keys(thresholds).length > 0)
-          .map(({ name, thresholds }) => [name, thresholds] as const),
-        ...plugins.thresholdsOf,
-      ]),
-    })
-    const listeners = new Listeners<EngineListener>(log)
-    const primaries = new Primaries({
-      self: { peerId: selfPeerId, name: options.name },
-      engines,
-      memories: await loadPrimaryMemories(dataDir, log),
-      save: (memories) => savePrimaryMemories(dataDir, memories),
-      clock,
-      log,
-    })
-    closers.keep('primaries', primaries)
-    const states = new EngineStates({ engines, monitor, listeners, primaries })
-    closers.add('engine states', () => {
-      states.stop()
-    })
-    const services = new ServiceWatch(clock, options.routing.decision, log)
-    const gate = new QueryGateDriver(new QueryGate(options.routing.gate), clock, services)
+    const engines = await openConfigured(deps, processes, closers)
     return {
       engines,
-      states,
-      primaries,
-      listeners,
-      monitor,
-      gate,
+      offers: [...engines.values()].flatMap((engine) => new LocalCopy(engine).offer(null) ?? []),
       uses: new EngineUses(),
       processes,
-      open: (database) => openDatabase(database, needs, processes),
+      open: (database) => openDatabase(database, deps, processes),
     }
   })
 }
 
-async function openDatabases(
-  needs: EnginesNeeds,
+async function openConfigured(
+  deps: EnginesDeps,
   processes: EngineProcesses,
   closers: Closers,
 ): Promise<Map<string, QueryEngine>> {
-  const { options, plugins, clock, log } = needs
+  const { options, plugins, clock, log } = deps
   const engines = new Map<string, QueryEngine>()
   closers.add('databases', async () => {
     await Promise.all([...engines.values()].map((engine) => engine.close()))
@@ -112,7 +82,7 @@ async function openDatabases(
   for (const database of options.databases) {
     const engine = await openInTime({
       database: database.name,
-      open: () => openDatabase(database, needs, processes),
+      open: () => openDatabase(database, deps, processes),
       timeoutMs: START_OPEN_TIMEOUT_MS,
       clock,
       log,
@@ -124,11 +94,11 @@ async function openDatabases(
 
 async function openDatabase(
   { name, path, role, threads, memoryBytes, tables, serveStaleMs }: DatabaseOptions,
-  { options, dataDir, log, clock }: NodeContext,
+  { options, dataDir, log, clock }: EnginesDeps,
   processes: EngineProcesses,
 ): Promise<QueryEngine> {
   if (isUrl(path)) {
-    // The library is large, so load it only when a database needs it.
+    // The library is large, so load it only when a database deps it.
     const { openPostgres } = await import('../../engines/postgres/open-postgres.ts')
     return await openPostgres({ database: name, url: path, log })
   }

@@ -5,13 +5,15 @@ import { memberName } from '../membership/control.ts'
 import type { Distances } from './distances.ts'
 
 export interface Deps {
-  readonly distances: Distances
+  readonly latency: { readonly distances: Distances }
 }
 
 export const latencyMethods = {
   /** Without `from`, returns the round trips from this node to every member. */
-  rtt: method({ from: nullable(memberName), to: nullable(destination) }, ({ distances }: Deps, { from, to }) =>
-    from === null ? distances.all() : [distances.between(from, to)],
+  rtt: method(
+    { from: nullable(memberName), to: nullable(destination) },
+    ({ latency: { distances } }: Deps, { from, to }) =>
+      from === null ? distances.all() : [distances.between(from, to)],
   ),
 }
 

@@ -6,7 +6,6 @@ import { LatencyHistory, type LatencyKind, type LatencyMinute } from './core/his
 import type { LatencySource, LatencySummary } from './core/latency-window.ts'
 import { type QueryTraffic, TrafficMeter, type TrafficSummary } from './core/traffic.ts'
 import { type Clock, wallOf } from '../../base/clock.ts'
-import type { NodesView, NodeView } from '../../databases/views.ts'
 import type { LatencyNodeView, LatencyPointView, LatencySpanView, LatencyView } from './views.ts'
 
 const hourMs = 3_600_000
@@ -17,6 +16,14 @@ const pointsMax = 240
  * the control protocol.
  */
 const pointsOfViewMax = 6_000
+
+/** A node that serves the database of a view. */
+interface ServingNode extends Pick<
+  LatencyNodeView,
+  'name' | 'peerId' | 'state' | 'status' | 'statusReason' | 'role'
+> {
+  readonly type: 'local' | 'remote'
+}
 
 /** Round trips to a peer, stored by an earlier run of the node. */
 export interface EarlierMinute extends Omit<LatencyMinute, 'atMs'> {
@@ -89,7 +96,10 @@ export class LatencyService {
   }
 
   /** Latencies to the other nodes among `nodes`, over the last `hours` (at most 24). */
-  view({ database, nodes }: NodesView, hours: number): LatencyView {
+  view(
+    { database, nodes }: { readonly database: string; readonly nodes: readonly ServingNode[] },
+    hours: number,
+  ): LatencyView {
     const { clock, thresholdMs } = this.#parts
     const spanMs = hours * hourMs
     const remote = nodes.filter(({ type }) => type === 'remote')
@@ -107,7 +117,7 @@ export class LatencyService {
   }
 
   #nodeView(
-    { name, peerId, state, status, statusReason, role }: NodeView,
+    { name, peerId, state, status, statusReason, role }: ServingNode,
     span: Span,
   ): LatencyNodeView {
     const last = this.#history.last(peerId, 'round-trip')

@@ -6,8 +6,8 @@ import type { LoadDriver } from './load-driver.ts'
 import type { LoadView } from './views.ts'
 
 export interface Deps {
-  readonly loadDriver: LoadDriver
-  readonly views: { localLoad(): LoadView }
+  readonly load: { readonly driver: LoadDriver }
+  readonly memberViews: { localLoad(): LoadView }
 }
 
 export const loadMethods = {
@@ -17,15 +17,15 @@ export const loadMethods = {
       memoryPercent: nullable(within(0, 100, 'the memory of a drill')),
       forMs: within(1, DRILL_MS_MAX, 'the milliseconds of a drill'),
     },
-    ({ loadDriver, views }: Deps, drill) => {
+    ({ load, memberViews }: Deps, drill) => {
       if (drill.cpuPercent === null && drill.memoryPercent === null)
         throw invalid('a drill needs --cpu, --memory or both')
-      loadDriver.startDrill(drill)
-      return views.localLoad()
+      load.driver.startDrill(drill)
+      return memberViews.localLoad()
     },
   ),
-  'drill-end': method({}, ({ loadDriver, views }: Deps) => {
-    loadDriver.endDrill()
-    return views.localLoad()
+  'drill-end': method({}, ({ load, memberViews }: Deps) => {
+    load.driver.endDrill()
+    return memberViews.localLoad()
   }),
 }

@@ -2,18 +2,16 @@
 import { flag, nameOf } from '../../base/control/fields.ts'
 import { method } from '../../base/control/methods.ts'
 import { MeshError } from '../../base/errors.ts'
-import { listText } from '../../monitoring/events/event-text.ts'
+import { listText } from '../../base/list-text.ts'
 import { findMember } from './member-lookup.ts'
 import type { MembershipPlane } from './open-membership.ts'
-import type { ReachabilityService } from './reachability.ts'
 import type { ForceLeaveView, MemberView, ReachabilityView } from './views.ts'
 
 export interface Deps {
   readonly membership: MembershipPlane
-  readonly reachability: ReachabilityService
-  readonly views: {
+  readonly memberViews: {
     self(): { readonly name: string; readonly peerId: string }
-    memberViews(): readonly MemberView[]
+    list(): readonly MemberView[]
   }
 }
 
@@ -21,14 +19,19 @@ export interface Deps {
 export const memberName = nameOf('member', 128)
 
 export const membershipMethods = {
-  members: method({}, ({ views }: Deps) => views.memberViews()),
-  'force-leave': method({ member: memberName }, (deps: Deps, { member }) => forceLeave(deps, member)),
+  members: method({}, ({ memberViews }: Deps) => memberViews.list()),
+  'force-leave': method({ member: memberName }, (deps: Deps, { member }) =>
+    forceLeave(deps, member),
+  ),
   /** With `mesh`, the node also asks every member for its paths. */
   reachability: method(
     { mesh: flag },
-    async ({ views, reachability }: Deps, request): Promise<ReachabilityView> => {
+    async (
+      { memberViews, membership: { reachability } }: Deps,
+      request,
+    ): Promise<ReachabilityView> => {
       const mesh = request.mesh ? await reachability.askMesh() : null
-      return { ...views.self(), paths: reachability.paths(), mesh }
+      return { ...memberViews.self(), paths: reachability.paths(), mesh }
     },
   ),
 }
@@ -37,11 +40,8 @@ export const membershipMethods = {
  * Removes a failed member for good.
  * @throws MeshError ERR_MEMBER_UNKNOWN, ERR_MEMBER_ALIVE, ERR_DRAINING
  */
-function forceLeave(
-  { views, membership }: Deps,
-  text: string,
-): ForceLeaveView {
-  const members = views.memberViews()
+function forceLeave({ memberViews, membership }: Deps, text: string): ForceLeaveView {
+  const members = memberViews.list()
   const named = members.map((view) => ({
     peerId: view.record.peerId,
     name: view.name,
@@ -93,4 +93,3 @@ function forceLeave(
   }
   return { peerId, name, wasGone: false }
 }
-

@@ -38,6 +38,10 @@ export interface MemberListener {
   /** A datagram was not acknowledged in time. */
   handleLost?(peerId: string): void
   handleLoad?(peerId: string, load: LoadDigest): void
+  /** This node has joined the mesh, or runs alone because no seed answered. */
+  handleJoined?(): void
+  /** The minority policy of this node begins or ceases to refuse every query. */
+  handleRefusing?(isRefusing: boolean): void
 }
 
 export interface MembershipDriverParts extends Omit<SyncDriverParts, 'perform'> {

@@ -20,7 +20,8 @@ import { Membership } from './core/membership.ts'
 import type { Datagrams } from '../transport/datagrams.ts'
 import { createRecordSigner, createRecordVerifier } from './wire/signatures.ts'
 import { type Closers, openPlane, type Stoppable } from '../../base/closers.ts'
-import type { Engines } from '../../databases/local/open-engines.ts'
+import type { DatabaseOffer } from './core/types.ts'
+import { ReachabilityService } from './reachability.ts'
 import { Listeners } from '../../base/listeners.ts'
 import { memberEventView } from './to-views.ts'
 import { softwareBuild, softwareVersion } from '../../base/version.ts'
@@ -55,7 +56,8 @@ interface MembershipDeps extends PlaneDeps {
   /** Marks of the receivers to which this node posts alerts, for its member record. */
   readonly alertReceivers: readonly number[]
   readonly identity: Parameters<typeof createRecordSigner>[0]
-  readonly engines: Engines
+  /** The databases in the first record of this node. */
+  readonly offers: readonly DatabaseOffer[]
 }
 
 export interface MembershipPlane extends Admission, Stoppable, Omit<Joining, 'counters'> {
@@ -68,6 +70,7 @@ export interface MembershipPlane extends Admission, Stoppable, Omit<Joining, 'co
   readonly coordinates: NetworkCoordinates
   readonly names: NameBook
   readonly partitions: PartitionDriver
+  readonly reachability: ReachabilityService
   /** The name shown to operators. It ends with part of the PeerId where members share a name. */
   nameOf(peerId: string): string
   /** The last known TCP addresses of a member, also if it was last seen in an earlier run. */
@@ -95,7 +98,7 @@ interface Table {
  * ERR_ADDRESS_UNAVAILABLE, ERR_DATA_DIR_UNUSABLE
  */
 export async function openMembership(given: MembershipDeps): Promise<MembershipPlane> {
-  const { dataDir, identity, engines, clock, random, log } = given
+  const { dataDir, identity, clock, random, log } = given
   return await openPlane(log, async (closers) => {
     const { listen, target } = await joinAtStart(given)
     const options = { ...given.options, listen }
@@ -126,7 +129,17 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
     const seeds = closers.keep('seeds', createSeeds(deps, { ...table, driver, target }))
     const { peerId } = mesh
     const joining = openJoining({ ...deps, ...table, access, keys, driver, seeds }, closers)
+    const reachability = new ReachabilityService({
+      selfPeerId: peerId,
+      mesh,
+      clock,
+      paths: () => members.paths(),
+      members: () => members.members(),
+      isAllowed: access.isAllowed,
+      nameOf: table.nameOf,
+    })
     return {
+      reachability,
       self: { peerId, name: options.name },
       ...table,
       ...watches,
@@ -136,12 +149,13 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       ...joining,
       start: async () => {
         mesh.onGossip('members', (from, bytes) => driver.handleAnnouncement(from, bytes))
+        await reachability.start()
         await driver.start()
         await keys.start()
       },
       join: async () => {
         const { host, port } = datagrams.local
-        const databases = [...engines.engines.keys()]
+        const databases = members.self.record.databases.map(({ name }) => name)
         log.info(
           { peerId, tcpMultiaddrs: mesh.multiaddrs(), databases, keys: keyring.keys.length },
           `${options.name} listens on ${host}:${port} (TCP and UDP)`,
@@ -149,7 +163,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
         await seeds.join()
         driver.becomeAlive()
         await joining.discovery?.start()
-        engines.primaries.handleJoined()
+        listeners.tell((listener) => listener.handleJoined?.())
         watches.start()
       },
       leave: () => {
@@ -165,13 +179,14 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
         seeds: seeds.counters,
         joining: joining.counters(),
         ...watches.counters(),
+        reachability: reachability.counters,
       }),
     }
   })
 }
 
 async function openTable(
-  { options, dataDir, identity, engines, alertReceivers, clock, random, log }: MembershipDeps,
+  { options, dataDir, identity, offers, alertReceivers, clock, random, log }: MembershipDeps,
   { mesh, datagrams }: Pick<Table, 'mesh' | 'datagrams'>,
 ): Promise<Table> {
   const memory = new MemberMemory({
@@ -194,7 +209,7 @@ async function openTable(
       capacity: options.capacity,
       labels: options.labels,
       alertReceivers,
-      databases: engines.states.offers,
+      databases: offers,
       softwareVersion,
       ...(softwareBuild === null ? {} : { softwareBuild }),
       wireVersion,
@@ -220,7 +235,7 @@ async function openTable(
 }
 
 function createDriver(
-  { engines, clock, random, log }: MembershipDeps,
+  { clock, random, log }: MembershipDeps,
   {
     mesh,
     datagrams,
@@ -230,7 +245,7 @@ function createDriver(
     listeners,
   }: Table & Pick<MembershipPlane, 'access' | 'permissions' | 'listeners'>,
 ): MembershipDriver {
-  const driver = new MembershipDriver({
+  return new MembershipDriver({
     membership: members,
     datagrams,
     mesh,
@@ -243,12 +258,6 @@ function createDriver(
     mayRemove: (peerIds) => permissions.allows('settings', peerIds),
     listeners,
   })
-  engines.listeners.add({
-    handleOffers: (databases) => {
-      driver.updateSelf({ databases })
-    },
-  })
-  return driver
 }
 
 function createSeeds(
@@ -301,7 +310,7 @@ function watchMembers(
   closers.add('member snapshot', () => snapshots.close())
   const nameWatch = new NameWatch({ names, clock, publish })
   nameWatch.handleSelf(members.self.record)
-  const partitions = createPartitions(deps, { members, driver })
+  const partitions = createPartitions(deps, { members, driver, listeners })
   closers.keep('partitions', partitions)
   const coordinates = new NetworkCoordinates(random)
   // Send it from the first ack on: peers without a coordinate learn theirs from it.
@@ -342,8 +351,8 @@ function watchMembers(
 }
 
 function createPartitions(
-  { options, engines, publish, clock, log }: MembershipDeps,
-  { members, driver }: Pick<MembershipPlane, 'members' | 'driver'>,
+  { options, publish, clock, log }: MembershipDeps,
+  { members, driver, listeners }: Pick<MembershipPlane, 'members' | 'driver' | 'listeners'>,
 ): PartitionDriver {
   const { probeIntervalMs, tombstoneRetentionMs } = options.membership
   return new PartitionDriver({
@@ -363,9 +372,8 @@ function createPartitions(
     onSpreading: (isSpreading) => {
       driver.handlePartition(isSpreading)
     },
-    // Peers then stop sending queries that this node would refuse.
     onRefusing: (isRefusing) => {
-      engines.states.setRefusing(isRefusing)
+      listeners.tell((listener) => listener.handleRefusing?.(isRefusing))
     },
   })
 }

@@ -6,6 +6,7 @@ import type { Log } from '../../base/log.ts'
 import { type EventView, isMemberEvent } from './views.ts'
 import type { MemberEventView } from '../../mesh/membership/views.ts'
 import { formatDuration } from '../../base/duration-text.ts'
+import { listText } from '../../base/list-text.ts'
 
 const warnings: ReadonlySet<EventView['type']> = new Set([
   'member-suspected',
@@ -83,11 +84,4 @@ function after(ms: number | null): string {
 
 function confirmers({ confirmedBy }: Pick<MemberEventView, 'confirmedBy'>): string {
   return confirmedBy.length === 0 ? '' : `, confirmed by ${listText(confirmedBy)}`
-}
-
-/** `a`, `a and b`, `a, b and c`. */
-export function listText(items: readonly string[]): string {
-  return items.length < 2
-    ? items.join('')
-    : `${items.slice(0, -1).join(', ')} and ${items.at(-1) ?? ''}`
 }

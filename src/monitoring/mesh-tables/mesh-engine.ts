@@ -11,7 +11,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { Access, EngineRequest, QueryEngine } from '../../engines/engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
-import { MESH_DATABASE } from '../../databases/views.ts'
+import { MESH_DATABASE } from '../../base/name-forms.ts'
 import type { LiveSources } from './live-tables.ts'
 import { type AskedStatement, MemberTables } from './member-tables.ts'
 import {

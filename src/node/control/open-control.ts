@@ -91,7 +91,7 @@ export async function openControl(needs: ControlNeeds): Promise<Control> {
     const reloading = new Reloading({ own: needs.own, configuration, settings, log })
     const local = openSettings(needs, reloading)
     closers.add('registry', () => local.registry.stop())
-    const checkDatabase = (name: string): void => void servedNodes(needs.peers.views, name)
+    const checkDatabase = (name: string): void => void servedNodes(needs.databaseViews, name)
     const meshSettings = await openMeshSettings({ ...needs, ...local, reloading, checkDatabase })
     closers.keep('settings of the mesh', meshSettings)
     const status = (): NodeStatusView => ({
@@ -103,11 +103,8 @@ export async function openControl(needs: ControlNeeds): Promise<Control> {
     const former = await readRestartNote(dataDir)
     const service = controlHandler(controlMethods, {
       ...needs,
-      ...needs.peers,
       ...local,
-      localEngines: needs.engines.engines,
-      primaries: needs.engines.primaries,
-      servedNodes: (database: string) => servedNodes(needs.peers.views, database),
+      servedNodes: (database: string) => servedNodes(needs.databaseViews, database),
       reloading,
       meshSettings,
       shutdown,
@@ -252,15 +249,27 @@ function openSettings(
   readonly routing: DatabaseRouting
   readonly registry: DatabaseRegistry
 } {
-  const { options, plugins, origin, membership, peers, queries, clock, log } = needs
+  const {
+    options,
+    plugins,
+    origin,
+    membership,
+    memberViews,
+    databases,
+    databaseViews,
+    queries,
+    clock,
+    log,
+  } = needs
   reloading.add(PEER_OPTION_KEYS, (changed) => membership.permissions.prepare(changed))
   // Changing the command needs no action: each restart reads it again.
   reloading.add(['upgradeCommand'], () => ({ apply: () => undefined }))
-  const { engines, monitor, states, uses, open } = needs.engines
-  const { views: directory, latencies, latencyDriver, loadDriver } = peers
+  const { engines, uses, open } = needs.engines
+  const { monitor, driver: loadDriver } = needs.load
+  const { peers: latencies, driver: latencyDriver } = needs.latency
   const config = origin === null ? null : configFileOf(origin, reloading)
   const overriddenBy = origin?.configuration.overriddenBy ?? new Map<string, string>()
-  const nodeName = (): string => directory.self().name
+  const nodeName = (): string => memberViews.self().name
   reloading.add(NODE_ROUTING_KEYS, (changed) => routing.prepare(changed))
   const routing: DatabaseRouting = new DatabaseRouting({
     options,
@@ -276,11 +285,8 @@ function openSettings(
     latencyDriver,
     log,
     nodeName,
-    nodes: (database) => servedNodes(directory, database),
-    served: () =>
-      [...engines.values()]
-        .filter(({ isPrivate }) => isPrivate !== true)
-        .map(({ database }) => database),
+    nodes: (database) => servedNodes(databaseViews, database),
+    served: () => databases.served().map(({ name }) => name),
     databaseOf: (name) => registry.get(name),
     uptimeMs: () => clock.wallMs() - needs.startedWallMs,
     logFile: origin?.start.logFile ?? null,
@@ -288,7 +294,7 @@ function openSettings(
   const registry: DatabaseRegistry = new DatabaseRegistry({
     options,
     engines,
-    engineStates: states,
+    engineStates: databases,
     uses,
     routing,
     config,
@@ -301,7 +307,7 @@ function openSettings(
       queries.forget(database)
     },
     open,
-    databases: () => directory.databasesView(registry.list()),
+    databases: () => databaseViews.databasesView(registry.list()),
     isDraining: () => membership.members.selfState === 'left',
   })
   return { routing, registry }

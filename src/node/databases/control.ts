@@ -2,7 +2,7 @@
 import { type Fields, flag, invalid, nullable } from '../../base/control/fields.ts'
 import { method } from '../../base/control/methods.ts'
 import { databaseName } from '../../databases/control.ts'
-import type { MemberViews } from '../../mesh/member-views.ts'
+import type { DatabaseViews } from '../../databases/database-views.ts'
 import type { DatabaseRegistry, Unregistration } from './database-registry.ts'
 import type { DatabaseRouting } from './database-routing.ts'
 import type { DatabaseEntry, RegistryProgress, RoutingChange } from './views.ts'
@@ -15,12 +15,14 @@ export interface Deps {
   readonly registry: DatabaseRegistry
   readonly routing: DatabaseRouting
   readonly meshSettings: { readonly databases: Pick<MeshDatabases, 'checkOwn' | 'takeOver'> }
-  readonly views: Pick<MemberViews, 'databasesView'>
+  readonly databaseViews: Pick<DatabaseViews, 'databasesView'>
 }
 
 export const registryMethods = {
   /** Lists the databases of the whole mesh. */
-  databases: method({}, ({ views, registry }: Deps) => views.databasesView(registry.list())),
+  databases: method({}, ({ databaseViews, registry }: Deps) =>
+    databaseViews.databasesView(registry.list()),
+  ),
   /** A null `database` means the node as a whole. */
   measurement: method({ database: nullable(databaseName) }, ({ routing }: Deps, { database }) =>
     routing.measurement(database),

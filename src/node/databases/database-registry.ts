@@ -11,7 +11,7 @@ import type { QueryEngine } from '../../engines/engine.ts'
 import type { DatabaseEntry, RegistryProgress, RegistryView } from './views.ts'
 import type { DatabaseView } from '../../databases/views.ts'
 import { openInTime, REGISTER_OPEN_TIMEOUT_MS } from '../../databases/local/opening.ts'
-import type { EngineStates } from '../../databases/local/states.ts'
+import type { Databases } from '../../databases/databases.ts'
 import type { SlowQueries } from '../../queries/log/slow-queries.ts'
 import type { EngineUses } from '../../databases/local/uses.ts'
 import type { DatabaseOptions } from '../../databases/options.ts'
@@ -33,7 +33,7 @@ export interface DatabaseRegistryNeeds {
   >
   /** The node's engines. Only the registry changes this map. */
   readonly engines: Map<string, QueryEngine>
-  readonly engineStates: Pick<EngineStates, 'handleAdded' | 'handleRemoved'>
+  readonly engineStates: Pick<Databases, 'handleAdded' | 'handleRemoved'>
   readonly uses: Pick<EngineUses, 'openTransactions' | 'running' | 'untilIdle' | 'cutOff'>
   readonly routing: Pick<DatabaseRouting, 'adopt' | 'forget'>
   readonly open: (database: DatabaseOptions) => Promise<QueryEngine>

@@ -13,7 +13,7 @@ export interface Deps {
   readonly restarts: RestartsPlane
   readonly shutdown: { start(reason: string): Promise<void> }
   readonly membership: { readonly self: { readonly name: string } }
-  readonly views: { self(): { readonly name: string }; localLoad(): LoadView }
+  readonly memberViews: { self(): { readonly name: string }; localLoad(): LoadView }
   readonly options: { readonly drainMs: number }
   readonly log: Log
 }
@@ -23,12 +23,12 @@ export const restartMethods = {
    * Answers when the node starts to leave. The node has stopped when its data folder is unlocked,
    * which happens last.
    */
-  leave: method({}, ({ shutdown, views, options, log }: Deps): LeavingView => {
-    const { inFlight } = views.localLoad()
+  leave: method({}, ({ shutdown, memberViews, options, log }: Deps): LeavingView => {
+    const { inFlight } = memberViews.localLoad()
     shutdown.start('rdb leave').catch((error: unknown) => {
       log.error({ err: error }, 'leaving failed')
     })
-    return { pid: process.pid, name: views.self().name, inFlight, drainMs: options.drainMs }
+    return { pid: process.pid, name: memberViews.self().name, inFlight, drainMs: options.drainMs }
   }),
   /** Restarts the local node. */
   restart: method({ upgrade: flag }, (deps: Deps, { upgrade }) => restarting(deps, upgrade)),
@@ -53,7 +53,7 @@ export const restartMethods = {
 
 /** Streams the steps, because an upgrade may take longer than the timeout of a single response. */
 async function* restarting(
-  { restarts: { own }, membership, views, options }: Deps,
+  { restarts: { own }, membership, memberViews, options }: Deps,
   isUpgrade: boolean,
 ): AsyncGenerator<RestartStep, void, void> {
   if (isUpgrade && own.inability(true) === null) yield { kind: 'upgrading' }
@@ -62,7 +62,7 @@ async function* restarting(
     kind: 'stopping',
     pid: process.pid,
     name: membership.self.name,
-    inFlight: views.localLoad().inFlight,
+    inFlight: memberViews.localLoad().inFlight,
     drainMs: options.drainMs,
     startedWallMs: own.run,
   }

@@ -9,7 +9,7 @@ import type { CoordinationPlane } from '../../coordination/open-coordination.ts'
 import type { Engines } from '../../databases/local/open-engines.ts'
 import { askMembers } from '../../mesh/membership/ask-members.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
-import type { Peers } from '../../queries/routing/open-peers.ts'
+import type { Databases } from '../../databases/databases.ts'
 import { signingKeyOf } from '../../mesh/membership/wire/signatures.ts'
 import { AgreedPlan } from './agreed-plan.ts'
 import { Conductor } from './conductor.ts'
@@ -27,7 +27,7 @@ interface RestartsNeeds extends NodeContext {
   readonly identity: Pick<PrivateKey, 'raw'>
   readonly engines: Engines
   readonly membership: MembershipPlane
-  readonly peers: Pick<Peers, 'returning'>
+  readonly databases: Pick<Databases, 'handleAway'>
   readonly coordination: Pick<CoordinationPlane, 'agreement' | 'leases' | 'rivals'>
   /** Null when the node runs inside another program. */
   readonly origin: { readonly restarter: Restarter } | null
@@ -66,7 +66,7 @@ export async function openRestarts(needs: RestartsNeeds): Promise<RestartsPlane>
       mayRestart: (peerId) =>
         peerId === self.peerId || needs.membership.permissions.allows('settings', [peerId]),
       handleAway: (peerId, forMs) => {
-        needs.peers.returning.handleAway(peerId, forMs)
+        needs.databases.handleAway(peerId, forMs)
       },
       handleLastWords: (peerId, text) => {
         conductor.handleLastWords(peerId, text)

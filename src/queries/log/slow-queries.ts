@@ -4,7 +4,7 @@ import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import type { QueryRecord, SlowQueryView } from './views.ts'
-import { MESH_DATABASE } from '../../databases/views.ts'
+import { MESH_DATABASE } from '../../base/name-forms.ts'
 import { formatDuration } from '../../base/duration-text.ts'
 
 /** Number of slow queries kept in memory. */

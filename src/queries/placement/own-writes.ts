@@ -13,7 +13,7 @@ import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
-import { PRIMARY_WAIT_MS } from '../../databases/writer/primary-wait.ts'
+import { ANSWER_MS, PRIMARY_WAIT_MS } from './waits.ts'
 import type { Sessions } from './sessions.ts'
 
 export interface OwnWritesParts {
@@ -33,8 +33,6 @@ export interface SessionQuery {
 const NONE: ReadonlySet<string> = new Set()
 /** Between two rounds over the copies: during a failover one may be about to become the primary. */
 const PAUSE_MS = 100
-/** Leaves time to tell the client before its deadline. */
-const ANSWER_MS = 100
 
 /** Errors that mean that no further copy can take the query. */
 const nobody: ReadonlySet<string> = new Set([

@@ -65,6 +65,40 @@ export function sendTo(
   )
 }
 
+const WHY_UNREADY_TIMEOUT_MS = 1_000
+
+/**
+ * Finds out why the copy at a peer is not ready, which the peer says when it refuses a query. Null
+ * if it gives no reason in time. Never rejects.
+ */
+export async function askWhyUnready(
+  parts: Pick<PeerAttemptParts, 'self' | 'forward' | 'clock'>,
+  peerId: string,
+  { transaction: _, ...request }: QueryRequest,
+): Promise<string | null> {
+  const stop = new AbortController()
+  const timer = parts.clock.setTimer(WHY_UNREADY_TIMEOUT_MS, () => {
+    stop.abort()
+  })
+  // Any statement gets the refusal; this one does no harm if the copy has become ready.
+  const probe: QueryRequest = {
+    ...request,
+    sql: 'SELECT 1',
+    parameters: [],
+    access: 'read',
+    timeoutMs: WHY_UNREADY_TIMEOUT_MS,
+  }
+  try {
+    await sendTo(parts, { peerId, via: null }, probe, stop.signal)
+    return null
+  } catch (error) {
+    return error instanceof MeshError && error.code === 'ERR_NOT_SERVING' ? error.message : null
+  } finally {
+    timer.cancel()
+    stop.abort()
+  }
+}
+
 /** `signal` is the caller's; `controller` cancels this attempt alone. */
 export async function askPeer(
   parts: PeerAttemptParts,

@@ -24,19 +24,18 @@ import {
   type ForwardInput,
 } from './forwarding.ts'
 import { copiesWith } from './own-writes.ts'
-import type { PrimaryWait } from '../../databases/writer/primary-wait.ts'
-import type { ReturnWait } from '../../databases/copies/return-wait.ts'
+import type { Databases } from '../../databases/databases.ts'
+import { askWhyUnready } from './peer-attempt.ts'
 import type { Sessions } from './sessions.ts'
 import type { SharedReads } from '../cache/shared-reads.ts'
-import { UnreadyCopies } from '../../databases/copies/unready-copies.ts'
+import type { Waits } from './waits.ts'
 
 export interface PlacementParts extends ForwardingParts {
   readonly self: { readonly peerId: string; readonly name: string }
   readonly engines: ReadonlyMap<string, QueryEngine>
+  readonly databases: Pick<Databases, 'get' | 'names'>
   readonly localView: (database: string, isForwarded?: boolean) => LocalView
   readonly peerViews: (database: string) => PeerView[]
-  /** Databases of the mesh, to suggest one for a misspelt name. Absent: no suggestions. */
-  readonly databaseNames?: () => readonly string[]
   /** Why a node in a minority partition must refuse such a query; null when it may run it. */
   readonly refusalOf: (access: QueryRequest['access']) => MeshError | null
   readonly routing: RoutingOptions
@@ -48,10 +47,8 @@ export interface PlacementParts extends ForwardingParts {
   /** Probes a few of the candidates, for a strategy that uses probes. */
   readonly requestProbes: (candidates: readonly PeerView[]) => void
   readonly sessions: Sessions
-  /** Absent: a write without a primary is refused at once. */
-  readonly primaryWait?: PrimaryWait
-  /** Makes queries wait for copies that restart or lost a connection. Absent: they fail at once. */
-  readonly returnWait?: ReturnWait
+  /** Absent: a request that finds no primary, or no copy, fails at once. */
+  readonly waits?: Waits
   /** Absent: every read runs on its own. */
   readonly sharedReads?: SharedReads
   readonly random: Random
@@ -75,7 +72,7 @@ export interface PlacedRequest extends Pick<ForwardInput, 'signal' | 'deadlineMs
   /** PeerIds of the copies that do not have what the request must see. */
   readonly lacking: ReadonlySet<string>
   readonly watch?: QueryWatch | undefined
-  /** False while a refusal is not told, because the write then waits for a primary. */
+  /** False while no client sees a refusal, because the write then waits for a primary. */
   readonly isLast?: boolean
   readonly runHere: (route: RouteReport) => Promise<QueryResponse>
 }
@@ -90,7 +87,6 @@ const blameCopies: ReadonlySet<string> = new Set([
 export class Placement {
   readonly #parts: PlacementParts
   readonly #forwarding: Forwarding
-  readonly #unready: UnreadyCopies
   readonly #counters: PlacementCounters = {
     local: 0,
     forwarded: 0,
@@ -103,7 +99,6 @@ export class Placement {
   constructor(parts: PlacementParts) {
     this.#parts = parts
     this.#forwarding = new Forwarding(parts)
-    this.#unready = new UnreadyCopies(parts)
   }
 
   get counters(): Readonly<PlacementCounters & Forwarding['counters']> {
@@ -117,18 +112,9 @@ export class Placement {
 
   /** @throws MeshError the refusal, and whatever the node that runs the request answers */
   async place(placed: PlacedRequest): Promise<QueryResponse> {
-    const { returnWait } = this.#parts
-    return returnWait === undefined
-      ? await this.#placeOnPrimary(placed)
-      : await returnWait.run(placed, () => this.#placeOnPrimary(placed))
-  }
-
-  async #placeOnPrimary(placed: PlacedRequest): Promise<QueryResponse> {
-    const { primaryWait } = this.#parts
-    if (primaryWait === undefined) return await this.#placeOnce(placed)
-    return await primaryWait.run(placed, (hints, isLast) =>
-      this.#placeOnce({ ...placed, hints, isLast }),
-    )
+    const { waits } = this.#parts
+    if (waits === undefined) return await this.#placeOnce(placed)
+    return await waits.run(placed, (hints, isLast) => this.#placeOnce({ ...placed, hints, isLast }))
   }
 
   async #placeOnce(placed: PlacedRequest): Promise<QueryResponse> {
@@ -269,17 +255,24 @@ export class Placement {
     const own = this.#parts.engines.get(database)?.refusal?.() ?? null
     const elsewhere =
       blameCopies.has(code) && !localOnly && request.visited.length === 0 && isLast
-        ? await this.#unready.reasons(request)
+        ? await this.#unreadyReasons(request)
         : []
     const why = [...(own === null ? [] : [own.message]), ...elsewhere].map((text) => `. ${text}`)
     const suggestion =
-      code === 'ERR_DATABASE_UNKNOWN'
-        ? didYouMean(database, this.#parts.databaseNames?.() ?? [])
-        : ''
+      code === 'ERR_DATABASE_UNKNOWN' ? didYouMean(database, this.#parts.databases.names()) : ''
     return new MeshError(code, `${explanation.reason}${suggestion}${why.join('')}`, {
       ...(nextStep === undefined ? {} : { nextStep }),
       ...(own === null ? {} : { nextStep: own.nextStep }),
       details: { ...own?.details, database, node: this.#parts.self.name, started: 'no' },
+    })
+  }
+
+  /** `NAME: reason` for the copies at peers that are not ready and say why. */
+  #unreadyReasons(request: QueryRequest): Promise<readonly string[]> {
+    const { databases, peerName } = this.#parts
+    return databases.get(request.database).unreadyReasons(async (peerId) => {
+      const reason = await askWhyUnready(this.#parts, peerId, request)
+      return reason === null ? null : `${peerName(peerId)}: ${reason}`
     })
   }
 

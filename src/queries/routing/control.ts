@@ -15,7 +15,7 @@ const parametersMax = 65_535
 export interface Deps {
   /** @throws MeshError ERR_DATABASE_UNKNOWN */
   readonly servedNodes: (database: string) => NodesView
-  readonly latencyService: Pick<LatencyService, 'view'>
+  readonly latency: { readonly service: Pick<LatencyService, 'view'> }
   readonly queries: { readonly service: Pick<QueryService, 'explain'> }
 }
 
@@ -31,8 +31,8 @@ export const routingMethods = {
       database: databaseName,
       hours: within(LATENCY_HOURS_MIN, LATENCY_HOURS_MAX, 'the hours of latencies'),
     },
-    ({ latencyService, servedNodes }: Deps, { database, hours }) =>
-      latencyService.view(servedNodes(database), hours),
+    ({ latency, servedNodes }: Deps, { database, hours }) =>
+      latency.service.view(servedNodes(database), hours),
   ),
   /** `hints` and `parameters` are encoded as in the request of a query. */
   explain: method(

@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net'
 import type { EventView } from '../../../src/monitoring/events/views.ts'
 import type { HistoryEventView, HistoryMetric } from '../../../src/monitoring/history/views.ts'
 import type { QueryRecord } from '../../../src/queries/log/views.ts'
-import { MESH_DATABASE } from '../../../src/databases/views.ts'
+import { MESH_DATABASE } from '../../../src/base/name-forms.ts'
 import type { MeshSettingsView } from '../../../src/node/mesh-settings/views.ts'
 import type { SimulatedMesh } from './simulated-mesh.ts'
 

@@ -16,7 +16,8 @@ import { DatabaseStrategies } from '../../../src/queries/routing/database-strate
 import { HotspotDriver } from '../../../src/queries/routing/hotspots.ts'
 import { QueryGateDriver } from '../../../src/queries/admission/admission-driver.ts'
 import { QueryService } from '../../../src/queries/query-service.ts'
-import { ReturnWait } from '../../../src/databases/copies/return-wait.ts'
+import { Waits } from '../../../src/queries/placement/waits.ts'
+import { testDatabases } from '../../support/databases.ts'
 import { SharedReads } from '../../../src/queries/cache/shared-reads.ts'
 import { Sessions } from '../../../src/queries/placement/sessions.ts'
 import type { Access, QueryEngine } from '../../../src/engines/engine.ts'
@@ -119,6 +120,15 @@ function setUp({
     custom,
     random: createRandom(3),
   })
+  const { databases, setMember } = testDatabases({
+    engines: engine === null ? [] : [engine],
+    clock,
+  })
+  setMember(
+    'far',
+    ['orders', 'users'].map((name) => ({ name, role: 'replica', engine: 'duckdb' })),
+    { state: 'joining' },
+  )
   const service = new QueryService({
     self: { peerId: 'self', name: 'local1' },
     engines: engine === null ? new Map() : new Map([['db', engine]]),
@@ -160,15 +170,13 @@ function setUp({
         ...peer,
       })),
     peerName: (peerId) => peerId,
-    databaseNames: () => ['orders', 'users'],
+    databases,
     forward: (peerId, request, { signal }) => {
       asked.push(peerId)
       return (behaviour[peerId] ?? answers(peerId))(request, signal)
     },
     classifyUnserved,
-    ...(reconnects
-      ? { returnWait: new ReturnWait({ returning: { has: () => false }, retryBudget, clock }) }
-      : {}),
+    ...(reconnects ? { waits: new Waits({ databases, retryBudget, clock }) } : {}),
     localLoad,
     refusalOf,
     inFlightChanged: (count) => {

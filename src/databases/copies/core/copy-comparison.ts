@@ -1,3 +1,12 @@
+/**
+ * Finds copies of a database whose tables differ, from the digests that each node reports.
+ *
+ * A difference counts only once both copies have kept their contents for a while (`heldMs`). So a
+ * replica that follows a busy primary does not differ, and neither do copies whose files are being
+ * replaced one after the other. A table that no query has read has an unknown content, which
+ * differs from none. A copy that stops reporting, because its engine is idle, keeps its last report
+ * for the time that the report covers: later contents of other copies are not compared with it.
+ */
 import type { CopyReport } from '../../../mesh/load/core/types.ts'
 
 /** Copies with the same content of a table. */
@@ -38,17 +47,17 @@ interface Holding {
 
 export class CopyComparison {
   readonly #heldMs: number
-  /** Copies by PeerId, by database. */
-  readonly #databases = new Map<string, Map<string, Copy>>()
+  readonly #database: string
+  /** Copies by PeerId. */
+  readonly #copies = new Map<string, Copy>()
 
-  constructor({ heldMs }: { readonly heldMs: number }) {
+  constructor({ database, heldMs }: { readonly database: string; readonly heldMs: number }) {
+    this.#database = database
     this.#heldMs = heldMs
   }
 
-  handleReport(nowMs: number, peerId: string, { database, tables, isWhole }: CopyReport): void {
-    const copies = this.#databases.get(database) ?? new Map<string, Copy>()
-    this.#databases.set(database, copies)
-    const before = copies.get(peerId)
+  handleReport(nowMs: number, peerId: string, { tables, isWhole }: CopyReport): void {
+    const before = this.#copies.get(peerId)
     const reported = new Map(
       tables.map(({ name, digest }) => {
         const known = before?.tables.get(name)
@@ -60,7 +69,7 @@ export class CopyComparison {
       before?.tables.size === reported.size &&
       before.isWhole === isWhole &&
       [...reported.keys()].every((name) => before.tables.has(name))
-    copies.set(peerId, {
+    this.#copies.set(peerId, {
       tables: reported,
       isWhole,
       namesSinceMs: hasSameNames ? before.namesSinceMs : nowMs,
@@ -68,26 +77,15 @@ export class CopyComparison {
     })
   }
 
-  /** Forgets the copies of databases that the node does not serve; all when it is gone. */
-  handleServing(peerId: string, databases: readonly string[]): void {
-    for (const [database, copies] of this.#databases) {
-      if (databases.includes(database)) continue
-      copies.delete(peerId)
-      if (copies.size === 0) this.#databases.delete(database)
-    }
+  /** Forgets the copy of a node that is gone, or serves the database no more. */
+  forget(peerId: string): void {
+    this.#copies.delete(peerId)
   }
 
-  /** The first `DIFFERENCES_MAX` of each database, by name of the table. */
+  /** The first `DIFFERENCES_MAX`, by name of the table. */
   differences(): TableDifference[] {
-    return [...this.#databases].flatMap(([database, copies]) =>
-      copies.size < 2 ? [] : this.#differencesOf(database, [...copies]),
-    )
-  }
-
-  #differencesOf(
-    database: string,
-    copies: ReadonlyArray<readonly [peerId: string, copy: Copy]>,
-  ): TableDifference[] {
+    if (this.#copies.size < 2) return []
+    const copies = [...this.#copies]
     const names = new Set(copies.flatMap(([, { tables }]) => [...tables.keys()]))
     const found: TableDifference[] = []
     for (const name of [...names].toSorted()) {
@@ -95,7 +93,7 @@ export class CopyComparison {
         name,
         copies.flatMap(([peerId, copy]) => holdingOf(name, peerId, copy)),
       )
-      if (difference !== null) found.push({ database, ...difference })
+      if (difference !== null) found.push({ database: this.#database, ...difference })
       if (found.length === DIFFERENCES_MAX) break
     }
     return found

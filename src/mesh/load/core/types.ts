@@ -35,15 +35,6 @@ export interface LoadThresholds {
 /** Longest drill that a node accepts. */
 export const DRILL_MS_MAX = 24 * 3_600_000
 
-/**
- * Finds copies of a database whose tables differ, from the digests that each node reports.
- *
- * A difference counts only once both copies have kept their contents for a while (`heldMs`). So a
- * replica that follows a busy primary does not differ, and neither do copies whose files are being
- * replaced one after the other. A table that no query has read has an unknown content, which
- * differs from none. A copy that stops reporting, because its engine is idle, keeps its last report
- * for the time that the report covers: later contents of other copies are not compared with it.
- */
 export interface ReportedTable {
   readonly name: string
   /** Null while unknown. */

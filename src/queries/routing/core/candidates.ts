@@ -3,7 +3,8 @@
  * earlier tiers.
  */
 import { hasLabels, type WantedLabel } from '../../../base/core/labels.ts'
-import { isInZone, isTooStale, wantedLabels } from './hints.ts'
+import { isInZone, wantedLabels } from './hints.ts'
+import { isTooStale } from '../../../databases/copies/core/staleness.ts'
 import type { RoutingOptions } from './options.ts'
 import type { LastResort, LocalView, PeerView, RouteRequest } from './types.ts'
 import type { PassedOver } from '../../../query-protocol/core/route-explanation.ts'

@@ -13,7 +13,8 @@ import type {
   LiveStateView,
 } from '../../../monitoring/live-views.ts'
 import type { QueryRecord } from '../../../queries/log/views.ts'
-import { MESH_DATABASE, type TableDifferenceView } from '../../../databases/views.ts'
+import type { TableDifferenceView } from '../../../databases/views.ts'
+import { MESH_DATABASE } from '../../../base/name-forms.ts'
 import type { AlertsSource } from '../../../monitoring/alerts/alerts.ts'
 
 /** Estimated distances shown for each member. */

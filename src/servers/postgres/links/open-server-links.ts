@@ -1,12 +1,21 @@
 /** Opens the plane that joins PostgreSQL clients' sessions with servers, here and at peers. */
 import { TUNNEL_PROTOCOL } from '../wire/tunnel-frames.ts'
 import { openPlane, type Stoppable } from '../../../base/closers.ts'
-import type { Queries, QueriesNeeds } from '../../../queries/open-queries.ts'
+import type { PlaneDeps } from '../../../base/plane.ts'
+import type { Databases } from '../../../databases/databases.ts'
+import type { Engines } from '../../../databases/local/open-engines.ts'
+import type { MembershipPlane } from '../../../mesh/membership/open-membership.ts'
+import type { Queries } from '../../../queries/open-queries.ts'
+import type { RoutingPlane } from '../../../queries/routing/open-routing.ts'
 import { ServedTunnels } from './served-tunnels.ts'
 import { ServerPlaces } from './server-targets.ts'
 import { Tunnels, TUNNELS_MAX } from './tunnels.ts'
 
-export interface ServerLinksNeeds extends QueriesNeeds {
+export interface ServerLinksDeps extends PlaneDeps {
+  readonly engines: Engines
+  readonly membership: MembershipPlane
+  readonly databases: Databases
+  readonly routing: RoutingPlane
   readonly queries: Queries
 }
 
@@ -16,8 +25,8 @@ export interface ServerLinksPlane extends Stoppable {
   counters(): Readonly<Record<string, number>>
 }
 
-export async function openServerLinks(needs: ServerLinksNeeds): Promise<ServerLinksPlane> {
-  const { engines, membership, peers, queries, clock, log } = needs
+export async function openServerLinks(deps: ServerLinksDeps): Promise<ServerLinksPlane> {
+  const { engines, membership, databases, routing, queries, clock, log } = deps
   return await openPlane(log, async (closers) => {
     const { mesh, nameOf, self, permissions, partitions } = membership
     const tunnels = new Tunnels({ streams: mesh, nameOf, clock })
@@ -31,22 +40,21 @@ export async function openServerLinks(needs: ServerLinksNeeds): Promise<ServerLi
       clock,
     })
     closers.add('sessions of other nodes', () => served.stop())
-    engines.listeners.add({ handleOffers: () => served.recheck() })
+    databases.listeners.add({ handleOffers: () => served.recheck() })
     await mesh.handle(TUNNEL_PROTOCOL, (stream) => served.accept(stream), {
       // A peer may have two connections while keys change.
       inboundStreamsMax: 2 * TUNNELS_MAX,
       isDirect: true,
     })
     const places = new ServerPlaces({
-      engines: engines.engines,
-      engineKinds: (database) => peers.directory.engineKinds(database),
-      localView: (database) => peers.directory.localView(database),
-      peerViews: (database) => peers.directory.peerViews(database),
+      databases,
+      localView: (database) => routing.directory.localView(database),
+      peerViews: (database) => routing.directory.peerViews(database),
       placement: queries.service.placement,
       accessOf: (database, sql) => queries.service.accessOf(database, sql),
       sessions: queries.service.sessions,
       tunnels,
-      handleRefusal: (peerId, error) => peers.refusals.handleRefusal(peerId, error),
+      handleRefusal: (peerId, error) => routing.refusals.handleRefusal(peerId, error),
       clock,
     })
     return { places, served, counters: () => ({ ...tunnels.counters, lent: served.lent }) }

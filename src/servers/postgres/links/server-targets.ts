@@ -9,7 +9,8 @@ import type { LocalView, PeerView } from '../../../queries/routing/core/types.ts
 import { type RouteHints, NO_HINTS } from '../../../sql/hints.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/clock.ts'
-import type { Access, QueryEngine } from '../../../engines/engine.ts'
+import type { Databases } from '../../../databases/databases.ts'
+import type { Access } from '../../../engines/engine.ts'
 import type { QueryResponse } from '../../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../../query-protocol/wire/types.ts'
 import type { Placement } from '../../../queries/placement/placement.ts'
@@ -31,8 +32,7 @@ export interface PlacedLink {
 }
 
 export interface ServerPlacesParts {
-  readonly engines: ReadonlyMap<string, QueryEngine>
-  readonly engineKinds: (database: string) => ReadonlySet<string>
+  readonly databases: Pick<Databases, 'get'>
   readonly localView: (database: string) => LocalView
   readonly peerViews: (database: string) => readonly PeerView[]
   readonly placement: Pick<Placement, 'place'>
@@ -68,10 +68,9 @@ export class ServerPlaces {
 
   /** Whether PostgreSQL servers answer for the database: the local one, or those of peers. */
   serves(database: string): boolean {
-    const { engines, engineKinds } = this.#parts
-    const engine = engines.get(database)
-    if (engine !== undefined) return engine.kind === 'postgres'
-    const kinds = engineKinds(database)
+    const owner = this.#parts.databases.get(database)
+    if (owner.local !== null) return owner.local.engine.kind === 'postgres'
+    const kinds = owner.remoteEngineKinds()
     return kinds.size === 1 && kinds.has('postgres')
   }
 
@@ -146,7 +145,7 @@ export class ServerPlaces {
   }
 
   #engine(database: string): PostgresEngine {
-    const engine = this.#parts.engines.get(database)
+    const engine = this.#parts.databases.get(database).local?.engine
     if (engine?.kind === 'postgres') return engine as PostgresEngine
     throw notStarted('ERR_NOT_SERVING', `${database} has no PostgreSQL server here`)
   }

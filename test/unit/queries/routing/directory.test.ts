@@ -11,6 +11,9 @@ import { NameBook } from '../../../../src/mesh/membership/core/members/names.ts'
 import { createRandom } from '../../../../src/base/core/random.ts'
 import { ServiceWatch } from '../../../../src/queries/routing/service-times.ts'
 import { MemberViews } from '../../../../src/mesh/member-views.ts'
+import { DatabaseViews } from '../../../../src/databases/database-views.ts'
+import { PeerHealth } from '../../../../src/mesh/latency/peer-health.ts'
+import { testDatabases } from '../../../support/databases.ts'
 import { PeerDirectory } from '../../../../src/queries/routing/directory.ts'
 import type { QueryEngine } from '../../../../src/engines/engine.ts'
 import { createTestRecord } from '../../../support/member-records.ts'
@@ -90,23 +93,29 @@ function setUp({
       } as unknown as QueryEngine,
     ]),
   )
-  const shared = {
-    membership: {
-      members: membership,
-      names: new NameBook(),
-      nameOf: (peerId: string) => peerId,
-      access: { isAllowed: () => true },
-    },
-    latencies: new PeerLatencies({}, createRandom(1)),
+  const isAllowed = (): boolean => true
+  const plane = {
+    members: membership,
+    names: new NameBook(),
+    nameOf: (peerId: string) => peerId,
+    access: { isAllowed },
+  }
+  const latencies = new PeerLatencies({}, createRandom(1))
+  const thresholds = { latencyMs: 200, failures: 3 }
+  const health = new PeerHealth({ latencies, monitor, loads, isAllowed, thresholds })
+  const { databases: owners } = testDatabases({
+    engines: engines.values(),
+    members: membership,
+    loads,
+    clock,
+  })
+  const directory = new PeerDirectory({
+    membership: plane,
+    databases: owners,
+    health,
     monitor,
     loads,
-    engines,
-    primaries: { refused: () => null, isUp: () => true },
     clock,
-    thresholds: { cpuPercent: 80, memoryPercent: 90, latencyMs: 200, failures: 3 },
-  }
-  const directory = new PeerDirectory({
-    ...shared,
     gate: {
       running: 0,
       waitingTotal: 0,
@@ -119,14 +128,16 @@ function setUp({
     routeTo: () => null,
     refusals: { of: () => null },
   })
-  const views = new MemberViews({
-    ...shared,
-    directory,
-    copies: { differences: [] },
-    startedWallMs: 0,
-    lastReadingWallMs: () => 0,
-  })
-  return { directory, views }
+  const shared = {
+    membership: plane,
+    load: { monitor, peers: loads, driver: { lastReadingWallMs: 0 } },
+    latency: { peers: latencies, health },
+    clock,
+  }
+  const memberViews = new MemberViews({ ...shared, startedWallMs: 0 })
+  const views = new DatabaseViews({ ...shared, memberViews, databases: owners })
+  const kindsOf = (name: string): string[] => [...owners.get(name).remoteEngineKinds()]
+  return { directory, views, memberViews, kindsOf }
 }
 
 describe('the lag of copies', () => {
@@ -159,10 +170,8 @@ describe('the last check of a peer', () => {
 
 describe('the engines of a database', () => {
   it('exclude those of the local node', () => {
-    const { directory } = setUp({ ownCpu: 0, peerCpu: 0 })
-    expect([[...directory.engineKinds('users')], [...directory.engineKinds('unheard-of')]]).toEqual(
-      [['duckdb'], []],
-    )
+    const { kindsOf } = setUp({ ownCpu: 0, peerCpu: 0 })
+    expect([kindsOf('users'), kindsOf('unheard-of')]).toEqual([['duckdb'], []])
   })
 
   it.each<[MemberState, string[]]>([
@@ -172,17 +181,12 @@ describe('the engines of a database', () => {
     ['failed', []],
     ['left', []],
   ])('are those of members that are %s: %j', (peerState, expected) => {
-    expect([...setUp({ ownCpu: 0, peerCpu: 0, peerState }).directory.engineKinds('users')]).toEqual(
-      expected,
-    )
+    expect(setUp({ ownCpu: 0, peerCpu: 0, peerState }).kindsOf('users')).toEqual(expected)
   })
 
   it('exclude copies that are not ready', () => {
-    const { directory } = setUp({ ownCpu: 0, peerCpu: 0, peerReady: ['users'] })
-    expect(['users', 'signups'].map((name) => [...directory.engineKinds(name)])).toEqual([
-      ['duckdb'],
-      [],
-    ])
+    const { kindsOf } = setUp({ ownCpu: 0, peerCpu: 0, peerReady: ['users'] })
+    expect(['users', 'signups'].map(kindsOf)).toEqual([['duckdb'], []])
   })
 })
 
@@ -235,12 +239,12 @@ describe('a database with thresholds of its own', () => {
   })
 
   it('shows its thresholds', () => {
-    const { views } = setUp({ ownCpu: 75, peerCpu: 0 })
+    const { views, memberViews } = setUp({ ownCpu: 75, peerCpu: 0 })
     expect(names.map((name) => views.nodesView(name).thresholds)).toEqual(
       [50, 80, 95].map((cpuPercent) => ({ cpuPercent, memoryPercent: 90, latencyMs: 200 })),
     )
     expect(views.nodesView('signups').nodes[0]?.statusReason).toBe('CPU 75% exceeds threshold 50%')
     // The node as a whole is not overloaded.
-    expect(views.memberViews().map(({ status }) => status)).toEqual(['healthy', 'healthy'])
+    expect(memberViews.list().map(({ status }) => status)).toEqual(['healthy', 'healthy'])
   })
 })

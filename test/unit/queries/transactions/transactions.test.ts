@@ -25,6 +25,7 @@ import { QueryService, type QueryServiceParts } from '../../../../src/queries/qu
 import { Sessions } from '../../../../src/queries/placement/sessions.ts'
 import { SharedReads } from '../../../../src/queries/cache/shared-reads.ts'
 import type { StreamRemote } from '../../../../src/base/streams/streams.ts'
+import { testDatabases } from '../../../support/databases.ts'
 import type { EngineTransaction, QueryEngine } from '../../../../src/engines/engine.ts'
 import { QueryConnections } from '../../../../src/query-protocol/client/connections.ts'
 import { Compression } from '../../../../src/query-protocol/compression.ts'
@@ -201,6 +202,7 @@ class TestNode {
     this.service = new QueryService({
       self: { peerId: name, name },
       engines: engine === null ? new Map() : new Map([['db', engine]]),
+      databases: testDatabases({ engines: engine === null ? [] : [engine], clock }).databases,
       clock,
       random: createRandom(1),
       localView: () => ({

@@ -13,7 +13,7 @@ type Tables = Readonly<Record<string, string | null>>
 
 /** A mesh in which each copy of `shop` reports its tables every 15 s. */
 class Reports {
-  readonly comparison = new CopyComparison({ heldMs })
+  readonly comparison = new CopyComparison({ database: 'shop', heldMs })
   nowMs = 0
 
   /** Null for a copy whose engine is idle. */
@@ -100,9 +100,9 @@ describe('copies', () => {
 
   it('are forgotten when their node serves them no more', () => {
     reports.during(2 * heldMs, { one: { a: 'x' }, two: { a: 'y' } })
-    reports.comparison.handleServing('two', ['shop', 'other'])
+    reports.comparison.forget('three')
     expect(reports.found()).toEqual(['a: one | two'])
-    reports.comparison.handleServing('two', [])
+    reports.comparison.forget('two')
     expect(reports.found()).toEqual([])
   })
 

@@ -1,11 +1,8 @@
 import { describe, expect, it } from 'vitest'
-import type { DatabaseOffer } from '../../../../src/mesh/membership/core/types.ts'
-import { type EngineListener, EngineStates } from '../../../../src/databases/local/states.ts'
-import { Listeners } from '../../../../src/base/listeners.ts'
-import type { DatabaseRole, QueryEngine } from '../../../../src/engines/engine.ts'
-import { createRecordingLog } from '../../../support/log.ts'
-import { fakeEngine } from '../../../support/fake-engine.ts'
-import { testPrimaries } from '../../../support/primaries.ts'
+import type { DatabaseOffer } from '../../../src/mesh/membership/core/types.ts'
+import type { DatabaseRole, QueryEngine } from '../../../src/engines/engine.ts'
+import { fakeEngine } from '../../support/fake-engine.ts'
+import { testDatabases } from '../../support/databases.ts'
 
 /** An engine over a server that fails over and breaks as the test says. */
 class Server {
@@ -44,9 +41,16 @@ function setUp() {
   const lags: Array<Readonly<Record<string, number>>> = []
   const offers: Array<readonly DatabaseOffer[]> = []
   const told = { readiness: 0 }
-  const fixed = fakeEngine({ database: 'files' })
-  const listeners = new Listeners<EngineListener>(createRecordingLog())
-  listeners.add({
+  const { databases } = testDatabases({
+    engines: [server.engine('pg'), fakeEngine({ database: 'files' })],
+    monitor: {
+      setReadyDatabases: (names, lagsMs = {}) => {
+        ready.push(names)
+        lags.push(lagsMs)
+      },
+    },
+  })
+  databases.listeners.add({
     handleOffers: (next) => {
       offers.push(next)
     },
@@ -54,25 +58,10 @@ function setUp() {
       told.readiness++
     },
   })
-  const engines = new Map([
-    ['pg', server.engine('pg')],
-    ['files', fixed],
-  ])
-  const states = new EngineStates({
-    engines,
-    primaries: testPrimaries(engines).primaries,
-    monitor: {
-      setReadyDatabases: (names, lagsMs = {}) => {
-        ready.push(names)
-        lags.push(lagsMs)
-      },
-    },
-    listeners,
-  })
-  return { server, states, ready, lags, offers, told }
+  return { server, databases, ready, lags, offers, told }
 }
 
-describe('the states of engines', () => {
+describe('the states of the local copies', () => {
   it('are published at the start with known lags', () => {
     const { ready, lags, offers, told } = setUp()
     expect([ready, lags, offers, told.readiness]).toEqual([[['pg', 'files']], [{ pg: 40 }], [], 0])
@@ -100,82 +89,75 @@ describe('the states of engines', () => {
   })
 
   it('are not ready in a minority that refuses queries', () => {
-    const { states, ready, told } = setUp()
-    states.setRefusing(true)
+    const { databases, ready, told } = setUp()
+    databases.setRefusing(true)
     expect([ready.at(-1), told.readiness]).toEqual([[], 1])
-    states.setRefusing(false)
+    databases.setRefusing(false)
     expect(ready.at(-1)).toEqual(['pg', 'files'])
   })
 
-  it('include lag changes that the engine does not announce, until the node stops', () => {
-    const { server, states, lags } = setUp()
+  it('include lag changes that the engine does not announce, until the node stops', async () => {
+    const { server, databases, lags, told } = setUp()
     server.lagMs = 900
-    expect(states.refresh()).toBe(false)
-    expect(lags.at(-1)).toEqual({ pg: 900 })
-    states.stop()
+    databases.refresh()
+    expect([lags.at(-1), told.readiness]).toEqual([{ pg: 900 }, 0])
+    await databases.stop()
     expect(server.listeners.size).toBe(0)
   })
 
-  it('are told again, once, to a new member if there is a lag to hear', () => {
-    const { server, states } = setUp()
-    states.refresh()
-    states.handleNewMember()
-    expect([states.refresh(), states.refresh()]).toEqual([true, false])
+  it('are reported again, once, for a new member if there is a lag to hear', () => {
+    const { server, databases, told } = setUp()
+    databases.handleNewMember()
+    databases.refresh()
+    databases.refresh()
+    expect(told.readiness).toBe(1)
     server.lagMs = null
-    states.refresh()
-    states.handleNewMember()
-    expect(states.refresh()).toBe(false)
+    databases.refresh()
+    databases.handleNewMember()
+    databases.refresh()
+    expect(told.readiness).toBe(2)
   })
 })
 
 describe('engines added and removed at run time', () => {
   function changing() {
-    const engines = new Map<string, QueryEngine>()
     const offers: string[][] = []
     const ready: string[][] = []
     let told = 0
-    const listeners = new Listeners<EngineListener>(createRecordingLog())
-    listeners.add({
-      handleOffers: (next) => {
+    const { databases } = testDatabases({
+      announce: (next) => {
         offers.push(next.map(({ name, role }) => `${name} ${role}`))
       },
-      handleReadiness: () => {
-        told++
-      },
-    })
-    const states = new EngineStates({
-      engines,
-      primaries: testPrimaries(engines).primaries,
       monitor: {
         setReadyDatabases: (names) => {
           ready.push([...names])
         },
       },
-      listeners,
     })
-    return { engines, states, offers, ready, told: () => told }
+    databases.listeners.add({
+      handleReadiness: () => {
+        told++
+      },
+    })
+    return { databases, offers, ready, told: () => told }
   }
 
   it('are announced and withdrawn', () => {
-    const { engines, states, offers, ready, told } = changing()
+    const { databases, offers, ready, told } = changing()
     const engine = new Server().engine('pg')
-    engines.set('pg', engine)
-    states.handleAdded(engine)
-    engines.delete('pg')
-    states.handleRemoved(engine)
+    databases.handleAdded(engine)
+    databases.handleRemoved(engine)
     expect([offers, ready, told()]).toEqual([[['pg replica'], []], [[], ['pg'], []], 2])
   })
 
   it('are watched until they are removed', () => {
-    const { engines, states, offers } = changing()
+    const { databases, offers } = changing()
     const server = new Server()
     const engine = server.engine('pg')
-    engines.set('pg', engine)
-    states.handleAdded(engine)
+    databases.handleAdded(engine)
     server.change({ role: 'primary' })
     expect(offers.at(-1)).toEqual(['pg primary'])
-    engines.delete('pg')
-    states.handleRemoved(engine)
+    databases.handleRemoved(engine)
     expect(server.listeners.size).toBe(0)
   })
 })

@@ -10,7 +10,7 @@ import type { CopyServer, ServerReport } from '../../../../src/mesh/membership/c
 import type { PrimaryState, QueryEngine } from '../../../../src/engines/engine.ts'
 import { fakeEngine } from '../../../support/fake-engine.ts'
 import { createRecordingLog } from '../../../support/log.ts'
-import { testPrimaries } from '../../../support/primaries.ts'
+import { testDatabases } from '../../../support/databases.ts'
 
 const server = (state: ServerReport['state'], timeline: number, startedUs = 1): ServerReport => ({
   state,
@@ -32,43 +32,42 @@ function engineOf(report: ServerReport): { engine: QueryEngine; told: PrimarySta
   return { engine: fakeEngine({ database: 'users', failover }), told }
 }
 
-function peer(name: string, report: ServerReport, inUse: CopyServer['inUse'] = null) {
+function offers(report: ServerReport, inUse: CopyServer['inUse'] = null) {
   const copy = { report, isOrphaned: false, inUse }
   const users = { name: 'users', role: 'primary', engine: 'postgres', server: copy } as const
-  return { peerId: name, name, databases: [users] }
+  return [users]
 }
 
 describe('the primaries that a node knows', () => {
   it('tell the engine that its server was replaced, and log a second primary once', () => {
     const { engine, told } = engineOf(server('primary', 1))
     const log = createRecordingLog()
-    const { primaries } = testPrimaries(new Map([['users', engine]]), { log })
-    primaries.handleEngines()
+    const { databases, setMember } = testDatabases({ engines: [engine], log })
+    const users = databases.get('users')
     expect(told.at(-1)?.refusal).toContain('just started')
-    primaries.handleJoined()
+    databases.handleJoined()
     expect(told.at(-1)).toMatchObject({ refusal: null, isUp: true })
-    const inUse = { ...primaries.inUse('users'), timeline: 2, peerId: 'b', name: 'b' }
+    const inUse = { ...users.primary, timeline: 2, peerId: 'b', name: 'b' }
     for (let times = 0; times < 2; times++)
-      primaries.handleRecord(peer('b', server('primary', 2, 2), inUse as CopyServer['inUse']))
+      setMember('b', offers(server('primary', 2, 2), inUse as CopyServer['inUse']))
     expect(told.at(-1)?.refusal).toContain('the server of b has replaced it')
-    expect(primaries.refusedPrimaries()).toMatchObject([{ database: 'users', peerId: 'self' }])
+    expect(users.refusedPrimaries()).toMatchObject([{ peerId: 'self' }])
     expect(
-      log.lines.filter((line) => JSON.stringify(line).includes('second primary')),
+      log.lines.filter((line) => JSON.stringify(line).includes('and gets no writes')),
     ).toHaveLength(1)
-    primaries.choose('users')
+    databases.get('users').promoteLocal()
     expect(told.at(-1)?.refusal).toBeNull()
-    expect(primaries.refused('users', 'b')?.refusal).toBe('stranger')
+    expect(users.refusedPrimary('b')?.refusal).toBe('stranger')
   })
 
   it('refuse to promote a replica, and a database without a server', () => {
     const { engine } = engineOf(server('standby', 1))
-    const { primaries } = testPrimaries(new Map([['users', engine]]))
-    primaries.handleEngines()
+    const { databases } = testDatabases({ engines: [engine] })
     expect(() => {
-      primaries.choose('users')
+      databases.get('users').promoteLocal()
     }).toThrow('is a replica')
     expect(() => {
-      primaries.choose('files')
+      databases.get('files').promoteLocal()
     }).toThrow('does not serve files')
   })
 })
@@ -82,10 +81,9 @@ describe('primaries.json', () => {
 
   it('keeps the primaries over a restart, and is ignored when damaged', async () => {
     const { engine } = engineOf(server('primary', 1))
-    const { primaries, saved } = testPrimaries(new Map([['users', engine]]))
-    primaries.handleEngines()
-    primaries.handleJoined()
-    await primaries.stop()
+    const { databases, saved } = testDatabases({ engines: [engine] })
+    databases.handleJoined()
+    await databases.stop()
     const memories = saved.at(-1) ?? new Map()
     expect(memories.size).toBe(1)
     await savePrimaryMemories(folder, memories)

@@ -1,7 +1,9 @@
 import { describe, expect, it } from 'vitest'
 import { type RouteHints, NO_HINTS } from '../../../../src/sql/hints.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
-import { PRIMARY_WAIT_MS, PrimaryWait } from '../../../../src/databases/writer/primary-wait.ts'
+import { PRIMARY_WAIT_MS, Waits } from '../../../../src/queries/placement/waits.ts'
+import { RetryBudget } from '../../../../src/queries/routing/core/retry-budget.ts'
+import { testDatabases } from '../../../support/databases.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 
 const request = { database: 'users', access: 'write', visited: [] } as const
@@ -10,12 +12,24 @@ const noPrimary = (started = 'no'): MeshError =>
 
 function setUp(primary: string | null = 'a') {
   const clock = new VirtualClock()
+  const { databases, setMember } = testDatabases({ clock })
+  clock.advance(10_000)
   const mesh = { primary, isUp: false }
-  const wait = new PrimaryWait({
-    primaryOf: () => mesh.primary,
-    isPrimaryUp: () => mesh.isUp,
-    clock,
-  })
+  /** Each later primary has a higher timeline. */
+  const announce = (peerId: string, timeline: number, isUp: boolean): void => {
+    Object.assign(mesh, { primary: peerId, isUp })
+    const inUse = { system: '7', timeline, peerId, name: peerId, sinceMs: 0, foundedMs: 0, term: 0 }
+    const report = { state: 'primary', system: '7', timeline, startedUs: timeline } as const
+    const server = { report, isOrphaned: false, inUse }
+    setMember(peerId, [{ name: 'users', role: 'primary', engine: 'postgres', server }], {
+      state: isUp ? 'alive' : 'failed',
+    })
+  }
+  if (primary !== null) announce(primary, 1, false)
+  const failOver = (): void => {
+    announce('b', 2, true)
+  }
+  const wait = new Waits({ databases, retryBudget: new RetryBudget(), clock })
   const attempts: RouteHints[] = []
   const write = (
     parts: Partial<Parameters<typeof wait.run>[0]> = {},
@@ -27,7 +41,7 @@ function setUp(primary: string | null = 'a') {
         hints: NO_HINTS,
         lacking: new Set(),
         signal: new AbortController().signal,
-        deadlineMs: 30_000,
+        deadlineMs: clock.nowMs() + 30_000,
         ...parts,
       },
       (hints) => {
@@ -35,19 +49,20 @@ function setUp(primary: string | null = 'a') {
         return mesh.isUp ? Promise.resolve(`on ${mesh.primary}`) : Promise.reject(error)
       },
     )
-  return { clock, mesh, wait, attempts, write }
+  return { clock, failOver, attempts, write }
 }
 
 describe('a write without a primary', () => {
   it('waits, and runs on the primary that comes up', async () => {
-    const { clock, mesh, wait, write } = setUp()
+    const { clock, failOver, attempts, write } = setUp()
     const writes = [write(), write()]
     await clock.pass(5_000)
-    expect(wait.waiting).toBe(2)
-    Object.assign(mesh, { primary: 'b', isUp: true })
+    expect(attempts).toHaveLength(2)
+    failOver()
     await clock.pass(20)
     expect(await Promise.all(writes)).toEqual(['on b', 'on b'])
-    expect(wait.waiting).toBe(0)
+    await clock.pass(20)
+    expect(clock.pending).toBe(0)
   })
 
   it.each([
@@ -56,7 +71,7 @@ describe('a write without a primary', () => {
   ])('is refused %s, and has not started', async (_, deadlineMs, atMs) => {
     const { clock, write } = setUp()
     let refusal: unknown = null
-    const written = write({ deadlineMs }).catch((error: unknown) => {
+    const written = write({ deadlineMs: clock.nowMs() + deadlineMs }).catch((error: unknown) => {
       refusal = error
     })
     await clock.pass(atMs - 100)
@@ -81,23 +96,24 @@ describe('a write without a primary', () => {
   })
 
   it('leaves when its client does', async () => {
-    const { clock, wait, write } = setUp()
+    const { clock, write } = setUp()
     const controller = new AbortController()
     const written = write({ signal: controller.signal })
     await clock.pass(50)
     controller.abort()
     await expect(written).rejects.toThrow()
-    expect(wait.waiting).toBe(0)
+    await clock.pass(20)
+    expect(clock.pending).toBe(0)
   })
 
   it('a read of its session follows the primary that has taken over', async () => {
-    const { clock, mesh, attempts, write } = setUp()
+    const { clock, failOver, attempts, write } = setUp()
     const read = write({
       request: { ...request, access: 'read' },
       hints: { ...NO_HINTS, pinnedTo: 'a' },
     })
     await clock.pass(50)
-    Object.assign(mesh, { primary: 'b', isUp: true })
+    failOver()
     await clock.pass(20)
     await read
     expect([attempts[0]?.pinnedTo, attempts.at(-1)?.pinnedTo]).toEqual(['a', 'b'])

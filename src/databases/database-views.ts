@@ -1,0 +1,232 @@
+/** Shows operators what the owners of the databases know. */
+import { type Clock, wallOf } from '../base/clock.ts'
+import type { QueryEngine } from '../engines/engine.ts'
+import type { LatencyPlane } from '../mesh/latency/open-latency.ts'
+import type { Assessment } from '../mesh/latency/peer-health.ts'
+import type { LoadPlane } from '../mesh/load/open-load.ts'
+import type { MemberViews } from '../mesh/member-views.ts'
+import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
+import { differenceView } from './copies/difference-views.ts'
+import type { Database, RemoteCopy } from './database.ts'
+import type { Databases } from './databases.ts'
+import type {
+  CopyProblemView,
+  LocalCopyView,
+  RefusedPrimaryView,
+  DatabaseCopyView,
+  DatabaseView,
+  NodesView,
+  NodeView,
+  TableDifferenceView,
+} from './views.ts'
+
+export interface DatabaseViewsDeps {
+  readonly databases: Databases
+  readonly membership: Pick<MembershipPlane, 'members' | 'nameOf'>
+  readonly memberViews: Pick<MemberViews, 'self' | 'localLoad'>
+  readonly load: Pick<LoadPlane, 'monitor' | 'peers'> & {
+    readonly driver: Pick<LoadPlane['driver'], 'lastReadingWallMs'>
+  }
+  readonly latency: Pick<LatencyPlane, 'peers' | 'health'>
+  readonly clock: Clock
+}
+
+const orphaned = {
+  status: 'degraded',
+  reason: 'its replica has lost the primary, so that its data are old',
+} as const
+const notReady = { status: 'unhealthy', reason: 'its copy is not ready' } as const
+
+export class DatabaseViews {
+  readonly #deps: DatabaseViewsDeps
+
+  constructor(deps: DatabaseViewsDeps) {
+    this.#deps = deps
+  }
+
+  /** Nodes that serve the database, this node first. */
+  nodesView(name: string): NodesView {
+    const { databases, latency } = this.#deps
+    const database = databases.get(name)
+    const { cpuPercent, memoryPercent, latencyMs } = latency.health.thresholds(name)
+    const remote = database.remoteCopies().map((copy) => this.#remoteNode(database, copy))
+    return {
+      database: name,
+      pingIntervalMs: latency.peers.options.pingIntervalMs,
+      nodes: [...this.#localNode(database), ...remote],
+      thresholds: { cpuPercent, memoryPercent, latencyMs },
+    }
+  }
+
+  /** Tables that are not the same in all copies of their database. */
+  differences(): TableDifferenceView[] {
+    return this.#deps.databases.all().flatMap((database) => this.#differencesOf(database))
+  }
+
+  /** Every database that a member serves, by name. `paths`: those of databases served here. */
+  databasesView(
+    paths: ReadonlyArray<{ readonly name: string; readonly path: string }>,
+  ): DatabaseView[] {
+    const { databases, membership } = this.#deps
+    const self = membership.members.self.record
+    const serving = membership.members
+      .members()
+      .filter(({ state }) => state !== 'left' && state !== 'failed')
+      .map(({ signed }) => signed.record)
+    // One pass over the members: asking each database for its copies would take one pass each.
+    const offers = [self, ...serving].flatMap(({ peerId, databases: offered }) =>
+      offered.map((offer) => ({ peerId, ...offer })),
+    )
+    return [...Map.groupBy(offers, ({ name }) => name)]
+      .map(([name, group]) => {
+        const database = databases.get(name)
+        return {
+          name,
+          path: paths.find((known) => known.name === name)?.path ?? null,
+          copies: group.map(({ peerId, role, engine }): DatabaseCopyView => ({
+            peerId,
+            node: membership.nameOf(peerId),
+            isLocal: peerId === self.peerId,
+            role,
+            engine,
+            ready: database.isReadyAt(peerId),
+          })),
+          differences: this.#differencesOf(database),
+        }
+      })
+      .sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  /** The copies that this node announces. */
+  localCopies(): LocalCopyView[] {
+    const { databases, membership } = this.#deps
+    const { peerId: self } = membership.members.self.record
+    return databases.served().flatMap((database) => {
+      const { name, local } = database
+      if (local === null) return []
+      const { role, ready, engine } = local
+      const isRefused = database.refusedPrimaries().some(({ peerId }) => peerId === self)
+      const problem = isRefused ? null : copyProblem(engine)
+      return {
+        name,
+        role,
+        engine: engine.kind,
+        ready,
+        lagMs: shownLagMs(role, local.lagMs),
+        problem,
+      }
+    })
+  }
+
+  /** Servers that answer and call themselves primary, but get no writes. */
+  refusedPrimaries(): RefusedPrimaryView[] {
+    const { databases, membership } = this.#deps
+    return databases.all().flatMap((database) =>
+      database.refusedPrimaries().map(({ peerId, reason, nextStep }) => ({
+        database: database.name,
+        node: membership.nameOf(peerId),
+        reason,
+        nextStep,
+      })),
+    )
+  }
+
+  #differencesOf({ differences }: Database): TableDifferenceView[] {
+    const { membership, clock } = this.#deps
+    const { nameOf } = membership
+    return differences.map((difference) => differenceView(difference, { clock, nameOf }))
+  }
+
+  #localNode(database: Database): NodeView[] {
+    const { membership, memberViews, load } = this.#deps
+    const { local } = database
+    if (local === null) return []
+    const self = memberViews.self()
+    const { overloaded, reason } = load.monitor.loadFor(database.name)
+    const assessed: Assessment = local.ready
+      ? (serverProblem(database, self.peerId, local.isOrphaned) ?? {
+          status: overloaded ? 'degraded' : 'healthy',
+          reason,
+        })
+      : notReady
+    return [
+      {
+        ...self,
+        type: 'local',
+        state: membership.members.selfState,
+        role: local.role,
+        lagMs: shownLagMs(local.role, local.lagMs),
+        ...memberViews.localLoad(),
+        status: assessed.status,
+        statusReason: assessed.reason,
+        latencyMs: null,
+        lastCheckWallMs: load.driver.lastReadingWallMs,
+        timedOut: false,
+      },
+    ]
+  }
+
+  #remoteNode(database: Database, { peerId, member, offer, ready, lagMs }: RemoteCopy): NodeView {
+    const { membership, clock } = this.#deps
+    const { health, peers: latencies } = this.#deps.latency
+    const load = this.#deps.load.peers.get(peerId)
+    const latency = latencies.summary(peerId)
+    // The latencies of a failed peer are gone, and the check that found it failed was the last one.
+    const hasFailed = member.state === 'failed'
+    const lastCheckMs = latency?.lastCheckMs ?? (hasFailed ? member.stateSinceMs : null)
+    const assessed = health.assess(member, { database: database.name })
+    const { status, reason } =
+      assessed.status === 'unhealthy'
+        ? assessed
+        : ready
+          ? (serverProblem(database, peerId, offer.server?.isOrphaned === true) ?? assessed)
+          : notReady
+    return {
+      name: membership.nameOf(peerId),
+      peerId,
+      type: 'remote',
+      state: member.state,
+      status,
+      statusReason: reason,
+      role: offer.role,
+      lagMs: shownLagMs(offer.role, lagMs),
+      cpuPercent: load?.cpuPercent ?? null,
+      memoryPercent: load?.memoryPercent ?? null,
+      inFlight: load?.inFlight ?? null,
+      overloaded: load?.overloaded ?? false,
+      drill: load?.drill ?? false,
+      latencyMs: health.latencyTo(peerId),
+      lastCheckWallMs: lastCheckMs === null ? null : Math.round(wallOf(clock, lastCheckMs)),
+      timedOut: hasFailed || (latency !== null && latency.consecutiveFailures > 0),
+    }
+  }
+}
+
+/** A server that gets no writes although it calls itself a primary, or has lost its primary. */
+function serverProblem(database: Database, peerId: string, isOrphaned: boolean): Assessment | null {
+  const refused = database.refusedPrimary(peerId)
+  if (refused === null) return isOrphaned ? orphaned : null
+  const reason = `its server is a second primary and gets no writes: ${refused.reason}`
+  return { status: 'degraded', reason }
+}
+
+/** Null for a primary, which follows no other copy. */
+function shownLagMs(role: string, lagMs: number | null): number | null {
+  return role === 'primary' || lagMs === null ? null : Math.round(lagMs)
+}
+
+/** Null if the copy answers and follows its primary, or cannot tell what is wrong. */
+export function copyProblem(
+  engine: Pick<QueryEngine, 'isReady' | 'refusal' | 'failover'>,
+): CopyProblemView | null {
+  if (!engine.isReady()) {
+    const refusal = engine.refusal?.() ?? null
+    return refusal === null ? null : { reason: refusal.message, nextStep: refusal.nextStep }
+  }
+  if (engine.failover?.isOrphaned() !== true) return null
+  return {
+    reason: orphaned.reason,
+    nextStep:
+      'Start the primary, or let the replica follow the new one (primary_conninfo). If the log of its server says that the new timeline forked before its own position, build it anew with pg_basebackup or pg_rewind.',
+  }
+}

@@ -1,0 +1,363 @@
+/**
+ * The owner of one database of the mesh, with or without a local copy. It knows which copies exist,
+ * which of them takes the writes, how far each has got, and which of their tables differ. Routing,
+ * placement and the views for operators all ask it.
+ */
+import type { Clock } from '../base/clock.ts'
+import { MeshError } from '../base/errors.ts'
+import type { Log } from '../base/log.ts'
+import type { AskedPosition, DatabaseRole, QueryEngine } from '../engines/engine.ts'
+import type { PeerStatus } from '../mesh/latency/core/peer-status.ts'
+import type { PeerLoads } from '../mesh/load/core/peer-loads.ts'
+import type { CopyReport } from '../mesh/load/core/types.ts'
+import type { Membership } from '../mesh/membership/core/membership.ts'
+import type {
+  DatabaseOffer,
+  Member,
+  MemberRecord,
+  MemberState,
+  PrimaryInUse,
+} from '../mesh/membership/core/types.ts'
+import type { TableDifference } from './copies/core/copy-comparison.ts'
+import { ExpectedReturn } from './copies/core/expected-return.ts'
+import { TableComparison } from './copies/table-comparison.ts'
+import { LocalCopy } from './local/local-copy.ts'
+import type { PrimaryMemory } from './writer/core/primary-choice.ts'
+import type { RefusedPrimary } from './writer/refused-primary.ts'
+import { WaitingWrites } from './writer/waiting-writes.ts'
+import { Writer } from './writer/writer.ts'
+
+/** A database that is down may be asked for by thousands of queries a second. */
+const UNREADY_REASONS_CACHED_MS = 1_000
+const UNREADY_COPIES_ASKED_MAX = 3
+
+/** What all databases of a node share. */
+export interface DatabaseDeps {
+  readonly self: { readonly peerId: string; readonly name: string }
+  readonly members: Pick<Membership, 'members' | 'member' | 'selfState'>
+  /** False for a member that the peer lists of this node deny. */
+  readonly isAllowed: (peerId: string) => boolean
+  readonly loads: Pick<PeerLoads, 'get'>
+  /** The health of a member for queries on a database, on the way that they take. */
+  readonly statusOf: (member: Pick<Member, 'state' | 'signed'>, database: string) => PeerStatus
+  /** Asks a peer's primary for its position. Never rejects. */
+  readonly askPosition: (primary: PrimaryInUse, database: string) => Promise<AskedPosition | null>
+  /** Time between two load reports. */
+  readonly reportIntervalMs: number
+  /** Until then this node has yet to measure the members that it met at its start. */
+  readonly startingUntilMs: number
+  readonly total: { waitingWrites: number }
+  /** Called when the local copy or the choice of the primary has changed by itself. */
+  readonly onChange: () => void
+  readonly clock: Clock
+  readonly log: Log
+}
+
+/** The copy at a peer, at one moment. */
+export interface RemoteCopy {
+  readonly peerId: string
+  readonly member: Member
+  /** What the peer announces. */
+  readonly offer: DatabaseOffer
+  /** A member on probation counts as suspect: it answers again, and may be the only primary. */
+  readonly state: MemberState
+  /** A refused primary counts as a replica: its node may not know of the failover yet. */
+  readonly role: DatabaseRole
+  readonly ready: boolean
+  /** Lag behind the primary; null if unknown. */
+  readonly lagMs: number | null
+  /** The copy no longer follows the primary, so that it misses what was written since. */
+  readonly isOrphaned: boolean
+  /** Whether the copy can tell which writes it has. */
+  readonly hasPositions: boolean
+}
+
+export class Database {
+  readonly name: string
+  readonly #deps: DatabaseDeps
+  readonly #writer: Writer
+  readonly #waitingWrites: WaitingWrites
+  readonly #tables: TableComparison
+  /** The members whose last record offered a copy, also failed ones, until they are forgotten. */
+  readonly #holders = new Set<string>()
+  /** The members with a copy that left in order to restart. */
+  readonly #returning = new Map<string, ExpectedReturn>()
+  #local: LocalCopy | null = null
+  #unsubscribe: (() => void) | undefined
+  #unready: { readonly atMs: number; readonly reasons: Promise<readonly string[]> } | null = null
+
+  constructor(name: string, deps: DatabaseDeps, memory: PrimaryMemory | null = null) {
+    this.name = name
+    this.#deps = deps
+    const shared = { ...deps, database: name }
+    this.#writer = new Writer({ ...shared, memory, isReady: (peerId) => this.isReadyAt(peerId) })
+    this.#waitingWrites = new WaitingWrites({ ...shared, hasWriter: () => this.hasWriter() })
+    this.#tables = new TableComparison({
+      ...shared,
+      engine: () => (this.#local?.isPrivate === false ? this.#local.engine : null),
+    })
+  }
+
+  // The copies
+
+  /** Null if this node does not serve the database. */
+  get local(): LocalCopy | null {
+    return this.#local
+  }
+
+  /** The copies at all members, also at those that have left or are denied. */
+  remoteCopies(): RemoteCopy[] {
+    return this.#copies(false)
+  }
+
+  /** The copies that routing considers. Runs for every routed query. */
+  candidates(): RemoteCopy[] {
+    return this.#copies(true)
+  }
+
+  /** A peer that has not reported which databases are ready counts as ready for all it offers. */
+  isReadyAt(peerId: string): boolean {
+    const { self, loads } = this.#deps
+    if (peerId === self.peerId) return this.#local?.ready ?? false
+    return loads.get(peerId)?.readyDatabases?.includes(this.name) ?? true
+  }
+
+  /** Kinds of the engines that may run a query at another node. */
+  remoteEngineKinds(): Set<string> {
+    return new Set(
+      this.candidates()
+        .filter(({ member: { state }, ready }) => ready && isLive(state))
+        .map(({ offer }) => offer.engine),
+    )
+  }
+
+  /** Tables that are not the same in all copies. */
+  get differences(): readonly TableDifference[] {
+    return this.#tables.differences
+  }
+
+  /** Whether a copy is about to return, so that a query should wait; for a write, its primary. */
+  isReturning(isWrite: boolean): boolean {
+    const { members, startingUntilMs, clock } = this.#deps
+    if (members.selfState === 'joining') return true
+    const nowMs = clock.nowMs()
+    if (nowMs < startingUntilMs && this.candidates().length > 0) return true
+    for (const [peerId, expected] of this.#returning) {
+      const record = members.member(peerId)?.signed.record
+      if (record === undefined || !expected.isAwaited(nowMs, record.datagramEpoch)) {
+        this.#returning.delete(peerId)
+        continue
+      }
+      const offer = this.#offerIn(record)
+      if (offer !== null && (!isWrite || offer.role === 'primary')) return true
+    }
+    return false
+  }
+
+  /**
+   * Why copies at peers serve nothing at the moment, such as a wrong password for their server.
+   * `ask` gets the reason from one peer, and must not reject.
+   */
+  unreadyReasons(ask: (peerId: string) => Promise<string | null>): Promise<readonly string[]> {
+    const nowMs = this.#deps.clock.nowMs()
+    if (this.#unready === null || nowMs - this.#unready.atMs > UNREADY_REASONS_CACHED_MS) {
+      const asked = this.candidates()
+        .filter(({ state, ready }) => state === 'alive' && !ready)
+        .slice(0, UNREADY_COPIES_ASKED_MAX)
+        .map(({ peerId }) => ask(peerId))
+      const reasons = Promise.all(asked).then((all) => all.filter((reason) => reason !== null))
+      this.#unready = { atMs: nowMs, reasons }
+    }
+    return this.#unready.reasons
+  }
+
+  // The writer
+
+  /** The primary in use, up or not. Null where no server fails over by itself. */
+  get primary(): PrimaryInUse | null {
+    return this.#writer.inUse
+  }
+
+  /** Whether a write would find a primary now, here or at a peer. */
+  hasWriter(): boolean {
+    if (this.#local?.role === 'primary' && this.#local.ready) return true
+    return this.candidates().some(
+      (copy) =>
+        copy.role === 'primary' &&
+        copy.ready &&
+        isLive(copy.state) &&
+        this.#deps.statusOf({ ...copy.member, state: copy.state }, this.name) !== 'unhealthy',
+    )
+  }
+
+  /**
+   * Resolves when `hasWriter` holds, at `untilMs`, or when the signal aborts.
+   * @throws MeshError ERR_NO_PRIMARY when too many writes wait
+   */
+  untilWriter(untilMs: number, signal: AbortSignal): Promise<void> {
+    return this.#waitingWrites.wait(untilMs, signal)
+  }
+
+  /** Why the node's server gets no writes although it answers as a primary; otherwise null. */
+  refusedPrimary(peerId: string): RefusedPrimary | null {
+    return this.#writer.refused(peerId)
+  }
+
+  /** All such servers, except a local one that only waits for this node's start. */
+  refusedPrimaries(): Array<RefusedPrimary & { readonly peerId: string }> {
+    return this.#writer.refusedPrimaries()
+  }
+
+  /**
+   * Makes the local server the primary in use, on an operator's command.
+   * @throws MeshError ERR_DATABASE_UNKNOWN, ERR_NOT_PRIMARY
+   */
+  promoteLocal(): void {
+    const { self, onChange, log } = this.#deps
+    const { name: database } = this
+    if (this.#local?.engine.failover === undefined)
+      throw new MeshError(
+        'ERR_DATABASE_UNKNOWN',
+        `${self.name} does not serve ${database} from a PostgreSQL server`,
+        { nextStep: 'Run the command on the node beside the server: rdb db:nodes shows them.' },
+      )
+    if (!this.#writer.chooseLocal())
+      throw new MeshError(
+        'ERR_NOT_PRIMARY',
+        `the server of ${database} beside ${self.name} is a replica, or does not answer`,
+        { nextStep: 'Promote the server first: SELECT pg_promote()' },
+      )
+    log.warn({ database }, `an operator made ${self.name} the primary of ${database}`)
+    onChange()
+  }
+
+  /** The position of the primary in use. Null if it is the local server, or does not answer. */
+  async askPrimaryPosition(): Promise<AskedPosition | null> {
+    const { self, askPosition } = this.#deps
+    const { primary } = this
+    if (primary === null || primary.peerId === self.peerId) return null
+    return await askPosition(primary, this.name)
+  }
+
+  // What `Databases` reads to announce and to save
+
+  /** What the record of this node says of the local copy; null if nothing. */
+  get offer(): DatabaseOffer | null {
+    return this.#local?.offer(this.primary) ?? null
+  }
+
+  get tableReport(): CopyReport | null {
+    return this.#tables.report
+  }
+
+  /** What the node keeps over its restart. */
+  get memory(): PrimaryMemory | null {
+    return this.#writer.memory
+  }
+
+  /** True when no node has a copy and nothing needs to be remembered. */
+  get isUnused(): boolean {
+    return this.#local === null && this.#holders.size === 0 && this.primary === null
+  }
+
+  // The inputs, from `Databases`
+
+  /** Sets the local engine, or removes it. Call `settle` afterwards. */
+  setEngine(engine: QueryEngine | null): void {
+    this.#unsubscribe?.()
+    this.#local = engine === null ? null : new LocalCopy(engine)
+    this.#unsubscribe = engine?.onChange?.(this.#deps.onChange)
+    engine?.failover?.followPosition(() => this.askPrimaryPosition())
+  }
+
+  /** Reads the state of the local copy, and tells its server whether it may write. */
+  settle(): void {
+    const { self } = this.#deps
+    this.#writer.handleOffer(self, this.offer)
+    this.#writer.settle(this.#local?.engine.failover)
+    this.#writer.checkRivals(self, this.offer)
+  }
+
+  /** Takes a member's copy from its record, or null. Returns whether `settle` must follow. */
+  handleOffer(record: MemberRecord, offer: DatabaseOffer | null): boolean {
+    if (offer === null) return this.#holders.delete(record.peerId) && this.handleGone(record.peerId)
+    this.#holders.add(record.peerId)
+    this.#writer.checkRivals(record, offer)
+    return this.#writer.handleOffer(record, offer)
+  }
+
+  /** A member failed or left. Returns whether `settle` must follow. */
+  handleGone(peerId: string): boolean {
+    const node = { peerId, name: peerId }
+    this.#tables.forget(peerId)
+    this.#writer.checkRivals(node, null)
+    return this.#writer.handleOffer(node, null)
+  }
+
+  /** The member table has dropped a member. */
+  handleForgotten(peerId: string): void {
+    this.#holders.delete(peerId)
+    this.#returning.delete(peerId)
+  }
+
+  /** The member with this record restarts, and should be back within `withinMs`. */
+  expectReturn({ peerId, datagramEpoch }: MemberRecord, withinMs: number): void {
+    this.#holders.add(peerId)
+    const nowMs = this.#deps.clock.nowMs()
+    this.#returning.set(peerId, new ExpectedReturn(nowMs, datagramEpoch, withinMs))
+  }
+
+  /** This node has joined the mesh, or runs alone. Call `settle` afterwards. */
+  handleJoined(): void {
+    this.#writer.handleJoined()
+  }
+
+  handleTableReport(peerId: string, report: CopyReport): void {
+    this.#tables.handleReport(peerId, report)
+  }
+
+  /** Call it once in each interval of the load reports. */
+  compareTables(): void {
+    this.#tables.compare()
+  }
+
+  stop(): void {
+    this.#unsubscribe?.()
+    this.#writer.stop()
+    this.#waitingWrites.stop()
+  }
+
+  #offerIn({ databases }: MemberRecord): DatabaseOffer | null {
+    return databases.find(({ name }) => name === this.name) ?? null
+  }
+
+  #copies(isForRouting: boolean): RemoteCopy[] {
+    const { members, isAllowed, loads } = this.#deps
+    const copies: RemoteCopy[] = []
+    for (const member of members.members()) {
+      const { record } = member.signed
+      const { peerId } = record
+      const offer = this.#offerIn(record)
+      if (offer === null || (isForRouting && (member.state === 'left' || !isAllowed(peerId))))
+        continue
+      const load = loads.get(peerId)
+      const isReplaced = offer.server !== undefined && this.#writer.isRefused(peerId)
+      copies.push({
+        peerId,
+        member,
+        offer,
+        state: member.probationUntilMs === null ? member.state : 'suspect',
+        role: isReplaced ? 'replica' : offer.role,
+        ready: load?.readyDatabases?.includes(this.name) ?? true,
+        lagMs: load?.lagsMs[this.name] ?? null,
+        isOrphaned: isReplaced || offer.server?.isOrphaned === true,
+        hasPositions: offer.server !== undefined,
+      })
+    }
+    return copies
+  }
+}
+
+function isLive(state: MemberState): boolean {
+  return state === 'alive' || state === 'suspect'
+}

@@ -1,0 +1,48 @@
+/** The copy of a database at this node, as its engine reports it. */
+import type { DatabaseRole, QueryEngine } from '../../engines/engine.ts'
+import type { DatabaseOffer, PrimaryInUse } from '../../mesh/membership/core/types.ts'
+
+export class LocalCopy {
+  readonly engine: QueryEngine
+
+  constructor(engine: QueryEngine) {
+    this.engine = engine
+  }
+
+  /** Every node has a private database for itself. It is not announced. */
+  get isPrivate(): boolean {
+    return this.engine.isPrivate === true
+  }
+
+  get role(): DatabaseRole {
+    return this.engine.role
+  }
+
+  get ready(): boolean {
+    return this.engine.isReady()
+  }
+
+  /** Lag behind the primary; null if unknown. */
+  get lagMs(): number | null {
+    return this.engine.lagMs?.() ?? null
+  }
+
+  /** The copy misses nothing that was written longer ago than this; null if unknown. */
+  get stalenessMs(): number | null {
+    return this.engine.failover?.stalenessMs() ?? null
+  }
+
+  /** True for a replica that has lost its primary, and for a primary that was replaced. */
+  get isOrphaned(): boolean {
+    return this.engine.failover?.isOrphaned() === true
+  }
+
+  /** What the record of this node says of the copy; null for a private one. */
+  offer(inUse: PrimaryInUse | null): DatabaseOffer | null {
+    if (this.isPrivate) return null
+    const { database: name, role, kind: engine, failover } = this.engine
+    if (failover === undefined) return { name, role, engine }
+    const server = { report: failover.report(), isOrphaned: this.isOrphaned, inUse }
+    return { name, role, engine, server }
+  }
+}

@@ -1,0 +1,82 @@
+/** Opens the owners of the databases, and connects them with the membership and the load reports. */
+import type { PlaneDeps } from '../base/plane.ts'
+import type { LatencyPlane } from '../mesh/latency/open-latency.ts'
+import type { LoadPlane } from '../mesh/load/open-load.ts'
+import type { OverloadOptions } from '../mesh/load/options.ts'
+import type { MemberEvent } from '../mesh/membership/core/types.ts'
+import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
+import { Databases } from './databases.ts'
+import type { Engines } from './local/open-engines.ts'
+import { PositionRequests } from './writer/position-requests.ts'
+import { loadPrimaryMemories, savePrimaryMemories } from './writer/primaries-file.ts'
+import {
+  decodePositionRequest,
+  POSITION_BYTES_MAX,
+  POSITION_PROTOCOL,
+} from './writer/wire/position.ts'
+
+const WITH_NEW_RECORD: ReadonlySet<MemberEvent['type']> = new Set([
+  'member-joined',
+  'member-updated',
+  'member-refuted',
+  'member-returning',
+])
+
+export interface OpenDatabasesDeps extends PlaneDeps {
+  readonly options: Pick<OverloadOptions, 'loadIntervalMs'>
+  readonly engines: Pick<Engines, 'engines'>
+  readonly membership: MembershipPlane
+  readonly load: LoadPlane
+  readonly latency: Pick<LatencyPlane, 'health' | 'twoHop'>
+}
+
+export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases> {
+  const { options, engines, membership, load, latency, dataDir, clock, log } = deps
+  const { mesh } = membership
+  const memories = await loadPrimaryMemories(dataDir, log)
+  await mesh.onRequest(POSITION_PROTOCOL, POSITION_BYTES_MAX, async (_from, bytes) => {
+    const name = decodePositionRequest(bytes)
+    const engine = name === null ? undefined : engines.engines.get(name)
+    return Buffer.from((await engine?.failover?.position()) ?? '')
+  })
+  const positions = new PositionRequests({ mesh, clock, log })
+  const databases = new Databases({
+    self: membership.self,
+    members: membership.members,
+    isAllowed: membership.access.isAllowed,
+    engines: engines.engines.values(),
+    monitor: load.monitor,
+    loads: load.peers,
+    reportIntervalMs: options.loadIntervalMs,
+    statusOf: (member, database) => {
+      const route = latency.twoHop.routeTo(member.signed.record.peerId)
+      return latency.health.assess(member, { route, database }).status
+    },
+    askPosition: (primary, database) => positions.ask(primary, database),
+    announce: (offers) => membership.driver.updateSelf({ databases: offers }),
+    memories,
+    save: (changed) => savePrimaryMemories(dataDir, changed),
+    clock,
+    log,
+  })
+  membership.listeners.add({
+    handleEvent: ({ type, record }) => {
+      if (type === 'member-joined') databases.handleNewMember()
+      if (WITH_NEW_RECORD.has(type)) databases.handleRecord(record)
+    },
+    handleGone: (peerId) => databases.handleGone(peerId),
+    handleForgotten: (peerId) => databases.handleForgotten(peerId),
+    handleJoined: () => databases.handleJoined(),
+    handleRefusing: (isRefusing) => databases.setRefusing(isRefusing),
+  })
+  load.reportFrom({ copies: () => databases.tableReports() })
+  load.listeners.add({
+    handleJudged: () => databases.refresh(),
+    handleReport: ({ peerId, copies = [] }, isLatest) => {
+      if (isLatest) databases.handleTableReports(peerId, copies)
+    },
+  })
+  databases.listeners.add({ handleReadiness: load.publish })
+  databases.start()
+  return databases
+}

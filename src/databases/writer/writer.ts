@@ -1,0 +1,162 @@
+/**
+ * Knows which copy of one database takes its writes. Where the copies are servers that fail over by
+ * themselves, it feeds the choice (core/primary-choice.ts) with their reports and passes the result
+ * to the local engine. Other copies have the role that the user gave them.
+ */
+import type { Clock, Timer } from '../../base/clock.ts'
+import type { Log } from '../../base/log.ts'
+import type { FailoverServer } from '../../engines/engine.ts'
+import type { DatabaseOffer, PrimaryInUse } from '../../mesh/membership/core/types.ts'
+import { PrimaryChoice, type PrimaryMemory } from './core/primary-choice.ts'
+import { describeRefusal, type RefusedPrimary } from './refused-primary.ts'
+
+interface NamedNode {
+  readonly peerId: string
+  readonly name: string
+}
+
+export interface WriterDeps {
+  readonly database: string
+  readonly self: NamedNode
+  /** What the last run of this node knew. */
+  readonly memory: PrimaryMemory | null
+  readonly isReady: (peerId: string) => boolean
+  /** Called when a timeout has changed the choice. */
+  readonly onChange: () => void
+  readonly clock: Clock
+  readonly log: Log
+}
+
+export class Writer {
+  readonly #deps: WriterDeps
+  readonly #choice: PrimaryChoice
+  /** The nodes whose copy is a server, each with the refusal that was last logged for it. */
+  readonly #servers = new Map<string, { loggedReason: string | null }>()
+  /** The nodes whose copy was a ready primary at their last announcement. */
+  readonly #claimants = new Set<string>()
+  #timer: Timer | null = null
+
+  constructor(deps: WriterDeps) {
+    this.#deps = deps
+    this.#choice = new PrimaryChoice(deps.self.peerId, deps.memory)
+  }
+
+  get inUse(): PrimaryInUse | null {
+    return this.#choice.inUse
+  }
+
+  get memory(): PrimaryMemory | null {
+    return this.#choice.memory
+  }
+
+  /** Whether the node's server calls itself a primary and must get no writes. */
+  isRefused(peerId: string): boolean {
+    return this.#choice.refusalOf(peerId) !== null
+  }
+
+  /** Why the node's server gets no writes. Null if it may get some, is no primary, or is down. */
+  refused(peerId: string): RefusedPrimary | null {
+    return this.#choice.isUp(peerId) ? this.#describe(peerId) : null
+  }
+
+  /** The servers that answer and call themselves primary, but get no writes for good. */
+  refusedPrimaries(): Array<RefusedPrimary & { readonly peerId: string }> {
+    return [...this.#servers.keys()].flatMap((peerId) => {
+      const refused = this.refused(peerId)
+      return refused === null || refused.refusal === 'starting' ? [] : [{ peerId, ...refused }]
+    })
+  }
+
+  /**
+   * `offer` is null when the node has no copy any more, or is gone. Returns whether the copy is or
+   * was a server, so that `settle` must follow.
+   */
+  handleOffer({ peerId, name }: NamedNode, offer: DatabaseOffer | null): boolean {
+    if (offer?.server === undefined) {
+      if (!this.#servers.delete(peerId)) return false
+      this.#choice.handleGone(this.#wallMs, peerId)
+      return true
+    }
+    if (!this.#servers.has(peerId)) this.#servers.set(peerId, { loggedReason: null })
+    const inUse = peerId === this.#deps.self.peerId ? null : offer.server.inUse
+    this.#choice.handleCopy(this.#wallMs, { peerId, name, server: offer.server.report, inUse })
+    return true
+  }
+
+  /**
+   * Warns when a node becomes a further ready primary: writes go to either, and the copies differ
+   * from then on. A rolling restart allows it for a moment, so this is only a warning. A server
+   * that is down keeps its role but takes no writes, so it does not count.
+   */
+  checkRivals({ peerId, name }: NamedNode, offer: DatabaseOffer | null): void {
+    const { database, isReady, log } = this.#deps
+    const wasClaimant = this.#claimants.delete(peerId)
+    if (offer?.role !== 'primary' || !isReady(peerId)) return
+    if (!wasClaimant && [...this.#claimants].some(isReady)) {
+      const nextStep =
+        offer.engine === 'postgres'
+          ? 'stop one of the two servers, or make it a replica of the other'
+          : 'start all but one with role=replica'
+      log.warn(
+        { peerId, name },
+        `${name} is a second primary of the database ${database}: writes go to either, and the copies differ; ${nextStep}`,
+      )
+    }
+    this.#claimants.add(peerId)
+  }
+
+  /** This node has joined the mesh, or runs alone. */
+  handleJoined(): void {
+    const { clock, onChange } = this.#deps
+    this.#choice.handleJoined(this.#wallMs)
+    const atMs = this.#choice.nextDeadlineMs()
+    if (atMs === null) return
+    this.#timer = clock.setTimer(Math.max(0, atMs - this.#wallMs), () => {
+      this.#choice.handleTimeout(Math.max(atMs, this.#wallMs))
+      onChange()
+    })
+  }
+
+  /** Makes the local server the primary in use. False if it is a replica, or does not answer. */
+  chooseLocal(): boolean {
+    return this.#choice.choose(this.#wallMs, this.#deps.self.peerId)
+  }
+
+  /** Passes the choice to the local server, and logs each refused primary once. */
+  settle(local: FailoverServer | undefined): void {
+    const { database, self, log } = this.#deps
+    const { inUse } = this.#choice
+    local?.handlePrimary({
+      refusal: this.#describe(self.peerId)?.reason ?? null,
+      inUse,
+      isUp: inUse === null || this.#choice.isPrimaryUp,
+    })
+    for (const [peerId, server] of this.#servers) {
+      const refused = this.refused(peerId)
+      if (refused === null || refused.refusal === 'starting') server.loggedReason = null
+      else if (server.loggedReason !== refused.reason) {
+        server.loggedReason = refused.reason
+        const name = this.#choice.nameOf(peerId) ?? peerId
+        log.warn(
+          { database, peerId, name, refusal: refused.refusal },
+          `${name} is a second primary of the database ${database} and gets no writes: ${refused.reason}. ${refused.nextStep}`,
+        )
+      }
+    }
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+  }
+
+  get #wallMs(): number {
+    return Math.round(this.#deps.clock.wallMs())
+  }
+
+  #describe(peerId: string): RefusedPrimary | null {
+    const refusal = this.#choice.refusalOf(peerId)
+    return refusal === null
+      ? null
+      : describeRefusal(refusal, { database: this.#deps.database, inUse: this.inUse })
+  }
+}

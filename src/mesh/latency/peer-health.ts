@@ -1,0 +1,85 @@
+/** Judges a member by its state, its latency and its load. */
+import type { LoadMonitor } from '../load/core/load-monitor.ts'
+import type { PeerLoads } from '../load/core/peer-loads.ts'
+import type { LoadView } from '../load/views.ts'
+import type { Member } from '../membership/core/types.ts'
+import type { PeerLatencies } from './core/peer-latencies.ts'
+import { peerStatus, type PeerStatus, type StatusThresholds } from './core/peer-status.ts'
+import type { TwoHopRoute } from './core/two-hop.ts'
+
+export interface PeerHealthDeps {
+  readonly latencies: Pick<PeerLatencies, 'summary'>
+  readonly monitor: Pick<LoadMonitor, 'options' | 'thresholdsFor'>
+  readonly loads: Pick<PeerLoads, 'get'>
+  readonly isAllowed: (peerId: string) => boolean
+  /** The thresholds of load come from `monitor`, since they may change while the node runs. */
+  readonly thresholds: Pick<StatusThresholds, 'latencyMs' | 'failures'>
+}
+
+export interface Assessment {
+  readonly status: PeerStatus
+  readonly reason: string | null
+}
+
+export class PeerHealth {
+  readonly #deps: PeerHealthDeps
+
+  constructor(deps: PeerHealthDeps) {
+    this.#deps = deps
+  }
+
+  /** The thresholds that hold for queries on the database, or for the node as a whole. */
+  thresholds(database?: string): StatusThresholds {
+    const { monitor, thresholds } = this.#deps
+    const { cpuPercent, memoryPercent } =
+      database === undefined ? monitor.options : monitor.thresholdsFor(database)
+    const { latencyMs, failures } = thresholds
+    return { cpuPercent, memoryPercent, latencyMs, failures }
+  }
+
+  /** The direct round trip, where recent ones weigh most. Null while unmeasured. */
+  latencyTo(peerId: string): number | null {
+    const latency = this.#deps.latencies.summary(peerId)
+    return latency !== null && latency.samples > 0 ? latency.smoothedMs : null
+  }
+
+  /**
+   * `route`: the way that queries take; a broken direct path then says nothing about the peer.
+   * `database`: judges the member for queries on that database.
+   */
+  assess(
+    { state, signed }: Pick<Member, 'state' | 'signed'>,
+    {
+      route = null,
+      database,
+    }: { readonly route?: TwoHopRoute | null; readonly database?: string } = {},
+  ): Assessment {
+    const { latencies, loads, isAllowed } = this.#deps
+    const { peerId } = signed.record
+    if (!isAllowed(peerId))
+      return { status: 'unhealthy', reason: 'denied by the peer lists of this node' }
+    const direct = latencies.summary(peerId)
+    const latency =
+      route === null || direct === null
+        ? direct
+        : { ...direct, smoothedMs: route.totalMs, consecutiveFailures: 0 }
+    const reported = loads.get(peerId)
+    const load =
+      database === undefined || reported === null
+        ? reported
+        : { ...reported, overloaded: this.isOverloaded(reported, database) }
+    return peerStatus({ state, latency, load, thresholds: this.thresholds(database) })
+  }
+
+  /**
+   * Applies this node's thresholds for the database, if there are some: the peer's own flag is
+   * about the whole node. A peer with lower thresholds refuses the query itself.
+   */
+  isOverloaded({ cpuPercent, memoryPercent, overloaded }: LoadView, database: string): boolean {
+    const { monitor } = this.#deps
+    const thresholds = monitor.thresholdsFor(database)
+    return thresholds === monitor.options
+      ? overloaded
+      : cpuPercent >= thresholds.cpuPercent || memoryPercent >= thresholds.memoryPercent
+  }
+}

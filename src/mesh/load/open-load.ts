@@ -1,0 +1,170 @@
+/** The plane that measures the load of this host, gossips it, and keeps the loads of the peers. */
+import { openPlane, type Stoppable } from '../../base/closers.ts'
+import { Listeners } from '../../base/listeners.ts'
+import type { PlaneDeps } from '../../base/plane.ts'
+import type { LoadDigest } from '../membership/core/types.ts'
+import type { MembershipPlane } from '../membership/open-membership.ts'
+import { countRecipients, relayVerdict } from '../membership/relaying.ts'
+import { decodeLoadSnapshot, encodeLoadSnapshot, type LoadReport } from '../membership/wire/load.ts'
+import { LoadMonitor } from './core/load-monitor.ts'
+import { PeerLoads } from './core/peer-loads.ts'
+import type { CopyReport, LoadSnapshot, LoadThresholds } from './core/types.ts'
+import { createSystemLoadProbe } from './host/system-load-probe.ts'
+import { LoadDriver } from './load-driver.ts'
+import type { LoadReading } from './load-probe.ts'
+import { type OverloadOptions, thresholdsOf } from './options.ts'
+
+type ThresholdsByDatabase = ReadonlyMap<string, Readonly<Partial<LoadThresholds>>>
+
+export interface LoadDeps extends PlaneDeps {
+  readonly options: OverloadOptions & {
+    readonly databases: ReadonlyArray<{
+      readonly name: string
+      readonly thresholds: Readonly<Partial<LoadThresholds>>
+    }>
+  }
+  readonly plugins: { readonly thresholdsOf: ThresholdsByDatabase }
+  readonly membership: Pick<MembershipPlane, 'mesh' | 'members' | 'listeners'>
+  /** Called once a second, after the listeners of the plane. */
+  readonly onReading: (reading: LoadReading) => void
+}
+
+export interface LoadListener {
+  /** Called once a second. */
+  handleReading?(reading: LoadReading): void
+  /** The load of this host was judged again. */
+  handleJudged?(): void
+  /** A peer's report arrived. `isLatest` is false if a later one has overtaken it. */
+  handleReport?(report: LoadReport, isLatest: boolean): void
+}
+
+/** What later planes add to the load reports of this node, and to its log of overloads. */
+export interface ReportSources {
+  /** The peers, among the given ones, whose direct path works. */
+  reachable(peerIds: readonly string[]): readonly string[]
+  paths(): LoadReport['paths']
+  copies(): readonly CopyReport[]
+  /** How long a new query takes, by database. */
+  serviceTimesMs(): Readonly<Record<string, number>>
+  /** What an overload means for the queries of a database, or of all. */
+  overloadConsequence(database: string | null): string | null
+}
+
+export interface LoadPlane extends Stoppable {
+  /** The load of this host. */
+  readonly monitor: LoadMonitor
+  readonly driver: LoadDriver
+  /** The loads that peers have reported. */
+  readonly peers: PeerLoads
+  readonly listeners: Listeners<LoadListener>
+  /** Call it before `start`. */
+  reportFrom(sources: Partial<ReportSources>): void
+  /** Sends a report now, ahead of its interval. */
+  publish(): void
+  /** Records the load that a datagram or the answer to a query carried. */
+  handleDigest(peerId: string, digest: LoadDigest): void
+  /** Resolves after the first reading. */
+  start(): Promise<void>
+  counters(): object
+}
+
+export async function openLoad(deps: LoadDeps): Promise<LoadPlane> {
+  const { membership, onReading, clock, log } = deps
+  const { mesh, members } = membership
+  return await openPlane(log, (closers) => {
+    const monitor = createMonitor(deps)
+    const listeners = new Listeners<LoadListener>(log)
+    const sources: ReportSources = {
+      reachable: (peerIds) => peerIds,
+      paths: () => [],
+      copies: () => [],
+      serviceTimesMs: () => ({}),
+      overloadConsequence: () => null,
+    }
+    const publish = (snapshot: LoadSnapshot): void => {
+      // A connection stays open for a while after its path has broken.
+      const recipients = countRecipients(members, sources.reachable(mesh.subscribers('load')))
+      const bytes = encodeLoadSnapshot(snapshot, sources.paths(), sources.copies(), recipients)
+      mesh.publish('load', bytes).catch((error: unknown) => {
+        log.debug({ err: error }, 'load snapshot not published; datagrams carry its digest')
+      })
+    }
+    const driver = new LoadDriver({
+      monitor,
+      clock,
+      log,
+      probe: createSystemLoadProbe(),
+      publish,
+      serviceTimesMs: () => sources.serviceTimesMs(),
+      overloadConsequence: (database) => sources.overloadConsequence(database),
+      isAlone: () => members.members().every(({ state }) => state === 'left'),
+      onDigest: (digest) => {
+        members.setLoad(digest)
+        listeners.tell((listener) => listener.handleJudged?.())
+      },
+      onReading: (reading) => {
+        members.setLoopDelay(reading.eventLoopDelayMs)
+        listeners.tell((listener) => listener.handleReading?.(reading))
+        onReading(reading)
+      },
+    })
+    closers.keep('load', driver)
+    return {
+      monitor,
+      driver,
+      listeners,
+      ...followPeers(deps, listeners),
+      reportFrom: (added: Partial<ReportSources>) => {
+        Object.assign(sources, added)
+      },
+      publish: () => {
+        publish(monitor.snapshot(clock.nowMs(), clock.wallMs()))
+      },
+      start: () => driver.start(),
+      counters: () => ({ load: driver.counters }),
+    }
+  })
+}
+
+function createMonitor({ options, plugins, membership }: LoadDeps): LoadMonitor {
+  return new LoadMonitor({
+    peerId: membership.mesh.peerId,
+    intervalMs: options.loadIntervalMs,
+    thresholds: thresholdsOf(options),
+    thresholdsOf: new Map([
+      ...options.databases
+        .filter(({ thresholds }) => Object.keys(thresholds).length > 0)
+        .map(({ name, thresholds }) => [name, thresholds] as const),
+      ...plugins.thresholdsOf,
+    ]),
+  })
+}
+
+function followPeers(
+  { membership, clock }: LoadDeps,
+  listeners: Listeners<LoadListener>,
+): Pick<LoadPlane, 'peers' | 'handleDigest'> {
+  const { mesh, members } = membership
+  const peers = new PeerLoads()
+  // Load sequence numbers restart with the peer, so they are compared within one epoch only.
+  const epochOf = (peerId: string): number =>
+    members.member(peerId)?.signed.record.datagramEpoch ?? 0
+  const handleDigest = (peerId: string, digest: LoadDigest): void => {
+    peers.handleDigest(clock.nowMs(), peerId, digest, epochOf(peerId))
+  }
+  mesh.onGossip('load', (from, bytes) => {
+    const decoded = decodeLoadSnapshot(bytes)
+    if (!decoded.ok || decoded.value.peerId !== from) return 'reject'
+    if ((members.stateOf(from) ?? 'left') === 'left') return 'ignore'
+    const isLatest = peers.handleSnapshot(clock.nowMs(), decoded.value, epochOf(from))
+    listeners.tell((listener) => listener.handleReport?.(decoded.value, isLatest))
+    return relayVerdict(members, from, decoded.value.recipients)
+  })
+  membership.listeners.add({
+    handleLoad: handleDigest,
+    handleGone: (peerId) => {
+      peers.remove(peerId)
+    },
+  })
+  return { peers, handleDigest }
+}

@@ -1,0 +1,163 @@
+/**
+ * Repeats the placement of a request while the owner of its database expects a copy that can take
+ * it. A request waits only at the node where it entered the mesh, and only if it may run again.
+ *
+ * - A write waits while the database has no primary, as during a failover. So does a read that must
+ *   see an earlier write of its session.
+ * - Any request waits while every copy that could answer restarts, and for a moment after the
+ *   connection to the last copy broke.
+ */
+import { type Clock, pause } from '../../base/clock.ts'
+import { MeshError } from '../../base/errors.ts'
+import type { Database } from '../../databases/database.ts'
+import type { QueryRequest } from '../../query-protocol/wire/types.ts'
+import type { RouteHints } from '../../sql/hints.ts'
+import { ReconnectTries } from '../routing/core/reconnect-tries.ts'
+import type { RetryBudget } from '../routing/core/retry-budget.ts'
+import { ExhaustedError } from './exhausted-error.ts'
+
+/** Longest wait for a primary. */
+export const PRIMARY_WAIT_MS = 60_000
+/** Time reserved before the client's deadline, so that the error still reaches it. */
+export const ANSWER_MS = 100
+/** Requests that wait for a returning copy: more than clients usually have under way. */
+const WAITING_MAX = 10_000
+const RETURN_POLL_MS = 50
+
+/** Refusals of a write that has not started, and that the next primary may take. */
+const endsWithPrimary: ReadonlySet<string> = new Set([
+  'ERR_NO_PRIMARY',
+  'ERR_NOT_PRIMARY',
+  'ERR_NOT_SERVING',
+  'ERR_NO_HEALTHY_PEER',
+])
+
+/** Refusals that end when a copy returns. */
+const endsWithReturn: ReadonlySet<string> = new Set([
+  'ERR_DATABASE_UNKNOWN',
+  'ERR_NO_HEALTHY_PEER',
+  'ERR_NO_PRIMARY',
+  'ERR_NOT_SERVING',
+])
+
+export interface WaitsDeps {
+  readonly databases: {
+    get(name: string): Pick<Database, 'primary' | 'untilWriter' | 'isReturning'>
+  }
+  readonly retryBudget: Pick<RetryBudget, 'tryRetry'>
+  readonly clock: Clock
+}
+
+interface Waiting {
+  readonly request: Pick<QueryRequest, 'database' | 'access' | 'visited'>
+  readonly hints: RouteHints
+  /** PeerIds of the copies that do not have the session's last write. */
+  readonly lacking: ReadonlySet<string>
+  readonly signal: AbortSignal
+  readonly deadlineMs: number
+}
+
+/** `isLast` is false if a refusal leads to a wait for the primary, so that no client sees it. */
+type Attempt<T> = (hints: RouteHints, isLast: boolean) => Promise<T>
+
+export class Waits {
+  /** `waits` counts the pauses for a returning copy or a broken connection. */
+  readonly counters = { waits: 0 }
+  readonly #deps: WaitsDeps
+  #waiting = 0
+
+  constructor(deps: WaitsDeps) {
+    this.#deps = deps
+  }
+
+  /** @throws MeshError of the last attempt; ERR_NO_PRIMARY when too many writes wait */
+  async run<T>(waiting: Waiting, attempt: Attempt<T>): Promise<T> {
+    const { databases, retryBudget, clock } = this.#deps
+    const { request, signal } = waiting
+    let tries: ReconnectTries | null = null
+    for (;;) {
+      try {
+        return await (this.#needsPrimary(waiting)
+          ? this.#runOnPrimary(waiting, attempt)
+          : attempt(waiting.hints, true))
+      } catch (error) {
+        if (!this.#mayRunAgain(waiting, error)) throw error
+        let pauseMs: number | null = null
+        if (databases.get(request.database).isReturning(request.access === 'write'))
+          pauseMs = RETURN_POLL_MS
+        else if (error instanceof ExhaustedError && error.breaks !== null) {
+          const nowMs = clock.nowMs()
+          tries ??= new ReconnectTries(nowMs, waiting.deadlineMs, retryBudget)
+          pauseMs = tries.handleFailure(nowMs, error.breaks)
+        }
+        if (pauseMs === null) throw error
+        this.#waiting++
+        this.counters.waits++
+        await pause(clock, pauseMs, signal)
+        this.#waiting--
+        if (signal.aborted) throw error
+      }
+    }
+  }
+
+  #needsPrimary({ request: { access, visited, database }, hints, lacking }: Waiting): boolean {
+    // A read that looks for its session's write asks the copies in turn, and waits by itself.
+    const mayWrite = access === 'write' || (access === 'unknown' && lacking.size === 0)
+    return (
+      (mayWrite || hints.pinnedTo !== null) &&
+      visited.length === 0 &&
+      !hints.localOnly &&
+      this.#deps.databases.get(database).primary !== null
+    )
+  }
+
+  async #runOnPrimary<T>(
+    { request, hints, signal, deadlineMs }: Waiting,
+    attempt: Attempt<T>,
+  ): Promise<T> {
+    const { databases, clock } = this.#deps
+    const database = databases.get(request.database)
+    const startedMs = clock.nowMs()
+    const untilMs = Math.min(deadlineMs - ANSWER_MS, startedMs + PRIMARY_WAIT_MS)
+    // A session that wrote on the last primary reads from the one that has taken over.
+    const followsWrite = request.access !== 'write' && hints.pinnedTo !== null
+    for (;;) {
+      const isLast = clock.nowMs() >= untilMs
+      const pinnedTo = followsWrite ? (database.primary?.peerId ?? null) : null
+      try {
+        return await attempt({ ...hints, pinnedTo }, isLast)
+      } catch (error) {
+        if (!isUnstarted(error, endsWithPrimary) || signal.aborted) throw error
+        // A replica has found that the statement writes, so that it is placed anew.
+        if (request.access === 'unknown' && error.code === 'ERR_NOT_PRIMARY') throw error
+        if (isLast) throw afterWait(error, clock.nowMs() - startedMs)
+        await database.untilWriter(untilMs, signal)
+      }
+    }
+  }
+
+  #mayRunAgain({ request, signal, deadlineMs }: Waiting, error: unknown): boolean {
+    return (
+      isUnstarted(error, endsWithReturn) &&
+      request.visited.length === 0 &&
+      !signal.aborted &&
+      this.#waiting < WAITING_MAX &&
+      this.#deps.clock.nowMs() + RETURN_POLL_MS < deadlineMs - ANSWER_MS
+    )
+  }
+}
+
+function isUnstarted(error: unknown, codes: ReadonlySet<string>): error is MeshError {
+  return (
+    error instanceof MeshError && codes.has(error.code) && error.details['started'] !== 'unknown'
+  )
+}
+
+function afterWait(error: MeshError, waitedMs: number): MeshError {
+  if (waitedMs < 1_000) return error
+  return new MeshError(
+    error.code,
+    `${error.message}. The write waited ${Math.round(waitedMs / 1000)} s for a primary and has not started`,
+    { details: { ...error.details, started: 'no' }, nextStep: error.nextStep, cause: error },
+  )
+}

@@ -1,0 +1,118 @@
+/**
+ * The plane that knows where a query could run: the admission queue of this node, the connections
+ * to peers, and what this node has learned from its own queries. The router reads `directory`.
+ */
+import { openPlane, type Stoppable } from '../../base/closers.ts'
+import type { PlaneDeps } from '../../base/plane.ts'
+import type { Databases } from '../../databases/databases.ts'
+import type { LatencyPlane } from '../../mesh/latency/open-latency.ts'
+import type { LoadPlane } from '../../mesh/load/open-load.ts'
+import type { MemberViews } from '../../mesh/member-views.ts'
+import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
+import { QueryConnections } from '../../query-protocol/client/connections.ts'
+import { Compression } from '../../query-protocol/compression.ts'
+import { QueryGateDriver } from '../admission/admission-driver.ts'
+import { QueryGate } from '../admission/core/admission.ts'
+import type { QueriesOptions } from '../options.ts'
+import { PeerDirectory } from './directory.ts'
+import { PeerExperience } from './experience.ts'
+import { overloadConsequence } from './overload-consequence.ts'
+import { PeerRefusals } from './refusals.ts'
+import { ServiceWatch } from './service-times.ts'
+import type { RoutingEventView } from './views.ts'
+
+export interface RoutingDeps extends PlaneDeps {
+  readonly options: QueriesOptions
+  readonly publish: (event: RoutingEventView) => void
+  readonly membership: MembershipPlane
+  readonly load: LoadPlane
+  readonly latency: LatencyPlane
+  readonly memberViews: MemberViews
+  readonly databases: Databases
+}
+
+export interface RoutingPlane extends Stoppable {
+  readonly directory: PeerDirectory
+  readonly gate: QueryGateDriver
+  readonly experience: PeerExperience
+  readonly connections: QueryConnections
+  readonly compression: Compression
+  readonly refusals: PeerRefusals
+  counters(): object
+}
+
+export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
+  const { options, membership, load, latency, memberViews, databases, clock, log } = deps
+  return await openPlane(log, (closers) => {
+    const services = new ServiceWatch(clock, options.routing.decision, log)
+    const gate = new QueryGateDriver(new QueryGate(options.routing.gate), clock, services)
+    load.reportFrom({
+      serviceTimesMs: () => services.expected(gate.queueRatio),
+      overloadConsequence: (database) => overloadConsequence(memberViews.list(), database),
+    })
+    const compression = new Compression(
+      options.compression,
+      clock,
+      (peerId) => latency.peers.summary(peerId)?.minMs ?? null,
+    )
+    const connections = new QueryConnections({
+      open: (peerId, protocol, signal) => membership.mesh.openDirect(peerId, protocol, signal),
+      compression,
+      clock,
+      log,
+    })
+    closers.add('query connections', () => connections.close())
+    connections.onPeerLoad(load.handleDigest)
+    const experience = closers.keep('experience', openExperience(deps))
+    const refusals = new PeerRefusals(clock)
+    const directory = new PeerDirectory({
+      membership,
+      databases,
+      health: latency.health,
+      monitor: load.monitor,
+      loads: load.peers,
+      gate,
+      inFlightTo: (peerId) => connections.inFlight(peerId),
+      feedback: (peerId) => experience.feedback(peerId),
+      routeTo: (peerId) => latency.twoHop.routeTo(peerId),
+      refusals,
+      clock,
+    })
+    return {
+      directory,
+      gate,
+      experience,
+      connections,
+      compression,
+      refusals,
+      counters: () => ({ experience: experience.counters, compression: compression.counters }),
+    }
+  })
+}
+
+function openExperience(deps: RoutingDeps): PeerExperience {
+  const { options, publish, membership, load, latency, clock, random, log } = deps
+  const experience = new PeerExperience({
+    nameOf: membership.nameOf,
+    publish,
+    clock,
+    random,
+    log,
+    inFlightAt: (peerId) => load.peers.get(peerId)?.inFlight ?? null,
+    roundTripMs: (peerId) => latency.health.latencyTo(peerId),
+    ping: (peerId) => membership.mesh.ping(peerId),
+    options: options.routing,
+  })
+  load.listeners.add({
+    handleReading: ({ eventLoopDelayMs }) => experience.handleLoopDelay(eventLoopDelayMs),
+  })
+  membership.listeners.add({
+    handleEvent: ({ type, record: { peerId, databases } }) => {
+      if (type !== 'member-joined' && type !== 'member-updated') return
+      const names = databases.map(({ name }) => name)
+      experience.handleServing(peerId, names, type === 'member-joined')
+    },
+    handleGone: (peerId) => experience.handleGone(peerId),
+  })
+  return experience
+}
