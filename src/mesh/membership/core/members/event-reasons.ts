@@ -1,6 +1,6 @@
 /**
  * What the log, `rdb monitor` and `rdb members --watch` say after a member's name: "joined the
- * mesh", "refuted the suspicion". src/monitoring/events/event-text.ts adds who suspected it, and when.
+ * mesh", "refuted the suspicion". ../../event-text.ts adds who suspected it, and when.
  */
 import { versionText } from '../../../../base/core/version-text.ts'
 import { labelTexts } from '../../../../base/core/labels.ts'
