@@ -3,7 +3,7 @@ import { type Dialect, SqlLexer } from './lexer.ts'
 
 /** Like `split(';')`, but not within quotes and comments. Parts may be empty. */
 export function splitAtSemicolons(sql: string, dialect: Dialect): string[] {
-  const last = sql.lastIndexOf(';')
+  const last = lastIndex(sql, ';')
   if (last < 0) return [sql]
   const parts: string[] = []
   const lexer = new SqlLexer(sql, dialect)
@@ -19,6 +19,7 @@ export function splitAtSemicolons(sql: string, dialect: Dialect): string[] {
 
 /** The text from its first token on; empty if it has only white space and comments. */
 export function fromFirstToken(sql: string, dialect: Dialect): string {
+  if (/^\w/.test(sql)) return sql
   const lexer = new SqlLexer(sql, dialect)
   lexer.next()
   return sql.slice(lexer.start)
@@ -34,14 +35,20 @@ export function firstWord(sql: string, dialect: Dialect): string {
 
 /** Replaces each comment by a space, for patterns that expect only white space between words. */
 export function withoutComments(sql: string, dialect: Dialect): string {
-  if (!sql.includes('--') && !sql.includes('/*')) return sql
+  const last = Math.max(lastIndex(sql, '--'), lastIndex(sql, '/*'))
+  if (last < 0) return sql
   const lexer = new SqlLexer(sql, dialect)
   let text = ''
   let from = 0
-  while (lexer.nextWithComments() !== null) {
+  while (lexer.end <= last && lexer.nextWithComments() !== null) {
     if (lexer.kind !== 'comment' || !lexer.isClosed) continue
     text += `${sql.slice(from, lexer.start)} `
     from = lexer.end
   }
   return text + sql.slice(from)
+}
+
+/** `lastIndexOf` is much slower than `includes` at finding nothing. */
+function lastIndex(sql: string, text: string): number {
+  return sql.includes(text) ? sql.lastIndexOf(text) : -1
 }

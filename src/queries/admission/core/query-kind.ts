@@ -1,11 +1,11 @@
-import { SqlLexer } from '../../../sql/lexer.ts'
-
 const kindCharactersMax = 256
+const literals = /'(?:[^']|'')*'|\b\d+(?:\.\d+)?\b/g
+const spaces = /\s+/g
 
 /**
  * Names the kind of a query, so that queries of one kind take about as long: the start of its text
- * without literals. A wrong guess only blurs the long-term service times, so no parser is needed.
- * The length and the work are bounded.
+ * without literals. A wrong guess only blurs the long-term service times, so a pattern is enough:
+ * the lexer takes twice as long. The length and the work are bounded.
  */
 export function queryKind(database: string, sql: string): string {
   if (last.sql === sql && last.database === database) return last.kind
@@ -18,15 +18,9 @@ export function queryKind(database: string, sql: string): string {
 let last = { database: '', sql: '', kind: ':' }
 
 function findKind(database: string, sql: string): string {
-  const text = sql.slice(0, 2 * kindCharactersMax)
-  const lexer = new SqlLexer(text, 'duckdb')
-  let head = ''
-  let from = 0
-  for (let kind = lexer.next(); kind !== null; kind = lexer.next()) {
-    if (kind !== 'string' && kind !== 'number') continue
-    head += `${text.slice(from, lexer.start)}?`
-    from = lexer.end
-  }
-  head = (head + text.slice(from)).replace(/\s+/g, ' ')
+  const head = sql
+    .slice(0, 2 * kindCharactersMax)
+    .replace(literals, '?')
+    .replace(spaces, ' ')
   return `${database}:${head.slice(0, kindCharactersMax)}`
 }

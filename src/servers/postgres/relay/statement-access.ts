@@ -12,6 +12,7 @@ const KEPT_CHARACTERS_MAX = 8192
 
 export type StatementStep = 'begin' | 'commit' | 'rollback'
 
+const MAY_BE_STEP = /^\s*(?:begin|start|commit|end|prepare|rollback|abort|--|\/\*)/i
 const STEPS: ReadonlyArray<readonly [RegExp, StatementStep]> = [
   [/^\s*(?:begin|start\s+transaction)\b/i, 'begin'],
   [/^\s*(?:commit|end|prepare\s+transaction)\b/i, 'commit'],
@@ -43,6 +44,7 @@ export function splitStatements(text: string): readonly string[] {
 
 /** Step of a transaction that the statement takes; null for others. */
 export function stepOf(sql: string): StatementStep | null {
+  if (!MAY_BE_STEP.test(sql)) return null
   const words = withoutComments(sql, 'postgres')
   return STEPS.find(([pattern]) => pattern.test(words))?.[1] ?? null
 }

@@ -42,6 +42,8 @@ interface Token {
 
 /** A longer one is no setting of a driver, and is left to the engine. */
 const CHARACTERS_MAX = 10_000
+/** Part of every such statement. Most others are passed over without the lexer. */
+const MAY_MATTER = /set|show/i
 const FIRST_WORDS: ReadonlySet<string> = new Set(['set', 'reset', 'show', 'select'])
 const CALL = /\b(?:set_config|current_setting)\s*\(/i
 
@@ -50,7 +52,7 @@ const CALL = /\b(?:set_config|current_setting)\s*\(/i
  * @throws SettingError on a mistake in a statement that can be nothing else
  */
 export function readSettingStatement(sql: string): SettingStatement | null {
-  if (sql.length > CHARACTERS_MAX) return null
+  if (sql.length > CHARACTERS_MAX || !MAY_MATTER.test(sql)) return null
   const lexer = new SqlLexer(sql, 'duckdb')
   lexer.next()
   const first = lexer.keyword.toLowerCase()
