@@ -5,10 +5,10 @@ info:
   summary: Health, queries, views, events and metrics of one node.
   description: |
     Served on 127.0.0.1:7480 unless `http.listen` says otherwise; `rdb status` shows where. On loopback a request must name loopback in its Host
-    header; where `http.tokenFile` is set, everything but health and the dashboard's files asks for that token, and ten wrong ones within a minute from
+    header; where `http.tokenFile` is set, everything but health and the dashboard's files needs that token, and ten wrong ones within a minute from
     an address are followed by 429. Requests that come from a page of another site are refused. On loopback without a token every user of the host
-    may ask. Errors are `application/problem+json` (RFC 9457) with a code of docs/ERRORS.md, also of what is no HTTP: 400, 408 where a request did not
-    arrive in time, 417, 431 where its headers are too long. Who takes nothing of an answer for 30 s is cut off. Fields may be added within v1; none is removed or changes its meaning.
+    has access. Errors are `application/problem+json` (RFC 9457) with a code of docs/ERRORS.md, also for invalid HTTP: 400, 408 where a request did not
+    arrive in time, 417, 431 where its headers are too long. A client that reads nothing for 30 s is disconnected. Fields may be added within v1; none is removed or changes its meaning.
   license:
     name: Apache-2.0
     identifier: Apache-2.0
@@ -94,7 +94,7 @@ paths:
       summary: Whether the next query should be sent here, of any database or of one.
       description:
         A query that this node would forward counts as served. 503 from the moment at which the node
-        is told to stop, while queries that run still end.
+        begins to stop, while running queries still finish.
       security: []
       parameters:
         - { name: database, in: query, schema: { type: string } }
@@ -606,7 +606,7 @@ paths:
     get:
       tags: [views]
       operationId: getLoad
-      summary: Load of this node as it was read last, and of each member as it was told.
+      summary: Load of this node at its last reading, and of each member as reported.
       responses:
         '200':
           description: This node first.
@@ -1796,8 +1796,8 @@ components:
     Event:
       type: object
       description:
-        Of a member (with `record`), of a partition, the quorum, a name, or of routing; `type` tells
-        them apart.
+        An event about a member (with `record`), a partition, the quorum, a name or routing; `type`
+        says them apart.
       required: [type, atWallMs, reason]
       properties: { type: { type: string }, atWallMs: { type: number }, reason: { type: string } }
     Rates:
