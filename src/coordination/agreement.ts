@@ -1,6 +1,6 @@
 /**
- * The agreement that this node takes part in: its coordination group, or etcd. It may change while
- * the node runs; listeners stay registered.
+ * The coordination backend that this node uses: its coordination group, or etcd. The backend may
+ * change while the node runs; listeners stay registered.
  */
 import { hasTimedOut } from '../base/core/time-limit.ts'
 import { MeshError } from '../base/errors.ts'
@@ -17,10 +17,10 @@ import type {
 } from './coordination.ts'
 import { Listeners } from '../base/listeners.ts'
 
-/** Time after the start within which a node hears of an existing group. */
-const NEWS_MS_MAX = 3_000
+/** Time after its start within which a node discovers an existing group. */
+const DISCOVERY_MS_MAX = 3_000
 
-export interface AgreementParts {
+export interface AgreementDeps {
   readonly clock: Clock
   readonly log: Log
   /** Returns whether another node is up, which may know a group. */
@@ -28,17 +28,17 @@ export interface AgreementParts {
 }
 
 export class Agreement implements Coordination {
-  readonly #parts: AgreementParts
+  readonly #deps: AgreementDeps
   readonly #listeners: Listeners<CoordinationListener>
-  readonly #newsUntilMs: number
+  readonly #discoveryUntilMs: number
   readonly #opened = Promise.withResolvers<void>()
   #source: Coordination | null = null
   #unsubscribe: () => void = () => undefined
 
-  constructor(parts: AgreementParts) {
-    this.#parts = parts
-    this.#listeners = new Listeners(parts.log)
-    this.#newsUntilMs = parts.clock.nowMs() + NEWS_MS_MAX
+  constructor(deps: AgreementDeps) {
+    this.#deps = deps
+    this.#listeners = new Listeners(deps.log)
+    this.#discoveryUntilMs = deps.clock.nowMs() + DISCOVERY_MS_MAX
   }
 
   get isOpen(): boolean {
@@ -87,9 +87,9 @@ export class Agreement implements Coordination {
   }
 
   async #open(signal: AbortSignal): Promise<Coordination> {
-    await this.hearOfGroup(signal)
+    await this.discoverGroup(signal)
     if (this.#source !== null) return this.#source
-    if (this.#newsLeftMs > 0)
+    if (this.#discoveryLeftMs > 0)
       throw new MeshError(
         'ERR_NO_COORDINATION',
         'this node has just started and has not heard of a coordination group yet',
@@ -101,22 +101,22 @@ export class Agreement implements Coordination {
     })
   }
 
-  /** Time for which this node may still hear of an existing group. */
-  get #newsLeftMs(): number {
-    const { clock, hasPeers } = this.#parts
-    return hasPeers() ? this.#newsUntilMs - clock.nowMs() : 0
+  /** Time left in which this node may still discover an existing group. */
+  get #discoveryLeftMs(): number {
+    const { clock, hasPeers } = this.#deps
+    return hasPeers() ? this.#discoveryUntilMs - clock.nowMs() : 0
   }
 
   /**
-   * Resolves when this node knows a group, or can no longer expect to hear of one within the time
+   * Resolves when this node knows a group, or can no longer expect to discover one within the time
    * limit of the signal.
    */
-  async hearOfGroup(signal: AbortSignal): Promise<void> {
+  async discoverGroup(signal: AbortSignal): Promise<void> {
     if (hasTimedOut(signal)) return
     signal.throwIfAborted()
-    const leftMs = this.#newsLeftMs
+    const leftMs = this.#discoveryLeftMs
     if (this.#source !== null || leftMs <= 0) return
-    const { clock } = this.#parts
+    const { clock } = this.#deps
     const { promise, resolve, reject } = Promise.withResolvers<void>()
     const timer = clock.setTimer(leftMs, resolve)
     const giveUp = (): void => {

@@ -17,7 +17,7 @@ export const coordinationMethods = {
   'coordination-init': method({}, async ({ coordination, membership }: Deps, _request, signal) => {
     const { agreement, group } = coordination
     refuseWithEtcd(coordination)
-    await agreement.hearOfGroup(signal)
+    await agreement.discoverGroup(signal)
     if (group.belonging.group === null) refuseSecondGroup(membership)
     await group.found()
     return groupView({ group, membership })
@@ -39,11 +39,8 @@ export const coordinationMethods = {
   ),
 }
 
-/** @throws MeshError ERR_OPTION_INVALID if other nodes agree through something already */
-function refuseSecondGroup({
-  members,
-  nameOf,
-}: MembershipPlane): void {
+/** @throws MeshError ERR_OPTION_INVALID if other nodes already use a group or etcd */
+function refuseSecondGroup({ members, nameOf }: MembershipPlane): void {
   const [other] = rivalsOf(members)
   if (other === undefined) return
   const { peerId, coordination } = other
@@ -65,4 +62,3 @@ function refuseWithEtcd({ etcd }: CoordinationPlane): void {
     nextStep: 'Set the option coordination to "on" on every node to let them agree themselves.',
   })
 }
-

@@ -23,7 +23,10 @@ export interface CoordinationListener {
 }
 
 export interface Coordination {
-  /** Adds a claim at the end of the line. @throws MeshError ERR_NO_COORDINATION, ERR_OVERLOADED */
+  /**
+   * Adds a claim at the end of the lease's queue.
+   * @throws MeshError ERR_NO_COORDINATION, ERR_OVERLOADED
+   */
   claim(claim: Claim, signal: AbortSignal): Promise<ClaimState>
   /**
    * Keeps claims for another `ttlMs`, counted from this call or later. Returns their states in the

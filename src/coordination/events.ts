@@ -5,24 +5,24 @@ import type { CoordinationEventView } from './views.ts'
 /** Time without a leader before a warning: most elections are faster. */
 const LEADERLESS_MS = 2_000
 
-export interface CoordinationEventsParts {
+export interface CoordinationEventsDeps {
   readonly clock: Clock
   readonly nameOf: (peerId: string) => string
   readonly publish: (event: CoordinationEventView) => void
 }
 
 export class CoordinationEvents {
-  readonly #parts: CoordinationEventsParts
+  readonly #deps: CoordinationEventsDeps
   #leader: string | null = null
   #isLeaderless = false
   #waiting: Timer | null = null
 
-  constructor(parts: CoordinationEventsParts) {
-    this.#parts = parts
+  constructor(deps: CoordinationEventsDeps) {
+    this.#deps = deps
   }
 
   handleLeader(peerId: string | null): void {
-    const { clock, nameOf } = this.#parts
+    const { clock, nameOf } = this.#deps
     this.#waiting?.cancel()
     this.#waiting = null
     if (peerId === null) {
@@ -53,6 +53,6 @@ export class CoordinationEvents {
   }
 
   #publish(type: CoordinationEventView['type'], reason: string, peerId: string | null): void {
-    this.#parts.publish({ type, atWallMs: this.#parts.clock.wallMs(), reason, peerId, lease: null })
+    this.#deps.publish({ type, atWallMs: this.#deps.clock.wallMs(), reason, peerId, lease: null })
   }
 }

@@ -88,7 +88,7 @@ export function coordinationContract(what: string, open: () => Promise<TestAgree
       expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b))
     })
 
-    it('lets a claim leave the line, and ignores an unknown one', async () => {
+    it('lets a claim leave the queue, and ignores an unknown one', async () => {
       const [first, second, third] = [1, 2, 3].map(() => claimOf('one', 'report')) as [
         Claim,
         Claim,
@@ -106,7 +106,7 @@ export function coordinationContract(what: string, open: () => Promise<TestAgree
       ])
     })
 
-    it('gives a repeated claim the same place, and none after its release', async () => {
+    it('gives a repeated claim the same position, and none after its release', async () => {
       const [claim, next] = [claimOf('one', 'report'), claimOf('two', 'report')]
       const state = await one.claim(claim, signal)
       await two.claim(next, signal)
@@ -150,7 +150,7 @@ export function coordinationContract(what: string, open: () => Promise<TestAgree
       expect(typeof leases[0]?.sinceWallMs).toBe('number')
     })
 
-    it('tells a node that waits when the lease may be its own', async () => {
+    it('notifies a node that waits when the lease may be its own', async () => {
       const [holder, next] = [claimOf('one', 'report'), claimOf('two', 'report')]
       let news = 0
       two.observe({ handleClaimsChanged: () => news++ })
@@ -221,7 +221,7 @@ export function coordinationContract(what: string, open: () => Promise<TestAgree
       expect(await one.values('counter', signal)).toMatchObject([{ value: '6' }])
     })
 
-    it('tells every node of changes, until it unsubscribes', async () => {
+    it('notifies every node of changes, until it unsubscribes', async () => {
       const news = { one: 0, two: 0 }
       const unsubscribe = one.observe({ handleValuesChanged: () => news.one++ })
       two.observe({ handleValuesChanged: () => news.two++ })

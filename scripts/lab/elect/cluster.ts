@@ -16,7 +16,7 @@ export interface Naming {
   readonly atMs: number
 }
 
-interface ClusterParts {
+interface ClusterDeps {
   readonly network: LabNetwork
   readonly elector: Elector
   readonly logFolder: string | null
@@ -28,7 +28,7 @@ interface ClusterParts {
 export class Cluster {
   /** Lines of output that `keepsLine` has chosen. */
   readonly lines: Array<{ readonly host: number; readonly text: string }> = []
-  readonly #parts: ClusterParts
+  readonly #deps: ClusterDeps
   readonly #running = new Map<number, ChildProcess>()
   readonly #startedMs = new Map<number, number>()
   readonly #namings: Naming[] = []
@@ -36,13 +36,13 @@ export class Cluster {
   readonly #hosts = new Map<string, number>()
   readonly #looks = new Set<() => void>()
 
-  constructor(parts: ClusterParts) {
-    this.#parts = parts
-    if (parts.logFolder !== null) mkdirSync(parts.logFolder, { recursive: true })
+  constructor(deps: ClusterDeps) {
+    this.#deps = deps
+    if (deps.logFolder !== null) mkdirSync(deps.logFolder, { recursive: true })
   }
 
   get network(): LabNetwork {
-    return this.#parts.network
+    return this.#deps.network
   }
 
   get quorum(): number {
@@ -59,12 +59,12 @@ export class Cluster {
   /** @throws LabError when the processes do not agree on a leader in time */
   async startAll(): Promise<void> {
     for (let host = 0; host < this.network.size; host++) this.start(host, true)
-    await this.#parts.elector.found(this.network.size)
+    await this.#deps.elector.found(this.network.size)
     await this.settled()
   }
 
   start(host: number, isNew = false): void {
-    const { elector, network, environment } = this.#parts
+    const { elector, network, environment } = this.#deps
     const [command = '', ...args] = network.on(host, elector.command(host, isNew))
     const child = spawn(command, args, {
       stdio: ['ignore', 'pipe', 'pipe'],
@@ -170,7 +170,7 @@ export class Cluster {
   }
 
   #openLog(host: number): WriteStream | null {
-    const { logFolder } = this.#parts
+    const { logFolder } = this.#deps
     return logFolder === null
       ? null
       : createWriteStream(join(logFolder, `host${host}.log`), { flags: 'a' })
@@ -179,9 +179,9 @@ export class Cluster {
   #hear(host: number, line: string, log: WriteStream | null): void {
     const atMs = performance.now()
     log?.write(`${(performance.timeOrigin + atMs).toFixed(1)} ${line}\n`)
-    const named = this.#parts.elector.read(host, line)
+    const named = this.#deps.elector.read(host, line)
     if (named === null) {
-      if (this.#parts.keepsLine(line)) this.lines.push({ host, text: line })
+      if (this.#deps.keepsLine(line)) this.lines.push({ host, text: line })
       return
     }
     this.#hosts.set(named.self, host)

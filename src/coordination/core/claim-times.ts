@@ -10,7 +10,7 @@
 import type { Claim } from '../leases/core/types.ts'
 
 /**
- * Delay after which a leader counts as held up, because it was suspended or busy. It has not read
+ * Delay after which a leader counts as stalled, because it was suspended or busy. It has not read
  * the renewals that arrived meanwhile, so it gives overdue claims their full time once more.
  */
 const LATE_MS_MAX = 500
@@ -18,7 +18,7 @@ const LATE_MS_MAX = 500
 interface ClaimTime {
   readonly ttlMs: number
   endsMs: number
-  /** True if the claim got more time because the leader was held up. */
+  /** True if the claim got more time because the leader stalled. */
   isExtended: boolean
   /** True while the removal of the claim is under way, or until it is tried again at `endsMs`. */
   isEnding: boolean

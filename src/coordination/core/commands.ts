@@ -45,7 +45,7 @@ export type StateChange =
   | { readonly kind: 'value-changed'; readonly key: string; readonly version: number }
 
 /** A claim with the log index of its entry, which is its fencing token. */
-export interface PlacedClaim {
+export interface QueuedClaim {
   readonly claim: Claim
   readonly token: number
   /** Unix time in ms at which the claim got the lease; 0 while it waits. */
@@ -61,7 +61,7 @@ export interface RememberedChange {
 /** The whole agreed state. */
 export interface CoordinationSnapshot {
   /** All claims, sorted by token. */
-  readonly claims: readonly PlacedClaim[]
+  readonly claims: readonly QueuedClaim[]
   readonly values: readonly AgreedValue[]
   /** Ids of removed claims, the oldest first. */
   readonly removedClaimIds: readonly string[]

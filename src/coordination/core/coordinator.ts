@@ -139,7 +139,7 @@ export class Coordinator {
     return this.#times?.nextDeadlineMs() ?? null
   }
 
-  /** @param wallMs shown to operators as the time at which the next in line got the lease */
+  /** @param wallMs shown to operators as the time at which the next claim got the lease */
   handleTimeout(nowMs: number, wallMs: number): CoordinatorEffect[] {
     const claimIds = this.#times?.takeEnded(nowMs, ENDED_MAX) ?? []
     if (claimIds.length === 0) return []

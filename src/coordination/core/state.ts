@@ -1,5 +1,5 @@
 /**
- * The state on which the voters agree: the line of claims for each lease, and values. Every voter
+ * The state on which the voters agree: the queue of claims for each lease, and values. Every voter
  * applies the same commands in the same order, so nothing here may depend on time, chance or an
  * option. For the same reason a released limit never changes.
  *
@@ -10,7 +10,7 @@ import type {
   Command,
   CommandReply,
   CoordinationSnapshot,
-  PlacedClaim,
+  QueuedClaim,
   RememberedChange,
   RemovalCause,
   StateChange,
@@ -20,8 +20,8 @@ import type { Claim, ClaimState, LeaseView } from '../leases/core/types.ts'
 
 /** Maximum claims for all leases together. */
 export const CLAIMS_MAX = 16_384
-/** Maximum claims in the line for one lease. */
-export const LINE_CLAIMS_MAX = 4_096
+/** Maximum claims in the queue for one lease. */
+export const QUEUE_CLAIMS_MAX = 4_096
 /** Maximum characters of all claims. */
 export const CLAIMS_CHARACTERS_MAX = 4 << 20
 /** Maximum number of agreed values. */
@@ -39,9 +39,9 @@ export interface Applied {
 }
 
 export class CoordinationState {
-  readonly #claims = new Map<string, PlacedClaim>()
+  readonly #claims = new Map<string, QueuedClaim>()
   /** Claims by lease, in order of arrival. The first one holds the lease. */
-  readonly #lines = new Map<string, PlacedClaim[]>()
+  readonly #queues = new Map<string, QueuedClaim[]>()
   readonly #values = new Map<string, AgreedValue>()
   /** Ids of removed claims, in order of their removal. */
   readonly #removedClaims = new Set<string>()
@@ -51,7 +51,7 @@ export class CoordinationState {
 
   constructor(snapshot: CoordinationSnapshot | null = null) {
     if (snapshot === null) return
-    for (const placed of snapshot.claims) this.#place(placed)
+    for (const queued of snapshot.claims) this.#enqueue(queued)
     for (const value of snapshot.values) this.#setValue(value.key, value)
     for (const id of snapshot.removedClaimIds) this.#removedClaims.add(id)
     for (const { commandId, reply } of snapshot.changes) this.#changes.set(commandId, reply)
@@ -88,23 +88,23 @@ export class CoordinationState {
   }
 
   stateOf(claimId: string): ClaimState {
-    const placed = this.#claims.get(claimId)
-    if (placed === undefined) return { kind: 'gone' }
-    const ahead = this.#lineOf(placed).indexOf(placed)
-    return ahead === 0 ? { kind: 'held', token: placed.token } : { kind: 'waiting', ahead }
+    const queued = this.#claims.get(claimId)
+    if (queued === undefined) return { kind: 'gone' }
+    const ahead = this.#queueOf(queued).indexOf(queued)
+    return ahead === 0 ? { kind: 'held', token: queued.token } : { kind: 'waiting', ahead }
   }
 
   /** Returns all leases, sorted by name. */
   leases(): LeaseView[] {
-    const views = Array.from(this.#lines.values(), (line): LeaseView => {
-      const [{ claim, token, heldSinceWallMs }, ...waiting] = line as [PlacedClaim]
+    const views = Array.from(this.#queues.values(), (queue): LeaseView => {
+      const [{ claim, token, heldSinceWallMs }, ...waiting] = queue as [QueuedClaim]
       return {
         name: claim.lease,
         token,
         holder: claim.holder,
         ttlMs: claim.ttlMs,
         sinceWallMs: heldSinceWallMs,
-        waiting: waiting.map((placed: PlacedClaim) => placed.claim.holder),
+        waiting: waiting.map((queued: QueuedClaim) => queued.claim.holder),
       }
     })
     return views.sort((one, other) => compareTexts(one.name, other.name))
@@ -122,8 +122,8 @@ export class CoordinationState {
     const obstacle = isKnown ? null : this.#obstacleTo(claim)
     if (obstacle !== null) return full(obstacle)
     if (isKnown) return { reply: { kind: 'claim', state: this.stateOf(claim.id) }, changes: [] }
-    const isFree = !this.#lines.has(claim.lease)
-    this.#place({ claim, token: index, heldSinceWallMs: isFree ? atWallMs : 0 })
+    const isFree = !this.#queues.has(claim.lease)
+    this.#enqueue({ claim, token: index, heldSinceWallMs: isFree ? atWallMs : 0 })
     return {
       reply: { kind: 'claim', state: this.stateOf(claim.id) },
       changes: [
@@ -134,43 +134,43 @@ export class CoordinationState {
 
   #obstacleTo(claim: Claim): string | null {
     if (this.#claims.size >= CLAIMS_MAX) return `there are ${CLAIMS_MAX} claims already`
-    if ((this.#lines.get(claim.lease)?.length ?? 0) >= LINE_CLAIMS_MAX)
-      return `${LINE_CLAIMS_MAX} claims are in line for the lease ${claim.lease} already`
+    if ((this.#queues.get(claim.lease)?.length ?? 0) >= QUEUE_CLAIMS_MAX)
+      return `${QUEUE_CLAIMS_MAX} claims are queued for the lease ${claim.lease} already`
     return this.#claimsCharacters + charactersOf(claim) > CLAIMS_CHARACTERS_MAX
       ? 'the texts of all claims would be too long'
       : null
   }
 
-  #place(placed: PlacedClaim): void {
-    const { claim } = placed
-    this.#claims.set(claim.id, placed)
+  #enqueue(queued: QueuedClaim): void {
+    const { claim } = queued
+    this.#claims.set(claim.id, queued)
     this.#claimsCharacters += charactersOf(claim)
-    const line = this.#lines.get(claim.lease)
-    if (line === undefined) this.#lines.set(claim.lease, [placed])
-    else line.push(placed)
+    const queue = this.#queues.get(claim.lease)
+    if (queue === undefined) this.#queues.set(claim.lease, [queued])
+    else queue.push(queued)
   }
 
-  #lineOf({ claim }: PlacedClaim): PlacedClaim[] {
-    return this.#lines.get(claim.lease) ?? []
+  #queueOf({ claim }: QueuedClaim): QueuedClaim[] {
+    return this.#queues.get(claim.lease) ?? []
   }
 
   #removeClaim(id: string, cause: RemovalCause, atWallMs: number): StateChange[] {
-    const placed = this.#claims.get(id)
+    const queued = this.#claims.get(id)
     // Remember an unknown claim too: its own command may still be under way.
     remember(this.#removedClaims, id)
-    if (placed === undefined) return []
-    const { claim } = placed
-    const line = this.#lineOf(placed)
-    const at = line.indexOf(placed)
-    line.splice(at, 1)
+    if (queued === undefined) return []
+    const { claim } = queued
+    const queue = this.#queueOf(queued)
+    const at = queue.indexOf(queued)
+    queue.splice(at, 1)
     this.#claims.delete(id)
     this.#claimsCharacters -= charactersOf(claim)
     const removed: StateChange = { kind: 'claim-removed', claim, cause, wasHeld: at === 0 }
-    const next = line[0]
-    if (next === undefined) this.#lines.delete(claim.lease)
+    const next = queue[0]
+    if (next === undefined) this.#queues.delete(claim.lease)
     if (next === undefined || at > 0) return [removed]
     const held = { ...next, heldSinceWallMs: atWallMs }
-    line[0] = held
+    queue[0] = held
     this.#claims.set(next.claim.id, held)
     return [removed, { kind: 'lease-held', claim: next.claim, token: next.token }]
   }

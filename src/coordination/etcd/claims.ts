@@ -15,22 +15,22 @@ import {
   type StoredKey,
 } from './store.ts'
 
-/** Maximum claims of this node whose place is remembered, and maximum removed claims. */
+/** Maximum claims of this node whose queue is remembered, and maximum removed claims. */
 const REMEMBERED_MAX = 16_384
 /**
  * Renewals in one request. etcd reads them while it already answers, so the request must fit the
  * first 512 bytes that it reads.
  */
 const RENEWALS_MAX = 16
-/** Maximum lines in one read: etcd takes 128 operations in a transaction. */
-const LINES_MAX = 64
+/** Maximum queues in one read: etcd takes 128 operations in a transaction. */
+const QUEUES_MAX = 64
 const REQUESTS_MAX = 8
 /** Waits shorter than this are not stored: they are not worth a write. */
 const NOTED_MS_MIN = 1_000
 
-interface Place {
+interface QueuedClaim {
   /** The folder that holds the claims of the lease. */
-  readonly line: string
+  readonly queue: string
   /** The claim to store again once it holds the lease; null afterwards. */
   waiting: StoredClaim | null
 }
@@ -42,7 +42,7 @@ interface StoredClaim {
   readonly sinceWallMs: number
 }
 
-interface ClaimsParts {
+interface ClaimsDeps {
   readonly gateway: EtcdGateway
   readonly folder: string
   readonly user: string | null
@@ -54,10 +54,10 @@ export class EtcdClaims {
   readonly #folder: string
   readonly #user: string | null
   readonly #wallMs: () => number
-  readonly #places = new Map<string, Place>()
+  readonly #queued = new Map<string, QueuedClaim>()
   readonly #removed = new Set<string>()
 
-  constructor({ gateway, folder, user, wallMs }: ClaimsParts) {
+  constructor({ gateway, folder, user, wallMs }: ClaimsDeps) {
     this.#gateway = gateway
     this.#folder = folder
     this.#user = user
@@ -67,9 +67,9 @@ export class EtcdClaims {
   async claim(claim: Claim, signal: AbortSignal): Promise<ClaimState> {
     const { id, lease, holder, ttlMs } = claim
     if (this.#removed.has(id)) return { kind: 'gone' }
-    const line = `${this.#folder}${encodeURIComponent(lease.toWellFormed())}/`
+    const queue = `${this.#folder}${encodeURIComponent(lease.toWellFormed())}/`
     const stored: StoredClaim = { lease, holder, ttlMs, sinceWallMs: this.#wallMs() }
-    const key = encodeText(line + id)
+    const key = encodeText(queue + id)
     const put = { key, value: encodeText(JSON.stringify(stored)), lease: leaseIdOf(id) }
     try {
       await this.#grant(id, ttlMs, signal)
@@ -86,19 +86,19 @@ export class EtcdClaims {
       // The etcd lease ended before the write.
       if (!isRefusal(error, 'notFound')) throw this.#explain(error)
     }
-    this.#places.set(id, { line, waiting: stored })
-    dropOldest(this.#places)
+    this.#queued.set(id, { queue, waiting: stored })
+    dropOldest(this.#queued)
     return (await this.#readStates([id], signal))[0] as ClaimState
   }
 
   async renew(claimIds: readonly string[], signal: AbortSignal): Promise<ClaimState[]> {
     try {
-      const areAlive = await inParts(
+      const areAlive = await inBatches(
         claimIds,
         RENEWALS_MAX,
-        async (part) => await this.#keep(part, signal),
+        async (batch) => await this.#keepAlive(batch, signal),
       )
-      // Read the places after the renewals, so that they belong to claims that are still alive.
+      // Read the positions after the renewals, so that they belong to claims that are still alive.
       const states = await this.#readStates(claimIds, signal)
       return states.map((state, at) => (areAlive[at] === true ? state : { kind: 'gone' }))
     } catch (error) {
@@ -118,14 +118,14 @@ export class EtcdClaims {
   /** Returns all leases, sorted by name. */
   async list(signal: AbortSignal): Promise<LeaseView[]> {
     const range = { ...rangeOf(this.#folder), sort_target: 'CREATE', sort_order: 'ASCEND' }
-    const lines = Map.groupBy(
+    const queues = Map.groupBy(
       (await readRange(this.#gateway, range, signal)).flatMap((stored) => {
         const claim = readClaim(stored)
         return claim === null ? [] : [{ ...claim, token: stored.createRevision }]
       }),
       ({ lease }) => lease,
     )
-    return Array.from(lines, ([name, [first, ...waiting]]): LeaseView => {
+    return Array.from(queues, ([name, [first, ...waiting]]): LeaseView => {
       const { token, holder, ttlMs, sinceWallMs } = first as StoredClaim & {
         readonly token: number
       }
@@ -140,10 +140,10 @@ export class EtcdClaims {
     }).sort((one, other) => (one.name < other.name ? -1 : 1))
   }
 
-  /** Reports whether a claim of this node waits in the line that the removed key belonged to. */
+  /** Returns whether a claim of this node waits in the queue that the removed key belonged to. */
   isConcernedBy(removedKey: string): boolean {
-    const line = removedKey.slice(0, removedKey.lastIndexOf('/') + 1)
-    for (const place of this.#places.values()) if (place.line === line) return true
+    const queue = removedKey.slice(0, removedKey.lastIndexOf('/') + 1)
+    for (const queued of this.#queued.values()) if (queued.queue === queue) return true
     return false
   }
 
@@ -152,13 +152,13 @@ export class EtcdClaims {
       const lease = { ID: leaseIdOf(claimId), TTL: String(Math.ceil(ttlMs / 1_000)) }
       await this.#gateway.call('lease/grant', lease, signal)
     } catch (error) {
-      // The claim is repeated.
+      // The etcd lease exists already, because the claim is repeated.
       if (!isRefusal(error, 'precondition')) throw error
     }
   }
 
-  /** Returns for each claim whether its etcd lease lives on. */
-  async #keep(claimIds: readonly string[], signal: AbortSignal): Promise<boolean[]> {
+  /** Renews the etcd lease of each claim, and returns whether it is still alive. */
+  async #keepAlive(claimIds: readonly string[], signal: AbortSignal): Promise<boolean[]> {
     const requests = claimIds.map((id) => JSON.stringify({ ID: leaseIdOf(id) }))
     const { results } = await this.#gateway.call<{ readonly result?: { readonly TTL?: string } }>(
       'lease/keepalive',
@@ -172,16 +172,20 @@ export class EtcdClaims {
     claimIds: readonly string[],
     signal: AbortSignal,
   ): Promise<readonly ClaimState[]> {
-    for (const id of claimIds) if (!this.#places.has(id)) await this.#find(id, signal)
-    const names = new Set(claimIds.flatMap((id) => this.#places.get(id)?.line ?? []))
-    const lines = new Map(
-      await inParts([...names], LINES_MAX, async (part) => await this.#readLines(part, signal)),
+    for (const id of claimIds) if (!this.#queued.has(id)) await this.#find(id, signal)
+    const names = new Set(claimIds.flatMap((id) => this.#queued.get(id)?.queue ?? []))
+    const queues = new Map(
+      await inBatches(
+        [...names],
+        QUEUES_MAX,
+        async (batch) => await this.#readQueues(batch, signal),
+      ),
     )
     const states = claimIds.map((id): ClaimState => {
-      const line = lines.get(this.#places.get(id)?.line ?? '') ?? []
-      const ahead = line.findIndex(({ key }) => key.endsWith(id))
+      const queue = queues.get(this.#queued.get(id)?.queue ?? '') ?? []
+      const ahead = queue.findIndex(({ key }) => key.endsWith(id))
       if (ahead > 0) return { kind: 'waiting', ahead }
-      if (ahead === 0) return { kind: 'held', token: (line[0] as StoredKey).createRevision }
+      if (ahead === 0) return { kind: 'held', token: (queue[0] as StoredKey).createRevision }
       this.#forget(id)
       return { kind: 'gone' }
     })
@@ -190,30 +194,30 @@ export class EtcdClaims {
     return states
   }
 
-  /** Returns the claims in each line, the holder first. */
-  async #readLines(
-    lines: readonly string[],
+  /** Returns the claims in each queue, the holder first. */
+  async #readQueues(
+    queues: readonly string[],
     signal: AbortSignal,
   ): Promise<Array<readonly [string, readonly StoredKey[]]>> {
     const order = { sort_target: 'CREATE', sort_order: 'ASCEND', keys_only: true }
-    const reads = lines.map((line) => ({ request_range: { ...rangeOf(line), ...order } }))
+    const reads = queues.map((queue) => ({ request_range: { ...rangeOf(queue), ...order } }))
     const { ranges } = await runTransaction(
       this.#gateway,
       { compare: [], success: reads, failure: [] },
       signal,
     )
-    return lines.map((line, at) => [line, ranges[at] ?? []] as const)
+    return queues.map((queue, at) => [queue, ranges[at] ?? []] as const)
   }
 
   /** Stores the time at which a waiting claim got its lease, for `rdb lease:list`. */
   async #noteHeld(claimId: string, signal: AbortSignal): Promise<void> {
-    const place = this.#places.get(claimId)
-    const stored = place?.waiting ?? null
-    if (place === undefined || stored === null) return
-    place.waiting = null
+    const queued = this.#queued.get(claimId)
+    const stored = queued?.waiting ?? null
+    if (queued === undefined || stored === null) return
+    queued.waiting = null
     const sinceWallMs = this.#wallMs()
     if (sinceWallMs - stored.sinceWallMs < NOTED_MS_MIN) return
-    const key = encodeText(place.line + claimId)
+    const key = encodeText(queued.queue + claimId)
     const value = encodeText(JSON.stringify({ ...stored, sinceWallMs }))
     await runTransaction(
       this.#gateway,
@@ -236,12 +240,12 @@ export class EtcdClaims {
     )
     const key = decodeText(result.keys?.[0] ?? '')
     if (!key.endsWith(`/${claimId}`)) return
-    this.#places.set(claimId, { line: key.slice(0, -claimId.length), waiting: null })
-    dropOldest(this.#places)
+    this.#queued.set(claimId, { queue: key.slice(0, -claimId.length), waiting: null })
+    dropOldest(this.#queued)
   }
 
   #forget(claimId: string): void {
-    this.#places.delete(claimId)
+    this.#queued.delete(claimId)
     this.#removed.add(claimId)
     dropOldest(this.#removed)
   }
@@ -265,18 +269,18 @@ function readClaim({ value }: StoredKey): StoredClaim | null {
   }
 }
 
-/** Runs the parts of a list, a few at a time, and returns their results in order. */
-async function inParts<Result>(
+/** Runs a list in batches, a few at a time, and returns the results in order. */
+async function inBatches<Result>(
   ids: readonly string[],
-  partMax: number,
-  run: (part: readonly string[]) => Promise<readonly Result[]>,
+  batchMax: number,
+  run: (batch: readonly string[]) => Promise<readonly Result[]>,
 ): Promise<Result[]> {
   const results: Result[] = []
-  for (let at = 0; at < ids.length; at += partMax * REQUESTS_MAX) {
-    const starts = Array.from({ length: REQUESTS_MAX }, (_, part) => at + part * partMax)
-    const parts = starts.filter((start) => start < ids.length)
+  for (let at = 0; at < ids.length; at += batchMax * REQUESTS_MAX) {
+    const starts = Array.from({ length: REQUESTS_MAX }, (_, batch) => at + batch * batchMax)
+    const batches = starts.filter((start) => start < ids.length)
     const done = await Promise.all(
-      parts.map(async (start) => await run(ids.slice(start, start + partMax))),
+      batches.map(async (start) => await run(ids.slice(start, start + batchMax))),
     )
     results.push(...done.flat())
   }

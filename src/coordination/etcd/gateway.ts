@@ -42,7 +42,7 @@ const unsentCodes: ReadonlySet<string> = new Set([
 export interface Called<Result> {
   /** Results of the call: one, or several from a stream. */
   readonly results: readonly Result[]
-  /** True if an earlier try may have run although etcd did not answer it. */
+  /** True if an earlier attempt may have run although etcd did not answer it. */
   readonly isRepeated: boolean
 }
 
@@ -53,7 +53,7 @@ export interface EtcdStatus {
   readonly problem: string | null
 }
 
-interface GatewayParts {
+interface GatewayDeps {
   readonly target: EtcdTarget
   readonly http: EtcdHttp
   readonly clock: Clock
@@ -61,16 +61,16 @@ interface GatewayParts {
 }
 
 export class EtcdGateway {
-  readonly #parts: GatewayParts
+  readonly #deps: GatewayDeps
   readonly #servers: readonly EtcdHost[]
   /** Index of the server in use. Nodes start at different servers, to spread the load. */
   #current: number
   #token: string | null = null
   #problem: string | null = null
 
-  constructor(parts: GatewayParts) {
-    this.#parts = parts
-    this.#servers = parts.target.hosts
+  constructor(deps: GatewayDeps) {
+    this.#deps = deps
+    this.#servers = deps.target.hosts
     this.#current = Math.floor(Math.random() * this.#servers.length)
   }
 
@@ -88,7 +88,7 @@ export class EtcdGateway {
     body: object | string,
     signal: AbortSignal,
   ): Promise<Called<Result>> {
-    const { clock, target } = this.#parts
+    const { clock, target } = this.#deps
     const untilMs = clock.nowMs() + CALL_MS_MAX
     const text = typeof body === 'string' ? body : JSON.stringify(body)
     let isRepeated = false
@@ -144,8 +144,8 @@ export class EtcdGateway {
       await this.call('kv/range', { key, count_only: true }, signal)
     } catch (error) {
       if (!(error instanceof EtcdRefusal)) throw error
-      // Callers of other calls expect some refusals, so only this one shows in the status.
-      const refusal = refused(error, this.#parts.target.user)
+      // Other callers expect some refusals, so only a refusal of this check shows in the status.
+      const refusal = refused(error, this.#deps.target.user)
       this.#report(refusal.message)
       throw refusal
     }
@@ -161,13 +161,13 @@ export class EtcdGateway {
       const { results, isRepeated } = await this.call<Result>(path, body, signal)
       return { result: results[0] as Result, isRepeated }
     } catch (error) {
-      throw error instanceof EtcdRefusal ? refused(error, this.#parts.target.user) : error
+      throw error instanceof EtcdRefusal ? refused(error, this.#deps.target.user) : error
     }
   }
 
   /**
-   * Opens an endless response at the server in use. After a failure, the next call uses another
-   * one.
+   * Opens a streaming response at the server in use. After a failure, the next call uses another
+   * server.
    */
   async open(path: string, body: object, signal: AbortSignal): Promise<IncomingMessage> {
     const server = this.#server
@@ -176,7 +176,7 @@ export class EtcdGateway {
       const response = await this.#inTime(
         signal,
         async (inTime) =>
-          await this.#parts.http.open({
+          await this.#deps.http.open({
             host: server,
             path,
             body: JSON.stringify(body),
@@ -231,7 +231,7 @@ export class EtcdGateway {
     const answer = await this.#inTime(
       signal,
       async (inTime) =>
-        await this.#parts.http.post({ host: server, path, body, headers, signal: inTime }),
+        await this.#deps.http.post({ host: server, path, body, headers, signal: inTime }),
     )
     return resultsOf(answer)
   }
@@ -242,7 +242,7 @@ export class EtcdGateway {
     run: (inTime: AbortSignal) => Promise<Result>,
   ): Promise<Result> {
     const late = new AbortController()
-    const timer = this.#parts.clock.setTimer(ANSWER_MS_MAX, () =>
+    const timer = this.#deps.clock.setTimer(ANSWER_MS_MAX, () =>
       late.abort(new Error(`no answer within ${ANSWER_MS_MAX} ms`)),
     )
     try {
@@ -258,8 +258,8 @@ export class EtcdGateway {
   async #headers(server: EtcdHost, signal: AbortSignal): Promise<Record<string, string>> {
     // Makes a server without a leader refuse at once, instead of waiting for one.
     const headers = { 'grpc-metadata-hasleader': 'true' }
-    if (this.#parts.target.user === null) return headers
-    this.#token ??= await this.#logIn(server, this.#parts.target.user, signal)
+    if (this.#deps.target.user === null) return headers
+    this.#token ??= await this.#logIn(server, this.#deps.target.user, signal)
     if (this.#token === '') return headers
     // etcd 3.1 and 3.2 read the token from the second header only.
     return { ...headers, authorization: this.#token, 'grpc-metadata-token': this.#token }
@@ -267,7 +267,7 @@ export class EtcdGateway {
 
   /** Returns a token, or an empty string if etcd runs without authentication. */
   async #logIn(server: EtcdHost, name: string, signal: AbortSignal): Promise<string> {
-    const { password, passwordFile } = this.#parts.target
+    const { password, passwordFile } = this.#deps.target
     const body = JSON.stringify({ name, password: password ?? (await readPassword(passwordFile)) })
     try {
       const [answer] = await this.#post(server, 'auth/authenticate', body, {}, signal)
@@ -279,7 +279,7 @@ export class EtcdGateway {
   }
 
   #report(problem: string | null): void {
-    const { log } = this.#parts
+    const { log } = this.#deps
     if (problem !== null && this.#problem === null) log.warn({ problem }, 'an etcd server failed')
     if (problem === null && this.#problem !== null)
       log.info({ server: nameOf(this.#server) }, 'etcd answers again')

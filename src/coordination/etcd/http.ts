@@ -29,7 +29,7 @@ export interface EtcdPost {
 export class EtcdHttp {
   readonly #target: EtcdTarget
   readonly #agent: Agent
-  /** Where each server was found to have its gateway. */
+  /** The path at which each server was found to have its gateway. */
   readonly #gatewayPaths = new Map<EtcdHost, string>()
 
   private constructor(target: EtcdTarget) {

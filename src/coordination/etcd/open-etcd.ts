@@ -1,4 +1,4 @@
-/** Opens coordination through etcd, which takes the place of the mesh's own voters. */
+/** Opens coordination through etcd, which replaces the mesh's own voters. */
 import type { Clock } from '../../base/clock.ts'
 import type { Coordination, CoordinationListener } from '../coordination.ts'
 import type { Log } from '../../base/log.ts'
@@ -14,7 +14,7 @@ export interface EtcdCoordination extends Coordination {
   stop(): void
 }
 
-interface EtcdNeeds {
+interface EtcdDeps {
   readonly target: EtcdTarget
   /** Separates the keys of meshes that share one etcd. */
   readonly clusterLabel: string
@@ -27,8 +27,8 @@ interface EtcdNeeds {
  * etcd's leader is not a node of the mesh.
  * @throws MeshError ERR_NO_COORDINATION if a TLS file cannot be used
  */
-export async function openEtcd(needs: EtcdNeeds): Promise<EtcdCoordination> {
-  const { target, clusterLabel, clock, log } = needs
+export async function openEtcd(deps: EtcdDeps): Promise<EtcdCoordination> {
+  const { target, clusterLabel, clock, log } = deps
   const http = await EtcdHttp.open(target)
   const gateway = new EtcdGateway({ target, http, clock, log })
   const folder = `/reedbase/${clusterLabel}/`
@@ -40,10 +40,10 @@ export async function openEtcd(needs: EtcdNeeds): Promise<EtcdCoordination> {
   })
   const values = new EtcdValues(gateway, `${folder}values/`, target.user)
   const listeners = new Set<CoordinationListener>()
-  const tellOfClaims = (): void => {
+  const notifyOfClaims = (): void => {
     for (const listener of listeners) listener.handleClaimsChanged?.()
   }
-  const tellOfValues = (): void => {
+  const notifyOfValues = (): void => {
     for (const listener of listeners) listener.handleValuesChanged?.()
   }
   const watch = new EtcdWatch({
@@ -52,12 +52,12 @@ export async function openEtcd(needs: EtcdNeeds): Promise<EtcdCoordination> {
     clock,
     log,
     onChange: ({ key, isRemoved }) => {
-      if (key.startsWith(`${folder}values/`)) tellOfValues()
-      else if (isRemoved && claims.isConcernedBy(key)) tellOfClaims()
+      if (key.startsWith(`${folder}values/`)) notifyOfValues()
+      else if (isRemoved && claims.isConcernedBy(key)) notifyOfClaims()
     },
     onGap: () => {
-      tellOfClaims()
-      tellOfValues()
+      notifyOfClaims()
+      notifyOfValues()
     },
   })
   return {

@@ -1,4 +1,4 @@
-/** Reads the TLS files for etcd, and says what a failed connection needs. */
+/** Reads the TLS files for etcd, and explains failed TLS connections. */
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
 import { MeshError } from '../../base/errors.ts'

@@ -71,7 +71,7 @@ export class EtcdValues {
     return stored?.modRevision ?? 0
   }
 
-  /** Changes the value if it has this version; otherwise returns the present value. */
+  /** Changes the value if it has this version; otherwise returns the current version. */
   async #replace(
     change: {
       readonly key: string

@@ -15,9 +15,9 @@ const WATCH_MS_MAX = 8_000
 const PAUSE_MS_MIN = 100
 const PAUSE_MS_MAX = 5_000
 /** Longest part of a watch response: one event carries a key with its value. */
-const newsCharactersMax = 16 << 20
+const messageCharactersMax = 16 << 20
 
-interface WatchParts {
+interface WatchDeps {
   readonly gateway: EtcdGateway
   readonly prefix: string
   readonly clock: Clock
@@ -27,7 +27,7 @@ interface WatchParts {
   readonly onGap: () => void
 }
 
-interface WireNews {
+interface WireWatchMessage {
   readonly result?: {
     readonly header?: { readonly revision?: string }
     readonly canceled?: boolean
@@ -40,15 +40,15 @@ interface WireNews {
 }
 
 export class EtcdWatch {
-  readonly #parts: WatchParts
+  readonly #deps: WatchDeps
   readonly #stopped = new AbortController()
   /** Revision to continue from; null starts with the next change. */
   #nextRevision: number | null = null
   /** True until the first response of a watch after a failure. */
   #isInterrupted = true
 
-  constructor(parts: WatchParts) {
-    this.#parts = parts
+  constructor(deps: WatchDeps) {
+    this.#deps = deps
     void this.#run()
   }
 
@@ -57,7 +57,7 @@ export class EtcdWatch {
   }
 
   async #run(): Promise<void> {
-    const { clock, log } = this.#parts
+    const { clock, log } = this.#deps
     let pauseMs = PAUSE_MS_MIN
     while (!this.#stopped.signal.aborted) {
       try {
@@ -75,7 +75,7 @@ export class EtcdWatch {
 
   /** Watches until a new watch is due. */
   async #follow(): Promise<void> {
-    const { gateway, prefix, clock } = this.#parts
+    const { gateway, prefix, clock } = this.#deps
     await gateway.check(encodeText(prefix), this.#stopped.signal)
     const over = new AbortController()
     const timer = clock.setTimer(WATCH_MS_MAX, () => over.abort())
@@ -88,8 +88,9 @@ export class EtcdWatch {
       )
       const objects = new JsonObjects()
       for await (const chunk of response.setEncoding('utf8') as AsyncIterable<string>) {
-        for (const news of objects.push(chunk)) this.#handle(news as WireNews)
-        if (objects.pendingCharacters > newsCharactersMax) throw new Error('an event is too long')
+        for (const message of objects.push(chunk)) this.#handle(message as WireWatchMessage)
+        if (objects.pendingCharacters > messageCharactersMax)
+          throw new Error('an event is too long')
       }
       throw new Error('etcd ended the watch')
     } catch (error) {
@@ -99,8 +100,8 @@ export class EtcdWatch {
     }
   }
 
-  #handle({ result }: WireNews): void {
-    const { onChange, onGap } = this.#parts
+  #handle({ result }: WireWatchMessage): void {
+    const { onChange, onGap } = this.#deps
     if (result === undefined) throw new Error('etcd refuses the watch')
     if (result.canceled === true) {
       // etcd has compacted the revision to continue from.

@@ -4,7 +4,7 @@ import type { ManagedMember } from '../voters/voter-manager.ts'
 
 export type Notice = Extract<ConsensusFrame, { kind: 'notice' }>
 
-export interface AnnouncementsParts {
+export interface AnnouncementsDeps {
   readonly selfPeerId: string
   readonly members: () => readonly ManagedMember[]
   /** Returns the current notice; null while this node does not lead. */
@@ -14,42 +14,43 @@ export interface AnnouncementsParts {
 }
 
 export class Announcements {
-  readonly #parts: AnnouncementsParts
+  readonly #deps: AnnouncementsDeps
   /** Members that have not received the latest notice. */
   readonly #uninformed = new Set<string>()
 
-  constructor(parts: AnnouncementsParts) {
-    this.#parts = parts
+  constructor(deps: AnnouncementsDeps) {
+    this.#deps = deps
   }
 
   /** Sends the notice to every member. */
   announce(): void {
-    for (const { peerId } of this.#parts.members()) this.#uninformed.add(peerId)
+    for (const { peerId } of this.#deps.members()) this.#uninformed.add(peerId)
     this.send()
   }
 
   /** Sends the notice again to a member that joined or may have missed it. */
   repeatFor(peerId: string): void {
-    if (this.#parts.notice() !== null) this.#uninformed.add(peerId)
+    if (this.#deps.notice() !== null) this.#uninformed.add(peerId)
   }
 
   /** Sends the notices that are still due. Call it regularly. */
   send(): void {
-    const { members, notice, selfPeerId } = this.#parts
-    const news = notice()
-    if (news === null) this.#uninformed.clear()
+    const { members, notice, selfPeerId } = this.#deps
+    const current = notice()
+    if (current === null) this.#uninformed.clear()
     else if (this.#uninformed.size > 0)
       for (const { peerId, awayMs } of members())
         if (awayMs === 0 && this.#uninformed.has(peerId))
-          if (peerId === selfPeerId || this.#parts.send(peerId, news))
+          if (peerId === selfPeerId || this.#deps.send(peerId, current))
             this.#uninformed.delete(peerId)
   }
 
   /**
-   * Tells a member that one of its claims has changed. If that is lost, its next renewal finds out.
+   * Notifies a member that one of its claims has changed. If the notice is lost, the member's next
+   * renewal finds the change.
    */
-  tellOfClaims(peerId: string): void {
-    const news = this.#parts.notice()
-    if (news !== null) this.#parts.send(peerId, { ...news, claimsChanged: true })
+  notifyOfClaims(peerId: string): void {
+    const current = this.#deps.notice()
+    if (current !== null) this.#deps.send(peerId, { ...current, claimsChanged: true })
   }
 }

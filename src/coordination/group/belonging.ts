@@ -1,5 +1,5 @@
 /**
- * Keeps the group that this node belongs to, and its copy of the agreed log if it votes, in memory
+ * Stores the group that this node belongs to, and its copy of the agreed log if it votes, in memory
  * and on disk. Changes are made one after the other.
  */
 import { randomBytes } from 'node:crypto'
@@ -11,17 +11,17 @@ import { MeshError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { encodeState } from '../wire/commands.ts'
 import { agreedState } from '../voters/agreed-state.ts'
-import type { Voter, VoterParts } from '../voters/voter.ts'
+import type { Voter, VoterDeps } from '../voters/voter.ts'
 
 /** Maximum replaced groups that are remembered, so that their nodes find the current one. */
 const REPLACED_MAX = 16
 const EMPTY_STATE = encodeState({ claims: [], values: [], removedClaimIds: [], changes: [] })
 
-export interface BelongingParts {
+export interface BelongingDeps {
   readonly selfPeerId: string
   readonly dataDir: string
   readonly log: Log
-  readonly createVoter: (own: Pick<VoterParts, 'id' | 'saved' | 'disk'>) => Voter
+  readonly createVoter: (own: Pick<VoterDeps, 'id' | 'saved' | 'disk'>) => Voter
   readonly onGroup: GroupHandler
 }
 
@@ -32,15 +32,15 @@ export type GroupHandler = (
 ) => void
 
 export class Belonging {
-  readonly #parts: BelongingParts
+  readonly #deps: BelongingDeps
   #group: KnownGroup | null = null
   #voter: Voter | null = null
   #log: ConsensusLog | null = null
   #changing: Promise<unknown> = Promise.resolve()
   #isStopped = false
 
-  constructor(parts: BelongingParts) {
-    this.#parts = parts
+  constructor(deps: BelongingDeps) {
+    this.#deps = deps
   }
 
   get group(): KnownGroup | null {
@@ -57,7 +57,7 @@ export class Belonging {
    * @throws MeshError ERR_DATA_DIR_UNUSABLE
    */
   async resume(): Promise<void> {
-    const { dataDir, log } = this.#parts
+    const { dataDir, log } = this.#deps
     const known = await readGroup(dataDir)
     if (known === null) return
     const opened = known.voterId === null ? null : await ConsensusLog.open(dataDir)
@@ -103,13 +103,13 @@ export class Belonging {
       const former = this.#group
       if (former === null || this.#voter === null) throw noCopy()
       // A removed voter only has the changes from before its removal.
-      if (!former.voters.includes(this.#parts.selfPeerId)) throw noCopy()
+      if (!former.voters.includes(this.#deps.selfPeerId)) throw noCopy()
       if (this.#voter.consensus.leader !== null)
         throw new MeshError('ERR_OPTION_INVALID', 'the coordination group has a leader', {
           nextStep: 'There is nothing to recover: see rdb coordination:status.',
         })
       await this.#endVoter()
-      const opened = await ConsensusLog.open(this.#parts.dataDir)
+      const opened = await ConsensusLog.open(this.#deps.dataDir)
       if (opened.kind !== 'whole') throw noCopy()
       await opened.log.close()
       const data = agreedState(opened.state)
@@ -149,7 +149,7 @@ export class Belonging {
       if (!isFree || this.#isStopped) return false
       await this.#endVoter()
       const taken = { ...group, voterId: null }
-      await writeGroup(this.#parts.dataDir, taken)
+      await writeGroup(this.#deps.dataDir, taken)
       this.#use('group-joined', taken)
       return true
     })
@@ -167,7 +167,7 @@ export class Belonging {
       this.#voter = null
       this.#log = null
       this.#group = { ...group, voterId: null }
-      await writeGroup(this.#parts.dataDir, this.#group)
+      await writeGroup(this.#deps.dataDir, this.#group)
       await log.remove()
     })
   }
@@ -179,20 +179,19 @@ export class Belonging {
   }
 
   /**
-   * Tries the disk after it failed, and lets this node vote again, unless the group has replaced
-   * it.
+   * Retries the failed disk, and lets this node vote again, unless the group has replaced it.
    * @throws MeshError ERR_DATA_DIR_UNUSABLE while the disk fails
    */
   async repair(): Promise<void> {
     await this.#inTurn(async () => {
-      const { dataDir, selfPeerId } = this.#parts
+      const { dataDir, selfPeerId } = this.#deps
       const group = this.#group
       if (group === null || this.#voter !== null || this.#isStopped) return
       await this.#endVoter()
       const opened = group.voterId === null ? null : await ConsensusLog.open(dataDir)
       if (opened?.kind === 'whole' && group.voters.includes(selfPeerId)) {
         await opened.log.close()
-        // Writes all of it again: after a failed sync, pages may be readable but not on disk.
+        // Rewrite the whole log: after a failed sync, pages may be readable but not on disk.
         const log = await ConsensusLog.create(dataDir, opened.state)
         this.#vote(group.voterId ?? '', log, opened.state)
         return
@@ -206,7 +205,7 @@ export class Belonging {
 
   /** Stores the voters to which requests go, also after a restart. Returns whether they changed. */
   setVoters(voters: readonly string[]): boolean {
-    const { dataDir, log } = this.#parts
+    const { dataDir, log } = this.#deps
     const group = this.#group
     if (group === null || voters.length === 0 || group.voters.join() === voters.join()) return false
     this.#group = { ...group, voters }
@@ -236,7 +235,7 @@ export class Belonging {
     replaced: readonly string[],
     stateOf: (voter: { readonly id: string; readonly peerId: string }) => SavedState,
   ): Promise<void> {
-    const { selfPeerId } = this.#parts
+    const { selfPeerId } = this.#deps
     const voterId = newId(8)
     await this.#create(
       event,
@@ -250,7 +249,7 @@ export class Belonging {
     group: KnownGroup,
     state: SavedState,
   ): Promise<void> {
-    const { dataDir } = this.#parts
+    const { dataDir } = this.#deps
     await this.#endVoter()
     const log = await ConsensusLog.create(dataDir, state)
     await writeGroup(dataDir, group)
@@ -261,12 +260,12 @@ export class Belonging {
   #use(event: Parameters<GroupHandler>[0], group: KnownGroup): void {
     const isNew = this.#group?.id !== group.id
     this.#group = group
-    if (isNew) this.#parts.onGroup(event, group)
+    if (isNew) this.#deps.onGroup(event, group)
   }
 
   #vote(id: string, log: ConsensusLog, saved: SavedState): void {
     this.#log = log
-    this.#voter = this.#parts.createVoter({ id, saved, disk: log })
+    this.#voter = this.#deps.createVoter({ id, saved, disk: log })
   }
 
   /** Stops the voter, but keeps its log on disk. */

@@ -13,7 +13,7 @@ import type { ManagedMember } from '../voters/voter-manager.ts'
 /** Time until a notice is considered again: the records of the voters may change after it. */
 export const RECONSIDER_MS = 10_000
 
-export interface ForeignGroupsParts {
+export interface ForeignGroupsDeps {
   readonly clock: Clock
   readonly log: Log
   readonly belonging: Pick<Belonging, 'group' | 'take'>
@@ -23,13 +23,13 @@ export interface ForeignGroupsParts {
 }
 
 export class ForeignGroups {
-  readonly #parts: ForeignGroupsParts
+  readonly #deps: ForeignGroupsDeps
   /** Foreign groups that were already logged. */
-  readonly #strangers = new Set<string>()
+  readonly #logged = new Set<string>()
   #timer: Timer | null = null
 
-  constructor(parts: ForeignGroupsParts) {
-    this.#parts = parts
+  constructor(deps: ForeignGroupsDeps) {
+    this.#deps = deps
   }
 
   stop(): void {
@@ -37,7 +37,7 @@ export class ForeignGroups {
   }
 
   consider(id: string, notice: Notice): void {
-    const { clock, log, belonging, onJoined } = this.#parts
+    const { clock, log, belonging, onJoined } = this.#deps
     this.#timer?.cancel()
     const own = belonging.group
     const givenUp = own !== null && this.#isGivenUp(own) ? own.id : null
@@ -58,7 +58,7 @@ export class ForeignGroups {
   /** Returns whether every voter of the group says that it belongs to another one by now. */
   #isGivenUp({ id, voters, voterId }: KnownGroup): boolean {
     const groups = new Map(
-      this.#parts.members().map(({ peerId, coordination }) => [peerId, coordination]),
+      this.#deps.members().map(({ peerId, coordination }) => [peerId, coordination]),
     )
     return (
       voterId === null &&
@@ -67,16 +67,16 @@ export class ForeignGroups {
   }
 
   #warn(own: string, other: string, { leaderPeerId }: Notice): void {
-    if (this.#strangers.has(other)) return
-    this.#strangers.add(other)
-    this.#parts.log.warn(
+    if (this.#logged.has(other)) return
+    this.#logged.add(other)
+    this.#deps.log.warn(
       { group: own, other, leader: leaderPeerId },
       'this mesh has two coordination groups, which never merge by themselves',
     )
   }
 }
 
-/** Returns what the records of a group's nodes say that they agree through. */
+/** Returns the short group id that members publish in the `coordination` field of their records. */
 export function markOf(groupId: string): string {
   return groupId.slice(0, 8)
 }

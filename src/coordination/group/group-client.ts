@@ -27,7 +27,7 @@ const ATTEMPT_MS = 1_000
 const PAUSE_MS = 25
 const REQUESTS_MAX = 10_000
 
-export interface GroupClientParts {
+export interface GroupClientDeps {
   readonly clock: Clock
   readonly listeners: Listeners<CoordinationListener>
   readonly leader: () => string | null
@@ -49,7 +49,7 @@ interface Waiting {
 }
 
 export class GroupClient implements Coordination {
-  readonly #parts: GroupClientParts
+  readonly #deps: GroupClientDeps
   readonly #waiting = new Map<number, Waiting>()
   /**
    * Random start, so that answers to an earlier run of this process match no request of this one.
@@ -57,12 +57,12 @@ export class GroupClient implements Coordination {
   #lastNumber = randomInt(2 ** 32 - 1)
   #voterAt = 0
 
-  constructor(parts: GroupClientParts) {
-    this.#parts = parts
+  constructor(deps: GroupClientDeps) {
+    this.#deps = deps
   }
 
   observe(listener: CoordinationListener): () => void {
-    return this.#parts.listeners.add(listener)
+    return this.#deps.listeners.add(listener)
   }
 
   async claim(claim: Claim, signal: AbortSignal): Promise<ClaimState> {
@@ -102,7 +102,7 @@ export class GroupClient implements Coordination {
     )
   }
 
-  /** Sends requests under way to the peer again, to the current leader. */
+  /** Resends the requests that were in flight to this peer, now to the current leader. */
   handleBroken(peerId: string): void {
     for (const { peerId: asked, settle } of this.#waiting.values())
       if (asked === peerId) settle(null)
@@ -118,7 +118,7 @@ export class GroupClient implements Coordination {
   }
 
   async #command(body: CommandBody, signal: AbortSignal): Promise<CommandReply> {
-    const { clock } = this.#parts
+    const { clock } = this.#deps
     const id = randomBytes(16).toString('hex')
     const command: Command = { ...body, id, atWallMs: clock.wallMs() }
     const answer = await this.#ask({ kind: 'command', command }, signal)
@@ -132,7 +132,7 @@ export class GroupClient implements Coordination {
    * reason of another signal
    */
   async #ask(request: CoordinationRequest, signal: AbortSignal): Promise<CoordinationAnswer> {
-    const { clock } = this.#parts
+    const { clock } = this.#deps
     if (this.#waiting.size >= REQUESTS_MAX)
       throw new MeshError('ERR_OVERLOADED', `${REQUESTS_MAX} requests wait for the leader already`)
     const startMs = clock.nowMs()
@@ -141,9 +141,9 @@ export class GroupClient implements Coordination {
     for (;;) {
       const leftMs = untilMs - clock.nowMs()
       if (leftMs <= 0 || hasTimedOut(signal))
-        throw unanswered(this.#parts.voters().length, clock.nowMs() - startMs)
+        throw unanswered(this.#deps.voters().length, clock.nowMs() - startMs)
       signal.throwIfAborted()
-      const peerId: string | null = hint ?? this.#parts.leader() ?? this.#nextVoter()
+      const peerId: string | null = hint ?? this.#deps.leader() ?? this.#nextVoter()
       hint = null
       const answer = await this.#attempt(peerId, request, Math.min(ATTEMPT_MS, leftMs), signal)
       if (answer !== null && answer.kind !== 'not-leader' && answer.kind !== 'busy') return answer
@@ -154,7 +154,7 @@ export class GroupClient implements Coordination {
   }
 
   #nextVoter(): string | null {
-    const voters = this.#parts.voters()
+    const voters = this.#deps.voters()
     return voters[this.#voterAt++ % Math.max(1, voters.length)] ?? null
   }
 
@@ -169,11 +169,11 @@ export class GroupClient implements Coordination {
     const number = this.#nextNumber()
     const { promise, resolve } = Promise.withResolvers<CoordinationAnswer | null>()
     const giveUp = (): void => resolve(null)
-    const timer = this.#parts.clock.setTimer(timeoutMs, giveUp)
+    const timer = this.#deps.clock.setTimer(timeoutMs, giveUp)
     signal.addEventListener('abort', giveUp, { once: true })
     this.#waiting.set(number, { peerId, settle: resolve })
     try {
-      return this.#parts.send(peerId, number, request) ? await promise : null
+      return this.#deps.send(peerId, number, request) ? await promise : null
     } finally {
       this.#waiting.delete(number)
       signal.removeEventListener('abort', giveUp)

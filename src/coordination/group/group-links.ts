@@ -1,9 +1,9 @@
 /**
  * Carries the frames of the coordination group, and detects that a node's process has ended.
  *
- * Each stream begins with the run of the sender's process. That run is over when its stream has
- * ended and the peer's host refuses connections to its port, or another run answers there. Silence
- * proves nothing: the host may be cut off.
+ * Each stream begins with the run id of the sender's process, which is new at each start. That run
+ * is over when its stream has ended and the peer's host refuses connections to its port, or another
+ * run answers there. Silence proves nothing: the host may be cut off.
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Clock } from '../../base/clock.ts'
@@ -21,15 +21,15 @@ import { PeerChannels } from '../../mesh/transport/peer-channels.ts'
 /** Maximum size of a frame, which may hold a whole snapshot. */
 const FRAME_BYTES_MAX = 64 << 20
 const QUEUED_BYTES_MAX = 64 << 20
-/** Times of the probes: a port may accept connections for a moment after the first ones broke. */
+/** Delays of the probes: a port may accept connections for a moment after the first ones broke. */
 const PROBE_DELAYS_MS = [0, 10, 40, 150]
 const PROBE_TIMEOUT_MS = 500
 
-export interface GroupLinksParts {
+export interface GroupLinksDeps {
   readonly streams: PeerStreams
   readonly clock: Clock
   readonly log: Log
-  /** Run of this process. */
+  /** Run id of this process, which is new at each start. */
   readonly run: string
   /** Returns the group of this node. Null without one: the node then only receives. */
   readonly group: () => string | null
@@ -43,19 +43,19 @@ export interface GroupLinksParts {
 
 export class GroupLinks {
   readonly counters = { malformed: 0 }
-  readonly #parts: GroupLinksParts
+  readonly #deps: GroupLinksDeps
   readonly #channels: PeerChannels
-  /** Runs of the peers that have sent a frame to this node, by PeerId. */
+  /** Run ids of the peers that have sent a frame to this node, by PeerId. */
   readonly #runs = new Map<string, string>()
 
-  constructor(parts: GroupLinksParts) {
-    this.#parts = parts
+  constructor(deps: GroupLinksDeps) {
+    this.#deps = deps
     this.#channels = new PeerChannels({
-      ...parts,
+      ...deps,
       protocol: CONSENSUS_PROTOCOL,
       frameBytesMax: FRAME_BYTES_MAX,
       queuedBytesMax: QUEUED_BYTES_MAX,
-      greeting: () => this.#encode({ kind: 'hello', run: parts.run, voter: parts.voterId() }),
+      greeting: () => this.#encode({ kind: 'hello', run: deps.run, voter: deps.voterId() }),
       onFrame: (peerId, bytes) => this.#receive(peerId, bytes),
       onBroken: (peerId) => this.#handleBroken(peerId),
     })
@@ -85,7 +85,7 @@ export class GroupLinks {
   }
 
   #encode(frame: ConsensusFrame): Uint8Array {
-    return encodeConsensusFrame(this.#parts.group() ?? NO_GROUP, frame)
+    return encodeConsensusFrame(this.#deps.group() ?? NO_GROUP, frame)
   }
 
   #receive(peerId: string, bytes: Uint8Array): void {
@@ -97,23 +97,23 @@ export class GroupLinks {
     const { group, frame } = decoded.value
     if (frame === null) return
     if (frame.kind === 'hello') this.#handleRun(peerId, frame.run)
-    this.#parts.onFrame(peerId, group, frame)
+    this.#deps.onFrame(peerId, group, frame)
   }
 
   #handleRun(peerId: string, run: string): void {
     const former = this.#runs.get(peerId)
     this.#runs.set(peerId, run)
-    if (former !== undefined && former !== run) this.#parts.onProcessEnded(peerId, former)
+    if (former !== undefined && former !== run) this.#deps.onProcessEnded(peerId, former)
   }
 
   #handleBroken(peerId: string): void {
-    this.#parts.onBroken(peerId)
+    this.#deps.onBroken(peerId)
     const run = this.#runs.get(peerId)
     if (run !== undefined) void this.#probe(peerId, run)
   }
 
   async #probe(peerId: string, run: string): Promise<void> {
-    const { probePort, addressesOf, onProcessEnded } = this.#parts
+    const { probePort, addressesOf, onProcessEnded } = this.#deps
     for (const delayMs of PROBE_DELAYS_MS) {
       await delay(delayMs)
       if (this.#runs.get(peerId) !== run) return
@@ -127,5 +127,5 @@ export class GroupLinks {
   }
 }
 
-/** Id in the frames of a node without a group. */
+/** The group id in the frames of a node without a group. */
 export const NO_GROUP = '0'.repeat(32)

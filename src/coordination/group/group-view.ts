@@ -44,7 +44,7 @@ export function groupView({
   })
   const needed = Math.floor(voters.length / 2) + 1
   const spareVoters = voters.filter(({ isUp }) => isUp).length - needed
-  // A node that does not vote is told of the next leader, but not of the loss of the last one.
+  // A node that does not vote learns of the next leader, but not of the loss of the last one.
   const isLed = spareVoters >= 0 || group.voters.includes(self.peerId)
   const leading = isLed ? voters.find(({ peerId, isUp }) => peerId === leader && isUp) : undefined
   return {

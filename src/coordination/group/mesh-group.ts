@@ -22,12 +22,12 @@ import { DiskFailures } from '../voters/disk-failures.ts'
 import { Dismissal } from '../voters/dismissal.ts'
 import { ForeignGroups } from './foreign-groups.ts'
 import { GroupClient } from './group-client.ts'
-import { GroupLinks, type GroupLinksParts, NO_GROUP } from './group-links.ts'
-import { ENTRIES_KEPT, type Leader, Voter, type VoterParts } from '../voters/voter.ts'
+import { GroupLinks, type GroupLinksDeps, NO_GROUP } from './group-links.ts'
+import { ENTRIES_KEPT, type Leader, Voter, type VoterDeps } from '../voters/voter.ts'
 import { type ManagedMember, VoterManager } from '../voters/voter-manager.ts'
 
-export interface MeshGroupParts extends Pick<
-  GroupLinksParts,
+export interface MeshGroupDeps extends Pick<
+  GroupLinksDeps,
   'streams' | 'addressesOf' | 'probePort'
 > {
   readonly selfPeerId: string
@@ -47,7 +47,7 @@ type LeaderSeen = Pick<Leader, 'peerId' | 'term'>
 export class MeshGroup {
   readonly client: GroupClient
   readonly belonging: Belonging
-  readonly #parts: MeshGroupParts
+  readonly #deps: MeshGroupDeps
   readonly #links: GroupLinks
   readonly #manager: VoterManager
   readonly #announcements: Announcements
@@ -59,31 +59,31 @@ export class MeshGroup {
   readonly #voterIds = new Map<string, string | null>()
   #leader: LeaderSeen | null = null
   /**
-   * Group whose voters write to this node although it belongs to none: it may have lost its disk.
+   * A group whose voters contact this node while it belongs to none, as after the loss of its disk.
    */
   #heardGroup: string | null = null
   #lastNotice: Notice | null = null
   #valuesVersion = 0
 
-  constructor(parts: MeshGroupParts) {
-    this.#parts = parts
+  constructor(deps: MeshGroupDeps) {
+    this.#deps = deps
     this.client = new GroupClient({
-      clock: parts.clock,
-      listeners: parts.listeners,
+      clock: deps.clock,
+      listeners: deps.listeners,
       leader: () => this.leader,
       voters: () => this.belonging.group?.voters ?? [],
       send: (peerId, number, request) => this.#request(peerId, number, request),
     })
     this.belonging = new Belonging({
-      ...parts,
+      ...deps,
       createVoter: (own) => this.#createVoter(own),
       onGroup: (event, group) => {
         this.#leader = null
-        parts.onGroup(event, group)
+        deps.onGroup(event, group)
       },
     })
     this.#links = new GroupLinks({
-      ...parts,
+      ...deps,
       run: this.#run,
       group: () => this.belonging.group?.id ?? null,
       voterId: () => this.belonging.group?.voterId ?? null,
@@ -95,33 +95,33 @@ export class MeshGroup {
       },
     })
     this.#disks = new DiskFailures({
-      ...parts,
+      ...deps,
       repair: async () => await this.belonging.repair(),
       report: (reason) => this.#reportDisk(reason),
     })
     this.#manager = new VoterManager({
-      ...parts,
-      members: () => this.#disks.markIn(parts.members()),
+      ...deps,
+      members: () => this.#disks.markIn(deps.members()),
       configuration: () => (this.isLeading ? (this.voter?.consensus.configuration ?? null) : null),
       voterIdOf: (peerId) =>
-        peerId === parts.selfPeerId ? this.voter?.id : this.#voterIds.get(peerId),
+        peerId === deps.selfPeerId ? this.voter?.id : this.#voterIds.get(peerId),
       enlist: (peerId) => this.#links.send(peerId, { kind: 'enlist' }),
       change: (configuration) => this.voter?.changeConfiguration(configuration) ?? false,
       onStep: () =>
         this.#disks.takeChange() ? this.#announcements.announce() : this.#announcements.send(),
     })
     this.#announcements = new Announcements({
-      ...parts,
+      ...deps,
       notice: () => this.#notice(),
       send: (peerId, notice) => this.#links.send(peerId, notice),
     })
     this.#dismissal = new Dismissal({
-      ...parts,
+      ...deps,
       hearsLeader: () => (this.voter === null ? null : this.voter.consensus.leader !== null),
       onDismissed: () => void this.#endVote(),
     })
     this.#foreign = new ForeignGroups({
-      ...parts,
+      ...deps,
       belonging: this.belonging,
       onJoined: (notice) => this.#handleNotice(notice),
     })
@@ -204,10 +204,10 @@ export class MeshGroup {
     return this.isLeading && this.voter?.handOver() === true
   }
 
-  #createVoter(own: Pick<VoterParts, 'id' | 'saved' | 'disk'>): Voter {
-    const { log } = this.#parts
+  #createVoter(own: Pick<VoterDeps, 'id' | 'saved' | 'disk'>): Voter {
+    const { log } = this.#deps
     return new Voter({
-      ...this.#parts,
+      ...this.#deps,
       ...own,
       run: this.#run,
       entriesKept: ENTRIES_KEPT,
@@ -236,7 +236,7 @@ export class MeshGroup {
   #connectVoters(): void {
     if (this.voter === null) return
     for (const { peerId } of this.voter.consensus.configuration.voters)
-      if (peerId !== this.#parts.selfPeerId) this.#links.connect(peerId)
+      if (peerId !== this.#deps.selfPeerId) this.#links.connect(peerId)
   }
 
   #send(message: Message): void {
@@ -254,12 +254,12 @@ export class MeshGroup {
 
   #reportDisk(reason: string | null): void {
     for (const peerId of this.belonging.group?.voters ?? [])
-      if (peerId !== this.#parts.selfPeerId)
+      if (peerId !== this.#deps.selfPeerId)
         this.#links.send(peerId, { kind: 'disk-failure', reason })
   }
 
   #request(peerId: string, number: number, request: CoordinationRequest): boolean {
-    const { selfPeerId } = this.#parts
+    const { selfPeerId } = this.#deps
     if (peerId !== selfPeerId) return this.#links.send(peerId, { kind: 'request', number, request })
     this.#handleRequest({ peerId, number }, request)
     return true
@@ -271,7 +271,7 @@ export class MeshGroup {
   }
 
   #answer({ peerId, number }: Requester, answer: CoordinationAnswer): void {
-    if (peerId === this.#parts.selfPeerId) this.client.handleAnswer(number, answer)
+    if (peerId === this.#deps.selfPeerId) this.client.handleAnswer(number, answer)
     else this.#links.send(peerId, { kind: 'answer', number, answer })
   }
 
@@ -321,7 +321,7 @@ export class MeshGroup {
   }
 
   async #endVote(): Promise<void> {
-    const { log } = this.#parts
+    const { log } = this.#deps
     try {
       await this.belonging.endVote()
       log.info({}, 'this node does not vote any more')
@@ -333,7 +333,7 @@ export class MeshGroup {
 
   #handleNotice(notice: Notice): void {
     const { term, leaderPeerId, voterPeerIds, claimsChanged, valuesVersion } = notice
-    const { listeners, selfPeerId } = this.#parts
+    const { listeners, selfPeerId } = this.#deps
     this.#lastNotice = notice
     this.#dismissal.handleVoters(voterPeerIds)
     if (leaderPeerId !== selfPeerId) this.#disks.handleNotice(notice.diskFailures)
@@ -355,21 +355,21 @@ export class MeshGroup {
       this.#announcements.announce()
       this.#manager.start()
     } else this.#manager.stop()
-    this.#parts.listeners.tell((one) => one.handleLeaderChanged?.(this.leader))
+    this.#deps.listeners.tell((one) => one.handleLeaderChanged?.(this.leader))
   }
 
   #handleChange(change: StateChange): void {
     if (change.kind === 'value-changed') return this.#handleValues(change.version)
     if (change.kind === 'claim-waits') return
     const { peerId } = change.claim.holder
-    if (peerId === this.#parts.selfPeerId)
-      this.#parts.listeners.tell((one) => one.handleClaimsChanged?.())
-    else this.#announcements.tellOfClaims(peerId)
+    if (peerId === this.#deps.selfPeerId)
+      this.#deps.listeners.tell((one) => one.handleClaimsChanged?.())
+    else this.#announcements.notifyOfClaims(peerId)
   }
 
   #handleValues(version: number): void {
     this.#valuesVersion = version
-    this.#parts.listeners.tell((one) => one.handleValuesChanged?.())
+    this.#deps.listeners.tell((one) => one.handleValuesChanged?.())
     this.#announcements.announce()
   }
 

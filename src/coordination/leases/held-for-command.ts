@@ -3,10 +3,10 @@ import { setTimeout as delay } from 'node:timers/promises'
 import { MeshError } from '../../base/errors.ts'
 import type { Lease, LeaseService } from './leases.ts'
 
-/** Time after which a waiting command is told who holds the lease. */
-const WAITING_NEWS_MS = 250
-/** Messages about a held lease within its ttl, so that a command notices when they stop. */
-const NEWS_PER_TTL = 8
+/** Time after which the holder of the lease is reported to a waiting command. */
+const WAITING_UPDATE_MS = 250
+/** Updates about a held lease within its ttl, so that a command notices when they stop. */
+const UPDATES_PER_TTL = 8
 
 interface HoldRequest {
   readonly name: string
@@ -16,7 +16,7 @@ interface HoldRequest {
   readonly purpose: string
 }
 
-export type LeaseNews =
+export type LeaseUpdate =
   /** Another node holds the lease. */
   | { readonly kind: 'waiting'; readonly holder: string; readonly purpose: string }
   /** The caller holds the lease. Sent again after each renewal. */
@@ -26,7 +26,7 @@ export type LeaseNews =
       readonly remainingMs: number
       /**
        * End of the remaining time by the monotonic clock of this host, in milliseconds. It stays
-       * correct for a reader that was held up.
+       * correct for a reader that stalled.
        */
       readonly endsAtMs: number
     }
@@ -47,7 +47,7 @@ export class LeasesOfCommands {
   async *hold(
     { name, ttlMs, waitMs, purpose }: HoldRequest,
     caller: AbortSignal,
-  ): AsyncGenerator<LeaseNews, void, void> {
+  ): AsyncGenerator<LeaseUpdate, void, void> {
     const signal = AbortSignal.any([caller, this.#stopped.signal])
     const acquired = this.#leases.acquire(name, {
       ttlMs,
@@ -66,7 +66,7 @@ export class LeasesOfCommands {
         const remainingMs = lease.remainingMs()
         const endsAtMs = Number(process.hrtime.bigint() / 1_000n) / 1_000 + remainingMs
         yield { kind: 'held', token: lease.token, remainingMs, endsAtMs }
-        await delay(ttlMs / NEWS_PER_TTL, undefined, {
+        await delay(ttlMs / UPDATES_PER_TTL, undefined, {
           signal: AbortSignal.any([lease.signal, signal]),
         }).catch(() => undefined)
       }
@@ -95,12 +95,12 @@ export class LeasesOfCommands {
     for (const lease of this.#held) lease.abandon()
   }
 
-  async *#waiting(name: string, acquired: Promise<Lease>): AsyncGenerator<LeaseNews, void, void> {
+  async *#waiting(name: string, acquired: Promise<Lease>): AsyncGenerator<LeaseUpdate, void, void> {
     const settled = acquired.then(
       () => null,
       () => null,
     )
-    if ((await Promise.race([settled, delay(WAITING_NEWS_MS, 'waiting')])) === null) return
+    if ((await Promise.race([settled, delay(WAITING_UPDATE_MS, 'waiting')])) === null) return
     // Without a quorum there is no list, and `acquired` reports the reason.
     const leases = await Promise.race([settled, this.#leases.list().catch(() => null)])
     const held = leases?.find((lease) => lease.name === name)

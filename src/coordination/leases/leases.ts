@@ -41,9 +41,7 @@ export interface Lease {
   readonly signal: AbortSignal
   /** Returns the milliseconds for which the lease holds without another renewal. */
   remainingMs(): number
-  /**
-   * Passes the lease to the next in line. Never rejects: without a quorum the lease ends by itself.
-   */
+  /** Passes the lease to the next waiter. Never rejects: without a quorum the lease expires. */
   release(): Promise<void>
   /**
    * Stops renewing the lease, which then ends after its ttl without aborting `signal`. Use it if
@@ -54,7 +52,7 @@ export interface Lease {
 
 export interface LeaseService {
   /**
-   * Waits in line for the lease and then holds it.
+   * Waits in the queue for the lease and then holds it.
    * @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID; ERR_LEASE_BUSY if another node holds
    * it after `waitMs`; ERR_NO_COORDINATION if no quorum answers
    */
@@ -73,7 +71,7 @@ interface OwnClaim {
   readonly name: string
 }
 
-interface LeasesParts {
+interface LeasesDeps {
   readonly agreement: Coordination
   readonly holder: () => Omit<LeaseHolder, 'purpose'>
   readonly clock: Clock
@@ -84,7 +82,7 @@ interface LeasesParts {
 
 export class Leases implements LeaseService {
   readonly #counts = { acquired: 0, lost: 0 }
-  readonly #parts: LeasesParts
+  readonly #deps: LeasesDeps
   readonly #keeper = new LeaseKeeper()
   readonly #claims = new Map<string, OwnClaim>()
   readonly #timer: MachineTimer
@@ -92,14 +90,14 @@ export class Leases implements LeaseService {
   #isStopping = false
   readonly #unsubscribe: () => void
 
-  constructor(parts: LeasesParts) {
-    this.#parts = parts
-    this.#timer = new MachineTimer(parts.clock, this.#keeper, (nowMs) =>
+  constructor(deps: LeasesDeps) {
+    this.#deps = deps
+    this.#timer = new MachineTimer(deps.clock, this.#keeper, (nowMs) =>
       this.#perform(this.#keeper.handleTimeout(nowMs)),
     )
-    this.#unsubscribe = parts.agreement.observe({
+    this.#unsubscribe = deps.agreement.observe({
       handleClaimsChanged: () =>
-        this.#perform(this.#keeper.handleClaimsChanged(parts.clock.nowMs())),
+        this.#perform(this.#keeper.handleClaimsChanged(deps.clock.nowMs())),
     })
   }
 
@@ -113,7 +111,7 @@ export class Leases implements LeaseService {
   }
 
   async list(): Promise<readonly LeaseView[]> {
-    return await this.#parts.agreement.leases(this.#stopped.signal)
+    return await this.#deps.agreement.leases(this.#stopped.signal)
   }
 
   async acquire(name: string, options: LeaseOptions = {}): Promise<Lease> {
@@ -123,7 +121,7 @@ export class Leases implements LeaseService {
     checkTimes(ttlMs, waitMs)
     // A program may try to reacquire a lease that it lost because the node is stopping.
     if (this.#isStopping) throw stoppedError()
-    const { clock, onLease } = this.#parts
+    const { clock, onLease } = this.#deps
     const stopWaiting = new AbortController()
     const ended = [this.#stopped.signal, stopWaiting.signal]
     const signal = AbortSignal.any(
@@ -152,7 +150,9 @@ export class Leases implements LeaseService {
     }
   }
 
-  /** Returns null if the claim lost its place, because no quorum answered for too long. */
+  /**
+   * Returns null if the claim dropped out of the queue, because no quorum answered for too long.
+   */
   async #claim(
     {
       name,
@@ -170,7 +170,7 @@ export class Leases implements LeaseService {
   ): Promise<Lease | null> {
     if (this.#claims.size >= CLAIMS_MAX)
       throw new MeshError('ERR_OVERLOADED', `this node has ${CLAIMS_MAX} leases already`)
-    const { agreement, holder, clock } = this.#parts
+    const { agreement, holder, clock } = this.#deps
     const id = randomBytes(16).toString('hex')
     const held = Promise.withResolvers<number | null>()
     // The promise may reject before anyone awaits it.
@@ -191,7 +191,7 @@ export class Leases implements LeaseService {
     } catch (error) {
       const isConfirmed = this.#keeper.isConfirmed(clock.nowMs(), id)
       void this.#release(id)
-      // The wait is over, but nobody can tell whether another node holds the lease.
+      // The wait is over, but it is unknown whether another node holds the lease.
       if (waitMs !== null && waitMs > 0 && isBusy(error) && !isConfirmed)
         throw unanswered(name, waitMs)
       throw error
@@ -200,7 +200,7 @@ export class Leases implements LeaseService {
     }
   }
 
-  /** Releases all leases, so that the next in line does not wait for them to expire. */
+  /** Releases all leases, so that the next waiters need not wait for them to expire. */
   async stop(): Promise<void> {
     this.#isStopping = true
     this.#unsubscribe()
@@ -212,7 +212,7 @@ export class Leases implements LeaseService {
   }
 
   #lease(id: string, { name, lost }: OwnClaim, token: number): Lease {
-    const { clock } = this.#parts
+    const { clock } = this.#deps
     let isReleased = false
     return {
       name,
@@ -236,7 +236,7 @@ export class Leases implements LeaseService {
 
   /** Releases a claim. Without a quorum it ends by itself, after its `ttlMs`. */
   async #release(id: string): Promise<void> {
-    const { agreement, log } = this.#parts
+    const { agreement, log } = this.#deps
     this.#forget(id)
     try {
       await agreement.release(
@@ -267,12 +267,12 @@ export class Leases implements LeaseService {
     claim.held.resolve(null)
     if (!wasHeld) return
     this.#counts.lost++
-    this.#parts.onLease?.('lease-lost', claim.name, '')
+    this.#deps.onLease?.('lease-lost', claim.name, '')
     claim.lost.abort(lostError(claim.name, 'it could not be renewed in time'))
   }
 
   async #renew(claimIds: readonly string[]): Promise<void> {
-    const { agreement, clock, log } = this.#parts
+    const { agreement, clock, log } = this.#deps
     const sentMs = clock.nowMs()
     let states: readonly ClaimState[]
     try {

@@ -13,8 +13,8 @@ type SaveEffect = Extract<ConsensusEffect, { readonly kind: 'save' }>
 
 export interface VoterDisk {
   /**
-   * Writes the saves in this order and syncs once. Calls `done` after it has returned, with null
-   * once all saves are on disk. There is no other call before that.
+   * Writes the saves in this order and syncs once. Calls `done` asynchronously, with null once all
+   * saves are on disk. `save` is not called again before that.
    */
   save(saves: readonly SaveEffect[], done: (error: Error | null) => void): void
 }
@@ -25,7 +25,7 @@ export type OutwardEffect = Exclude<
   { readonly kind: 'save' | 'send' | 'proposed' | 'refused' }
 >
 
-interface ConsensusDriverParts {
+interface ConsensusDriverDeps {
   readonly consensus: Consensus
   readonly clock: Clock
   readonly disk: VoterDisk
@@ -42,7 +42,7 @@ export type Proposal =
   | { readonly isAccepted: false; readonly reason: Refusal }
 
 export class ConsensusDriver {
-  readonly #parts: ConsensusDriverParts
+  readonly #deps: ConsensusDriverDeps
   readonly #timer: MachineTimer
   readonly #effects: ConsensusEffect[] = []
   #isPerforming = false
@@ -53,17 +53,17 @@ export class ConsensusDriver {
   #savedNumber = 0
   #held: Array<{ readonly message: Message; readonly afterSave: number }> = []
 
-  constructor(parts: ConsensusDriverParts) {
-    this.#parts = parts
-    this.#timer = new MachineTimer(parts.clock, parts.consensus, (nowMs) =>
-      this.#perform(parts.consensus.handleTimeout(nowMs)),
+  constructor(deps: ConsensusDriverDeps) {
+    this.#deps = deps
+    this.#timer = new MachineTimer(deps.clock, deps.consensus, (nowMs) =>
+      this.#perform(deps.consensus.handleTimeout(nowMs)),
     )
     this.#timer.rearm()
   }
 
   /** Gives the machine an input: `driver.input((consensus, nowMs) => consensus.read(nowMs, 7))`. */
   input(give: (consensus: Consensus, nowMs: number) => readonly ConsensusEffect[]): void {
-    if (!this.#isStopped) this.#perform(give(this.#parts.consensus, this.#parts.clock.nowMs()))
+    if (!this.#isStopped) this.#perform(give(this.#deps.consensus, this.#deps.clock.nowMs()))
   }
 
   /** Gives the machine a proposal or a change of the configuration, and returns its answer. */
@@ -107,14 +107,14 @@ export class ConsensusDriver {
         this.#save()
         return
       case 'send':
-        if (effect.afterSave <= this.#savedNumber) this.#parts.send(effect.message)
+        if (effect.afterSave <= this.#savedNumber) this.#deps.send(effect.message)
         else this.#held.push(effect)
         return
       case 'proposed':
       case 'refused':
         return
       default:
-        this.#parts.onEffect(effect)
+        this.#deps.onEffect(effect)
     }
   }
 
@@ -124,7 +124,7 @@ export class ConsensusDriver {
     const saves = this.#saves
     this.#saves = []
     this.#isSaving = true
-    this.#parts.disk.save(saves, (error) => {
+    this.#deps.disk.save(saves, (error) => {
       this.#isSaving = false
       if (this.#isStopped) return
       if (error === null) this.#handleSaved(last.number)
@@ -136,7 +136,7 @@ export class ConsensusDriver {
     this.#savedNumber = number
     const held = this.#held
     this.#held = held.filter(({ afterSave }) => afterSave > number)
-    for (const { message, afterSave } of held) if (afterSave <= number) this.#parts.send(message)
+    for (const { message, afterSave } of held) if (afterSave <= number) this.#deps.send(message)
     this.input((consensus, nowMs) => consensus.handleSaved(nowMs, number))
     this.#save()
   }
@@ -146,6 +146,6 @@ export class ConsensusDriver {
     this.#saves = []
     this.input((consensus, nowMs) => consensus.handleDiskFailed(nowMs))
     this.stop()
-    this.#parts.onDiskFailed(error)
+    this.#deps.onDiskFailed(error)
   }
 }

@@ -1,19 +1,19 @@
 /**
- * Knows which voters cannot write their log, for example because a disk is full. Such a voter stops
- * voting and reports the reason to the others. It tries its disk regularly, and votes again once
- * that works, unless the group has replaced it.
+ * Tracks which voters cannot write their log, for example because a disk is full. Such a voter
+ * stops voting and reports the reason to the others. It retries its disk regularly, and votes again
+ * once that works, unless the group has replaced it.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { DiskFailure } from '../wire/frames.ts'
 import { ABSENCE_MS_MAX, type ManagedMember } from './voter-manager.ts'
 
-/** Time between two tries of a failed disk, which also repeat the report. */
+/** Time between two retries of a failed disk. Each retry also repeats the report. */
 export const DISK_RETRY_MS = 10_000
-/** Time after which a failure is forgotten that its node does not repeat. */
+/** A failure is forgotten after this time unless its node reports it again. */
 const REPORTED_MS = 3.5 * DISK_RETRY_MS
 
-export interface DiskFailuresParts {
+export interface DiskFailuresDeps {
   readonly clock: Clock
   readonly log: Log
   readonly selfPeerId: string
@@ -24,18 +24,18 @@ export interface DiskFailuresParts {
 }
 
 export class DiskFailures {
-  readonly #parts: DiskFailuresParts
+  readonly #deps: DiskFailuresDeps
   readonly #failures = new Map<string, { readonly reason: string; readonly untilMs: number }>()
   #timer: Timer | null = null
   #announced = '[]'
 
-  constructor(parts: DiskFailuresParts) {
-    this.#parts = parts
+  constructor(deps: DiskFailuresDeps) {
+    this.#deps = deps
   }
 
   /** Failures of this node and of others. */
   get list(): readonly DiskFailure[] {
-    const nowMs = this.#parts.clock.nowMs()
+    const nowMs = this.#deps.clock.nowMs()
     for (const [peerId, { untilMs }] of this.#failures)
       if (untilMs <= nowMs) this.#failures.delete(peerId)
     return Array.from(this.#failures, ([peerId, { reason }]) => ({ peerId, reason }))
@@ -50,8 +50,8 @@ export class DiskFailures {
 
   /** Handles a failure of the disk of this node. */
   handleOwn(error: Error): void {
-    const { clock, log, selfPeerId, report } = this.#parts
-    // The message names a path of this node, which helps no other one.
+    const { clock, log, selfPeerId, report } = this.#deps
+    // Report only the cause: the message names a local path, which is useless to other nodes.
     const reason = error.cause instanceof Error ? error.cause.message : error.message
     if (!this.#failures.has(selfPeerId))
       log.error({ err: error }, 'this node does not vote while its disk fails')
@@ -63,25 +63,25 @@ export class DiskFailures {
   /** Handles the report of a voter. */
   handleReport(peerId: string, reason: string | null): void {
     if (reason === null) this.#failures.delete(peerId)
-    else this.#failures.set(peerId, { reason, untilMs: this.#parts.clock.nowMs() + REPORTED_MS })
+    else this.#failures.set(peerId, { reason, untilMs: this.#deps.clock.nowMs() + REPORTED_MS })
   }
 
   /** Handles the list of the leader, which it sends again after each change. */
   handleNotice(failures: readonly DiskFailure[]): void {
-    const { selfPeerId } = this.#parts
+    const { selfPeerId } = this.#deps
     for (const peerId of this.#failures.keys())
       if (peerId !== selfPeerId) this.#failures.delete(peerId)
     for (const { peerId, reason } of failures)
       if (peerId !== selfPeerId) this.#failures.set(peerId, { reason, untilMs: Infinity })
   }
 
-  /** Handles that this node leads: failures that their nodes do not repeat may be over. */
+  /** Call it when this node becomes leader: failures then expire unless they are reported again. */
   handleElected(): void {
     for (const { peerId, reason } of this.list)
-      if (peerId !== this.#parts.selfPeerId) this.handleReport(peerId, reason)
+      if (peerId !== this.#deps.selfPeerId) this.handleReport(peerId, reason)
   }
 
-  /** Marks members with a failed disk as away for so long that others may take their place. */
+  /** Marks members with a failed disk as away for so long that other members may replace them. */
   markIn(members: readonly ManagedMember[]): ManagedMember[] {
     const failed = new Set(this.list.map(({ peerId }) => peerId))
     return members.map((member) =>
@@ -97,7 +97,7 @@ export class DiskFailures {
   }
 
   async #retry(): Promise<void> {
-    const { log, selfPeerId, repair, report } = this.#parts
+    const { log, selfPeerId, repair, report } = this.#deps
     const timer = this.#timer
     try {
       await repair()

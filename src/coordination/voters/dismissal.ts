@@ -10,7 +10,7 @@ import type { Clock, Timer } from '../../base/clock.ts'
 /** Time for which a voter must be missing. It is longer than an election or a change of voters. */
 export const DISMISSAL_MS = 5_000
 
-export interface DismissalParts {
+export interface DismissalDeps {
   readonly clock: Clock
   readonly selfPeerId: string
   /** Returns whether this node's voter hears from the leader; null without a voter. */
@@ -19,17 +19,17 @@ export interface DismissalParts {
 }
 
 export class Dismissal {
-  readonly #parts: DismissalParts
+  readonly #deps: DismissalDeps
   #timer: Timer | null = null
 
-  constructor(parts: DismissalParts) {
-    this.#parts = parts
+  constructor(deps: DismissalDeps) {
+    this.#deps = deps
   }
 
   /** Handles the list of voters from the leader. */
   handleVoters(peerIds: readonly string[]): void {
-    if (peerIds.includes(this.#parts.selfPeerId)) this.stop()
-    else if (this.#parts.hearsLeader() !== null) this.#wait()
+    if (peerIds.includes(this.#deps.selfPeerId)) this.stop()
+    else if (this.#deps.hearsLeader() !== null) this.#wait()
   }
 
   stop(): void {
@@ -38,11 +38,11 @@ export class Dismissal {
   }
 
   #wait(): void {
-    this.#timer ??= this.#parts.clock.setTimer(DISMISSAL_MS, () => {
+    this.#timer ??= this.#deps.clock.setTimer(DISMISSAL_MS, () => {
       this.#timer = null
-      const hearsLeader = this.#parts.hearsLeader()
+      const hearsLeader = this.#deps.hearsLeader()
       if (hearsLeader === true) this.#wait()
-      else if (hearsLeader === false) this.#parts.onDismissed()
+      else if (hearsLeader === false) this.#deps.onDismissed()
     })
   }
 }

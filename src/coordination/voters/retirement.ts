@@ -10,7 +10,7 @@ import type { MeshGroup } from '../group/mesh-group.ts'
 export const RETIRE_MS = 3_000
 const CHECK_MS = 10
 
-export interface RetirementParts {
+export interface RetirementDeps {
   readonly group: Pick<MeshGroup, 'belonging' | 'leader' | 'isLeading' | 'retire' | 'handOver'>
   readonly selfPeerId: string
   readonly clock: Clock
@@ -18,8 +18,8 @@ export interface RetirementParts {
   readonly ask: (leaderPeerId: string) => Promise<boolean>
 }
 
-export async function retire({ group, selfPeerId, clock, ask }: RetirementParts): Promise<void> {
-  // The others have agreed to go on without it. The next leader does not write to nodes that left.
+export async function retire({ group, selfPeerId, clock, ask }: RetirementDeps): Promise<void> {
+  // A removed voter need not wait, and could wait in vain: the next leader does not write to it.
   const isRemoved = (): boolean => group.belonging.group?.voters.includes(selfPeerId) !== true
   if (group.belonging.voter === null) return
   const untilMs = clock.nowMs() + RETIRE_MS

@@ -24,11 +24,11 @@ export interface ManagedMember extends VoterCandidate {
   readonly wasRemoved: boolean
   /** Time since the member left or failed; 0 while it is up. */
   readonly awayMs: number
-  /** What its record says that it agrees through; see `MemberRecord`. */
+  /** The group that the member's record names, or `etcd`; see `MemberRecord`. */
   readonly coordination: string | null
 }
 
-export interface VoterManagerParts {
+export interface VoterManagerDeps {
   readonly clock: Clock
   readonly log: Log
   /** Returns the configuration of the group; null while this node does not lead. */
@@ -46,22 +46,22 @@ export interface VoterManagerParts {
 }
 
 export class VoterManager {
-  readonly #parts: VoterManagerParts
+  readonly #deps: VoterManagerDeps
   readonly #askedMs = new Map<string, number>()
   /** PeerIds of voters that are about to leave. They must be replaced first. */
   readonly #retiring = new Set<string>()
   #timer: Timer | null = null
 
-  constructor(parts: VoterManagerParts) {
-    this.#parts = parts
+  constructor(deps: VoterManagerDeps) {
+    this.#deps = deps
   }
 
   start(): void {
-    this.#timer ??= this.#parts.clock.setTimer(STEP_INTERVAL_MS, () => {
+    this.#timer ??= this.#deps.clock.setTimer(STEP_INTERVAL_MS, () => {
       this.#timer = null
       this.step()
-      this.#parts.onStep()
-      if (this.#parts.configuration() !== null) this.start()
+      this.#deps.onStep()
+      if (this.#deps.configuration() !== null) this.start()
     })
   }
 
@@ -78,7 +78,7 @@ export class VoterManager {
    * lead, or after `boundMs`.
    */
   async retire(peerId: string, boundMs: number): Promise<boolean> {
-    const { clock, configuration } = this.#parts
+    const { clock, configuration } = this.#deps
     const untilMs = clock.nowMs() + boundMs
     while (clock.nowMs() < untilMs) {
       const current = configuration()
@@ -98,7 +98,7 @@ export class VoterManager {
   /** Returns whether the other voters that are up would be a quorum. */
   #isSpared(peerId: string, { voters }: Configuration): boolean {
     if (!voters.some((voter) => voter.peerId === peerId)) return true
-    const staying = this.#parts
+    const staying = this.#deps
       .members()
       .filter((member) => member.peerId !== peerId && member.awayMs === 0)
     return staying.length === 0 || isQuorumAmong(staying, voters)
@@ -106,7 +106,7 @@ export class VoterManager {
 
   /** Takes the next step, if one is needed. */
   step(): void {
-    const { configuration, members, log } = this.#parts
+    const { configuration, members, log } = this.#deps
     const current = configuration()
     if (current === null) return
     const all = members()
@@ -124,10 +124,10 @@ export class VoterManager {
     const leaving = current.voters.find(({ id }) => id === step.voterId)
     const voters = current.voters.filter((voter) => voter !== leaving)
     // Without a quorum that is up, the group would stop until a voter returns. Nodes that wait to
-    // leave have said farewell, but still answer.
+    // leave have announced their departure, but still answer.
     const answering = all.filter(({ peerId, awayMs }) => awayMs === 0 || this.#retiring.has(peerId))
     const isQuorumUp = isQuorumAmong(answering, voters)
-    if (leaving !== undefined && isQuorumUp && this.#parts.change({ ...current, voters }))
+    if (leaving !== undefined && isQuorumUp && this.#deps.change({ ...current, voters }))
       log.info(
         { peerId: leaving.peerId },
         `${names.get(leaving.peerId) ?? leaving.peerId} does not vote any more`,
@@ -136,15 +136,15 @@ export class VoterManager {
 
   /** Adds a member as a learner after it has created a copy of the log. */
   handleEnlisted(voter: Voter): void {
-    const current = this.#parts.configuration()
+    const current = this.#deps.configuration()
     if (current === null || !this.#askedMs.has(voter.peerId)) return
     if ([...current.voters, ...current.learners].some(({ id }) => id === voter.id)) return
     // This replaces an earlier learner that never caught up.
-    this.#parts.change({ ...current, learners: [voter] })
+    this.#deps.change({ ...current, learners: [voter] })
   }
 
   #add(peerId: string): void {
-    const { clock, enlist } = this.#parts
+    const { clock, enlist } = this.#deps
     const nowMs = clock.nowMs()
     if (nowMs - (this.#askedMs.get(peerId) ?? -Infinity) < ENLIST_INTERVAL_MS) return
     this.#askedMs.set(peerId, nowMs)
@@ -153,7 +153,7 @@ export class VoterManager {
 
   #stateOf({ id, peerId }: Voter, members: readonly ManagedMember[]): CurrentVoter {
     const member = members.find((other) => other.peerId === peerId)
-    const known = this.#parts.voterIdOf(peerId)
+    const known = this.#deps.voterIdOf(peerId)
     const isLost =
       member === undefined || this.#isLeaving(member) || (known !== undefined && known !== id)
     if (isLost) return { id, peerId, state: 'lost' }
@@ -165,8 +165,8 @@ export class VoterManager {
   }
 
   /**
-   * Returns the members that can vote. A voter that left a moment ago may be restarting, and keeps
-   * its place. Other nodes that left do not count: they may have run only for a moment.
+   * Returns the members that can vote. A voter that left a moment ago may be restarting, and stays
+   * a voter. Other nodes that left do not count: they may have run only for a moment.
    */
   #candidates(members: readonly ManagedMember[], { voters }: Configuration): VoterCandidate[] {
     return members.flatMap((member) => {

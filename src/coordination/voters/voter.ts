@@ -31,7 +31,7 @@ export interface Leader {
   readonly isSelf: boolean
 }
 
-export interface VoterParts {
+export interface VoterDeps {
   readonly id: string
   /** Distinguishes this run of the process from earlier and later ones. */
   readonly run: string
@@ -59,7 +59,7 @@ export interface VoterParts {
 
 export class Voter {
   readonly id: string
-  readonly #parts: VoterParts
+  readonly #deps: VoterDeps
   readonly #consensus: Consensus
   readonly #driver: ConsensusDriver
   readonly #coordinator: Coordinator
@@ -69,10 +69,10 @@ export class Voter {
   #heard: { readonly term: number; readonly voterId: string | null } | null = null
   #leader: Leader | null = null
 
-  constructor(parts: VoterParts) {
-    const { id, run, saved, pace, random, clock } = parts
+  constructor(deps: VoterDeps) {
+    const { id, run, saved, pace, random, clock } = deps
     this.id = id
-    this.#parts = parts
+    this.#deps = deps
     this.#appliedIndex = this.#snapshotIndex = saved.snapshot.index
     this.#coordinator = new Coordinator(this.#readState(saved.snapshot))
     this.#consensus = new Consensus({
@@ -87,7 +87,7 @@ export class Voter {
       this.#perform(this.#coordinator.handleTimeout(nowMs, clock.wallMs())),
     )
     this.#driver = new ConsensusDriver({
-      ...parts,
+      ...deps,
       consensus: this.#consensus,
       onEffect: (effect) => this.#handle(effect),
     })
@@ -114,7 +114,7 @@ export class Voter {
   }
 
   handleRequest(from: Requester, request: CoordinationRequest): void {
-    this.#perform(this.#coordinator.handleRequest(this.#parts.clock.nowMs(), from, request))
+    this.#perform(this.#coordinator.handleRequest(this.#deps.clock.nowMs(), from, request))
   }
 
   /** Call it with proof that the run of a peer's process has ended; silence is no proof. */
@@ -154,7 +154,7 @@ export class Voter {
   }
 
   #handle(effect: OutwardEffect): void {
-    const nowMs = this.#parts.clock.nowMs()
+    const nowMs = this.#deps.clock.nowMs()
     switch (effect.kind) {
       case 'apply':
         this.#perform(this.#coordinator.handleApplied(nowMs, effect.entries.map(this.#readEntry)))
@@ -178,18 +178,18 @@ export class Voter {
   }
 
   /**
-   * Remembers where the members are. A learner hears of its leader before it has this
-   * configuration.
+   * Reports the configuration and then the leader: a learner hears of its leader before it has the
+   * configuration that names the leader's node.
    */
   #handleConfiguration(configuration: Configuration): void {
-    this.#parts.onConfiguration(configuration)
+    this.#deps.onConfiguration(configuration)
     this.#reportLeader()
   }
 
   #reportLeader(): void {
     if (this.#heard === null) return
     const { term, voterId } = this.#heard
-    const { clock, onLeader } = this.#parts
+    const { clock, onLeader } = this.#deps
     const { voters, learners } = this.#consensus.configuration
     const voter = [...voters, ...learners].find(({ id }) => id === voterId)
     const leader =
@@ -206,7 +206,7 @@ export class Voter {
     this.#appliedIndex = entries.at(-1)?.index ?? this.#appliedIndex
     for (const entry of entries)
       if (entry.kind === 'configuration') this.#handleConfiguration(entry.configuration)
-    if (this.#appliedIndex - this.#snapshotIndex < this.#parts.entriesKept) return
+    if (this.#appliedIndex - this.#snapshotIndex < this.#deps.entriesKept) return
     this.#snapshotIndex = this.#appliedIndex
     const index = this.#appliedIndex
     const data = encodeState(this.#coordinator.state.snapshot())
@@ -215,8 +215,8 @@ export class Voter {
 
   #perform(effects: readonly CoordinatorEffect[]): void {
     for (const effect of effects) {
-      if (effect.kind === 'answer') this.#parts.answer(effect.to, effect.answer)
-      else if (effect.kind === 'changed') this.#parts.onChange(effect.change)
+      if (effect.kind === 'answer') this.#deps.answer(effect.to, effect.answer)
+      else if (effect.kind === 'changed') this.#deps.onChange(effect.change)
       else if (effect.kind === 'propose') this.#propose(effect.command)
       else this.#driver.input((consensus, nowMs) => consensus.read(nowMs, effect.number))
     }
@@ -228,7 +228,7 @@ export class Voter {
     const proposal = this.#driver.propose((consensus, nowMs) => consensus.propose(nowMs, data))
     if (!proposal.isAccepted)
       this.#perform(
-        this.#coordinator.handleRefused(this.#parts.clock.nowMs(), command, proposal.reason),
+        this.#coordinator.handleRefused(this.#deps.clock.nowMs(), command, proposal.reason),
       )
   }
 
@@ -238,7 +238,7 @@ export class Voter {
     const command = decodeCommand(entry.data)
     if (command.ok) return { index, term, command: command.value }
     this.stop()
-    this.#parts.onUnreadable(command.reason)
+    this.#deps.onUnreadable(command.reason)
     return { index, term, command: null }
   }
 

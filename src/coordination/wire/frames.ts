@@ -54,7 +54,7 @@ export type ConsensusFrame =
   | { readonly kind: 'enlist' }
   /** The member's answer to `enlist`: the id of its copy. */
   | { readonly kind: 'enlisted'; readonly voter: string }
-  /** Tells the voters why the sender cannot write its log; null once it can. */
+  /** Reports to the voters why the sender cannot write its log; null once it can. */
   | { readonly kind: 'disk-failure'; readonly reason: string | null }
   | { readonly kind: 'request'; readonly number: number; readonly request: CoordinationRequest }
   | { readonly kind: 'answer'; readonly number: number; readonly answer: CoordinationAnswer }

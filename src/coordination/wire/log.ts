@@ -76,7 +76,7 @@ export function joinSaves(saves: readonly Save[]): Save {
 /** Reads a whole log file. */
 export function readLog(file: Uint8Array): ReadLog {
   const bytes = Buffer.from(file.buffer, file.byteOffset, file.length)
-  const log = new LogInReading()
+  const log = new LogReplay()
   let at = 0
   while (at < bytes.length) {
     const end = endOfSave(bytes, at)
@@ -121,7 +121,7 @@ function saveFromWire({ ballot, snapshot, entries }: wire.Save): Save {
 }
 
 /** Applies saves in order, to rebuild the log that consensus had saved. */
-class LogInReading {
+class LogReplay {
   #isEmpty = true
   #ballot: Ballot = { term: 0, votedFor: null }
   #snapshot: Snapshot = {

@@ -1,6 +1,6 @@
 import { MeshError } from '../../base/errors.ts'
 
-export interface FilePlace {
+export interface FileLocation {
   /** The name that the user knows, relative to the folder of the database. */
   readonly file: string
   readonly line?: number
@@ -9,15 +9,15 @@ export interface FilePlace {
 
 /** Creates the error for one data file. Other tables are not affected by it. */
 export function fileError(
-  place: FilePlace,
+  location: FileLocation,
   problem: string,
   nextStep: string,
   cause?: unknown,
 ): MeshError {
-  const line = place.line === undefined ? '' : `, line ${place.line}`
-  return new MeshError('ERR_TABLE_FILE', `${place.file}${line}: ${problem}`, {
+  const line = location.line === undefined ? '' : `, line ${location.line}`
+  return new MeshError('ERR_TABLE_FILE', `${location.file}${line}: ${problem}`, {
     nextStep,
-    details: { ...place },
+    details: { ...location },
     cause,
   })
 }

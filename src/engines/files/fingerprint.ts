@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import type { FileHandle } from 'node:fs/promises'
 
-const PRINTED_BYTES = 2 ** 12
+const HASHED_BYTES = 2 ** 12
 
 /**
  * Hashes the first and the last bytes of a text, to check later whether a longer file begins with
@@ -14,13 +14,13 @@ export async function fingerprint(
 ): Promise<string | null> {
   const hash = createHash('sha256')
   const read = async (start: number): Promise<Buffer> => {
-    const length = Math.min(PRINTED_BYTES, bytes - start)
+    const length = Math.min(HASHED_BYTES, bytes - start)
     const { buffer, bytesRead } = await file.read(Buffer.alloc(length), 0, length, start)
     hash.update(buffer.subarray(0, bytesRead))
     return buffer.subarray(0, bytesRead)
   }
   await read(0)
-  const last = await read(Math.max(0, bytes - PRINTED_BYTES))
+  const last = await read(Math.max(0, bytes - HASHED_BYTES))
   const end = last.subarray(-4)
   const isWhole = new TextDecoder(encoding).decode(end).endsWith('\n')
   return isWhole ? hash.digest('base64') : null

@@ -8,7 +8,7 @@ import { accessError, fileError } from './file-error.ts'
 export interface PlainFile {
   readonly path: string
   readonly handle: FileHandle
-  readonly isUnpacked: boolean
+  readonly isDecompressed: boolean
   /** Size of the original file, before decompression. */
   readonly fileBytes: number
 }
@@ -26,7 +26,7 @@ export async function openPlainFile(
   await handle.read(start, 0, 4, 0)
   const isGzip = start.readUInt16BE() === 0x1f8b
   if (!isGzip && start.readUInt32LE() !== 0xfd2fb528)
-    return { path, handle, isUnpacked: false, fileBytes }
+    return { path, handle, isDecompressed: false, fileBytes }
   await handle.close()
   if (!isGzip && typeof zlib.createZstdDecompress !== 'function')
     throw fileError(
@@ -50,7 +50,7 @@ export async function openPlainFile(
       error,
     )
   }
-  return { path: scratch, handle: await openFile(scratch, name), isUnpacked: true, fileBytes }
+  return { path: scratch, handle: await openFile(scratch, name), isDecompressed: true, fileBytes }
 }
 
 /** @throws MeshError ERR_TABLE_FILE */

@@ -16,7 +16,7 @@ export interface SourceFile {
   readonly sheet?: string
 }
 
-export interface ReadOptions {
+export interface ReadContext {
   /** A connection that may create tables, and read the files and the scratch folder. */
   readonly connection: duckdb.Connection
   /** A folder for converted copies of files. Everything in it is deleted after the read. */
@@ -42,7 +42,7 @@ export interface ReadTable {
 }
 
 /** @throws MeshError ERR_TABLE_FILE with the file, and where known the line and the column */
-export type ReadFiles = (files: readonly SourceFile[], options: ReadOptions) => Promise<ReadTable>
+export type ReadFiles = (files: readonly SourceFile[], context: ReadContext) => Promise<ReadTable>
 
 /**
  * Appends the lines that were added to a file since `before` was read to the existing table
@@ -53,5 +53,5 @@ export type ReadFiles = (files: readonly SourceFile[], options: ReadOptions) => 
 export type AppendFile = (
   file: SourceFile,
   before: ReadTable,
-  options: ReadOptions,
+  context: ReadContext,
 ) => Promise<ReadTable | null>

@@ -21,7 +21,7 @@ import { QueryConnections } from '../../query-protocol/client/connections.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 
-export interface EngineProcessOptions {
+export interface EngineProcessDeps {
   /** A free path for the socket. */
   readonly socketPath: string
   readonly clock: Clock
@@ -60,7 +60,7 @@ export class EngineProcess {
   readonly started: Promise<void>
   /** Resolves with the reason when the process has ended. */
   readonly ended: Promise<EndReason>
-  readonly #options: EngineProcessOptions
+  readonly #deps: EngineProcessDeps
   readonly #child: ChildProcess
   readonly #connections: QueryConnections
   readonly #commands = new Map<number, PromiseWithResolvers<unknown>>()
@@ -78,9 +78,9 @@ export class EngineProcess {
   #isEnded = false
   #stderr = ''
 
-  constructor(options: EngineProcessOptions) {
-    const { socketPath, clock, log } = options
-    this.#options = options
+  constructor(deps: EngineProcessDeps) {
+    const { socketPath, clock, log } = deps
+    this.#deps = deps
     this.#answeredMs = this.#lastUsedMs = clock.nowMs()
     this.#child = fork(entryPath, [socketPath], {
       execArgv: extension === '.ts' ? sourceFlags : [],
@@ -213,7 +213,7 @@ export class EngineProcess {
     return () => {
       if (!isIn) return
       isIn = false
-      this.#lastUsedMs = this.#options.clock.nowMs()
+      this.#lastUsedMs = this.#deps.clock.nowMs()
       if (--this.#users === 0) this.#watch?.cancel()
     }
   }
@@ -221,7 +221,7 @@ export class EngineProcess {
   /** Closes the databases, then ends the process. */
   async stop(): Promise<void> {
     const late = Promise.withResolvers<void>()
-    const timer = this.#options.clock.setTimer(CLOSE_TIMEOUT_MS, late.resolve)
+    const timer = this.#deps.clock.setTimer(CLOSE_TIMEOUT_MS, late.resolve)
     const closing = Promise.allSettled(this.databases.map((name) => this.close(name)))
     await Promise.race([closing, late.promise])
     timer.cancel()
@@ -235,7 +235,7 @@ export class EngineProcess {
   }
 
   #handleMessage(message: FromEngine, handleReady: () => void): void {
-    this.#answeredMs = this.#options.clock.nowMs()
+    this.#answeredMs = this.#deps.clock.nowMs()
     this.#isPinged = false
     switch (message.kind) {
       case 'ready':
@@ -248,7 +248,7 @@ export class EngineProcess {
         this.#commands.get(message.id)?.reject(errorOfMessage(message.error))
         return
       case 'log':
-        this.#options.log[message.level](message.fields, message.message)
+        this.#deps.log[message.level](message.fields, message.message)
     }
   }
 
@@ -257,24 +257,24 @@ export class EngineProcess {
     for (const command of this.#commands.values()) command.reject(endedError())
     // The sockets may close later than the process exits.
     this.#connections.close(endedError()).catch(() => undefined)
-    rm(this.#options.socketPath, { force: true }).catch(() => undefined)
+    rm(this.#deps.socketPath, { force: true }).catch(() => undefined)
   }
 
   #startWatch(): void {
-    this.#answeredMs = this.#options.clock.nowMs()
-    const look = (): void => {
-      this.#watch = this.#options.clock.setTimer(WATCH_INTERVAL_MS, () => {
+    this.#answeredMs = this.#deps.clock.nowMs()
+    const schedule = (): void => {
+      this.#watch = this.#deps.clock.setTimer(WATCH_INTERVAL_MS, () => {
         if (this.isEnded || this.#users === 0) return
         this.#checkAnswers()
         void this.#checkMemory()
-        look()
+        schedule()
       })
     }
-    look()
+    schedule()
   }
 
   #checkAnswers(): void {
-    const silentMs = this.#options.clock.nowMs() - this.#answeredMs
+    const silentMs = this.#deps.clock.nowMs() - this.#answeredMs
     if (silentMs > HUNG_MS) this.kill(`did not answer for ${HUNG_MS / 1000} s`)
     else if (silentMs > PING_AFTER_MS && !this.#isPinged) {
       this.#isPinged = true

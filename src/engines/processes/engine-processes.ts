@@ -11,14 +11,14 @@ import type { Log } from '../../base/log.ts'
 import type { Access } from '../engine.ts'
 import { type EndReason, EngineProcess, STOPPED } from './engine-process.ts'
 
-export interface EngineProcessesOptions {
+export interface EngineProcessesDeps {
   /** The node's own socket. The sockets of the engines are created beside it. */
   readonly nodeSocketPath: string
   readonly clock: Clock
   readonly log: Log
 }
 
-export interface PlacedDatabase {
+export interface DatabaseSpec {
   readonly database: string
   /** Total size of the database's files. */
   readonly bytes: number
@@ -45,7 +45,7 @@ interface Use {
 }
 
 export class EngineProcesses {
-  readonly #options: EngineProcessesOptions
+  readonly #deps: EngineProcessesDeps
   readonly #uses = new Map<string, Use>()
   /** Databases that keep a process to themselves, whatever their size. */
   readonly #isolated = new Set<string>()
@@ -54,8 +54,8 @@ export class EngineProcesses {
   #started = 0
   #sweep: Timer | null = null
 
-  constructor(options: EngineProcessesOptions) {
-    this.#options = options
+  constructor(deps: EngineProcessesDeps) {
+    this.#deps = deps
   }
 
   /** Ids of the running processes. */
@@ -68,7 +68,7 @@ export class EngineProcesses {
    * `release` when it has finished.
    * @throws MeshError ERR_DATABASE_PATH, ERR_NOT_SERVING
    */
-  async enter(database: PlacedDatabase): Promise<EnteredProcess> {
+  async enter(database: DatabaseSpec): Promise<EnteredProcess> {
     const { database: name, options } = database
     for (let attempt = 1; ; attempt++) {
       const process = this.#processOf(database)
@@ -77,7 +77,7 @@ export class EngineProcesses {
       const leave = process.enter()
       const release = (): void => {
         use.running--
-        use.lastMs = this.#options.clock.nowMs()
+        use.lastMs = this.#deps.clock.nowMs()
         leave()
       }
       try {
@@ -128,7 +128,7 @@ export class EngineProcesses {
     await Promise.all([...this.#processes].map((process) => process.stop()))
   }
 
-  #processOf({ database, bytes }: PlacedDatabase): EngineProcess {
+  #processOf({ database, bytes }: DatabaseSpec): EngineProcess {
     const known = this.openIn(database)
     const hasOwn = bytes > SMALL_BYTES || this.#isolated.has(database)
     if (known !== null && !(hasOwn && known === this.#shared)) return known
@@ -138,7 +138,7 @@ export class EngineProcesses {
   #useOf(database: string, process: EngineProcess): Use {
     const known = this.#uses.get(database)
     if (known?.process === process) return known
-    const use: Use = { process, lastMs: this.#options.clock.nowMs(), running: 0 }
+    const use: Use = { process, lastMs: this.#deps.clock.nowMs(), running: 0 }
     this.#uses.set(database, use)
     return use
   }
@@ -149,7 +149,7 @@ export class EngineProcesses {
   }
 
   #start(): EngineProcess {
-    const { nodeSocketPath, clock, log } = this.#options
+    const { nodeSocketPath, clock, log } = this.#deps
     const process = new EngineProcess({
       socketPath: socketPathBeside(nodeSocketPath, `e${++this.#started}`),
       clock,
@@ -165,7 +165,7 @@ export class EngineProcesses {
   }
 
   #report({ pid }: EngineProcess, reason: EndReason): void {
-    const { log } = this.#options
+    const { log } = this.#deps
     if (reason === STOPPED) log.debug({ pid }, 'an engine process has ended')
     else
       log.warn(
@@ -184,12 +184,12 @@ export class EngineProcesses {
 
   #closeQuietly(database: string): void {
     this.close(database).catch((error: unknown) => {
-      this.#options.log.warn({ database, error }, `could not close ${database}, which was idle`)
+      this.#deps.log.warn({ database, error }, `could not close ${database}, which was idle`)
     })
   }
 
   #closeIdle(): void {
-    const idleSinceMs = this.#options.clock.nowMs() - IDLE_MS
+    const idleSinceMs = this.#deps.clock.nowMs() - IDLE_MS
     for (const [database, { running, lastMs }] of this.#uses)
       if (running === 0 && lastMs < idleSinceMs) this.#closeQuietly(database)
     for (const process of this.#processes)
@@ -197,6 +197,6 @@ export class EngineProcesses {
     this.#sweep =
       this.#processes.size === 0
         ? null
-        : this.#options.clock.setTimer(SWEEP_INTERVAL_MS, () => this.#closeIdle())
+        : this.#deps.clock.setTimer(SWEEP_INTERVAL_MS, () => this.#closeIdle())
   }
 }

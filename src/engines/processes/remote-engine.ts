@@ -25,23 +25,23 @@ import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { TIMEOUT_MS_MAX } from '../../query-protocol/wire/messages.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 import type { EngineProcess } from './engine-process.ts'
-import type { EngineProcesses, EnteredProcess, PlacedDatabase } from './engine-processes.ts'
+import type { EngineProcesses, EnteredProcess, DatabaseSpec } from './engine-processes.ts'
 import { isBreak, RemoteTransaction } from './remote-transaction.ts'
 import { SuspectQueries, type SuspectQuery } from './suspect-queries.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { cancelledError } from '../engine-errors.ts'
 
-export interface RemoteEngineNeeds {
+export interface RemoteEngineDeps {
   readonly processes: EngineProcesses
   readonly clock: Clock
 }
 
 const STATEMENTS_MAX = 1_024
 /** Longer statements are classified each time rather than cached. */
-const KEPT_CHARACTERS_MAX = 8_192
+const CACHED_CHARACTERS_MAX = 8_192
 /** Maximum time that new queries wait for the retries after a crash. */
-const TRIAL_WAIT_MS = 1_000
-const TRIALS_MAX = 4_096
+const RETRY_WAIT_MS = 1_000
+const RETRIES_MAX = 4_096
 /** The engine times out a little later than the node, so that the node reports the timeout. */
 const DEADLINE_ALLOWANCE_MS = 5_000
 
@@ -85,33 +85,37 @@ export class RemoteEngine implements QueryEngine {
   readonly database: string
   readonly role: DatabaseRole
   readonly isReadOnly: boolean
-  readonly #placed: PlacedDatabase
-  readonly #needs: RemoteEngineNeeds
+  readonly #spec: DatabaseSpec
+  readonly #deps: RemoteEngineDeps
   readonly #statements = new LruMap<Classified>(STATEMENTS_MAX)
   readonly #suspects: SuspectQueries
-  readonly #trials = new Semaphore({ slots: 1, waitingMax: TRIALS_MAX, abortError: cancelledError })
-  #trialCount = 0
+  readonly #retries = new Semaphore({
+    slots: 1,
+    waitingMax: RETRIES_MAX,
+    abortError: cancelledError,
+  })
+  #retryCount = 0
   /** Resolves when no retry is running or queued. */
-  #trialsEnded: PromiseWithResolvers<void> | null = null
+  #retriesEnded: PromiseWithResolvers<void> | null = null
   #writes = 0
   #openings = 0
   #isClosed = false
 
   constructor(
-    placed: PlacedDatabase & Pick<QueryEngine, 'role'> & { readonly isReadOnly: boolean },
-    needs: RemoteEngineNeeds,
+    spec: DatabaseSpec & Pick<QueryEngine, 'role'> & { readonly isReadOnly: boolean },
+    deps: RemoteEngineDeps,
   ) {
-    this.database = placed.database
-    this.role = placed.role
-    this.isReadOnly = placed.isReadOnly
-    this.#placed = {
-      ...placed,
+    this.database = spec.database
+    this.role = spec.role
+    this.isReadOnly = spec.isReadOnly
+    this.#spec = {
+      ...spec,
       options: () => {
         this.#openings++
-        return placed.options()
+        return spec.options()
       },
     }
-    this.#needs = needs
+    this.#deps = deps
     this.#suspects = new SuspectQueries(this.database)
   }
 
@@ -127,7 +131,7 @@ export class RemoteEngine implements QueryEngine {
       const value = await this.#ask('classify', { database: this.database, sql }, signal)
       return { value, ended: Promise.resolve() }
     })
-    if (sql.length <= KEPT_CHARACTERS_MAX) this.#statements.set(sql, found)
+    if (sql.length <= CACHED_CHARACTERS_MAX) this.#statements.set(sql, found)
     return found.access
   }
 
@@ -140,7 +144,7 @@ export class RemoteEngine implements QueryEngine {
   }
 
   async tableDigests(): Promise<readonly TableDigest[] | null> {
-    const process = this.#needs.processes.openIn(this.database)
+    const process = this.#deps.processes.openIn(this.database)
     return process === null ? null : await process.ask('digests', { database: this.database })
   }
 
@@ -151,7 +155,7 @@ export class RemoteEngine implements QueryEngine {
 
   /** Returns null while the database is closed, because other programs may change it then. */
   async dataVersion(): Promise<string | null> {
-    const process = this.#needs.processes.openIn(this.database)
+    const process = this.#deps.processes.openIn(this.database)
     if (process === null) return null
     if (this.isReadOnly) return await process.ask('version', { database: this.database })
     return `${this.#openings}.${this.#writes}`
@@ -185,7 +189,7 @@ export class RemoteEngine implements QueryEngine {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    await this.#needs.processes.close(this.database)
+    await this.#deps.processes.close(this.database)
   }
 
   /** A write may have changed macros, and so what a statement does. */
@@ -215,7 +219,7 @@ export class RemoteEngine implements QueryEngine {
   async #enter(signal: AbortSignal): Promise<EnteredProcess> {
     if (this.#isClosed)
       throw notStarted('ERR_NOT_SERVING', `${this.database} is being closed on this node`)
-    const entering = this.#needs.processes.enter(this.#placed)
+    const entering = this.#deps.processes.enter(this.#spec)
     try {
       return await unlessCancelled(entering, signal)
     } catch (error) {
@@ -249,7 +253,7 @@ export class RemoteEngine implements QueryEngine {
       }
       const explain = (error: unknown): unknown => {
         if (error instanceof MeshError && isBreak(error))
-          this.#suspects.handleDeath(this.#needs.clock.nowMs(), request, 'ended among its rows')
+          this.#suspects.handleDeath(this.#deps.clock.nowMs(), request, 'ended among its rows')
         return error
       }
       const batches = new PassedBatches(response.batches, { handleEnded, explain })
@@ -270,8 +274,8 @@ export class RemoteEngine implements QueryEngine {
     signal: AbortSignal,
     work: () => Promise<Work<T>>,
   ): Promise<T> {
-    this.#suspects.check(this.#needs.clock.nowMs(), query)
-    if (this.#trialsEnded !== null) await this.#waitForTrials(this.#trialsEnded.promise)
+    this.#suspects.check(this.#deps.clock.nowMs(), query)
+    if (this.#retriesEnded !== null) await this.#waitForRetries(this.#retriesEnded.promise)
     try {
       return (await work()).value
     } catch (error) {
@@ -292,40 +296,40 @@ export class RemoteEngine implements QueryEngine {
     signal: AbortSignal,
     work: () => Promise<Work<T>>,
   ): Promise<T> {
-    this.#needs.processes.isolate(this.database)
+    this.#deps.processes.isolate(this.database)
     const answer = Promise.withResolvers<T>()
-    const trial = async (): Promise<void> => {
+    const retry = async (): Promise<void> => {
       const { value, ended } = await work()
       answer.resolve(value)
       await ended
       this.#suspects.handleSuccess(query)
     }
-    this.#trialCount++
-    this.#trialsEnded ??= Promise.withResolvers()
+    this.#retryCount++
+    this.#retriesEnded ??= Promise.withResolvers()
     try {
-      this.#trials.run(trial, signal).catch(answer.reject).finally(this.#handleTrialEnded)
+      this.#retries.run(retry, signal).catch(answer.reject).finally(this.#handleRetryEnded)
       return await answer.promise
     } catch (error) {
       if (!(error instanceof EngineEndedError)) throw error
       this.#handleDeath(query, error)
-      this.#suspects.check(this.#needs.clock.nowMs(), query)
+      this.#suspects.check(this.#deps.clock.nowMs(), query)
       throw notStarted('ERR_NOT_SERVING', `the engine of ${this.database} ${error.message}`)
     }
   }
 
-  readonly #handleTrialEnded = (): void => {
-    if (--this.#trialCount > 0) return
-    this.#trialsEnded?.resolve()
-    this.#trialsEnded = null
+  readonly #handleRetryEnded = (): void => {
+    if (--this.#retryCount > 0) return
+    this.#retriesEnded?.resolve()
+    this.#retriesEnded = null
   }
 
   #handleDeath(query: SuspectQuery, { message }: EngineEndedError): void {
-    this.#suspects.handleDeath(this.#needs.clock.nowMs(), query, message)
+    this.#suspects.handleDeath(this.#deps.clock.nowMs(), query, message)
   }
 
-  async #waitForTrials(ended: Promise<void>): Promise<void> {
+  async #waitForRetries(ended: Promise<void>): Promise<void> {
     const late = Promise.withResolvers<void>()
-    const timer = this.#needs.clock.setTimer(TRIAL_WAIT_MS, late.resolve)
+    const timer = this.#deps.clock.setTimer(RETRY_WAIT_MS, late.resolve)
     await Promise.race([ended, late.promise])
     timer.cancel()
   }
@@ -334,7 +338,7 @@ export class RemoteEngine implements QueryEngine {
   async #explainEnd(error: unknown, process: EngineProcess): Promise<unknown> {
     if (!(error instanceof MeshError) || !isBreak(error)) return error
     const late = Promise.withResolvers<null>()
-    const timer = this.#needs.clock.setTimer(END_WAIT_MS, () => late.resolve(null))
+    const timer = this.#deps.clock.setTimer(END_WAIT_MS, () => late.resolve(null))
     const reason = await Promise.race([process.ended, late.promise])
     timer.cancel()
     if (reason === null) return error

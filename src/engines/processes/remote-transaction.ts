@@ -8,7 +8,7 @@ import type { QueryRequest, TransactionStep } from '../../query-protocol/wire/ty
 import { TRANSACTION_ID_BYTES } from '../../query-protocol/wire/messages.ts'
 import { transactionEndedError } from '../engine-errors.ts'
 
-export interface RemoteTransactionNeeds {
+export interface RemoteTransactionDeps {
   /** Sends a request to the process that runs the transaction. */
   readonly send: (request: Partial<QueryRequest>, signal: AbortSignal) => Promise<QueryResponse>
   /** Called once, when the transaction has ended. */
@@ -19,23 +19,23 @@ export interface RemoteTransactionNeeds {
 const noSignal = new AbortController().signal
 
 export class RemoteTransaction implements EngineTransaction {
-  readonly #needs: RemoteTransactionNeeds
+  readonly #deps: RemoteTransactionDeps
   readonly #id: string
   readonly #life = new AbortController()
   #isEnded = false
 
-  private constructor(needs: RemoteTransactionNeeds, id: string) {
-    this.#needs = needs
+  private constructor(deps: RemoteTransactionDeps, id: string) {
+    this.#deps = deps
     this.#id = id
   }
 
   /** @throws MeshError as `QueryEngine.begin` */
   static async begin(
-    needs: RemoteTransactionNeeds,
+    deps: RemoteTransactionDeps,
     { access, signal, onLost }: BeginOptions,
   ): Promise<RemoteTransaction> {
     const transaction = new RemoteTransaction(
-      needs,
+      deps,
       randomBytes(TRANSACTION_ID_BYTES).toString('hex'),
     )
     try {
@@ -43,7 +43,7 @@ export class RemoteTransaction implements EngineTransaction {
       const lease = await transaction.#step('begin', { access }, life)
       void transaction.#watch(lease, onLost)
     } catch (error) {
-      needs.onEnded()
+      deps.onEnded()
       throw error
     }
     return transaction
@@ -84,7 +84,7 @@ export class RemoteTransaction implements EngineTransaction {
     request: Partial<QueryRequest>,
     signal: AbortSignal,
   ): Promise<QueryResponse> {
-    return this.#needs.send({ ...request, transaction: { id: this.#id, step } }, signal)
+    return this.#deps.send({ ...request, transaction: { id: this.#id, step } }, signal)
   }
 
   /** Watches the response to `begin`, which ends with the transaction or fails with its process. */
@@ -100,7 +100,7 @@ export class RemoteTransaction implements EngineTransaction {
         )
     }
     this.#isEnded = true
-    this.#needs.onEnded()
+    this.#deps.onEnded()
   }
 
   #checkOpen(): void {

@@ -18,7 +18,7 @@ import { type Host, Run } from './host.ts'
 import { Recorder } from './recorder.ts'
 import { Workload } from './workload.ts'
 
-export interface SimulatedClientParts {
+export interface SimulatedClientDeps {
   readonly host: Host
   readonly peerId: string
   readonly voters: () => readonly string[]
@@ -37,7 +37,7 @@ export class SimulatedClient {
   readonly #listeners = new Listeners<CoordinationListener>(silentLog)
   #leader: string | null = null
 
-  constructor({ host, peerId, voters, ask, history, holders }: SimulatedClientParts) {
+  constructor({ host, peerId, voters, ask, history, holders }: SimulatedClientDeps) {
     const { world, number } = host
     const clock = (this.run = new Run(host, true))
     this.#client = new GroupClient({

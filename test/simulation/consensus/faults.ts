@@ -17,8 +17,8 @@ const FAULTS = {
       kill(group, group.voters.indexOf(group.leader), world.between(10, FAULT_MS_MAX))
   },
   'a voter restarts after its vote, and its candidate falls silent': (group, { network }) => {
-    for (const [at, { id, parts }] of group.voters.entries())
-      parts.disk.onVote = (candidate) => {
+    for (const [at, { id, deps }] of group.voters.entries())
+      deps.disk.onVote = (candidate) => {
         if (candidate === id) return
         kill(group, at, 1)
         const from = group.voters.findIndex((voter) => voter.id === candidate)
@@ -70,19 +70,19 @@ const FAULTS = {
     world.network.conditions.reorderDelayMs = world.between(10, 800)
   },
   'a disk is slow': ({ voters }, world) => {
-    const { disk } = world.pick(voters).parts
+    const { disk } = world.pick(voters).deps
     disk.latencyMs = { min: 50, max: world.between(100, 800) }
   },
   'a disk fails': (group, world) => {
     const voter = world.pick(group.voters)
-    voter.parts.disk.isFailing = true
+    voter.deps.disk.isFailing = true
     world.after(world.between(10, FAULT_MS_MAX), () => {
-      voter.parts.disk.isFailing = false
+      voter.deps.disk.isFailing = false
       if (voter.voter === null) restart(group, group.voters.indexOf(voter))
     })
   },
   'a wall clock jumps': ({ voters, clients }, world) => {
-    const hosts = [...voters.map(({ parts }) => parts.host), ...clients.map(({ run }) => run.host)]
+    const hosts = [...voters.map(({ deps }) => deps.host), ...clients.map(({ run }) => run.host)]
     world.pick(hosts).jumpWallClock(world.between(-1e7, 1e7))
   },
   'a disk is lost': (group, world) => {
@@ -121,9 +121,9 @@ export function mendAll(group: SimulatedGroup): void {
   mendNetwork(world)
   group.onElected = null
   Object.assign(world.network.conditions, { lossRatio: 0, duplicateRatio: 0, reorderRatio: 0 })
-  for (const { parts } of group.voters) {
-    parts.disk.latencyMs = { min: 0.1, max: 2 }
-    parts.disk.onVote = null
+  for (const { deps } of group.voters) {
+    deps.disk.latencyMs = { min: 0.1, max: 2 }
+    deps.disk.onVote = null
   }
 }
 

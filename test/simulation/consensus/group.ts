@@ -16,7 +16,7 @@ const EMPTY_STATE = encodeState({ claims: [], values: [], removedClaimIds: [], c
 
 const REPLACE_INTERVAL_MS = 200
 
-export interface GroupInit {
+export interface GroupDeps {
   readonly voters: number
   readonly clients: number
   readonly pace: Pace
@@ -40,7 +40,7 @@ export class SimulatedGroup {
   #knownVoters: readonly string[] = []
   #replaced: { readonly at: number; readonly id: string } | null = null
 
-  constructor(world: World, { voters, clients, pace, drift }: GroupInit) {
+  constructor(world: World, { voters, clients, pace, drift }: GroupDeps) {
     this.world = world
     this.#pace = pace
     this.history = new History((1 + drift) / (1 - drift))

@@ -14,71 +14,71 @@ export type LeaseInput =
   | { readonly kind: 'renew'; readonly claimId: string }
   | { readonly kind: 'release'; readonly claimId: string }
   /**
-   * The leader removes a claim that was not renewed from the line. An owner that asks just before
-   * hears that the claim has ended. The checker adds these calls; no client makes them.
+   * The leader removes a claim that was not renewed from the queue. An owner that asks just before
+   * learns that the claim has ended. The checker adds these calls; no client makes them.
    */
   | { readonly kind: 'end' | 'remove'; readonly claimId: string }
 
-interface Place {
+interface QueuedClaim {
   readonly id: string
   /** Null while no client has seen it. */
   readonly token: number | null
   readonly isEnding: boolean
 }
 
-interface Line {
-  readonly places: readonly Place[]
-  /** Claims released before they had a place. They never get one. */
+interface Queue {
+  readonly claims: readonly QueuedClaim[]
+  /** Claims that were released before they entered the queue. They never enter it. */
   readonly released: readonly string[]
-  /** Lower bound for the next token: that of the last place that has left. */
+  /** Lower bound for the next token: the token of the last claim that has left. */
   readonly lastToken: number
 }
 
 /** The model of one lease. */
-export const LEASE: SequentialModel<Line, LeaseInput, ClaimState> = {
-  initial: { places: [], released: [], lastToken: 0 },
-  next(line, input, output) {
+export const LEASE: SequentialModel<Queue, LeaseInput, ClaimState> = {
+  initial: { claims: [], released: [], lastToken: 0 },
+  next(queue, input, output) {
     if (input.kind === 'claim') {
-      if (line.released.includes(input.claim.id)) return see(line, input.claim.id, output)
-      const places = [...line.places, { id: input.claim.id, token: null, isEnding: false }]
-      return see({ ...line, places }, input.claim.id, output)
+      if (queue.released.includes(input.claim.id)) return see(queue, input.claim.id, output)
+      const claims = [...queue.claims, { id: input.claim.id, token: null, isEnding: false }]
+      return see({ ...queue, claims }, input.claim.id, output)
     }
-    if (input.kind === 'renew') return see(line, input.claimId, output)
-    const place = line.places.find(({ id }) => id === input.claimId)
+    if (input.kind === 'renew') return see(queue, input.claimId, output)
+    const queued = queue.claims.find(({ id }) => id === input.claimId)
     if (input.kind === 'end') {
-      const places = line.places.map((one) => (one === place ? { ...one, isEnding: true } : one))
-      return { ...line, places }
+      const claims = queue.claims.map((one) => (one === queued ? { ...one, isEnding: true } : one))
+      return { ...queue, claims }
     }
-    if (input.kind === 'remove' && place === undefined) return line
-    if (place === undefined) return { ...line, released: [...line.released, input.claimId] }
+    if (input.kind === 'remove' && queued === undefined) return queue
+    if (queued === undefined) return { ...queue, released: [...queue.released, input.claimId] }
     return {
-      ...line,
-      places: line.places.filter((one) => one !== place),
-      lastToken: Math.max(line.lastToken, place.token ?? 0),
+      ...queue,
+      claims: queue.claims.filter((one) => one !== queued),
+      lastToken: Math.max(queue.lastToken, queued.token ?? 0),
     }
   },
-  keyOf({ places, released, lastToken }) {
+  keyOf({ claims, released, lastToken }) {
     let key = `${lastToken}`
-    for (const { id, token, isEnding } of places)
+    for (const { id, token, isEnding } of claims)
       key += `${isEnding ? '-' : '+'}${id}${token ?? ''}`
     return released.length === 0 ? key : `${key} ${released.toSorted().join()}`
   },
 }
 
-/** Returns the line after a client saw this state of the claim; null if that is impossible. */
-function see(line: Line, claimId: string, state: ClaimState | undefined): Line | null {
-  if (state === undefined) return line
-  const at = line.places.findIndex(({ id }) => id === claimId)
-  const place = line.places[at]
-  if (state.kind === 'gone') return place === undefined || place.isEnding ? line : null
-  if (place === undefined || place.isEnding) return null
-  if (state.kind === 'waiting') return at > 0 && at === state.ahead ? line : null
+/** Returns the queue after a client saw this state of the claim; null if that is impossible. */
+function see(queue: Queue, claimId: string, state: ClaimState | undefined): Queue | null {
+  if (state === undefined) return queue
+  const at = queue.claims.findIndex(({ id }) => id === claimId)
+  const queued = queue.claims[at]
+  if (state.kind === 'gone') return queued === undefined || queued.isEnding ? queue : null
+  if (queued === undefined || queued.isEnding) return null
+  if (state.kind === 'waiting') return at > 0 && at === state.ahead ? queue : null
   if (at !== 0) return null
-  const { token } = place
-  if (token !== null) return token === state.token ? line : null
-  const next = line.places.find((place) => place.token !== null)?.token ?? Infinity
-  if (state.token <= line.lastToken || state.token >= next) return null
-  return { ...line, places: [{ ...place, token: state.token }, ...line.places.slice(1)] }
+  const { token } = queued
+  if (token !== null) return token === state.token ? queue : null
+  const next = queue.claims.find((queued) => queued.token !== null)?.token ?? Infinity
+  if (state.token <= queue.lastToken || state.token >= next) return null
+  return { ...queue, claims: [{ ...queued, token: state.token }, ...queue.claims.slice(1)] }
 }
 
 export type ValueInput =

@@ -21,7 +21,7 @@ type CallNote = { readonly atMs: number; readonly call: string } & (
   | { readonly kind: 'answer'; readonly output: ClaimState | ValueOutput }
 )
 
-export interface RecorderParts {
+export interface RecorderDeps {
   readonly client: number
   /** Distinguishes clients with the same number that ran one after the other. */
   readonly run: string
@@ -32,12 +32,12 @@ export interface RecorderParts {
 
 export class Recorder implements Coordination {
   readonly #agreement: Coordination
-  readonly #parts: RecorderParts
+  readonly #deps: RecorderDeps
   #calls = 0
 
-  constructor(agreement: Coordination, parts: RecorderParts) {
+  constructor(agreement: Coordination, deps: RecorderDeps) {
     this.#agreement = agreement
-    this.#parts = parts
+    this.#deps = deps
   }
 
   observe(listener: Parameters<Coordination['observe']>[0]): () => void {
@@ -50,7 +50,7 @@ export class Recorder implements Coordination {
 
   async claim(claim: Claim, signal: AbortSignal): Promise<ClaimState> {
     const { id, lease, ttlMs } = claim
-    // The claim may be sent several times. It gets its place at one moment, and a later answer
+    // The claim may be sent several times. It enters the queue at one moment, and a later answer
     // reports the state.
     this.#begin('lease', { kind: 'claim', claim: { id, lease, ttlMs } })
     const answer = this.#begin('lease', { kind: 'renew', claimId: id })
@@ -97,7 +97,7 @@ export class Recorder implements Coordination {
   #begin(kind: 'lease', input: LeaseInput): (output: ClaimState) => void
   #begin(kind: 'value', input: ValueInput): (output: ValueOutput) => void
   #begin(kind: 'lease' | 'value', input: LeaseInput | ValueInput) {
-    const { client, run, nowMs, note } = this.#parts
+    const { client, run, nowMs, note } = this.#deps
     const call = `${client} ${run} ${++this.#calls}`
     note({ kind, client, call, atMs: nowMs(), input } as Note)
     return (output: ClaimState | ValueOutput): void =>

@@ -11,7 +11,7 @@ import { type Leader, Voter } from '../../../src/coordination/voters/voter.ts'
 import type { SimulatedDisk } from './disk.ts'
 import { type Host, Run } from './host.ts'
 
-export interface SimulatedVoterParts {
+export interface SimulatedVoterDeps {
   readonly id: string
   readonly host: Host
   readonly disk: SimulatedDisk
@@ -27,19 +27,19 @@ export interface SimulatedVoterParts {
 const ENTRIES_KEPT = 64
 
 export class SimulatedVoter {
-  readonly parts: SimulatedVoterParts
+  readonly deps: SimulatedVoterDeps
   #run: Run
   #runs = 0
   #voter: Voter | null = null
 
-  constructor(parts: SimulatedVoterParts) {
-    this.parts = parts
-    this.#run = new Run(parts.host)
+  constructor(deps: SimulatedVoterDeps) {
+    this.deps = deps
+    this.#run = new Run(deps.host)
     this.start()
   }
 
   get id(): string {
-    return this.parts.id
+    return this.deps.id
   }
 
   get run(): Run {
@@ -60,20 +60,20 @@ export class SimulatedVoter {
   }
 
   start(): void {
-    const { parts } = this
-    const run = new Run(parts.host)
+    const { deps } = this
+    const run = new Run(deps.host)
     this.#run = run
     this.#runs++
     this.#voter = new Voter({
-      ...parts,
+      ...deps,
       run: this.runName,
-      saved: parts.disk.read(),
-      random: parts.host.world.random,
+      saved: deps.disk.read(),
+      random: deps.host.world.random,
       clock: run,
-      disk: parts.disk.openFor(run),
+      disk: deps.disk.openFor(run),
       entriesKept: ENTRIES_KEPT,
-      onChange: (change) => parts.onChange(this, change),
-      onLeader: (leader) => parts.onLeader(this, leader),
+      onChange: (change) => deps.onChange(this, change),
+      onLeader: (leader) => deps.onLeader(this, leader),
       onDiskFailed: () => (this.#voter = null),
       onUnreadable: (reason) => {
         throw new Error(`${this.id} stopped: ${reason}`)
@@ -86,7 +86,7 @@ export class SimulatedVoter {
     this.#voter?.stop()
     this.#voter = null
     this.#run.end()
-    this.parts.disk.crash()
+    this.deps.disk.crash()
   }
 
   receive(message: Message): void {

@@ -3,7 +3,7 @@ import type { Random } from '../../../src/base/core/random.ts'
 import type { Lease, LeaseService } from '../../../src/coordination/leases/leases.ts'
 import type { Coordination } from '../../../src/coordination/coordination.ts'
 
-export interface WorkloadParts {
+export interface WorkloadDeps {
   readonly agreement: Coordination
   readonly leases: LeaseService
   readonly random: Random
@@ -21,11 +21,11 @@ const TTLS_MS = [1_000, 2_000]
 const PAUSE_MS_MAX = 700
 
 export class Workload {
-  readonly #parts: WorkloadParts
+  readonly #deps: WorkloadDeps
   #isOver = false
 
-  constructor(parts: WorkloadParts) {
-    this.#parts = parts
+  constructor(deps: WorkloadDeps) {
+    this.#deps = deps
   }
 
   /** Rejects only with errors that the group does not explain. */
@@ -40,7 +40,7 @@ export class Workload {
 
   async #repeat(step: () => Promise<void>): Promise<void> {
     while (!this.#isOver) {
-      await this.#parts.sleep(this.#between(0, PAUSE_MS_MAX))
+      await this.#deps.sleep(this.#between(0, PAUSE_MS_MAX))
       try {
         await step()
       } catch (error) {
@@ -51,7 +51,7 @@ export class Workload {
   }
 
   async #useLease(): Promise<void> {
-    const { leases, nowMs, sleep, onUse, onLeave } = this.#parts
+    const { leases, nowMs, sleep, onUse, onLeave } = this.#deps
     const ttlMs = this.#pick(TTLS_MS)
     const waitMs = this.#chance(0.3) ? 1_500 : null
     const lease = await leases.acquire(
@@ -68,10 +68,10 @@ export class Workload {
   }
 
   async #useValue(): Promise<void> {
-    const { agreement } = this.#parts
+    const { agreement } = this.#deps
     const { signal } = new AbortController()
     const key = this.#pick(KEYS)
-    const value = this.#chance(0.1) ? null : String(Math.floor(this.#parts.random() * 1e6))
+    const value = this.#chance(0.1) ? null : String(Math.floor(this.#deps.random() * 1e6))
     if (this.#chance(0.4)) {
       await agreement.change({ key, value, ifVersion: null }, signal)
       return
@@ -83,14 +83,14 @@ export class Workload {
   }
 
   #between(min: number, max: number): number {
-    return min + this.#parts.random() * (max - min)
+    return min + this.#deps.random() * (max - min)
   }
 
   #chance(probability: number): boolean {
-    return this.#parts.random() < probability
+    return this.#deps.random() < probability
   }
 
   #pick<T>(items: readonly T[]): T {
-    return items[Math.floor(this.#parts.random() * items.length)] as T
+    return items[Math.floor(this.#deps.random() * items.length)] as T
   }
 }

@@ -51,7 +51,7 @@ describe('founding a coordination group', () => {
     const deps = {
       coordination: {
         etcd: null,
-        agreement: { hearOfGroup: () => Promise.resolve() },
+        agreement: { discoverGroup: () => Promise.resolve() },
         group: { found, belonging },
       },
       membership: {

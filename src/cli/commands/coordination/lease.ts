@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import { LEASE_TTL_MS } from '../../../coordination/leases/core/limits.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { writeDuration } from '../../../base/options/core/quantity.ts'
-import type { LeaseNews } from '../../../coordination/leases/held-for-command.ts'
+import type { LeaseUpdate } from '../../../coordination/leases/held-for-command.ts'
 import { nodeCommand, type NodeFlags, viewCommand, type ViewFlags } from '../../command.ts'
 import { type CliContext, Exit } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
@@ -90,7 +90,7 @@ class LeasedRun {
   }
 
   /** Runs the command once the lease is held, and returns its exit code. */
-  async follow(news: AsyncIterable<LeaseNews>): Promise<number> {
+  async follow(news: AsyncIterable<LeaseUpdate>): Promise<number> {
     const { name } = this.#leased
     const { signal } = this.#node
     // If the node ends, the command continues until the lease is about to end.
@@ -129,7 +129,7 @@ class LeasedRun {
     await node.ask('lease-release', { name, token }).catch(() => undefined)
   }
 
-  async #watch(news: AsyncIterable<LeaseNews>): Promise<void> {
+  async #watch(news: AsyncIterable<LeaseUpdate>): Promise<void> {
     for await (const item of news)
       if (item.kind === 'held') {
         this.#arm(item)
@@ -155,7 +155,7 @@ class LeasedRun {
   }
 
   /** Schedules the end of the command before the lease ends. Each renewal postpones it. */
-  #arm({ remainingMs, endsAtMs }: Extract<LeaseNews, { kind: 'held' }>): void {
+  #arm({ remainingMs, endsAtMs }: Extract<LeaseUpdate, { kind: 'held' }>): void {
     if (this.#isLost) return
     this.#wasGuardDue ||= this.#command !== null && this.#guardedMs() < 0
     const nowMs = monotonicMs()

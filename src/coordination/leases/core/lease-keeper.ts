@@ -17,7 +17,9 @@ import type { ClaimState } from './types.ts'
  * the rest.
  */
 const HELD_SHARE = 0.95
-/** Shares of ttl after which a claim is renewed, and after a failed renewal. */
+/**
+ * Shares of the ttl after which a claim is renewed, and after which a failed renewal is retried.
+ */
 const RENEWAL_SHARE = 1 / 3
 const RETRY_SHARE = 1 / 12
 

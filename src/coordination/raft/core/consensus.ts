@@ -17,7 +17,7 @@ import type { Configuration, ConsensusEffect, Message, SavedState, Snapshot } fr
 
 export type Role = 'follower' | 'candidate' | 'leader'
 
-export interface ConsensusNeeds {
+export interface ConsensusDeps {
   readonly nowMs: number
   /** Id of this voter. */
   readonly self: string
@@ -38,7 +38,7 @@ export class Consensus {
   #hasDisk = true
   #droppedMessages = 0
 
-  constructor({ nowMs, self, run, saved, pace, random }: ConsensusNeeds) {
+  constructor({ nowMs, self, run, saved, pace, random }: ConsensusDeps) {
     this.#replica = new Replica(self, saved)
     this.#elections = new Elections(nowMs, this.#replica, pace, random)
     this.#pace = pace

@@ -29,11 +29,10 @@ export const YIELD_MS = 100
 /** Time for votes, which wait for disks. Meanwhile, voters refuse the pre-votes of others. */
 export const VOTES_WITHIN_MS = 1_000
 /**
- * Delay of a timeout that shows that this process was held up. Waiting messages are then read
- * first.
+ * Lateness of a timeout that shows that this process stalled. Waiting messages are then read first.
  */
 const LATE_MS = 20
-const KEPT_MAX = 16
+const DEFERRED_MAX = 16
 
 type VoteRequest = Message & { readonly kind: 'vote' | 'pre-vote' }
 const NO_REASON: CampaignReason = { cause: null, endedRun: null }
@@ -55,8 +54,10 @@ export class Elections {
   /** The last leader, while it is silent. */
   #silentLeader: string | null = null
   #reason = NO_REASON
-  /** Vote requests that claim the end of a process, by sender, kept until this voter has proof. */
-  readonly #kept = new RecentMap<string, VoteRequest>(KEPT_MAX)
+  /**
+   * Vote requests that claim the end of a process, by sender, deferred until this voter has proof.
+   */
+  readonly #deferred = new RecentMap<string, VoteRequest>(DEFERRED_MAX)
 
   constructor(nowMs: number, replica: Replica, pace: Pace, random: Random) {
     this.#replica = replica
@@ -88,7 +89,7 @@ export class Elections {
   enterTerm(nowMs: number, term: number): void {
     this.#replica.vote(term, null)
     this.forgetLeader()
-    this.#kept.clear()
+    this.#deferred.clear()
     if (this.#campaign !== null) this.#retryLater(nowMs)
     if (this.#deadlineMs === Infinity) this.#deadlineMs = nowMs + this.#timeoutMs()
   }
@@ -182,7 +183,7 @@ export class Elections {
     const isPossible = term > this.#replica.term && log.isCoveredBy(last)
     const hearsLeader = this.hearsLeader(nowMs)
     if (isPossible && hearsLeader && cause === 'ended' && leader !== self) {
-      this.#kept.set(from, request)
+      this.#deferred.set(from, request)
       return
     }
     const isGranted = isPossible && !hearsLeader && !this.#awaitsOther(nowMs, from)
@@ -230,9 +231,9 @@ export class Elections {
       .toSorted()
       .indexOf(this.#replica.self)
     this.#deadlineMs = nowMs + Math.max(0, rank) * RANK_PAUSE_MS
-    const kept = [...this.#kept.values()]
-    this.#kept.clear()
-    for (const request of kept) this.handlePreVote(nowMs, request)
+    const deferred = [...this.#deferred.values()]
+    this.#deferred.clear()
+    for (const request of deferred) this.handlePreVote(nowMs, request)
     this.handleTimeout(nowMs)
   }
 

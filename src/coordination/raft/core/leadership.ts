@@ -23,7 +23,7 @@ export class Leadership {
   readonly #startIndex: number
   #heartbeatAtMs: number
   #transfer: Transfer | null = null
-  #isHeldUp = false
+  #isStalled = false
   #isOver = false
 
   constructor(nowMs: number, replica: Replica, pace: Pace, run: string) {
@@ -82,7 +82,7 @@ export class Leadership {
 
   /** @param to the voter that takes over; null for the one with the longest log */
   transfer(nowMs: number, to: string | null): void {
-    const receiver = to === null ? this.#heir(nowMs) : this.#others.find((id) => id === to)
+    const receiver = to === null ? this.#successor(nowMs) : this.#others.find((id) => id === to)
     if (receiver === undefined) {
       this.#replica.refuse('unknown')
       return
@@ -94,8 +94,8 @@ export class Leadership {
 
   /** Asks another voter to campaign, without waiting for it to have the whole log. */
   handOver(nowMs: number): void {
-    const heir = this.#heir(nowMs)
-    if (heir !== undefined) this.#replica.send(heir, { kind: 'take-over' })
+    const successor = this.#successor(nowMs)
+    if (successor !== undefined) this.#replica.send(successor, { kind: 'take-over' })
   }
 
   handleReply(
@@ -121,9 +121,9 @@ export class Leadership {
     if (nowMs >= (this.#transfer?.untilMs ?? Infinity)) this.#transfer = null
     this.#advanceReads(nowMs)
     if (nowMs < this.#heartbeatAtMs) return
-    // This process was held up and may not have read the replies yet. Judge at the next heartbeat.
-    this.#isHeldUp = !this.#isHeldUp && nowMs >= this.#heartbeatAtMs + this.#pace.heartbeatMs
-    if (!this.#isHeldUp && !this.#hearsQuorum(nowMs)) this.#isOver = true
+    // This process stalled and may not have read the replies yet. Check at the next heartbeat.
+    this.#isStalled = !this.#isStalled && nowMs >= this.#heartbeatAtMs + this.#pace.heartbeatMs
+    if (!this.#isStalled && !this.#hearsQuorum(nowMs)) this.#isOver = true
     else this.#sendHeartbeats(nowMs)
   }
 
@@ -138,7 +138,7 @@ export class Leadership {
   }
 
   /** Returns the answering voter with the longest log, if any voter answers. */
-  #heir(nowMs: number): string | undefined {
+  #successor(nowMs: number): string | undefined {
     const matchOf = (id: string): number => this.followers.get(id)?.match ?? 0
     const answering = this.#others.filter((id) => this.#isAnswering(nowMs, id))
     const candidates = answering.length > 0 ? answering : this.#others

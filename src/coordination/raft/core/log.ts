@@ -1,7 +1,7 @@
 /** The entries after the latest snapshot, in memory. */
 import type { Configuration, Entry, Position, SavedState, Snapshot } from './types.ts'
 
-interface PlacedConfiguration {
+interface IndexedConfiguration {
   readonly index: number
   readonly configuration: Configuration
 }
@@ -20,8 +20,8 @@ export function bytesOf(entry: Entry): number {
 export class Log {
   #snapshot: Snapshot
   #entries: Entry[]
-  /** Configurations by position: that of the snapshot first, then those of the entries. */
-  #configurations: PlacedConfiguration[] = []
+  /** Configurations in log order: the snapshot's first, then those of the entries. */
+  #configurations: IndexedConfiguration[] = []
 
   constructor({ snapshot, entries }: Pick<SavedState, 'snapshot' | 'entries'>) {
     this.#snapshot = snapshot
@@ -42,12 +42,12 @@ export class Log {
    * 4.1).
    */
   get configuration(): Configuration {
-    return (this.#configurations.at(-1) as PlacedConfiguration).configuration
+    return (this.#configurations.at(-1) as IndexedConfiguration).configuration
   }
 
   /** Index of the entry that brought the configuration. */
   get configurationIndex(): number {
-    return (this.#configurations.at(-1) as PlacedConfiguration).index
+    return (this.#configurations.at(-1) as IndexedConfiguration).index
   }
 
   /** Returns null if the snapshot has replaced the entry, or the log does not reach it yet. */
@@ -101,7 +101,7 @@ export class Log {
     const first = entries[0]
     if (first === undefined) return
     this.#entries.length = first.index - this.#snapshot.index - 1
-    while ((this.#configurations.at(-1) as PlacedConfiguration).index >= first.index)
+    while ((this.#configurations.at(-1) as IndexedConfiguration).index >= first.index)
       this.#configurations.pop()
     for (const entry of entries) {
       this.#entries.push(entry)
@@ -110,8 +110,8 @@ export class Log {
   }
 
   configurationAt(index: number): Configuration {
-    const placed = this.#configurations.findLast((one) => one.index <= index)
-    return (placed as PlacedConfiguration).configuration
+    const indexed = this.#configurations.findLast((one) => one.index <= index)
+    return (indexed as IndexedConfiguration).configuration
   }
 
   /** Replaces the entries up to the snapshot's position. Later ones stay if the log matches it. */

@@ -11,5 +11,5 @@ export interface Pace {
 
 export const DEFAULT_PACE: Pace = { heartbeatMs: 250, electionMinMs: 1_000, electionMaxMs: 2_000 }
 
-/** For voters in one datacenter, whose processes are never held up for 100 ms. */
+/** The pace for voters in one datacenter, whose processes never stall for 100 ms. */
 export const FAST_PACE: Pace = { heartbeatMs: 50, electionMinMs: 150, electionMaxMs: 300 }

@@ -87,9 +87,9 @@ export class Progress {
   }
 
   /**
-   * Makes room for another append after `intervalMs` without one: the last one, or its reply, may
-   * be lost. A snapshot gets more time, and twice as much after each attempt, so that repetitions
-   * do not fill a busy network. Returns whether there is room.
+   * Allows another append after `intervalMs` without one: the last one, or its reply, may be lost.
+   * A snapshot gets more time, and twice as much after each attempt, so that retries do not fill a
+   * busy network. Returns whether an append is allowed.
    */
   retry(nowMs: number, intervalMs: number): boolean {
     const factor = this.state === 'snapshot' ? SNAPSHOT_FACTOR * 2 ** this.#snapshots : 1

@@ -105,7 +105,7 @@ export class Replication {
         this.#followers.set(id, new Progress(log.last.index + 1, nowMs))
   }
 
-  /** Forgets removed voters. They have just received the commit index, which tells them. */
+  /** Forgets removed voters. The commit index that was just sent informs them of their removal. */
   #dropRemoved(): void {
     const members = new Set(membersOf(this.#replica.log.configuration))
     for (const id of this.#followers.keys()) if (!members.has(id)) this.#followers.delete(id)

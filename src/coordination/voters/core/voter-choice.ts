@@ -1,7 +1,7 @@
 /**
  * Chooses the voters: five members, or three, or one, spread over datacenters and racks. Stable
- * members with a high capacity come first. Among equals, present voters keep their place, so that
- * the group rarely changes.
+ * members with a high capacity come first. Among equals, present voters are preferred, so that the
+ * group rarely changes.
  *
  * A mesh of two nodes has one voter: two would stop when either of them fails.
  */
@@ -22,7 +22,7 @@ export interface CurrentVoter {
   /**
    * State of the voter:
    * - `lost`: its node left, was removed, or has another log by now;
-   * - `absent`: its node has been down for so long that a stable member may take its place.
+   * - `absent`: its node has been down for so long that a stable member may replace it.
    */
   readonly state: 'present' | 'absent' | 'lost'
 }
@@ -96,7 +96,7 @@ function compare(
   )
 }
 
-/** Returns the chosen voters in the same datacenter, or in the same rack of it. */
+/** Counts the chosen voters in the same datacenter, or in the same rack of it. */
 function neighbours(
   { datacenter, rack }: VoterCandidate,
   chosen: readonly VoterCandidate[],

@@ -20,7 +20,7 @@ export interface CacheFile {
   readonly release: () => void
 }
 
-export interface CacheFileOptions {
+export interface CacheFileDeps {
   readonly database: string
   /** A folder that only this database uses. */
   readonly folder: string
@@ -42,8 +42,8 @@ export function isOpenHere(path: string): boolean {
 }
 
 /** @throws the engine's own error */
-export async function openCacheFile(options: CacheFileOptions): Promise<CacheFile> {
-  const { folder, source } = options
+export async function openCacheFile(deps: CacheFileDeps): Promise<CacheFile> {
+  const { folder, source } = deps
   await mkdir(folder, { recursive: true, mode: 0o700 })
   const key = createHash('sha256').update(source).digest('hex').slice(0, 12)
   const pathOf = (number: number): string =>
@@ -54,7 +54,7 @@ export async function openCacheFile(options: CacheFileOptions): Promise<CacheFil
   openPaths.add(path)
   try {
     await removeOthers(folder)
-    const instance = await openOrReplace(path, options)
+    const instance = await openOrReplace(path, deps)
     markUsed(path)
     return {
       instance,
@@ -78,7 +78,7 @@ function markUsed(path: string): void {
 
 async function openOrReplace(
   path: string,
-  { database, configuration, log }: CacheFileOptions,
+  { database, configuration, log }: CacheFileDeps,
 ): Promise<duckdb.Database> {
   const startMs = Date.now()
   for (;;)

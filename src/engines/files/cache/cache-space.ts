@@ -12,7 +12,7 @@ import { openDatabase } from '../../duckdb/raw-database.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
 import { isOpenHere } from './cache-file.ts'
 
-export interface RoomOptions {
+export interface CacheSpaceDeps {
   /** The cache file of the database, in a folder of its own. */
   readonly path: string
   /** Null means half of the free disk space, plus what the caches hold already. */
@@ -35,12 +35,12 @@ const WATCH_EVERY_MS = 500
 const UNMEASURED_BYTES_MAX = 16e6
 const UNMEASURED_SHARE_MAX = 1 / 16
 
-export class CacheRoom {
-  readonly #options: RoomOptions
+export class CacheSpace {
+  readonly #deps: CacheSpaceDeps
   #unmeasured = 0
 
-  constructor(options: RoomOptions) {
-    this.#options = options
+  constructor(deps: CacheSpaceDeps) {
+    this.#deps = deps
   }
 
   /**
@@ -48,7 +48,7 @@ export class CacheRoom {
    * the bytes are too few to measure the space.
    */
   async make(bytes: number): Promise<number | null> {
-    const { path, bytesMax, usedBytes, evict } = this.#options
+    const { path, bytesMax, usedBytes, evict } = this.#deps
     this.#unmeasured += bytes
     const unmeasuredMax = Math.min(
       UNMEASURED_BYTES_MAX,
@@ -81,7 +81,7 @@ export class CacheRoom {
     signal: AbortSignal,
     work: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    const { path } = this.#options
+    const { path } = this.#deps
     const tooLarge = new AbortController()
     const startBytes = statSync(path).size
     const check = (): void => {

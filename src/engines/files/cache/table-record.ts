@@ -5,12 +5,13 @@
 import type { ReadTable } from '../types.ts'
 import type { TableSettings } from '../../file-tables.ts'
 import type { ContentSums } from './content-sums.ts'
-import { type FileLook, isSameLook } from '../tables/file-look.ts'
+import { type FileStat, isSameStat } from '../tables/file-look.ts'
 import type { TableFile } from '../tables/table-files.ts'
 
 export interface SeenFile {
   readonly name: string
-  readonly look: FileLook
+  /** The key keeps this name, because existing caches store it. */
+  readonly look: FileStat
 }
 
 export interface TableRecord extends ReadTable {
@@ -43,13 +44,13 @@ export function parseRecord(comment: string): TableRecord | null {
 export function isCurrent(
   record: TableRecord,
   files: readonly TableFile[],
-  looks: ReadonlyArray<FileLook | null>,
+  stats: ReadonlyArray<FileStat | null>,
 ): boolean {
   return (
     record.files.length === files.length &&
     record.files.every(
       ({ name, look }, index) =>
-        name === files[index]?.name && isSameLook(look, looks[index] ?? null),
+        name === files[index]?.name && isSameStat(look, stats[index] ?? null),
     )
   )
 }
@@ -63,13 +64,13 @@ export interface Growth {
 /** Detects by inode and size that the only file of a table has grown. Returns null otherwise. */
 export function growthOf(
   record: TableRecord | null,
-  looks: ReadonlyArray<FileLook | null>,
+  stats: ReadonlyArray<FileStat | null>,
 ): Growth | null {
-  const [look = null, ...otherLooks] = looks
+  const [stat = null, ...otherStats] = stats
   const [file, ...otherFiles] = record?.files ?? []
   if (record === null || record.isEvicted === true || record.content === null) return null
-  if (file === undefined || look === null || otherFiles.length + otherLooks.length > 0) return null
-  return file.look.ino === look.ino && look.size > file.look.size
+  if (file === undefined || stat === null || otherFiles.length + otherStats.length > 0) return null
+  return file.look.ino === stat.ino && stat.size > file.look.size
     ? { record, content: record.content, bytes: file.look.size }
     : null
 }

@@ -82,10 +82,10 @@ export class TableStore {
     if (format === 'parquet') this.#views.add(name)
     return await this.#withScratch(async (connection, scratchDir) => {
       const target = `main.${sqlIdentifier(name)}`
-      const options = { connection, scratchDir, target, settings, signal, onProgress }
+      const context = { connection, scratchDir, target, settings, signal, onProgress }
       await checkTypes(connection, settings)
       const read = await interruptible(connection, signal, () =>
-        READERS[format].read(files, options),
+        READERS[format].read(files, context),
       )
       const hashSum =
         format === 'parquet' ? null : await sumHashes(connection, target, read.columns, 0)
@@ -132,9 +132,9 @@ export class TableStore {
     if (append === null || file === undefined || before.resume === null) return null
     return await this.#withScratch(async (connection, scratchDir) => {
       const target = `main.${sqlIdentifier(table)}`
-      const options = { connection, scratchDir, target, settings, signal, onProgress }
+      const context = { connection, scratchDir, target, settings, signal, onProgress }
       await runStatement(connection, 'BEGIN')
-      const read = await append(file, before, options)
+      const read = await append(file, before, context)
       // Closing the connection rolls back the added rows.
       if (read === null) return null
       const added = await sumHashes(connection, target, read.columns, before.rows)

@@ -43,15 +43,15 @@ export function typeColumns(
   const notices: TableNotice[] = []
   const columns = names.map((name, index): TypedColumn => {
     const { format = null, doubt = null } = choices[index] ?? {}
-    const told = Object.entries(settings.types ?? {}).find(
+    const configured = Object.entries(settings.types ?? {}).find(
       ([column]) => column.toLowerCase() === name.toLowerCase(),
     )?.[1]
-    if (told !== undefined) {
+    if (configured !== undefined) {
       const found = evidence[index] ?? null
       const fitting = formats.filter(({ id }) => found?.includes(id))
-      const { value = null } = fitting.find(({ type }) => type === told) ?? format ?? {}
+      const { value = null } = fitting.find(({ type }) => type === configured) ?? format ?? {}
       const isMixed = found?.length === 0
-      return forcedColumn(name, told, isMixed ? convertEach(formats, settings, usual) : value)
+      return forcedColumn(name, configured, isMixed ? convertEach(formats, settings, usual) : value)
     }
     if (doubt !== null)
       notices.push({ ...DOUBTS[doubt](name), file: null, line: null, column: name })

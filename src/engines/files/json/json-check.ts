@@ -7,11 +7,11 @@ export interface JsonFault {
   readonly what: string
 }
 
-export async function findFault(pieces: AsyncIterable<Buffer>): Promise<JsonFault | null> {
+export async function findFault(chunks: AsyncIterable<Buffer>): Promise<JsonFault | null> {
   const check = new JsonCheck()
   let line = 1
   let hasLines = false
-  for await (const tokens of jsonTokens(pieces))
+  for await (const tokens of jsonTokens(chunks))
     for (const token of tokens) {
       if (token !== '\n') {
         const what = check.next(token)

@@ -31,7 +31,7 @@ export async function settleTypes(
   numbers: ReadonlySet<string>,
 ): Promise<SettledTypes> {
   const leaves = (await columnShapes(connection, target))
-    .filter(({ name }) => toldColumn(name, settings) === null)
+    .filter(({ name }) => configuredColumn(name, settings) === null)
     .flatMap((shape) => leavesOf(shape, target))
   const ofType = (type: string): readonly Leaf[] =>
     leaves.filter((leaf) => leaf.type === type && !numbers.has(leaf.path))
@@ -49,11 +49,11 @@ export async function settleTypes(
 }
 
 /** Returns the column with the type from the settings; null when the settings name no type. */
-export function toldColumn(name: string, settings: TableSettings): TypedColumn | null {
-  const isTold = Object.keys(settings.types ?? {}).some(
+export function configuredColumn(name: string, settings: TableSettings): TypedColumn | null {
+  const isConfigured = Object.keys(settings.types ?? {}).some(
     (column) => column.toLowerCase() === name.toLowerCase(),
   )
-  return isTold ? (typeColumns([name], [null], settings, null).columns[0] ?? null) : null
+  return isConfigured ? (typeColumns([name], [null], settings, null).columns[0] ?? null) : null
 }
 
 /** Reports the columns that are text because of a few strings among numbers. */
@@ -155,17 +155,19 @@ async function convertDates(
   { dateFormat }: TableSettings,
   conversions: Map<string, Conversion>,
 ): Promise<TableNotice[]> {
-  const told = dateFormat === undefined ? [] : formatsOfDate(dateFormat)
+  const configured = dateFormat === undefined ? [] : formatsOfDate(dateFormat)
   const formats = [
-    ...told,
-    ...[...ISO_DATES, ...LOCAL_DATES].filter(({ id }) => told.every((other) => other.id !== id)),
+    ...configured,
+    ...[...ISO_DATES, ...LOCAL_DATES].filter(({ id }) =>
+      configured.every((other) => other.id !== id),
+    ),
   ]
   const names = leaves.map(({ name }) => name)
   const evidence = await findEvidence(connection, source, names, formats)
   return leaves.flatMap(({ path }, index) => {
     const [format, other] = formats.filter(({ id }) => evidence[index]?.includes(id))
     if (format === undefined) return []
-    if (other !== undefined && !told.includes(format)) return [ambiguousDates(path)]
+    if (other !== undefined && !configured.includes(format)) return [ambiguousDates(path)]
     conversions.set(path, {
       ...format,
       misfits: (cell) => misfits(format, cell),

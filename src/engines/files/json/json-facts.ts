@@ -16,7 +16,7 @@ export interface JsonFacts {
   bytes: number
 }
 
-export class JsonLook {
+export class JsonSurvey {
   readonly facts: readonly JsonFacts[]
   readonly #steps: AsyncGenerator<number, void>
 
@@ -25,7 +25,7 @@ export class JsonLook {
   constructor(inputs: readonly JsonInput[], signal: AbortSignal) {
     this.#signal = signal
     this.facts = inputs.map((input) => ({ input, scan: new JsonScan(), isUtf8: true, bytes: 0 }))
-    this.#steps = this.#look()
+    this.#steps = this.#survey()
   }
 
   get isUtf8(): boolean {
@@ -45,19 +45,19 @@ export class JsonLook {
     }
   }
 
-  async *#look(): AsyncGenerator<number, void> {
+  async *#survey(): AsyncGenerator<number, void> {
     for (const facts of this.facts) {
       const { input, scan } = facts
       let rest = Buffer.alloc(0)
-      for await (const piece of readBytes(input.path)) {
-        scan.read(piece)
-        facts.bytes += piece.length
+      for await (const chunk of readBytes(input.path)) {
+        scan.read(chunk)
+        facts.bytes += chunk.length
         if (scan.deepest > DEPTH_MAX) throw tooDeep(input.file.name)
-        const end = endOfCharacters(piece)
-        const characters = piece.subarray(0, end)
+        const end = endOfCharacters(chunk)
+        const characters = chunk.subarray(0, end)
         facts.isUtf8 &&= isUtf8(rest.length === 0 ? characters : Buffer.concat([rest, characters]))
-        rest = Buffer.from(piece.subarray(end))
-        yield piece.length
+        rest = Buffer.from(chunk.subarray(end))
+        yield chunk.length
       }
       scan.end()
       facts.isUtf8 &&= rest.length === 0

@@ -9,26 +9,26 @@ import { readFailure } from '../../duckdb/sql-error.ts'
 import { readBytes } from '../file-bytes.ts'
 import { fileError } from '../file-error.ts'
 import { findFault } from './json-check.ts'
-import { type JsonFacts, JsonLook } from './json-facts.ts'
+import { type JsonFacts, JsonSurvey } from './json-facts.ts'
 import { importJson } from './json-import.ts'
 import { copyWithQuotes, convertInput, type JsonInput, openJsonInput } from './json-input.ts'
 import { resumeJson } from './json-resume.ts'
 import { columnShapes, type Leaf, leavesOf } from './json-types.ts'
-import type { ReadFiles, ReadOptions } from '../types.ts'
+import type { ReadFiles, ReadContext } from '../types.ts'
 
 /** Bytes that are scanned before DuckDB starts, because values nested too deeply crash it. */
 const AHEAD_BYTES = 64 * 2 ** 20
 const LEGACY_ENCODING = 'windows-1252'
 const NUMBERS = ['BIGINT', 'HUGEINT', 'DOUBLE']
 
-export const readJsonFiles: ReadFiles = async (files, options) => {
-  const { connection, target, scratchDir, settings } = options
+export const readJsonFiles: ReadFiles = async (files, context) => {
+  const { connection, target, scratchDir, settings } = context
   const inputs: JsonInput[] = []
   for (const [index, file] of files.entries())
     inputs.push(await openJsonInput(connection, file, join(scratchDir, `${index}.json`), settings))
-  const imported = await importFiles(inputs, options)
+  const imported = await importFiles(inputs, context)
   const { facts } = imported
-  const notices = (await importExactNumbers(facts, options)) ?? imported.notices
+  const notices = (await importExactNumbers(facts, context)) ?? imported.notices
   const described = await strings(await duckdb.query(connection, `DESCRIBE ${target}`))
   const [[rows] = []] = await strings(
     await duckdb.query(connection, `SELECT count(*) FROM ${target}`),
@@ -58,34 +58,34 @@ interface ImportedFiles {
 /** Imports the files, and returns the facts about the originals or copies that DuckDB read. */
 async function importFiles(
   inputs: readonly JsonInput[],
-  options: ReadOptions,
+  context: ReadContext,
 ): Promise<ImportedFiles> {
-  const { connection, target, settings, signal, scratchDir } = options
-  const look = new JsonLook(inputs, signal)
-  await look.advance(AHEAD_BYTES)
+  const { connection, target, settings, signal, scratchDir } = context
+  const survey = new JsonSurvey(inputs, signal)
+  await survey.advance(AHEAD_BYTES)
   const failure = new AbortController()
-  const [looked, imported] = await Promise.allSettled([
-    look.advance(Infinity).catch((error: unknown) => {
+  const [surveyed, imported] = await Promise.allSettled([
+    survey.advance(Infinity).catch((error: unknown) => {
       failure.abort(error)
       throw error
     }),
-    look.isUtf8
+    survey.isUtf8
       ? interruptible(connection, AbortSignal.any([signal, failure.signal]), () =>
           importJson(inputs, { connection, target, settings, numbers: new Set() }),
         )
       : [],
   ])
-  if (looked.status === 'rejected') throw looked.reason
-  if (!look.isUtf8) {
-    const readable = look.facts.map(async ({ input, isUtf8 }, index) =>
+  if (surveyed.status === 'rejected') throw surveyed.reason
+  if (!survey.isUtf8) {
+    const readable = survey.facts.map(async ({ input, isUtf8 }, index) =>
       isUtf8
         ? input
         : await convertInput(input.file, join(scratchDir, `${index}-8.json`), LEGACY_ENCODING),
     )
-    return await importFiles(await Promise.all(readable), options)
+    return await importFiles(await Promise.all(readable), context)
   }
   if (imported.status === 'rejected') throw await importError(imported.reason, inputs, signal)
-  return { facts: look.facts, notices: imported.value }
+  return { facts: survey.facts, notices: imported.value }
 }
 
 async function importError(
@@ -118,7 +118,7 @@ async function importError(
  */
 async function importExactNumbers(
   facts: readonly JsonFacts[],
-  { connection, target, settings, scratchDir }: ReadOptions,
+  { connection, target, settings, scratchDir }: ReadContext,
 ): Promise<readonly TableNotice[] | null> {
   const hasLongFraction = facts.some(({ scan }) => scan.hasLongFraction)
   if (!hasLongFraction && !facts.some(({ scan }) => scan.hasLongInteger)) return null

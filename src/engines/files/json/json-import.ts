@@ -6,8 +6,8 @@ import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { runStatement, strings } from '../../duckdb/raw-database.ts'
 import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
 import { isInterrupt, readFailure } from '../../duckdb/sql-error.ts'
-import { isPacked } from '../file-bytes.ts'
-import { mixedNotices, settleTypes, toldColumn } from './json-columns.ts'
+import { isCompressed } from '../file-bytes.ts'
+import { mixedNotices, settleTypes, configuredColumn } from './json-columns.ts'
 import type { JsonInput } from './json-input.ts'
 import { partitionOptions } from '../columns/partition-types.ts'
 import {
@@ -42,7 +42,7 @@ const DETECT: ReaderOptions = {
 }
 const ROWS_ONLY: ReaderOptions = { map_inference_threshold: -1, field_appearance_threshold: 0 }
 
-export interface ImportOptions {
+export interface ImportContext {
   readonly connection: duckdb.Connection
   readonly target: string
   readonly settings: TableSettings
@@ -57,10 +57,10 @@ export interface ImportOptions {
  */
 export async function importJson(
   inputs: readonly JsonInput[],
-  options: ImportOptions,
+  context: ImportContext,
 ): Promise<readonly TableNotice[]> {
-  const { connection, target, settings, numbers } = options
-  const { source, shapes } = await readSample(inputs, options)
+  const { connection, target, settings, numbers } = context
+  const { source, shapes } = await readSample(inputs, context)
   // A sample of numbers does not show whether a cast would round others.
   const suggested =
     numbers.size > 0
@@ -71,7 +71,7 @@ export async function importJson(
       const name = sqlIdentifier(shape.name)
       return `${columnConversion(shape, conversions).value(name)} AS ${name}`
     })
-    await replaceTable(options, `SELECT ${columns.join(', ')} FROM ${source}`)
+    await replaceTable(context, `SELECT ${columns.join(', ')} FROM ${source}`)
   }
   try {
     await create(suggested)
@@ -81,11 +81,11 @@ export async function importJson(
   }
   const { conversions, notices } = await settleTypes(connection, target, settings, numbers)
   for (const shape of await columnShapes(connection, target)) {
-    const told = toldColumn(shape.name, settings)
-    if (told === null && !leavesOf(shape, target).some(({ path }) => conversions.has(path)))
+    const configured = configuredColumn(shape.name, settings)
+    if (configured === null && !leavesOf(shape, target).some(({ path }) => conversions.has(path)))
       continue
     const name = sqlIdentifier(shape.name)
-    const { type, value } = told ?? columnConversion(shape, conversions)
+    const { type, value } = configured ?? columnConversion(shape, conversions)
     await runStatement(
       connection,
       `ALTER TABLE ${target} ALTER ${name} TYPE ${type} USING ${value(name)}`,
@@ -107,15 +107,15 @@ interface Sample {
 }
 
 /** Makes a table of the first records, with the types that DuckDB finds in all of them. */
-async function readSample(inputs: readonly JsonInput[], options: ImportOptions): Promise<Sample> {
-  const { connection, target } = options
+async function readSample(inputs: readonly JsonInput[], context: ImportContext): Promise<Sample> {
+  const { connection, target } = context
   const read = async (more: ReaderOptions): Promise<Sample> => {
     const detecting = readerCall(inputs, { ...DETECT, ...more })
     const columns = knownColumns(inputs, await columnShapes(connection, detecting))
     // Without known columns, DuckDB scans the files once more.
     const source =
       columns === null ? detecting : readerCall(inputs, { ...DETECT, ...more, columns })
-    await replaceTable(options, `FROM ${source} LIMIT ${SAMPLE_ROWS}`)
+    await replaceTable(context, `FROM ${source} LIMIT ${SAMPLE_ROWS}`)
     return { source, shapes: await columnShapes(connection, target) }
   }
   const readAny = async (more: ReaderOptions): Promise<Sample> => {
@@ -172,7 +172,7 @@ function typeWithoutDates(shape: ColumnShape): string {
 }
 
 async function replaceTable(
-  { connection, target }: Pick<ImportOptions, 'connection' | 'target'>,
+  { connection, target }: Pick<ImportContext, 'connection' | 'target'>,
   query: string,
 ): Promise<void> {
   await runStatement(connection, `DROP TABLE IF EXISTS ${target}`)
@@ -181,7 +181,9 @@ async function replaceTable(
 
 async function largestRecord(inputs: readonly JsonInput[]): Promise<number> {
   const sizes = await Promise.all(
-    inputs.map(async ({ path }) => (isPacked(path) ? RECORD_BYTES_MAX : (await stat(path)).size)),
+    inputs.map(async ({ path }) =>
+      isCompressed(path) ? RECORD_BYTES_MAX : (await stat(path)).size,
+    ),
   )
   return Math.min(RECORD_BYTES_MAX, Math.max(...sizes) + 1)
 }

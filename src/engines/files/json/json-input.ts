@@ -10,7 +10,7 @@ import duckdb from '@duckdb/node-bindings'
 import type { TableSettings } from '../../file-tables.ts'
 import { strings } from '../../duckdb/raw-database.ts'
 import { sqlString } from '../../../sql/quoting.ts'
-import { isPacked, readBytes } from '../file-bytes.ts'
+import { isCompressed, readBytes } from '../file-bytes.ts'
 import { quoteNumbers } from './json-tokens.ts'
 import type { SourceFile } from '../types.ts'
 
@@ -42,12 +42,12 @@ export async function openJsonInput(
   if (encoding !== null) return await convertInput(file, copyPath, encoding)
   const [firstLine = '', ...others] = head.toString('latin1').trimStart().split('\n', 2)
   const isArray = firstLine.startsWith('[')
-  const isLines = !isPacked(file.path) && !isArray
+  const isLines = !isCompressed(file.path) && !isArray
   const isLongArray = isArray && others.length > 0 && !firstLine.trimEnd().endsWith(']')
   const input = { file, encoding: 'utf-8', mayGrow: isLines && !hasPartitions(file), isLongArray }
   const end = isLines ? await endOfLastLine(connection, file.path, head) : null
   if (end === null) return { ...input, path: file.path, isCut: false }
-  const path = await placeCopy(file, copyPath)
+  const path = await prepareCopyPath(file, copyPath)
   await copyFile(file.path, path, constants.COPYFILE_FICLONE)
   await truncate(path, end)
   return { ...input, path, isCut: true }
@@ -60,11 +60,11 @@ export async function convertInput(
   encoding: string,
 ): Promise<JsonInput> {
   const decoder = new TextDecoder(encoding)
-  const path = await placeCopy(file, copyPath)
+  const path = await prepareCopyPath(file, copyPath)
   await pipeline(
     readBytes(file.path),
-    async function* (pieces: AsyncIterable<Buffer>) {
-      for await (const piece of pieces) yield decoder.decode(piece, { stream: true })
+    async function* (chunks: AsyncIterable<Buffer>) {
+      for await (const chunk of chunks) yield decoder.decode(chunk, { stream: true })
       yield decoder.decode()
     },
     createWriteStream(path),
@@ -74,13 +74,13 @@ export async function convertInput(
 }
 
 export async function copyWithQuotes(input: JsonInput, copyPath: string): Promise<JsonInput> {
-  const path = await placeCopy(input.file, copyPath)
+  const path = await prepareCopyPath(input.file, copyPath)
   await pipeline(readBytes(input.path), quoteNumbers, createWriteStream(path))
   return { ...input, path }
 }
 
 /** Creates the folders for a copy, named after its partitions: DuckDB reads them from the path. */
-async function placeCopy(file: SourceFile, copyPath: string): Promise<string> {
+async function prepareCopyPath(file: SourceFile, copyPath: string): Promise<string> {
   const partitions = Object.entries(file.partitions).map(
     ([key, value]) => `${encodeURIComponent(key)}=${encodeURIComponent(value)}`,
   )
@@ -94,7 +94,7 @@ function hasPartitions({ partitions }: SourceFile): boolean {
 }
 
 async function firstBytes(path: string): Promise<Buffer> {
-  for await (const piece of readBytes(path)) return piece
+  for await (const chunk of readBytes(path)) return chunk
   return Buffer.alloc(0)
 }
 

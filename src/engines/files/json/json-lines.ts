@@ -9,20 +9,20 @@ import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { readJsonFiles } from './json-files.ts'
 import { type JsonResume, resumeJson } from './json-resume.ts'
 import { columnShapes, type Leaf, leavesOf } from './json-types.ts'
-import type { AppendFile, ReadOptions, ReadTable, SourceFile } from '../types.ts'
+import type { AppendFile, ReadContext, ReadTable, SourceFile } from '../types.ts'
 
 /** A temporary table for the added lines. No table of a user has a dot in its name. */
 const ADDED = 'main."added.lines"'
 
-export const appendJsonFile: AppendFile = async (file, before, options) => {
+export const appendJsonFile: AppendFile = async (file, before, context) => {
   if (before.resume === null) return null
   const old = JSON.parse(before.resume) as JsonResume
   if ((await resumeJson(file, old)) !== before.resume) return null
-  const path = join(options.scratchDir, 'added.jsonl')
+  const path = join(context.scratchDir, 'added.jsonl')
   await pipeline(createReadStream(file.path, { start: old.bytes }), createWriteStream(path))
-  const { connection, target } = options
+  const { connection, target } = context
   await runStatement(connection, `DROP TABLE IF EXISTS ${ADDED}`)
-  const added = await readAdded({ ...file, path }, { ...options, target: ADDED })
+  const added = await readAdded({ ...file, path }, { ...context, target: ADDED })
   if (added === null || added.resume === null) return null
   if (!(await fitsTable(connection, target))) return null
   await runStatement(connection, `INSERT INTO ${target} BY NAME FROM ${ADDED}`)
@@ -43,9 +43,9 @@ export const appendJsonFile: AppendFile = async (file, before, options) => {
 }
 
 /** Returns null for faulty lines: only a full read can report their position in the file. */
-async function readAdded(file: SourceFile, options: ReadOptions): Promise<ReadTable | null> {
+async function readAdded(file: SourceFile, context: ReadContext): Promise<ReadTable | null> {
   try {
-    return await readJsonFiles([file], options)
+    return await readJsonFiles([file], context)
   } catch (error) {
     if (error instanceof MeshError && error.code === 'ERR_TABLE_FILE') return null
     throw error

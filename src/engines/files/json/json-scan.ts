@@ -42,7 +42,7 @@ export class JsonScan {
   #isInString = false
   #isEscaped = false
   #digits = 0
-  /** The part of a long number that earlier pieces held. */
+  /** The part of a long number that earlier chunks held. */
   #number = ''
   /** The bytes that are being read, as text. */
   #text: string | null = null
@@ -79,7 +79,7 @@ export class JsonScan {
     this.#digits = digits
   }
 
-  /** Call it after the last piece. */
+  /** Call it after the last chunk. */
   end(): void {
     if (this.#digits >= LONG_DIGITS) this.#judge(Buffer.alloc(0), 0)
   }

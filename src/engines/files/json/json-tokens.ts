@@ -5,11 +5,11 @@ const TOKEN = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"|[{}[\],:\n]|[^\s"{}[\],:]+|"/g
  * Splits JSON into tokens, and yields them chunk by chunk. Leaves out white space except line ends.
  * A quote that is not closed on its line is a token of its own.
  */
-export async function* jsonTokens(pieces: AsyncIterable<Buffer>): AsyncGenerator<string[]> {
+export async function* jsonTokens(chunks: AsyncIterable<Buffer>): AsyncGenerator<string[]> {
   const decoder = new TextDecoder()
   let text = ''
-  for await (const piece of pieces) {
-    text += decoder.decode(piece, { stream: true })
+  for await (const chunk of chunks) {
+    text += decoder.decode(chunk, { stream: true })
     const { tokens, end } = split(text)
     yield tokens
     text = text.slice(end)
@@ -30,7 +30,7 @@ function split(text: string): { readonly tokens: string[]; readonly end: number 
 }
 
 /** Puts numbers in quotes, so that DuckDB's reader keeps all their digits. */
-export async function* quoteNumbers(pieces: AsyncIterable<Buffer>): AsyncGenerator<string> {
-  for await (const tokens of jsonTokens(pieces))
+export async function* quoteNumbers(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
+  for await (const tokens of jsonTokens(chunks))
     yield tokens.map((token) => (/^-?\d/.test(token) ? `"${token}"` : token)).join('')
 }

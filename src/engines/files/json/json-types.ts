@@ -49,13 +49,13 @@ export function leavesOf({ name, type }: ColumnShape, target: string): Leaf[] {
   return findLeaves(type, { source: target, name, path: JSON.stringify(name) })
 }
 
-function findLeaves(type: DuckDBType, place: Omit<Leaf, 'type'>): Leaf[] {
-  const cell = sqlIdentifier(place.name)
+function findLeaves(type: DuckDBType, leaf: Omit<Leaf, 'type'>): Leaf[] {
+  const cell = sqlIdentifier(leaf.name)
   const inside = (part: DuckDBType, value: string, step: string): Leaf[] =>
     findLeaves(part, {
-      source: `(SELECT ${value} AS v FROM ${place.source})`,
+      source: `(SELECT ${value} AS v FROM ${leaf.source})`,
       name: 'v',
-      path: place.path + step,
+      path: leaf.path + step,
     })
   if (type instanceof DuckDBListType) return inside(type.valueType, `unnest(${cell})`, '[]')
   if (type instanceof DuckDBMapType)
@@ -68,7 +68,7 @@ function findLeaves(type: DuckDBType, place: Omit<Leaf, 'type'>): Leaf[] {
         JSON.stringify(key),
       ),
     )
-  return [{ ...place, type: type.alias ?? DuckDBTypeId[type.typeId] }]
+  return [{ ...leaf, type: type.alias ?? DuckDBTypeId[type.typeId] }]
 }
 
 interface ColumnConversion {

@@ -11,7 +11,7 @@ import { pathError } from '../../duckdb/database-path.ts'
 import type { DuckDbEngine, DuckDbOptions } from '../../duckdb/duckdb-engine.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
 import { removeCacheFile } from '../cache/cache-file.ts'
-import { lookAt } from './file-look.ts'
+import { statOf } from './file-look.ts'
 import { type DataFiles, openDataFiles, type OpenDataFiles } from './open-data-files.ts'
 
 interface Current extends OpenDataFiles {
@@ -39,7 +39,7 @@ export class DataFilesEngine implements DuckDbEngine {
     this.#options = options
     this.#files = files
     this.#current = current
-    this.#inode = lookAt(files.path)?.ino ?? null
+    this.#inode = statOf(files.path)?.ino ?? null
   }
 
   /** @throws MeshError ERR_DATABASE_PATH */
@@ -98,7 +98,7 @@ export class DataFilesEngine implements DuckDbEngine {
 
   /** Runs work, and retries it once if it hit a closing engine or a damaged cache. */
   async #use<T>(work: (engine: Current['engine']) => Promise<T>): Promise<T> {
-    if (this.#reopening !== null || lookAt(this.#files.path)?.ino !== this.#inode)
+    if (this.#reopening !== null || statOf(this.#files.path)?.ino !== this.#inode)
       await this.#follow()
     const current = this.#current
     try {
@@ -114,7 +114,7 @@ export class DataFilesEngine implements DuckDbEngine {
   /** Reopens the engine if the path now resolves to another folder or file. */
   async #follow(): Promise<void> {
     if (this.#reopening !== null) return await this.#reopening
-    const inode = lookAt(this.#files.path)?.ino ?? null
+    const inode = statOf(this.#files.path)?.ino ?? null
     const before = this.#current
     // A dangling path keeps its engine, which reports what is missing.
     const target = await realpath(this.#files.path).catch(() => before.realPath)

@@ -15,7 +15,7 @@ import { HASHED_BYTES_MAX, sumOfHashes, tableDigest } from './table-digest.ts'
 
 /** Time without a write before new digests are computed for the mesh. */
 const QUIET_MS = 10_000
-const PATIENCE_MS = 1_000
+const WAIT_MS_MAX = 1_000
 
 const CATALOGUE = `SELECT schema_name, table_name, column_name, data_type,
     table_oid IN (SELECT table_oid FROM duckdb_tables()) AS has_rows
@@ -25,7 +25,7 @@ const CATALOGUE = `SELECT schema_name, table_name, column_name, data_type,
 const SIZE = `SELECT (used_blocks * block_size)::VARCHAR FROM pragma_database_size()
   WHERE database_name = current_database()`
 
-export interface DatabaseTablesNeeds {
+export interface DatabaseTablesDeps {
   readonly database: string
   readonly instance: duckdb.Database
   /** Returns the number of finished writes. */
@@ -55,23 +55,23 @@ interface State {
 }
 
 export class DatabaseTables {
-  readonly #needs: DatabaseTablesNeeds
+  readonly #deps: DatabaseTablesDeps
   readonly #closing = new AbortController()
   #state: State | null = null
   /** The tail of the queue of reads, which run one after the other. */
   #readings: Promise<void> = Promise.resolve()
 
-  constructor(needs: DatabaseTablesNeeds) {
-    this.#needs = needs
+  constructor(deps: DatabaseTablesDeps) {
+    this.#deps = deps
   }
 
   async reports(): Promise<TableReport[]> {
     const state = this.#current()
     const tables = await state.tables
-    const patience = new AbortController()
-    const late = sleep(PATIENCE_MS, undefined, { signal: patience.signal }).catch(() => undefined)
+    const waiting = new AbortController()
+    const late = sleep(WAIT_MS_MAX, undefined, { signal: waiting.signal }).catch(() => undefined)
     await Promise.race([this.#read(state), late])
-    patience.abort()
+    waiting.abort()
     return tables.map((table) => ({
       name: table.name,
       state: 'ready',
@@ -101,7 +101,7 @@ export class DatabaseTables {
   }
 
   #current(): State {
-    const writes = this.#needs.writes()
+    const writes = this.#deps.writes()
     if (this.#state?.writes !== writes) {
       const tables = this.#list()
       this.#state = { writes, sinceMs: Date.now(), tables, reading: null, isRead: false }
@@ -137,7 +137,7 @@ export class DatabaseTables {
       try {
         await this.#readRows(state)
       } catch (error) {
-        const { database, log } = this.#needs
+        const { database, log } = this.#deps
         if (!this.#closing.signal.aborted)
           log.warn({ database, err: error }, `Could not count and hash the rows of ${database}.`)
       }
@@ -162,7 +162,7 @@ export class DatabaseTables {
   async #query(sql: string): Promise<string[][]> {
     const { signal } = this.#closing
     return await engineThreads.run(signal, async () => {
-      const connection = await duckdb.connect(this.#needs.instance)
+      const connection = await duckdb.connect(this.#deps.instance)
       try {
         return await interruptible(connection, signal, async () =>
           strings(await duckdb.query(connection, sql)),

@@ -2,7 +2,7 @@
 import { statSync } from 'node:fs'
 
 /** Includes `ctimeMs`, which changes even when a program sets the modification time back. */
-export interface FileLook {
+export interface FileStat {
   readonly ino: number
   readonly size: number
   readonly mtimeMs: number
@@ -19,20 +19,20 @@ export const TICK_MS = 12
  * Follows links, and returns null for a missing file. The call blocks for about 4 µs; a promise
  * costs ten times that.
  */
-export function lookAt(path: string): FileLook | null {
+export function statOf(path: string): FileStat | null {
   const found = statSync(path, { throwIfNoEntry: false })
   if (found === undefined) return null
   const { ino, size, mtimeMs, ctimeMs } = found
   return { ino, size, mtimeMs, ctimeMs }
 }
 
-export function isSameLook(a: FileLook | null, b: FileLook | null): boolean {
+export function isSameStat(a: FileStat | null, b: FileStat | null): boolean {
   if (a === null || b === null) return a === b
   return a.size === b.size && a.mtimeMs === b.mtimeMs && a.ctimeMs === b.ctimeMs && a.ino === b.ino
 }
 
 /** Returns the time until a further change would get a different timestamp. */
-export function unsettledMs({ ctimeMs }: FileLook, wallMs: number): number {
+export function unsettledMs({ ctimeMs }: FileStat, wallMs: number): number {
   // The clock of a file server may be ahead.
   return Math.min(Math.max(0, ctimeMs + TICK_MS - wallMs), TICK_MS)
 }

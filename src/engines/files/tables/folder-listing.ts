@@ -5,7 +5,7 @@
 import { type Dirent, readdirSync, realpathSync, statSync } from 'node:fs'
 import { basename, join, sep } from 'node:path'
 import { pathError } from '../../duckdb/database-path.ts'
-import { type FileLook, isSameLook, lookAt, unsettledMs } from './file-look.ts'
+import { type FileStat, isSameStat, statOf, unsettledMs } from './file-look.ts'
 import {
   formatOf,
   groupTables,
@@ -20,7 +20,7 @@ const DEPTH_MAX = 16
 interface Folder {
   readonly path: string
   /** Null when the folder changed so recently that a further change might not show. */
-  readonly look: FileLook | null
+  readonly stat: FileStat | null
 }
 
 export class FolderListing {
@@ -42,7 +42,7 @@ export class FolderListing {
   tables(): ReadonlyMap<string, TableFiles> {
     const isCurrent =
       this.#folders.length > 0 &&
-      this.#folders.every(({ path, look }) => look !== null && isSameLook(look, lookAt(path)))
+      this.#folders.every(({ path, stat }) => stat !== null && isSameStat(stat, statOf(path)))
     if (!isCurrent) this.#list()
     return this.#tables
   }
@@ -88,9 +88,9 @@ class FolderWalk {
   /** `folder` is relative to the root, and empty for the root itself; `above` has real paths. */
   walk(folder: string, above: readonly string[]): void {
     const path = join(this.#root, folder)
-    const look = lookAt(path)
-    const isSettled = look !== null && unsettledMs(look, Date.now()) === 0
-    this.folders.push({ path, look: isSettled ? look : null })
+    const stat = statOf(path)
+    const isSettled = stat !== null && unsettledMs(stat, Date.now()) === 0
+    this.folders.push({ path, stat: isSettled ? stat : null })
     const inside = [...above, realpathSync.native(path)]
     for (const entry of readdirSync(path, { withFileTypes: true })) {
       if (this.files.length > FILES_MAX) return

@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import type { MeshError } from '../../../base/errors.ts'
 import type { TableNotice, TableReport } from '../../file-tables.ts'
-import { type FileLook, isSameLook, lookAt } from './file-look.ts'
+import { type FileStat, isSameStat, statOf } from './file-look.ts'
 import { tableDigest } from './table-digest.ts'
 import { tableError } from './table-errors.ts'
 import type { TableFiles } from './table-files.ts'
@@ -15,7 +15,7 @@ import { typesOfMissingColumns } from './table-settings.ts'
 export interface Failure {
   readonly error: MeshError
   /** The state of the files that could not be read. */
-  readonly looks: ReadonlyArray<FileLook | null>
+  readonly stats: ReadonlyArray<FileStat | null>
   /** Time of the next retry with unchanged files; infinite when the files are at fault. */
   readonly retryAtMs: number
 }
@@ -62,24 +62,24 @@ export class LiveTable {
   handleGone(others: Iterable<TableFiles>): void {
     const files = this.record?.files ?? this.#files?.files ?? []
     const names = files.map(({ name }) => name)
-    const heirs = [...others].filter((other) =>
+    const successors = [...others].filter((other) =>
       other.files.some(({ name }) => names.includes(name)),
     )
     this.#files = null
     this.#paths = []
     this.failure = {
       error: tableError(
-        heirs.length === 0
+        successors.length === 0
           ? {
               message: `the table ${this.name} has lost its file: ${names.slice(0, 3).join(', ')} is gone`,
               nextStep: 'Put the file back, or ask SHOW TABLES for the tables that are there.',
             }
           : {
               message: `there is no table ${this.name} any more: the sheets of ${names.join(', ')} have changed`,
-              nextStep: `Write ${heirs.map(({ table }) => table).join(' or ')}, which ${names.join(', ')} has now.`,
+              nextStep: `Write ${successors.map(({ table }) => table).join(' or ')}, which ${names.join(', ')} has now.`,
             },
       ),
-      looks: [],
+      stats: [],
       retryAtMs: Infinity,
     }
   }
@@ -88,8 +88,8 @@ export class LiveTable {
     return this.#paths
   }
 
-  looks(): Array<FileLook | null> {
-    return this.#paths.map(lookAt)
+  stats(): Array<FileStat | null> {
+    return this.#paths.map(statOf)
   }
 
   /**
@@ -101,14 +101,14 @@ export class LiveTable {
     if (this.#files === null) return record === null
     if (record === null && failure === null) return false
     if (record?.isEvicted === true && needs === 'rows') return false
-    const looks = this.looks()
+    const stats = this.stats()
     if (failure !== null)
       return (
         wallMs < failure.retryAtMs &&
-        failure.looks.length === looks.length &&
-        failure.looks.every((look, index) => isSameLook(look, looks[index] ?? null))
+        failure.stats.length === stats.length &&
+        failure.stats.every((stat, index) => isSameStat(stat, stats[index] ?? null))
       )
-    return record !== null && isCurrent(record, this.#files.files, looks)
+    return record !== null && isCurrent(record, this.#files.files, stats)
   }
 
   /** Whether the cached table differs from its files. */

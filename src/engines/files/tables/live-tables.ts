@@ -10,8 +10,8 @@ import type { Log } from '../../../base/log.ts'
 import { cancelledError, closedError } from '../../engine-errors.ts'
 import type { EngineFailure } from '../../duckdb/sql-error.ts'
 import type { TableReferences } from '../../duckdb/statements/table-references.ts'
-import { CacheRoom } from '../cache/cache-space.ts'
-import { lookAt } from './file-look.ts'
+import { CacheSpace } from '../cache/cache-space.ts'
+import { statOf } from './file-look.ts'
 import { LiveTable } from './live-table.ts'
 import { isYoung } from './settled-files.ts'
 import type { SheetTables } from './sheet-tables.ts'
@@ -22,7 +22,7 @@ import type { TableRecord } from '../cache/table-record.ts'
 import type { Store } from '../cache/table-store.ts'
 import { unlessAborted } from '../../../base/unless-aborted.ts'
 
-export interface LiveTablesOptions {
+export interface LiveTablesDeps {
   readonly database: string
   /** The real path of the folder that file names are relative to. */
   readonly root: string
@@ -39,11 +39,11 @@ export interface LiveTablesOptions {
 }
 
 /** A query rechecks files that keep changing for this long, then takes the last complete state. */
-const LOOK_AGAIN_MS = 1000
+const RECHECK_MS = 1000
 /** Queries wait this long for a refresh, even if they may be served stale rows. */
-const PATIENCE_MS = 1000
+const WAIT_MS_MAX = 1000
 const GONE_MAX = 1000
-const LOOK_EVERY_MS = 100
+const POLL_MS = 100
 const NAMES_SHOWN = 10
 /** Files changed within this time may change again without a trace. */
 const VERSION_SETTLED_MS = 100
@@ -59,27 +59,26 @@ interface Wanted {
 export type CheckTables = (references: TableReferences) => void
 
 export class LiveTables {
-  readonly #options: LiveTablesOptions
+  readonly #deps: LiveTablesDeps
   readonly #refresher: TableRefresher
   readonly #tables = new Map<string, LiveTable>()
   #listed = NOT_LISTED
   #isClosed = false
 
-  constructor(options: LiveTablesOptions) {
-    this.#options = options
-    const { cachePath, cacheBytesMax, store } = options
-    const room =
+  constructor(deps: LiveTablesDeps) {
+    this.#deps = deps
+    const { cachePath, cacheBytesMax, store } = deps
+    const space =
       cachePath === null
         ? null
-        : new CacheRoom({
+        : new CacheSpace({
             path: cachePath,
             bytesMax: cacheBytesMax,
             usedBytes: () => store.usedBytes(),
             evict: () => this.#evict(),
           })
-    this.#refresher = new TableRefresher({ ...options, room })
-    for (const [name, record] of options.records)
-      this.#tables.set(name, new LiveTable(name, record))
+    this.#refresher = new TableRefresher({ ...deps, space })
+    for (const [name, record] of deps.records) this.#tables.set(name, new LiveTable(name, record))
   }
 
   /**
@@ -141,7 +140,7 @@ export class LiveTables {
           waitingFor.add(table)
         }
         const refreshed = Promise.all(changed.map((table) => this.#refresher.refresh(table)))
-        const wait = this.#options.serveStaleMs === null ? refreshed : soon(refreshed)
+        const wait = this.#deps.serveStaleMs === null ? refreshed : soon(refreshed)
         await unlessAborted<unknown>(wait, signal, cancelledBeforeStart)
       }
     } finally {
@@ -154,13 +153,13 @@ export class LiveTables {
    * their files take long to read and the settings allow stale rows.
    */
   #isGoodEnough(changed: readonly LiveTable[], wallMs: number, startMs: number | null): boolean {
-    const { serveStaleMs } = this.#options
-    const isLate = startMs !== null && wallMs - startMs > LOOK_AGAIN_MS
+    const { serveStaleMs } = this.#deps
+    const isLate = startMs !== null && wallMs - startMs > RECHECK_MS
     return changed.every(({ record, refreshingSinceMs: sinceMs }) => {
       if (record === null || record.isEvicted === true) return false
       if (sinceMs === null) return isLate
       const ageMs = wallMs - sinceMs
-      return serveStaleMs !== null && ageMs >= PATIENCE_MS && ageMs <= serveStaleMs
+      return serveStaleMs !== null && ageMs >= WAIT_MS_MAX && ageMs <= serveStaleMs
     })
   }
 
@@ -207,7 +206,7 @@ export class LiveTables {
 
   /** Applies the current listing of files. Returns null when there is nothing to wait for. */
   #list(): Promise<void> | null {
-    const listed = this.#options.listing.tables()
+    const listed = this.#deps.listing.tables()
     if (listed instanceof Promise)
       return listed.then((tables) => {
         this.#adopt(tables)
@@ -217,7 +216,7 @@ export class LiveTables {
   }
 
   #adopt(listed: ReadonlyMap<string, TableFiles>): void {
-    const { root } = this.#options
+    const { root } = this.#deps
     if (this.#listed === NOT_LISTED) this.#warnOfIdleSettings(listed)
     this.#listed = listed
     for (const [name, files] of listed) {
@@ -239,7 +238,7 @@ export class LiveTables {
    * Only warns about settings without a table: the name may be misspelt, or the file come later.
    */
   #warnOfIdleSettings(listed: ReadonlyMap<string, TableFiles>): void {
-    const { settings, database, log } = this.#options
+    const { settings, database, log } = this.#deps
     for (const table of Object.keys(settings))
       if (!listed.has(table))
         log.warn(
@@ -279,15 +278,15 @@ export class LiveTables {
   async version(): Promise<string | null> {
     await this.#list()
     // Queries may still get an older state.
-    if (this.#options.serveStaleMs !== null && this.#all().some((table) => table.isOutdated))
+    if (this.#deps.serveStaleMs !== null && this.#all().some((table) => table.isOutdated))
       return null
     const hash = createHash('sha256')
     const wallMs = Date.now()
     for (const { name, paths } of this.#all())
       for (const path of paths) {
-        const look = lookAt(path)
-        if (look === null || isYoung(look, wallMs, VERSION_SETTLED_MS)) return null
-        hash.update(`${name}/${look.ino}/${look.size}/${look.mtimeMs}/${look.ctimeMs}/`)
+        const stat = statOf(path)
+        if (stat === null || isYoung(stat, wallMs, VERSION_SETTLED_MS)) return null
+        hash.update(`${name}/${stat.ino}/${stat.size}/${stat.mtimeMs}/${stat.ctimeMs}/`)
       }
     return hash.digest('base64url')
   }
@@ -320,7 +319,7 @@ function permissionError(message: string, nextStep: string): MeshError {
 async function soon(refreshed: Promise<unknown>): Promise<void> {
   const timer = new AbortController()
   try {
-    await Promise.race([refreshed, sleep(LOOK_EVERY_MS, undefined, { signal: timer.signal })])
+    await Promise.race([refreshed, sleep(POLL_MS, undefined, { signal: timer.signal })])
   } finally {
     timer.abort()
   }

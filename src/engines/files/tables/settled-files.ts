@@ -1,49 +1,49 @@
 /** Waits for files that a program is still writing. */
 import { closeSync, openSync, readSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type FileLook, lookAt, unsettledMs } from './file-look.ts'
+import { type FileStat, statOf, unsettledMs } from './file-look.ts'
 
 /** Maximum time that a program gets to complete a file. */
 export const SETTLE_MS = 1000
 /** A file that has not changed for this long is complete, whatever its last character is. */
 const QUIET_MS = 100
-const LOOK_EVERY_MS = 10
+const POLL_MS = 10
 
-export type Looks = ReadonlyArray<FileLook | null>
+export type FileStats = ReadonlyArray<FileStat | null>
 
 /**
  * Returns the stats of files as soon as a further change would show in them. Waits briefly for the
  * rest of a text file that was just written and does not end with a line end.
  */
-export async function settledLooks(
+export async function settledStats(
   paths: readonly string[],
   { isText }: { readonly isText: boolean },
-): Promise<Looks> {
+): Promise<FileStats> {
   const startMs = Date.now()
   let waited = 0
   for (;;) {
-    const looks = paths.map(lookAt)
+    const stats = paths.map(statOf)
     const wallMs = Date.now()
     const tickMs = Math.max(
       0,
-      ...looks.map((look) => (look === null ? 0 : unsettledMs(look, wallMs))),
+      ...stats.map((stat) => (stat === null ? 0 : unsettledMs(stat, wallMs))),
     )
     const isWritten =
       isText &&
       wallMs - startMs < SETTLE_MS &&
-      looks.some(
-        (look, index) =>
-          look !== null &&
-          isYoung(look, wallMs, QUIET_MS) &&
-          !endsLine(paths[index] ?? '', look.size),
+      stats.some(
+        (stat, index) =>
+          stat !== null &&
+          isYoung(stat, wallMs, QUIET_MS) &&
+          !endsLine(paths[index] ?? '', stat.size),
       )
     // A log that grows all the time never settles.
-    if (!isWritten && (tickMs === 0 || waited++ > 0)) return looks
-    await sleep(Math.max(tickMs, isWritten ? LOOK_EVERY_MS : 0))
+    if (!isWritten && (tickMs === 0 || waited++ > 0)) return stats
+    await sleep(Math.max(tickMs, isWritten ? POLL_MS : 0))
   }
 }
 
-export function isYoung({ ctimeMs }: FileLook, wallMs: number, ms: number): boolean {
+export function isYoung({ ctimeMs }: FileStat, wallMs: number, ms: number): boolean {
   return Math.abs(wallMs - ctimeMs) < ms
 }
 

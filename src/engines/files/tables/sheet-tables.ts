@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path'
 import { MeshError } from '../../../base/errors.ts'
-import { type FileLook, isSameLook, lookAt } from './file-look.ts'
+import { type FileStat, isSameStat, statOf } from './file-look.ts'
 import { checkedPath } from './table-errors.ts'
 import { tableName, type TableFiles, type TableProblem } from './table-files.ts'
 
@@ -16,7 +16,7 @@ export interface Listing {
 }
 
 interface Workbook {
-  readonly look: FileLook | null
+  readonly stat: FileStat | null
   readonly sheets: readonly string[]
   readonly problem: TableProblem | null
 }
@@ -49,8 +49,8 @@ export class SheetTables {
   }
 
   #isCurrent(): boolean {
-    for (const [name, { look }] of this.#workbooks)
-      if (!isSameLook(look, lookAt(join(this.#root, name)))) return false
+    for (const [name, { stat }] of this.#workbooks)
+      if (!isSameStat(stat, statOf(join(this.#root, name)))) return false
     return true
   }
 
@@ -86,17 +86,17 @@ export class SheetTables {
   }
 
   async #workbook(name: string): Promise<Workbook> {
-    const look = lookAt(join(this.#root, name))
+    const stat = statOf(join(this.#root, name))
     const known = this.#workbooks.get(name)
-    if (known !== undefined && isSameLook(known.look, look)) return known
+    if (known !== undefined && isSameStat(known.stat, stat)) return known
     try {
       const path = checkedPath(this.#root, name)
       const { listSheets } = await import('../workbook/workbook.ts')
-      return { look, sheets: await listSheets({ path, name, partitions: {} }), problem: null }
+      return { stat, sheets: await listSheets({ path, name, partitions: {} }), problem: null }
     } catch (error) {
       if (!(error instanceof MeshError)) throw error
       const { message, nextStep } = error
-      return { look, sheets: [], problem: { message, nextStep } }
+      return { stat, sheets: [], problem: { message, nextStep } }
     }
   }
 }

@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hasContent } from '../cache/content-sums.ts'
-import { isSameLook } from './file-look.ts'
+import { isSameStat } from './file-look.ts'
 import type { LiveTable } from './live-table.ts'
 import type { Growth } from '../cache/table-record.ts'
 import type { Store } from '../cache/table-store.ts'
@@ -32,9 +32,9 @@ export class TableChecks {
     const { record } = table
     if (record === null || record.hashSum !== null || table.refreshing !== null) return
     this.#run(table, async (signal) => {
-      const before = table.looks()
+      const before = table.stats()
       const hashSum = await this.#store.hash(table.name, record.columns, signal)
-      const isSame = table.looks().every((look, index) => isSameLook(look, before[index] ?? null))
+      const isSame = table.stats().every((stat, index) => isSameStat(stat, before[index] ?? null))
       if (!isSame || table.record !== record) return
       table.record = { ...record, hashSum }
       await this.#store.note(table.name, table.record)

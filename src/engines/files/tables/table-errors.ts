@@ -39,13 +39,13 @@ export function tableError({ message, nextStep }: TableProblem): MeshError {
 }
 
 /** Whether the disk or the memory was full. Readers report that as an error of the file. */
-export function isOfCache({ message }: Pick<Error, 'message'>): boolean {
+export function isCacheFull({ message }: Pick<Error, 'message'>): boolean {
   return /No space left|quota exceeded|Could not write|Out of Memory/i.test(message)
 }
 
 export function cacheError(table: string, error: unknown): MeshError {
   const { message } = readFailure(error)
-  if (!isOfCache({ message }))
+  if (!isCacheFull({ message }))
     return tableError({
       message: `the table ${table} could not be read: ${message}`,
       nextStep: 'Ask again. If it stays, correct the file or the settings of the table.',

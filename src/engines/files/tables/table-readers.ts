@@ -14,8 +14,8 @@ interface Reader {
 }
 
 /** Imports the workbook library on first use, because loading it would slow the engine's start. */
-const readWorkbooks: ReadFiles = async (files, options) =>
-  (await import('../workbook/workbook.ts')).readWorkbooks(files, options)
+const readWorkbooks: ReadFiles = async (files, context) =>
+  (await import('../workbook/workbook.ts')).readWorkbooks(files, context)
 
 export const READERS: Readonly<Record<TableFormat, Reader>> = {
   text: { read: readTextFiles, append: appendTextFile },

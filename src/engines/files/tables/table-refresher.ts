@@ -8,25 +8,25 @@ import {
   engineThreads,
   threadsForQueries,
 } from '../../duckdb/connections/engine-threads.ts'
-import type { CacheRoom } from '../cache/cache-space.ts'
+import type { CacheSpace } from '../cache/cache-space.ts'
 import { type ContentSums, sumContent } from '../cache/content-sums.ts'
 import { compareGrowing, grownFile, type Growing, isOnlyTouched } from './file-growth.ts'
-import { type FileLook, isSameLook } from './file-look.ts'
+import { type FileStat, isSameStat } from './file-look.ts'
 import { TableChecks } from './table-checks.ts'
-import { cacheError, checkedPath, isOfCache, tableError } from './table-errors.ts'
+import { cacheError, checkedPath, isCacheFull, tableError } from './table-errors.ts'
 import type { LiveTable } from './live-table.ts'
-import { isYoung, type Looks, SETTLE_MS, settledLooks } from './settled-files.ts'
+import { isYoung, type FileStats, SETTLE_MS, settledStats } from './settled-files.ts'
 import type { TableFiles } from './table-files.ts'
 import { READ_RULES, type TableRecord } from '../cache/table-record.ts'
 import type { MadeTable, ReadRequest, Store } from '../cache/table-store.ts'
 
-export interface RefresherOptions {
+export interface RefresherDeps {
   readonly database: string
   readonly root: string
   readonly settings: Readonly<Record<string, TableSettings>>
   readonly store: Store
   /** Null for an in-memory cache, which DuckDB bounds. */
-  readonly room: CacheRoom | null
+  readonly space: CacheSpace | null
   readonly log: Log
 }
 
@@ -44,13 +44,13 @@ const readerThreads = new EngineThreads(
 
 export class TableRefresher {
   readonly checks: TableChecks
-  readonly #options: RefresherOptions
+  readonly #deps: RefresherDeps
   readonly #closing = new AbortController()
   readonly #running = new Set<Promise<void>>()
 
-  constructor(options: RefresherOptions) {
-    this.#options = options
-    this.checks = new TableChecks(options.store)
+  constructor(deps: RefresherDeps) {
+    this.#deps = deps
+    this.checks = new TableChecks(deps.store)
   }
 
   /**
@@ -68,7 +68,7 @@ export class TableRefresher {
     const evicted = { ...record, isEvicted: true } as const
     table.record = evicted
     return this.#run(table, async () => {
-      const { store, log, database } = this.#options
+      const { store, log, database } = this.#deps
       try {
         await store.empty(table.name, evicted)
       } catch (error) {
@@ -101,7 +101,7 @@ export class TableRefresher {
   async #refresh(table: LiveTable): Promise<void> {
     const { signal } = this.#closing
     const { files } = table
-    let looks: Looks | null = null
+    let stats: FileStats | null = null
     try {
       if (files === null) {
         await this.#drop(table)
@@ -112,14 +112,14 @@ export class TableRefresher {
         engineThreads.run(signal, async () => {
           for (let reads = 1; ; reads++) {
             const growing = compareGrowing(table)
-            looks = await settledLooks(table.paths, { isText: files.format === 'text' })
-            if (await this.#read(table, files, looks, growing, reads)) break
+            stats = await settledStats(table.paths, { isText: files.format === 'text' })
+            if (await this.#read(table, files, stats, growing, reads)) break
           }
         }),
       )
       table.failure = null
     } catch (error) {
-      if (!signal.aborted) await this.#handleFailure(table, looks, error)
+      if (!signal.aborted) await this.#handleFailure(table, stats, error)
     }
   }
 
@@ -127,7 +127,7 @@ export class TableRefresher {
   async #read(
     table: LiveTable,
     files: TableFiles,
-    looks: Looks,
+    stats: FileStats,
     growing: Growing | null,
     reads: number,
   ): Promise<boolean> {
@@ -140,20 +140,20 @@ export class TableRefresher {
         ...read,
         rules: READ_RULES,
         settings: request.settings,
-        files: files.files.map(({ name }, index) => ({ name, look: looks[index] as FileLook })),
+        files: files.files.map(({ name }, index) => ({ name, look: stats[index] as FileStat })),
         content: read.resume === null ? null : content,
         hashSum,
         readAtMs: Date.now(),
       })
-      if (await this.#keep(table, looks)) return true
-      if (!(await this.#append(table, looks, growing, request, recordOf)))
-        await this.#make(table, looks, request, recordOf)
+      if (await this.#keep(table, stats)) return true
+      if (!(await this.#append(table, stats, growing, request, recordOf)))
+        await this.#make(table, stats, request, recordOf)
       return true
     } catch (error) {
       const mayBeWritten =
         error === CHANGED ||
         (files.format !== 'text' &&
-          looks.some((look) => look !== null && isYoung(look, Date.now(), SETTLE_MS)))
+          stats.some((stat) => stat !== null && isYoung(stat, Date.now(), SETTLE_MS)))
       if (mayBeWritten && reads < READS_MAX) {
         await sleep(READ_AGAIN_MS)
         return false
@@ -167,28 +167,28 @@ export class TableRefresher {
   }
 
   /** Keeps the rows if only the file's timestamps changed. Returns false when it must be read. */
-  async #keep(table: LiveTable, looks: Looks): Promise<boolean> {
+  async #keep(table: LiveTable, stats: FileStats): Promise<boolean> {
     const { record } = table
-    if (record === null || !(await isOnlyTouched(table, looks))) return false
-    const files = record.files.map((file, index) => ({ ...file, look: looks[index] as FileLook }))
+    if (record === null || !(await isOnlyTouched(table, stats))) return false
+    const files = record.files.map((file, index) => ({ ...file, look: stats[index] as FileStat }))
     table.record = { ...record, files }
-    await this.#options.store.note(table.name, table.record)
+    await this.#deps.store.note(table.name, table.record)
     return true
   }
 
   /** Appends the new lines of a grown file. Returns false when it must be read in full. */
   async #append(
     table: LiveTable,
-    looks: Looks,
+    stats: FileStats,
     growing: Growing | null,
     request: ReadRequest,
     recordOf: RecordOf,
   ): Promise<boolean> {
-    const { store, room } = this.#options
-    const grown = grownFile(table, looks, growing)
+    const { store, space } = this.#deps
+    const grown = grownFile(table, stats, growing)
     if (grown === null) return false
     const { growth, path, isSame, content } = grown
-    await room?.make(bytesOf(looks) - growth.bytes)
+    await space?.make(bytesOf(stats) - growth.bytes)
     await free(table)
     const appended = await store.append(request, growth.record, async (made) =>
       (await isSame) ? recordOf(made, await content) : null,
@@ -202,23 +202,23 @@ export class TableRefresher {
   /** @throws `CHANGED` when the files changed during the read */
   async #make(
     table: LiveTable,
-    looks: Looks,
+    stats: FileStats,
     request: ReadRequest,
     recordOf: RecordOf,
   ): Promise<void> {
-    const { store, room } = this.#options
-    const limit = (await room?.make(request.format === 'parquet' ? 0 : bytesOf(looks))) ?? null
+    const { store, space } = this.#deps
+    const limit = (await space?.make(request.format === 'parquet' ? 0 : bytesOf(stats))) ?? null
     const [path] = table.paths
     const isOneText = request.format !== 'parquet' && table.paths.length === 1
     const [made, content] = await Promise.all([
-      room === null || limit === null
+      space === null || limit === null
         ? store.make(request)
-        : room.write(table.name, limit, request.signal, (signal) =>
+        : space.write(table.name, limit, request.signal, (signal) =>
             store.make({ ...request, signal }),
           ),
-      isOneText && path !== undefined ? sumContent(path, bytesOf(looks)) : null,
+      isOneText && path !== undefined ? sumContent(path, bytesOf(stats)) : null,
     ])
-    if (!table.looks().every((look, index) => isSameOrLonger(looks[index] ?? null, look)))
+    if (!table.stats().every((stat, index) => isSameOrLonger(stats[index] ?? null, stat)))
       throw CHANGED
     const record = recordOf(made, content)
     await free(table)
@@ -227,7 +227,7 @@ export class TableRefresher {
   }
 
   #request(table: LiveTable, files: TableFiles): ReadRequest {
-    const { root, settings } = this.#options
+    const { root, settings } = this.#deps
     return {
       table: table.name,
       format: files.format,
@@ -240,24 +240,24 @@ export class TableRefresher {
     }
   }
 
-  async #handleFailure(table: LiveTable, looks: Looks | null, error: unknown): Promise<void> {
-    const { log, database } = this.#options
-    const isOfFiles =
-      error instanceof MeshError && error.code === 'ERR_TABLE_FILE' && !isOfCache(error)
-    const failure = isOfFiles ? error : cacheError(table.name, error)
+  async #handleFailure(table: LiveTable, stats: FileStats | null, error: unknown): Promise<void> {
+    const { log, database } = this.#deps
+    const isFileFault =
+      error instanceof MeshError && error.code === 'ERR_TABLE_FILE' && !isCacheFull(error)
+    const failure = isFileFault ? error : cacheError(table.name, error)
     table.failure = {
       error: failure,
-      looks: looks ?? table.looks(),
-      retryAtMs: isOfFiles ? Infinity : Date.now() + RETRY_AFTER_MS,
+      stats: stats ?? table.stats(),
+      retryAtMs: isFileFault ? Infinity : Date.now() + RETRY_AFTER_MS,
     }
     log.warn({ database, table: table.name }, `${database}.${table.name}: ${failure.message}`)
     // Old rows are wrong once the files are faulty. After a full disk they are still right.
-    if (isOfFiles) await this.#drop(table)
-    await this.#options.store.discard(table.name)
+    if (isFileFault) await this.#drop(table)
+    await this.#deps.store.discard(table.name)
   }
 
   async #drop(table: LiveTable): Promise<void> {
-    const { store, log, database } = this.#options
+    const { store, log, database } = this.#deps
     if (table.record === null) return
     await free(table)
     table.record = null
@@ -274,8 +274,8 @@ export class TableRefresher {
 
 type RecordOf = (made: MadeTable, content: ContentSums | null) => TableRecord
 
-function bytesOf(looks: Looks): number {
-  return looks.reduce((sum, look) => sum + (look?.size ?? 0), 0)
+function bytesOf(stats: FileStats): number {
+  return stats.reduce((sum, stat) => sum + (stat?.size ?? 0), 0)
 }
 
 /** Thrown when the files changed during a read. */
@@ -286,10 +286,10 @@ async function free(table: LiveTable): Promise<void> {
   if (table.isHeld) await Promise.race([table.untilFree(), sleep(PUBLISH_WAIT_MS)])
 }
 
-function isSameOrLonger(before: FileLook | null, after: FileLook | null): boolean {
+function isSameOrLonger(before: FileStat | null, after: FileStat | null): boolean {
   return (
     before !== null &&
     after !== null &&
-    (isSameLook(before, after) || (before.ino === after.ino && after.size > before.size))
+    (isSameStat(before, after) || (before.ino === after.ino && after.size > before.size))
   )
 }

@@ -44,13 +44,13 @@ async function refusal(connection: duckdb.Connection, type: string): Promise<str
 export function typesOfMissingColumns({ settings, columns }: TableRecord): TableNotice[] {
   const names = columns.map(({ name }) => name)
   return Object.keys(settings.types ?? {})
-    .filter((told) => !names.some((name) => name.toLowerCase() === told.toLowerCase()))
-    .map((told) => ({
+    .filter((column) => !names.some((name) => name.toLowerCase() === column.toLowerCase()))
+    .map((column) => ({
       kind: 'unknown-column',
-      message: `The setting types names the column ${told}, which the table does not have.`,
+      message: `The setting types names the column ${column}, which the table does not have.`,
       nextStep: `Correct it to one of: ${names.slice(0, 10).join(', ')}${names.length > 10 ? ', …' : ''}.`,
       file: null,
       line: null,
-      column: told,
+      column,
     }))
 }

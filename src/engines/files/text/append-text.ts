@@ -21,14 +21,14 @@ import { isSameLayout, resumeText, storedLayout, type TextResume } from './text-
 import type { TextSource } from './text-source.ts'
 import { insertRows, planTable } from './text-table.ts'
 import { cellFormats } from '../columns/typed-columns.ts'
-import type { AppendFile, ReadOptions, ReadTable, SourceFile } from '../types.ts'
+import type { AppendFile, ReadContext, ReadTable, SourceFile } from '../types.ts'
 
-export const appendTextFile: AppendFile = (file, before, options) =>
-  interruptible(options.connection, options.signal, async () => {
+export const appendTextFile: AppendFile = (file, before, context) =>
+  interruptible(context.connection, context.signal, async () => {
     if (before.resume === null) return null
     const handle = await openFile(file.path, file.name)
     try {
-      return await append(file, handle, before, JSON.parse(before.resume) as TextResume, options)
+      return await append(file, handle, before, JSON.parse(before.resume) as TextResume, context)
     } finally {
       await handle.close()
     }
@@ -39,28 +39,28 @@ async function append(
   handle: FileHandle,
   before: ReadTable,
   state: TextResume,
-  options: ReadOptions,
+  context: ReadContext,
 ): Promise<ReadTable | null> {
   const { encoding } = state
   const { size } = await handle.stat()
   if (size < state.bytes) return null
   if ((await fingerprint(handle, encoding, state.bytes)) !== state.fingerprint) return null
-  const found = await layoutOf(handle, state, size, options.settings)
+  const found = await layoutOf(handle, state, size, context.settings)
   if (found === null) return null
   const { layout, isLayoutFinal } = found
-  const added = await readLines(handle, state, size, layout, options)
+  const added = await readLines(handle, state, size, layout, context)
   if (added === null) return null
   const evidence = state.evidence.map((old, index) =>
     mergeEvidence(old, added.evidence[index] ?? null),
   )
-  const old = await planTable([file], [{ layout, evidence: state.evidence }], options)
-  const plan = await planTable([file], [{ layout, evidence }], options)
+  const old = await planTable([file], [{ layout, evidence: state.evidence }], context)
+  const plan = await planTable([file], [{ layout, evidence }], context)
   const isSame =
     isDeepStrictEqual(plan.values, old.values) && isDeepStrictEqual(plan.notices, old.notices)
   if (!isSame) return null
   let rows: number
   try {
-    rows = await insertRows(added.sql, plan.values[0] ?? [], options)
+    rows = await insertRows(added.sql, plan.values[0] ?? [], context)
   } catch (error) {
     // A type from the settings does not fit. The full read that follows reports where.
     if (readFailure(error).kind === 'Conversion') return null
@@ -94,7 +94,7 @@ async function readLines(
   { encoding, bytes }: TextResume,
   end: number,
   layout: TextLayout,
-  { connection, scratchDir, settings, signal }: ReadOptions,
+  { connection, scratchDir, settings, signal }: ReadContext,
 ): Promise<(Pick<TextSource, 'sql' | 'evidence'> & { readonly isFinal: boolean }) | null> {
   const path = join(scratchDir, `${randomUUID()}.csv`)
   const { dialect, names, isSpaced, skipLines } = layout

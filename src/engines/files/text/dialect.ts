@@ -21,12 +21,12 @@ export interface FoundDialect {
 /** @param text the start of a file, in whole lines */
 export function findDialect(text: string, delimiter?: string): FoundDialect {
   // Excel's own way to name the delimiter.
-  const told = /^"?sep=(.)"?[ \t]*(?:\r\n|\n|\r|$)/i.exec(text)
-  const preludeLines = told === null ? 0 : 1
-  const body = told === null ? text : text.slice(told[0].length)
+  const declared = /^"?sep=(.)"?[ \t]*(?:\r\n|\n|\r|$)/i.exec(text)
+  const preludeLines = declared === null ? 0 : 1
+  const body = declared === null ? text : text.slice(declared[0].length)
   const quote = !body.includes('"') && usesApostrophes(body) ? "'" : '"'
   const escape = quote === '"' && /\\"(?![,;\t|\r\n]|$)/.test(body) ? '\\' : quote
-  const given = delimiter ?? told?.[1]
+  const given = delimiter ?? declared?.[1]
   const single = { dialect: { delimiter: NO_DELIMITER, quote, escape }, width: 1, preludeLines }
   if (given === undefined && isDecimalColumn(body)) return single
   let best: FoundDialect = single

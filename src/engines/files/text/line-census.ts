@@ -2,7 +2,7 @@ const LINE_FEED = 0x0a
 const CARRIAGE_RETURN = 0x0d
 const QUOTE = 0x22
 
-/** Counts the lines of a text that arrives in pieces. */
+/** Counts the lines of a text that arrives in chunks. */
 export class LineCensus {
   lineEnds = 0
   blankLines = 0

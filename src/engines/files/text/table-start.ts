@@ -20,7 +20,7 @@ export interface TableStart {
 export function findTableStart(
   records: readonly TextRecord[],
   width: number,
-  told?: boolean,
+  hasHeader?: boolean,
 ): TableStart {
   const filled = records.flatMap((record, index) => (isBlank(record) ? [] : [index]))
   const at = (position: number): TextRecord => records[filled[position] as number] as TextRecord
@@ -31,8 +31,8 @@ export function findTableStart(
       .slice(0, first)
       .flatMap((_, position) => (position === header ? [] : [at(position)])),
   })
-  if (filled.length === 0 || told === false) return from(null, 0)
-  if (told === true) return from(0, 1)
+  if (filled.length === 0 || hasHeader === false) return from(null, 0)
+  if (hasHeader === true) return from(0, 1)
   const table = filled.map((_, position) => at(position))
   const reach = usualReach(table)
   const full = Math.max(

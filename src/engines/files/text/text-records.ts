@@ -18,7 +18,7 @@ export interface TextRecord {
 /** A quote that is still open after so many characters is an ordinary character. */
 const QUOTED_MAX = 2 ** 23
 
-/** Splits one text that arrives in pieces. */
+/** Splits one text that arrives in chunks. */
 export class RecordSplitter {
   readonly #dialect: Dialect
   /** The expected number of cells, which decides between two interpretations of stray quotes. */
@@ -38,9 +38,9 @@ export class RecordSplitter {
     return this.#hasOpenQuote
   }
 
-  /** Returns the records that the next piece completes. */
-  push(piece: string, last: boolean): TextRecord[] {
-    const text = this.#text + piece
+  /** Returns the records that the next chunk completes. */
+  push(chunk: string, last: boolean): TextRecord[] {
+    const text = this.#text + chunk
     const records: TextRecord[] = []
     let start = 0
     let carriageReturn = text.indexOf('\r')
@@ -49,7 +49,7 @@ export class RecordSplitter {
       if (carriageReturn !== -1 && carriageReturn < start)
         carriageReturn = text.indexOf('\r', start)
       const end = earliest(newline, carriageReturn, text.length)
-      // The second half of a Windows line end may be in the next piece.
+      // The second half of a Windows line end may be in the next chunk.
       if (!last && end >= text.length - 1) break
       const record = this.#record(text, start, end, last)
       if (record === null) break

@@ -20,7 +20,7 @@ import { fingerprint } from '../fingerprint.ts'
 import { encodingNotices, surveyText, type TextSurvey } from './text-survey.ts'
 import { looksLikeTotal } from './total-row.ts'
 import { cellFormats } from '../columns/typed-columns.ts'
-import type { ReadOptions, SourceFile } from '../types.ts'
+import type { ReadContext, SourceFile } from '../types.ts'
 
 export interface TextSource {
   /** An SQL FROM item with the text columns c0, c1, …. */
@@ -46,10 +46,10 @@ const TAIL_STARTS_MAX = 8
  */
 export async function openTextSource(
   file: SourceFile,
-  options: ReadOptions,
+  context: ReadContext,
   isGrowing: boolean,
 ): Promise<TextSource> {
-  const { scratchDir, signal, settings } = options
+  const { scratchDir, signal, settings } = context
   const plain = await openPlainFile(file.path, file.name, scratchPath(scratchDir), signal)
   try {
     const found = await surveyText(plain.handle, file.name, settings.encoding, signal)
@@ -57,11 +57,11 @@ export async function openTextSource(
     const head = await readHead(plain.handle, survey)
     const layout = findLayout(head.text, settings)
     const { lines, columnNotices, isFinal, ...source } =
-      (isGrowing ? null : await readDirectly(plain, survey, layout, options)) ??
-      (await readCopy(plain, survey, layout, options))
+      (isGrowing ? null : await readDirectly(plain, survey, layout, context)) ??
+      (await readCopy(plain, survey, layout, context))
     const { encoding, bytes } = survey
     const print =
-      isFinal || plain.isUnpacked ? null : await fingerprint(plain.handle, encoding, bytes)
+      isFinal || plain.isDecompressed ? null : await fingerprint(plain.handle, encoding, bytes)
     const above = new LineNotices()
     for (const line of layout.passedOver) above.add('above', line)
     return {
@@ -99,7 +99,7 @@ async function readDirectly(
   { path, handle }: PlainFile,
   survey: TextSurvey,
   layout: TextLayout,
-  { connection, settings }: ReadOptions,
+  { connection, settings }: ReadContext,
 ): Promise<ReadSource | null> {
   const { skipLines, isRegular, hasNotes, isSpaced, dialect, names } = layout
   if (!survey.isPlain || skipLines === null || !isRegular || hasNotes) return null
@@ -154,9 +154,9 @@ async function readCopy(
   plain: PlainFile,
   survey: TextSurvey,
   layout: TextLayout,
-  options: ReadOptions,
+  context: ReadContext,
 ): Promise<ReadSource> {
-  const { connection, scratchDir, settings, signal } = options
+  const { connection, scratchDir, settings, signal } = context
   const path = scratchPath(scratchDir)
   const { dialect, names, isSpaced } = layout
   const lines = new LineNotices()
@@ -166,7 +166,7 @@ async function readCopy(
   await writeCleanCopy(plain.handle, range, splitter, table, path, signal)
   if (lines.count('too-long') > Math.max(NAMED_LINES_MAX, table.rows * LONGER_SHARE)) {
     const wider = { ...layout, names: columnNames(layout.header, table.widest) }
-    return readCopy(plain, survey, wider, options)
+    return readCopy(plain, survey, wider, context)
   }
   if (table.last !== null && looksLikeTotal(table.last)) lines.add('total', table.last.line)
   const copy = {

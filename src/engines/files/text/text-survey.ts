@@ -25,7 +25,7 @@ const CHUNK_BYTES = 2 ** 20
 export async function surveyText(
   file: FileHandle,
   name: string,
-  told: string | undefined,
+  label: string | undefined,
   signal: AbortSignal,
 ): Promise<TextSurvey> {
   const chunk = Buffer.allocUnsafe(CHUNK_BYTES)
@@ -48,7 +48,7 @@ export async function surveyText(
     if (bytesRead === 0) break
     const bytes = chunk.subarray(0, bytesRead)
     if (position === 0) {
-      const encoding = told === undefined ? encodingOfStart(bytes) : encodingOfLabel(told, name)
+      const encoding = label === undefined ? encodingOfStart(bytes) : encodingOfLabel(label, name)
       if (encoding !== null && encoding !== 'utf-8') return survey(encoding)
     }
     const nul = bytes.indexOf(0)
@@ -59,7 +59,7 @@ export async function surveyText(
     const whole = position + bytesRead < size ? bytes.subarray(0, wholeCharacters(bytes)) : bytes
     if (!isUtf8(whole)) {
       const damage = damageOf(whole)
-      if (told === undefined && !hasUnicode && !damage.isRare)
+      if (label === undefined && !hasUnicode && !damage.isRare)
         return survey('windows-1252', { isGuess: true })
       return survey('utf-8', { damagedLine: census.lineEnds + damage.line })
     }

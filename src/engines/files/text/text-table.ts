@@ -10,7 +10,7 @@ import { findLine } from './find-line.ts'
 import { joinColumns, type JoinedColumn } from '../columns/joined-columns.ts'
 import type { TextSource } from './text-source.ts'
 import { cellFormats, typeColumns, type TypedColumns } from '../columns/typed-columns.ts'
-import type { ReadOptions, SourceFile } from '../types.ts'
+import type { ReadContext, SourceFile } from '../types.ts'
 
 export interface TablePlan extends TypedColumns {
   /** For each source, the value of each column in SQL. */
@@ -22,9 +22,9 @@ type PlannedSource = Pick<TextSource, 'layout' | 'evidence'>
 export async function planTable(
   files: readonly SourceFile[],
   sources: readonly PlannedSource[],
-  options: ReadOptions,
+  context: ReadContext,
 ): Promise<TablePlan> {
-  const partitions = await partitionColumns(files, options)
+  const partitions = await partitionColumns(files, context)
   const keys = new Set(partitions.map(({ name }) => name.toLowerCase()))
   const columns = [
     ...joinColumns(sources).filter(({ name }) => !keys.has(name.toLowerCase())),
@@ -33,7 +33,7 @@ export async function planTable(
   const typed = typeColumns(
     columns.map(({ name }) => name),
     columns.map(({ evidence }) => evidence),
-    options.settings,
+    context.settings,
     // Semicolons leave the comma free for decimals.
     sources.every(({ layout }) => layout.dialect.delimiter !== ';') ? '.' : null,
   )
@@ -48,7 +48,7 @@ export async function planTable(
 
 export async function createTable(
   { columns }: TypedColumns,
-  { connection, target }: ReadOptions,
+  { connection, target }: ReadContext,
 ): Promise<void> {
   const definitions = columns.map(({ name, type }) => `${sqlIdentifier(name)} ${type}`)
   await runStatement(connection, `CREATE TABLE ${target} (${definitions.join(', ')})`)
@@ -58,7 +58,7 @@ export async function createTable(
 export async function insertRows(
   source: string,
   values: readonly string[],
-  { connection, target }: ReadOptions,
+  { connection, target }: ReadContext,
 ): Promise<number> {
   const sql = `INSERT INTO ${target} SELECT ${values.join(', ')} FROM ${source}`
   return duckdb.rows_changed(await duckdb.query(connection, sql))
@@ -74,7 +74,7 @@ export async function insertError(
   source: TextSource,
   { columns }: TypedColumns,
   values: readonly string[],
-  { connection }: ReadOptions,
+  { connection }: ReadContext,
 ): Promise<unknown> {
   if (readFailure(error).kind !== 'Conversion') return error
   for (const [index, { name, type }] of columns.entries()) {
@@ -97,7 +97,7 @@ export async function insertError(
 /** Turns the `key=value` folders in the paths of the files into columns. */
 async function partitionColumns(
   files: readonly SourceFile[],
-  { connection, settings }: ReadOptions,
+  { connection, settings }: ReadContext,
 ): Promise<JoinedColumn[]> {
   const columns: JoinedColumn[] = []
   for (const name of new Set(files.flatMap(({ partitions }) => Object.keys(partitions)))) {

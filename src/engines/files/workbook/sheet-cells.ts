@@ -39,12 +39,12 @@ export class SheetCells {
     if (value === null) return ''
     if (value instanceof Date) return this.#date(column, value)
     if (typeof value === 'string' && ERROR.test(value)) {
-      if (this.errorCount++ < NAMED_ERRORS_MAX) this.errors.push(place(row, column))
+      if (this.errorCount++ < NAMED_ERRORS_MAX) this.errors.push(cellReference(row, column))
       return ''
     }
     if (typeof value === 'string') return `"${value.replaceAll('"', '""')}"`
     if (typeof value === 'number' && Number.isInteger(value) && Math.abs(value) >= EXACT_MAX)
-      this.cutNumber ??= place(row, column)
+      this.cutNumber ??= cellReference(row, column)
     return String(value)
   }
 
@@ -64,7 +64,7 @@ export class SheetCells {
 }
 
 /** Returns the reference that Excel shows, such as B7. */
-function place(row: number, column: number): string {
+function cellReference(row: number, column: number): string {
   let letters = ''
   for (let rest = column + 1; rest > 0; rest = Math.floor((rest - 1) / 26))
     letters = String.fromCharCode(65 + ((rest - 1) % 26)) + letters

@@ -12,7 +12,7 @@ import { readWorkbookBytes } from './workbook-bytes.ts'
 
 /** A few cells that share a long text can make a sheet far larger than its file. */
 const SHEET_CHARACTERS_MAX = 2 ** 32
-const PIECE_CHARACTERS = 2 ** 20
+const CHUNK_CHARACTERS = 2 ** 20
 
 /**
  * The names of the sheets that are visible and have cells, in their order.
@@ -51,20 +51,20 @@ async function hasCells(bytes: Uint8Array, sheet: string): Promise<boolean> {
  * Reads one sheet of each workbook, the first with cells unless `sheet` names another, into one
  * table. Finds the header and the types as in a text file.
  */
-export const readWorkbooks: ReadFiles = async (files, options) => {
+export const readWorkbooks: ReadFiles = async (files, context) => {
   const notices: TableNotice[] = []
   const texts: SourceFile[] = []
   for (const [index, file] of files.entries()) {
     const [first = '', ...others] = file.sheet === undefined ? await listSheets(file) : [file.sheet]
     if (others.length > 0) notices.push(otherSheets(file.name, first, others))
-    const path = join(options.scratchDir, `${index}-sheet.csv`)
+    const path = join(context.scratchDir, `${index}-sheet.csv`)
     const name = `${file.name}, sheet ${first}`
-    notices.push(...cellNotices(name, await writeSheet(file, first, path, options.signal)))
+    notices.push(...cellNotices(name, await writeSheet(file, first, path, context.signal)))
     texts.push({ path, name, partitions: file.partitions })
   }
   // The cells are written with commas between them, in UTF-8.
-  const settings = { ...options.settings, delimiter: ',', encoding: 'utf-8' }
-  const table = await readTextFiles(texts, { ...options, settings })
+  const settings = { ...context.settings, delimiter: ',', encoding: 'utf-8' }
+  const table = await readTextFiles(texts, { ...context, settings })
   return { ...table, encodings: [], notices: [...notices, ...table.notices], resume: null }
 }
 
@@ -103,7 +103,7 @@ async function writeLines(
     for await (const { index, values } of streamXlsxRows(bytes, { sheet })) {
       text += '\n'.repeat(Math.max(0, index - line)) + cells.line(index, values) + '\n'
       line = index + 1
-      if (text.length < PIECE_CHARACTERS) continue
+      if (text.length < CHUNK_CHARACTERS) continue
       signal.throwIfAborted()
       written += text.length
       if (written > SHEET_CHARACTERS_MAX) throw new RangeError('its texts are too long for a table')

@@ -18,7 +18,7 @@ import { errorMessage, type FromEngine, type LogLevel, type ToEngine } from '../
 const STALL_MS = 24 * 3_600_000
 const CONNECTIONS_MAX = 4096
 
-function tell(message: FromEngine): void {
+function sendToNode(message: FromEngine): void {
   // Ignore a failed send: the `disconnect` handler below deals with a closed channel.
   process.send?.(message, undefined, undefined, () => undefined)
 }
@@ -27,7 +27,7 @@ function logOf(given: object): Log {
   const at =
     (level: LogLevel) =>
     (fields: object, message: string): void => {
-      tell({ kind: 'log', level, fields: { ...given, ...fields }, message })
+      sendToNode({ kind: 'log', level, fields: { ...given, ...fields }, message })
     }
   return {
     debug: at('debug'),
@@ -66,10 +66,10 @@ async function main(socketPath: string): Promise<void> {
     const { id } = message
     databases.handle(message).then(
       (value) => {
-        tell({ kind: 'answer', id, value })
+        sendToNode({ kind: 'answer', id, value })
       },
       (error: unknown) => {
-        tell({ kind: 'failure', id, error: errorMessage(toMeshError(error)) })
+        sendToNode({ kind: 'failure', id, error: errorMessage(toMeshError(error)) })
       },
     )
   })
@@ -78,7 +78,7 @@ async function main(socketPath: string): Promise<void> {
     connectionsMax: CONNECTIONS_MAX,
     log,
   })
-  tell({ kind: 'ready' })
+  sendToNode({ kind: 'ready' })
 }
 
 await main(process.argv[2] ?? '')

@@ -1,5 +1,5 @@
 /**
- * Certificates of nobody, made with openssl for the tests of etcd alone: an authority, and what it
+ * Throwaway certificates, made with openssl for the tests of etcd only: an authority, and what it
  * certifies: a server on 127.0.0.1, and a client without and with a common name.
  */
 export const AUTHORITY = `-----BEGIN CERTIFICATE-----

@@ -134,7 +134,7 @@ describe.skipIf(etcdBin === null)('a connection that breaks before the answer', 
     expect(await node.values('', signal)).toMatchObject([{ value: 'third', version: second + 1 }])
   })
 
-  it('gives a repeated claim one place', async () => {
+  it('queues a repeated claim once', async () => {
     const node = await open(url)
     const claim = claimOf('report')
     for (const path of ['lease/grant', 'kv/txn', 'lease/keepalive']) {

@@ -22,7 +22,7 @@ describe.skipIf(etcdBin === null)('nodes that agree through etcd', () => {
     await etcd.remove()
   })
 
-  it('give the lease of a killed node to the next in line, with a higher token', async () => {
+  it('give the lease of a killed node to the next waiter, with a higher token', async () => {
     const run = (node: NodeProcess, script: string) =>
       startRdb([
         ...['lease:run', 'report', '--ttl', '2s', '--data-dir', node.dataDir],

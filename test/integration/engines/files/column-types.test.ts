@@ -10,7 +10,7 @@ import {
 import { sqlString } from '../../../../src/sql/quoting.ts'
 import type { TableSettings } from '../../../../src/engines/file-tables.ts'
 
-/** `values`: what the cells become, if that is another text. */
+/** `values` holds what the cells become, if that is another text. */
 type Case = [
   cells: string[],
   type: string,
@@ -65,7 +65,7 @@ const CASES: Case[] = [
   [['12/31/2024 1:05 PM'], 'TIMESTAMP', ['2024-12-31 13:05:00']],
   [['2024-01-31T12:00:00+02:00'], 'TIMESTAMP WITH TIME ZONE', ['2024-01-31 10:00:00+00']],
   [['12:30', '1:02:03'], 'TIME', ['12:30:00', '01:02:03']],
-  // Truth values, in one format.
+  // Booleans, in one format.
   [['true', 'FALSE'], 'BOOLEAN', ['true', 'false']],
   [['yes', 'No'], 'BOOLEAN', ['true', 'false']],
   [['true', 'no'], 'VARCHAR'],

@@ -6,7 +6,7 @@ import duckdb from '@duckdb/node-bindings'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { readJsonFiles } from '../../../../src/engines/files/json/json-files.ts'
 import { appendJsonFile } from '../../../../src/engines/files/json/json-lines.ts'
-import type { ReadOptions, ReadTable } from '../../../../src/engines/files/types.ts'
+import type { ReadContext, ReadTable } from '../../../../src/engines/files/types.ts'
 import { openDatabase, runStatement, strings } from '../../../../src/engines/duckdb/raw-database.ts'
 import type { TableSettings } from '../../../../src/engines/file-tables.ts'
 
@@ -110,7 +110,7 @@ describe('JSON files', () => {
     await rm(folder, { recursive: true })
   })
 
-  const options = (scratchDir: string): Omit<ReadOptions, 'settings'> => ({
+  const options = (scratchDir: string): Omit<ReadContext, 'settings'> => ({
     connection,
     scratchDir,
     target: 't',
@@ -203,22 +203,25 @@ describe('JSON files', () => {
     expect(complete).toMatchObject({ rows: ['1', 'NaN'], table: { notices: [] } })
   })
 
-  it('tells the encoding, and takes another one from the settings', async () => {
+  it('reports the encoding, and takes another one from the settings', async () => {
     const content = Buffer.from('[{"a":"\xb3"}]', 'latin1')
     const assumed = await read({ 'a.json': content })
     expect(assumed).toMatchObject({ rows: ['³'], table: { encodings: ['windows-1252'] } })
     expect(assumed.table.notices).toMatchObject([{ kind: 'assumed-encoding', file: 'a.json' }])
-    const told = await read({ 'a.json': content }, { encoding: 'iso-8859-2' })
-    expect(told).toMatchObject({ rows: ['ł'], table: { encodings: ['iso-8859-2'], notices: [] } })
+    const configured = await read({ 'a.json': content }, { encoding: 'iso-8859-2' })
+    expect(configured).toMatchObject({
+      rows: ['ł'],
+      table: { encodings: ['iso-8859-2'], notices: [] },
+    })
   })
 
-  it('keeps dates with two meanings as text, until a setting tells', async () => {
+  it('keeps dates with two meanings as text, until a setting decides', async () => {
     const content = '[{"a":"02-03-2024"},{"a":"04-05-2024"}]'
     const { columns, table } = await read({ 'a.json': content })
     expect(columns).toBe('a VARCHAR')
     expect(table.notices).toMatchObject([{ kind: 'ambiguous-dates', column: 'a' }])
-    const told = await read({ 'a.json': content }, { dateFormat: '%m-%d-%Y' })
-    expect(told).toMatchObject({ columns: 'a DATE', rows: ['2024-02-03', '2024-04-05'] })
+    const configured = await read({ 'a.json': content }, { dateFormat: '%m-%d-%Y' })
+    expect(configured).toMatchObject({ columns: 'a DATE', rows: ['2024-02-03', '2024-04-05'] })
   })
 
   it('takes types from the settings', async () => {
@@ -233,7 +236,7 @@ describe('JSON files', () => {
     })
   })
 
-  it('tells of texts among numbers', async () => {
+  it('reports texts among numbers', async () => {
     const { table } = await read({ 'a.json': '[{"a":1},{"a":"n/a"},{"a":2.5}]' })
     expect(table.notices).toMatchObject([{ kind: 'stray-text', column: 'a' }])
   })

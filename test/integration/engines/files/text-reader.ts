@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import duckdb from '@duckdb/node-bindings'
 import { appendTextFile } from '../../../../src/engines/files/text/append-text.ts'
 import { readTextFiles } from '../../../../src/engines/files/text/read-text.ts'
-import type { ReadOptions, ReadTable, SourceFile } from '../../../../src/engines/files/types.ts'
+import type { ReadContext, ReadTable, SourceFile } from '../../../../src/engines/files/types.ts'
 import {
   nullableStrings,
   openDatabase,
@@ -63,7 +63,7 @@ export class TextReader {
     return table === null ? null : this.#found(table)
   }
 
-  async #options(settings: TableSettings): Promise<ReadOptions> {
+  async #options(settings: TableSettings): Promise<ReadContext> {
     const scratchDir = join(this.#root.path, randomUUID())
     await mkdir(scratchDir)
     return {

@@ -99,7 +99,7 @@ describe('Excel workbooks', () => {
     expect((await read(oneSheet(rows, { is1904: true }))).rows).toEqual([['a', '2024-01-31']])
   })
 
-  it('finds the header below a title, and tells cells with errors and cut numbers', async () => {
+  it('finds the header below a title, and reports cells with errors and cut numbers', async () => {
     const rows = [
       row(1, ['Report']),
       row(3, ['id', 'price']),

@@ -6,7 +6,7 @@ import {
   CLAIMS_CHARACTERS_MAX,
   CLAIMS_MAX,
   CoordinationState,
-  LINE_CLAIMS_MAX,
+  QUEUE_CLAIMS_MAX,
   REMEMBERED_MAX,
   VALUE_CHARACTERS_MAX,
   VALUES_CHARACTERS_MAX,
@@ -129,11 +129,11 @@ describe('the agreed state', () => {
   })
 
   it('bounds claims, lines and their texts', () => {
-    const line = createState()
-    for (let count = 0; count < LINE_CLAIMS_MAX; count++) line.claim('report')
-    expect(line.claim('report').reply).toEqual({
+    const queue = createState()
+    for (let count = 0; count < QUEUE_CLAIMS_MAX; count++) queue.claim('report')
+    expect(queue.claim('report').reply).toEqual({
       kind: 'full',
-      reason: `${LINE_CLAIMS_MAX} claims are in line for the lease report already`,
+      reason: `${QUEUE_CLAIMS_MAX} claims are queued for the lease report already`,
     })
     const leases = createState()
     for (let count = 0; count < CLAIMS_MAX; count++) leases.claim(`lease ${count}`)

@@ -204,7 +204,7 @@ describe('the coordination group', () => {
     expect(votersOf(leader)).toContain(first)
   })
 
-  it('tells a voter that it was replaced while it was away', async () => {
+  it('notifies a voter that it was replaced while it was away', async () => {
     const nodes = await startAll(4)
     await mesh.until('three voters', () => votersOf(nodes[3]).length === 3)
     const isLeader = (peerId: string): boolean => peerId === nodes[0]?.group.leader

@@ -31,7 +31,7 @@ describe('a voter whose disk fails', () => {
   const change = (node: GroupNode): Promise<number> =>
     node.group.client.change({ key: 'a', value: 'b', ifVersion: null }, AbortSignal.timeout(60_000))
 
-  it('is known to all with the reason, keeps its place, and votes again', async () => {
+  it('is known to all with the reason, stays a voter, and votes again', async () => {
     await startAll(3)
     const failed = leader() as GroupNode
     logs.failing.add(mesh.dataDirOf(failed.peerId))

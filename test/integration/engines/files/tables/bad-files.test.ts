@@ -20,7 +20,7 @@ describe('bad files among good ones', () => {
     await folder.remove()
   })
 
-  /** The table is refused with a text, and everything else goes on. */
+  /** Expects that the table is refused with this message, and that other tables still work. */
   const expectBad = async (table: string, message: RegExp): Promise<void> => {
     const refused = { code: 'ERR_TABLE_FILE', message: expect.stringMatching(message) as string }
     await expect(rows(engine, `FROM ${table}`)).rejects.toMatchObject(refused)

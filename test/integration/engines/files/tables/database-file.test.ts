@@ -1,4 +1,4 @@
-/** What a DuckDB file tells about its tables. */
+/** Checks the reports and digests of the tables of a DuckDB file. */
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import type { DuckDbEngine } from '../../../../../src/engines/duckdb/duckdb-options.ts'
@@ -70,7 +70,7 @@ describe('the tables of a DuckDB file', () => {
     const file = await serve('one.duckdb', 'replica')
     expect((await file.tables())[0]?.digest).toBe((await text.tables())[0]?.digest)
     await files.put('people.csv', 'name,id\nAda,1\n')
-    // It is unknown until the file is read again.
+    // The digest is unknown until the file is read again.
     expect(await text.tableDigests()).toEqual([{ name: 'people', digest: null }])
     await files.remove()
   })

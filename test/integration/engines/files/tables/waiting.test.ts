@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { FolderListing } from '../../../../../src/engines/files/tables/folder-listing.ts'
 import {
   LiveTables,
-  type LiveTablesOptions,
+  type LiveTablesDeps,
 } from '../../../../../src/engines/files/tables/live-tables.ts'
 import type { ReadRequest, Store } from '../../../../../src/engines/files/cache/table-store.ts'
 import type { TableReferences } from '../../../../../src/engines/duckdb/statements/table-references.ts'
@@ -61,7 +61,7 @@ describe('queries that wait for data files', () => {
     await folder.remove()
   })
 
-  const open = (more: Partial<LiveTablesOptions> = {}): void => {
+  const open = (more: Partial<LiveTablesDeps> = {}): void => {
     tables = new LiveTables({
       database: 'test',
       root: folder.path,

@@ -47,7 +47,7 @@ it('a renewal that failed is tried again until the lease ends', () => {
   expect(attempts).toBeLessThan(20)
 })
 
-it('a claim in line holds the lease as soon as its turn has come', () => {
+it('a queued claim holds the lease as soon as its turn has come', () => {
   expect(keeper.add(0, { id: 'a', ttlMs, sentMs: 0 }, waiting)).toEqual([])
   expect(keeper.handleClaimsChanged(1_000)).toEqual([{ kind: 'renew', claimIds: ['a'] }])
   expect(keeper.handleStates(1_010, 1_000, ['a'], [held])).toEqual([

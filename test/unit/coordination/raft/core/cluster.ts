@@ -302,8 +302,8 @@ export class Cluster {
   /** Checks log matching: logs that agree on an entry agree on all earlier ones. */
   checkLogs(): void {
     const logs = [...this.members.values()].map(({ log }) => log.entries)
-    for (const [place, one] of logs.entries())
-      for (const other of logs.slice(place + 1)) {
+    for (const [at, one] of logs.entries())
+      for (const other of logs.slice(at + 1)) {
         const terms = new Map(other.map(({ index, term }) => [index, term]))
         const shared = one.filter(({ index }) => terms.has(index))
         const last = shared.findLastIndex(({ index, term }) => terms.get(index) === term)

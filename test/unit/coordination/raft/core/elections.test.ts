@@ -8,7 +8,7 @@ import { Cluster, type ClusterOptions, configurationOf, dataOf, voterOf } from '
 const othersThan = (cluster: Cluster, id: string): string[] =>
   [...cluster.members.keys()].filter((other) => other !== id)
 
-/** Tells voters within `spreadMs` that the first run of a process has ended. */
+/** Reports to voters within `spreadMs` that the first run of a process has ended. */
 function report(cluster: Cluster, ended: string, to: readonly string[], spreadMs = 0): void {
   for (const id of to)
     cluster.at(cluster.nowMs + spreadMs * cluster.random(), () =>

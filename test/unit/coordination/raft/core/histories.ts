@@ -70,7 +70,8 @@ class Storm {
   }
 
   /**
-   * Isolates the leader, and tells the others wrongly that its process has ended, so that two lead.
+   * Isolates the leader, and falsely reports the end of its process to the others, so that two
+   * lead.
    */
   #cutOffLeader(): void {
     const { leader } = this.#cluster

@@ -3,8 +3,8 @@ import { findFault } from '../../../../../src/engines/files/json/json-check.ts'
 import { JsonScan, keepsDigits } from '../../../../../src/engines/files/json/json-scan.ts'
 import { quoteNumbers } from '../../../../../src/engines/files/json/json-tokens.ts'
 
-/** The text in pieces of so many bytes. */
-async function* pieces(text: string, bytes: number): AsyncGenerator<Buffer> {
+/** Splits the text into chunks of the given size. */
+async function* chunks(text: string, bytes: number): AsyncGenerator<Buffer> {
   const all = Buffer.from(text)
   for (let at = 0; at < all.length; at += bytes)
     yield await Promise.resolve(all.subarray(at, at + bytes))
@@ -23,7 +23,7 @@ describe('JSON that arrives in pieces', () => {
   ])('looks through %j', async (text, found) => {
     for (let bytes = 1; bytes <= text.length; bytes++) {
       const scan = new JsonScan()
-      for await (const piece of pieces(text, bytes)) scan.read(piece)
+      for await (const chunk of chunks(text, bytes)) scan.read(chunk)
       scan.end()
       expect(scan, `${bytes} bytes a piece`).toMatchObject(found)
     }
@@ -33,7 +33,7 @@ describe('JSON that arrives in pieces', () => {
     const text = '{"é 1":-1.50,\n "b":["2\\"3",4E5,true, null]}'
     for (let bytes = 1; bytes <= text.length; bytes++) {
       let quoted = ''
-      for await (const part of quoteNumbers(pieces(text, bytes))) quoted += part
+      for await (const part of quoteNumbers(chunks(text, bytes))) quoted += part
       expect(quoted).toBe('{"é 1":"-1.50",\n"b":["2\\"3","4E5",true,null]}')
     }
   })
@@ -41,7 +41,7 @@ describe('JSON that arrives in pieces', () => {
   it('finds a fault in the same line', async () => {
     const text = '{"a":"b"}\n{"a":"c",}\n'
     for (let bytes = 1; bytes <= text.length; bytes++)
-      expect(await findFault(pieces(text, bytes))).toEqual({
+      expect(await findFault(chunks(text, bytes))).toEqual({
         line: 2,
         what: '} stands where a key in quotes belongs',
       })
