@@ -5,7 +5,7 @@
 import type { ReadTable } from '../types.ts'
 import type { TableSettings } from '../../file-tables.ts'
 import type { ContentSums } from './content-sums.ts'
-import { type FileStat, isSameStat } from '../tables/file-look.ts'
+import { type FileStat, isSameStat } from '../tables/file-stat.ts'
 import type { TableFile } from '../tables/table-files.ts'
 
 export interface SeenFile {

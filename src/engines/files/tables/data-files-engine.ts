@@ -11,7 +11,7 @@ import { pathError } from '../../duckdb/database-path.ts'
 import type { DuckDbEngine, DuckDbOptions } from '../../duckdb/duckdb-engine.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
 import { removeCacheFile } from '../cache/cache-file.ts'
-import { statOf } from './file-look.ts'
+import { statOf } from './file-stat.ts'
 import { type DataFiles, openDataFiles, type OpenDataFiles } from './open-data-files.ts'
 
 interface Current extends OpenDataFiles {

@@ -5,7 +5,7 @@
 import { type Dirent, readdirSync, realpathSync, statSync } from 'node:fs'
 import { basename, join, sep } from 'node:path'
 import { pathError } from '../../duckdb/database-path.ts'
-import { type FileStat, isSameStat, statOf, unsettledMs } from './file-look.ts'
+import { type FileStat, isSameStat, statOf, unsettledMs } from './file-stat.ts'
 import {
   formatOf,
   groupTables,

@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import type { MeshError } from '../../../base/errors.ts'
 import type { TableNotice, TableReport } from '../../file-tables.ts'
-import { type FileStat, isSameStat, statOf } from './file-look.ts'
+import { type FileStat, isSameStat, statOf } from './file-stat.ts'
 import { tableDigest } from './table-digest.ts'
 import { tableError } from './table-errors.ts'
 import type { TableFiles } from './table-files.ts'

@@ -1,7 +1,7 @@
 /** Waits for files that a program is still writing. */
 import { closeSync, openSync, readSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { type FileStat, statOf, unsettledMs } from './file-look.ts'
+import { type FileStat, statOf, unsettledMs } from './file-stat.ts'
 
 /** Maximum time that a program gets to complete a file. */
 export const SETTLE_MS = 1000

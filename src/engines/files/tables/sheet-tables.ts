@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path'
 import { MeshError } from '../../../base/errors.ts'
-import { type FileStat, isSameStat, statOf } from './file-look.ts'
+import { type FileStat, isSameStat, statOf } from './file-stat.ts'
 import { checkedPath } from './table-errors.ts'
 import { tableName, type TableFiles, type TableProblem } from './table-files.ts'
 

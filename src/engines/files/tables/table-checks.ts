@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { hasContent } from '../cache/content-sums.ts'
-import { isSameStat } from './file-look.ts'
+import { isSameStat } from './file-stat.ts'
 import type { LiveTable } from './live-table.ts'
 import type { Growth } from '../cache/table-record.ts'
 import type { Store } from '../cache/table-store.ts'

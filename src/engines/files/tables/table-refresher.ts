@@ -11,7 +11,7 @@ import {
 import type { CacheSpace } from '../cache/cache-space.ts'
 import { type ContentSums, sumContent } from '../cache/content-sums.ts'
 import { compareGrowing, grownFile, type Growing, isOnlyTouched } from './file-growth.ts'
-import { type FileStat, isSameStat } from './file-look.ts'
+import { type FileStat, isSameStat } from './file-stat.ts'
 import { TableChecks } from './table-checks.ts'
 import { cacheError, checkedPath, isCacheFull, tableError } from './table-errors.ts'
 import type { LiveTable } from './live-table.ts'
