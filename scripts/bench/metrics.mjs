@@ -14,7 +14,7 @@ import { LATENCY_OPTIONS } from '../../dist/mesh/latency/core/options.js'
 import { PeerLatencies } from '../../dist/mesh/latency/core/peer-latencies.js'
 import { LoadMonitor } from '../../dist/mesh/load/core/load-monitor.js'
 import { PeerLoads } from '../../dist/mesh/load/core/peer-loads.js'
-import { NameBook } from '../../dist/mesh/membership/core/members/names.js'
+import { NameRegistry } from '../../dist/mesh/membership/core/members/names.js'
 import { LatencyDriver } from '../../dist/mesh/latency/latency-driver.js'
 import { LatencyService } from '../../dist/mesh/latency/latency-service.js'
 import { startNode } from '../../dist/node/node.js'
@@ -178,7 +178,7 @@ function inspectWith(found) {
         member: (peerId) => byPeerId.get(peerId),
         paths: () => [],
       },
-      names: new NameBook(),
+      names: new NameRegistry(),
       nameOf: (peerId) => byPeerId.get(peerId)?.signed.record.name ?? self.name,
       access: { isAllowed: () => true },
     },

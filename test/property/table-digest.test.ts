@@ -7,7 +7,7 @@ import { parseMembershipOptions } from '../../src/mesh/membership/core/options.t
 import {
   BucketDigests,
   bucketCountFor,
-  linePrint,
+  rowPrint,
   type StateClass,
   TableDigest,
 } from '../../src/mesh/membership/core/members/table-digest.ts'
@@ -104,7 +104,7 @@ describe('digests', () => {
     fc.assert(
       fc.property(anyLine, anyLine, fc.integer({ min: 0, max: 0xffffffff }), (one, two, salt) => {
         const print = ({ name, incarnation, state }: Line): number =>
-          linePrint(hashPeerId(`m${name}`), incarnation, state, salt)
+          rowPrint(hashPeerId(`m${name}`), incarnation, state, salt)
         const isSame =
           one.name === two.name && one.incarnation === two.incarnation && one.state === two.state
         expect(print(one) === print(two)).toBe(isSame)

@@ -1,5 +1,5 @@
 /** Claims names for members as they come and go, and reports conflicts. */
-import type { NameBook, NameEffect } from './core/members/names.ts'
+import type { NameRegistry, NameEffect } from './core/members/names.ts'
 import type { MemberEvent, MemberRecord } from './core/types.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { NameConflictEventView } from './views.ts'
@@ -11,7 +11,7 @@ import type { NameConflictEventView } from './views.ts'
 const reportIntervalMs = 1_000
 
 export interface NameWatchParts {
-  readonly names: NameBook
+  readonly names: NameRegistry
   readonly clock: Clock
   readonly publish: (event: NameConflictEventView) => void
 }

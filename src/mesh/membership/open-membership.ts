@@ -12,7 +12,7 @@ import {
 } from './member-snapshot.ts'
 import type { Mesh } from '../transport/libp2p/mesh.ts'
 import { probePort } from '../transport/tcp-port-probe.ts'
-import { NameBook } from './core/members/names.ts'
+import { NameRegistry } from './core/members/names.ts'
 import { PartitionMonitor } from './partitions/core/partition.ts'
 import { QuorumWatch } from './partitions/core/quorum.ts'
 import { NetworkCoordinates } from '../latency/core/network-coordinates.ts'
@@ -68,7 +68,7 @@ export interface MembershipPlane extends Admission, Stoppable, Omit<Joining, 'co
   readonly listeners: Listeners<MemberListener>
   readonly driver: MembershipDriver
   readonly coordinates: NetworkCoordinates
-  readonly names: NameBook
+  readonly names: NameRegistry
   readonly partitions: PartitionDriver
   readonly reachability: ReachabilityService
   /** The name shown to operators. It ends with part of the PeerId where members share a name. */
@@ -88,7 +88,7 @@ interface Table {
   readonly datagrams: Datagrams
   readonly memory: MemberMemory
   readonly members: Membership
-  readonly names: NameBook
+  readonly names: NameRegistry
   readonly nameOf: (peerId: string) => string
   readonly addressesOf: (peerId: string) => readonly string[]
 }
@@ -222,7 +222,7 @@ async function openTable(
     signRecord: (unsigned) => signer.signRecord(unsigned),
     signLeave: (_peerId, incarnation) => signer.signLeave(incarnation),
   })
-  const names = new NameBook()
+  const names = new NameRegistry()
   const lastKnown = (peerId: string): Pick<SnapshotMember, 'name' | 'tcpMultiaddrs'> | undefined =>
     (peerId === mesh.peerId ? members.self : members.member(peerId)?.signed)?.record ??
     memory.lastKnown(peerId)

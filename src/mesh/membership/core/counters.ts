@@ -29,12 +29,12 @@ const ZEROS = {
   failuresDeclared: 0,
   /** Claims about this node that it refuted. */
   selfRefutations: 0,
-  /** Times that this node found its own timers late and excused the others. */
+  /** Times that this node's timers ran late, so that it restarted its probes. */
   stalls: 0,
   gossipPacketsSent: 0,
   updatesSent: 0,
   updatesAccepted: 0,
-  /** Old news, duplicates included. */
+  /** Updates that were outdated or duplicates. */
   updatesStale: 0,
   /** Claims about strangers, or about an incarnation whose record this node does not hold. */
   updatesUnproven: 0,

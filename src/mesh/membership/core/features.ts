@@ -1,6 +1,6 @@
 /**
- * The parts of the machine that go beyond plain SWIM. A node runs all of them; experiments switch
- * some off, so that the published protocols run as configurations of the same machine.
+ * The features of the machine that go beyond plain SWIM. A node runs all of them; experiments
+ * switch some off, so that the published protocols run as configurations of the same machine.
  */
 export const ALL_FEATURES = Object.freeze({
   /** Lifeguard's local health multiplier. */
@@ -31,7 +31,7 @@ export const ALL_FEATURES = Object.freeze({
   /** memberlist's fallback: a member silent over UDP is pinged over its stream before suspicion. */
   streamProbes: true,
   /**
-   * Extension: a failed member that returns without a restart is watched before it is taken back.
+   * Extension: a failed member that returns without a restart is watched before it is readmitted.
    */
   probation: true,
 })

@@ -1,6 +1,6 @@
-/** Hands what other members sent to the parts that deal with it. */
+/** Dispatches incoming packets, updates and sync entries to the machine's components. */
 import type { Coordinate } from '../../latency/core/coordinate.ts'
-import type { Parts } from './parts.ts'
+import type { Components } from './components.ts'
 import type { Packet, Probe, Report, SyncEntry, Update } from './types.ts'
 
 /** Updates taken from one packet; a datagram of 1,400 bytes holds fewer. */
@@ -11,14 +11,14 @@ export const MESSAGE_UPDATES_MAX = 1024
 export const REPORTS_MAX = 16
 
 export class Inbox {
-  readonly #parts: Parts
+  readonly #components: Components
 
-  constructor(parts: Parts) {
-    this.#parts = parts
+  constructor(components: Components) {
+    this.#components = components
   }
 
   handlePacket(nowMs: number, from: string, packet: Packet): void {
-    const { shared, pings } = this.#parts
+    const { shared, pings } = this.#components
     const { selfId, table, counters, features, isJudging } = shared
     if (from === selfId) return
     const { updates, probe, load, reports, coordinate } = packet
@@ -42,12 +42,12 @@ export class Inbox {
   }
 
   handleUpdates(nowMs: number, from: string, updates: readonly Update[]): void {
-    this.#parts.shared.noteHeard(nowMs)
+    this.#components.shared.noteHeard(nowMs)
     this.#learn(nowMs, from, updates, MESSAGE_UPDATES_MAX)
   }
 
   handleSync(nowMs: number, from: string, entries: readonly SyncEntry[]): void {
-    const { shared, tableMerge, pushPull, outbox } = this.#parts
+    const { shared, tableMerge, pushPull, outbox } = this.#components
     const { phase, table, counters, options, selfId } = shared
     if (phase === 'left') return
     // Anyone with the cluster key may ask, for example a client, but only members are believed.
@@ -61,13 +61,13 @@ export class Inbox {
     counters.updatesMalformed += entries.length - taken.length
     for (const entry of taken) tableMerge.apply(nowMs, from, entry)
     pushPull.noteApplied(nowMs, taken)
-    // The sender is alive, so tell it at once if this node holds it for suspect or failed, or has
+    // The sender is alive, so notify it at once if this node considers it suspect or failed, or has
     // just refuted a claim.
     if (from !== selfId && outbox.urgentFor(table.get(from)).length > 0) outbox.send(from, null)
   }
 
   #handleProbe(nowMs: number, from: string, probe: Probe, coordinate: Coordinate | null): void {
-    const { shared, outbox, prober, relays, watches } = this.#parts
+    const { shared, outbox, prober, relays, watches } = this.#components
     const { kind, sequence } = probe
     if (kind === 'ping') outbox.send(from, { kind: 'ack', sequence })
     else if (kind === 'ping-request') {
@@ -83,7 +83,7 @@ export class Inbox {
   }
 
   #handleReport(nowMs: number, from: string, report: Report): void {
-    const { shared, watches } = this.#parts
+    const { shared, watches } = this.#components
     const { table, counters, selfId } = shared
     // A sender that is wrong about this node hears so by the answer to its next ping.
     if (report.peerId === selfId || !table.isActive(from)) counters.updatesUnproven++
@@ -94,8 +94,8 @@ export class Inbox {
   }
 
   #learn(nowMs: number, via: string, updates: readonly Update[], bound: number): void {
-    // After the farewell nobody needs this node's table any more.
-    const { shared, beliefs } = this.#parts
+    // After the leave nobody needs this node's table any more.
+    const { shared, beliefs } = this.#components
     if (shared.phase !== 'left') beliefs.applyAll(nowMs, via, updates, bound)
   }
 }

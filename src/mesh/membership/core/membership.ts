@@ -1,12 +1,12 @@
 /**
- * Which nodes are in the mesh, and which of them still answer. SWIM (Das, Gupta, Motivala, DSN
- * 2002): in each period every node probes one other, so the load of a node and the time to first
- * detection do not grow with the mesh, and news travels on the probes themselves. A member that
- * does not answer is first suspected, and may refute that with a higher incarnation, before it is
- * declared failed.
+ * Tracks which nodes are in the mesh and which of them still answer, by SWIM (Das, Gupta, Motivala,
+ * DSN 2002): in each period every node probes one other, so the load of a node and the time to
+ * first detection do not grow with the mesh, and news travels on the probes themselves. A member
+ * that does not answer is first suspected, and may refute that with a higher incarnation, before it
+ * is declared failed.
  *
- * This is a pure machine: its driver tells it the time, gives it randomness and receives effects.
- * The driver
+ * This is a pure machine: its driver passes in time and randomness, and receives effects. The
+ * driver
  *   1. performs the effects of a call in order, before the next call;
  *   2. calls `handleTimeout` when `nextDeadlineMs` has come;
  *   3. verifies the signatures of records and leaves, and authenticates the sender of packets;
@@ -15,7 +15,7 @@
  *   created ─start─▶ joining ─becomeAlive─▶ alive ─leave─▶ left ─stop─▶ stopped
  *
  * While joining, the node learns and answers but accuses nobody. After `leave` it answers pings and
- * spreads its farewell, nothing else.
+ * spreads its leave message, nothing else.
  *
  * `detection/` finds out who answers, `members/` decides what to believe and keeps the table, and
  * `gossip/` spreads news and repairs tables.
@@ -27,7 +27,7 @@ import type { SyncAnswer, SyncRequest } from './gossip/sync-messages.ts'
 import { Inbox } from './inbox.ts'
 import { isActive } from './members/member-table.ts'
 import type { Digest } from './members/table-digest.ts'
-import { type MembershipInit, Parts } from './parts.ts'
+import { type MembershipMachineDeps, Components } from './components.ts'
 import type { SharedState } from './shared-state.ts'
 import { Timeouts } from './timeouts.ts'
 import type {
@@ -46,16 +46,16 @@ import type {
 export type RecordPatch = Partial<Omit<MemberRecord, 'peerId' | 'incarnation'>>
 
 export class Membership {
-  readonly #parts: Parts
+  readonly #components: Components
   readonly #shared: SharedState
   readonly #inbox: Inbox
   readonly #timeouts: Timeouts
 
-  constructor(init: MembershipInit) {
-    this.#parts = new Parts(init)
-    this.#shared = this.#parts.shared
-    this.#inbox = new Inbox(this.#parts)
-    this.#timeouts = new Timeouts(this.#parts, init.wallOffsetMs ?? 0)
+  constructor(deps: MembershipMachineDeps) {
+    this.#components = new Components(deps)
+    this.#shared = this.#components.shared
+    this.#inbox = new Inbox(this.#components)
+    this.#timeouts = new Timeouts(this.#components, deps.wallOffsetMs ?? 0)
   }
 
   // --- getters
@@ -101,38 +101,40 @@ export class Membership {
 
   /** How each member is reached from here. */
   paths(): Path[] {
-    return this.#parts.pings.paths.paths()
+    return this.#components.pings.paths.paths()
   }
 
-  /** Digest of what syncs offer, this node included. */
+  /** Digest of the rows that syncs offer, this node included. */
   get tableDigest(): Digest {
-    return this.#parts.pushPull.digest
+    return this.#components.pushPull.digest
   }
 
   /** The first request of a push-pull exchange; `salt` is 32 random bits, new for each one. */
   syncRequest(nowMs: number, salt: number): SyncRequest {
-    return this.#parts.pushPull.request(nowMs, salt)
+    return this.#components.pushPull.request(nowMs, salt)
   }
 
-  /** Answers a request after `handleSync` took in its entries, even if there were none. */
+  /** Answers a request after `handleSync` applied its entries, even if there were none. */
   syncAnswer(nowMs: number, from: string, request: SyncRequest): SyncAnswer {
-    return this.#parts.pushPull.answer(nowMs, from, request)
+    return this.#components.pushPull.answer(nowMs, from, request)
   }
 
-  /** The next request, after `handleSync` took in the answer's entries; null ends the exchange. */
+  /** The next request, after `handleSync` applied the answer's entries; null ends the exchange. */
   syncNext(nowMs: number, request: SyncRequest, answer: SyncAnswer): SyncRequest | null {
-    return this.#parts.pushPull.next(nowMs, request, answer)
+    return this.#components.pushPull.next(nowMs, request, answer)
   }
 
-  /** True when the farewell was sent as often as any update, or nobody is there to hear it. */
+  /** True when the leave was sent as often as any update, or nobody is there to hear it. */
   get isLeaveTransmitted(): boolean {
-    const { farewell, table, selfId } = this.#shared
-    return farewell !== null && (table.active.size === 0 || !this.#parts.outbox.queue.has(selfId))
+    const { ownLeave, table, selfId } = this.#shared
+    return (
+      ownLeave !== null && (table.active.size === 0 || !this.#components.outbox.queue.has(selfId))
+    )
   }
 
   /** Updates still waiting to be spread. */
   get queuedUpdates(): number {
-    return this.#parts.outbox.queue.size
+    return this.#components.outbox.queue.size
   }
 
   /** Lifeguard's score, from 0 (healthy) to `localHealthMax`. */
@@ -170,7 +172,7 @@ export class Membership {
     if (phase !== 'joining') return []
     this.#shared.phase = 'alive'
     this.#shared.noteHeard(nowMs)
-    this.#parts.own.publish()
+    this.#components.own.publish()
     this.#timeouts.start(nowMs)
     return this.#finish(nowMs)
   }
@@ -178,41 +180,41 @@ export class Membership {
   /** Publishes changes to this node's record under a higher incarnation. */
   updateSelf(nowMs: number, patch: RecordPatch): MembershipEffect[] {
     if (this.selfState === 'left') return []
-    this.#parts.own.change(patch)
+    this.#components.own.change(patch)
     return this.#finish(nowMs)
   }
 
   /**
-   * Says farewell. Keep driving the machine until `isLeaveTransmitted`, or for a time of your
-   * choice, then call `stop`.
+   * Announces that this node leaves. Keep driving the machine until `isLeaveTransmitted`, or for a
+   * time of your choice, then call `stop`.
    */
   leave(nowMs: number): MembershipEffect[] {
     if (this.selfState === 'left') return []
-    this.#quieten('left')
-    this.#parts.own.sayFarewell()
+    this.#halt('left')
+    this.#components.own.announceLeave()
     return this.#finish(nowMs)
   }
 
   /** Ends the machine: no effects and no deadlines follow. */
   stop(_nowMs: number): MembershipEffect[] {
-    this.#quieten('stopped')
+    this.#halt('stopped')
     return []
   }
 
-  /** Call it at each interval of push-pull exchanges. Returns false if this one is skipped. */
+  /** Called at each interval of push-pull exchanges. Returns false if this exchange is skipped. */
   takeSyncTurn(nowMs: number): boolean {
-    return this.#parts.pushPull.takeTurn(nowMs)
+    return this.#components.pushPull.takeTurn(nowMs)
   }
 
   /** Sets the load that the next packets report. */
   setLoad(load: LoadDigest): MembershipEffect[] {
-    this.#parts.outbox.load = load
+    this.#components.outbox.load = load
     return []
   }
 
   /** Sets the network coordinate that the next acks report. */
   setCoordinate(coordinate: Coordinate): MembershipEffect[] {
-    this.#parts.outbox.coordinate = coordinate
+    this.#components.outbox.coordinate = coordinate
     return []
   }
 
@@ -231,8 +233,8 @@ export class Membership {
     const entry = table.get(peerId)
     if (!isJudging || entry === undefined || entry.state === 'left') return []
     const { incarnation } = entry
-    this.#parts.beliefs.remove(nowMs, entry, selfId)
-    this.#parts.outbox.announceUrgently({ kind: 'removed', peerId, incarnation, from: selfId })
+    this.#components.beliefs.remove(nowMs, entry, selfId)
+    this.#components.outbox.announceUrgently({ kind: 'removed', peerId, incarnation, from: selfId })
     return this.#finish(nowMs)
   }
 
@@ -270,14 +272,14 @@ export class Membership {
 
   /**
    * A member may be gone: its connection closed without a goodbye, or it refused a dial. Its
-   * observers look at it now, all other members only if it is still held for alive a little later.
+   * observers check it now; other members probe it a little later, if it still counts as alive.
    */
   handleEvidence(
     nowMs: number,
     peerId: string,
     evidence: 'closed' | 'refused',
   ): MembershipEffect[] {
-    const { prober, watches } = this.#parts
+    const { prober, watches } = this.#components
     const { table, features, isJudging } = this.#shared
     const entry = table.get(peerId)
     if (!isJudging || !features.evidence || entry === undefined || !isActive(entry)) return []
@@ -294,8 +296,8 @@ export class Membership {
     if (!this.#shared.isJudging) return []
     if (input.answered) {
       this.#shared.noteHeard(nowMs)
-      this.#parts.prober.handleStreamAck(nowMs, input.peerId, input.sequence)
-      this.#parts.watches.handleStreamAck(nowMs, input.peerId)
+      this.#components.prober.handleStreamAck(nowMs, input.peerId, input.sequence)
+      this.#components.watches.handleStreamAck(nowMs, input.peerId)
     }
     return this.#finish(nowMs)
   }
@@ -306,7 +308,7 @@ export class Membership {
     input: { readonly peerId: string; readonly result: ConnectResult },
   ): MembershipEffect[] {
     if (!this.#shared.isJudging) return []
-    this.#parts.watches.handleConnect(nowMs, input.peerId, input.result)
+    this.#components.watches.handleConnect(nowMs, input.peerId, input.result)
     return this.#finish(nowMs)
   }
 
@@ -315,7 +317,7 @@ export class Membership {
    * without probation.
    */
   handlePartition(nowMs: number, isOpen: boolean): MembershipEffect[] {
-    this.#parts.lifecycle.setPartition(nowMs, isOpen)
+    this.#components.lifecycle.setPartition(nowMs, isOpen)
     return this.#finish(nowMs)
   }
 
@@ -333,8 +335,8 @@ export class Membership {
   }
 
   /** Ends everything under way, and drops the queue: the other members carry the news on. */
-  #quieten(phase: 'left' | 'stopped'): void {
-    const { prober, relays, watches, outbox } = this.#parts
+  #halt(phase: 'left' | 'stopped'): void {
+    const { prober, relays, watches, outbox } = this.#components
     this.#shared.phase = phase
     prober.clear()
     relays.clear()

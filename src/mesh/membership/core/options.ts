@@ -98,7 +98,7 @@ export const MEMBERSHIP_OPTIONS = {
 
 export type MembershipOptions = { readonly [Name in keyof typeof MEMBERSHIP_OPTIONS]: number }
 
-/** What each preset sets differently from `lan`. */
+/** The settings in which each preset differs from `lan`. */
 export const MEMBERSHIP_PRESETS = {
   lan: {},
   wan: {

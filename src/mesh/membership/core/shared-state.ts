@@ -1,11 +1,11 @@
 /**
- * The state that the parts of the membership machine share: the member table, the deadlines, this
- * node's signed record, and the effects of the current call.
+ * The state that the components of the membership machine share: the member table, the deadlines,
+ * this node's signed record, and the effects of the current call.
  */
 import { Deadlines } from '../../../base/core/deadlines.ts'
 import type { Random } from '../../../base/core/random.ts'
 import { createCounters } from './counters.ts'
-import { Hearing, LocalHealth } from './detection/local-health.ts'
+import { IsolationDetector, LocalHealth } from './detection/local-health.ts'
 import { ALL_FEATURES, type MembershipFeatures } from './features.ts'
 import { type MemberEntry, MemberTable } from './members/member-table.ts'
 import type { MembershipOptions } from './options.ts'
@@ -54,33 +54,33 @@ export class SharedState {
   readonly deadlines = new Deadlines<DeadlineName>()
   readonly counters = createCounters()
   readonly health: LocalHealth
-  readonly hearing: Hearing
+  readonly isolation: IsolationDetector
   phase: Phase = 'created'
   self: SignedRecord
-  /** This node's farewell, once it leaves. */
-  farewell: SignedLeave | null = null
+  /** This node's signed leave, once it leaves. */
+  ownLeave: SignedLeave | null = null
   /** The current call raised this node's incarnation, so its packets carry the new record first. */
   isSelfFresh = false
-  /** Rises with each change that a sync would tell. */
+  /** Rises with each change that a sync would carry. */
   version = 0
   #effects: MembershipEffect[] = []
 
-  constructor(init: {
+  constructor(deps: {
     readonly options: MembershipOptions
     readonly features?: Partial<MembershipFeatures>
     readonly random: Random
     readonly self: SignedRecord
   }) {
-    this.options = init.options
-    this.features = { ...ALL_FEATURES, ...init.features }
-    this.random = init.random
-    this.self = init.self
-    this.selfId = init.self.record.peerId
+    this.options = deps.options
+    this.features = { ...ALL_FEATURES, ...deps.features }
+    this.random = deps.random
+    this.self = deps.self
+    this.selfId = deps.self.record.peerId
     this.health = new LocalHealth({
-      scoreMax: this.features.localHealth ? init.options.localHealthMax : 0,
-      delayStepMs: init.options.ackTimeoutFloorMs,
+      scoreMax: this.features.localHealth ? deps.options.localHealthMax : 0,
+      delayStepMs: deps.options.ackTimeoutFloorMs,
     })
-    this.hearing = new Hearing(init.options)
+    this.isolation = new IsolationDetector(deps.options)
   }
 
   /** False while joining and after leaving: then this node accuses nobody and passes nothing on. */
@@ -93,13 +93,13 @@ export class SharedState {
     return (
       this.isJudging &&
       this.table.active.size > 0 &&
-      this.hearing.isSilent(nowMs, this.counters.pingsSent)
+      this.isolation.isSilent(nowMs, this.counters.pingsSent)
     )
   }
 
-  /** A message from another member has arrived. */
+  /** Records that a message from another member has arrived. */
   noteHeard(nowMs: number): void {
-    this.hearing.note(nowMs, this.counters.pingsSent)
+    this.isolation.note(nowMs, this.counters.pingsSent)
   }
 
   /**
@@ -138,7 +138,7 @@ export class SharedState {
     })
   }
 
-  /** Ends a call: hands its effects over. */
+  /** Ends a call and returns its effects. */
   takeEffects(): MembershipEffect[] {
     const effects = this.#effects
     this.#effects = []

@@ -1,4 +1,4 @@
-/** The shapes that membership exchanges with its owner and its peers. */
+/** The shapes that membership exchanges with its driver and its peers. */
 import type { Coordinate } from '../../latency/core/coordinate.ts'
 import type { Labels } from '../../../base/core/labels.ts'
 
@@ -13,11 +13,11 @@ export interface DatabaseOffer {
   readonly server?: CopyServer
 }
 
-/** The server behind a copy (copies/primary-choice.ts). */
+/** The server behind a copy (databases/writer/core/primary-choice.ts). */
 export interface CopyServer {
   /** Null while the server does not answer. */
   readonly report: ServerReport | null
-  /** A replica that has lost its primary. */
+  /** True for a replica that has lost its primary. */
   readonly isOrphaned: boolean
   /** The primary in use, as far as the member knows. */
   readonly inUse: PrimaryInUse | null
@@ -47,15 +47,17 @@ export interface MemberRecord {
   /** The commit that the software was built from. Absent if unknown, as in version 0.2. */
   readonly softwareBuild?: string
   readonly wireVersion: number
-  /** Unix milliseconds since when this identity bears its name, across restarts; see names.ts. */
+  /**
+   * Unix milliseconds since when this identity has held its name, across restarts; see names.ts.
+   */
   readonly nameSinceMs: number
   /** Empty in records of version 0.2. */
   readonly labels: Labels
-  /** Marks of the receivers that the node posts alerts to; absent without any. */
+  /** Hashes of the receivers that the node posts alerts to; absent without any. */
   readonly alertReceivers?: readonly number[]
   /**
-   * What the node agrees through: the first 8 digits of its coordination group, or `etcd`. Absent
-   * without either, and in records of version 0.2.
+   * The node's coordination backend: the first 8 digits of its coordination group, or `etcd`.
+   * Absent without either, and in records of version 0.2.
    */
   readonly coordination?: string
 }
@@ -66,7 +68,7 @@ export interface SignedRecord {
   readonly envelope: Uint8Array
 }
 
-/** A farewell signed by its subject, so that nobody else can make a member leave. */
+/** A leave message signed by its subject, so that nobody else can make a member leave. */
 export interface SignedLeave {
   readonly peerId: string
   readonly incarnation: number
@@ -85,7 +87,7 @@ export interface SignedLeave {
  */
 export type Evidence = 'probe' | 'closed' | 'refused' | 'silent' | 'lossy' | 'table' | 'operator'
 
-/** The content of gossip. The owner verifies signatures before the machine sees an update. */
+/** The content of gossip. The driver verifies signatures before the machine sees an update. */
 export type Update =
   | { readonly kind: 'record'; readonly signed: SignedRecord }
   | SuspectUpdate
@@ -107,7 +109,7 @@ export interface RemovedUpdate {
   readonly kind: 'removed'
   readonly peerId: string
   readonly incarnation: number
-  /** The node where the operator said so. */
+  /** The node where the operator ordered the removal. */
   readonly from: string
 }
 
@@ -120,7 +122,7 @@ export interface FailedUpdate {
   readonly from: string
   readonly evidence: Evidence
   readonly suspectedBy: string
-  /** At most `CONFIRMERS_TOLD_MAX`, without the first accuser. */
+  /** At most `CONFIRMERS_REPORTED_MAX`, without the first accuser. */
   readonly confirmedBy: readonly string[]
   /** From the start of the probe to the suspicion, at the declaring member. */
   readonly probeMs: number
@@ -128,7 +130,7 @@ export interface FailedUpdate {
   readonly suspicionMs: number
 }
 
-export const CONFIRMERS_TOLD_MAX = 4
+export const CONFIRMERS_REPORTED_MAX = 4
 
 /** An observer's finding about a subject, sent to the subject's other observers (watches.ts). */
 export interface Report {
@@ -138,7 +140,7 @@ export interface Report {
   readonly evidence: Evidence
 }
 
-/** A member's load in a few bytes; see core/load. */
+/** A member's load in a few bytes; see mesh/load. */
 export interface LoadDigest {
   readonly cpuPercent: number
   readonly memoryPercent: number
@@ -173,20 +175,20 @@ export interface Packet {
   readonly coordinate: Coordinate | null
 }
 
-/** One line of a member table in a push-pull sync. */
+/** One row of a member table in a push-pull sync. */
 export interface SyncEntry {
   readonly signed: SignedRecord
   readonly state: Exclude<MemberState, 'joining'>
   /** Present when `state` is left, unless an operator removed the member. */
   readonly leave: SignedLeave | null
   /**
-   * Time since the member failed or left, at the sender. A stranger's tombstone without it is kept
-   * but not passed on.
+   * Time since the member failed or left, at the sender. A stranger's tombstone without an age is
+   * stored but not passed on.
    */
   readonly ageMs?: number
 }
 
-/** A member as the owner sees it. */
+/** A member as code outside the machine sees it. */
 export interface Member {
   readonly signed: SignedRecord
   readonly state: MemberState
@@ -198,11 +200,11 @@ export interface Member {
    * when it is not on probation.
    */
   readonly probationUntilMs: number | null
-  /** It fails and returns repeatedly; see flap-damping.ts. */
+  /** True if the member fails and returns repeatedly; see flap-damping.ts. */
   readonly flapping: boolean
-  /** The node where an operator removed it; its state is then left, without a signed leave. */
+  /** The node where an operator removed the member, which then counts as left. */
   readonly removedBy: string | null
-  /** It has been alive here, and is not known from tombstones alone. */
+  /** True if the member has been alive here, and is not known from tombstones alone. */
   readonly wasMet?: boolean
 }
 
@@ -240,7 +242,7 @@ export type MemberEventType =
   | 'member-refuted'
   | 'member-failed'
   | 'member-left'
-  /** A failed member answers again, and is watched before it is taken back. */
+  /** A failed member answers again, and is watched before it is readmitted. */
   | 'member-returning'
   | 'member-flapping'
   | 'member-settled'
@@ -251,7 +253,7 @@ export interface MemberEvent {
   readonly type: MemberEventType
   readonly atMs: number
   readonly record: MemberRecord
-  /** PeerId of the member whose word it was, or of the local node. */
+  /** PeerId of the member that reported the change, or of the local node. */
   readonly from: string
   /** One clause for people: "no ack within 500 ms, nor through 2 helpers". */
   readonly reason: string
@@ -307,7 +309,7 @@ export type MembershipEffect =
    * mesh.
    */
   | { readonly kind: 'sync'; readonly peerId: string }
-  /** The member has left the table: drop everything kept about it. */
+  /** The member has left the table: drop all state about it. */
   | { readonly kind: 'forgotten'; readonly peerId: string }
   /**
    * Another process with this node's identity signed a later record: the data folder was copied, or
@@ -315,25 +317,25 @@ export type MembershipEffect =
    */
   | { readonly kind: 'twin'; readonly record: MemberRecord }
 
-/** What the server behind a copy says of itself. */
+/** The state that the server behind a copy reports. */
 export interface ServerReport {
   /** `standby`: it receives from a primary, or did. `recovering`: it only replays an archive. */
   readonly state: 'primary' | 'standby' | 'recovering'
-  /** Identifies the database system. Copies made from one another have the same. */
+  /** Identifies the database system. Copies made from one another share it. */
   readonly system: string
   readonly timeline: number
-  /** Start of the server in unix microseconds. Equal at nodes that stand before the same server. */
+  /** Start of the server in unix microseconds. Equal at nodes that use the same server. */
   readonly startedUs: number
 }
 
 export interface PrimaryInUse {
   readonly system: string
   readonly timeline: number
-  /** The member whose server it is, and its name. */
+  /** PeerId and name of the member beside the primary. */
   readonly peerId: string
   readonly name: string
   readonly sinceMs: number
-  /** When the first primary of this line of successions was chosen. */
+  /** Time at which the first primary in this chain of failovers was chosen. */
   readonly foundedMs: number
   /** Rises when an operator chooses the primary, or its system was replaced. */
   readonly term: number

@@ -8,7 +8,7 @@
  * and are skipped.
  */
 import {
-  CONFIRMERS_TOLD_MAX,
+  CONFIRMERS_REPORTED_MAX,
   type Evidence,
   type Packet,
   type Probe,
@@ -146,7 +146,7 @@ export function updateBytes(update: Update): number {
     case 'failed':
       return fieldBytes(
         4 +
-          (3 + Math.min(CONFIRMERS_TOLD_MAX, update.confirmedBy.length)) * fieldBytes(32) +
+          (3 + Math.min(CONFIRMERS_REPORTED_MAX, update.confirmedBy.length)) * fieldBytes(32) +
           numberBytes(update.incarnation) +
           numberBytes(millis(update.probeMs)) +
           numberBytes(millis(update.suspicionMs)),
@@ -241,7 +241,7 @@ function updateToWire(update: Update): wire.Update {
   return {
     ...accusation,
     suspectedBy: key(update.suspectedBy),
-    confirmedBy: update.confirmedBy.slice(0, CONFIRMERS_TOLD_MAX).map(key),
+    confirmedBy: update.confirmedBy.slice(0, CONFIRMERS_REPORTED_MAX).map(key),
     probeMs: millis(update.probeMs),
     suspicionMs: millis(update.suspicionMs),
   }
@@ -269,7 +269,7 @@ function claimFromWire(message: wire.Update): Update | null {
   const confirmedBy = message.confirmedBy.map(peerIdOfPublicKey)
   if (
     suspectedBy === null ||
-    confirmedBy.length > CONFIRMERS_TOLD_MAX ||
+    confirmedBy.length > CONFIRMERS_REPORTED_MAX ||
     !confirmedBy.every((confirmer) => confirmer !== null)
   )
     return null

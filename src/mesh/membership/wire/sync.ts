@@ -11,8 +11,8 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import {
   COMPRESS_FROM_BYTES,
-  SYNC_LINES_BYTES_MAX,
-  SYNC_LINES_MAX,
+  SYNC_ROWS_BYTES_MAX,
+  SYNC_ROWS_MAX,
   SYNC_PRINTS_MAX,
   type SyncAnswer,
   type SyncRequest,
@@ -25,7 +25,7 @@ import { toWire } from './record.ts'
 import { MessageVerifier, type RecordVerifier } from './signatures.ts'
 
 /** Size of a sync request or answer: uncompressed lines and the largest number of prints. */
-export const syncBytesMax = SYNC_LINES_BYTES_MAX + 4 * SYNC_PRINTS_MAX + 2 * BUCKETS_MAX + 64
+export const syncBytesMax = SYNC_ROWS_BYTES_MAX + 4 * SYNC_PRINTS_MAX + 2 * BUCKETS_MAX + 64
 /**
  * Higher levels take up to twice as long and save 2 %: half of a line are keys and a signature,
  * which do not compress.
@@ -197,12 +197,12 @@ function unpackLines(
   const plain = contain<Uint8Array>(() =>
     encoding === encodings.plain
       ? lines
-      : inflateRawSync(lines, { maxOutputLength: SYNC_LINES_BYTES_MAX }),
+      : inflateRawSync(lines, { maxOutputLength: SYNC_ROWS_BYTES_MAX }),
   )
   if (!plain.ok) return refuse('the lines do not expand')
-  if (plain.value.length > SYNC_LINES_BYTES_MAX) return refuse('the lines are longer than 1 MiB')
+  if (plain.value.length > SYNC_ROWS_BYTES_MAX) return refuse('the lines are longer than 1 MiB')
   const message = contain(() =>
-    wire.SyncLines.decode(plain.value, { limits: { lines: SYNC_LINES_MAX } }),
+    wire.SyncLines.decode(plain.value, { limits: { lines: SYNC_ROWS_MAX } }),
   )
   return message.ok ? linesFromWire(message.value.lines, verifier) : message
 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { NameBook } from '../../../../src/mesh/membership/core/members/names.ts'
+import { NameRegistry } from '../../../../src/mesh/membership/core/members/names.ts'
 import type { MemberEvent, MemberEventType } from '../../../../src/mesh/membership/core/types.ts'
 import { NameWatch } from '../../../../src/mesh/membership/names.ts'
 import { logEvent } from '../../../../src/monitoring/events/event-text.ts'
@@ -9,7 +9,7 @@ import { VirtualClock } from '../../../support/clock.ts'
 import { createRecordingLog } from '../../../support/log.ts'
 
 function setUp() {
-  const names = new NameBook()
+  const names = new NameRegistry()
   const clock = new VirtualClock()
   const events: NameConflictEventView[] = []
   const log = createRecordingLog()

@@ -7,7 +7,7 @@ import { LoadMonitor } from '../../../../src/mesh/load/core/load-monitor.ts'
 import { PeerLoads } from '../../../../src/mesh/load/core/peer-loads.ts'
 import type { Membership } from '../../../../src/mesh/membership/core/membership.ts'
 import type { MemberState } from '../../../../src/mesh/membership/core/types.ts'
-import { NameBook } from '../../../../src/mesh/membership/core/members/names.ts'
+import { NameRegistry } from '../../../../src/mesh/membership/core/members/names.ts'
 import { createRandom } from '../../../../src/base/core/random.ts'
 import { ServiceWatch } from '../../../../src/queries/routing/service-times.ts'
 import { MemberViews } from '../../../../src/mesh/member-views.ts'
@@ -96,7 +96,7 @@ function setUp({
   const isAllowed = (): boolean => true
   const plane = {
     members: membership,
-    names: new NameBook(),
+    names: new NameRegistry(),
     nameOf: (peerId: string) => peerId,
     access: { isAllowed },
   }

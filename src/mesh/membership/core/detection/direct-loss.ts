@@ -1,8 +1,8 @@
 /**
- * The share of this node's own pings that currently goes unanswered (extension): the yardstick for
- * a member that seems to lose more. It counts the last three outcomes of each of the 32 members
- * pinged last, so that a member that is pinged often because it is watched weighs no more than
- * others.
+ * The share of this node's own pings that currently goes unanswered (extension): the baseline
+ * against which a lossy member is measured. It counts the last three outcomes of each of the 32
+ * members pinged last, so that a member that is pinged often because it is watched weighs no more
+ * than others.
  */
 import { RecentMap } from '../../../../base/core/recent-map.ts'
 
@@ -22,8 +22,8 @@ export class DirectLoss {
   /** The outcomes of each member, oldest first. */
   readonly #outcomes = new RecentMap<string, readonly Outcome[]>(MEMBERS_MAX)
 
-  constructor(init: { readonly windowMs: number }) {
-    this.#windowMs = init.windowMs
+  constructor({ windowMs }: { readonly windowMs: number }) {
+    this.#windowMs = windowMs
   }
 
   note(nowMs: number, peerId: string, lost: boolean): void {
@@ -36,7 +36,7 @@ export class DirectLoss {
     return this.sample(nowMs, exceptPeerId).ratio
   }
 
-  /** Whether others lose so much as well that a single loss says little. */
+  /** Whether pings to other members are lost so often that a single loss means little. */
   isNetworkLossy(nowMs: number, exceptPeerId: string): boolean {
     const { lost, pings } = this.sample(nowMs, exceptPeerId)
     return lost >= LOST_MIN && lost > LOSSY_RATIO * pings

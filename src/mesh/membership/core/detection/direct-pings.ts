@@ -1,6 +1,6 @@
 /**
- * What direct pings say about a member, whoever sends them: probes, watches, or relays for others.
- * Each outcome feeds the round-trip estimate, this node's own loss ratio and the path book.
+ * Records the outcome of every direct ping, whether a probe, a watch or a relay sent it. Each
+ * outcome feeds the round-trip estimate, this node's own loss ratio and the path tracker.
  *
  * The ack timeout is max(floor, 3 · (smoothed + 4 · deviation)), at most `ackTimeoutMs`, and
  * exactly that while nothing is known. Smoothing follows RFC 6298 §2.3, with gains of 1/8 and 1/4;
@@ -11,7 +11,7 @@ import { isActive, type MemberEntry } from '../members/member-table.ts'
 import type { MembershipOptions } from '../options.ts'
 import type { SharedState } from '../shared-state.ts'
 import { DirectLoss } from './direct-loss.ts'
-import { PathBook, type PathChange, tellPathChange } from './paths.ts'
+import { PathTracker, type PathChange, pathChangeEvent } from './paths.ts'
 
 /** Periods for which a ping counts in this node's own loss. */
 const LOSS_WINDOW_PERIODS = 10
@@ -29,7 +29,7 @@ export function ackTimeoutMs(
 
 export class DirectPings {
   readonly loss: DirectLoss
-  readonly paths = new PathBook()
+  readonly paths = new PathTracker()
   readonly #shared: SharedState
   #sequence: number
 
@@ -54,7 +54,7 @@ export class DirectPings {
   ): void {
     const { peerId, rtt } = target
     this.loss.note(nowMs, peerId, false)
-    this.tellPath(nowMs, target, this.paths.noteAck(nowMs, peerId))
+    this.reportPath(nowMs, target, this.paths.noteAck(nowMs, peerId))
     target.rtt =
       rtt === null
         ? { smoothedMs: rttMs, deviationMs: rttMs / 2 }
@@ -69,14 +69,14 @@ export class DirectPings {
     const { peerId } = target
     this.loss.note(nowMs, peerId, true)
     const lossRatio = this.loss.ratio(nowMs, peerId)
-    this.tellPath(nowMs, target, this.paths.noteLost(nowMs, peerId, lossRatio))
+    this.reportPath(nowMs, target, this.paths.noteLost(nowMs, peerId, lossRatio))
   }
 
   /** Reports a path that broke or was restored, if the member is still up. */
-  tellPath(nowMs: number, target: MemberEntry, change: PathChange | null): void {
-    const told = change === null || !isActive(target) ? null : tellPathChange(change)
-    if (told === null) return
-    const { type, reason } = told
+  reportPath(nowMs: number, target: MemberEntry, change: PathChange | null): void {
+    const event = change === null || !isActive(target) ? null : pathChangeEvent(change)
+    if (event === null) return
+    const { type, reason } = event
     this.#shared.emitEvent(nowMs, type, target, { from: this.#shared.selfId, reason })
   }
 }

@@ -1,7 +1,6 @@
 /**
- * What this node does with its own findings, from its probes and as an observer: it accuses a
- * member, confirms a suspicion, and declares a failure when a suspicion expires or the observers
- * agree.
+ * Acts on this node's own findings, from its probes and as an observer: it accuses a member,
+ * confirms a suspicion, and declares a failure when a suspicion expires or the observers agree.
  */
 import type { Outbox } from '../gossip/outbox.ts'
 import type { Beliefs } from '../members/beliefs.ts'
@@ -9,21 +8,21 @@ import { EVIDENCE_REASONS, unreachableReason } from '../members/event-reasons.ts
 import type { Lifecycle } from '../members/lifecycle.ts'
 import { isActive, type MemberEntry } from '../members/member-table.ts'
 import type { SharedState } from '../shared-state.ts'
-import { CONFIRMERS_TOLD_MAX, type Evidence, type FailedUpdate, type Update } from '../types.ts'
+import { CONFIRMERS_REPORTED_MAX, type Evidence, type FailedUpdate, type Update } from '../types.ts'
 import type { Prober, RunningProbe } from './prober.ts'
 import type { Watch } from './watch.ts'
-import type { Finding } from './watch-listener.ts'
+import type { Finding } from './watches.ts'
 
 interface Accusation {
   readonly evidence: Evidence
-  /** Start of the probe behind it. */
+  /** Start of the probe that led to the accusation. */
   readonly startedMs: number
   readonly reason: string
   /** How the suspicion is published; null if others do that. */
   readonly announces: 'at-once' | 'soon' | null
 }
 
-interface FindingsParts {
+interface FindingsDeps {
   readonly shared: SharedState
   readonly outbox: Outbox
   readonly prober: Prober
@@ -32,13 +31,13 @@ interface FindingsParts {
 }
 
 export class Findings {
-  readonly #parts: FindingsParts
+  readonly #deps: FindingsDeps
 
-  constructor(parts: FindingsParts) {
-    this.#parts = parts
+  constructor(deps: FindingsDeps) {
+    this.#deps = deps
   }
 
-  /** A probe ended without any ack. */
+  /** Accuses the target of a probe that ended without any ack. */
   handleUnreachable(nowMs: number, probe: RunningProbe): void {
     const { target, evidence, startedMs, ackTimeoutMs, helpers, nacks } = probe
     this.#accuse(nowMs, target, {
@@ -49,7 +48,7 @@ export class Findings {
     })
   }
 
-  /** This node, as an observer, finds a member dead. */
+  /** Accuses a member that this node, as an observer, found dead. */
   handleFound(nowMs: number, finding: Finding): void {
     const { subject, evidence, startedMs } = finding
     // The other observers get a report, and their verdict usually follows within milliseconds.
@@ -59,23 +58,23 @@ export class Findings {
     if (subject.suspicion === null) return
     subject.suspicion.isFoundDead = true
     if (subject.heardVerdict !== null)
-      this.#parts.beliefs.believe(nowMs, subject, subject.heardVerdict.update)
+      this.#deps.beliefs.believe(nowMs, subject, subject.heardVerdict.update)
   }
 
   /**
    * A watched member answers no ping, but its host accepts connections: it may be hung or just
-   * busy. That deserves a probe with helpers or, once it is suspect, one more accuser.
+   * busy. Probes it through helpers or, if it is already suspect, confirms the suspicion.
    */
   handleHung(nowMs: number, { subject, silentSinceMs, evidence }: Watch): void {
-    if (subject.suspicion === null) this.#parts.prober.startOnEvidence(nowMs, subject, evidence)
+    if (subject.suspicion === null) this.#deps.prober.startOnEvidence(nowMs, subject, evidence)
     else this.#confirm(nowMs, subject, subject.suspicion.evidence, silentSinceMs)
   }
 
-  /** The observers agree that a member is dead or lossy. */
+  /** Declares the failure of a member that the observers agree is dead or lossy. */
   handleAgreed(nowMs: number, finding: Finding, confirmedBy: readonly string[]): void {
     const { subject, evidence, startedMs, announces } = finding
     if (!isActive(subject) && subject.probationUntilMs === null) return
-    const suspectedBy = subject.suspicion?.accusers[0] ?? this.#parts.shared.selfId
+    const suspectedBy = subject.suspicion?.accusers[0] ?? this.#deps.shared.selfId
     this.#declare(nowMs, subject, {
       evidence,
       suspectedBy,
@@ -86,7 +85,7 @@ export class Findings {
   }
 
   expireSuspicion(nowMs: number, peerId: string): void {
-    const { table, features, deadlines, options, counters, selfId, isJudging } = this.#parts.shared
+    const { table, features, deadlines, options, counters, selfId, isJudging } = this.#deps.shared
     const entry = table.get(peerId)
     if (entry === undefined || entry.suspicion === null) return
     const { accusers, evidence, probeStartedMs, startedMs, maxMs } = entry.suspicion
@@ -94,7 +93,7 @@ export class Findings {
     const isPatient =
       features.stallGuard &&
       table.active.size > 1 &&
-      this.#parts.shared.isIsolated(nowMs) &&
+      this.#deps.shared.isIsolated(nowMs) &&
       nowMs < startedMs + 2 * maxMs
     if (!isJudging || isPatient) {
       deadlines.set(`suspect:${peerId}`, nowMs + options.probeIntervalMs)
@@ -119,18 +118,18 @@ export class Findings {
       this.#confirm(nowMs, target, evidence, startedMs)
       return
     }
-    const { counters, selfId } = this.#parts.shared
+    const { counters, selfId } = this.#deps.shared
     counters.suspicionsRaised++
-    this.#parts.lifecycle.suspect(nowMs, target, {
+    this.#deps.lifecycle.suspect(nowMs, target, {
       accuser: selfId,
       evidence,
       reason,
       probeStartedMs: startedMs,
     })
     const update = this.#claim(target, evidence)
-    this.#parts.outbox.enqueue(update)
-    if (announces === 'at-once') this.#parts.outbox.announce(update)
-    if (announces === 'soon') this.#parts.outbox.announceSoon(update)
+    this.#deps.outbox.enqueue(update)
+    if (announces === 'at-once') this.#deps.outbox.announce(update)
+    if (announces === 'soon') this.#deps.outbox.announceSoon(update)
   }
 
   #confirm(nowMs: number, target: MemberEntry, evidence: Evidence, startedMs: number): void {
@@ -138,12 +137,12 @@ export class Findings {
     if (suspicion === null) return
     suspicion.probeStartedMs ??= startedMs
     if (evidence !== 'probe') suspicion.evidence = evidence
-    if (this.#parts.lifecycle.confirm(nowMs, target, this.#parts.shared.selfId))
-      this.#parts.outbox.enqueue(this.#claim(target, evidence))
+    if (this.#deps.lifecycle.confirm(nowMs, target, this.#deps.shared.selfId))
+      this.#deps.outbox.enqueue(this.#claim(target, evidence))
   }
 
   #claim({ peerId, incarnation }: MemberEntry, evidence: Evidence): Update {
-    return { kind: 'suspect', peerId, incarnation, from: this.#parts.shared.selfId, evidence }
+    return { kind: 'suspect', peerId, incarnation, from: this.#deps.shared.selfId, evidence }
   }
 
   #declare(
@@ -161,16 +160,16 @@ export class Findings {
       kind: 'failed',
       peerId,
       incarnation,
-      from: this.#parts.shared.selfId,
+      from: this.#deps.shared.selfId,
       evidence,
       suspectedBy,
-      confirmedBy: confirmedBy.slice(0, CONFIRMERS_TOLD_MAX),
+      confirmedBy: confirmedBy.slice(0, CONFIRMERS_REPORTED_MAX),
       probeMs: Math.max(0, suspectedMs - (probeStartedMs ?? suspectedMs)),
       suspicionMs: nowMs - suspectedMs,
     }
-    this.#parts.shared.counters.failuresDeclared++
-    this.#parts.lifecycle.fail(nowMs, entry, update)
-    this.#parts.outbox.enqueue(update)
-    if (announces) this.#parts.outbox.announceUrgently(update)
+    this.#deps.shared.counters.failuresDeclared++
+    this.#deps.lifecycle.fail(nowMs, entry, update)
+    this.#deps.outbox.enqueue(update)
+    if (announces) this.#deps.outbox.announceUrgently(update)
   }
 }

@@ -1,8 +1,8 @@
 /**
- * Members that fail and return repeatedly (after route flap damping, RFC 2439 §4; for members an
- * extension). Each failure adds 1 to a penalty that halves in HALF_LIFE_MS; a graceful leave costs
- * nothing. From SUPPRESS_AT on the member is shown as flapping, and even a restart does not spare
- * it probation, until the penalty has sunk to REUSE_AT.
+ * Damps members that fail and return repeatedly (after route flap damping, RFC 2439 §4; for members
+ * an extension). Each failure adds 1 to a penalty that halves in HALF_LIFE_MS; a graceful leave
+ * costs nothing. From SUPPRESS_AT on the member is shown as flapping, and even a restart does not
+ * spare it probation, until the penalty has sunk to REUSE_AT.
  *
  * Three failures within about a minute make a member flapping, as does the fourth of one that fails
  * once a minute; a member that fails every two minutes never is.
@@ -23,9 +23,9 @@ export const PROBATION_BASE_MAX_MS = 60_000
 export const PROBATION_MAX_MS = 300_000
 
 /**
- * Time for which a returned member must be well before it is taken back: twice its absence, from 5
- * s to 60 s, times its penalty where that exceeds 1, at most 5 min. A member that is away and back
- * in equal shares thus never gets in.
+ * Time for which a returned member must be healthy before it is readmitted: twice its absence, from
+ * 5 s to 60 s, times its penalty where that exceeds 1, at most 5 min. A member that is down half of
+ * the time is thus never readmitted.
  */
 export function probationMs({
   awayMs,

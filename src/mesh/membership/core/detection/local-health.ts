@@ -1,6 +1,6 @@
 /**
- * How far this node trusts itself (Lifeguard, arXiv 1707.00788 §IV-A, the Local Health Multiplier).
- * A node that misses what it should have seen may itself be the slow one, so it waits longer before
+ * Scores this node's own health (Lifeguard, arXiv 1707.00788 §IV-A, the Local Health Multiplier). A
+ * node that misses what it should have seen may itself be the slow one, so it waits longer before
  * it accuses others. The score runs from 0 (healthy) to `localHealthMax`; timeouts are multiplied
  * by score + 1.
  *
@@ -14,8 +14,8 @@
  * | Extension: event-loop delay d, while it lasts             | + ⌊d / `ackTimeoutFloorMs`⌋ |
  *
  * The last row counts at once: a process that was not scheduled knows it before its first probe
- * fails. It leaves the probe interval alone, because a busy node should wait longer for answers,
- * not look away.
+ * fails. It leaves the probe interval alone: a busy node should wait longer for answers, but not
+ * probe less often.
  */
 export class LocalHealth {
   readonly #scoreMax: number
@@ -24,9 +24,15 @@ export class LocalHealth {
   #delaySteps = 0
 
   /** `delayStepMs`: event-loop delay that weighs as much as one failed probe. */
-  constructor(init: { readonly scoreMax: number; readonly delayStepMs: number }) {
-    this.#scoreMax = init.scoreMax
-    this.#delayStepMs = init.delayStepMs
+  constructor({
+    scoreMax,
+    delayStepMs,
+  }: {
+    readonly scoreMax: number
+    readonly delayStepMs: number
+  }) {
+    this.#scoreMax = scoreMax
+    this.#delayStepMs = delayStepMs
   }
 
   /** 0 (healthy) to `scoreMax`. */
@@ -53,16 +59,17 @@ export class LocalHealth {
   }
 }
 
-/** Periods without a word from anybody after which a node counts as cut off. */
+/** Periods without a message from any member after which a node counts as cut off. */
 export const ISOLATION_PERIODS = 5
-/** Pings that the node must have sent in that time. */
+/** Pings that the node must have sent during ISOLATION_PERIODS to count as cut off. */
 export const ISOLATION_PINGS = 3
 
 /**
- * Whether this node hears anybody at all (extension). A node that is cut off notices the silence of
- * everybody long before its suspicions of all the others expire, and blames nobody while it lasts.
+ * Detects that this node hears no member at all (extension). A node that is cut off notices the
+ * silence of everybody long before its suspicions of all the others expire, and blames nobody while
+ * it lasts.
  */
-export class Hearing {
+export class IsolationDetector {
   readonly #isolationMs: number
   #heardMs = 0
   #pingsWhenHeard = 0

@@ -1,8 +1,9 @@
 /**
- * Which members watch which. Each member has K observers, and every node with the same members
+ * Assigns observers to members. Each member has K observers, and every node with the same members
  * finds the same ones without exchanging a message: the K with the highest hash over both names
  * (rendezvous hashing, Thaler and Ravishankar 1998). Rapid (ATC'18 §4.1) takes its K observers from
- * K rings; the hash needs no rings, and when a member joins or leaves only its own places change.
+ * K rings; the hash needs no rings, and when a member joins or leaves only the assignments that
+ * involve it change.
  */
 
 /** FNV-1a over the UTF-16 units, then a finalizer, because PeerIds share their first characters. */
@@ -49,9 +50,9 @@ export function observersOf(
     const score = mix(hash ^ subject.hash)
     const last = best[count - 1]
     if (last !== undefined && !ranksBefore(score, peerId, last)) return
-    let place = best.length
-    while (place > 0 && ranksBefore(score, peerId, best[place - 1] as Ranked)) place--
-    best.splice(place, 0, { peerId, score })
+    let position = best.length
+    while (position > 0 && ranksBefore(score, peerId, best[position - 1] as Ranked)) position--
+    best.splice(position, 0, { peerId, score })
     if (best.length > count) best.pop()
   }
   offer(self)

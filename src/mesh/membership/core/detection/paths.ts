@@ -1,6 +1,6 @@
 /**
- * How this node's own packets reach each member (extension): a fallback that works must not hide a
- * path that is broken.
+ * Tracks how this node's own packets reach each member (extension), so that a working fallback does
+ * not hide a broken path.
  *
  * - `unknown`: not pinged yet.
  * - `direct`: it answers datagrams.
@@ -23,7 +23,7 @@
  *
  * `acked` and `lost` are the pings to other members since this run of losses began, and r is this
  * node's loss ratio. With few pings to compare it stays careful, with many it is quick; the n-th
- * power of a plain ratio would now and then fall below CHANCE by mistake. Where DEGRADED_AFTER_MAX
+ * power of a plain ratio would now and then fall below CHANCE by mistake. When DEGRADED_AFTER_MAX
  * pings to any members in a row get no ack, this node is deaf, and every run of DEGRADED_AFTER_MIN
  * counts.
  *
@@ -45,7 +45,7 @@ export const RESTORED_AFTER = 3
  */
 export const LOSS_RATIO_MAX = CHANCE ** (1 / DEGRADED_AFTER_MAX)
 /** The largest `membersMax`. */
-const TRAILS_MAX = 100_000
+const PATHS_MAX = 100_000
 
 /** Pings to other members that ended in an ack, and those lost before such an ack. */
 export interface SettledPings {
@@ -53,7 +53,7 @@ export interface SettledPings {
   readonly lost: number
 }
 
-/** The chance that a path like the others loses `run` pings in a row; see above. */
+/** The chance that a path like the others loses `run` pings in a row; see the file header. */
 export function chanceOfRun(run: number, { acked, lost }: SettledPings, lossRatio: number): number {
   let chance = 1
   for (let i = 0; i < run && chance > CHANCE; i++)
@@ -72,8 +72,11 @@ const DEGRADED_REASONS: Readonly<Partial<Record<PathFinding, string>>> = {
   'stream-only': 'it answers over its connection, but not over UDP',
 }
 
-/** The event for a change, or null when it is no news: a member that is gone fails instead. */
-export function tellPathChange({ from, to }: PathChange): {
+/**
+ * The event for a change, or null if it needs none. A member that is gone is reported as failed
+ * instead.
+ */
+export function pathChangeEvent({ from, to }: PathChange): {
   readonly type: 'path-degraded' | 'path-restored'
   readonly reason: string
 } | null {
@@ -86,7 +89,7 @@ export function tellPathChange({ from, to }: PathChange): {
 }
 
 /** A path, and the run of losses under way on it. */
-interface Trail {
+interface PathState {
   readonly path: { -readonly [Field in keyof Path]: Path[Field] }
   ackedInARow: number
   firstLossMs: number
@@ -96,11 +99,11 @@ interface Trail {
   isExplained: boolean
 }
 
-export class PathBook {
-  readonly #trails = new RecentMap<string, Trail>(TRAILS_MAX)
+export class PathTracker {
+  readonly #states = new RecentMap<string, PathState>(PATHS_MAX)
   /**
-   * Settled pings of all members. A loss counts when an ack ends its run, so that a broken path is
-   * no yardstick for the others.
+   * Settled pings of all members. A loss counts when an ack ends its run, so that a broken path
+   * does not distort the baseline for the others.
    */
   #acked = 0
   #lost = 0
@@ -108,91 +111,91 @@ export class PathBook {
   #lostSinceAck = 0
 
   noteAck(nowMs: number, peerId: string): PathChange | null {
-    const trail = this.#trail(nowMs, peerId)
-    const { path } = trail
+    const state = this.#state(nowMs, peerId)
+    const { path } = state
     this.#lostSinceAck = 0
     if (path.finding === 'unknown' || path.finding === 'direct') {
       this.#acked++
       this.#lost += path.lostInARow
     }
     path.lastAckMs = nowMs
-    trail.isExplained = true
+    state.isExplained = true
     path.lostInARow = 0
-    trail.ackedInARow++
-    return path.finding === 'unknown' || trail.ackedInARow >= RESTORED_AFTER
-      ? this.#find(nowMs, trail, 'direct')
+    state.ackedInARow++
+    return path.finding === 'unknown' || state.ackedInARow >= RESTORED_AFTER
+      ? this.#setFinding(nowMs, state, 'direct')
       : null
   }
 
   /** A direct ping got no ack in time, while this node loses `lossRatio` of all its pings. */
   noteLost(nowMs: number, peerId: string, lossRatio: number): PathChange | null {
-    const trail = this.#trail(nowMs, peerId)
-    const { path } = trail
+    const state = this.#state(nowMs, peerId)
+    const { path } = state
     if (path.lostInARow === 0) {
-      trail.firstLossMs = nowMs
-      trail.ackedBefore = this.#acked
-      trail.lostBefore = this.#lost
+      state.firstLossMs = nowMs
+      state.ackedBefore = this.#acked
+      state.lostBefore = this.#lost
     }
     path.lostInARow++
-    trail.ackedInARow = 0
-    const others = { acked: this.#acked - trail.ackedBefore, lost: this.#lost - trail.lostBefore }
+    state.ackedInARow = 0
+    const others = { acked: this.#acked - state.ackedBefore, lost: this.#lost - state.lostBefore }
     const isDeaf = ++this.#lostSinceAck >= DEGRADED_AFTER_MAX
     // A conclusion holds until the next ack.
     if (
       path.lostInARow >= DEGRADED_AFTER_MIN &&
       (isDeaf || chanceOfRun(path.lostInARow, others, lossRatio) <= CHANCE)
     )
-      trail.isExplained = false
-    return this.#look(nowMs, trail)
+      state.isExplained = false
+    return this.#classify(nowMs, state)
   }
 
   /** A datagram of any kind arrived from the member. */
   noteHeard(nowMs: number, peerId: string): void {
-    this.#trail(nowMs, peerId).path.lastHeardMs = nowMs
+    this.#state(nowMs, peerId).path.lastHeardMs = nowMs
   }
 
   /** A helper got an ack from the member. */
   noteIndirect(nowMs: number, peerId: string): PathChange | null {
-    const trail = this.#trail(nowMs, peerId)
-    trail.path.lastIndirectMs = nowMs
-    return this.#look(nowMs, trail)
+    const state = this.#state(nowMs, peerId)
+    state.path.lastIndirectMs = nowMs
+    return this.#classify(nowMs, state)
   }
 
   noteStream(nowMs: number, peerId: string): PathChange | null {
-    const trail = this.#trail(nowMs, peerId)
-    trail.path.lastStreamMs = nowMs
-    return this.#look(nowMs, trail)
+    const state = this.#state(nowMs, peerId)
+    state.path.lastStreamMs = nowMs
+    return this.#classify(nowMs, state)
   }
 
   /** Whether direct pings are being lost, but too few to conclude anything. */
   isInDoubt(peerId: string): boolean {
-    const trail = this.#trails.get(peerId)
-    return trail !== undefined && trail.path.lostInARow > 0 && trail.isExplained
+    const state = this.#states.get(peerId)
+    return state !== undefined && state.path.lostInARow > 0 && state.isExplained
   }
 
   forget(peerId: string): void {
-    this.#trails.delete(peerId)
+    this.#states.delete(peerId)
   }
 
   path(peerId: string): Path | undefined {
-    const trail = this.#trails.get(peerId)
-    return trail === undefined ? undefined : { ...trail.path }
+    const state = this.#states.get(peerId)
+    return state === undefined ? undefined : { ...state.path }
   }
 
   paths(): Path[] {
-    return Array.from(this.#trails.values(), ({ path }) => ({ ...path }))
+    return Array.from(this.#states.values(), ({ path }) => ({ ...path }))
   }
 
-  #look(nowMs: number, trail: Trail): PathChange | null {
-    if (trail.isExplained) return null
-    const { lastHeardMs, lastIndirectMs, lastStreamMs } = trail.path
-    const isSince = (atMs: number | null): boolean => atMs !== null && atMs >= trail.firstLossMs
-    if (isSince(lastHeardMs)) return this.#find(nowMs, trail, 'inbound-only')
-    if (isSince(lastIndirectMs)) return this.#find(nowMs, trail, 'indirect-only')
-    return this.#find(nowMs, trail, isSince(lastStreamMs) ? 'stream-only' : 'none')
+  #classify(nowMs: number, state: PathState): PathChange | null {
+    if (state.isExplained) return null
+    const { lastHeardMs, lastIndirectMs, lastStreamMs } = state.path
+    const isSince = (atMs: number | null): boolean => atMs !== null && atMs >= state.firstLossMs
+    if (isSince(lastHeardMs)) return this.#setFinding(nowMs, state, 'inbound-only')
+    if (isSince(lastIndirectMs)) return this.#setFinding(nowMs, state, 'indirect-only')
+    return this.#setFinding(nowMs, state, isSince(lastStreamMs) ? 'stream-only' : 'none')
   }
 
-  #find(nowMs: number, { path }: Trail, to: PathFinding): PathChange | null {
+  #setFinding(nowMs: number, { path }: PathState, to: PathFinding): PathChange | null {
     const from = path.finding
     if (from === to) return null
     path.finding = to
@@ -200,10 +203,10 @@ export class PathBook {
     return { from, to }
   }
 
-  #trail(nowMs: number, peerId: string): Trail {
-    let trail = this.#trails.get(peerId)
-    if (trail === undefined) {
-      trail = {
+  #state(nowMs: number, peerId: string): PathState {
+    let state = this.#states.get(peerId)
+    if (state === undefined) {
+      state = {
         path: {
           peerId,
           finding: 'unknown',
@@ -220,8 +223,8 @@ export class PathBook {
         lostBefore: 0,
         isExplained: true,
       }
-      this.#trails.set(peerId, trail)
+      this.#states.set(peerId, state)
     }
-    return trail
+    return state
   }
 }

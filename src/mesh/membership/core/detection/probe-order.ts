@@ -1,13 +1,13 @@
 /**
- * Which member to probe next.
+ * Chooses the member to probe next.
  *
  * In SWIM every node picks its targets by itself, so a dead member goes unprobed for e/(e − 1) =
  * 1.58 periods on average (§3.1), and for more than four in one case of fifty. `ProbeSchedule`
  * leaves nothing to chance (extension): the members stand on a ring in the order of their hashes,
  * and in period t = ⌊wall clock / `probeIntervalMs`⌋ each node probes the one that stands 1 + t mod
- * (N − 1) places after it. Nodes with the same members and about the same clock thus probe each
- * member exactly once in each period, and each by every other in turn. Where members or clocks
- * differ, chance returns and nothing else.
+ * (N − 1) positions after it. Nodes with the same members and about the same clock thus probe each
+ * member exactly once in each period, and each by every other in turn. If members or clocks differ,
+ * the order is merely as random as SWIM's.
  *
  * `ProbeRing` is SWIM's shuffled round robin (§4.3), for experiments without the schedule.
  */
@@ -19,7 +19,7 @@ export class ProbeSchedule {
   readonly #self: Candidate
   #order: readonly MemberEntry[] = []
   /** The number of members that stand before this node. */
-  #place = 0
+  #position = 0
   #version = -1
 
   constructor(self: Candidate) {
@@ -30,14 +30,15 @@ export class ProbeSchedule {
   target(period: number, active: MemberPool): MemberEntry | null {
     if (active.size === 0) return null
     if (this.#version !== active.version) this.#sort(active)
-    // The order leaves this node out, so the member right after it stands at this node's own place.
-    return this.#order[(this.#place + (period % active.size)) % active.size] ?? null
+    // The order leaves this node out, so the member right after it stands at this node's own
+    // position.
+    return this.#order[(this.#position + (period % active.size)) % active.size] ?? null
   }
 
   #sort(active: MemberPool): void {
     this.#version = active.version
     this.#order = [...active.items].sort((a, b) => (isBefore(a, b) ? -1 : 1))
-    this.#place = this.#order.filter((entry) => isBefore(entry, this.#self)).length
+    this.#position = this.#order.filter((entry) => isBefore(entry, this.#self)).length
   }
 }
 
@@ -48,7 +49,7 @@ function isBefore(a: Candidate, b: Candidate): boolean {
 /**
  * Each pass probes every member once, which bounds the time to first detection by two passes;
  * shuffling between passes keeps nodes from falling into step. Members that have gone are skipped
- * when their turn comes, and a newcomer is dealt in by one swap, so nothing shifts an array.
+ * when their turn comes, and a newcomer is inserted by one swap, so nothing shifts an array.
  */
 export class ProbeRing {
   #order: MemberEntry[] = []
@@ -61,7 +62,7 @@ export class ProbeRing {
     entry.ringRound = this.#round
     const order = this.#order
     const position = randomInteger(random, order.length + 1)
-    if (position < this.#cursor) return // Its turn has passed, so the next pass deals it in.
+    if (position < this.#cursor) return // Its turn has passed, so it joins the next pass.
     order.push(entry)
     const last = order.length - 1
     order[last] = order[position] as MemberEntry
@@ -74,17 +75,17 @@ export class ProbeRing {
     active: readonly MemberEntry[],
     skip: (entry: MemberEntry) => boolean,
   ): MemberEntry | null {
-    for (let deals = 0; deals <= 1; deals++) {
+    for (let shuffles = 0; shuffles <= 1; shuffles++) {
       while (this.#cursor < this.#order.length) {
         const entry = this.#order[this.#cursor++] as MemberEntry
         if (isActive(entry) && !skip(entry)) return entry
       }
-      if (deals === 0) this.#deal(random, active)
+      if (shuffles === 0) this.#reshuffle(random, active)
     }
     return null
   }
 
-  #deal(random: Random, active: readonly MemberEntry[]): void {
+  #reshuffle(random: Random, active: readonly MemberEntry[]): void {
     this.#round++
     this.#cursor = 0
     this.#order = shuffle(random, [...active])

@@ -15,13 +15,13 @@
  * Extensions:
  * - Beside the helpers the member is pinged over its libp2p connection, which gets through where
  *   datagrams are lost or filtered (memberlist's fallback, without its dial). An answer there saves
- *   the member from suspicion; the path book records that its datagrams fail.
+ *   the member from suspicion; the path tracker records that its datagrams fail.
  * - A probe ends `INDIRECT_SHARE` · `ackTimeoutMs` after the ack timeout where SWIM waits for the
  *   end of the period: with a known round trip, nothing sent in time can arrive later. In a lossy
  *   network it lasts the whole period, so that streams can repeat what was lost.
  * - Evidence against a member, such as a closed connection, starts a probe out of turn. Members
- *   that others are better placed to judge are probed one to two ack timeouts later, if they are
- *   still held for alive, so that a crash costs K pings and not N.
+ *   that this node does not observe are probed one to two ack timeouts later, if they still count
+ *   as alive, so that a crash costs K pings and not N.
  */
 import type { Coordinate } from '../../../latency/core/coordinate.ts'
 import type { Outbox } from '../gossip/outbox.ts'
@@ -79,7 +79,7 @@ export class Prober {
     this.#schedule = new ProbeSchedule({ peerId: shared.selfId, hash: hashPeerId(shared.selfId) })
   }
 
-  /** Deals a member that has just become active into the round robin. */
+  /** Inserts a member that has just become active into the round robin. */
   addTarget(entry: MemberEntry): void {
     if (!this.#shared.features.schedule) this.#ring.insert(this.#shared.random, entry)
   }
@@ -153,7 +153,7 @@ export class Prober {
   handleStreamAck(nowMs: number, peerId: string, sequence: number): void {
     const target = this.#shared.table.get(peerId)
     if (target !== undefined)
-      this.#pings.tellPath(nowMs, target, this.#pings.paths.noteStream(nowMs, peerId))
+      this.#pings.reportPath(nowMs, target, this.#pings.paths.noteStream(nowMs, peerId))
     const probe = this.#bySequence.get(sequence)
     if (probe?.target.peerId !== peerId || !probe.isStreamPinged) return
     this.#shared.counters.streamAcks++
@@ -172,7 +172,7 @@ export class Prober {
       if (probe.phase === 'indirect') counters.indirectAcks++
       probe.phase = 'answered'
       const { target } = probe
-      this.#pings.tellPath(nowMs, target, this.#pings.paths.noteIndirect(nowMs, target.peerId))
+      this.#pings.reportPath(nowMs, target, this.#pings.paths.noteIndirect(nowMs, target.peerId))
     } else counters.answersUnexpected++
   }
 
@@ -194,8 +194,8 @@ export class Prober {
     if (probe !== undefined) this.#remove(nowMs, probe)
   }
 
-  /** Restarts every running probe after a stall of this node: its acks may lie unread. */
-  excuseAll(nowMs: number): void {
+  /** Restarts every running probe after a stall of this node: acks may be waiting unread. */
+  restartAfterStall(nowMs: number): void {
     const running = [...this.#bySequence.values()]
     for (const { target, evidence } of running)
       this.#waiting.set(target.peerId, evidence ?? 'probe')
@@ -252,13 +252,12 @@ export class Prober {
       health.add(-1)
       // The member is alive, but its direct path is in doubt: look at it now, not when its turn
       // comes again. In a lossy network one loss says little.
-      const isTelling = !this.#pings.loss.isNetworkLossy(nowMs, peerId)
-      if (features.streamProbes && isTelling && this.#pings.paths.isInDoubt(peerId))
+      const isSignificant = !this.#pings.loss.isNetworkLossy(nowMs, peerId)
+      if (features.streamProbes && isSignificant && this.#pings.paths.isInDoubt(peerId))
         this.startOnEvidence(nowMs, target, 'probe')
       return
     }
-    // A helper that sent a nack was heard, so this node is not deaf; a silent helper counts against
-    // it.
+    // A nack shows that this node can hear. Each silent helper worsens its local health.
     health.add(features.nacks && helpers.length > 0 ? helpers.length - nacks : 1)
     this.#onUnreachable(nowMs, probe)
   }

@@ -11,7 +11,7 @@ import { ackTimeoutMs, type DirectPings } from './direct-pings.ts'
 
 /** Relayed pings under way at once; further requests get a nack immediately. */
 export const RELAYS_MAX = 256
-/** The share of one requester, so that none occupies a helper alone. */
+/** Relayed pings of one requester at once, so that it cannot occupy a helper alone. */
 export const RELAYS_PER_REQUESTER_MAX = 16
 /**
  * Share of its own ack timeout after which a helper sends the nack, to be heard in the same period.

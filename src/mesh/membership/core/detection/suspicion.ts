@@ -18,10 +18,12 @@
 import type { MembershipOptions } from '../options.ts'
 import type { Evidence } from '../types.ts'
 
-/** Accusers kept of a suspicion; more say nothing new. */
+/** Most accusers recorded for one suspicion. */
 export const ACCUSERS_MAX = 8
 
-/** The shortest span above, for a mesh of `members`, this node included. */
+/**
+ * The shortest suspicion (`min` in the file header) for a mesh of `members`, this node included.
+ */
 export function suspicionMinMs(
   options: Pick<MembershipOptions, 'suspicionMultiplier' | 'probeIntervalMs'>,
   members: number,
@@ -40,8 +42,8 @@ export function suspicionMinMs(
 export const CONFIRMATIONS_MIN = 2
 
 /**
- * k above: memberlist's suspicionMultiplier − 2, at least `least`; 0 when the mesh has too few
- * other members.
+ * The confirmations that bring a suspicion to its minimum (k): memberlist's suspicionMultiplier −
+ * 2, at least `least`; 0 when the mesh has too few other members.
  */
 export function confirmationsWanted(
   options: Pick<MembershipOptions, 'suspicionMultiplier'>,
@@ -56,9 +58,9 @@ export interface Suspicion {
   readonly startedMs: number
   readonly minMs: number
   readonly maxMs: number
-  /** k above. */
+  /** Confirmations that bring the suspicion to its minimum. */
   readonly wanted: number
-  /** Start of this node's own probe of the suspect; null while it only has others' word. */
+  /** Start of this node's own probe of the suspect; null while only others accuse it. */
   probeStartedMs: number | null
   /** The strongest evidence known here. */
   evidence: Evidence
@@ -68,7 +70,10 @@ export interface Suspicion {
   readonly accusers: string[]
 }
 
-/** The span above; the minimum when no confirmations are wanted. */
+/**
+ * The duration of a suspicion (`span` in the file header); the minimum when no confirmations are
+ * wanted.
+ */
 export function suspicionTimeoutMs({
   minMs,
   maxMs,

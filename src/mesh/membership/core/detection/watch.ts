@@ -1,12 +1,14 @@
 /**
  * One observer's view of one subject: the pings of a watch, their outcomes, the answer of the
- * subject's port, and the verdict that follows. watches.ts decides when to ping and whom to tell.
+ * subject's port, and the verdict that follows. watches.ts decides when to ping and whom to report
+ * to.
  *
  * - dead, `refused`: the port refuses connections and a ping went unanswered. The process is gone.
  * - dead, `silent`: the host does not even answer a TCP connect, this node has heard others since
  *   the watch began, and `silentPings` in a row went unanswered.
- * - dead, `probe`: the host accepts connections, but the process hangs. The same holds, the subject
- *   has not refuted its suspicion for `hungAfterMs`, and it was not busy before.
+ * - dead, `probe`: the host accepts connections, but the process hangs. The pings went unanswered
+ *   as for `silent`, the subject has not refuted its suspicion for `hungAfterMs`, and it was not
+ *   busy before.
  * - lossy: of the last n pings at least max(LOSS_RATIO_MIN, r + max(LOSS_MARGIN, LOSS_DEVIATIONS ·
  *   σ)) were lost, and some were answered or the host is silent.
  * - well: some of the last pings were answered, the latest among them.
@@ -20,7 +22,7 @@ import { isActive, type MemberEntry } from '../members/member-table.ts'
 import type { Evidence, Report } from '../types.ts'
 import type { DirectLoss } from './direct-loss.ts'
 
-/** n above; more where the subject has few observers, LOSS_PINGS over all of them together. */
+/** Least pings over which one observer measures loss. All observers together need LOSS_PINGS. */
 export const LOSS_PINGS_MIN = 10
 export const LOSS_PINGS = 60
 export const LOSS_RATIO_MIN = 0.4
@@ -44,8 +46,8 @@ export const LOSSY_SHARE = 0.8
 /** Share of the live observers above which the watch goes on. */
 export const LOW_SHARE = 0.3
 /**
- * Share of all observers that must be alive here: a node that holds fewer for alive is more likely
- * cut off itself, and hurries no verdict.
+ * Share of all observers that must be alive here: a node that sees fewer alive is probably cut off
+ * itself, and reaches no early verdict.
  */
 export const LIVE_SHARE_MIN = 0.5
 
@@ -58,8 +60,8 @@ interface WatchPing {
   outcome: 'pending' | 'answered' | 'lost'
 }
 
-/** Knowledge of this node beyond the watch. */
-export interface Yardstick {
+/** The local node's state that a verdict depends on, beside the watch itself. */
+export interface WatchContext {
   readonly nowMs: number
   readonly directLoss: DirectLoss
   /** Observers that are alive here, this node included. */
@@ -95,7 +97,7 @@ export class Watch {
   nextPingMs: number
   nextCheckMs = Infinity
   /** The verdict last sent to the other observers. */
-  told: Report['verdict'] | null = null
+  reported: Report['verdict'] | null = null
 
   constructor({
     subject,
@@ -132,26 +134,26 @@ export class Watch {
     return last !== undefined && last.outcome !== 'answered' && last.sentMs >= this.heardMs
   }
 
-  /** The verdict by the table above, or null for none. */
-  verdict(by: Yardstick): Report['verdict'] | null {
+  /** The verdict by the rules in the file header, or null for none. */
+  verdict(context: WatchContext): Report['verdict'] | null {
     const { lostInARow, connect } = this
     if (connect === 'refused' && lostInARow >= 1) return 'dead'
-    const isSilent = by.hearsOthers && lostInARow >= this.silentPings(by)
+    const isSilent = context.hearsOthers && lostInARow >= this.silentPings(context)
     if (connect === 'silent' && isSilent) return 'dead'
-    if (connect === 'open' && isSilent && by.nowMs >= this.hungAtMs(by)) return 'dead'
+    if (connect === 'open' && isSilent && context.nowMs >= this.hungAtMs(context)) return 'dead'
     // In a lossy network it takes every ping of a long watch to single out a member.
-    const wanted = by.directLoss.isNetworkLossy(by.nowMs, this.subject.peerId)
+    const wanted = context.directLoss.isNetworkLossy(context.nowMs, this.subject.peerId)
       ? WATCH_PINGS_MAX - 1
       : Math.min(
           WATCH_PINGS_MAX - 1,
-          Math.max(LOSS_PINGS_MIN, Math.ceil(LOSS_PINGS / by.liveObservers)),
+          Math.max(LOSS_PINGS_MIN, Math.ceil(LOSS_PINGS / context.liveObservers)),
         )
     const settled = this.pings.filter(({ outcome }) => outcome !== 'pending').slice(-wanted)
     const answered = settled.filter(({ outcome }) => outcome === 'answered').length
     if (
       settled.length >= wanted &&
       (answered > 0 || connect === 'silent') &&
-      1 - answered / settled.length >= this.#lossyFrom(by, settled.length)
+      1 - answered / settled.length >= this.#lossyThreshold(context, settled.length)
     )
       return 'lossy'
     return answered > 0 && lostInARow === 0 ? 'well' : null
@@ -161,14 +163,14 @@ export class Watch {
    * Returns when the subject counts as hung if it stays silent: never for one that is not a
    * suspect, nor for a busy one, which keeps its whole suspicion time.
    */
-  hungAtMs({ hungAfterMs }: Pick<Yardstick, 'hungAfterMs'>): number {
+  hungAtMs({ hungAfterMs }: Pick<WatchContext, 'hungAfterMs'>): number {
     const { suspicion, busyUntilMs } = this.subject
     if (suspicion === null || suspicion.startedMs < busyUntilMs) return Infinity
     return Math.max(suspicion.startedMs, this.silentSinceMs) + hungAfterMs
   }
 
   /** Unanswered pings in a row that are this observer's part in finding a silent host. */
-  silentPings({ nowMs, directLoss, liveObservers }: Yardstick): number {
+  silentPings({ nowMs, directLoss, liveObservers }: WatchContext): number {
     const improbable = Math.ceil(
       Math.log(SILENCE_CHANCE) / Math.log(directLoss.ratio(nowMs, this.subject.peerId)),
     )
@@ -182,9 +184,10 @@ export class Watch {
   agreeing(fault: Fault, live: readonly string[], selfId: string): readonly string[] | null {
     if (live.length < LIVE_SHARE_MIN * this.observers.length) return null
     // An answer contradicts a death, but not a loss: a lossy member answers now and then.
-    if (fault === 'dead' && this.#finding(['well'], live, selfId, fault).length > 0) return null
+    if (fault === 'dead' && this.#observersWith(['well'], live, selfId, fault).length > 0)
+      return null
     const counted: ReadonlyArray<Fault> = fault === 'dead' ? ['dead'] : ['dead', 'lossy']
-    const agreeing = this.#finding(counted, live, selfId, fault)
+    const agreeing = this.#observersWith(counted, live, selfId, fault)
     const share = fault === 'dead' ? HIGH_SHARE : LOSSY_SHARE
     const quorum = Math.max(Math.min(2, live.length), Math.ceil(share * live.length))
     return agreeing.length >= quorum ? agreeing : null
@@ -205,17 +208,17 @@ export class Watch {
    * Reports whether the watch has sent all its pings, and the subject is neither suspect, on
    * probation, nor disputed among its observers.
    */
-  isDone(by: Yardstick, live: readonly string[], selfId: string): boolean {
+  isDone(context: WatchContext, live: readonly string[], selfId: string): boolean {
     const { subject, sent } = this
     if (subject.probationUntilMs !== null) return false
     if (!isActive(subject) || sent >= WATCH_PINGS_MAX) return true
     if (sent < WATCH_PINGS || subject.state === 'suspect') return false
-    return !this.#isDisputed(by, live, selfId)
+    return !this.#isDisputed(context, live, selfId)
   }
 
   /** Whether the live observers are divided: more than LOW_SHARE find the subject faulty. */
-  #isDisputed(by: Yardstick, live: readonly string[], selfId: string): boolean {
-    const faulty = this.#finding(['dead', 'lossy'], live, selfId, this.verdict(by))
+  #isDisputed(context: WatchContext, live: readonly string[], selfId: string): boolean {
+    const faulty = this.#observersWith(['dead', 'lossy'], live, selfId, this.verdict(context))
     return faulty.length > LOW_SHARE * live.length
   }
 
@@ -233,7 +236,7 @@ export class Watch {
   }
 
   /** The live observers whose verdict is one of `wanted`; `own` is the verdict of this node. */
-  #finding(
+  #observersWith(
     wanted: ReadonlyArray<Report['verdict']>,
     live: readonly string[],
     selfId: string,
@@ -246,7 +249,7 @@ export class Watch {
   }
 
   /** The loss ratio of `pings` pings that this node's loss to all others does not explain. */
-  #lossyFrom({ nowMs, directLoss }: Yardstick, pings: number): number {
+  #lossyThreshold({ nowMs, directLoss }: WatchContext, pings: number): number {
     const others = directLoss.sample(nowMs, this.subject.peerId)
     const deviation = Math.sqrt(
       others.ratio * (1 - others.ratio) * (1 / pings + 1 / (others.pings + 2)),

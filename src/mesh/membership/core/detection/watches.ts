@@ -4,7 +4,7 @@
  *
  * As soon as a member is suspected, or its connections break, its observers (observers.ts) ping it
  * at once, try its TCP port, and report to one another. When most of them agree the verdict is
- * spoken immediately; when they do not, the suspicion runs its course.
+ * declared immediately; when they do not, the suspicion runs its course.
  *
  *   ping, ping, ping … and one TCP connect
  *     ├─ nothing answers, the port is refused            ▶ dead    (the process is gone)
@@ -14,10 +14,10 @@
  *     └─ it answers                                      ▶ well
  *
  * `dead` needs HIGH_SHARE of the live observers and nobody that finds the subject well; `lossy`
- * needs LOSSY_SHARE. While more than LOW_SHARE find it faulty the watch goes on, so that a member
- * between in and out ends as one of both everywhere. A node that hears nobody, or suspects most of
- * the subject's observers, decides nothing: it may be the one that is cut off. So a lone accuser
- * that is cut off fails nobody.
+ * needs LOSSY_SHARE. While more than LOW_SHARE find it faulty the watch goes on, so that all nodes
+ * end with the same decision about a borderline member. A node that hears nobody, or suspects most
+ * of the subject's observers, decides nothing: it may be the one that is cut off. A lone accuser
+ * that is cut off thus cannot get a member declared failed.
  *
  * Pings follow one another after max(2.5 · `ackTimeoutFloorMs`, ack timeout) until FAST_PINGS are
  * sent and a silent host would be found, then each period. The TCP connect is repeated after a
@@ -41,9 +41,8 @@ import {
   SILENT_PINGS_MIN,
   Watch,
   WATCH_PINGS_MAX,
-  type Yardstick,
+  type WatchContext,
 } from './watch.ts'
-import type { Finding, WatchListener } from './watch-listener.ts'
 
 export const WATCHES_MAX = 16
 /** Longest time from the start of a probe to the suspicion, in ping periods. */
@@ -54,7 +53,7 @@ export const CONNECTS_MAX = 8
 export const LOSSY_CONNECTS = 3
 /**
  * Observers that announce a finding, the first in rank: one more than a verdict needs (beliefs.ts).
- * The others' word travels by piggyback.
+ * The findings of the others travel by piggyback.
  */
 export const ANNOUNCERS = 3
 
@@ -92,7 +91,7 @@ export class Watches {
     const watch = new Watch({ subject, evidence, observers, startedMs: nowMs })
     this.#watches.set(peerId, watch)
     counters.watches++
-    this.#look(nowMs, watch)
+    this.#check(nowMs, watch)
     return true
   }
 
@@ -102,7 +101,7 @@ export class Watches {
     if (watch === undefined) return this.start(nowMs, subject, evidence)
     if (nowMs < watch.connectedMs + this.#shared.options.ackTimeoutFloorMs) return true
     watch.fastUntil = watch.sent + FAST_PINGS
-    this.#look(nowMs, watch)
+    this.#check(nowMs, watch)
     return true
   }
 
@@ -178,9 +177,9 @@ export class Watches {
     }
     watch.reports.set(from, verdict)
     // Only a fault can complete a verdict. Judging a `well` as well would let the observers that
-    // find the subject well tell one another so for ever.
+    // find the subject well report that to one another for ever.
     if (verdict === 'well') return
-    if (watch.verdict(this.#yardstick(nowMs, watch)) === 'well') this.#send(from, watch, 'well')
+    if (watch.verdict(this.#context(nowMs, watch)) === 'well') this.#send(from, watch, 'well')
     this.#judge(nowMs, watch)
   }
 
@@ -196,9 +195,9 @@ export class Watches {
     }
     if (nowMs >= watch.nextPingMs) {
       // Repeats the report with each ping: a lost one would leave the other observers one short.
-      if (isActive(watch.subject) && watch.told !== null && watch.told !== 'well')
-        this.#report(watch, watch.told)
-      if (watch.isDone(this.#yardstick(nowMs, watch), this.#live(watch), this.#shared.selfId)) {
+      if (isActive(watch.subject) && watch.reported !== null && watch.reported !== 'well')
+        this.#report(watch, watch.reported)
+      if (watch.isDone(this.#context(nowMs, watch), this.#live(watch), this.#shared.selfId)) {
         this.drop(nowMs, peerId)
         return
       }
@@ -208,26 +207,26 @@ export class Watches {
   }
 
   /**
-   * The subject has spoken for itself, so it is alive: reports of its death are void, its losses
-   * still count.
+   * The subject has refuted the suspicion, so it is alive: reports of its death are void, its
+   * losses still count.
    */
   handleRefutation(nowMs: number, peerId: string): void {
     const watch = this.#watches.get(peerId)
     if (watch === undefined) return
     watch.heardMs = nowMs
     watch.isStreamPinged = false
-    watch.told = null
+    watch.reported = null
     for (const [observer, verdict] of watch.reports)
       if (verdict === 'dead') watch.reports.delete(observer)
     this.#connect(nowMs, watch)
   }
 
-  /** Forgets all pings after a stall of this node: their answers may lie unread. */
-  excuseAll(nowMs: number): void {
+  /** Forgets all pings after a stall of this node: their answers may be waiting unread. */
+  restartAfterStall(nowMs: number): void {
     for (const watch of this.#watches.values()) {
       for (const ping of watch.pings) this.#bySequence.delete(ping.sequence)
       watch.pings.length = 0
-      watch.told = null
+      watch.reported = null
       watch.nextPingMs = nowMs
       watch.nextCheckMs = Infinity
       this.#arm(watch)
@@ -258,7 +257,7 @@ export class Watches {
 
   // --- one watch
 
-  #look(nowMs: number, watch: Watch): void {
+  #check(nowMs: number, watch: Watch): void {
     this.#connect(nowMs, watch)
     this.#ping(nowMs, watch)
     this.#arm(watch)
@@ -297,7 +296,7 @@ export class Watches {
     const timeoutMs = this.#timeoutMs(watch)
     const fastMs = Math.max(2.5 * options.ackTimeoutFloorMs, timeoutMs)
     const isFast =
-      watch.sent < Math.max(watch.fastUntil, watch.silentPings(this.#yardstick(nowMs, watch)) + 1)
+      watch.sent < Math.max(watch.fastUntil, watch.silentPings(this.#context(nowMs, watch)) + 1)
     watch.nextPingMs = nowMs + (isFast ? fastMs : Math.max(fastMs, options.probeIntervalMs))
     watch.nextCheckMs = Math.min(watch.nextCheckMs, nowMs + timeoutMs)
     this.#outbox.send(watch.subject.peerId, { kind: 'ping', sequence })
@@ -315,41 +314,44 @@ export class Watches {
     )
   }
 
-  #yardstick(nowMs: number, watch: Watch): Yardstick {
-    const { hearing, table, options, features, health } = this.#shared
+  #context(nowMs: number, watch: Watch): WatchContext {
+    const { isolation, table, options, features, health } = this.#shared
     return {
       nowMs,
       directLoss: this.#pings.loss,
       liveObservers: this.#live(watch).length,
-      hearsOthers: hearing.heardMs > watch.startedMs || table.active.size <= 1,
+      hearsOthers: isolation.heardMs > watch.startedMs || table.active.size <= 1,
       hungAfterMs: features.hangs
         ? (options.suspicionMultiplier - HUNG_LEAD) * options.probeIntervalMs * health.multiplier
         : Infinity,
     }
   }
 
-  /** Tells the others when this node's verdict changes, and ends the suspicion when they agree. */
+  /**
+   * Reports to the other observers when this node's verdict changes, and ends the suspicion when
+   * they agree.
+   */
   #judge(nowMs: number, watch: Watch): void {
-    const by = this.#yardstick(nowMs, watch)
-    const verdict = watch.verdict(by)
+    const context = this.#context(nowMs, watch)
+    const verdict = watch.verdict(context)
     if (verdict === 'dead' || verdict === 'lossy') this.#judgeFault(nowMs, watch, verdict)
     else if (verdict === null) {
       if (watch.connect === 'open' && watch.lostInARow >= SILENT_PINGS_MIN)
-        this.#judgeHung(nowMs, watch, by)
-    } else if (watch.told !== null) {
-      if (watch.told !== 'well') this.#report(watch, 'well')
+        this.#judgeHung(nowMs, watch, context)
+    } else if (watch.reported !== null) {
+      if (watch.reported !== 'well') this.#report(watch, 'well')
     } else {
-      // Nobody heard otherwise from this node, so only observers that found a fault need to know.
+      // This node has reported no fault, so only observers that found a fault need to know.
       for (const [observer, theirs] of watch.reports)
         if (theirs !== 'well') this.#send(observer, watch, 'well')
     }
   }
 
   /** Pings the connection of a subject that may be hung or just busy, and judges it again later. */
-  #judgeHung(nowMs: number, watch: Watch, by: Yardstick): void {
+  #judgeHung(nowMs: number, watch: Watch, context: WatchContext): void {
     const { subject } = watch
     this.#listener.onHung(nowMs, watch)
-    const hungAtMs = watch.hungAtMs(by)
+    const hungAtMs = watch.hungAtMs(context)
     if (hungAtMs === Infinity || hungAtMs <= nowMs || this.#watches.get(subject.peerId) !== watch)
       return
     if (!watch.isStreamPinged) {
@@ -377,7 +379,7 @@ export class Watches {
     })
     if (fault === 'dead') this.#listener.onFound(nowMs, findingOf(live))
     if (this.#watches.get(watch.subject.peerId) !== watch) return
-    if (watch.told !== fault) this.#report(watch, fault)
+    if (watch.reported !== fault) this.#report(watch, fault)
     const agreeing = watch.agreeing(fault, live, selfId)
     if (agreeing === null) return
     counters.earlyVerdicts++
@@ -386,7 +388,7 @@ export class Watches {
   }
 
   #report(watch: Watch, verdict: Report['verdict']): void {
-    watch.told = verdict
+    watch.reported = verdict
     for (const observer of this.#live(watch))
       if (observer !== this.#shared.selfId) this.#send(observer, watch, verdict)
   }
@@ -395,4 +397,23 @@ export class Watches {
     this.#shared.counters.reportsSent++
     this.#outbox.send(observer, null, [watch.report(verdict)])
   }
+}
+
+/** This observer's own verdict on a subject. */
+export interface Finding {
+  readonly subject: MemberEntry
+  readonly evidence: Evidence
+  /** Time of the first ping behind the verdict. */
+  readonly startedMs: number
+  /** True if this node is one of the observers that announce the verdict. */
+  readonly announces: boolean
+}
+
+export interface WatchListener {
+  /** Called when this observer finds the subject dead. */
+  readonly onFound: (nowMs: number, finding: Finding) => void
+  /** Called when the observers agree; `confirmedBy` lists the others. */
+  readonly onAgreed: (nowMs: number, finding: Finding, confirmedBy: readonly string[]) => void
+  /** Called when the subject answers no ping, but its host accepts connections. */
+  readonly onHung: (nowMs: number, watch: Watch) => void
 }

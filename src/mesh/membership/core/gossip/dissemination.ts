@@ -1,6 +1,6 @@
 /**
- * News travels on packets that are sent anyway (SWIM §4.1). Each member that hears an update sends
- * it λ·⌈log10(N+1)⌉ times, least-sent updates first, so that it reaches everyone with high
+ * Updates travel on packets that are sent anyway (SWIM §4.1). Each member that hears an update
+ * sends it λ·⌈log10(N+1)⌉ times, least-sent updates first, so that it reaches everyone with high
  * probability and then falls silent.
  *
  * The queue holds one update per member: a newer one replaces the older. Updates stand in buckets
@@ -16,8 +16,8 @@ export const RECORD_OVERHEAD_BYTES = 24
 export const LEAVE_OVERHEAD_BYTES = 96
 /** Two keys, an incarnation, tags. */
 export const CLAIM_BYTES = 96
-/** Another key and two durations, which a verdict adds to a claim, without the confirmers. */
-export const STORY_BYTES = 52
+/** Bytes that a verdict adds to a claim, without the confirmers: a key and two durations. */
+export const VERDICT_EXTRA_BYTES = 52
 /** A key with its tag. */
 export const KEY_BYTES = 36
 export const REPORT_BYTES = 56
@@ -37,7 +37,7 @@ export function updateBytes(update: Update): number {
     case 'left':
       return update.leave.envelope.length + LEAVE_OVERHEAD_BYTES
     case 'failed':
-      return CLAIM_BYTES + STORY_BYTES + update.confirmedBy.length * KEY_BYTES
+      return CLAIM_BYTES + VERDICT_EXTRA_BYTES + update.confirmedBy.length * KEY_BYTES
     case 'suspect':
     case 'removed':
       return CLAIM_BYTES
@@ -68,15 +68,16 @@ interface Broadcast {
   readonly update: Update
   readonly bytes: number
   transmits: number
-  /** Replaced, or sent often enough; buckets skip and drop it. */
+  /** True once the update was replaced or sent often enough; buckets then drop it. */
   isDone: boolean
 }
 
 export class BroadcastQueue {
   readonly #bySubject = new Map<string, Broadcast>()
   /**
-   * Index: times sent. The newest stand last and go first (as in memberlist): a refutation must not
-   * wait behind the hundreds of records that a mesh still passes around after its start.
+   * Queued updates, indexed by times sent. The newest stand last and go first (as in memberlist): a
+   * refutation must not wait behind the hundreds of records that a mesh still passes around after
+   * its start.
    */
   readonly #buckets: Broadcast[][] = []
 
@@ -117,7 +118,7 @@ export class BroadcastQueue {
 
   /**
    * Takes updates for one packet, fewest transmits first, and counts each as sent once. Skips the
-   * members that the packet already tells about.
+   * members that the packet already has an update about.
    */
   take(budgetBytes: number, limit: number, skipSubjects: readonly string[] = []): Update[] {
     const taken: Broadcast[] = []

@@ -1,18 +1,18 @@
 /**
- * What this node says to others, and by which way.
+ * Builds the packets and announcements that this node sends.
  *
  * A packet carries, as far as it has room:
  *   1. the probe or report that it is sent for;
- *   2. this node's doubt about the reader, if it holds the reader for suspect, failed or removed,
- *      so that a wrongly accused member can answer at first contact (Lifeguard's buddy system;
- *      extension: beyond suspects);
+ *   2. this node's claim about the recipient, if it considers the recipient suspect, failed or
+ *      removed, so that a wrongly accused member can answer at first contact (Lifeguard's buddy
+ *      system; extension: beyond suspects);
  *   3. this node's own record, if the packet's cause made it refute something;
  *   4. queued news, least-sent first (dissemination.ts).
  *
- * Extension: news goes out on gossipsub at once as well. A verdict, a farewell or a newcomer that
- * this node is the first to meet also goes to up to `MEMBERS_TOLD_AT_ONCE_MAX` members by datagram:
- * in a small mesh that is everybody. There gossipsub only makes up for lost datagrams, so it
- * follows with the next gossip tick, when members have dealt with the news.
+ * Extension: news goes out on gossipsub at once as well. A verdict, a leave or a newcomer that this
+ * node is the first to meet also goes to up to `URGENT_FANOUT_MAX` members by datagram: in a small
+ * mesh that is everybody. There gossipsub only makes up for lost datagrams, so it follows with the
+ * next gossip tick, when members have dealt with the news.
  */
 import type { Coordinate } from '../../../latency/core/coordinate.ts'
 import type { MemberEntry } from '../members/member-table.ts'
@@ -31,8 +31,8 @@ import {
   updateSubject,
 } from './dissemination.ts'
 
-/** Members that hear a verdict, a farewell or a newcomer by datagram at once. */
-export const MEMBERS_TOLD_AT_ONCE_MAX = 32
+/** Most members that are sent a verdict, a leave or a newcomer by datagram at once. */
+export const URGENT_FANOUT_MAX = 32
 
 export class Outbox {
   readonly queue = new BroadcastQueue()
@@ -43,16 +43,16 @@ export class Outbox {
   /** The latest news by subject that the next gossip tick publishes. */
   readonly #followUps = new Map<string, Update>()
 
-  /** `packetBudgetBytes`: what one datagram carries beside header and seal. */
+  /** `packetBudgetBytes`: the bytes that one datagram carries beside header and seal. */
   constructor(shared: SharedState, packetBudgetBytes: number) {
     this.#shared = shared
     this.#roomBytes = packetBudgetBytes - PACKET_OVERHEAD_BYTES
   }
 
   /** True if the mesh is so small that urgent news goes to all members by datagram. */
-  get tellsAllAtOnce(): boolean {
+  get reachesAllAtOnce(): boolean {
     const { features, table } = this.#shared
-    return features.observers && table.active.size <= MEMBERS_TOLD_AT_ONCE_MAX
+    return features.observers && table.active.size <= URGENT_FANOUT_MAX
   }
 
   /** True if a gossip tick has something to send. */
@@ -77,7 +77,7 @@ export class Outbox {
    * mesh it waits for the next gossip tick, and later news of the same member replaces it.
    */
   announceSoon(update: Update): void {
-    if (this.tellsAllAtOnce && this.#shared.table.active.size > 0)
+    if (this.reachesAllAtOnce && this.#shared.table.active.size > 0)
       this.#followUps.set(updateSubject(update), update)
     else this.announce(update)
   }
@@ -87,10 +87,10 @@ export class Outbox {
     const { features, table, random, counters } = this.#shared
     if (!features.observers || updateBytes(update) > this.#roomBytes) return this.announce(update)
     this.announceSoon(update)
-    const readers = table.active.sample(random, MEMBERS_TOLD_AT_ONCE_MAX)
-    counters.updatesSent += readers.length
+    const recipients = table.active.sample(random, URGENT_FANOUT_MAX)
+    counters.updatesSent += recipients.length
     const packet = { probe: null, updates: [update], load: null, reports: [], coordinate: null }
-    for (const { peerId } of readers) this.#shared.emit({ kind: 'send', to: peerId, packet })
+    for (const { peerId } of recipients) this.#shared.emit({ kind: 'send', to: peerId, packet })
   }
 
   /** Publishes the news that waits for a gossip tick. */
@@ -128,7 +128,7 @@ export class Outbox {
     })
   }
 
-  /** Updates that a member must hear before anything else; see 2 and 3 above. */
+  /** Updates that a member must hear before anything else; see 2 and 3 in the file header. */
   urgentFor(entry: MemberEntry | undefined): Update[] {
     const { phase, features, selfId, self, isSelfFresh } = this.#shared
     const urgent: Update[] = []

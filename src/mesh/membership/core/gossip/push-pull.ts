@@ -4,15 +4,15 @@
  * bytes, and others send their difference (extension; table-digest.ts). One node asks, the other
  * answers and keeps nothing in between:
  *
- *   compare (digest of the whole table)          → nothing, or the prints of all buckets
- *   delta (prints of my lines where they differ) → the lines you lack, the prints of those I lack
- *   push (those lines)                           → nothing
+ *   compare (digest of the whole table)         → nothing, or the prints of all buckets
+ *   delta (prints of my rows where they differ) → the rows you lack, the prints of those I lack
+ *   push (those rows)                           → nothing
  *
- * A node that knows no living member asks for the whole table at once. Both sides take in the lines
- * of a message before they make the next one. Lines beyond a message's bounds wait for the next
+ * A node that knows no living member asks for the whole table at once. Both sides apply the rows of
+ * a message before they make the next one. Rows beyond a message's bounds wait for the next
  * exchange.
  *
- * Some differences stay: a table is full, a peer is denied here. Lines that changed nothing are
+ * Some differences stay: a table is full, a peer is denied here. Rows that changed nothing are
  * remembered for FRUITLESS_MS and listed among the known ones, so that exchanges don't repeat them.
  *
  * Measured with 1,000 members and records of 270 bytes: 22 bytes for equal tables, 0.6 to 0.9 KB
@@ -29,7 +29,7 @@ import {
   type Digest,
   isBucketCount,
   isSameDigest,
-  linePrint,
+  rowPrint,
   STATE_CLASSES,
   type StateClass,
   TableDigest,
@@ -37,17 +37,17 @@ import {
 import type { SharedState } from '../shared-state.ts'
 import type { SyncEntry } from '../types.ts'
 import {
-  SYNC_LINES_BYTES_MAX,
-  SYNC_LINES_MAX,
+  SYNC_ROWS_BYTES_MAX,
+  SYNC_ROWS_MAX,
   SYNC_PRINTS_MAX,
   type SyncAnswer,
   syncEntryBytes,
   type SyncRequest,
 } from './sync-messages.ts'
 
-/** Time for which a line that changed nothing is not wanted again. */
+/** Time for which a row that changed nothing is not wanted again. */
 export const FRUITLESS_MS = 300_000
-/** Such lines remembered. */
+/** Most remembered rows that changed nothing. */
 export const FRUITLESS_MAX = 1024
 
 /** Time between two exchanges of one node, in meshes of up to SYNC_SCALE_FROM members. */
@@ -57,9 +57,9 @@ export const SYNC_SCALE_FROM = 32
 export const SYNC_CALM_MS = 30_000
 
 /**
- * Grows by SYNC_INTERVAL_MS with each doubling above SYNC_SCALE_FROM members (memberlist's
- * `pushPullScale`): 30 s at 1,000 members, 45 s at 5,000. In a large mesh a node is connected to
- * few others, so an exchange may cost a dial.
+ * The interval between exchanges. It grows by SYNC_INTERVAL_MS with each doubling above
+ * SYNC_SCALE_FROM members (memberlist's `pushPullScale`): 30 s at 1,000 members, 45 s at 5,000. In
+ * a large mesh a node is connected to few others, so an exchange may cost a dial.
  */
 export function syncIntervalMs(members: number): number {
   return (
@@ -69,15 +69,15 @@ export function syncIntervalMs(members: number): number {
 }
 
 /**
- * The pause before the next exchange: twice the last one, up to the interval. Extension: a crowd
- * that joins at once thus finds itself within seconds.
+ * The pause before the next exchange: twice the last one, up to the interval. Extension: many nodes
+ * that join at once thus find one another within seconds.
  */
 export function nextSyncMs(lastMs: number, members: number): number {
   return Math.min(2 * lastMs, syncIntervalMs(members))
 }
 
 /** A row of the table, or this node itself. */
-type Line = Pick<
+type Row = Pick<
   MemberEntry,
   | 'peerId'
   | 'hash'
@@ -117,13 +117,13 @@ export class PushPull {
     this.#selfHash = hashPeerId(shared.selfId)
   }
 
-  /** Digest of the lines that syncs offer, this node's included. O(N) after a change, else O(1). */
+  /** Digest of the rows that syncs offer, this node's included. O(N) after a change, else O(1). */
   get digest(): Digest {
     const { version } = this.#shared
     if (this.#digestVersion !== version) {
       const sum = new TableDigest()
-      for (const line of this.#lines())
-        if (!line.silent) sum.add(line.hash, line.incarnation, classOf(line))
+      for (const row of this.#rows())
+        if (!row.silent) sum.add(row.hash, row.incarnation, classOf(row))
       this.#digest = sum.digest
       this.#digestVersion = version
     }
@@ -151,7 +151,7 @@ export class PushPull {
       : { kind: 'whole', salt, entries: this.#offer(nowMs, salt, null).entries }
   }
 
-  /** Answers a request whose entries the machine has taken in. */
+  /** Answers a request whose entries the machine has applied. */
   answer(nowMs: number, from: string, request: SyncRequest): SyncAnswer {
     switch (request.kind) {
       case 'compare': {
@@ -168,7 +168,7 @@ export class PushPull {
     }
   }
 
-  /** The request after an answer whose entries the machine has taken in; null ends the exchange. */
+  /** The request after an answer whose entries the machine has applied; null ends the exchange. */
   next(nowMs: number, request: SyncRequest, answer: SyncAnswer): SyncRequest | null {
     if (request.kind === 'compare' && answer.kind === 'buckets')
       return this.#compareBuckets(nowMs, request.salt, answer.prints)
@@ -180,14 +180,12 @@ export class PushPull {
       nowMs,
       request.salt,
       null,
-      (line) => isIn(line.hash) && wanted.has(printOf(line, request.salt)),
+      (row) => isIn(row.hash) && wanted.has(printOf(row, request.salt)),
     )
     return entries.length === 0 ? null : { kind: 'push', entries }
   }
 
-  /**
-   * Remembers which of these entries, which the machine has taken in, left no trace in the table.
-   */
+  /** Remembers the applied entries that did not change the table. */
   noteApplied(nowMs: number, entries: readonly SyncEntry[]): void {
     for (const [key, { untilMs }] of this.#fruitless) {
       if (untilMs > nowMs) break
@@ -209,8 +207,8 @@ export class PushPull {
 
   #prints(bucketCount: number, salt: number): Uint16Array {
     const buckets = new BucketDigests(bucketCount)
-    for (const line of this.#lines())
-      if (!line.silent) buckets.add(line.hash, line.incarnation, classOf(line))
+    for (const row of this.#rows())
+      if (!row.silent) buckets.add(row.hash, row.incarnation, classOf(row))
     return buckets.prints(salt)
   }
 
@@ -220,13 +218,13 @@ export class PushPull {
     const shift = bucketShift(bucketCount)
     const ours = this.#prints(bucketCount, salt)
     const counts = new Int32Array(bucketCount)
-    for (const line of this.#lines()) {
-      const bucket = bucketOf(line.hash, shift)
+    for (const row of this.#rows()) {
+      const bucket = bucketOf(row.hash, shift)
       counts[bucket] = (counts[bucket] as number) + 1
     }
     const buckets: number[] = []
     let prints = this.#fruitless.size
-    // From a random bucket on, so that several exchanges cover what one message cannot.
+    // Start at a random bucket, so that several exchanges cover what one message cannot.
     for (let step = 0; step < bucketCount; step++) {
       const bucket = (salt + step) & (bucketCount - 1)
       if (ours[bucket] === theirs[bucket]) continue
@@ -237,9 +235,9 @@ export class PushPull {
     if (buckets.length === 0) return null
     const isIn = bucketFilter({ bucketCount, buckets })
     const known: number[] = []
-    for (const line of this.#lines()) if (isIn(line.hash)) known.push(printOf(line, salt))
+    for (const row of this.#rows()) if (isIn(row.hash)) known.push(printOf(row, salt))
     for (const { hash, incarnation, state, untilMs } of this.#fruitless.values())
-      if (untilMs > nowMs && isIn(hash)) known.push(linePrint(hash, incarnation, state, salt))
+      if (untilMs > nowMs && isIn(hash)) known.push(rowPrint(hash, incarnation, state, salt))
     return { kind: 'delta', salt, bucketCount, buckets, known }
   }
 
@@ -256,60 +254,60 @@ export class PushPull {
       nowMs,
       salt,
       from,
-      (line) => isIn(line.hash) && !known.has(printOf(line, salt)),
+      (row) => isIn(row.hash) && !known.has(printOf(row, salt)),
     )
-    for (const line of this.#lines()) if (isIn(line.hash)) wanted.delete(printOf(line, salt))
+    for (const row of this.#rows()) if (isIn(row.hash)) wanted.delete(printOf(row, salt))
     for (const { hash, incarnation, state, untilMs } of this.#fruitless.values())
       if (untilMs > nowMs && wanted.size > 0)
-        wanted.delete(linePrint(hash, incarnation, state, salt))
+        wanted.delete(rowPrint(hash, incarnation, state, salt))
     return entries.length === 0 && wanted.size === 0
       ? { kind: 'nothing' }
       : { kind: 'entries', entries, wanted: [...wanted], isPartial }
   }
 
   /**
-   * Lines up to the bounds of a message: first this node's own and the reader's, then the others
-   * from a random one on. The reader must hear what is held of it, even if that is a silent
+   * Returns rows up to the bounds of a message: first this node's own and the recipient's, then the
+   * others from a random one on. The recipient must receive its own row, even if that is a silent
    * tombstone, to be able to refute it.
    */
   #offer(
     nowMs: number,
     salt: number,
-    reader: string | null,
-    isAsked: (line: Line) => boolean = () => true,
+    recipient: string | null,
+    isAsked: (row: Row) => boolean = () => true,
   ): Offer {
-    const first: Line[] = []
-    const others: Line[] = []
-    for (const line of this.#lines()) {
-      if (!isAsked(line)) continue
-      if (line.peerId === this.#shared.selfId || line.peerId === reader) first.push(line)
-      else if (!line.silent) others.push(line)
+    const first: Row[] = []
+    const others: Row[] = []
+    for (const row of this.#rows()) {
+      if (!isAsked(row)) continue
+      if (row.peerId === this.#shared.selfId || row.peerId === recipient) first.push(row)
+      else if (!row.silent) others.push(row)
     }
     const start = others.length === 0 ? 0 : salt % others.length
     const entries: SyncEntry[] = []
     let bytes = 0
-    for (const line of [...first, ...others.slice(start), ...others.slice(0, start)]) {
-      const entry = entryOf(nowMs, line)
+    for (const row of [...first, ...others.slice(start), ...others.slice(0, start)]) {
+      const entry = entryOf(nowMs, row)
       bytes += syncEntryBytes(entry)
-      if (bytes > SYNC_LINES_BYTES_MAX || entries.length === SYNC_LINES_MAX)
+      if (bytes > SYNC_ROWS_BYTES_MAX || entries.length === SYNC_ROWS_MAX)
         return { entries, isPartial: true }
       entries.push(entry)
     }
     return { entries, isPartial: false }
   }
 
-  #lines(): Line[] {
-    const { self, farewell, selfId, table } = this.#shared
-    const own: Line = {
+  #rows(): Row[] {
+    const { self, ownLeave, selfId, table } = this.#shared
+    const own: Row = {
       peerId: selfId,
       hash: this.#selfHash,
       incarnation: self.record.incarnation,
-      state: farewell === null ? 'alive' : 'left',
+      state: ownLeave === null ? 'alive' : 'left',
       stateSinceMs: Infinity,
       probationUntilMs: null,
       silent: false,
       signed: self,
-      leave: farewell,
+      leave: ownLeave,
     }
     return [own, ...table.entries()]
   }
@@ -325,12 +323,12 @@ function classOf({
     : STATE_CLASSES.living
 }
 
-function printOf(line: Line, salt: number): number {
-  return linePrint(line.hash, line.incarnation, classOf(line), salt)
+function printOf(row: Row, salt: number): number {
+  return rowPrint(row.hash, row.incarnation, classOf(row), salt)
 }
 
-function entryOf(nowMs: number, line: Line): SyncEntry {
-  const { signed, state, leave, probationUntilMs, stateSinceMs } = line
+function entryOf(nowMs: number, row: Row): SyncEntry {
+  const { signed, state, leave, probationUntilMs, stateSinceMs } = row
   if (probationUntilMs !== null) return { signed, state: 'alive', leave }
   if (state === 'alive' || state === 'suspect') return { signed, state, leave }
   return { signed, state, leave, ageMs: Math.max(0, Math.round(nowMs - stateSinceMs)) }

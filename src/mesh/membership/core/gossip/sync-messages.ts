@@ -2,17 +2,17 @@
 import type { Digest } from '../members/table-digest.ts'
 import type { SyncEntry } from '../types.ts'
 
-/** Lines in one message, before compression; the next exchange carries the rest. */
-export const SYNC_LINES_BYTES_MAX = 1 << 20
-export const SYNC_LINES_MAX = 8192
+/** Rows in one message, before compression; the next exchange carries the rest. */
+export const SYNC_ROWS_BYTES_MAX = 1 << 20
+export const SYNC_ROWS_MAX = 8192
 /** Prints in one message. */
 export const SYNC_PRINTS_MAX = 65_536
-/** Two lines or more shrink by a fifth or more when they are compressed; a single one does not. */
+/** Two rows or more shrink by a fifth or more when they are compressed; a single one does not. */
 export const COMPRESS_FROM_BYTES = 512
-/** Tags, lengths, state and age of a line. */
-export const LINE_OVERHEAD_BYTES = 16
-/** Tag and length of a farewell in a line. */
-export const LINE_LEAVE_OVERHEAD_BYTES = 3
+/** Tags, lengths, state and age of a row. */
+export const ROW_OVERHEAD_BYTES = 16
+/** Tag and length of a leave in a row. */
+export const ROW_LEAVE_OVERHEAD_BYTES = 3
 
 export type SyncRequest =
   | { readonly kind: 'compare'; readonly salt: number; readonly digest: Digest }
@@ -36,16 +36,16 @@ export type SyncAnswer =
       readonly isPartial: boolean
     }
 
-/** The entries of a request or an answer, which the machine takes in before it replies. */
+/** The entries of a request or an answer, which the machine applies before it replies. */
 export function syncEntriesIn(message: SyncRequest | SyncAnswer): readonly SyncEntry[] {
   return 'entries' in message ? message.entries : []
 }
 
-/** Upper bound of a line's encoded size, uncompressed. */
+/** Upper bound of a row's encoded size, uncompressed. */
 export function syncEntryBytes({ signed, leave }: SyncEntry): number {
   return (
     signed.envelope.length +
-    LINE_OVERHEAD_BYTES +
-    (leave === null ? 0 : leave.envelope.length + LINE_LEAVE_OVERHEAD_BYTES)
+    ROW_OVERHEAD_BYTES +
+    (leave === null ? 0 : leave.envelope.length + ROW_LEAVE_OVERHEAD_BYTES)
   )
 }

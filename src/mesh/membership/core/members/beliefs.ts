@@ -1,22 +1,22 @@
 /**
- * What this node believes of others' claims. Each claim is judged (precedence.ts); an accepted one
- * changes the member's state (lifecycle.ts) and is passed on. This node's own findings are in
- * findings.ts.
+ * Decides which claims of other members this node believes. Each claim is judged (precedence.ts);
+ * an accepted one changes the member's state (lifecycle.ts) and is passed on. This node's own
+ * findings are in findings.ts.
  *
- * The owner has verified signatures, so a record or a leave is its subject's own word; suspect,
- * failed and removed are hearsay. Extensions that keep hearsay from doing harm:
+ * The driver has verified signatures, so a record or a leave comes from its subject; suspect,
+ * failed and removed are unsigned. These extensions limit the harm of unsigned claims:
  *
- * - Two voices. The names in a verdict are not signed, so one member could make them all up. A
- *   verdict counts when two active members have told it, each by its own authenticated word
- *   (whoever passes a verdict on has believed it), or when this node has found the subject dead
+ * - Two sources. The names in a verdict are not signed, so one member could make them all up. A
+ *   verdict counts when two active members have sent it, each in an authenticated message (a member
+ *   passes a verdict on only if it believes it), or when this node has found the subject dead
  *   itself. Until then it is a suspicion, which the subject refutes, and a reason to probe. One
- *   liar that holds the cluster key thus puts nobody out; two together can.
+ *   liar that holds the cluster key thus cannot evict a member; two together can.
  * - A verdict on silence or loss that too few others confirmed is a mere suspicion to others. A
  *   node whose messages are held up suspects everybody, has nobody to contradict it, and would have
  *   all its verdicts believed once it is heard again. `refused` is exempt: there the host itself
- *   has spoken.
- * - An accusation by a member that is itself held for failed or left is ignored: it may see the
- *   world through a broken path.
+ *   has answered.
+ * - An accusation by a member that itself counts as failed or left is ignored: it may see the world
+ *   through a broken path.
  * - This node answers a claim about itself only at exactly its own incarnation, because nobody else
  *   issues one; outranking higher ones would let a liar use them up.
  */
@@ -26,7 +26,7 @@ import type { Watches } from '../detection/watches.ts'
 import type { Outbox } from '../gossip/outbox.ts'
 import type { SharedState } from '../shared-state.ts'
 import {
-  CONFIRMERS_TOLD_MAX,
+  CONFIRMERS_REPORTED_MAX,
   type FailedUpdate,
   type RemovedUpdate,
   type SignedLeave,
@@ -40,7 +40,7 @@ import { isActive, type MemberEntry } from './member-table.ts'
 import type { OwnRecord } from './own-record.ts'
 import { type ClaimKind, isIncarnation, judge, type Verdict } from './precedence.ts'
 
-interface BeliefsParts {
+interface BeliefsDeps {
   readonly shared: SharedState
   readonly outbox: Outbox
   readonly own: OwnRecord
@@ -50,16 +50,16 @@ interface BeliefsParts {
 }
 
 export class Beliefs {
-  readonly #parts: BeliefsParts
+  readonly #deps: BeliefsDeps
 
-  constructor(parts: BeliefsParts) {
-    this.#parts = parts
+  constructor(deps: BeliefsDeps) {
+    this.#deps = deps
   }
 
   /** `via`: the authenticated member that sent the updates. */
   applyAll(nowMs: number, via: string, updates: readonly Update[], bound: number): void {
     if (updates.length > bound)
-      this.#parts.shared.counters.updatesMalformed += updates.length - bound
+      this.#deps.shared.counters.updatesMalformed += updates.length - bound
     for (const update of updates.slice(0, bound)) {
       switch (update.kind) {
         case 'record':
@@ -83,7 +83,7 @@ export class Beliefs {
 
   applyRecord(nowMs: number, signed: SignedRecord, via: string): void {
     const { record } = signed
-    const { counters, selfId, table } = this.#parts.shared
+    const { counters, selfId, table } = this.#deps.shared
     if (!isIncarnation(record.incarnation)) {
       counters.updatesMalformed++
       return
@@ -94,10 +94,10 @@ export class Beliefs {
     }
     const entry = table.get(record.peerId)
     if (entry === undefined) {
-      const joined = this.#parts.lifecycle.join(nowMs, signed)
+      const joined = this.#deps.lifecycle.join(nowMs, signed)
       if (joined === null) return
       this.#accepted({ kind: 'record', signed })
-      this.#parts.shared.emitEvent(nowMs, 'member-joined', joined, {
+      this.#deps.shared.emitEvent(nowMs, 'member-joined', joined, {
         from: via,
         reason: REASONS.joined,
       })
@@ -112,7 +112,7 @@ export class Beliefs {
   applySuspect(nowMs: number, claim: Omit<SuspectUpdate, 'kind'>): void {
     const entry = this.#claimedEntry(nowMs, claim, 'suspicion')
     if (entry === null) return
-    const { counters, table, selfId } = this.#parts.shared
+    const { counters, table, selfId } = this.#deps.shared
     const { peerId, incarnation, from, evidence } = claim
     const accuser = table.get(from)
     // A stranger's name, or this node's own, may be made up, so it confirms nothing.
@@ -124,13 +124,13 @@ export class Beliefs {
     }
     const verdict = this.#judge(entry, 'suspect', incarnation)
     if (verdict === 'accept' && entry.probationUntilMs === null) {
-      this.#parts.lifecycle.suspect(nowMs, entry, {
+      this.#deps.lifecycle.suspect(nowMs, entry, {
         accuser: from,
         evidence,
         reason: EVIDENCE_REASONS[evidence],
         probeStartedMs: null,
       })
-    } else if (verdict !== 'confirm' || !this.#parts.lifecycle.confirm(nowMs, entry, from)) {
+    } else if (verdict !== 'confirm' || !this.#deps.lifecycle.confirm(nowMs, entry, from)) {
       // Members on probation are watched already, and late confirmations are no news.
       this.#refuse(verdict)
       return
@@ -140,7 +140,7 @@ export class Beliefs {
   }
 
   #applyFailed(nowMs: number, update: FailedUpdate, via: string): void {
-    const { counters, features, table, isJudging } = this.#parts.shared
+    const { counters, features, table, isJudging } = this.#deps.shared
     if (this.#isUnconfirmed(update)) {
       this.applySuspect(nowMs, update)
       return
@@ -164,20 +164,20 @@ export class Beliefs {
     else {
       entry.heardVerdict = { update, via }
       this.applySuspect(nowMs, update)
-      if (isFirst && isJudging) this.#parts.prober.startLater(nowMs, entry, update.evidence)
+      if (isFirst && isJudging) this.#deps.prober.startLater(nowMs, entry, update.evidence)
     }
   }
 
   /** Accepts a verdict of others. */
   believe(nowMs: number, entry: MemberEntry, update: FailedUpdate): void {
-    this.#parts.lifecycle.fail(nowMs, entry, update)
+    this.#deps.lifecycle.fail(nowMs, entry, update)
     this.#accepted(update)
   }
 
   applyRemoved(nowMs: number, claim: Omit<RemovedUpdate, 'kind'>): void {
     const entry = this.#claimedEntry(nowMs, claim, 'verdict')
     if (entry === null) return
-    // Operators remove failed members. Of any other member the claim is a lie or comes too early,
+    // Operators remove failed members. For any other member the claim is a lie or comes too early,
     // and then a sync repeats it.
     const verdict =
       isActive(entry) || entry.probationUntilMs !== null
@@ -192,9 +192,9 @@ export class Beliefs {
     const { peerId, incarnation } = entry
     entry.leave = null
     entry.removedBy = from
-    this.#parts.lifecycle.leave(nowMs, entry)
+    this.#deps.lifecycle.leave(nowMs, entry)
     this.#accepted({ kind: 'removed', peerId, incarnation, from })
-    this.#parts.shared.emitEvent(nowMs, 'member-left', entry, {
+    this.#deps.shared.emitEvent(nowMs, 'member-left', entry, {
       from,
       reason: EVIDENCE_REASONS.operator,
       evidence: 'operator',
@@ -202,14 +202,14 @@ export class Beliefs {
   }
 
   applyLeft(nowMs: number, leave: SignedLeave): void {
-    const { counters, selfId, table } = this.#parts.shared
+    const { counters, selfId, table } = this.#deps.shared
     const { peerId, incarnation } = leave
     if (!isIncarnation(incarnation)) {
       counters.updatesMalformed++
       return
     }
     if (peerId === selfId) {
-      if (incarnation >= this.#parts.own.incarnation) this.#parts.own.refute(incarnation)
+      if (incarnation >= this.#deps.own.incarnation) this.#deps.own.refute(incarnation)
       return
     }
     const entry = table.get(peerId)
@@ -223,10 +223,10 @@ export class Beliefs {
     entry.removedBy = null
     entry.tombstoneOf = null
     entry.incarnation = incarnation
-    this.#parts.lifecycle.leave(nowMs, entry)
+    this.#deps.lifecycle.leave(nowMs, entry)
     this.#accepted({ kind: 'left', leave })
     if (!wasLeft)
-      this.#parts.shared.emitEvent(nowMs, 'member-left', entry, {
+      this.#deps.shared.emitEvent(nowMs, 'member-left', entry, {
         from: peerId,
         reason: REASONS.left,
       })
@@ -234,37 +234,38 @@ export class Beliefs {
 
   /** Answers a verdict about this node in another member's table. */
   applyOwnVerdict(nowMs: number, incarnation: number): void {
-    this.#claimedEntry(nowMs, { peerId: this.#parts.shared.selfId, incarnation }, 'verdict')
+    this.#claimedEntry(nowMs, { peerId: this.#deps.shared.selfId, incarnation }, 'verdict')
   }
 
-  /** A record signed by this node's key but above its incarnation: outranks it. */
+  /** Outranks a record that this node's key signed with a higher incarnation than the current. */
   #applyOwnRecord(nowMs: number, { record }: SignedRecord): void {
-    const own = this.#parts.shared.self.record
+    const own = this.#deps.shared.self.record
     if (record.incarnation <= own.incarnation) return
     if (record.datagramEpoch === own.datagramEpoch) {
-      this.#parts.own.refute(record.incarnation)
+      this.#deps.own.refute(record.incarnation)
       return
     }
-    // An earlier run whose clock was ahead, or a second process with the same data folder. Two that
-    // run at once would outrank each other for ever, so this answer waits like one to a verdict.
-    this.#parts.shared.emit({ kind: 'twin', record })
-    this.#parts.own.appeal(nowMs, record.incarnation)
+    // The record is from an earlier run whose clock was ahead, or from a second process with the
+    // same data folder. Two that run at once would outrank each other for ever, so this answer
+    // waits like one to a verdict.
+    this.#deps.shared.emit({ kind: 'twin', record })
+    this.#deps.own.appeal(nowMs, record.incarnation)
   }
 
   /**
    * Extension: whether a tombstone that rests on a single table yields to the member's own word, or
    * that of a second member, at the same incarnation. Otherwise a newcomer that joins through a
-   * liar would hold the living for dead until each of them refuted it.
+   * liar would consider living members dead until each of them refuted it.
    */
   #isContradicted(entry: MemberEntry, incarnation: number, via: string): boolean {
     const { peerId, tombstoneOf, probationUntilMs } = entry
     if (tombstoneOf === null || incarnation !== entry.incarnation || probationUntilMs !== null)
       return false
-    return via === peerId || (via !== tombstoneOf && this.#parts.shared.table.isActive(via))
+    return via === peerId || (via !== tombstoneOf && this.#deps.shared.table.isActive(via))
   }
 
   #replaceRecord(nowMs: number, entry: MemberEntry, signed: SignedRecord, via: string): void {
-    const { table, deadlines, counters } = this.#parts.shared
+    const { table, deadlines, counters } = this.#deps.shared
     const before = entry.signed.record
     const { state, suspicion, peerId } = entry
     const sinceMs = sinceProbeMs(nowMs, entry)
@@ -278,26 +279,26 @@ export class Beliefs {
     entry.silent = false
     entry.view = null
     deadlines.delete(`suspect:${peerId}`)
-    this.#parts.watches.handleRefutation(nowMs, peerId)
+    this.#deps.watches.handleRefutation(nowMs, peerId)
     const hasRestarted = signed.record.datagramEpoch !== before.datagramEpoch
     if (hasRestarted) entry.busyUntilMs = -Infinity
-    else if (suspicion !== null) this.#parts.shared.noteBusy(nowMs, entry)
+    else if (suspicion !== null) this.#deps.shared.noteBusy(nowMs, entry)
     const isBack =
       (state === 'failed' || state === 'left') &&
-      this.#parts.lifecycle.takeBack(nowMs, entry, hasRestarted)
+      this.#deps.lifecycle.takeBack(nowMs, entry, hasRestarted)
     if (state === 'suspect') table.setState(nowMs, entry, 'alive')
     if (state !== 'failed' || isBack) entry.accusers = []
     this.#accepted({ kind: 'record', signed })
     const changes = describeChanges(before, signed.record)
     if (state === 'alive')
-      this.#parts.shared.emitEvent(nowMs, 'member-updated', entry, {
+      this.#deps.shared.emitEvent(nowMs, 'member-updated', entry, {
         from: via,
         reason: REASONS.updated(changes),
       })
     else if (suspicion !== null) {
       counters.refutations++
       const [suspectedBy = null, ...confirmedBy] = suspicion.accusers
-      this.#parts.shared.emitEvent(nowMs, 'member-refuted', entry, {
+      this.#deps.shared.emitEvent(nowMs, 'member-refuted', entry, {
         from: via,
         reason: REASONS.refuted(changes),
         sinceProbeMs: sinceMs,
@@ -306,7 +307,7 @@ export class Beliefs {
         suspicionMs: nowMs - suspicion.startedMs,
       })
     } else if (isBack)
-      this.#parts.shared.emitEvent(nowMs, 'member-joined', entry, {
+      this.#deps.shared.emitEvent(nowMs, 'member-joined', entry, {
         from: via,
         reason: REASONS.returned(state === 'left' ? 'left' : 'failed', changes),
       })
@@ -314,10 +315,10 @@ export class Beliefs {
 
   /** Whether too few others confirmed a verdict, which then counts as a suspicion. */
   #isUnconfirmed({ evidence, confirmedBy, peerId }: FailedUpdate): boolean {
-    const { features, options, table, selfId } = this.#parts.shared
+    const { features, options, table, selfId } = this.#deps.shared
     if (!features.observers || evidence === 'refused' || peerId === selfId) return false
     const wanted = confirmationsWanted(options, table.active.size + 1, CONFIRMATIONS_MIN)
-    return confirmedBy.length < Math.min(CONFIRMERS_TOLD_MAX, wanted)
+    return confirmedBy.length < Math.min(CONFIRMERS_REPORTED_MAX, wanted)
   }
 
   /**
@@ -329,16 +330,16 @@ export class Beliefs {
     { peerId, incarnation }: { readonly peerId: string; readonly incarnation: number },
     kind: 'suspicion' | 'verdict',
   ): MemberEntry | null {
-    const { counters, selfId, table } = this.#parts.shared
+    const { counters, selfId, table } = this.#deps.shared
     if (!isIncarnation(incarnation)) {
       counters.updatesMalformed++
       return null
     }
     if (peerId === selfId) {
-      if (incarnation !== this.#parts.own.incarnation)
-        this.#refuse(incarnation > this.#parts.own.incarnation ? 'unproven' : 'stale')
-      else if (kind === 'verdict') this.#parts.own.appeal(nowMs, incarnation)
-      else this.#parts.own.refute(incarnation)
+      if (incarnation !== this.#deps.own.incarnation)
+        this.#refuse(incarnation > this.#deps.own.incarnation ? 'unproven' : 'stale')
+      else if (kind === 'verdict') this.#deps.own.appeal(nowMs, incarnation)
+      else this.#deps.own.refute(incarnation)
       return null
     }
     const entry = table.get(peerId)
@@ -346,20 +347,20 @@ export class Beliefs {
     return entry ?? null
   }
 
-  /** A member on probation has outranked its verdict, so a new claim meets it as alive. */
+  /** A member on probation has outranked its verdict, so a new claim treats it as alive. */
   #judge(entry: MemberEntry, kind: ClaimKind, incarnation: number): Verdict {
     const state = entry.probationUntilMs === null ? entry.state : 'alive'
     return judge({ state, incarnation: entry.incarnation }, { kind, incarnation })
   }
 
   #refuse(verdict: Verdict): void {
-    this.#parts.shared.counters[verdict === 'unproven' ? 'updatesUnproven' : 'updatesStale']++
+    this.#deps.shared.counters[verdict === 'unproven' ? 'updatesUnproven' : 'updatesStale']++
   }
 
   /** Passes an accepted update on, unless this node is still joining and hears old news only. */
   #accepted(update: Update): void {
-    this.#parts.shared.counters.updatesAccepted++
-    this.#parts.shared.version++
-    if (this.#parts.shared.isJudging) this.#parts.outbox.enqueue(update)
+    this.#deps.shared.counters.updatesAccepted++
+    this.#deps.shared.version++
+    if (this.#deps.shared.isJudging) this.#deps.outbox.enqueue(update)
   }
 }

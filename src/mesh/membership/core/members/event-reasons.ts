@@ -1,6 +1,6 @@
 /**
- * What the log, `rdb monitor` and `rdb members --watch` say after a member's name: "joined the
- * mesh", "refuted the suspicion". ../../event-text.ts adds who suspected it, and when.
+ * The texts that the log, `rdb monitor` and `rdb members --watch` print after a member's name:
+ * "joined the mesh", "refuted the suspicion". ../../event-text.ts adds who suspected it, and when.
  */
 import { versionText } from '../../../../base/core/version-text.ts'
 import { labelTexts } from '../../../../base/core/labels.ts'
@@ -41,7 +41,10 @@ function withChanges(reason: string, changes: string): string {
   return changes === '' ? reason : `${reason}; ${changes}`
 }
 
-/** "no ack within 500 ms, nor through 2 helpers (1 of them got no answer either)". */
+/**
+ * Describes a failed probe: "no ack within 500 ms, nor through 2 helpers (1 of them got no answer
+ * either)".
+ */
 export function unreachableReason({
   evidence,
   ackTimeoutMs,
@@ -77,7 +80,7 @@ function seconds(ms: number): string {
   return `${(ms / 1000).toFixed(1)} s`
 }
 
-/** Values are cut here: records come from peers, and reasons go to logs and terminals. */
+/** Longest quoted value: records come from peers, and reasons go to logs and terminals. */
 const VALUE_CHARACTERS_MAX = 80
 
 function quote(value: string): string {
@@ -101,7 +104,7 @@ const RECORD_ASPECTS: Readonly<Record<string, (record: MemberRecord) => string>>
   'wire version': ({ wireVersion }) => String(wireVersion),
 }
 
-/** "restarted; name old → new", or "" when only the incarnation rose. */
+/** Lists a record's changes: "restarted; name old → new", or "" when only the incarnation rose. */
 export function describeChanges(before: MemberRecord, after: MemberRecord): string {
   const changes = Object.entries(RECORD_ASPECTS).flatMap(([aspect, valueOf]) => {
     const [was, is] = [valueOf(before), valueOf(after)]

@@ -1,24 +1,24 @@
 /**
- * The states of a member as this node holds it. Each transition changes the table, sets the
- * deadlines and reports an event; whether a claim is believed is decided before (beliefs.ts,
+ * Moves members between their states in this node's table. Each transition changes the table, sets
+ * the deadlines and reports an event; whether a claim is believed is decided before (beliefs.ts,
  * findings.ts).
  *
  *   alive ──suspect──▶ suspect ──expiry, or the observers──▶ failed ──record──▶ returning ──▶ alive
  *     ▲                   │                                    │ restarted, or cut off with many
  *     └────── record ─────┘                                    └──────────────▶ alive
  *
- * Probation (extension). A failed member that speaks again without a restart had an ailing path or
- * process, and is likely to fail again. Its observers watch it, and it is taken back only after it
- * was well for max(PROBATION_PERIODS_MIN periods, `probationMs`); a new verdict starts over. No
- * probation for a member that left, that restarted and is not flapping, that this node knows as
- * failed only from another's table, or that failed during a partition or up to
- * PARTITION_LOOKBACK_MS before it was found. Other members are told of a member on probation
- * as of a living one, since a node that never saw it fail has no reason to keep it out.
+ * Probation (extension). A failed member that answers again without a restart had a faulty path or
+ * process, and is likely to fail again. Its observers watch it, and it is readmitted only after it
+ * was healthy for max(PROBATION_PERIODS_MIN periods, `probationMs`); a new verdict starts over.
+ * There is no probation for a member that left, that restarted and is not flapping, that this node
+ * knows as failed only from another's table, or that failed during a partition or up to
+ * PARTITION_LOOKBACK_MS before it was found. Syncs report a member on probation as alive, since a
+ * node that never saw it fail has no reason to keep it out.
  *
  * Tombstones. Failed and left members are remembered for `tombstoneRetentionMs`, so that old gossip
- * revives nobody: syncs offer them for the first half, and in the second half they are only kept,
- * so that no two nodes renew one another's (extension). In a full table the oldest one makes room
- * for a newcomer, and without one the newcomer is refused.
+ * revives nobody: syncs offer them for the first half, and in the second half they are stored but
+ * not offered, so that no two nodes renew one another's (extension). In a full table the oldest one
+ * makes room for a newcomer, and without one the newcomer is refused.
  */
 import type { DirectPings } from '../detection/direct-pings.ts'
 import { FlapDamping, probationMs } from '../detection/flap-damping.ts'
@@ -34,7 +34,7 @@ import {
 import type { Watches } from '../detection/watches.ts'
 import type { SharedState } from '../shared-state.ts'
 import {
-  CONFIRMERS_TOLD_MAX,
+  CONFIRMERS_REPORTED_MAX,
   type Evidence,
   type FailedUpdate,
   type SignedRecord,
@@ -44,8 +44,9 @@ import { isActive, type MemberEntry } from './member-table.ts'
 
 export const PARTITION_LOOKBACK_MS = 60_000
 /**
- * Leaves the observers time to measure loss (watch.ts), and keeps nodes that heard late of the
- * failure, and so think the member was away for less, from taking it back much earlier than others.
+ * The shortest probation. It leaves the observers time to measure loss (watch.ts), and keeps nodes
+ * that heard late of the failure, and so think the member was away for less, from taking it back
+ * much earlier than others.
  */
 export const PROBATION_PERIODS_MIN = 30
 
@@ -53,7 +54,7 @@ export interface Accusation {
   readonly accuser: string
   readonly evidence: Evidence
   readonly reason: string
-  /** Start of this node's own probe, or null for hearsay. */
+  /** Start of this node's own probe, or null if another member accuses. */
   readonly probeStartedMs: number | null
 }
 
@@ -110,7 +111,9 @@ export class Lifecycle {
     if (features.observers && isJudging) this.#watches.start(nowMs, entry, evidence)
   }
 
-  /** An independent confirmation. True when it is new and still shortens the suspicion. */
+  /**
+   * Adds an independent confirmation. Returns true when it is new and still shortens the suspicion.
+   */
   confirm(nowMs: number, entry: MemberEntry, accuser: string): boolean {
     const { suspicion } = entry
     if (suspicion === null || !addAccuser(suspicion, accuser)) return false
@@ -125,11 +128,11 @@ export class Lifecycle {
     const { peerId } = entry
     const { from, evidence, suspectedBy, probeMs, suspicionMs } = verdict
     const sinceMs = sinceProbeMs(nowMs, entry)
-    const confirmedBy = verdict.confirmedBy.slice(0, CONFIRMERS_TOLD_MAX)
+    const confirmedBy = verdict.confirmedBy.slice(0, CONFIRMERS_REPORTED_MAX)
     entry.accusers = [suspectedBy, ...confirmedBy]
     if (entry.state !== 'failed') entry.awaySinceMs = entry.suspicion?.startedMs ?? nowMs
     entry.cutOff = this.#partitionOpen
-    this.#bury(nowMs, entry, 'failed')
+    this.#makeTombstone(nowMs, entry, 'failed')
     this.#shared.emitEvent(nowMs, 'member-failed', entry, {
       from,
       reason: failureReason(verdict),
@@ -155,12 +158,13 @@ export class Lifecycle {
 
   leave(nowMs: number, entry: MemberEntry): void {
     entry.accusers = []
-    this.#bury(nowMs, entry, 'left')
+    this.#makeTombstone(nowMs, entry, 'left')
   }
 
   /**
-   * A failed or left member has spoken, and the entry holds its new record. Returns true when it is
-   * taken back at once, false when it is on probation first. `restarted`: the member runs anew.
+   * Handles the return of a failed or left member, whose entry already holds the new record.
+   * Returns true when it is readmitted at once, false when it is on probation first. `restarted`:
+   * the member's process is new.
    */
   takeBack(nowMs: number, entry: MemberEntry, restarted: boolean): boolean {
     const { features, deadlines, options, isJudging } = this.#shared
@@ -207,7 +211,7 @@ export class Lifecycle {
     })
   }
 
-  /** The member's flap penalty may have sunk far enough. */
+  /** Ends a member's flapping if its penalty has sunk far enough. */
   settle(nowMs: number, peerId: string): void {
     const entry = this.#shared.table.get(peerId)
     if (entry === undefined || !entry.flapping) return
@@ -232,7 +236,7 @@ export class Lifecycle {
       if (nowMs - entry.stateSinceMs <= PARTITION_LOOKBACK_MS) entry.cutOff = true
   }
 
-  /** Half of a tombstone's time is over: stops offering it, or forgets it. */
+  /** Stops offering a tombstone after half its time, and forgets it after the other half. */
   forget(nowMs: number, peerId: string): void {
     const { table, deadlines, options } = this.#shared
     const entry = table.get(peerId)
@@ -275,7 +279,7 @@ export class Lifecycle {
     this.#prober.addTarget(entry)
   }
 
-  #bury(nowMs: number, entry: MemberEntry, state: 'failed' | 'left'): void {
+  #makeTombstone(nowMs: number, entry: MemberEntry, state: 'failed' | 'left'): void {
     const { table, deadlines, options } = this.#shared
     const { peerId } = entry
     entry.suspicion = null

@@ -1,7 +1,7 @@
 /**
- * What this node knows about the other members. Beside the map by PeerId, two pools allow a random
- * pick in O(1): the active members (alive or suspect), which are probed and gossiped to, and the
- * failed ones, which are retried.
+ * This node's table of the other members. Beside the map by PeerId, two pools allow a random pick
+ * in O(1): the active members (alive or suspect), which are probed and gossiped to, and the failed
+ * ones, which are retried.
  */
 import { randomInteger, type Random } from '../../../../base/core/random.ts'
 import { hashPeerId } from '../detection/observers.ts'
@@ -20,40 +20,38 @@ export interface MemberEntry {
   stateSinceMs: number
   /** Set exactly while the state is suspect. */
   suspicion: Suspicion | null
-  /** A verdict about this incarnation that awaits a second voice, and the member that told it. */
+  /** A verdict about this incarnation that awaits a second source, and the member that sent it. */
   heardVerdict: { readonly update: FailedUpdate; readonly via: string } | null
   accusers: readonly string[]
   leave: SignedLeave | null
-  /** The node where an operator removed it; then it has left without a leave of its own. */
+  /** The node where an operator removed the member, which then has no signed leave. */
   removedBy: string | null
-  /**
-   * The single member whose table says that it is dead, unsigned; null when this node knows better.
-   */
+  /** The only member whose table lists this one as dead, unsigned; null with better evidence. */
   tombstoneOf: string | null
-  /** It has been active here, and is not known from a tombstone alone. */
+  /** True if the member has been active here, and is not known from a tombstone alone. */
   wasMet: boolean
-  /** Start of its absence, while it is failed or on probation. */
+  /** Start of the member's absence, while it is failed or on probation. */
   awaySinceMs: number
-  /** It failed together with many others, so it is not unstable and returns without probation. */
+  /** True if the member failed together with many others; it then returns without probation. */
   cutOff: boolean
-  /** Set while it answers again after a failure; its state stays failed until it is taken back. */
+  /** End of the probation after a failure, or null. The state stays failed until then. */
   probationUntilMs: number | null
-  /** It fails and returns repeatedly; see flap-damping.ts. */
+  /** True if the member fails and returns repeatedly; see flap-damping.ts. */
   flapping: boolean
   /** Time until which the member counts as busy, after an overload or a refuted suspicion. */
   busyUntilMs: number
   /** Smoothed round trip and its mean deviation (RFC 6298 §2); null before the first sample. */
   rtt: { readonly smoothedMs: number; readonly deviationMs: number } | null
   /**
-   * A tombstone that syncs no longer offer, because half its time has passed or its age is unknown:
-   * otherwise tables would renew one another's tombstones for ever.
+   * True for a tombstone that syncs no longer offer, because half its time has passed or its age is
+   * unknown: otherwise tables would renew one another's tombstones for ever.
    */
   silent: boolean
-  /** The round of the probe ring that this entry was dealt into. */
+  /** The round of the probe ring that this entry was shuffled into. */
   ringRound: number
-  /** Its place in its pool, or -1. Kept here because a map of places would weigh as much again. */
+  /** The entry's index in its pool, or -1. A separate map of indexes would double the memory. */
   poolIndex: number
-  /** The owner's view, built on demand. */
+  /** The cached public view, built on demand. */
   view: Member | null
 }
 

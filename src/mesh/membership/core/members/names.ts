@@ -1,14 +1,15 @@
 /**
- * Which member is shown by which name (extension). Names are for people, and nothing keeps two
- * nodes from taking the same one; members are their PeerIds. Both stay visible: one keeps the bare
- * name, the others are shown as `name~` and the end of their PeerId until the conflict is over.
+ * Decides which member is shown by which name (extension). Names are for people, and nothing keeps
+ * two nodes from taking the same one; members are their PeerIds. Both stay visible: one keeps the
+ * bare name, the others are shown as `name~` and the end of their PeerId until the conflict is
+ * over.
  *
  * Every node must give the same answer, so the order rests on signed fields and states:
  *   1. living members before those that failed, are on probation or left;
- *   2. then the one that has borne the name longest (`heldSinceMs`, which survives restarts);
+ *   2. then the one that has held the name longest (`heldSinceMs`, which survives restarts);
  *   3. then the smaller PeerId.
  *
- * A node that lost its data folder thus gets its name back as soon as its old self is held for
+ * A node that lost its data folder thus gets its name back as soon as its old identity is declared
  * failed. A member that lies about the time gains a name in other people's tables and nothing else,
  * since nothing is routed or admitted by name.
  */
@@ -22,7 +23,7 @@ export interface NameClaim {
 }
 
 export type NameEffect =
-  /** Several living members bear the name, or others than before. */
+  /** Several living members now have the name, or the set of them has changed. */
   | {
       readonly kind: 'name-conflict'
       readonly name: string
@@ -33,14 +34,14 @@ export type NameEffect =
 
 /** PeerId characters appended to a duplicate name. */
 export const NAME_SUFFIX_CHARACTERS = 6
-/** Other bearers listed in an event. */
-const othersToldMax = 16
+/** Most other holders of a name that an event lists. */
+const OTHERS_REPORTED_MAX = 16
 
-export class NameBook {
+export class NameRegistry {
   readonly #claims = new Map<string, NameClaim>()
-  /** The claims to each name, in the order above. */
+  /** The claims to each name, in order of precedence. */
   readonly #byName = new Map<string, NameClaim[]>()
-  /** The names in conflict, with the bearers last reported, the keeper first. */
+  /** The names in conflict, with the holders last reported, the keeper first. */
   readonly #conflicts = new Map<string, readonly string[]>()
 
   isContested(name: string): boolean {
@@ -61,15 +62,15 @@ export class NameBook {
   }
 
   /**
-   * A member's new or changed record or state. O(log n) comparisons among the bearers of the name,
-   * since a liar may bear one name thousands of times.
+   * Takes a member's new or changed record or state. O(log n) comparisons among the holders of the
+   * name, since a liar may claim one name thousands of times.
    */
   handleClaim(_nowMs: number, claim: NameClaim): NameEffect[] {
     const before = this.#withdraw(claim.peerId)
     this.#claims.set(claim.peerId, claim)
-    const bearers = this.#byName.get(claim.name) ?? []
-    bearers.splice(placeOf(bearers, claim), 0, claim)
-    this.#byName.set(claim.name, bearers)
+    const holders = this.#byName.get(claim.name) ?? []
+    holders.splice(positionOf(holders, claim), 0, claim)
+    this.#byName.set(claim.name, holders)
     return [
       ...(before === undefined || before.name === claim.name ? [] : this.#review(before.name)),
       ...this.#review(claim.name),
@@ -86,15 +87,15 @@ export class NameBook {
     const claim = this.#claims.get(peerId)
     if (claim === undefined) return undefined
     this.#claims.delete(peerId)
-    const bearers = this.#byName.get(claim.name) ?? []
-    bearers.splice(placeOf(bearers, claim), 1)
-    if (bearers.length === 0) this.#byName.delete(claim.name)
+    const holders = this.#byName.get(claim.name) ?? []
+    holders.splice(positionOf(holders, claim), 1)
+    if (holders.length === 0) this.#byName.delete(claim.name)
     return claim
   }
 
   #review(name: string): NameEffect[] {
     const living = (this.#byName.get(name) ?? [])
-      .slice(0, 1 + othersToldMax)
+      .slice(0, 1 + OTHERS_REPORTED_MAX)
       .filter(({ isLiving }) => isLiving)
       .map(({ peerId }) => peerId)
     const [keeper = null, ...others] = living
@@ -106,13 +107,13 @@ export class NameBook {
   }
 }
 
-/** The index of the claim among ordered bearers, or the index where it belongs. */
-function placeOf(bearers: readonly NameClaim[], claim: NameClaim): number {
+/** The index of the claim among ordered holders, or the index where it belongs. */
+function positionOf(holders: readonly NameClaim[], claim: NameClaim): number {
   let low = 0
-  let high = bearers.length
+  let high = holders.length
   while (low < high) {
     const middle = (low + high) >>> 1
-    if (byPrecedence(bearers[middle] as NameClaim, claim) < 0) low = middle + 1
+    if (byPrecedence(holders[middle] as NameClaim, claim) < 0) low = middle + 1
     else high = middle
   }
   return low

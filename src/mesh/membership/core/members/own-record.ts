@@ -1,10 +1,10 @@
 /**
- * This node's signed record: raised to refute a claim or to publish a change, and its farewell.
+ * Signs this node's record anew to refute a claim or publish a change, and signs its leave.
  *
  * A suspicion is refuted at once, because the answer saves this node. A verdict is answered at once
  * the first time, then at intervals that double from APPEAL_INTERVAL_MIN_MS to
  * APPEAL_INTERVAL_MAX_MS (extension): a node that is declared failed again and again has a fault
- * that its word does not mend, and each return and each verdict is news for the whole mesh.
+ * that a refutation does not mend, and each return and each verdict is news for the whole mesh.
  */
 import type { Outbox } from '../gossip/outbox.ts'
 import type { SharedState } from '../shared-state.ts'
@@ -56,8 +56,8 @@ export class OwnRecord {
    */
   refute(claimedIncarnation: number): void {
     const incarnation = Math.max(this.incarnation, claimedIncarnation) + 1
-    const { farewell, isSelfFresh, counters, health } = this.#shared
-    if (farewell !== null || incarnation > INCARNATION_MAX || isSelfFresh) return
+    const { ownLeave, isSelfFresh, counters, health } = this.#shared
+    if (ownLeave !== null || incarnation > INCARNATION_MAX || isSelfFresh) return
     counters.selfRefutations++
     health.add(1)
     this.#shared.isSelfFresh = true
@@ -86,9 +86,9 @@ export class OwnRecord {
       this.appeal(nowMs, this.#postponedIncarnation)
   }
 
-  sayFarewell(): void {
+  announceLeave(): void {
     const leave = this.#signer.signLeave(this.#shared.selfId, this.incarnation)
-    this.#shared.farewell = leave
+    this.#shared.ownLeave = leave
     this.#shared.version++
     const update: Update = { kind: 'left', leave }
     this.#outbox.enqueue(update)

@@ -1,5 +1,5 @@
 /**
- * Which of two claims about a member wins (SWIM §4.2). Only the member itself issues its
+ * Decides which of two claims about a member wins (SWIM §4.2). Only the member itself issues its
  * incarnations, and a higher one outranks everything said about a lower one. Within one incarnation
  * a worse state outranks a better one:
  *
@@ -16,8 +16,8 @@
  *
  * Extension: suspect, failed and removed are unsigned, so they count only for the very incarnation
  * whose signed record this node holds (SWIM: i ≥ j). Claims about a higher one are not remembered:
- * the record arrives by the same gossip, whoever still makes the claim repeats it, and one liar
- * could otherwise fill the table.
+ * the record arrives by the same gossip, a member that still makes the claim repeats it, and one
+ * liar could otherwise fill the table.
  */
 export type HeldState = 'alive' | 'suspect' | 'failed' | 'left'
 export type ClaimKind = 'record' | 'suspect' | 'failed' | 'left' | 'removed'

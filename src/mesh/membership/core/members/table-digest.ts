@@ -1,18 +1,19 @@
 /**
- * A member table in a few bytes, so that two nodes can tell whether they hold the same without
- * sending it. The idea is the repair of Dynamo's replicas by Merkle trees (DeCandia et al., SOSP
- * 2007 §4.7), in one level, because the leaves for a few thousand members fit into one message.
+ * Sums up a member table in a few bytes, so that two nodes can tell whether they hold the same
+ * without sending it. The idea is the repair of Dynamo's replicas by Merkle trees (DeCandia et al.,
+ * SOSP 2007 §4.7), in one level, because the leaves for a few thousand members fit into one
+ * message.
  *
- * A line is what two honest tables can agree on: the member, its incarnation, and whether it lives,
- * failed or left. Suspicions are left out as one node's passing doubt. Each line has two lanes of
- * 32 bits, and a table's digest is the sum of its lines' lanes: the order does not matter, and a
- * line comes or goes by one addition. 64 bits make an accidental match negligible. They do not
- * withstand a member that searches for collisions, but it could only keep two tables from being
- * repaired this way, not from hearing the same gossip.
+ * A row holds the facts that two honest tables can agree on: the member, its incarnation, and
+ * whether it lives, failed or left. Suspicions are left out because they are local and short-lived.
+ * Each row has two lanes of 32 bits, and a table's digest is the sum of its rows' lanes: the order
+ * does not matter, and a row comes or goes by one addition. 64 bits make an accidental match
+ * negligible. They do not withstand a member that searches for collisions, but it could only keep
+ * two tables from being repaired this way, not from hearing the same gossip.
  *
- * Where two digests differ, members are dealt into buckets by the hash of their PeerId. Prints of
- * buckets and lines are salted by the exchange, so 16 bits a bucket suffice: a difference hidden by
- * a chance of 1 in 65,536 shows in the next exchange.
+ * When two digests differ, members are sorted into buckets by the hash of their PeerId. Prints
+ * (short fingerprints) of buckets and rows are salted by the exchange, so 16 bits a bucket suffice:
+ * a difference hidden by a chance of 1 in 65,536 shows in the next exchange.
  */
 import { mix } from '../detection/observers.ts'
 
@@ -20,7 +21,7 @@ export const STATE_CLASSES = { living: 0, failed: 1, left: 2 } as const
 export type StateClass = (typeof STATE_CLASSES)[keyof typeof STATE_CLASSES]
 
 export interface Digest {
-  /** Lines of the table. */
+  /** Rows of the table. */
   readonly count: number
   /** Unsigned 32-bit sums of both lanes. */
   readonly first: number
@@ -29,7 +30,7 @@ export interface Digest {
 
 /** Average members of a bucket: its prints take 4 bytes each, and finding the bucket takes 2. */
 export const BUCKET_MEMBERS = 8
-/** 16 KiB of prints. */
+/** Most buckets in an exchange; their prints take 16 KiB. */
 export const BUCKETS_MAX = 8192
 
 export class TableDigest {
@@ -66,7 +67,7 @@ export class BucketDigests {
     this.#second[bucket] = (this.#second[bucket] as number) + secondLane(hash, incarnation, state)
   }
 
-  /** 16 bits a bucket. */
+  /** Returns a fingerprint of 16 bits for each bucket. */
   prints(salt: number): Uint16Array {
     return Uint16Array.from(
       this.#first,
@@ -103,8 +104,8 @@ export function bucketOf(hash: number, shift: number): number {
   return shift === 32 ? 0 : hash >>> shift
 }
 
-/** A line in 32 bits, for one exchange. */
-export function linePrint(
+/** A row's fingerprint of 32 bits, valid for one exchange. */
+export function rowPrint(
   hash: number,
   incarnation: number,
   state: StateClass,
@@ -121,7 +122,10 @@ function firstLane(hash: number, incarnation: number, state: StateClass): number
   return mix(mix(mix(hash ^ 0x9e3779b9) + (incarnation | 0)) + upper(incarnation, state))
 }
 
-/** The same three parts in another order, so that an accidental match in one lane is none here. */
+/**
+ * Mixes the inputs of `firstLane` in another order, so that an accidental match in one lane is none
+ * here.
+ */
 function secondLane(hash: number, incarnation: number, state: StateClass): number {
   return mix(mix(mix(upper(incarnation, state) ^ 0x243f6a88) + hash) ^ (incarnation | 0))
 }

@@ -1,13 +1,13 @@
 /**
- * Takes in the lines of another member's table (push-pull.ts).
+ * Merges the rows of another member's table (push-pull.ts).
  *
- * | line                               | effect                                                  |
+ * | row                                | effect                                                  |
  * |------------------------------------|---------------------------------------------------------|
  * | alive                              | like the record                                         |
  * | suspect                            | like the record, then a suspicion by the sender         |
  * | failed, of a known member          | a suspicion by the sender, and a probe at once          |
  * | failed, left, removed; a stranger  | a tombstone without an event: old gossip revives nobody |
- * | left or removed, of a known member | like the farewell, or the removal by the sender         |
+ * | left or removed, of a known member | like the leave, or the removal by the sender            |
  * | this node as suspect or failed     | refuted                                                 |
  *
  * Another table's verdict may come from the far side of a partition, so it is only a suspicion
@@ -24,7 +24,7 @@ import { EVIDENCE_REASONS } from './event-reasons.ts'
 import type { Lifecycle } from './lifecycle.ts'
 import { isIncarnation, judge } from './precedence.ts'
 
-interface TableMergeParts {
+interface TableMergeDeps {
   readonly shared: SharedState
   readonly outbox: Outbox
   readonly prober: Prober
@@ -33,14 +33,14 @@ interface TableMergeParts {
 }
 
 export class TableMerge {
-  readonly #parts: TableMergeParts
+  readonly #deps: TableMergeDeps
 
-  constructor(parts: TableMergeParts) {
-    this.#parts = parts
+  constructor(deps: TableMergeDeps) {
+    this.#deps = deps
   }
 
   apply(nowMs: number, from: string, entry: SyncEntry): void {
-    const { table, selfId, counters, isJudging } = this.#parts.shared
+    const { table, selfId, counters, isJudging } = this.#deps.shared
     const { signed, state, leave } = entry
     const { peerId, incarnation } = signed.record
     const isTombstone = state === 'failed' || state === 'left'
@@ -49,7 +49,7 @@ export class TableMerge {
       this.#addTombstone(nowMs, entry, from)
       return
     }
-    // A second voice for a member's death, or the first one again, does not contradict the
+    // A second source for a member's death, or the first one again, does not contradict the
     // tombstone.
     if (
       isTombstone &&
@@ -63,40 +63,39 @@ export class TableMerge {
       return
     }
     const wasActive = table.isActive(peerId)
-    this.#parts.beliefs.applyRecord(nowMs, signed, from)
+    this.#deps.beliefs.applyRecord(nowMs, signed, from)
     // A newcomer's own announcement reaches nobody until gossipsub knows who listens, so the member
     // that it joins through announces it.
     if (from === peerId && !wasActive && table.isActive(peerId) && isJudging)
-      this.#parts.outbox.announceUrgently({ kind: 'record', signed })
+      this.#deps.outbox.announceUrgently({ kind: 'record', signed })
     if (state === 'suspect')
-      this.#parts.beliefs.applySuspect(nowMs, { peerId, incarnation, from, evidence: 'table' })
-    else if (state === 'left' && leave !== null) this.#parts.beliefs.applyLeft(nowMs, leave)
-    else if (state === 'left')
-      this.#parts.beliefs.applyRemoved(nowMs, { peerId, incarnation, from })
+      this.#deps.beliefs.applySuspect(nowMs, { peerId, incarnation, from, evidence: 'table' })
+    else if (state === 'left' && leave !== null) this.#deps.beliefs.applyLeft(nowMs, leave)
+    else if (state === 'left') this.#deps.beliefs.applyRemoved(nowMs, { peerId, incarnation, from })
     else if (state === 'failed' && peerId === selfId)
-      this.#parts.beliefs.applyOwnVerdict(nowMs, incarnation)
+      this.#deps.beliefs.applyOwnVerdict(nowMs, incarnation)
     else if (state === 'failed') this.#suspect(nowMs, peerId, incarnation, from)
   }
 
   #suspect(nowMs: number, peerId: string, incarnation: number, accuser: string): void {
-    const entry = this.#parts.shared.table.get(peerId)
+    const entry = this.#deps.shared.table.get(peerId)
     if (
       entry === undefined ||
       entry.probationUntilMs !== null ||
       judge(entry, { kind: 'suspect', incarnation }) !== 'accept'
     )
       return
-    this.#parts.lifecycle.suspect(nowMs, entry, {
+    this.#deps.lifecycle.suspect(nowMs, entry, {
       accuser,
       evidence: 'table',
       reason: EVIDENCE_REASONS.table,
       probeStartedMs: null,
     })
-    if (this.#parts.shared.isJudging) this.#parts.prober.startOnEvidence(nowMs, entry, 'table')
+    if (this.#deps.shared.isJudging) this.#deps.prober.startOnEvidence(nowMs, entry, 'table')
   }
 
   #addTombstone(nowMs: number, { signed, state, leave, ageMs }: SyncEntry, from: string): void {
-    const { table, options, counters, deadlines } = this.#parts.shared
+    const { table, options, counters, deadlines } = this.#deps.shared
     const { peerId } = signed.record
     const incarnation = Math.max(signed.record.incarnation, leave?.incarnation ?? 0)
     if (!isIncarnation(incarnation) || (leave !== null && leave.peerId !== peerId)) {
@@ -107,7 +106,7 @@ export class TableMerge {
     // drove out.
     if (table.size + 1 >= options.membersMax) return
     // The tombstone is as old here as at the sender. One that is too old to be offered, or of
-    // unknown age, is kept for the whole time but never passed on.
+    // unknown age, is stored for the whole time but never passed on.
     const offeredMs = options.tombstoneRetentionMs / 2
     const leftMs = ageMs === undefined ? 0 : Math.max(0, offeredMs - ageMs)
     const isSilent = leftMs === 0
@@ -120,10 +119,10 @@ export class TableMerge {
     }
     if (entry.leave === null) entry.tombstoneOf = from
     entry.awaySinceMs = nowMs
-    // It failed before this node knew it, so nobody can tell here whether it was unstable.
+    // It failed before this node knew it, so this node cannot know whether it was unstable.
     entry.cutOff = true
     entry.silent = isSilent
     deadlines.set(`forget:${peerId}`, nowMs + (isSilent ? 2 * offeredMs : leftMs))
-    this.#parts.shared.version++
+    this.#deps.shared.version++
   }
 }

@@ -1,6 +1,6 @@
 /** Records, machines and effects for the membership tests. */
 import { Membership } from '../../../../../src/mesh/membership/core/membership.ts'
-import type { MembershipInit } from '../../../../../src/mesh/membership/core/parts.ts'
+import type { MembershipMachineDeps } from '../../../../../src/mesh/membership/core/components.ts'
 import { syncEntriesIn } from '../../../../../src/mesh/membership/core/gossip/sync-messages.ts'
 import {
   parseMembershipOptions,
@@ -134,7 +134,7 @@ export function packet(probe: Probe | null, updates: readonly Update[] = []): Pa
 /** A machine named `self` at incarnation 100. */
 export function createMachine(
   options: Partial<MembershipOptions> = {},
-  init: Partial<MembershipInit> = {},
+  init: Partial<MembershipMachineDeps> = {},
 ): Membership {
   return new Membership({
     record: record('self', 100),
@@ -151,7 +151,7 @@ export function createMachine(
 export function createAlive(
   members: readonly string[],
   options: Partial<MembershipOptions> = {},
-  init: Partial<MembershipInit> = {},
+  init: Partial<MembershipMachineDeps> = {},
 ): Membership {
   const machine = createMachine(options, init)
   machine.start(0)

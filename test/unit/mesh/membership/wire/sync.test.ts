@@ -5,7 +5,7 @@ import { beforeAll, describe, expect, it } from 'vitest'
 import {
   COMPRESS_FROM_BYTES,
   syncEntryBytes,
-  SYNC_LINES_BYTES_MAX,
+  SYNC_ROWS_BYTES_MAX,
   SYNC_PRINTS_MAX,
   type SyncAnswer,
   type SyncRequest,
@@ -206,7 +206,7 @@ describe('compression', () => {
   })
 
   it('refuses to expand beyond the size limit', () => {
-    const bomb = deflateRawSync(new Uint8Array(SYNC_LINES_BYTES_MAX + 1))
+    const bomb = deflateRawSync(new Uint8Array(SYNC_ROWS_BYTES_MAX + 1))
     expect(bomb.length).toBeLessThan(2000)
     for (const [lines, reason] of [
       [bomb, 'the lines do not expand'],
@@ -219,7 +219,7 @@ describe('compression', () => {
         decodeSyncAnswer(wire.SyncAnswer.encode({ kind: 3, lines, encoding: 1 }), verifier),
       ).toEqual({ ok: false, reason })
     }
-    const whole = deflateRawSync(new Uint8Array(SYNC_LINES_BYTES_MAX))
+    const whole = deflateRawSync(new Uint8Array(SYNC_ROWS_BYTES_MAX))
     expect(
       decodeSyncRequest(wire.SyncRequest.encode({ kind: 4, lines: whole, encoding: 1 }), verifier),
     ).not.toMatchObject({ reason: 'the lines do not expand' })
@@ -252,7 +252,7 @@ describe('refuses', () => {
     ['lines that are none', () => ({ kind: 4, lines: Uint8Array.from([0x0a, 5, 1]) })],
     [
       'plain lines of more than 1 MiB',
-      () => ({ kind: 4, lines: bytesOf(SYNC_LINES_BYTES_MAX + 1) }),
+      () => ({ kind: 4, lines: bytesOf(SYNC_ROWS_BYTES_MAX + 1) }),
     ],
     [
       'too many lines',

@@ -7,12 +7,12 @@ import {
   DEGRADED_AFTER_MAX,
   DEGRADED_AFTER_MIN,
   LOSS_RATIO_MAX,
-  PathBook,
+  PathTracker,
   RESTORED_AFTER,
 } from '../../../../../../src/mesh/membership/core/detection/paths.ts'
 
 /** While each ping of x gets lost, 50 of others are answered. */
-function lose(book: PathBook, count: number, fromMs = 10): Array<string | undefined> {
+function lose(book: PathTracker, count: number, fromMs = 10): Array<string | undefined> {
   return Array.from({ length: count }, (_, index) => {
     const finding = book.noteLost(fromMs + index, 'x', 0.05)?.to
     for (let ping = 0; ping < 50; ping++) book.noteAck(fromMs + index, `other${ping}`)
@@ -28,12 +28,12 @@ function lose(book: PathBook, count: number, fromMs = 10): Array<string | undefi
 function probe({
   members,
   seconds,
-  book = new PathBook(),
+  book = new PathTracker(),
   isLost,
 }: {
   members: number
   seconds: number
-  book?: PathBook
+  book?: PathTracker
   isLost: (second: number, member: number) => boolean
 }): Array<{ second: number; member: number; to: string; lostInARow: number }> {
   const directLoss = new DirectLoss({ windowMs: 10_000 })
@@ -65,7 +65,7 @@ function probe({
 
 describe('a path', () => {
   it('is unknown, then direct with the first ack', () => {
-    const book = new PathBook()
+    const book = new PathTracker()
     book.noteHeard(1, 'x')
     expect(book.path('x')?.finding).toBe('unknown')
     expect(book.noteAck(2, 'x')).toEqual({ from: 'unknown', to: 'direct' })
@@ -85,19 +85,19 @@ describe('a path', () => {
   it.each([
     [
       'inbound-only',
-      (book: PathBook) => {
+      (book: PathTracker) => {
         book.noteHeard(12, 'x')
       },
     ],
     [
       'indirect-only',
-      (book: PathBook) => {
+      (book: PathTracker) => {
         book.noteIndirect(12, 'x')
       },
     ],
     [
       'stream-only',
-      (book: PathBook) => {
+      (book: PathTracker) => {
         book.noteStream(12, 'x')
       },
     ],
@@ -105,7 +105,7 @@ describe('a path', () => {
   ] as const)(
     'is %s after enough losses in a row, by what else was seen meanwhile',
     (finding, see) => {
-      const book = new PathBook()
+      const book = new PathTracker()
       book.noteAck(1, 'x')
       book.noteHeard(2, 'x')
       expect(lose(book, DEGRADED_AFTER_MIN - 2)).toEqual(
@@ -119,7 +119,7 @@ describe('a path', () => {
   )
 
   it('is not explained by what was seen before the losses began', () => {
-    const book = new PathBook()
+    const book = new PathTracker()
     book.noteStream(5, 'x')
     lose(book, DEGRADED_AFTER_MIN)
     expect(book.path('x')?.finding).toBe('none')
@@ -127,7 +127,7 @@ describe('a path', () => {
   })
 
   it('is restored by several acks in a row, not by one', () => {
-    const book = new PathBook()
+    const book = new PathTracker()
     book.noteIndirect(11, 'x')
     lose(book, DEGRADED_AFTER_MIN)
     expect(
@@ -136,7 +136,7 @@ describe('a path', () => {
   })
 
   it('holds what was concluded until an ack, and says at most once what did not change', () => {
-    const book = new PathBook()
+    const book = new PathTracker()
     book.noteIndirect(11, 'x')
     lose(book, DEGRADED_AFTER_MAX)
     for (let ping = 0; ping < 5; ping++) expect(book.noteLost(100 + ping, 'x', 0.9)).toBeNull()
@@ -147,7 +147,7 @@ describe('a path', () => {
   })
 
   it('is bounded in number, and forgotten with its member', () => {
-    const book = new PathBook()
+    const book = new PathTracker()
     for (let index = 0; index < 100_010; index++) book.noteHeard(index, `m${index}`)
     expect(book.paths()).toHaveLength(100_000)
     expect(book.path('m9')).toBeUndefined()
@@ -172,7 +172,7 @@ describe('chance', () => {
 
 describe('a node that no answer reaches', () => {
   it('finds all its paths broken after as many unanswered pings together as one path alone would take', () => {
-    const book = new PathBook()
+    const book = new PathTracker()
     const peers = ['x', 'y', 'z']
     for (const peerId of peers)
       for (let ack = 0; ack < RESTORED_AFTER; ack++) book.noteAck(ack, peerId)
@@ -263,7 +263,7 @@ describe('a path that breaks is found', () => {
   })
 
   it('a broken path is found after 40 pings at the latest', () => {
-    const book = new PathBook()
+    const book = new PathTracker()
     const findings = Array.from(
       { length: DEGRADED_AFTER_MAX },
       (_, index) => book.noteLost(index, 'x', 1)?.to,
@@ -273,7 +273,7 @@ describe('a path that breaks is found', () => {
 
   it('though a broken path lets an ack through now and then: its losses are not those of a path that works', () => {
     const pingsUntilFound = (ackLossy: boolean): number => {
-      const book = new PathBook()
+      const book = new PathTracker()
       for (let ping = 0; ping < DEGRADED_AFTER_MAX; ping++) book.noteLost(ping, 'lossy', 0.05)
       for (let ping = 1; ; ping++) {
         if (book.noteLost(1000 + ping, 'x', 0.05) !== null) return ping

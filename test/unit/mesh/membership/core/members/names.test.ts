@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import {
   type NameClaim,
-  NameBook,
+  NameRegistry,
   type NameEffect,
 } from '../../../../../../src/mesh/membership/core/members/names.ts'
 
@@ -11,8 +11,8 @@ const claim = (
   changes: Partial<NameClaim> = {},
 ): NameClaim => ({ peerId, name: 'db1', heldSinceMs, isLiving: true, ...changes })
 
-function bookOf(...claims: readonly NameClaim[]): NameBook {
-  const book = new NameBook()
+function bookOf(...claims: readonly NameClaim[]): NameRegistry {
+  const book = new NameRegistry()
   for (const each of claims) book.handleClaim(0, each)
   return book
 }
@@ -89,7 +89,7 @@ describe('a name', () => {
     let looks = 0
     const count = 2_000
     const effects: NameEffect[] = []
-    const book = new NameBook()
+    const book = new NameRegistry()
     for (let index = 0; index < count; index++) {
       const heldSinceMs = ((index * 1_237) % count) + 100
       const one = {

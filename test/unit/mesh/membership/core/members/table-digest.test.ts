@@ -9,7 +9,7 @@ import {
   syncIntervalMs,
 } from '../../../../../../src/mesh/membership/core/gossip/push-pull.ts'
 import {
-  SYNC_LINES_BYTES_MAX,
+  SYNC_ROWS_BYTES_MAX,
   SYNC_PRINTS_MAX,
 } from '../../../../../../src/mesh/membership/core/gossip/sync-messages.ts'
 import {
@@ -19,7 +19,7 @@ import {
   bucketShift,
   BUCKETS_MAX,
   isBucketCount,
-  linePrint,
+  rowPrint,
   STATE_CLASSES,
   TableDigest,
 } from '../../../../../../src/mesh/membership/core/members/table-digest.ts'
@@ -133,7 +133,7 @@ describe('a table digest', () => {
     const buckets = new BucketDigests(1)
     buckets.add(1, 2, living)
     expect(new Set([0, 1, 2, 2 ** 31].map((salt) => buckets.prints(salt)[0])).size).toBe(4)
-    expect(linePrint(1, 2, living, 3)).not.toBe(linePrint(1, 2, living, 4))
+    expect(rowPrint(1, 2, living, 3)).not.toBe(rowPrint(1, 2, living, 4))
   })
 })
 
@@ -267,8 +267,8 @@ describe('an exchange', () => {
     a.handleSync(1, { from: 'b', entries: lines })
     const next = a.syncNext(2, a.syncRequest(2, 5), { kind: 'buckets', prints: new Uint16Array(1) })
     const known = next?.kind === 'delta' ? next.known : []
-    expect(known).not.toContain(linePrint(hashPeerId('a'), 50, failed, 5))
-    expect(known).toContain(linePrint(hashPeerId('c'), 0, living, 5))
+    expect(known).not.toContain(rowPrint(hashPeerId('a'), 50, failed, 5))
+    expect(known).toContain(rowPrint(hashPeerId('c'), 0, living, 5))
   })
 
   it('answers strangers but ignores their claims about others', () => {
@@ -326,7 +326,7 @@ describe('bounds', () => {
     for (const answer of answers)
       expect(
         (answer?.entries ?? []).reduce((sum, { signed: { envelope } }) => sum + envelope.length, 0),
-      ).toBeLessThanOrEqual(SYNC_LINES_BYTES_MAX)
+      ).toBeLessThanOrEqual(SYNC_ROWS_BYTES_MAX)
     expect([a.memberCount, a.tableDigest]).toEqual([301, b.tableDigest])
   })
 

@@ -1,4 +1,4 @@
-/** Builds the parts of the membership machine in order: each gets the earlier ones that it uses. */
+/** Builds the membership machine's components in order; each gets the earlier ones that it uses. */
 import type { Random } from '../../../base/core/random.ts'
 import { DirectPings } from './detection/direct-pings.ts'
 import { Findings } from './detection/findings.ts'
@@ -16,7 +16,7 @@ import type { MembershipOptions } from './options.ts'
 import { SharedState } from './shared-state.ts'
 import type { MemberRecord } from './types.ts'
 
-export interface MembershipInit extends Signer {
+export interface MembershipMachineDeps extends Signer {
   /** The node's own record, unsigned; its incarnation is the unix milliseconds of this start. */
   readonly record: MemberRecord
   readonly options: MembershipOptions
@@ -32,7 +32,7 @@ export interface MembershipInit extends Signer {
   readonly features?: Partial<MembershipFeatures>
 }
 
-export class Parts {
+export class Components {
   readonly shared: SharedState
   readonly outbox: Outbox
   readonly own: OwnRecord
@@ -46,14 +46,14 @@ export class Parts {
   readonly findings: Findings
   readonly pushPull: PushPull
 
-  constructor(init: MembershipInit) {
-    const shared = new SharedState({ ...init, self: init.signRecord(init.record) })
-    const outbox = new Outbox(shared, init.packetBudgetBytes)
+  constructor(deps: MembershipMachineDeps) {
+    const shared = new SharedState({ ...deps, self: deps.signRecord(deps.record) })
+    const outbox = new Outbox(shared, deps.packetBudgetBytes)
     const pings = new DirectPings(shared)
     this.shared = shared
     this.outbox = outbox
     this.pings = pings
-    this.own = new OwnRecord(shared, outbox, init)
+    this.own = new OwnRecord(shared, outbox, deps)
     this.prober = new Prober(shared, outbox, pings, (nowMs, probe) => {
       this.findings.handleUnreachable(nowMs, probe)
     })
