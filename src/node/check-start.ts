@@ -4,7 +4,7 @@
  */
 import { loadIdentity } from '../mesh/identity.ts'
 import { loadKeyring } from '../mesh/membership/keys/keyring-file.ts'
-import { loadMemberSnapshot } from '../mesh/membership/member-snapshot.ts'
+import { loadMemberSnapshot } from '../mesh/membership/snapshot/member-snapshot.ts'
 import { loadPeerLists } from '../mesh/membership/access/peer-lists-file.ts'
 import { loadPrimaryMemories } from '../databases/writer/primaries-file.ts'
 import { isUrl } from '../engines/postgres/connections/connection-target.ts'

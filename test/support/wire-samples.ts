@@ -29,7 +29,7 @@ import { decodeFailure, encodeFailure } from '../../src/query-protocol/wire/fail
 import {
   decodeReachability,
   encodeReachability,
-} from '../../src/mesh/membership/wire/reachability.ts'
+} from '../../src/mesh/membership/reachability/wire/reachability.ts'
 import {
   decodeSyncAnswer,
   decodeSyncRequest,

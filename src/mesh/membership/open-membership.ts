@@ -9,7 +9,7 @@ import {
   saveMemberSnapshot,
   type SnapshotMember,
   SnapshotWriter,
-} from './member-snapshot.ts'
+} from './snapshot/member-snapshot.ts'
 import type { Mesh } from '../transport/libp2p/mesh.ts'
 import { probePort } from '../transport/tcp-port-probe.ts'
 import { NameRegistry } from './core/members/names.ts'
@@ -21,12 +21,12 @@ import type { Datagrams } from '../transport/datagrams.ts'
 import { createRecordSigner, createRecordVerifier } from './wire/signatures.ts'
 import { type Closers, openPlane, type Stoppable } from '../../base/closers.ts'
 import type { DatabaseOffer } from './core/types.ts'
-import { ReachabilityService } from './reachability.ts'
+import { ReachabilityService } from './reachability/reachability.ts'
 import { Listeners } from '../../base/listeners.ts'
 import { memberEventView } from './to-views.ts'
 import { softwareBuild, softwareVersion } from '../../base/version.ts'
 import { MembershipDriver, type MemberListener } from './driver.ts'
-import { MemberMemory } from './member-memory.ts'
+import { MemberMemory } from './snapshot/member-memory.ts'
 import { NameWatch } from './names.ts'
 import { expectedMembers, PartitionDriver } from './partitions/partitions.ts'
 import { type Admission, openAdmission } from './access/open-access.ts'

@@ -4,7 +4,7 @@ import { method } from '../../../base/control/methods.ts'
 import { fingerprintStart } from '../keys/control.ts'
 import { INVITATION_MS_MAX, INVITATION_MS_MIN } from './core/invitations.ts'
 import type { InvitationService } from './invitations.ts'
-import type { Joiner } from './running.ts'
+import type { Joiner } from './joiner.ts'
 
 /** Twice the length of an invitation with 8 long host names. */
 const targetCharactersMax = 4_096

@@ -13,7 +13,7 @@ import type { Seeds } from './seeds.ts'
 import { Discovery } from './discovery.ts'
 import { InvitationService } from './invitations.ts'
 import type { JoiningOptions } from './options.ts'
-import { Joiner } from './running.ts'
+import { Joiner } from './joiner.ts'
 
 interface JoiningDeps extends PlaneDeps {
   readonly options: JoiningOptions & TransportOptions

@@ -9,9 +9,9 @@ import {
   SNAPSHOT_AGE_MS_MAX,
   type SnapshotMember,
   SnapshotWriter,
-} from '../../../../src/mesh/membership/member-snapshot.ts'
-import { createRecordingLog } from '../../../support/log.ts'
-import { turn, VirtualClock } from '../../../support/clock.ts'
+} from '../../../../../src/mesh/membership/snapshot/member-snapshot.ts'
+import { createRecordingLog } from '../../../../support/log.ts'
+import { turn, VirtualClock } from '../../../../support/clock.ts'
 
 const nowWallMs = 1_800_000_000_000
 const member = (peerId: string, changes: Partial<SnapshotMember> = {}): SnapshotMember => ({

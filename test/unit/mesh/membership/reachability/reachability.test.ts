@@ -4,18 +4,18 @@ import type {
   MemberState,
   Path,
   PathFinding,
-} from '../../../../src/mesh/membership/core/types.ts'
-import { MeshError } from '../../../../src/base/errors.ts'
-import { ReachabilityService } from '../../../../src/mesh/membership/reachability.ts'
+} from '../../../../../src/mesh/membership/core/types.ts'
+import { MeshError } from '../../../../../src/base/errors.ts'
+import { ReachabilityService } from '../../../../../src/mesh/membership/reachability/reachability.ts'
 import {
   decodeReachability,
   encodeReachability,
   REACHABILITY_ANSWER_BYTES_MAX,
   REACHABILITY_PATHS_MAX,
   type TroubledPath,
-} from '../../../../src/mesh/membership/wire/reachability.ts'
-import { createTestRecord } from '../../../support/member-records.ts'
-import { VirtualClock } from '../../../support/clock.ts'
+} from '../../../../../src/mesh/membership/reachability/wire/reachability.ts'
+import { createTestRecord } from '../../../../support/member-records.ts'
+import { VirtualClock } from '../../../../support/clock.ts'
 
 const peerId = (name: string): string => `12D3KooW${name.padEnd(44, 'x')}`
 const nameOf = (id: string): string => id.slice('12D3KooW'.length).replace(/x+$/, '')

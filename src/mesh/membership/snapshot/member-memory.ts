@@ -5,8 +5,8 @@ import {
   SNAPSHOT_AGE_MS_MAX,
   type SnapshotMember,
 } from './member-snapshot.ts'
-import type { Member } from './core/types.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Member } from '../core/types.ts'
+import type { Clock } from '../../../base/clock.ts'
 
 export interface MemberMemoryParts {
   /** Null when the data folder has no snapshot. */

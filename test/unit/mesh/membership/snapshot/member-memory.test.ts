@@ -2,11 +2,11 @@ import { describe, expect, it } from 'vitest'
 import type {
   MemberSnapshot,
   SnapshotMember,
-} from '../../../../src/mesh/membership/member-snapshot.ts'
-import type { Member, MemberState } from '../../../../src/mesh/membership/core/types.ts'
-import { MemberMemory } from '../../../../src/mesh/membership/member-memory.ts'
-import { createTestRecord } from '../../../support/member-records.ts'
-import { VirtualClock } from '../../../support/clock.ts'
+} from '../../../../../src/mesh/membership/snapshot/member-snapshot.ts'
+import type { Member, MemberState } from '../../../../../src/mesh/membership/core/types.ts'
+import { MemberMemory } from '../../../../../src/mesh/membership/snapshot/member-memory.ts'
+import { createTestRecord } from '../../../../support/member-records.ts'
+import { VirtualClock } from '../../../../support/clock.ts'
 
 const DAY_MS = 24 * 3_600_000
 

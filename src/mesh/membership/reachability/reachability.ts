@@ -3,10 +3,10 @@
  * mesh, which paths the members themselves report as degraded. Only one end sees a path that works
  * one way, so only all reports together show where packets are lost.
  */
-import type { Mesh } from '../transport/libp2p/mesh.ts'
-import type { Member, Path, PathFinding } from './core/types.ts'
-import type { Clock } from '../../base/clock.ts'
-import type { DegradedPathView, MeshReachabilityView, PathView } from './views.ts'
+import type { Mesh } from '../../transport/libp2p/mesh.ts'
+import type { Member, Path, PathFinding } from '../core/types.ts'
+import type { Clock } from '../../../base/clock.ts'
+import type { DegradedPathView, MeshReachabilityView, PathView } from '../views.ts'
 import {
   decodeReachability,
   encodeReachability,
@@ -15,9 +15,9 @@ import {
   type ReachabilityAnswer,
   type TroubledPath,
 } from './wire/reachability.ts'
-import { askMembers, REQUEST_TIMEOUT_MS, ROUND_MS_MAX } from './ask-members.ts'
-import { pathView } from './to-views.ts'
-import { errorMessage } from '../../base/errors.ts'
+import { askMembers, REQUEST_TIMEOUT_MS, ROUND_MS_MAX } from '../ask-members.ts'
+import { pathView } from '../to-views.ts'
+import { errorMessage } from '../../../base/errors.ts'
 
 /** The answer to a command is one line of at most 1 MiB. */
 const pairsMax = 4_096

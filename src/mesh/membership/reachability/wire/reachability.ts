@@ -5,9 +5,9 @@
  * long the finding has held and LOST the probes lost in a row. Working paths are left out, so that
  * the response stays small in a mesh of any size.
  */
-import type { PathFinding } from '../core/types.ts'
-import { peerIdPattern } from '../../transport/cluster.ts'
-import { type Decoded, isCount, refuse } from './decoding.ts'
+import type { PathFinding } from '../../core/types.ts'
+import { peerIdPattern } from '../../../transport/cluster.ts'
+import { type Decoded, isCount, refuse } from '../../wire/decoding.ts'
 
 export const REACHABILITY_PROTOCOL = '/reedbase/reachability/1.0'
 /** Size of a reachability response. */
