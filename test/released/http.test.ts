@@ -19,7 +19,8 @@ const query = {
   priority: 'high',
   route: { localOnly: true },
   session: 's1',
-  timeoutMs: 10_000,
+  // The first query also waits for the start of the engine.
+  timeoutMs: 50_000,
   explain: true,
 }
 /** Beside the path, what a route needs to answer something. */
