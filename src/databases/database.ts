@@ -21,6 +21,7 @@ import type {
 import type { TableDifference } from './copies/core/copy-comparison.ts'
 import { ExpectedReturn } from './copies/core/expected-return.ts'
 import { TableComparison } from './copies/table-comparison.ts'
+import { awaitWrite } from './local/await-write.ts'
 import { LocalCopy } from './local/local-copy.ts'
 import type { PrimaryMemory } from './writer/core/primary-choice.ts'
 import type { RefusedPrimary } from './writer/refused-primary.ts'
@@ -129,6 +130,16 @@ export class Database {
         .filter(({ member: { state }, ready }) => ready && isLive(state))
         .map(({ offer }) => offer.engine),
     )
+  }
+
+  /**
+   * Waits, briefly, until the local copy has the write at a position. Returns the position for
+   * later reads; undefined if the given one is still valid, or there is no local copy.
+   * @throws MeshError ERR_TOO_STALE if another copy may have the write, ERR_WRITE_LOST
+   */
+  async untilLocalHas(position: string, signal: AbortSignal): Promise<string | undefined> {
+    if (this.#local === null) return undefined
+    return await awaitWrite(this.#local.engine, position, this.#deps.self.peerId, signal)
   }
 
   /** Tables that are not the same in all copies. */

@@ -46,6 +46,7 @@ export class Databases {
   /** The databases with a local copy, in the order in which their engines opened. */
   readonly #served = new Set<Database>()
   #hasJoined = false
+  #isStopped = false
   #isRefusing = false
   #hasLags = false
   /** What was last announced, reported and saved, as texts to compare. */
@@ -113,6 +114,7 @@ export class Databases {
   }
 
   async stop(): Promise<void> {
+    this.#isStopped = true
     this.#comparisonTimer?.cancel()
     for (const database of this.#byName.values()) database.stop()
     await this.#saving
@@ -229,6 +231,8 @@ export class Databases {
   }
 
   #settle(): void {
+    // The membership stops later, and a save after `stop` could outlive the lock of the data folder.
+    if (this.#isStopped) return
     for (const database of this.#byName.values()) database.settle()
     this.#dropUnused()
     this.#save()

@@ -113,7 +113,7 @@ function inspectMesh({
     engineProcesses,
     users,
     engineOf: (database) => engines.get(database),
-    postgresServers: serverLinks.places,
+    postgresServers: serverLinks.targets,
     distances,
     status: control.status,
     formerPorts: control.formerPorts,

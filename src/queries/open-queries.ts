@@ -18,13 +18,14 @@ import { type QuerySum, RelayedQueries } from './log/relayed-queries.ts'
 import { SlowQueries, type SlowQueriesParts } from './log/slow-queries.ts'
 import type { RoutingDeps, RoutingPlane } from './routing/open-routing.ts'
 import { OwnQueries } from './own-queries.ts'
+import { canRelieve } from './placement/placement.ts'
 import { Waits } from './placement/waits.ts'
 import type { Tracing } from '../base/tracing.ts'
 import type { Engines } from '../databases/local/open-engines.ts'
 import type { DatabasesOptions } from '../databases/options.ts'
 import type { QueriesOptions } from './options.ts'
 import type { StrategyFactory } from './routing/core/strategies/registry.ts'
-import { QueryService, type QueryServiceParts } from './query-service.ts'
+import { QueryService, type QueryServiceDeps } from './query-service.ts'
 import { Sessions } from './placement/sessions.ts'
 import { SharedReads } from './cache/shared-reads.ts'
 import { StatementPlans } from './log/statement-plans.ts'
@@ -239,11 +240,7 @@ function openHotspots({ options, routing, ...deps }: QueriesDeps): HotspotDriver
   return new HotspotDriver({
     ...deps,
     options: options.routing.hotspots,
-    otherCopies: (database) =>
-      routing.directory
-        .peerViews(database)
-        .filter(({ status, ready, overloaded }) => status === 'healthy' && ready && !overloaded)
-        .length,
+    otherCopies: (database) => routing.directory.peerViews(database).filter(canRelieve).length,
   })
 }
 
@@ -291,7 +288,7 @@ function engineParts({ options, clock, random, ...deps }: QueriesDeps) {
       warmPlaces: experience.warmPlaces,
       clock,
     }),
-  } satisfies Partial<QueryServiceParts>
+  } satisfies Partial<QueryServiceDeps>
 }
 
 /** What the query service needs to reach peers. */
@@ -343,5 +340,5 @@ function peerParts({ membership, latency, routing, clock }: QueriesDeps) {
     onDelivered: (peerId, traffic) => {
       latency.service.handleQuery(clock.nowMs(), peerId, traffic)
     },
-  } satisfies Partial<QueryServiceParts>
+  } satisfies Partial<QueryServiceDeps>
 }

@@ -9,32 +9,24 @@ import type { TransactionOptions } from './transactions/core/options.ts'
 import { MeshError, notStarted } from '../base/errors.ts'
 import { type QueryEngine, readOnlyError } from '../engines/engine.ts'
 import type { EngineResult } from '../query-protocol/results/encoded-result.ts'
-import type { StreamRemote } from '../base/streams/streams.ts'
 import { readHints } from '../sql/hint-comments.ts'
 import { onlyDatabase } from './only-database.ts'
-import type {
-  ExplainRequest,
-  QueryHandler,
-  QueryResponse,
-  QueryWatch,
-} from '../query-protocol/types.ts'
+import type { ExplainRequest, QueryHandler, QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../query-protocol/wire/types.ts'
 import type { ExplainView } from './routing/views.ts'
 import type { QueryGateDriver } from './admission/admission-driver.ts'
 import { executeGated } from './admission/admitted-run.ts'
 import type { EngineUses } from '../databases/local/uses.ts'
-import type { PeerPermissions } from '../mesh/membership/access/peer-permissions.ts'
+import { isAfterWrite } from './placement/own-writes.ts'
 import type { HotspotDriver } from './routing/hotspots.ts'
 import { type LocalRunParts, runLocally } from './placement/local-run.ts'
-import { Placement, type PlacementParts } from './placement/placement.ts'
+import { type PlacedRequest, Placement, type PlacementDeps } from './placement/placement.ts'
 import { explainRoute } from './routing/route-explainer.ts'
-import { awaitWrite, isAfterWrite, OwnWrites } from './placement/own-writes.ts'
-import { withPlace } from './placement/sessions.ts'
 import { Transactions } from './transactions/transactions.ts'
 
-export interface QueryServiceParts extends PlacementParts, LocalRunParts {
-  /** Absent: peers may do everything. */
-  readonly permissions?: Pick<PeerPermissions, 'check'>
+export interface QueryServiceDeps extends PlacementDeps, LocalRunParts {
+  /** The open engines, on which transactions begin. */
+  readonly engines: ReadonlyMap<string, QueryEngine>
   /** Whether this node has a direct path to a member, for relaying. */
   readonly isReachable: (peerId: string) => boolean
   readonly inFlightChanged: (inFlight: number) => void
@@ -48,35 +40,22 @@ export interface QueryServiceParts extends PlacementParts, LocalRunParts {
   readonly transactions?: Readonly<Partial<TransactionOptions>>
 }
 
-interface RunContext {
-  readonly remote: StreamRemote
-  readonly hints: RouteHints
-  readonly signal: AbortSignal
-  readonly deadlineMs: number
-  /** Set at the entry node if the client named a session. */
-  readonly session: string | null
-  readonly watch?: QueryWatch | undefined
-}
-
 const NEVER = new AbortController().signal
 
 export class QueryService {
-  readonly #parts: QueryServiceParts
+  readonly #deps: QueryServiceDeps
   readonly #placement: Placement
-  readonly #ownWrites: OwnWrites
   readonly #transactions: Transactions
   #inFlight = 0
   #servedForPeers = 0
   #relayed = 0
 
-  constructor(parts: QueryServiceParts) {
-    this.#parts = parts
-    this.#placement = new Placement(parts)
-    this.#ownWrites = new OwnWrites(parts)
+  constructor(deps: QueryServiceDeps) {
+    this.#deps = deps
+    this.#placement = new Placement(deps)
     this.#transactions = new Transactions({
-      ...parts,
+      ...deps,
       placement: this.#placement,
-      ownWrites: this.#ownWrites,
       countRunning: (change) => {
         this.#countRunning(change)
       },
@@ -88,10 +67,6 @@ export class QueryService {
     return this.#placement
   }
 
-  get sessions(): PlacementParts['sessions'] {
-    return this.#parts.sessions
-  }
-
   get transactionCounters(): Transactions['counters'] {
     return this.#transactions.counters
   }
@@ -100,7 +75,6 @@ export class QueryService {
   get counters() {
     return {
       ...this.#placement.counters,
-      ...this.#ownWrites.counters,
       servedForPeers: this.#servedForPeers,
       relayed: this.#relayed,
     }
@@ -121,12 +95,12 @@ export class QueryService {
   async explain(request: ExplainRequest, signal: AbortSignal): Promise<ExplainView> {
     const { sql, parameters } = request
     const database =
-      request.database === '' ? onlyDatabase(this.#parts.databases.names()) : request.database
-    const engine = this.#parts.engines.get(database)
+      request.database === '' ? onlyDatabase(this.#deps.databases.names()) : request.database
+    const engine = this.#engineOf(database)
     const hints = readHints(sql, request.hints)
     const asked = { database, sql, access: 'unknown', visited: [] } as const
     const access = await this.#classify(engine, asked, signal)
-    return explainRoute(this.#parts, {
+    return explainRoute(this.#deps, {
       database,
       sql,
       parameters,
@@ -134,14 +108,14 @@ export class QueryService {
       tables: engine?.tablesOf?.(sql) ?? [],
       priority: hints.priority ?? request.priority,
       hints,
-      local: this.#parts.localView(database),
+      local: this.#deps.localView(database),
     })
   }
 
   /** Whether a statement reads or writes, as far as this node can tell. @throws MeshError */
   async accessOf(database: string, sql: string): Promise<QueryRequest['access']> {
     const asked = { database, sql, access: 'unknown', visited: [] } as const
-    return await this.#classify(this.#parts.engines.get(database), asked, NEVER)
+    return await this.#classify(this.#engineOf(database), asked, NEVER)
   }
 
   /** Moves the queries and transactions at a failed peer on, or ends them. */
@@ -153,42 +127,49 @@ export class QueryService {
   readonly handle: QueryHandler = async (request, { signal, remote, watch, rights = null }) => {
     const { database, sql, visited, transaction } = request
     if (rights !== null) checkDatabase(rights, database)
-    const deadlineMs = this.#parts.clock.nowMs() + request.timeoutMs
-    const relay = relayDecision(request, this.#parts.self.peerId, this.#parts.isReachable)
+    const deadlineMs = this.#deps.clock.nowMs() + request.timeoutMs
+    const relay = relayDecision(request, this.#deps.self.peerId, this.#deps.isReachable)
     if (relay.kind === 'refuse')
       throw new MeshError(relay.code, relay.reason, { details: { started: 'no' } })
     if (relay.kind === 'relay')
       return await this.#relay(relay.to, { ...request, visited: relay.visited }, signal)
     const isEntry = visited.length === 0
-    this.#parts.permissions?.check('queries', { remote, visited })
+    this.#deps.permissions?.check('queries', { remote, visited })
     if (!isEntry) this.#servedForPeers++
     // The engine holds a transaction to the access that it began with.
     if (transaction?.step === 'begin' && rights !== null) checkAccess(rights, request.access)
     if (transaction !== undefined)
       return await this.#transactions.handle(request, transaction, { remote, signal })
     const hints = readHints(sql, request.hints)
-    const engine = this.#parts.engines.get(database)
+    const engine = this.#engineOf(database)
     // Don't trust the sender's classification: the engine that runs the query decides.
     const access = await this.#classify(engine, request, signal)
     const priority = hints.priority ?? request.priority
     watch?.handleClassified(access, priority)
     if (rights !== null) checkAccess(rights, access)
-    const classified = { ...request, access, priority }
-    const context: RunContext = {
+    const tables = isEntry ? (engine?.tablesOf?.(sql) ?? []) : []
+    // Part of the reads of a hot table goes to peers.
+    const isMoved = isEntry && this.#deps.hotspots.handleQuery(database, tables) && !hints.localOnly
+    const placed: PlacedRequest = {
+      request: { ...request, access, priority },
+      hints: isMoved ? { ...hints, preferRemote: true } : hints,
+      tables,
       remote,
       signal,
       deadlineMs,
       watch,
-      session: isEntry ? hints.session : null,
-      hints: isEntry ? this.#entryHints(hints, database, engine?.tablesOf?.(sql) ?? []) : hints,
+      runHere: (covered, route, position) => this.#runHere(covered, placed, route, position),
     }
     try {
-      return await this.#place(classified, context)
+      return await this.#placement.place(placed)
     } catch (error) {
       const corrected = await this.#correctedAccess(error, request, access)
       if (corrected === null) throw error
       if (rights !== null) checkAccess(rights, corrected)
-      return await this.#place({ ...classified, access: corrected }, context)
+      return await this.#placement.place({
+        ...placed,
+        request: { ...placed.request, access: corrected },
+      })
     }
   }
 
@@ -215,7 +196,7 @@ export class QueryService {
     // A query that came before this node knew any copy could not be judged, and counted as a write
     // when its connection broke. A read may run again.
     if (!isEntry || access !== 'unknown' || error.code !== 'ERR_QUERY_AMBIGUOUS') return null
-    const { classifyUnserved, retryBudget, clock } = this.#parts
+    const { classifyUnserved, retryBudget, clock } = this.#deps
     const found = await classifyUnserved(request.database, request.sql)
     return found === 'read' && retryBudget.tryRetry(clock.nowMs()) ? 'read' : null
   }
@@ -223,25 +204,19 @@ export class QueryService {
   /** The entry node judges the answer and fails over, so the relay passes both on as they are. */
   async #relay(to: string, request: QueryRequest, signal: AbortSignal): Promise<QueryResponse> {
     this.#relayed++
-    const response = await this.#parts.forward(to, request, { signal })
+    const response = await this.#deps.forward(to, request, { signal })
     return {
       ...response,
       // The entry node takes this load for the relay's, since the relay sent it.
       trailer: () => {
         const trailer = response.trailer()
-        return trailer === null ? null : { ...trailer, load: this.#parts.localLoad() }
+        return trailer === null ? null : { ...trailer, load: this.#deps.localLoad() }
       },
     }
   }
 
-  /** Adds the node that the session or its tables prefer, and sends part of hot reads to peers. */
-  #entryHints(hints: RouteHints, database: string, tables: readonly string[]): RouteHints {
-    const { hotspots, sessions } = this.#parts
-    const isMoved = hotspots.handleQuery(database, tables) && !hints.localOnly
-    return withPlace(
-      isMoved ? { ...hints, preferRemote: true } : hints,
-      sessions.placeOf(database, hints.session, tables),
-    )
+  #engineOf(database: string): QueryEngine | undefined {
+    return this.#deps.databases.get(database).local?.engine
   }
 
   async #classify(
@@ -254,7 +229,7 @@ export class QueryService {
     }: Pick<QueryRequest, 'database' | 'sql' | 'access' | 'visited'>,
     signal: AbortSignal,
   ): Promise<QueryRequest['access']> {
-    const { uses, classifyUnserved } = this.#parts
+    const { uses, classifyUnserved } = this.#deps
     if (engine === undefined) {
       // A forwarded query is refused here anyway: its sender is wrong about what this node serves.
       return visited.length > 0 || access === 'write'
@@ -271,43 +246,27 @@ export class QueryService {
     }
   }
 
-  #place(asked: QueryRequest, context: RunContext): Promise<QueryResponse> {
-    return this.#ownWrites.run({
-      ...context,
-      request: asked,
-      place: (request, lacking) =>
-        this.#placement.place({
-          ...context,
-          request,
-          lacking,
-          runHere: (route) => this.#runHere(request, context, route),
-        }),
-    })
-  }
-
   async #runHere(
     request: QueryRequest,
-    { remote, signal, session, deadlineMs, hints, watch }: RunContext,
+    { signal, deadlineMs, hints, watch }: PlacedRequest,
     route: RouteReport,
+    position: string | undefined,
   ): Promise<QueryResponse> {
-    const { engines, self, sessions, sharedReads } = this.#parts
+    const { self, sessions, sharedReads } = this.#deps
     const { database, access, after } = request
-    const engine = engines.get(database)
+    const engine = this.#engineOf(database)
     if (engine === undefined)
       throw notStarted('ERR_NOT_SERVING', `${self.name} does not serve ${database}`)
     const isRead = access === 'read'
-    if (!isRead) this.#parts.permissions?.check('writes', { remote, visited: request.visited })
+    const session = request.visited.length === 0 ? hints.session : null
     const noteWrite = (): void => {
       if (!isRead) sessions.handleQuery(request, session, self.peerId)
     }
     const start = (own: AbortSignal): Promise<EngineResult> =>
-      executeGated(this.#parts, engine, { ...request, deadlineMs, signal: own, watch })
-    const position = isAfterWrite(after)
-      ? await awaitWrite(engine, after, self.peerId, signal)
-      : undefined
+      executeGated(this.#deps, engine, { ...request, deadlineMs, signal: own, watch })
     noteWrite()
     this.#countRunning(1)
-    return await runLocally(this.#parts, {
+    return await runLocally(this.#deps, {
       route,
       signal,
       position,
@@ -331,6 +290,6 @@ export class QueryService {
 
   #countRunning(change: 1 | -1): void {
     this.#inFlight += change
-    this.#parts.inFlightChanged(this.#inFlight)
+    this.#deps.inFlightChanged(this.#inFlight)
   }
 }

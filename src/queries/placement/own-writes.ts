@@ -8,7 +8,6 @@ import type { PeerView } from '../routing/core/types.ts'
 import type { RouteHints } from '../../sql/hints.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/clock.ts'
-import type { QueryEngine } from '../../engines/engine.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
@@ -30,7 +29,7 @@ export interface SessionQuery {
   readonly place: (request: QueryRequest, lacking: ReadonlySet<string>) => Promise<QueryResponse>
 }
 
-const NONE: ReadonlySet<string> = new Set()
+export const NONE_LACKING: ReadonlySet<string> = new Set()
 /** Between two rounds over the copies: during a failover one may be about to become the primary. */
 const PAUSE_MS = 100
 
@@ -61,7 +60,7 @@ export class OwnWrites {
     const { request, hints, place } = query
     // For a forwarded query the entry node does the rest.
     const isPlain = hints.session === null && request.after === undefined
-    return isPlain || request.visited.length > 0 ? place(request, NONE) : this.#run(query)
+    return isPlain || request.visited.length > 0 ? place(request, NONE_LACKING) : this.#run(query)
   }
 
   async #run(query: SessionQuery): Promise<QueryResponse> {
@@ -153,35 +152,6 @@ export function copyBehind(error: unknown): string | null {
 /** Whether a query must see a write. An empty position only asks for that of the next write. */
 export function isAfterWrite(after: string | undefined): after is string {
   return after !== undefined && after !== ''
-}
-
-/**
- * Waits until the engine has the write that the query must see. Returns the position to tell the
- * caller; undefined if its own is still valid.
- * @throws MeshError ERR_TOO_STALE, for which `copyBehind` returns `peerId`; ERR_WRITE_LOST
- */
-export async function awaitWrite(
-  engine: Pick<QueryEngine, 'database' | 'role' | 'awaitPosition'>,
-  after: string,
-  peerId: string,
-  signal: AbortSignal,
-): Promise<string | undefined> {
-  try {
-    if (engine.awaitPosition !== undefined) {
-      const position = await unlessAborted(engine.awaitPosition(after, signal), signal)
-      return position === after ? undefined : position
-    }
-  } catch (error) {
-    if (!(error instanceof MeshError) || error.details['reason'] !== 'position') throw error
-    const { code, message, nextStep, details } = error
-    throw new MeshError(code, message, { nextStep, details: { ...details, copy: peerId } })
-  }
-  if (engine.role === 'primary') return undefined
-  throw new MeshError(
-    'ERR_TOO_STALE',
-    `this copy of ${engine.database} does not know which writes it has`,
-    { details: { started: 'no', reason: 'position', copy: peerId } },
-  )
 }
 
 /**

@@ -1,16 +1,24 @@
 /**
- * Decides where a query or a transaction runs, and brings it there: to the local node, or to a peer
- * with failover to the next. Refuses it when no node may run it.
+ * Decides where a request runs, and brings it there. Queries, transactions and the sessions of
+ * PostgreSQL clients all take the same steps, and differ only in what they do at the target:
+ *
+ * 1. The request's session names the node that it prefers, and the write that it must see.
+ * 2. The router decides, from the copies that the owner of the database knows.
+ * 3. The request runs on the local node, or goes along the chain of peers until one takes it.
+ * 4. If no node takes it, it waits for a primary or a returning copy (waits.ts), or is refused.
  */
 import { decide } from '../routing/core/decide.ts'
 import type { RoutingOptions } from '../routing/core/options.ts'
 import type { StrategySet } from '../routing/core/strategies/registry.ts'
 import type { RoutingStrategy } from '../routing/core/strategies/strategy.ts'
 import type { Decision, LocalView, PeerView } from '../routing/core/types.ts'
-import type { RouteHints } from '../../sql/hints.ts'
+import { NO_HINTS, type RouteHints } from '../../sql/hints.ts'
 import type { Random } from '../../base/core/random.ts'
 import { ERRORS, MeshError } from '../../base/errors.ts'
-import type { QueryEngine } from '../../engines/engine.ts'
+import type { StreamRemote } from '../../base/streams/streams.ts'
+import type { PeerPermissions } from '../../mesh/membership/access/peer-permissions.ts'
+import { findObstacle } from '../routing/core/local-obstacle.ts'
+import type { Access, QueryEngine } from '../../engines/engine.ts'
 import { withoutLabels } from '../routing/forwarded-hints.ts'
 import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
@@ -23,16 +31,17 @@ import {
   type ForwardingParts,
   type ForwardInput,
 } from './forwarding.ts'
-import { copiesWith } from './own-writes.ts'
+import { copiesWith, isAfterWrite, NONE_LACKING, OwnWrites } from './own-writes.ts'
 import type { Databases } from '../../databases/databases.ts'
 import { askWhyUnready } from './peer-attempt.ts'
-import type { Sessions } from './sessions.ts'
+import { type Sessions, withPlace } from './sessions.ts'
 import type { SharedReads } from '../cache/shared-reads.ts'
 import type { Waits } from './waits.ts'
 
-export interface PlacementParts extends ForwardingParts {
+export interface PlacementDeps extends ForwardingParts {
   readonly self: { readonly peerId: string; readonly name: string }
-  readonly engines: ReadonlyMap<string, QueryEngine>
+  /** Absent: peers may do everything. */
+  readonly permissions?: Pick<PeerPermissions, 'check'>
   readonly databases: Pick<Databases, 'get' | 'names'>
   readonly localView: (database: string, isForwarded?: boolean) => LocalView
   readonly peerViews: (database: string) => PeerView[]
@@ -64,17 +73,53 @@ export interface PlacementCounters {
   allOverloaded: number
 }
 
+/** A request with a known access, and what to do with it at its target. */
 export interface PlacedRequest extends Pick<ForwardInput, 'signal' | 'deadlineMs' | 'ask'> {
-  /** The request, with the access that the classification found. */
   readonly request: QueryRequest
   readonly hints: RouteHints
+  /** The tables that a statement reads, if the local engine knows them. */
+  readonly tables: readonly string[]
+  /** The sender, whose permission to write is checked. Null for a session at this node. */
+  readonly remote: StreamRemote | null
+  readonly watch?: QueryWatch | undefined
+  /** `position` is the session's position for the caller, if it has changed. */
+  readonly runHere: (
+    request: QueryRequest,
+    route: RouteReport,
+    position?: string,
+  ) => Promise<QueryResponse>
+}
+
+/** The session of a client that speaks the database's own protocol, and needs a connection. */
+export interface ConnectRequest<Connection> {
+  readonly database: string
+  /** `write`: the next transaction may write. */
+  readonly access: Access
+  readonly hints: Partial<RouteHints>
+  readonly timeoutMs: number
+  readonly signal: AbortSignal
+  readonly connectHere: () => Promise<Connection>
+  readonly connectAt: (peerId: string, signal: AbortSignal) => Promise<Connection>
+}
+
+/** One try to place a request. */
+interface Round extends PlacedRequest {
+  /** Set at the entry node if the client named a session. */
   readonly session: string | null
   /** PeerIds of the copies that do not have what the request must see. */
   readonly lacking: ReadonlySet<string>
-  readonly watch?: QueryWatch | undefined
   /** False while no client sees a refusal, because the write then waits for a primary. */
-  readonly isLast?: boolean
-  readonly runHere: (route: RouteReport) => Promise<QueryResponse>
+  readonly isLast: boolean
+}
+
+/** Stands for the answer of a target that has given a connection. */
+const CONNECTED: Omit<QueryResponse, 'route'> = {
+  format: 'raw',
+  header: new Uint8Array(0),
+  batches: (async function* () {
+    // A connection has no rows.
+  })(),
+  trailer: () => null,
 }
 
 /** Refusals that copies which are not ready may explain. */
@@ -85,8 +130,9 @@ const blameCopies: ReadonlySet<string> = new Set([
 ])
 
 export class Placement {
-  readonly #parts: PlacementParts
+  readonly #deps: PlacementDeps
   readonly #forwarding: Forwarding
+  readonly #ownWrites: OwnWrites
   readonly #counters: PlacementCounters = {
     local: 0,
     forwarded: 0,
@@ -96,13 +142,14 @@ export class Placement {
     allOverloaded: 0,
   }
 
-  constructor(parts: PlacementParts) {
-    this.#parts = parts
-    this.#forwarding = new Forwarding(parts)
+  constructor(deps: PlacementDeps) {
+    this.#deps = deps
+    this.#forwarding = new Forwarding(deps)
+    this.#ownWrites = new OwnWrites(deps)
   }
 
-  get counters(): Readonly<PlacementCounters & Forwarding['counters']> {
-    return { ...this.#counters, ...this.#forwarding.counters }
+  get counters(): Readonly<PlacementCounters & Forwarding['counters'] & OwnWrites['counters']> {
+    return { ...this.#counters, ...this.#forwarding.counters, ...this.#ownWrites.counters }
   }
 
   /** Moves the queries that wait for this peer's first row on to the next peer. */
@@ -110,47 +157,136 @@ export class Placement {
     this.#forwarding.handlePeerDown(peerId)
   }
 
-  /** @throws MeshError the refusal, and whatever the node that runs the request answers */
-  async place(placed: PlacedRequest): Promise<QueryResponse> {
-    const { waits } = this.#parts
-    if (waits === undefined) return await this.#placeOnce(placed)
-    return await waits.run(placed, (hints, isLast) => this.#placeOnce({ ...placed, hints, isLast }))
+  /**
+   * Places a query or the begin of a transaction, on a copy that has the session's last write.
+   * @throws MeshError the refusal, and whatever the node that runs the request answers
+   */
+  place(placed: PlacedRequest): Promise<QueryResponse> {
+    const { request, signal, deadlineMs } = placed
+    const hints = this.#withSession(placed)
+    return this.#ownWrites.run({
+      request,
+      hints,
+      signal,
+      deadlineMs,
+      place: (covered, lacking) => this.#placeWaiting(placed, covered, hints, lacking),
+    })
   }
 
-  async #placeOnce(placed: PlacedRequest): Promise<QueryResponse> {
-    const { request } = placed
+  /**
+   * Places a connection like the begin of a transaction. The node does not see the positions of
+   * writes on it, so the caller asks for the primary when a read must see them.
+   * @throws MeshError as the begin of a transaction
+   */
+  async connect<Connection>(
+    asked: ConnectRequest<Connection>,
+  ): Promise<{ readonly connection: Connection; readonly route: RouteReport }> {
+    const { signal, connectHere, connectAt } = asked
+    let connection: Connection | undefined
+    const placed: PlacedRequest = {
+      request: beginOf(asked),
+      hints: { ...NO_HINTS, ...asked.hints },
+      tables: [],
+      remote: null,
+      signal,
+      deadlineMs: this.#deps.clock.nowMs() + asked.timeoutMs,
+      ask: async ({ peerId }, _request, { controller }) => {
+        connection = await connectAt(peerId, AbortSignal.any([signal, controller.signal]))
+        return { ...CONNECTED, route: null }
+      },
+      runHere: async (_request, route) => {
+        connection = await connectHere()
+        return { ...CONNECTED, route }
+      },
+    }
+    const { route } = await this.#placeWaiting(
+      placed,
+      placed.request,
+      this.#withSession(placed),
+      NONE_LACKING,
+    )
+    if (connection === undefined || route === null)
+      throw new Error('a placed session has no connection')
+    return { connection, route }
+  }
+
+  /**
+   * Whether reads and writes with these hints may need different copies. Otherwise the local one
+   * takes everything, and a session need not classify its statements.
+   */
+  isSplit(database: string, hints: Partial<RouteHints>): boolean {
+    const local = this.#deps.localView(database)
+    if (local.role !== 'primary') return true
+    const read = {
+      database,
+      access: 'read',
+      priority: 'normal',
+      forwarded: false,
+      lastResort: false,
+      hints: { ...NO_HINTS, ...hints },
+    } as const
+    const obstacle = findObstacle(read, local)
+    if (obstacle === null) return false
+    const isLoad = obstacle.kind === 'overload' || obstacle.kind === 'slow'
+    return !isLoad || this.#deps.peerViews(database).some(canRelieve)
+  }
+
+  /** Remembers for the session the position that the answer to a commit ends with. */
+  learning(response: QueryResponse, database: string, session: string | null): QueryResponse {
+    return this.#ownWrites.learning(response, database, session)
+  }
+
+  /** Adds the node that the session or its tables prefer. Only the entry node knows them. */
+  #withSession({ request: { database, visited }, hints, tables }: PlacedRequest): RouteHints {
+    if (visited.length > 0) return hints
+    return withPlace(hints, this.#deps.sessions.placeOf(database, hints.session, tables))
+  }
+
+  #placeWaiting(
+    placed: PlacedRequest,
+    request: QueryRequest,
+    hints: RouteHints,
+    lacking: ReadonlySet<string>,
+  ): Promise<QueryResponse> {
+    const { waits } = this.#deps
+    const session = request.visited.length === 0 ? hints.session : null
+    const round: Round = { ...placed, request, hints, session, lacking, isLast: true }
+    if (waits === undefined) return this.#placeOnce(round)
+    return waits.run(round, (changed, isLast) =>
+      this.#placeOnce(changed === hints && isLast ? round : { ...round, hints: changed, isLast }),
+    )
+  }
+
+  async #placeOnce(round: Round): Promise<QueryResponse> {
+    const { request } = round
     const isForwarded = request.visited.length > 0
-    const view = this.#parts.localView(request.database, isForwarded)
+    const view = this.#deps.localView(request.database, isForwarded)
     // A copy in an engine of another kind may support transactions.
     const isElsewhere =
-      placed.lacking.has(this.#parts.self.peerId) ||
+      round.lacking.has(this.#deps.self.peerId) ||
       (!isForwarded && this.#withoutTransactions(request) !== null)
     const local = isElsewhere ? { ...view, role: null } : view
-    return await this.#run(placed, local, null)
+    return await this.#run(round, local, null)
   }
 
   /** `lost`: why the local copy did not answer; null while it has not been tried. */
-  async #run(
-    placed: PlacedRequest,
-    local: LocalView,
-    lost: MeshError | null,
-  ): Promise<QueryResponse> {
-    const { clock, self } = this.#parts
-    const { request, watch, runHere } = placed
+  async #run(round: Round, local: LocalView, lost: MeshError | null): Promise<QueryResponse> {
+    const { clock, self } = this.#deps
+    const { request, watch } = round
     const startedMs = clock.nowMs()
-    const decision = this.#decide(placed, local, startedMs)
+    const decision = this.#decide(round, local, startedMs)
     const { lastResort, explanation } = decision
     const decisionUs = Math.round((clock.nowMs() - startedMs) * 1000)
     if (lastResort !== null)
       this.#count(request, lastResort === 'all-ejected' ? 'allEjected' : 'allOverloaded')
     watch?.handleDecision(decision.kind, decisionUs, explanation)
     this.#checkPartition(decision, request)
-    if (decision.kind === 'refuse') throw lost ?? (await this.#refusalError(decision, placed))
+    if (decision.kind === 'refuse') throw lost ?? (await this.#refusalError(decision, round))
     const report: RouteReport = {
       decision: decision.kind,
       executedBy: self,
       latencyMs: null,
-      reason: this.#describeLacking(placed.lacking) ?? explanation.reason,
+      reason: this.#describeLacking(round.lacking) ?? explanation.reason,
       strategy: explanation.strategy,
       failedAttempts: lost === null ? [] : [{ ...self, code: lost.code, message: lost.message }],
       candidates: explanation.candidates,
@@ -159,45 +295,60 @@ export class Placement {
     if (decision.kind !== 'forward') {
       this.#countLocal(request, decision.kind)
       try {
-        return await runHere(report)
+        return await this.#runHere(round, report)
       } catch (error) {
-        if (!mayMoveOn(error, placed)) throw error
-        return await this.#run(placed, { ...local, ready: false }, error)
+        if (!mayMoveOn(error, round)) throw error
+        return await this.#run(round, { ...local, ready: false }, error)
       }
     }
-    const outcome = await this.#forward(decision, placed)
-    if (outcome.kind === 'answered') return this.#answered(outcome, placed, report)
+    const outcome = await this.#forward(decision, round)
+    if (outcome.kind === 'answered') return this.#answered(outcome, round, report)
     const failedAttempts = [...report.failedAttempts, ...outcome.failed]
     const { ifNobody } = decision
     if (ifNobody === null) {
       this.#count(request, 'refused')
-      const hasTime = Math.floor(placed.deadlineMs - clock.nowMs()) > 0
+      const hasTime = Math.floor(round.deadlineMs - clock.nowMs()) > 0
       // The local server has already failed under the query, so it gets no further try.
       const breaks = lost === null ? outcome.breaks : null
       throw exhaustedError(request, { failed: failedAttempts, breaks }, hasTime)
     }
     this.#countLocal(request, ifNobody)
     const reason = `${report.reason}; no peer could answer`
-    return await runHere({ ...report, decision: ifNobody, reason, failedAttempts })
+    return await this.#runHere(round, { ...report, decision: ifNobody, reason, failedAttempts })
+  }
+
+  /** @throws MeshError ERR_FORBIDDEN, ERR_TOO_STALE, ERR_WRITE_LOST, and what the target throws */
+  #runHere(
+    { request, remote, signal, runHere }: Round,
+    route: RouteReport,
+  ): Promise<QueryResponse> {
+    const { databases, permissions } = this.#deps
+    const { database, access, after, visited } = request
+    if (access !== 'read' && remote !== null) permissions?.check('writes', { remote, visited })
+    if (!isAfterWrite(after)) return runHere(request, route)
+    return databases
+      .get(database)
+      .untilLocalHas(after, signal)
+      .then((position) => runHere(request, route, position))
   }
 
   /** A write ran at this node, or may have run: older results must not answer reads any more. */
   handleWritten(database: string, session: string | null, peerId: string): void {
-    this.#parts.sessions.handleQuery({ database, access: 'write' }, session, peerId)
-    this.#parts.sharedReads?.handleWrite(database)
+    this.#deps.sessions.handleQuery({ database, access: 'write' }, session, peerId)
+    this.#deps.sharedReads?.handleWrite(database)
   }
 
   #describeLacking(lacking: ReadonlySet<string>): string | null {
     if (lacking.size === 0) return null
-    const names = [...lacking].map((peerId) => this.#parts.peerName(peerId)).join(', ')
+    const names = [...lacking].map((peerId) => this.#deps.peerName(peerId)).join(', ')
     return `The last write of the session is not at ${names} yet`
   }
 
-  #decide({ request, hints, lacking }: PlacedRequest, local: LocalView, nowMs: number): Decision {
-    const { database, access, priority, lastResort, visited, sql, explain } = request
-    const { random, routing, sessions, peerViews, requestProbes } = this.#parts
+  #decide({ request, hints, lacking, tables }: Round, local: LocalView, nowMs: number): Decision {
+    const { database, access, priority, lastResort, visited, explain } = request
+    const { random, routing, sessions, peerViews, requestProbes } = this.#deps
     const forwarded = visited.length > 0
-    const strategies = this.#parts.strategies(database)
+    const strategies = this.#deps.strategies(database)
     let candidates: readonly PeerView[] = []
     const decision = decide({
       nowMs,
@@ -208,7 +359,7 @@ export class Placement {
           candidates = sessions.warmed(
             copiesWith(peerViews(database), request.after, lacking),
             database,
-            this.#tablesOf(database, sql),
+            tables,
           )
         return candidates
       },
@@ -228,9 +379,9 @@ export class Placement {
 
   /** @throws MeshError when this node is in a minority partition that must not run the request */
   #checkPartition({ kind }: Decision, request: QueryRequest): void {
-    const { engines, refusalOf } = this.#parts
+    const { refusalOf } = this.#deps
     // A node in a minority partition still answers questions about itself.
-    const isPrivate = engines.get(request.database)?.isPrivate === true
+    const isPrivate = this.#engineOf(request.database)?.isPrivate === true
     const refusal = isPrivate ? null : refusalOf(request.access)
     // A replica there still tells the sender of a write that it is a replica, so that the policy of
     // the primary decides.
@@ -241,7 +392,7 @@ export class Placement {
 
   async #refusalError(
     { code, explanation }: Extract<Decision, { kind: 'refuse' }>,
-    { request, hints: { localOnly }, isLast = true }: PlacedRequest,
+    { request, hints: { localOnly }, isLast }: Round,
   ): Promise<MeshError> {
     this.#count(request, 'refused')
     const unable = this.#withoutTransactions(request)
@@ -252,33 +403,33 @@ export class Placement {
       : transaction !== undefined && code === 'ERR_NO_PRIMARY'
         ? `${ERRORS.ERR_NO_PRIMARY.nextStep} A transaction that only reads can begin on any copy: readOnly, or --read-only.`
         : undefined
-    const own = this.#parts.engines.get(database)?.refusal?.() ?? null
+    const own = this.#engineOf(database)?.refusal?.() ?? null
     const elsewhere =
       blameCopies.has(code) && !localOnly && request.visited.length === 0 && isLast
         ? await this.#unreadyReasons(request)
         : []
     const why = [...(own === null ? [] : [own.message]), ...elsewhere].map((text) => `. ${text}`)
     const suggestion =
-      code === 'ERR_DATABASE_UNKNOWN' ? didYouMean(database, this.#parts.databases.names()) : ''
+      code === 'ERR_DATABASE_UNKNOWN' ? didYouMean(database, this.#deps.databases.names()) : ''
     return new MeshError(code, `${explanation.reason}${suggestion}${why.join('')}`, {
       ...(nextStep === undefined ? {} : { nextStep }),
       ...(own === null ? {} : { nextStep: own.nextStep }),
-      details: { ...own?.details, database, node: this.#parts.self.name, started: 'no' },
+      details: { ...own?.details, database, node: this.#deps.self.name, started: 'no' },
     })
   }
 
   /** `NAME: reason` for the copies at peers that are not ready and say why. */
   #unreadyReasons(request: QueryRequest): Promise<readonly string[]> {
-    const { databases, peerName } = this.#parts
+    const { databases, peerName } = this.#deps
     return databases.get(request.database).unreadyReasons(async (peerId) => {
-      const reason = await askWhyUnready(this.#parts, peerId, request)
+      const reason = await askWhyUnready(this.#deps, peerId, request)
       return reason === null ? null : `${peerName(peerId)}: ${reason}`
     })
   }
 
   async #forward(
     { chain, isRelief, lastResort, ifNobody }: Extract<Decision, { kind: 'forward' }>,
-    { request, hints, session, ...input }: PlacedRequest,
+    { request, hints, session, ...input }: Round,
   ): Promise<Forwarded> {
     try {
       return await this.#forwarding.along({
@@ -304,18 +455,17 @@ export class Placement {
 
   #answered(
     { peerId, via, response, failed, isHedge }: Extract<Forwarded, { kind: 'answered' }>,
-    { request, session, lacking }: PlacedRequest,
+    { request, session, lacking, tables }: Round,
     report: RouteReport,
   ): QueryResponse {
-    const { sessions, latencyTo, peerName } = this.#parts
-    const { database, sql, transaction } = request
+    const { sessions, latencyTo, peerName } = this.#deps
+    const { database, transaction } = request
     this.#count(request, 'forwarded')
     if (isWrite(request)) this.handleWritten(database, session, peerId)
     else if (transaction === undefined) {
       // The session returns to the copy that lacked its write.
       if (lacking.size === 0) sessions.handleQuery(request, session, peerId)
-      if (request.access === 'read')
-        sessions.handleTables(database, this.#tablesOf(database, sql), peerId, session)
+      if (request.access === 'read') sessions.handleTables(database, tables, peerId, session)
     }
     const hedged = isHedge ? '; the first peer was slow, and this one answered first' : ''
     const relayed = via === null ? '' : `; by way of ${peerName(via)}, a two-hop route`
@@ -331,12 +481,12 @@ export class Placement {
 
   /** The local engine, if the request begins a transaction and the engine has none. */
   #withoutTransactions({ database, transaction }: QueryRequest): QueryEngine | null {
-    const engine = transaction === undefined ? undefined : this.#parts.engines.get(database)
+    const engine = transaction === undefined ? undefined : this.#engineOf(database)
     return engine === undefined || engine.begin !== undefined ? null : engine
   }
 
-  #tablesOf(database: string, sql: string): readonly string[] {
-    return this.#parts.engines.get(database)?.tablesOf?.(sql) ?? []
+  #engineOf(database: string): QueryEngine | undefined {
+    return this.#deps.databases.get(database).local?.engine
   }
 
   /** Transactions have counters of their own. */
@@ -347,8 +497,7 @@ export class Placement {
   #countLocal(request: QueryRequest, decision: 'local' | 'local-overloaded'): void {
     if (decision === 'local-overloaded') this.#count(request, 'localOverloaded')
     // A query on a private engine had no choice.
-    else if (this.#parts.engines.get(request.database)?.isPrivate !== true)
-      this.#count(request, 'local')
+    else if (this.#engineOf(request.database)?.isPrivate !== true) this.#count(request, 'local')
   }
 }
 
@@ -358,7 +507,7 @@ export class Placement {
  */
 function mayMoveOn(
   error: unknown,
-  { request: { access, visited, transaction }, signal }: PlacedRequest,
+  { request: { access, visited, transaction }, signal }: Round,
 ): error is MeshError {
   return (
     error instanceof MeshError &&
@@ -371,4 +520,26 @@ function mayMoveOn(
 
 function isWrite({ access, transaction }: QueryRequest): boolean {
   return access === 'write' && transaction === undefined
+}
+
+/** Whether a peer could take reads from an overloaded node. */
+export function canRelieve({ role, ready, status, overloaded }: PeerView): boolean {
+  return role !== null && ready && status === 'healthy' && !overloaded
+}
+
+function beginOf({ database, access, hints, timeoutMs }: ConnectRequest<unknown>): QueryRequest {
+  return {
+    database,
+    sql: '',
+    parameters: [],
+    access,
+    priority: hints.priority ?? 'normal',
+    timeoutMs,
+    visited: [],
+    explain: false,
+    lastResort: false,
+    finalPeerId: '',
+    hints,
+    transaction: { id: '', step: 'begin' },
+  }
 }

@@ -17,6 +17,7 @@ import type { QueryValue } from '../../query-protocol/core/query-value.ts'
 import type { ExplainCandidateView, ExplainView } from './views.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { formatDuration } from '../../base/duration-text.ts'
+import type { Databases } from '../../databases/databases.ts'
 import type { HotspotDriver } from './hotspots.ts'
 import type { QueryGateDriver } from '../admission/admission-driver.ts'
 import { type Sessions, withPlace } from '../placement/sessions.ts'
@@ -27,8 +28,8 @@ export interface RouteExplainerParts {
   readonly clock: Pick<Clock, 'nowMs'>
   readonly peerViews: (database: string) => PeerView[]
   readonly peerName: (peerId: string) => string
-  /** Databases of the mesh, to suggest one for a misspelt name. Absent: no suggestions. */
-  readonly databaseNames?: () => readonly string[]
+  /** The names are suggested for a misspelt one. */
+  readonly databases: Pick<Databases, 'names'>
   /** The relay of the two-hop route to a peer; null for a direct connection. */
   readonly routeTo: (peerId: string) => { readonly via: string } | null
   readonly refusalOf: (access: ExplainView['access']) => MeshError | null
@@ -89,7 +90,7 @@ export function explainRoute(parts: RouteExplainerParts, input: ExplainInput): E
       ? (parts.sharedReads?.look({ database, sql, parameters, priority }) ?? null)
       : null
   const isUnknown = decision.kind === 'refuse' && decision.code === 'ERR_DATABASE_UNKNOWN'
-  const suggestion = isUnknown ? didYouMean(database, parts.databaseNames?.() ?? []) : ''
+  const suggestion = isUnknown ? didYouMean(database, parts.databases.names()) : ''
   return {
     database,
     access,

@@ -19,22 +19,16 @@ import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport, TransactionStep } from '../../query-protocol/wire/types.ts'
 import { TransactionTable } from './core/transaction-table.ts'
 import type { TransactionOptions } from './core/options.ts'
-import type { PeerPermissions } from '../../mesh/membership/access/peer-permissions.ts'
 import { OpenTransactions, type OpenTransactionsParts } from './open-transactions.ts'
 import { noSuchTransaction } from './engine-transactions.ts'
-import { awaitWrite, isAfterWrite, type OwnWrites } from '../placement/own-writes.ts'
 import { type PeerPlace, sendTo } from '../placement/peer-attempt.ts'
-import type { Placement, PlacementParts } from '../placement/placement.ts'
-import { withPlace } from '../placement/sessions.ts'
+import type { Placement, PlacementDeps } from '../placement/placement.ts'
 
 export interface TransactionsParts
   extends
     Omit<OpenTransactionsParts, 'table' | 'onWritten'>,
-    Pick<PlacementParts, 'self' | 'peerName' | 'forward' | 'sessions'> {
+    Pick<PlacementDeps, 'self' | 'peerName' | 'forward'> {
   readonly placement: Placement
-  readonly ownWrites: OwnWrites
-  /** Absent: peers may do everything. */
-  readonly permissions?: Pick<PeerPermissions, 'check'>
   /** Bounds of the transactions that are open on this node. */
   readonly transactions?: Readonly<Partial<TransactionOptions>>
 }
@@ -111,7 +105,7 @@ export class Transactions {
     refuseHints(request.sql)
     const response = await this.#handleStep(id, pinned, step, request, context)
     return step === 'commit'
-      ? this.#parts.ownWrites.learning(response, pinned.database, pinned.session)
+      ? this.#parts.placement.learning(response, pinned.database, pinned.session)
       : response
   }
 
@@ -156,7 +150,7 @@ export class Transactions {
     request: QueryRequest,
     { remote, signal }: Context,
   ): Promise<QueryResponse> {
-    const { clock, engines, placement, ownWrites, sessions, self } = this.#parts
+    const { clock, engines, placement } = this.#parts
     const deadlineMs = clock.nowMs() + request.timeoutMs
     this.#checkRoom(id)
     const { database } = request
@@ -167,32 +161,25 @@ export class Transactions {
     const session = request.visited.length > 0 ? null : hints.session
     const begin = { ...request, access, priority: hints.priority ?? request.priority } as const
     const chosen: { place: Place | null } = { place: null }
-    const place = (covered: QueryRequest, lacking: ReadonlySet<string>): Promise<QueryResponse> =>
-      placement.place({
-        request: covered,
-        lacking,
-        hints: session === null ? hints : withPlace(hints, sessions.placeOf(database, session, [])),
-        session,
-        signal,
-        deadlineMs,
-        ask: async (peer, asked, { controller }) => {
-          const place = { ...peer, lost: new AbortController() }
-          const own = AbortSignal.any([signal, controller.signal])
-          const answer = await this.#askToBegin(place, asked, own).catch((error: unknown) => {
-            throw controller.signal.aborted ? controller.signal.reason : error
-          })
-          chosen.place = place
-          return answer
-        },
-        runHere: async (route) => {
-          const { after, visited } = covered
-          if (access === 'write') this.#parts.permissions?.check('writes', { remote, visited })
-          if (engine !== undefined && isAfterWrite(after))
-            await awaitWrite(engine, after, self.peerId, signal)
-          return await this.#open.begin(id, covered, { signal, deadlineMs, session, route })
-        },
-      })
-    const response = await ownWrites.run({ request: begin, hints, signal, deadlineMs, place })
+    const response = await placement.place({
+      request: begin,
+      hints,
+      tables: [],
+      remote,
+      signal,
+      deadlineMs,
+      ask: async (peer, asked, { controller }) => {
+        const place = { ...peer, lost: new AbortController() }
+        const own = AbortSignal.any([signal, controller.signal])
+        const answer = await this.#askToBegin(place, asked, own).catch((error: unknown) => {
+          throw controller.signal.aborted ? controller.signal.reason : error
+        })
+        chosen.place = place
+        return answer
+      },
+      runHere: (covered, route) =>
+        this.#open.begin(id, covered, { signal, deadlineMs, session, route }),
+    })
     const pinned = { owner: remote, database, access, session, place: chosen.place } as const
     return this.#pin(id, { ...pinned, route: routeOfStep(response.route) }, response)
   }

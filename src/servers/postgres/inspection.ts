@@ -5,7 +5,7 @@ import type { FollowedSession, RelayedSession } from '../../queries/log/relayed-
 import type { EventView } from '../../monitoring/events/views.ts'
 import type { NodeInspection } from '../../monitoring/inspection.ts'
 import type { ServerInspection } from '../inspection.ts'
-import type { ServerPlaces } from './links/server-targets.ts'
+import type { ServerTargets } from './links/server-targets.ts'
 import type { TlsOptions } from './protection.ts'
 
 interface Options extends TlsOptions {
@@ -17,7 +17,7 @@ interface Options extends TlsOptions {
 export interface PostgresInspection
   extends ServerInspection, Configured<Options>, Pick<NodeInspection, 'engineProcesses'> {
   /** Connections to PostgreSQL servers of the mesh, for sessions that speak the protocol. */
-  readonly postgresServers: ServerPlaces
+  readonly postgresServers: ServerTargets
   /** The local engine of a database. */
   engineOf(database: string): QueryEngine | undefined
   /** Adds the statements of a PostgreSQL client's session to the queries. */

@@ -263,6 +263,75 @@ describe('a query for a database that nobody serves', () => {
     const { ask } = setUp({ engine: null })
     await expect(ask({ database })).rejects.toMatchObject({ code: 'ERR_DATABASE_UNKNOWN', message })
   })
+
+  it('is explained with the same suggestion', async () => {
+    const { service } = setUp({ engine: null })
+    const request = {
+      database: 'user',
+      sql: 'SELECT 1',
+      parameters: [],
+      priority: 'normal',
+      hints: {},
+    } as const
+    const { reason } = await service.explain(request, new AbortController().signal)
+    expect(reason).toContain('did you mean users?')
+  })
+})
+
+describe('a session that needs a connection', () => {
+  function connect(setup: Setup, access: Access, refusing: readonly string[] = []) {
+    return setUp(setup).service.placement.connect({
+      database: 'db',
+      access,
+      hints: {},
+      timeoutMs: 10_000,
+      signal: new AbortController().signal,
+      connectHere: () => Promise.resolve('here'),
+      connectAt: (peerId) =>
+        refusing.includes(peerId)
+          ? Promise.reject(new MeshError('ERR_DRAINING', 'stops', { details: { started: 'no' } }))
+          : Promise.resolve(`at ${peerId}`),
+    })
+  }
+  const engine = { ...engineOf(), begin: () => Promise.reject(new Error('not used')) }
+
+  it('gets one here for reads, and at the primary for writes', async () => {
+    const setup = {
+      engine,
+      local: { role: 'replica' },
+      peers: [{ peerId: 'a' }, { peerId: 'b', ...primary }],
+    } as const
+    expect(await connect(setup, 'read')).toMatchObject({
+      connection: 'here',
+      route: { decision: 'local' },
+    })
+    expect(await connect(setup, 'write')).toMatchObject({
+      connection: 'at b',
+      route: { executedBy: { peerId: 'b' } },
+    })
+  })
+
+  it('moves on to the next peer like a query', async () => {
+    const setup = { engine: null, peers: [{ peerId: 'a' }, { peerId: 'b' }] }
+    expect(await connect(setup, 'read', ['a'])).toMatchObject({
+      connection: 'at b',
+      route: { failedAttempts: [{ peerId: 'a', code: 'ERR_DRAINING' }] },
+    })
+  })
+
+  it.each([
+    ['a replica', { role: 'replica' }, [], true],
+    ['a calm primary', primary, [{ peerId: 'a' }], false],
+    [
+      'an overloaded primary with a healthy peer',
+      { ...primary, ...overloaded },
+      [{ peerId: 'a' }],
+      true,
+    ],
+    ['an overloaded primary alone', { ...primary, ...overloaded }, [], false],
+  ] as const)('knows at %s whether reads and writes may part', (_where, local, peers, expected) => {
+    expect(setUp({ local, peers }).service.placement.isSplit('db', {})).toBe(expected)
+  })
 })
 
 describe('a client with limited rights', () => {

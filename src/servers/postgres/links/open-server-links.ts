@@ -8,7 +8,7 @@ import type { MembershipPlane } from '../../../mesh/membership/open-membership.t
 import type { Queries } from '../../../queries/open-queries.ts'
 import type { RoutingPlane } from '../../../queries/routing/open-routing.ts'
 import { ServedTunnels } from './served-tunnels.ts'
-import { ServerPlaces } from './server-targets.ts'
+import { ServerTargets } from './server-targets.ts'
 import { Tunnels, TUNNELS_MAX } from './tunnels.ts'
 
 export interface ServerLinksDeps extends PlaneDeps {
@@ -20,7 +20,7 @@ export interface ServerLinksDeps extends PlaneDeps {
 }
 
 export interface ServerLinksPlane extends Stoppable {
-  readonly places: ServerPlaces
+  readonly targets: ServerTargets
   readonly served: ServedTunnels
   counters(): Readonly<Record<string, number>>
 }
@@ -46,17 +46,14 @@ export async function openServerLinks(deps: ServerLinksDeps): Promise<ServerLink
       inboundStreamsMax: 2 * TUNNELS_MAX,
       isDirect: true,
     })
-    const places = new ServerPlaces({
+    const targets = new ServerTargets({
       databases,
-      localView: (database) => routing.directory.localView(database),
-      peerViews: (database) => routing.directory.peerViews(database),
       placement: queries.service.placement,
       accessOf: (database, sql) => queries.service.accessOf(database, sql),
-      sessions: queries.service.sessions,
       tunnels,
       handleRefusal: (peerId, error) => routing.refusals.handleRefusal(peerId, error),
       clock,
     })
-    return { places, served, counters: () => ({ ...tunnels.counters, lent: served.lent }) }
+    return { targets, served, counters: () => ({ ...tunnels.counters, lent: served.lent }) }
   })
 }

@@ -14,7 +14,7 @@ import type { ClientSession, SessionNeeds } from '../session.ts'
 import { greet } from './greetings.ts'
 import type { LinkSource } from './link-source.ts'
 import { FATE_REPORTS, fateOf, isRollback } from './lost-work.ts'
-import { Placement } from './placement.ts'
+import { SessionAccess } from './session-access.ts'
 import type { LostBatches } from './refusals.ts'
 import { RelayMachine } from './relay-machine.ts'
 import { fatal, reportOf, ServerRefusal, SHUTDOWN_CODES } from './report.ts'
@@ -34,7 +34,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   readonly #source: LinkSource
   readonly #runs: StatementRuns
   readonly #machine: RelayMachine
-  readonly #placement: Placement
+  readonly #access: SessionAccess
   readonly #closed = new AbortController()
   readonly #sent = new SentMessages()
   #link: ServerLink | null = null
@@ -63,7 +63,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   constructor(needs: SessionNeeds, source: LinkSource, observer: StatementObserver | null = null) {
     this.#needs = needs
     this.#source = source
-    this.#placement = new Placement({
+    this.#access = new SessionAccess({
       source,
       rights: needs.rights,
       clock: needs.inspection.clock,
@@ -87,7 +87,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#isPumping = true
     const reported = await greet(this.#needs, this.#source.statements, {
       told: this.#machine.told,
-      connect: async () => this.#connect(await this.#placement.find(Buffer.alloc(0), true)),
+      connect: async () => this.#connect(await this.#access.find(Buffer.alloc(0), true)),
       giveUp: () => this.#search?.abort(),
     })
     this.#hasBegun = true
@@ -101,7 +101,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const kept = Buffer.from(messages)
     if (this.#isParked) this.#unpark()
     const isReady = this.#link !== null && !this.#isPumping && this.#machine.isReady
-    if (isReady && this.#placement.fits(kept, this.#machine.isIdle)) this.#forward(kept)
+    if (isReady && this.#access.fits(kept, this.#machine.isIdle)) this.#forward(kept)
     else {
       this.#waiting.push(kept)
       if (!this.#isPumping) void this.#pump()
@@ -150,7 +150,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#wake?.()
     if (!machine.isIdle) return
     this.#reruns = 0
-    this.#placement.handleIdle()
+    this.#access.handleIdle()
     this.#whenIdle?.()
     if (!this.#isPumping && !this.#isKept()) {
       this.#isParked = true
@@ -191,7 +191,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       if (messages.length === 0) continue
       try {
         await this.#untilReady()
-        await this.#connect(await this.#placement.find(messages, this.#machine.isIdle))
+        await this.#connect(await this.#access.find(messages, this.#machine.isIdle))
         this.#forward(messages)
       } catch (error) {
         output.write(this.#machine.refusals.refuse(messages, reportOf(error)))
@@ -236,7 +236,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   async #connect(access: Access): Promise<void> {
     const machine = this.#machine
     if (machine.isIdle && !this.#isPinned) {
-      const isOther = this.#placement.use(access)
+      const isOther = this.#access.use(access)
       if (isOther || this.#link?.fits?.() === false) {
         this.#link?.release('clean')
         this.#link = null

@@ -2,12 +2,8 @@ import { describe, expect, it } from 'vitest'
 import { SessionAffinity } from '../../../../src/queries/routing/core/affinity.ts'
 import { type RouteHints, NO_HINTS } from '../../../../src/sql/hints.ts'
 import { type ErrorCode, MeshError } from '../../../../src/base/errors.ts'
-import {
-  awaitWrite,
-  copiesWith,
-  copyBehind,
-  OwnWrites,
-} from '../../../../src/queries/placement/own-writes.ts'
+import { copiesWith, copyBehind, OwnWrites } from '../../../../src/queries/placement/own-writes.ts'
+import { awaitWrite } from '../../../../src/databases/local/await-write.ts'
 import { Sessions } from '../../../../src/queries/placement/sessions.ts'
 import type { QueryResponse } from '../../../../src/query-protocol/types.ts'
 import type { QueryRequest } from '../../../../src/query-protocol/wire/types.ts'

@@ -86,6 +86,7 @@ function setUp({
     self: { peerId: 'self', name: 'local1' },
     clock: { nowMs: () => 1_000 },
     peerViews: () => [...peers],
+    databases: { names: () => [] },
     peerName: (peerId) => `name-${peerId}`,
     routeTo,
     refusalOf,

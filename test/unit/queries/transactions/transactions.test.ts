@@ -21,7 +21,7 @@ import { MeshError } from '../../../../src/base/errors.ts'
 import { DatabaseStrategies } from '../../../../src/queries/routing/database-strategies.ts'
 import { HotspotDriver } from '../../../../src/queries/routing/hotspots.ts'
 import { QueryGateDriver } from '../../../../src/queries/admission/admission-driver.ts'
-import { QueryService, type QueryServiceParts } from '../../../../src/queries/query-service.ts'
+import { QueryService, type QueryServiceDeps } from '../../../../src/queries/query-service.ts'
 import { Sessions } from '../../../../src/queries/placement/sessions.ts'
 import { SharedReads } from '../../../../src/queries/cache/shared-reads.ts'
 import type { StreamRemote } from '../../../../src/base/streams/streams.ts'
@@ -129,7 +129,7 @@ interface NodeSetup {
   readonly engine?: QueryEngine | null
   readonly gateLimit?: number
   readonly bounds?: Partial<TransactionOptions>
-  readonly routeTo?: QueryServiceParts['routeTo']
+  readonly routeTo?: QueryServiceDeps['routeTo']
   readonly cacheBytes?: number
   readonly view?: Partial<LocalView>
 }
@@ -202,7 +202,11 @@ class TestNode {
     this.service = new QueryService({
       self: { peerId: name, name },
       engines: engine === null ? new Map() : new Map([['db', engine]]),
-      databases: testDatabases({ engines: engine === null ? [] : [engine], clock }).databases,
+      databases: testDatabases({
+        self: { peerId: name, name },
+        engines: engine === null ? [] : [engine],
+        clock,
+      }).databases,
       clock,
       random: createRandom(1),
       localView: () => ({

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import type { ClientRights } from '../../../../../src/query-protocol/core/client-rights.ts'
-import { Placement } from '../../../../../src/servers/postgres/relay/placement.ts'
+import { SessionAccess } from '../../../../../src/servers/postgres/relay/session-access.ts'
 import { StatementAccess } from '../../../../../src/servers/postgres/relay/statement-access.ts'
 import type { Access } from '../../../../../src/engines/engine.ts'
 
@@ -16,7 +16,7 @@ const statements = (): StatementAccess =>
 function open({ isSplit = true, rights = null as ClientRights | null } = {}): {
   find(sql: string): Promise<Access>
   fits(sql: string): boolean
-  readonly placement: Placement
+  readonly access: SessionAccess
   readonly clock: { nowMs(): number; now: number }
 } {
   const clock = {
@@ -25,17 +25,17 @@ function open({ isSplit = true, rights = null as ClientRights | null } = {}): {
       return this.now
     },
   }
-  const placement = new Placement({
+  const access = new SessionAccess({
     source: { isSplit: () => isSplit, statements: statements() },
     rights,
     clock,
     textsOf: (messages) => [messages.toString()],
   })
   return {
-    placement,
+    access,
     clock,
-    find: (sql) => placement.find(Buffer.from(sql), true),
-    fits: (sql) => placement.fits(Buffer.from(sql), true),
+    find: (sql) => access.find(Buffer.from(sql), true),
+    fits: (sql) => access.fits(Buffer.from(sql), true),
   }
 }
 
@@ -64,21 +64,21 @@ describe('where reads and writes go to different servers', () => {
   })
 
   it('a known statement needs no waiting', async () => {
-    const { placement, fits, find } = open()
+    const { access, fits, find } = open()
     expect(fits('SELECT 1')).toBe(false)
-    placement.use(await find('SELECT 1'))
+    access.use(await find('SELECT 1'))
     expect(fits('SELECT 1')).toBe(true)
     expect(fits('BEGIN')).toBe(false)
-    expect(placement.fits(Buffer.from('DELETE FROM t'), false)).toBe(true)
+    expect(access.fits(Buffer.from('DELETE FROM t'), false)).toBe(true)
   })
 
   it('reads follow a write to the primary for some seconds', async () => {
-    const { placement, clock, find } = open()
-    placement.use(await find('DELETE FROM t'))
-    placement.handleIdle()
+    const { access, clock, find } = open()
+    access.use(await find('DELETE FROM t'))
+    access.handleIdle()
     clock.now += 1_000
     expect(await find('SELECT 1')).toBe('write')
-    placement.handleIdle()
+    access.handleIdle()
     clock.now += 4_500
     expect(await find('SELECT 1')).toBe('read')
   })

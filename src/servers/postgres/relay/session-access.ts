@@ -1,6 +1,7 @@
 /**
- * Decides whether a client's messages need the primary, or may go to a replica. Where one server
- * serves all, and the user may write, nothing is looked at.
+ * Finds the access that a client's messages need: `write` for the primary, `read` for any copy. The
+ * server is then chosen by queries/placement. Where one server serves all, and the user may write,
+ * no statement is classified.
  */
 import { checkAccess, type ClientRights } from '../../../query-protocol/core/client-rights.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -11,7 +12,7 @@ import { allowsWrites, beginsReadOnly, splitStatements, stepOf } from './stateme
 /** Replicas are given this long to get a session's own writes. */
 const FOLLOW_WRITE_MS = 5_000
 
-export interface PlacementParts {
+export interface SessionAccessDeps {
   readonly source: Pick<LinkSource, 'isSplit' | 'statements'>
   readonly rights: ClientRights | null
   readonly clock: Pick<Clock, 'nowMs'>
@@ -19,17 +20,17 @@ export interface PlacementParts {
   readonly textsOf: (messages: Buffer) => readonly string[]
 }
 
-export class Placement {
-  readonly #parts: PlacementParts
+export class SessionAccess {
+  readonly #deps: SessionAccessDeps
   readonly #isLimited: boolean
   /** What the present connection is for. */
   #access: Access = 'read'
   #isWriting = false
   #wroteAtMs = -Infinity
 
-  constructor(parts: PlacementParts) {
-    this.#parts = parts
-    this.#isLimited = parts.rights?.writes === false
+  constructor(deps: SessionAccessDeps) {
+    this.#deps = deps
+    this.#isLimited = deps.rights?.writes === false
   }
 
   /**
@@ -38,7 +39,7 @@ export class Placement {
    */
   fits(messages: Buffer, isIdle: boolean): boolean {
     if (this.#isLimited) return false
-    const { source } = this.#parts
+    const { source } = this.#deps
     if (!source.isSplit() || !isIdle) return true
     let needed: Access = 'read'
     for (const sql of this.#statementsOf(messages)) {
@@ -46,12 +47,12 @@ export class Placement {
       if (access === null) return false
       if (access === 'write') needed = 'write'
     }
-    return this.#place(needed) === this.#access
+    return this.#followingWrites(needed) === this.#access
   }
 
   /** @throws MeshError ERR_FORBIDDEN for what a read-only user may not do */
   async find(messages: Buffer, isIdle: boolean): Promise<Access> {
-    const { source, rights } = this.#parts
+    const { source, rights } = this.#deps
     if (this.#isLimited) {
       for (const sql of this.#statementsOf(messages)) {
         const access = allowsWrites(sql) ? 'write' : await source.statements.find(sql)
@@ -63,18 +64,18 @@ export class Placement {
     if (!isIdle) return this.#access
     for (const sql of this.#statementsOf(messages))
       if (mayBeginWrite(sql) || (await source.statements.find(sql)) === 'write')
-        return this.#place('write')
-    return this.#place('read')
+        return this.#followingWrites('write')
+    return this.#followingWrites('read')
   }
 
   #statementsOf(messages: Buffer): readonly string[] {
-    return this.#parts.textsOf(messages).flatMap(splitStatements)
+    return this.#deps.textsOf(messages).flatMap(splitStatements)
   }
 
   /** Reads follow a recent write of the session to the primary. */
-  #place(needed: Access): Access {
+  #followingWrites(needed: Access): Access {
     if (needed === 'write') this.#isWriting = true
-    else if (this.#parts.clock.nowMs() - this.#wroteAtMs < FOLLOW_WRITE_MS) return 'write'
+    else if (this.#deps.clock.nowMs() - this.#wroteAtMs < FOLLOW_WRITE_MS) return 'write'
     return needed
   }
 
@@ -88,7 +89,7 @@ export class Placement {
   handleIdle(): void {
     if (!this.#isWriting) return
     this.#isWriting = false
-    this.#wroteAtMs = this.#parts.clock.nowMs()
+    this.#wroteAtMs = this.#deps.clock.nowMs()
   }
 }
 

@@ -1,0 +1,32 @@
+import { MeshError } from '../../base/errors.ts'
+import type { QueryEngine } from '../../engines/engine.ts'
+import { unlessAborted } from '../../base/unless-aborted.ts'
+
+/**
+ * Waits until the engine has the write that the query must see. Returns the position to tell the
+ * caller; undefined if its own is still valid.
+ * @throws MeshError ERR_TOO_STALE with `peerId` in `details.copy`; ERR_WRITE_LOST
+ */
+export async function awaitWrite(
+  engine: Pick<QueryEngine, 'database' | 'role' | 'awaitPosition'>,
+  after: string,
+  peerId: string,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  try {
+    if (engine.awaitPosition !== undefined) {
+      const position = await unlessAborted(engine.awaitPosition(after, signal), signal)
+      return position === after ? undefined : position
+    }
+  } catch (error) {
+    if (!(error instanceof MeshError) || error.details['reason'] !== 'position') throw error
+    const { code, message, nextStep, details } = error
+    throw new MeshError(code, message, { nextStep, details: { ...details, copy: peerId } })
+  }
+  if (engine.role === 'primary') return undefined
+  throw new MeshError(
+    'ERR_TOO_STALE',
+    `this copy of ${engine.database} does not know which writes it has`,
+    { details: { started: 'no', reason: 'position', copy: peerId } },
+  )
+}
