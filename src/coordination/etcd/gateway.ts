@@ -8,6 +8,7 @@ import { hasTimedOut } from '../../base/core/time-limit.ts'
 import { MeshError } from '../../base/errors.ts'
 import { type Clock, pause } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
+import type { EtcdView } from '../views.ts'
 import {
   EtcdRefusal,
   grpcCode,
@@ -46,12 +47,7 @@ export interface Called<Result> {
   readonly isRepeated: boolean
 }
 
-export interface EtcdStatus {
-  /** The server in use. */
-  readonly server: string
-  /** Why the last call failed; null if it succeeded. A node calls etcd every few seconds. */
-  readonly problem: string | null
-}
+export type EtcdStatus = EtcdView['etcd']
 
 interface GatewayDeps {
   readonly target: EtcdTarget

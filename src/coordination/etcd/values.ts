@@ -8,7 +8,15 @@ import { MeshError } from '../../base/errors.ts'
 import type { AgreedValue, ValueChange } from '../coordination.ts'
 import { EtcdRefusal, refused, uncertain } from './errors.ts'
 import type { EtcdGateway } from './gateway.ts'
-import { encodeText, rangeOf, readRange, runTransaction, type StoredKey } from './store.ts'
+import {
+  encodeText,
+  rangeOf,
+  readRange,
+  runTransaction,
+  type StoredKey,
+  type Transaction,
+  type TransactionResult,
+} from './store.ts'
 
 /** Maximum tries of an unconditional change while other nodes change the same value. */
 const TRIES_MAX = 20
@@ -106,9 +114,7 @@ export class EtcdValues {
     return { isChanged: false, version }
   }
 
-  async #run(
-    ...[transaction, signal]: [Parameters<typeof runTransaction>[1], AbortSignal]
-  ): ReturnType<typeof runTransaction> {
+  async #run(transaction: Transaction, signal: AbortSignal): Promise<TransactionResult> {
     try {
       return await runTransaction(this.#gateway, transaction, signal)
     } catch (error) {

@@ -9,9 +9,9 @@ import { foundGroup, joinGroup, recoverGroup } from '../raft/core/founding.ts'
 import type { SavedState } from '../raft/core/types.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
-import { encodeState } from '../wire/commands.ts'
-import { agreedState } from '../voters/agreed-state.ts'
+import { encodeState, decodeCommand, decodeState } from '../wire/commands.ts'
 import type { Voter, VoterDeps } from '../voters/voter.ts'
+import { CoordinationState } from '../core/state.ts'
 
 /** Maximum replaced groups that are remembered, so that their nodes find the current one. */
 const REPLACED_MAX = 16
@@ -286,4 +286,22 @@ function noCopy(): MeshError {
 
 function newId(bytes: number): string {
   return randomBytes(bytes).toString('hex')
+}
+
+/**
+ * Returns the state after all entries on the disk, including those that no quorum can confirm any
+ * more.
+ * @throws Error when a later version wrote them
+ */
+function agreedState({ snapshot, entries }: SavedState): Uint8Array {
+  const start = decodeState(snapshot.data)
+  if (!start.ok) throw new Error(`the agreed state cannot be read: ${start.reason}`)
+  const state = new CoordinationState(start.value)
+  for (const entry of entries) {
+    if (entry.kind !== 'command') continue
+    const command = decodeCommand(entry.data)
+    if (!command.ok) throw new Error(`the agreed log cannot be read: ${command.reason}`)
+    state.apply(entry.index, command.value)
+  }
+  return encodeState(state.snapshot())
 }

@@ -2,6 +2,7 @@
 import { MeshError } from '../../base/errors.ts'
 import type { Member } from '../../mesh/membership/core/types.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
+import { majorityOf } from '../raft/core/quorum.ts'
 import type { GroupView, GroupVoterView } from '../views.ts'
 import type { Belonging } from './belonging.ts'
 import type { MeshGroup } from './mesh-group.ts'
@@ -42,7 +43,7 @@ export function groupView({
       ...(isNodeUp ? {} : { tcpMultiaddrs: addressesOf(peerId) }),
     }
   })
-  const needed = Math.floor(voters.length / 2) + 1
+  const needed = majorityOf(voters.length)
   const spareVoters = voters.filter(({ isUp }) => isUp).length - needed
   // A node that does not vote learns of the next leader, but not of the loss of the last one.
   const isLed = spareVoters >= 0 || group.voters.includes(self.peerId)

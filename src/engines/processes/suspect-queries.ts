@@ -3,6 +3,7 @@
  * involved twice is refused for a while.
  */
 import { createHash } from 'node:crypto'
+import { RecentMap } from '../../base/core/recent-map.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { EngineRequest } from '../engine.ts'
 
@@ -21,8 +22,8 @@ interface Suspicion {
 
 export class SuspectQueries {
   readonly #database: string
-  /** Keyed by a digest of the query; oldest first. */
-  readonly #suspicions = new Map<string, Suspicion>()
+  /** Keyed by a digest of the query. */
+  readonly #suspicions = new RecentMap<string, Suspicion>(QUERIES_MAX)
 
   constructor(database: string) {
     this.#database = database
@@ -31,11 +32,7 @@ export class SuspectQueries {
   handleDeath(nowMs: number, query: SuspectQuery, reason: string): void {
     const key = keyOf(query)
     const { deaths = 0 } = this.#suspicions.get(key) ?? {}
-    this.#suspicions.delete(key)
     this.#suspicions.set(key, { deaths: deaths + 1, untilMs: nowMs + REMEMBERED_MS, reason })
-    const oldest = this.#suspicions.keys().next()
-    if (this.#suspicions.size > QUERIES_MAX && oldest.done !== true)
-      this.#suspicions.delete(oldest.value)
   }
 
   /** Clears the suspicion against a query that ran alone without a crash. */

@@ -8,7 +8,7 @@ export type PartitionType = 'BIGINT' | 'DATE' | 'VARCHAR'
 const NUMBER = /^(?:0|-?[1-9]\d{0,17})$/
 const DAY = /^\d{4}-\d{2}-\d{2}$/
 
-export function partitionTypes(files: readonly SourceFile[]): ReadonlyMap<string, PartitionType> {
+function partitionTypes(files: readonly SourceFile[]): ReadonlyMap<string, PartitionType> {
   const names = new Set(files.flatMap(({ partitions }) => Object.keys(partitions)))
   return new Map(
     Array.from(names, (name) => {

@@ -7,15 +7,44 @@ import duckdb from '@duckdb/node-bindings'
 import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { strings } from '../../duckdb/raw-database.ts'
 import { sqlIdentifier } from '../../../sql/quoting.ts'
-import { formatsOfDate } from '../columns/cell-formats.ts'
+import { formatsOfDate, type CellFormat } from '../columns/cell-formats.ts'
 import { findEvidence, misfits } from '../columns/find-evidence.ts'
-import { ISO_DATES, LOCAL_DATES } from './json-dates.ts'
 import { type TypedColumn, typeColumns } from '../columns/typed-columns.ts'
 import { columnShapes, type Conversion, type Leaf, leavesOf } from './json-types.ts'
 
 const DECIMAL_DIGITS_MAX = 38
 /** A column with a greater share of strings is plain text and gets no notice. */
 const STRAY_SHARE = 0.01
+
+const DATE = '[0-9]{4}-[0-9]{1,2}-[0-9]{1,2}'
+const CLOCK = '[0-9]{2}:[0-9]{2}:[0-9]{2}(?:[.][0-9]{1,6})?'
+
+function iso(id: string, type: string, pattern: string): CellFormat {
+  return {
+    id,
+    type,
+    pattern: `${pattern} *`,
+    check: (cell) => `TRY_CAST(${cell} AS ${type}) IS NOT NULL`,
+    value: (cell) => cell,
+    within: [],
+  }
+}
+
+/** ISO 8601. Instants become TIMESTAMP in UTC. */
+const ISO_DATES: readonly CellFormat[] = [
+  iso('date', 'DATE', DATE),
+  iso('timestamp', 'TIMESTAMP', `${DATE}[ T]${CLOCK}`),
+  {
+    ...iso('instant', 'TIMESTAMPTZ', `${DATE}T${CLOCK}(?:Z|[+-][0-9]{2}(?::?[0-9]{2})?)`),
+    type: 'TIMESTAMP',
+    value: (cell) => `(CAST(${cell} AS TIMESTAMPTZ) AT TIME ZONE 'UTC')`,
+  },
+]
+
+/** Dates with the day or the month first. A column that fits both formats is ambiguous. */
+const LOCAL_DATES: readonly CellFormat[] = ['%d-%m-%Y', '%m-%d-%Y'].flatMap((format) =>
+  formatsOfDate(format, '[0-9]{1,2}-[0-9]{1,2}-[0-9]{4}'),
+)
 
 export interface SettledTypes {
   /** The conversions for leaves that need another type, by the path of the leaf. */

@@ -1,4 +1,5 @@
 /** Reads JSON files, whether arrays, lines or single objects, into one table. */
+import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import duckdb from '@duckdb/node-bindings'
 import type { TableNotice } from '../../file-tables.ts'
@@ -12,9 +13,9 @@ import { findFault } from './json-check.ts'
 import { type JsonFacts, JsonSurvey } from './json-facts.ts'
 import { importJson } from './json-import.ts'
 import { copyWithQuotes, convertInput, type JsonInput, openJsonInput } from './json-input.ts'
-import { resumeJson } from './json-resume.ts'
 import { columnShapes, type Leaf, leavesOf } from './json-types.ts'
-import type { ReadFiles, ReadContext } from '../types.ts'
+import type { ReadFiles, ReadContext, SourceFile } from '../types.ts'
+import { fingerprint } from '../fingerprint.ts'
 
 /** Bytes that are scanned before DuckDB starts, because values nested too deeply crash it. */
 const AHEAD_BYTES = 64 * 2 ** 20
@@ -181,4 +182,28 @@ function fileNotices({ input, scan }: JsonFacts): TableNotice[] {
         ]
       : []),
   ]
+}
+
+/** The state that a later read needs to resume at the end of a file of JSON lines. */
+export interface JsonResume {
+  /** Position after the last line that was read. */
+  readonly bytes: number
+  readonly lines: number
+  readonly fingerprint: string
+}
+
+/** Returns null for a file whose next bytes may change the meaning of its last line. */
+export async function resumeJson(
+  file: SourceFile,
+  { bytes, lines }: Pick<JsonResume, 'bytes' | 'lines'>,
+): Promise<string | null> {
+  const handle = await open(file.path)
+  try {
+    const print = await fingerprint(handle, 'utf-8', bytes)
+    return print === null
+      ? null
+      : JSON.stringify({ bytes, lines, fingerprint: print } satisfies JsonResume)
+  } finally {
+    await handle.close()
+  }
 }

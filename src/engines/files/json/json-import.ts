@@ -7,6 +7,7 @@ import { runStatement, strings } from '../../duckdb/raw-database.ts'
 import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
 import { isInterrupt, readFailure } from '../../duckdb/sql-error.ts'
 import { isCompressed } from '../file-bytes.ts'
+import { sqlPath } from '../sql-path.ts'
 import { mixedNotices, settleTypes, configuredColumn } from './json-columns.ts'
 import type { JsonInput } from './json-input.ts'
 import { partitionOptions } from '../columns/partition-types.ts'
@@ -142,7 +143,7 @@ async function readSample(inputs: readonly JsonInput[], context: ImportContext):
 }
 
 function readerCall(inputs: readonly JsonInput[], options: ReaderOptions): string {
-  const paths = inputs.map(({ path }) => sqlString(path.replace(/[[*?]/g, '[$&]')))
+  const paths = inputs.map(({ path }) => sqlPath(path))
   const partitions = partitionOptions(inputs.map(({ file }) => file))
   const named = Object.entries({ ...options, ...partitions })
   return `read_json([${paths.join(', ')}], ${named.map((pair) => pair.join(' = ')).join(', ')})`

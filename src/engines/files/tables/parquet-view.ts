@@ -5,13 +5,14 @@
 import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
 import { partitionOptions } from '../columns/partition-types.ts'
+import { sqlPath } from '../sql-path.ts'
 import type { ReadFiles, SourceFile } from '../types.ts'
 import { runStatement, strings } from '../../duckdb/raw-database.ts'
-import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
+import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
 
 export const viewParquet: ReadFiles = async (files, { connection, target }) => {
-  const paths = `[${files.map(({ path }) => sqlString(escapePattern(path))).join(', ')}]`
+  const paths = `[${files.map(({ path }) => sqlPath(path)).join(', ')}]`
   const partitions = new Set(files.flatMap((file) => Object.keys(file.partitions)))
   const options = [
     ...(files.length > 1 ? ['union_by_name = true'] : []),
@@ -54,9 +55,4 @@ function outerPartitions(files: readonly SourceFile[]): string[] {
   const [first] = files
   const folders = first === undefined ? [] : first.path.slice(0, -first.name.length).split('/')
   return folders.flatMap((folder) => /^([^=]+)=/.exec(folder)?.[1] ?? [])
-}
-
-/** DuckDB treats paths as glob patterns. */
-function escapePattern(path: string): string {
-  return path.replace(/[[*?]/g, '[$&]')
 }

@@ -8,7 +8,7 @@ import { interruptible } from '../../duckdb/connections/interruptible.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
 import { writeCleanCopy } from './clean-copy.ts'
 import { mergeEvidence } from '../columns/column-evidence.ts'
-import { cellNames, COPY_DIALECT, csvSource } from './csv-reader.ts'
+import { cellNames, copySource } from './csv-reader.ts'
 import { findEvidence } from '../columns/find-evidence.ts'
 import { fingerprint } from '../fingerprint.ts'
 import { findLayout, type TextLayout } from './layout.ts'
@@ -97,7 +97,7 @@ async function readLines(
   { connection, scratchDir, settings, signal }: ReadContext,
 ): Promise<(Pick<TextSource, 'sql' | 'evidence'> & { readonly isFinal: boolean }) | null> {
   const path = join(scratchDir, `${randomUUID()}.csv`)
-  const { dialect, names, isSpaced, skipLines } = layout
+  const { dialect, names, skipLines } = layout
   const width = names.length
   const lines = new LineNotices()
   const table = new TableRows(layout, lines)
@@ -110,15 +110,7 @@ async function readLines(
     throw error
   }
   if (table.isHoldingBack || splitter.hasOpenQuote || !lines.isEmpty) return null
-  const copy = {
-    path,
-    dialect: COPY_DIALECT,
-    width,
-    skipLines: 0,
-    isCopy: true,
-    isSpaced,
-  }
-  const sql = csvSource({ ...copy, lineBytes: table.longestBytes })
+  const sql = copySource(path, layout, table.longestBytes)
   const evidence = await findEvidence(connection, sql, cellNames(width), cellFormats(settings))
   return { sql, evidence, isFinal: table.isFinal }
 }

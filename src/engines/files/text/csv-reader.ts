@@ -1,5 +1,7 @@
 /** Calls DuckDB's CSV reader with detection off: it reads a text in the given dialect, or fails. */
 import { sqlString } from '../../../sql/quoting.ts'
+import { sqlPath } from '../sql-path.ts'
+import type { TextLayout } from './layout.ts'
 import type { Dialect } from './text-records.ts'
 
 export interface CsvText {
@@ -20,7 +22,7 @@ export interface CsvText {
 
 const LINE_BYTES_MIN = 2 ** 21
 /** The dialect of clean copies. */
-export const COPY_DIALECT: Dialect = { delimiter: ',', quote: '"', escape: '"' }
+const COPY_DIALECT: Dialect = { delimiter: ',', quote: '"', escape: '"' }
 
 /** Returns an SQL FROM item with the text columns c0, c1, …, and null for empty cells. */
 export function csvSource(text: CsvText): string {
@@ -28,7 +30,7 @@ export function csvSource(text: CsvText): string {
   const { delimiter, quote, escape } = text.dialect
   const lineBytes = Math.max(LINE_BYTES_MIN, text.lineBytes ?? 0)
   const options = [
-    `'${exactPath(text.path)}'`,
+    sqlPath(text.path),
     "auto_detect = false, compression = 'none', header = false, strict_mode = true",
     `delim = ${sqlString(delimiter)}, quote = ${sqlString(quote)}, escape = ${sqlString(escape)}`,
     `skip = ${text.skipLines}, max_line_size = ${lineBytes}`,
@@ -43,11 +45,14 @@ export function csvSource(text: CsvText): string {
   return `(SELECT ${columns.join(', ')} FROM read_csv(${options.join(', ')})${hasValue})`
 }
 
-export function cellNames(width: number): string[] {
-  return Array.from({ length: width }, (_, index) => `c${index}`)
+/** Returns the `csvSource` of a clean copy whose longest line has at most `lineBytes`. */
+export function copySource(path: string, layout: TextLayout, lineBytes: number): string {
+  const { names, isSpaced } = layout
+  const width = names.length
+  const dialect = COPY_DIALECT
+  return csvSource({ path, dialect, width, skipLines: 0, isCopy: true, isSpaced, lineBytes })
 }
 
-/** DuckDB treats paths as glob patterns: `a[1].csv` would also match `a1.csv`. */
-function exactPath(path: string): string {
-  return path.replaceAll(/[*?[]/g, '[$&]').replaceAll("'", "''")
+export function cellNames(width: number): string[] {
+  return Array.from({ length: width }, (_, index) => `c${index}`)
 }

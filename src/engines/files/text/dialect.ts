@@ -2,7 +2,7 @@
 import { RecordSplitter, type Dialect, type TextRecord } from './text-records.ts'
 
 /** Delimiter of texts with one column: a character that text does not have. */
-export const NO_DELIMITER = '\u001f'
+const NO_DELIMITER = '\u001f'
 const DELIMITERS = [',', ';', '\t', '|']
 const RECORDS_MAX = 1000
 /** Share of equally long records below which a text has one column. */

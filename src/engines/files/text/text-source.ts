@@ -6,10 +6,9 @@ import { readFailure } from '../../duckdb/sql-error.ts'
 import { writeCleanCopy } from './clean-copy.ts'
 import type { ColumnEvidence } from '../columns/column-evidence.ts'
 import { columnNames } from '../columns/column-names.ts'
-import { cellNames, COPY_DIALECT, csvSource } from './csv-reader.ts'
+import { cellNames, copySource, csvSource } from './csv-reader.ts'
 import { findEvidence, scanColumns } from '../columns/find-evidence.ts'
 import { findLayout, type TextLayout } from './layout.ts'
-import type { LineCensus } from './line-census.ts'
 import { LineNotices, NAMED_LINES_MAX } from './line-notices.ts'
 import { openPlainFile, type PlainFile } from '../plain-file.ts'
 import { findStrayCells, type StrayCells } from '../columns/stray-cells.ts'
@@ -17,7 +16,7 @@ import { TableRows } from './table-rows.ts'
 import { readHead, readTail, type TextTail, withWholeLines } from './text-ends.ts'
 import { RecordSplitter, type TextRecord } from './text-records.ts'
 import { fingerprint } from '../fingerprint.ts'
-import { encodingNotices, surveyText, type TextSurvey } from './text-survey.ts'
+import { encodingNotices, surveyText, type TextSurvey, type LineCensus } from './text-survey.ts'
 import { looksLikeTotal } from './total-row.ts'
 import { cellFormats } from '../columns/typed-columns.ts'
 import type { ReadContext, SourceFile } from '../types.ts'
@@ -158,7 +157,7 @@ async function readCopy(
 ): Promise<ReadSource> {
   const { connection, scratchDir, settings, signal } = context
   const path = scratchPath(scratchDir)
-  const { dialect, names, isSpaced } = layout
+  const { dialect, names } = layout
   const lines = new LineNotices()
   const table = new TableRows(layout, lines)
   const splitter = new RecordSplitter(dialect, names.length)
@@ -169,15 +168,7 @@ async function readCopy(
     return readCopy(plain, survey, wider, context)
   }
   if (table.last !== null && looksLikeTotal(table.last)) lines.add('total', table.last.line)
-  const copy = {
-    path,
-    dialect: COPY_DIALECT,
-    width: names.length,
-    skipLines: 0,
-    isCopy: true,
-    isSpaced,
-  }
-  const sql = csvSource({ ...copy, lineBytes: table.longestBytes })
+  const sql = copySource(path, layout, table.longestBytes)
   const cells = cellNames(names.length)
   const evidence = await findEvidence(connection, sql, cells, cellFormats(settings))
   const { notices: columnNotices } = await findStrayCells(connection, sql, layout, evidence)

@@ -3,7 +3,6 @@ import { isAscii, isUtf8 } from 'node:buffer'
 import type { FileHandle } from 'node:fs/promises'
 import type { TableNotice } from '../../file-tables.ts'
 import { fileError } from '../file-error.ts'
-import { LineCensus } from './line-census.ts'
 
 export interface TextSurvey {
   /** A WHATWG encoding name, such as utf-8. */
@@ -20,6 +19,9 @@ export interface TextSurvey {
 }
 
 const CHUNK_BYTES = 2 ** 20
+const LINE_FEED = 0x0a
+const CARRIAGE_RETURN = 0x0d
+const QUOTE = 0x22
 
 /** @param label the WHATWG encoding label from the settings */
 export async function surveyText(
@@ -90,7 +92,7 @@ function damageOf(bytes: Buffer): { readonly line: number; readonly isRare: bool
 }
 
 /** Detects the encoding by a byte-order mark or by the zeros of UTF-16. */
-export function encodingOfStart(bytes: Uint8Array): string | null {
+function encodingOfStart(bytes: Uint8Array): string | null {
   if (bytes[0] === 0xff && bytes[1] === 0xfe) return 'utf-16le'
   if (bytes[0] === 0xfe && bytes[1] === 0xff) return 'utf-16be'
   if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) return 'utf-8'
@@ -159,4 +161,33 @@ export function encodingNotices(
           line: damagedLine,
         },
       ]
+}
+
+/** Counts the lines of a text that arrives in chunks. */
+export class LineCensus {
+  lineEnds = 0
+  blankLines = 0
+  hasQuotes = false
+  /** Whether the lines end with carriage returns alone, as on old Macs. */
+  hasOnlyReturns = false
+  #lineBytes = 0
+
+  /** The number of lines, including a last one without a line end. */
+  get lines(): number {
+    return this.lineEnds + (this.#lineBytes === 0 ? 0 : 1)
+  }
+
+  add(bytes: Buffer): void {
+    let start = 0
+    for (let end = bytes.indexOf(LINE_FEED); end !== -1; end = bytes.indexOf(LINE_FEED, start)) {
+      const length = this.#lineBytes + end - start
+      if (length === 0 || (length === 1 && bytes[end - 1] === CARRIAGE_RETURN)) this.blankLines++
+      this.lineEnds++
+      this.#lineBytes = 0
+      start = end + 1
+    }
+    this.#lineBytes += bytes.length - start
+    this.hasQuotes ||= bytes.includes(QUOTE)
+    this.hasOnlyReturns = this.lineEnds === 0 && bytes.includes(CARRIAGE_RETURN)
+  }
 }

@@ -6,11 +6,12 @@ import { readFailure } from '../../duckdb/sql-error.ts'
 import { isMissing } from '../columns/cell-formats.ts'
 import { fileError } from '../file-error.ts'
 import { findEvidence } from '../columns/find-evidence.ts'
-import { findLine } from './find-line.ts'
 import { joinColumns, type JoinedColumn } from '../columns/joined-columns.ts'
 import type { TextSource } from './text-source.ts'
 import { cellFormats, typeColumns, type TypedColumns } from '../columns/typed-columns.ts'
 import type { ReadContext, SourceFile } from '../types.ts'
+import { createReadStream } from 'node:fs'
+import { RecordSplitter } from './text-records.ts'
 
 export interface TablePlan extends TypedColumns {
   /** For each source, the value of each column in SQL. */
@@ -111,4 +112,25 @@ async function partitionColumns(
     columns.push({ name, evidence, cells })
   }
   return columns
+}
+
+/** The line of the first row that has this cell in a column; null if it is not in the file. */
+async function findLine(
+  path: string,
+  { layout, encoding }: Pick<TextSource, 'layout' | 'encoding'>,
+  column: number,
+  cell: string,
+): Promise<number | null> {
+  const decoder = new TextDecoder(encoding)
+  const splitter = new RecordSplitter(layout.dialect, layout.names.length)
+  const find = (text: string, isLast: boolean): number | undefined =>
+    splitter
+      .push(text, isLast)
+      .find(({ cells, line }) => line > (layout.skipLines ?? 0) && cells[column]?.trim() === cell)
+      ?.line
+  for await (const bytes of createReadStream(path)) {
+    const line = find(decoder.decode(bytes as Buffer, { stream: true }), false)
+    if (line !== undefined) return line
+  }
+  return find('', true) ?? null
 }
