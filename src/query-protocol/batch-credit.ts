@@ -1,6 +1,6 @@
 import { BATCH_CREDIT_BYTES_MIN } from './limits.ts'
 
-/** Credit that a batch or a fragment costs. Client and server must compute the same. */
+/** Returns the credit that a batch or a fragment costs. Client and server must agree on it. */
 export function creditOfBatch(dataBytes: number): number {
   return Math.max(BATCH_CREDIT_BYTES_MIN, dataBytes)
 }

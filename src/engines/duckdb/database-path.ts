@@ -1,7 +1,6 @@
 /**
- * Tells by its first bytes what lies at the path of a database. Only a DuckDB file is ever opened
- * as one: DuckDB takes any other path for a new database, and writes to it are lost or harm the
- * file.
+ * Detects from its first bytes what a database path holds. Only a DuckDB file may be opened as one:
+ * DuckDB treats any other path as a new database, and writes are then lost or damage the file.
  */
 import { open, readdir, stat } from 'node:fs/promises'
 import { basename, join } from 'node:path'
@@ -17,7 +16,7 @@ export interface DatabasePath {
   readonly bytes: number
 }
 
-/** DuckDB writes them after a checksum of 8 bytes. */
+/** DuckDB writes these magic bytes after a checksum of 8 bytes. */
 const DUCKDB_MARK = 'DUCK'
 const MARK_AT = 8
 /** Enough to tell a large folder from a small one. */
@@ -103,7 +102,7 @@ async function bytesIn(folder: string): Promise<number> {
     names.map((name) =>
       stat(join(folder, name)).then(
         ({ size }) => size,
-        // A link to nowhere, or a file that has just gone.
+        // The entry is a broken link, or was just deleted.
         () => 0,
       ),
     ),

@@ -45,8 +45,8 @@ export type { DuckDbEngine, DuckDbOptions }
 interface Execution {
   readonly access: Access
   /**
-   * The engine makes all rows before the first is read. Writes must end at once, and short results
-   * take half as many calls of the engine.
+   * The engine materializes all rows before the first is read. Writes must finish at once, and
+   * short results then take half as many engine calls.
    */
   readonly isWhole: boolean
   readonly isDescription: boolean
@@ -55,7 +55,7 @@ interface Execution {
   readonly onBegun: () => void
 }
 
-/** A statement that runs has taken its snapshot by then, and needs no table held any longer. */
+/** A running statement has taken its snapshot after this time, so its tables can be released. */
 const SNAPSHOT_MS = 200
 const TRANSACTIONS_MAX_DEFAULT = 32
 
@@ -68,9 +68,9 @@ export class Engine implements DuckDbEngine {
   readonly #instance: duckdb.Database
   readonly #classifier: StatementClassifier
   readonly #pool: ConnectionPool
-  /** Open transactions hold theirs for long, and must not keep queries waiting. */
+  /** A separate pool, so that long transactions do not keep queries waiting. */
   readonly #transactionPool: ConnectionPool
-  /** How a write is refused; null when it is not. */
+  /** Error code that refuses writes; null if writes are allowed. */
   readonly #writeRefusal: 'ERR_READ_ONLY' | 'ERR_NOT_PRIMARY' | null
   readonly #log: Log
   readonly #threads: number
@@ -116,7 +116,7 @@ export class Engine implements DuckDbEngine {
     return this.#writes
   }
 
-  /** A DuckDB file is locked for other processes as long as it is open here. */
+  /** Counts writes for a DuckDB file, which no other process can change while it is open here. */
   dataVersion(): Promise<string | null> {
     return this.#tables?.version() ?? Promise.resolve(String(this.#writes))
   }
@@ -165,7 +165,7 @@ export class Engine implements DuckDbEngine {
       const result = await this.#open(run, request, isWhole, onBegun)
       const encoder = new ResultEncoder(result, run)
       const { format, header, first, complete } = await encoder.start()
-      // The answer does not wait for the connection's way back.
+      // The response does not wait for the connection's release.
       if (complete) void run.end()
       return {
         format,
@@ -213,8 +213,7 @@ export class Engine implements DuckDbEngine {
       threads: engineThreads,
       log: this.#log,
       release: (state) => {
-        // Also where it was rolled back: what its own statements taught the classifier is not so
-        // any more.
+        // Clear the classifier's cache after a rollback, too: it may hold changes that are undone.
         if (access === 'write') this.#handleWrite()
         this.#transactionPool.release(connection, state)
       },
@@ -292,7 +291,7 @@ export class Engine implements DuckDbEngine {
   }
 
   /**
-   * Statements are prepared anew for each query: DuckDB plans with what it knows of the data, and
+   * Prepares the statement anew for each query: DuckDB plans with statistics of the data, and
    * counts wrong when a prepared statement runs again after a write.
    */
   async #prepare(
@@ -302,7 +301,7 @@ export class Engine implements DuckDbEngine {
   ): Promise<{ statement: duckdb.PreparedStatement; type: duckdb.StatementType }> {
     // The classifier and the engine both refuse more than one statement.
     const statement = await run.call(async (connection) => {
-      // Constants are computed as the statement is prepared.
+      // Apply the settings first: DuckDB evaluates constants while it prepares.
       await useCallerRules(connection, rules)
       return await duckdb.prepare(connection, sql)
     })
@@ -317,7 +316,7 @@ export class Engine implements DuckDbEngine {
     return described
   }
 
-  /** Ends the run, and says what its caller is to throw. */
+  /** Ends the run and returns the error to throw. */
   async #fail(
     run: Pick<QueryRun, 'end' | 'signal'>,
     request: EngineRequest,
@@ -360,7 +359,7 @@ export class Engine implements DuckDbEngine {
     return sqlError(failure, sql, this.#tables?.nextStepOf(failure))
   }
 
-  /** Before it runs, or by the engine, which then has changed nothing. */
+  /** Returns the error for a refused write. The write has changed nothing. */
   #refuseWrite(): MeshError {
     if (this.isReadOnly) return readOnlyError(this)
     return new MeshError('ERR_NOT_PRIMARY', `This node serves ${this.database} as a replica.`, {

@@ -1,4 +1,4 @@
-/** What a DuckDB engine is opened with, and what it offers beside queries. */
+/** Options and interface of the DuckDB engine. */
 import type { TableDigest, TableReport, TableSettings } from '../file-tables.ts'
 import type { Log } from '../../base/log.ts'
 import type { DatabaseRole, QueryEngine } from '../engine.ts'
@@ -10,30 +10,27 @@ export interface DuckDbOptions {
   readonly path: string
   /** A file is opened for writing only as `primary`; a folder is never written. */
   readonly role: DatabaseRole
-  /** Beyond it the engine spills to disk, then refuses. */
+  /** Above this limit the engine spills to disk, then refuses queries. */
   readonly memoryLimitBytes: number
   /** Threads of the engine, shared by all queries of this database. */
   readonly threads: number
-  /** Spill files go to a subfolder of it; null: no spilling. */
+  /** Parent folder for spill files; null disables spilling. */
   readonly tempDir: string | null
   /** Default 8 GiB. */
   readonly tempBytesMax?: number
-  /** Queries with a connection of their own. */
+  /** Maximum number of running queries, each on its own connection. */
   readonly concurrentQueriesMax: number
-  /** Queries that may wait for one; default 4 × `concurrentQueriesMax`. */
+  /** Maximum number of queries waiting for a connection; default 4 × `concurrentQueriesMax`. */
   readonly waitingQueriesMax?: number
-  /** Open at once, each with a connection beside those of the queries; default 32. */
+  /** Maximum number of open transactions, each on an additional connection; default 32. */
   readonly transactionsMax?: number
-  /** Where tables of data files are kept; null: in memory. Belongs to one process at a time. */
+  /** Cache folder for file tables, used by one process at a time; null: in memory. */
   readonly cacheDir?: string | null
-  /** For all databases with this `cacheDir` together; null: half of the free space of its disk. */
+  /** Limit for all databases that share `cacheDir`; null: half of its disk's free space. */
   readonly cacheBytesMax?: number | null
-  /** Settings for the tables of data files, by table name. */
+  /** Settings for file tables, by table name. */
   readonly tables?: Readonly<Record<string, TableSettings>>
-  /**
-   * Age up to which queries get the last state of a table while its changed files are still read;
-   * null: they wait.
-   */
+  /** Maximum staleness of a table that is served while its files reload; null: queries wait. */
   readonly serveStaleMs?: number | null
   /** Opens a database in memory instead of `path`. */
   readonly memory?: MemoryContent

@@ -29,8 +29,7 @@ export function configuration(
     allow_community_extensions: false,
     allow_persistent_secrets: false,
     errors_as_json: true,
-    // Gives what chunks held back to the system within seconds, instead of when the engine next
-    // allocates.
+    // Returns freed memory to the system within seconds, not at the engine's next allocation.
     allocator_background_threads: true,
   }
 }
@@ -69,7 +68,7 @@ export async function closeDoors(
     `SET GLOBAL allowed_directories = [${folders.map(sqlString).join(', ')}]`,
   )
   await runStatement(connection, 'SET GLOBAL enable_external_access = false')
-  // Connections set them for themselves; users' statements set nothing.
+  // Connections set these for themselves; users' statements cannot set anything.
   const ofConnections = [STREAMING_BUFFER.setting, ...CALLER_SETTINGS].map(sqlString)
   await runStatement(connection, `SET GLOBAL allowed_configs = [${ofConnections.join(', ')}]`)
   await runStatement(connection, 'SET GLOBAL lock_configuration = true')

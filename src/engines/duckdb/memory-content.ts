@@ -1,15 +1,15 @@
-/** What the node itself puts into a database in memory. */
+/** The content that the node puts into an in-memory database. */
 
-/** A statement of the node itself, which nothing checks. */
+/** A statement of the node itself, which bypasses the statement policy. */
 export interface OwnStatement {
   readonly sql: string
   readonly parameters?: readonly string[]
 }
 
 export interface MemoryContent {
-  /** Make the tables and views when the database opens. */
+  /** Statements that create the tables and views when the database opens. */
   readonly statements: readonly OwnStatement[]
-  /** Files, and folders with all that is in them, that the views read. */
+  /** Files and folders that the views may read. */
   readonly files: readonly string[]
   readonly folders: readonly string[]
 }

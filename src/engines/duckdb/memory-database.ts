@@ -40,7 +40,7 @@ export class MemoryEngine extends Engine {
     }
   }
 
-  /** Takes effect as a whole. Running queries keep the tables that they began with. */
+  /** Applies the statements atomically. Running queries keep the tables that they began with. */
   async define(statements: readonly OwnStatement[]): Promise<void> {
     const defining = this.#defining.then(() => this.#define(statements))
     this.#defining = defining.catch(() => undefined)

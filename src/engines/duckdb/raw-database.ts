@@ -11,12 +11,12 @@ export async function openDatabase(
   return duckdb.open(path, config)
 }
 
-/** All of a small result as text. */
+/** Reads all rows of a small result as text. */
 export async function strings(result: duckdb.Result): Promise<string[][]> {
   return (await nullableStrings(result)).map((row) => row.map(String))
 }
 
-/** All of a small result as text, with its nulls. */
+/** Reads all rows of a small result as text, keeping nulls. */
 export async function nullableStrings(result: duckdb.Result): Promise<Array<Array<string | null>>> {
   const rows: Array<Array<string | null>> = []
   for (;;) {

@@ -1,5 +1,5 @@
 /**
- * DuckDB's errors as the mesh's. Connections run with `errors_as_json`, which adds the position.
+ * Translates DuckDB's errors into MeshErrors. Connections use `errors_as_json` to get positions.
  */
 import { MeshError, errorMessage } from '../../base/errors.ts'
 
@@ -89,9 +89,7 @@ function isConflict({ kind, message }: EngineFailure): boolean {
   return kind === 'TransactionContext' && !message.includes('transaction is aborted')
 }
 
-/**
- * Writing to what was opened read-only, which the engine alone can see behind a view or a macro.
- */
+/** Whether the statement tried to write to a read-only database, as a view or a macro may do. */
 export function isReadOnlyViolation(failure: EngineFailure): boolean {
   return failure.message.includes('read-only mode')
 }

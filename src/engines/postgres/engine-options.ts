@@ -7,7 +7,7 @@ export interface PostgresOptions {
   readonly database: string
   /** `postgres://user@host:port/database`, with `connections` and `passfile` as parameters. */
   readonly url: string
-  /** How often role and lag are asked for; default 1 s. */
+  /** Interval for polling role and lag; default 1 s. */
   readonly pollIntervalMs?: number
   readonly log: Log
 }
@@ -20,8 +20,8 @@ export interface PostgresEngine extends QueryEngine {
   dataVersion(): Promise<string | null>
   tablesOf(sql: string): readonly string[]
   /**
-   * Lends a connection to a session that speaks the protocol itself. `access`: whether the session
-   * may write, for which the server has to be the primary.
+   * Borrows a pooled connection for a session that speaks the protocol itself. An `access` of
+   * `write` requires the primary.
    * @throws MeshError
    */
   lend(receiver: LinkReceiver, signal: AbortSignal, access: Access): Promise<ServerLink>

@@ -1,6 +1,6 @@
 /**
- * What a PostgreSQL server says beside the message of an error (manual, "Error and Notice Message
- * Fields"), and what to do about it.
+ * Reads the fields of a PostgreSQL error (manual, "Error and Notice Message Fields"), and chooses
+ * the next step for it.
  */
 import { MeshError, type MeshErrorInit } from '../../base/errors.ts'
 
@@ -34,7 +34,7 @@ const ACCOUNT =
   'Correct the user of the database’s URL, or its password in the password file or PGPASSWORD. The node keeps trying.'
 const AUTHORITY =
   'Name the authority that signed the certificate of the server with sslrootcert in the URL.'
-/** Next steps for a server that lets the node not in. */
+/** Next steps for a connection that fails or is refused. */
 const REFUSAL_STEPS: Readonly<Record<string, string>> = {
   '28': ACCOUNT,
   '3D000': 'Create the database on the server, or correct its name in the URL.',
@@ -70,7 +70,7 @@ export function serverDetails(error: unknown, sql: string): Record<string, strin
   return details
 }
 
-/** The server's own hint, or what its SQLSTATE calls for. */
+/** Returns the server's hint, or else the next step for the SQLSTATE. */
 export function stepFor(error: unknown): Pick<MeshErrorInit, 'nextStep'> {
   const { hint } = error as { readonly hint?: unknown }
   if (typeof hint === 'string' && hint !== '') return { nextStep: hint }
@@ -79,14 +79,14 @@ export function stepFor(error: unknown): Pick<MeshErrorInit, 'nextStep'> {
 
 /** The next step for a server that cannot be reached, or that refuses the node. */
 export function refusalStepFor(error: unknown): Pick<MeshErrorInit, 'nextStep'> {
-  // Of the password file or the service file, for example.
+  // A MeshError, as for the password file or the service file, has its own next step.
   if (error instanceof MeshError) return { nextStep: error.nextStep }
   if (error instanceof Error && error.message.includes('unsupported startup parameter'))
     return {
       nextStep:
         'Take options out of the URL, and set them for the role or the database: a pooler stands in between. With ignore_startup_parameters it would drop them.',
     }
-  // The client's own words, without a code.
+  // This error of `pg` has no code.
   if (error instanceof Error && error.message.includes('does not support SSL'))
     return {
       nextStep:
@@ -103,13 +103,13 @@ function stepIn(
   return nextStep === undefined ? {} : { nextStep }
 }
 
-/** Characters from 0, and line and column from 1, as for every engine. */
+/** Locates the error in the statement: position from 0, line and column from 1. */
 function placeOf(error: unknown, sql: string): Record<string, number> {
   const reported = Number((error as { readonly position?: unknown }).position ?? Number.NaN)
   return Number.isSafeInteger(reported) && reported > 0 ? placeAt(sql, reported - 1) : {}
 }
 
-/** `characters`: how many stand before the place, as the server counts them: in code points. */
+/** Converts an offset in code points, as the server counts, to position, line and column. */
 export function placeAt(sql: string, characters: number): Record<string, number> {
   const position = [...sql].slice(0, characters).join('').length
   const before = sql.slice(0, position)

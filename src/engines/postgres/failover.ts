@@ -12,12 +12,12 @@ export class PostgresFailover implements FailoverServer {
     this.#watch = watch
   }
 
-  /** `replica` also for a primary that gets no writes. */
+  /** The effective role: a primary that has been replaced counts as `replica`. */
   get role(): DatabaseRole {
     return this.isReplaced ? 'replica' : this.#watch().state.role
   }
 
-  /** Another primary is in use, so that this server misses what is written there. */
+  /** Whether the mesh uses another primary, whose writes this server misses. */
   get isReplaced(): boolean {
     return this.#watch().state.role === 'primary' && this.#primary.refusal !== null
   }
@@ -27,7 +27,7 @@ export class PostgresFailover implements FailoverServer {
     return this.isReplaced ? null : this.#watch().lagMs()
   }
 
-  /** The line of history of the primary in use; null while none is known. */
+  /** The timeline of the primary in use; null while unknown. */
   get inUse(): PrimaryState['inUse'] {
     return this.#primary.inUse
   }
@@ -55,7 +55,7 @@ export class PostgresFailover implements FailoverServer {
   handlePrimary(state: PrimaryState): void {
     const wasUp = this.#primary.isUp
     this.#primary = state
-    // A promotion is due.
+    // This replica may be promoted now, so poll at once.
     if (wasUp && !state.isUp && this.#watch().state.role === 'replica') void this.#watch().poll()
   }
 

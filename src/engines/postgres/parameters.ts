@@ -75,7 +75,10 @@ function textOf(value: QueryValue, index: number): string | null {
   return isList(value) ? arrayText(value, index) : jsonText(value, index)
 }
 
-/** Every item in quotes, so that no text in it means anything else; nested lists are dimensions. */
+/**
+ * Writes an array literal. Every item is quoted to keep its text literal; nested lists are
+ * dimensions.
+ */
 function arrayText(items: readonly QueryValue[], index: number): string {
   const parts = items.map((item) => {
     if (isListItem(item)) return textOf(item, index)
@@ -89,7 +92,7 @@ function isListItem(item: QueryValue): boolean {
   return item instanceof TypedValue ? isList(item.value) : isList(item)
 }
 
-/** 64-bit integers with all their digits, which JSON numbers may have. */
+/** Writes JSON in which 64-bit integers keep all their digits. */
 function jsonText(value: QueryValue, index: number): string {
   if (typeof value === 'bigint') return String(value)
   if (value === null || typeof value === 'boolean') return String(value)
@@ -108,7 +111,7 @@ function timestampText(value: Date): string {
   return yearText(value.getUTCFullYear(), value.toISOString().replace(/^[+-]?\d+/, ''))
 }
 
-/** Years outside 1–9999 in PostgreSQL's way, which has no sign and no year 0. */
+/** Writes a year as PostgreSQL does: without a sign, and BC for years below 1. */
 function yearText(year: number, rest: string): string {
   return year > 0
     ? `${String(year).padStart(4, '0')}${rest}`

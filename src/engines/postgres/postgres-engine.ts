@@ -1,7 +1,4 @@
-/**
- * A PostgreSQL server's database behind the engine port: the node stands in front of it, the server
- * keeps the data and replicates it.
- */
+/** The engine for a database of a PostgreSQL server. The server stores and replicates the data. */
 import type { MeshError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type {
@@ -54,7 +51,10 @@ export class Engine implements PostgresEngine {
   readonly database: string
   readonly #log: Log
   readonly #pool: ClientPool
-  /** The same, unless it has a single connection: a query within a transaction needs another. */
+  /**
+   * The query pool, unless that has a single connection: a query during a transaction needs
+   * another.
+   */
   readonly #transactionPool: ClientPool
   readonly #pools: ReadonlySet<ClientPool>
   readonly #links: ServerLinks
@@ -153,7 +153,7 @@ export class Engine implements PostgresEngine {
     return this.failover.lagMs
   }
 
-  /** Why the server does not answer; null while it does. */
+  /** The reason why the server is unreachable; null while it responds. */
   get failure(): string | null {
     return this.#watch.failure
   }
@@ -201,8 +201,7 @@ export class Engine implements PostgresEngine {
     const fail = async (error: unknown): Promise<MeshError> => {
       const isOverdue = performance.now() - startedMs >= (request.timeoutMs ?? Infinity)
       await run?.undo()
-      // A server that went away, or that has become a replica, is to be known of before the next
-      // query comes.
+      // Poll now, so that the next query finds the server marked as down, or as a replica.
       if (isConnectionLost(error) || (error as { readonly code?: unknown }).code === '25006')
         await this.#watch.poll()
       const told = meshErrorOf(error, {
@@ -251,7 +250,7 @@ export class Engine implements PostgresEngine {
     }
   }
 
-  /** Asks the server to stop what a connection does. */
+  /** Asks the server to cancel the connection's running statement. */
   #cancel({ isDirect, backendPid, client }: PooledConnection): Promise<boolean> {
     return isDirect ? this.#watch.cancel(backendPid) : cancelByKey(client)
   }
@@ -276,7 +275,7 @@ export class Engine implements PostgresEngine {
   }
 
   async #explain(error: unknown, { request, ...run }: FailedRead): Promise<MeshError> {
-    // If the loss is known, another look would only delay the next copy's answer.
+    // If the server is known to be down, a poll would only delay the retry on another copy.
     if ((isConnectionLost(error) && this.isReady()) || codeOf(error) === '25006')
       await this.#watch.poll()
     const told = meshErrorOf(error, {
@@ -307,11 +306,11 @@ export class Engine implements PostgresEngine {
   async #finish(run: Pick<StatementRun, 'access' | 'commit' | 'end'>): Promise<void> {
     await run.commit()
     if (run.access === 'write') this.#forget()
-    // The answer does not wait for the connection's way back.
+    // The response does not wait for the connection's release.
     void run.end()
   }
 
-  /** Forgets what was read from the catalogue, because a write may have changed it. */
+  /** Clears the catalog caches, because a write may have changed the catalog. */
   #forget(): void {
     this.#classifier.forget()
     this.#types.forget()
@@ -322,7 +321,7 @@ export class Engine implements PostgresEngine {
     if (this.#closing.signal.aborted) return
     this.#closing.abort()
     this.#links.close()
-    // First the queries: cancelling them goes through the watch.
+    // Close the pools first: their cancel requests go through the watch.
     await Promise.all([...this.#pools].map((pool) => pool.close()))
     await this.#watch.close()
     this.#classifier.close()

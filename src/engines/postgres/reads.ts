@@ -1,6 +1,6 @@
 /**
- * Reads outside of transactions. Readers that can decode a server's own rows get those; for others
- * they are encoded here.
+ * Runs reads outside transactions. Readers that can decode the server's rows get them unchanged;
+ * for others they are encoded here.
  */
 import type { EngineRequest } from '../engine.ts'
 import { type EngineResult, takesServerRows } from '../../query-protocol/results/encoded-result.ts'
@@ -24,9 +24,9 @@ export interface ReadsParts {
   readonly pool: ClientPool
   readonly types: TypeCatalog
   readonly headers: ServerRowsHeaders
-  /** Asks the server to stop what a connection does. */
+  /** Asks the server to cancel the connection's running statement. */
   readonly cancel: (on: PooledConnection) => Promise<boolean>
-  /** The error that the caller gets for one of the server or the pool. */
+  /** Translates an error of the server or the pool for the caller. */
   readonly explain: (error: unknown, failed: FailedRead) => Promise<Error>
 }
 
@@ -34,9 +34,9 @@ export interface FailedRead {
   readonly request: EngineRequest
   /** Whether the caller of the read has rows already. */
   readonly delivered: boolean
-  /** There was no connection for it. */
+  /** The read failed before it got a connection. */
   readonly isConnecting: boolean
-  /** The time that the server was given is over. */
+  /** The statement's timeout has passed. */
   readonly isOverdue: boolean
 }
 

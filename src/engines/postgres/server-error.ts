@@ -1,6 +1,6 @@
 /**
- * PostgreSQL's errors, and a lost connection's, as the mesh's (SQLSTATE: PostgreSQL manual,
- * Appendix A).
+ * Translates server and connection errors into MeshErrors (SQLSTATE: PostgreSQL manual, Appendix
+ * A).
  */
 import { MeshError, errorMessage } from '../../base/errors.ts'
 import { codeOf, refusalStepFor, serverDetails, stepFor } from './error-fields.ts'
@@ -11,9 +11,9 @@ export interface FailedRun {
   readonly access: 'read' | 'write'
   /** The server refused the connection, so that the statement never reached it. */
   readonly isConnecting?: boolean
-  /** Nothing of a write was kept, because it ended before its commit was sent. */
+  /** The write was rolled back, because it ended before its commit was sent. */
   readonly isUndone?: boolean
-  /** The time that the server was given for the statement is over. */
+  /** The statement's timeout has passed. */
   readonly isOverdue?: boolean
   readonly aborted: boolean
   /** Whether its caller has rows already. */
@@ -37,11 +37,11 @@ const CONNECTION_LOST = new Set([
   'ENOTFOUND',
   'EAI_AGAIN',
 ])
-/** The client's own answer on a connection that had ended before. */
+/** The error of `pg` for a query on a connection that had already closed. */
 const NEVER_SENT = /is not queryable$/
 const TOO_MANY = new Set(['53300', '53400'])
 
-/** It says nothing about the statement, but that the server is not to be had. */
+/** Whether the error means that the server is unavailable, whatever the statement was. */
 export function isConnectionLost(error: unknown): boolean {
   const code = codeOf(error)
   // 08P01 is a protocol violation by its name, and a wrong number of parameters in practice.
@@ -53,7 +53,7 @@ export function isConnectionLost(error: unknown): boolean {
   )
 }
 
-/** For whoever asks for a database whose server cannot be reached, or refuses the node. */
+/** Returns the error for a database whose server is unreachable, or refuses the node. */
 export function unreachableError(
   database: string,
   { failure, cause }: { readonly failure: string | null; readonly cause: unknown },
@@ -89,8 +89,7 @@ export function meshErrorOf(error: unknown, run: FailedRun): MeshError {
     )
   if (isConnectionLost(error) || run.isConnecting === true) return lostError(message, run, error)
   if (code === '57014') return stoppedError(message, run, error)
-  // A replica had to choose between the statement and replaying what the primary removed;
-  // elsewhere, or later, it runs.
+  // A recovery conflict on a replica cancelled the read. It can succeed elsewhere, or later.
   if (code.startsWith('40') && run.access === 'read') return lostError(message, run, error)
   if (code === '40001' || code === '40P01')
     return new MeshError('ERR_TRANSACTION_CONFLICT', message, {
@@ -155,7 +154,7 @@ function lostError(
 }
 
 function stoppedError(message: string, run: FailedRun, cause: unknown): MeshError {
-  // The code is that of a cancellation, too, and the message may be in any language.
+  // Timeouts and cancellations share this code, and the message may be in any language.
   if (run.isOverdue === true)
     return new MeshError(
       'ERR_QUERY_TIMEOUT',
@@ -213,7 +212,9 @@ export function abortedError(): MeshError {
   )
 }
 
-/** An attempt at several addresses of a host has no message of its own. */
+/**
+ * Returns an error's message. A failed attempt at several addresses has none, so use the first's.
+ */
 export function textOf(error: unknown): string {
   if (error instanceof AggregateError && error.errors.length > 0) return textOf(error.errors[0])
   return errorMessage(error)

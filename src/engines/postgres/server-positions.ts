@@ -1,6 +1,6 @@
 /**
- * Positions in the write-ahead log of a server: that of a write, for the session that made it, and
- * whether a read here sees the write at a position.
+ * Works with positions in a server's write-ahead log: reads the position of a write, and checks
+ * whether a read on this server sees the write at a position.
  */
 import { coverageOf, type Coverage } from './core/coverage.ts'
 import {
@@ -16,7 +16,7 @@ import { cancelledError } from '../engine-errors.ts'
 
 /** The answer to `POSITION_QUERY`. */
 export type PositionRow = ReadonlyArray<string | null>
-/** Reads the position in it; null if it is unknown. */
+/** Extracts the position from the row; null if it is unknown. */
 export type PositionReader = (row: PositionRow) => string | null
 type Rows = ReadonlyArray<ReadonlyArray<string | null>>
 type Line = Pick<Position, 'system' | 'timeline'>
@@ -28,8 +28,8 @@ export interface ServerPositionsParts {
 }
 
 /**
- * Where the log ends after a commit on the same connection. Others may have written a little more
- * meanwhile: in a failover right then, a write may be reported as lost that is there. The name of
+ * Reads the end of the log after a commit on the same connection. Other sessions may have written
+ * more meanwhile, so a failover at that moment may report a surviving write as lost. The name of
  * the WAL file starts with the timeline.
  */
 export const POSITION_QUERY =
@@ -38,9 +38,9 @@ export const POSITION_QUERY =
 const REPLAYED_QUERY =
   'SELECT pg_catalog.pg_last_wal_replay_lsn()::text, (SELECT received_tli FROM pg_catalog.pg_stat_wal_receiver)'
 
-/** Longer than healthy replicas lag. After that the primary answers sooner. */
+/** Maximum wait for replay. Healthy replicas lag less; beyond it the primary responds sooner. */
 const REPLAY_WAIT_MS = 100
-/** After a wait in vain, reads are passed on at once for this long. */
+/** After a wait has timed out, reads skip the wait for this long. */
 const HOPELESS_MS = 1_000
 const STATE_CHANGES_MAX = 3
 const PAGE_BYTES = 8_192n
@@ -50,7 +50,7 @@ const SEGMENT_HEADER_BYTES = 40n
 
 export class ServerPositions {
   readonly #parts: ServerPositionsParts
-  /** The line of history that the facts below belong to, and the role on it. */
+  /** The timeline and role for which the fields below are cached. */
   #of = ''
   #replayed = 0n
   #ends: ReadonlyMap<number, bigint> = new Map()
@@ -64,14 +64,14 @@ export class ServerPositions {
   }
 
   /**
-   * Learns where the earlier timelines ended. A promoted server forgets it when it restarts, so
-   * call this when its role has changed.
+   * Reads where the earlier timelines ended. Call it when the server's role has changed, because a
+   * promoted server forgets this when it restarts.
    */
   handleChange(): void {
     if (this.#parts.watch.state.ready) void this.#learnEnds()
   }
 
-  /** Absent for a server that does not tell its history: it may not know the query either. */
+  /** Returns no reader for a server that reports no timeline: it may not know the query either. */
   reader(isWanted: boolean | undefined): PositionReader | undefined {
     return isWanted === true && this.#parts.watch.state.history !== null
       ? (row) => this.#positionIn(row)
@@ -124,7 +124,7 @@ export class ServerPositions {
     })
   }
 
-  /** Polls ever more slowly, together with the other reads that wait. */
+  /** Polls with exponential backoff, sharing each poll with the other waiting reads. */
   async #waitFor(wanted: Position, signal: AbortSignal): Promise<Coverage> {
     const startedMs = performance.now()
     for (let delayMs = 1; ; delayMs *= 2) {
@@ -145,7 +145,7 @@ export class ServerPositions {
     }
   }
 
-  /** One question at a time: its answer serves all reads that wait. */
+  /** Runs one query at a time, whose result serves all waiting reads. */
   #poll(): Promise<void> {
     return (this.#polling ??= this.#askReplayed().finally(() => {
       this.#polling = null
@@ -156,7 +156,7 @@ export class ServerPositions {
     const { watch } = this.#parts
     const { state } = watch
     const [[lsn, timeline] = []] = (await watch.query(REPLAYED_QUERY, [])) ?? []
-    // The replica follows another timeline since the watch has looked.
+    // The replica has switched timelines since the watch last polled.
     if (typeof timeline === 'string' && Number(timeline) !== lineOf(state)?.timeline) {
       await watch.poll()
       return
@@ -177,7 +177,10 @@ export class ServerPositions {
     this.#learning = null
   }
 
-  /** A server that is promoted meanwhile is asked again: only then does it tell. */
+  /**
+   * Reads the timeline ends, and again if the server is promoted meanwhile, since it then knows
+   * more.
+   */
   async #knowEnds(): Promise<void> {
     for (let changes = 0; changes < STATE_CHANGES_MAX; changes++) {
       this.#keepTo(this.#parts.watch.state)
@@ -199,8 +202,8 @@ export class ServerPositions {
   async #askEnds(of: string, timeline: number): Promise<void> {
     const { watch } = this.#parts
     const ends = historyOf(await this.#historyFile(timeline))
-    // A promoted server remembers where its recovery ended: there its timeline began. After a crash
-    // it is where it recovered to, which is later.
+    // A promoted server remembers where its recovery ended, which is where its timeline began.
+    // After a crash it reports the end of crash recovery, which is later.
     const answer =
       watch.state.role === 'primary'
         ? await watch.query('SELECT pg_catalog.pg_last_wal_replay_lsn()::text', [])
@@ -216,7 +219,9 @@ export class ServerPositions {
     this.#endsBy = parseLsn(replayed ?? '')
   }
 
-  /** Only some roles may read it. The server would log each refusal, so ask for the right first. */
+  /**
+   * Reads the timeline's history file. Checks the privilege first: the server logs each refusal.
+   */
   async #historyFile(timeline: number): Promise<string> {
     const ask = async (sql: string, values: readonly unknown[]): Promise<Rows> =>
       (await this.#parts.watch.query(sql, values)) ?? []
@@ -227,7 +232,7 @@ export class ServerPositions {
     return rows[0]?.[0] ?? ''
   }
 
-  /** The same place on the newest timeline, so that each replica can judge it. */
+  /** Translates the position to the newest timeline, so that every replica can compare it. */
   #translated(wanted: Position): string {
     const line = lineOf(this.#parts.watch.state)
     if (line === null) return writePosition(wanted)
@@ -263,8 +268,8 @@ function lineOf({ history }: ServerState): Line | null {
 }
 
 /**
- * At the start of a page the server names the place behind its header. A replica that has replayed
- * everything is before it until the next record comes.
+ * At the start of a page the server reports the LSN after the page header. A replica that has
+ * replayed everything stays before the header until the next record arrives.
  */
 function withoutHeader(lsn: bigint): bigint {
   if (lsn % PAGE_BYTES === PAGE_HEADER_BYTES) return lsn - PAGE_HEADER_BYTES

@@ -1,4 +1,4 @@
-/** What a PostgreSQL server tells of its role, its history and its positions, in one question. */
+/** Reads a PostgreSQL server's role, timeline and WAL positions in one query. */
 
 import type { ReplicaReading } from './core/freshness.ts'
 import { parseLsn } from '../../query-protocol/core/position.ts'
@@ -11,7 +11,7 @@ export interface ServerReading {
   readonly hasReceiver: boolean
   /** Only for roles with the rights of `pg_monitor`. */
   readonly receiverSilentMs: number | null
-  /** Null where the server has no control file that it tells of. */
+  /** Null if the server does not expose a control file. */
   readonly line: {
     readonly system: string
     readonly timeline: number
@@ -70,8 +70,8 @@ export function readServer(row: ReadonlyArray<string | null>): ServerReading {
 }
 
 /**
- * Positions of two timelines cannot be compared. True only for a role that may read which timeline
- * the receiver gets.
+ * Whether the replica receives an older timeline than the primary writes, so that their positions
+ * cannot be compared. Always false for a role that may not read the receiver's timeline.
  */
 export function receivesOlderLine(
   { receiverSilentMs, line }: ServerReading,

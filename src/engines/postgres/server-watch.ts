@@ -1,8 +1,7 @@
 /**
- * One connection beside the pool: asks the server now and again for its role and lag, so that a
- * promotion is noticed, and comes back with a growing delay when the server is gone. Cancellations
- * and questions to the catalogue go through it as well, since the pool may be full of what is to be
- * cancelled.
+ * Polls the server's role and lag on one connection outside the pool, so that a promotion is
+ * noticed, and reconnects with a growing delay. Cancel requests and catalog queries use this
+ * connection, too, since the pool may be full of the queries to cancel.
  */
 import type { Log } from '../../base/log.ts'
 import { Freshness } from './core/freshness.ts'
@@ -35,10 +34,7 @@ export interface WatchClient {
 export interface ServerWatchOptions {
   readonly database: string
   readonly createClient: () => WatchClient
-  /**
-   * Role and lag are as old as this at most. Rises: a promotion is noticed later. Falls: more
-   * questions to the server.
-   */
+  /** Maximum age of role and lag. Higher: a promotion is noticed later. Lower: more queries. */
   readonly pollIntervalMs: number
   /** Position of the primary in use; null when it cannot be asked. */
   readonly primaryPosition: () => Promise<AskedPosition | null>
@@ -50,27 +46,27 @@ export interface ServerWatchOptions {
 
 export interface ServerState {
   readonly ready: boolean
-  /** What the server is, whether or not it takes the writes of the mesh. */
+  /** The server's own role, whether or not it takes the writes of the mesh. */
   readonly role: DatabaseRole
   /**
-   * The line of history that the server writes or follows: `SYSTEM/TIMELINE`, its system identifier
-   * and its timeline. Null when the server does not tell. A replica tells its newest timeline at
-   * once only to a role with the rights of `pg_monitor`; to others it may still tell an older one.
+   * The timeline that the server writes or follows, as `SYSTEM/TIMELINE`; null if the server does
+   * not report it. A replica reports its newest timeline at once only to a role with the rights of
+   * `pg_monitor`; other roles may still see an older one.
    */
   readonly history: string | null
-  /** What the server says of itself; null while it does not answer or tell. */
+  /** The server's own report; null while it is down, or if it reports no timeline. */
   readonly report: ServerReport | null
   readonly isOrphaned: boolean
 }
 
-/** How soon a server that went down, or a promotion that is due, is noticed. */
+/** Poll interval while the server is down or a promotion is expected. */
 const QUICK_LOOK_MS = 100
-/** Time for which to look that often; after it, SLOW_LOOK_MS. */
+/** Duration of quick polling; after it, SLOW_POLL_MS applies. */
 const QUICK_FOR_MS = 300_000
 const SLOW_LOOK_MS = 500
-/** Between two attempts at a server that refuses the login: it logs each. */
+/** Retry delay after a refused login, since the server logs each attempt. */
 const REFUSED_RETRY_MS = 5_000
-/** Between two looks at a replica, for its lag. */
+/** Poll interval for a replica's lag. */
 const REPLICA_LOOK_MS = 500
 /** The primary's position is awaited this long before the replica is asked for its own. */
 const POSITION_WAIT_MS = 100
@@ -84,12 +80,11 @@ const DOWN: ServerState = {
 }
 
 /**
- * Reads what is committed and visible, rather than the position in the WAL: at a primary a commit
- * is in the WAL some milliseconds before it is visible, and a result that was read between the two
- * would pass for one of after it. A snapshot's text changes with each transaction that ends and
- * with nothing else. At a standby it leaves out who is running, so that two commits out of the
- * order of their numbers may look like one: there the position of what is replayed belongs to it,
- * which moves right after each commit has become visible.
+ * Reads what is committed and visible, not the WAL position: on a primary a commit reaches the WAL
+ * some milliseconds before it is visible, so a result read in between would pass for a newer one. A
+ * snapshot's text changes exactly when a transaction ends. On a standby it omits running
+ * transactions, so two commits out of ID order may look like one. The replay position, which moves
+ * right after each commit becomes visible, is therefore added there.
  */
 const VERSION_QUERY = `SELECT pg_catalog.pg_current_snapshot()::text, CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_last_wal_replay_lsn()::text ELSE '' END`
 
@@ -101,16 +96,14 @@ export class ServerWatch {
   #timer: NodeJS.Timeout | null = null
   #polling: Promise<void> | null = null
   #asking: Promise<unknown> = Promise.resolve()
-  /** Start of the time in which to look often; null while there is no reason to. */
+  /** Start of the quick polling; null while there is no reason for it. */
   #quickSinceMs: number | null = null
   #failure: string | null = null
   #cause: unknown = null
   #closed = false
-  /**
-   * The server behind a connection may be another one than the last: restarted from a backup, say.
-   */
+  /** Counts connections. Each may lead to another server, such as one restored from a backup. */
   #connects = 0
-  /** False while connected to a server that does not answer questions about its history. */
+  /** False while connected to a server that cannot report its timeline. */
   #tellsHistory = true
 
   constructor(options: ServerWatchOptions) {
@@ -121,35 +114,35 @@ export class ServerWatch {
     return this.#state
   }
 
-  /** 0 at a primary; null while unknown. */
+  /** Returns the replication lag: 0 on a primary, null while unknown. */
   lagMs(): number | null {
     if (!this.#state.ready) return null
     if (this.#state.role === 'primary') return 0
     return this.#freshness.lagMs(performance.now())
   }
 
-  /** Null while unknown; at a replica it grows between two looks. */
+  /** Returns a replica's staleness, which grows between two polls; null while unknown. */
   stalenessMs(): number | null {
     const { ready, role } = this.#state
     return ready && role === 'replica' ? this.#freshness.stalenessMs(performance.now()) : null
   }
 
-  /** Why it does not answer; null while it does. */
+  /** The reason why the server is unreachable; null while it responds. */
   get failure(): string | null {
     return this.#failure
   }
 
-  /** The last error of the server or of the way to it. */
+  /** The last error of the server or the network. */
   get cause(): unknown {
     return this.#cause
   }
 
-  /** Resolves after the first attempt, whatever came of it. */
+  /** Resolves after the first poll, whether or not it succeeded. */
   start(): Promise<void> {
     return this.poll()
   }
 
-  /** Now rather than at the next turn; one at a time. */
+  /** Polls now instead of at the next interval. Concurrent calls share one poll. */
   poll(): Promise<void> {
     if (this.#closed) return Promise.resolve()
     if (this.#timer !== null) clearTimeout(this.#timer)
@@ -189,7 +182,9 @@ export class ServerWatch {
     return nowMs - this.#quickSinceMs < QUICK_FOR_MS ? QUICK_LOOK_MS : SLOW_LOOK_MS
   }
 
-  /** Resolves soon in any case: the role does not wait for a primary that hangs. */
+  /**
+   * Asks for the primary's position with a timeout, so that a hung primary does not delay the poll.
+   */
   async #askPrimary(): Promise<PrimaryReading | null> {
     if (this.#state.role === 'primary') return null
     const { promise: tooLate, resolve } = Promise.withResolvers<null>()
@@ -249,7 +244,7 @@ export class ServerWatch {
 
   async #connect(): Promise<WatchClient> {
     const client = this.#options.createClient()
-    // Its end is noticed at once, not by the next poll.
+    // Notice a closed connection at once, not at the next poll.
     const onLost = (error?: Error): void => {
       if (this.#client !== client) return
       this.#lose(client, error ?? new Error('the server closed the connection'))
@@ -277,13 +272,13 @@ export class ServerWatch {
     })
     const failure = messageOf(error)
     const line = `The server of ${this.#options.database} ${this.#state.ready ? 'is lost' : 'does not answer'}: ${failure}`
-    // Once for each reason: it is asked again for as long as it takes.
+    // Warn once for each reason, since the retries never end.
     if (this.#state.ready || failure !== this.#failure)
       this.#options.log.warn({ database: this.#options.database, err: error }, line)
     else this.#options.log.debug({ database: this.#options.database, err: error }, line)
     this.#failure = failure
     this.#cause = error instanceof AggregateError ? (error.errors[0] ?? error) : error
-    // The last known role stays: what is down has not become anything else.
+    // Keep the last known role: a server that is down has not changed its role.
     this.#setState({ ...this.#state, ready: false, report: null })
   }
 
@@ -309,7 +304,7 @@ export class ServerWatch {
     this.#options.onChange()
   }
 
-  /** Rows of text; null when the server cannot be asked. */
+  /** Runs a query and returns its rows as text; null if the server is unavailable. */
   async query(
     text: string,
     values: readonly unknown[],
@@ -331,8 +326,7 @@ export class ServerWatch {
   async dataVersion(): Promise<string | null> {
     const connection = this.#connects
     const [snapshot, replayed] = (await this.query(VERSION_QUERY, []))?.[0] ?? []
-    // A connection that was lost meanwhile answers nothing, unless this is the answer of the next
-    // one.
+    // Discard the result if the watch has reconnected meanwhile.
     return typeof snapshot === 'string' &&
       typeof replayed === 'string' &&
       connection === this.#connects
@@ -340,7 +334,7 @@ export class ServerWatch {
       : null
   }
 
-  /** One after the other: the client's own queue is deprecated. */
+  /** Runs queries one at a time, because the queue of `pg` is deprecated. */
   #ask(
     client: WatchClient,
     text: string,
@@ -364,7 +358,7 @@ export class ServerWatch {
     return typeof lsn === 'string' ? `${history}/${lsn}` : null
   }
 
-  /** Whether the server was told to stop what that backend does. */
+  /** Cancels the backend's running statement. Returns whether the server sent the signal. */
   async cancel(backendPid: number): Promise<boolean> {
     return (await this.query('SELECT pg_cancel_backend($1)', [backendPid]))?.[0]?.[0] === 't'
   }

@@ -25,16 +25,16 @@ import { connectionSlots } from './connections/connection-slots.ts'
 import type { Semaphore } from '../../base/semaphore.ts'
 
 export interface TransactionsParts {
-  /** How many may have a connection at once. */
+  /** Maximum number of transactions that hold a connection. */
   readonly max: number
   readonly pool: ClientPool
   readonly lines: LineCheck
   readonly classifier: StatementClassifier
   readonly positions: ServerPositions
   readonly closing: AbortSignal
-  /** Asks the server to stop what a connection does. */
+  /** Asks the server to cancel the connection's running statement. */
   readonly cancel: (on: PooledConnection) => Promise<boolean>
-  /** Looks at once whether the server is there. */
+  /** Polls the server's state at once. */
   readonly poll: () => Promise<void>
   readonly isPrimary: () => boolean
   readonly start: (
@@ -43,7 +43,7 @@ export interface TransactionsParts {
     inspection: Inspection,
   ) => ReturnType<typeof startStatement>
   readonly finish: (run: StatementRun) => Promise<void>
-  /** Forgets what was read from the catalogue. */
+  /** Clears the catalog caches. */
   readonly forget: () => void
 }
 
@@ -89,8 +89,7 @@ export class Transactions {
         onLost,
         cancel: () => cancel(on),
         release: (state) => {
-          // Also where it was rolled back: what its own statements taught the catalogues is not so
-          // any more.
+          // Clear the catalog caches after a rollback, too: they may hold changes that are undone.
           if (access === 'write') forget()
           pool.release(on, state, access === 'write')
           releaseSlot()

@@ -27,7 +27,7 @@ export class BulkReceiver implements QueryBulkStream {
   readonly #stream: ByteStream
   readonly #options: BulkReceiverOptions
   readonly #writer: FrameWriter
-  /** Null on a shared connection: its data is decrypted and split before one stream can pause. */
+  /** Null on a shared connection, whose data is decrypted and split before one stream can pause. */
   readonly #turn: TurnBound | null
   #id = 0
   #query: ClientQuery | null = null
@@ -52,7 +52,7 @@ export class BulkReceiver implements QueryBulkStream {
     stream.onClose((error) => this.#handleClosed(error))
     stream.onBytes((chunk) => {
       this.#turn?.handleBytes(chunk.length)
-      // The chunk and its copy in the frame.
+      // Count the chunk and its copy in the frame.
       buffersMade(2 * chunk.length)
       try {
         if (!this.#closed) reader.push(chunk)

@@ -7,7 +7,7 @@ import { sqlString } from '../../../sql/quoting.ts'
 export type CallerRules = Pick<EngineRequest, 'timeZone' | 'dividesIntegers'>
 
 export const CALLER_SETTINGS = ['TimeZone', 'integer_division'] as const
-/** Values of the database, which each connection has at first. */
+/** The database's defaults, with which each connection starts. */
 const STANDARD = ['UTC', 'false']
 
 const chosen = new WeakMap<duckdb.Connection, readonly string[]>()

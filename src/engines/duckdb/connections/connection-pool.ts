@@ -16,7 +16,7 @@ export class ConnectionPool {
   readonly #database: duckdb.Database
   readonly #slots: Semaphore
   readonly #idle: EngineConnection[] = []
-  /** The slot of each open connection's latest user. */
+  /** Releases the slot that each open connection's latest user holds. */
   readonly #releases = new Map<EngineConnection, Release>()
   #isClosed = false
 

@@ -6,9 +6,9 @@ import duckdb from '@duckdb/node-bindings'
 import { runStatement } from '../raw-database.ts'
 
 /**
- * One chunk is ready for the reader at a time, and one of each thread that works ahead of its turn
- * (see open-result.ts). Whatever is below a chunk's least size says so; at a byte or two the
- * engine's share of it rounds to nothing, and no result ever starts.
+ * The smallest useful buffer: one chunk is ready for the reader, plus one for each thread that
+ * works ahead (see results/open-result.ts). Any value below a chunk's minimum size has this effect.
+ * At a byte or two the engine's share rounds to zero, and no result ever starts.
  */
 export const STREAMING_BUFFER = { setting: 'streaming_buffer_size', value: '1KiB' } as const
 
@@ -32,7 +32,7 @@ export class EngineConnection {
 
   static async open(database: duckdb.Database): Promise<EngineConnection> {
     const raw = await duckdb.connect(database)
-    // It is a connection's own setting and cannot be given to the database.
+    // This setting exists only per connection; it cannot be set on the database.
     await runStatement(raw, `SET SESSION ${STREAMING_BUFFER.setting} = '${STREAMING_BUFFER.value}'`)
     return new EngineConnection(raw)
   }

@@ -1,9 +1,8 @@
 /**
- * DuckDB's calls block a thread of libuv's pool for as long as they run: a long query for its whole
- * time. The pool is the process's only one (files, name look-ups and cryptography use it too), so
- * that one thread is kept out of the queries' reach, and the rest are handed out here, over all
- * databases of the process. `UV_THREADPOOL_SIZE`, read by libuv as the process starts, makes the
- * pool larger.
+ * Limits how many threads of libuv's pool run DuckDB calls, over all databases of the process. A
+ * call blocks its thread until it ends. Files, DNS look-ups and cryptography use the same pool, so
+ * one thread is reserved for them. `UV_THREADPOOL_SIZE`, which libuv reads at process start, makes
+ * the pool larger.
  */
 import { cancelledError } from '../../engine-errors.ts'
 import { Semaphore } from '../../../base/semaphore.ts'

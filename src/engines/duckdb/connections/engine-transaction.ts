@@ -1,13 +1,11 @@
 /**
- * A transaction of several statements on a connection of its own. The connection is never shared,
- * so that statements of others neither wait for it nor see into it; it goes back when the
- * transaction has ended, with nothing left on it.
+ * A transaction of several statements on a dedicated connection, so that other statements neither
+ * wait for it nor see its changes. The connection returns to the pool clean when it ends.
  *
- * Whoever leaves a result half-read may do so without harm: between two batches nothing runs, and a
- * batch that is being computed gets a moment to come. Only a statement that is interrupted, or that
- * fails by itself, breaks the transaction, as DuckDB has it; what it still accepts after an error
- * depends on the kind of the error, and nobody should have to know that, so here every error breaks
- * it.
+ * A reader may abandon a result without harm: nothing runs between two batches, and a batch that is
+ * being computed gets a grace period. Only an interrupted or failed statement breaks the
+ * transaction. DuckDB goes on after some kinds of error; here every error breaks the transaction,
+ * so that callers need not know the kinds.
  */
 import type duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
@@ -20,7 +18,7 @@ import type { EngineConnection } from './engine-connection.ts'
 import type { EngineThreads } from './engine-threads.ts'
 import { interruptible } from './interruptible.ts'
 
-/** For a batch that is being computed when its reader leaves. */
+/** Grace period for a batch that is being computed when its reader abandons the result. */
 const LEAVE_GRACE_MS = 1_000
 
 export interface DuckDbTransactionOptions {
@@ -31,7 +29,7 @@ export interface DuckDbTransactionOptions {
   readonly release: (state: 'clean' | 'dirty') => void
   /** Starts a statement through `call` and reads it through `fetch`; throws MeshError. */
   readonly start: (statement: TransactionStatement, request: EngineRequest) => Promise<EngineResult>
-  /** The engine's own error as the mesh's. */
+  /** Translates an engine error into a MeshError. */
   readonly translate: (error: unknown) => MeshError
   readonly log: Log
 }
@@ -95,7 +93,7 @@ export class DuckDbTransaction implements EngineTransaction {
     }
   }
 
-  /** In one turn with what then takes the room. */
+  /** Throws unless a statement may start. The caller must start it in the same event loop turn. */
   #checkRoom(): void {
     if (this.#ending !== null) throw transactionEndedError()
     if (this.#isBroken) throw abortedError()
@@ -142,8 +140,7 @@ export class DuckDbTransaction implements EngineTransaction {
     try {
       await threads.run(new AbortController().signal, () => connection.frame('rollback'))
     } catch (error) {
-      // A commit that failed, or `begin` itself, has left nothing to roll back. The connection is
-      // not used again.
+      // A failed commit or `begin` leaves nothing to roll back. The connection is not reused.
       log.debug(
         { error },
         'A connection was closed because its transaction could not be rolled back.',
@@ -162,16 +159,15 @@ interface StatementOptions extends Pick<
   readonly onBroken: () => void
 }
 
-/**
- * One statement of a transaction, as a query run is one of a pooled connection (query-run.ts),
- * without a transaction of its own around it.
- */
+/** One statement inside a transaction: the counterpart of `QueryRun` (query-run.ts). */
 export class TransactionStatement {
-  /** Resolves when nothing of it runs any more. */
+  /** Resolves when the statement has stopped running. */
   readonly ended: Promise<void>
   readonly #options: StatementOptions
   readonly #resolveEnded: () => void
-  /** Interrupts what is being computed; later than the caller's signal once there are rows. */
+  /**
+   * Interrupts the running call. Once rows are streaming, it aborts only after the grace period.
+   */
   readonly #stop = new AbortController()
   readonly #onAbort = (): void => {
     this.#leave()
@@ -197,7 +193,7 @@ export class TransactionStatement {
     return this.#options.signal
   }
 
-  /** Nobody waits for its rows any more. */
+  /** Whether the reader has abandoned the result. */
   get isLeft(): boolean {
     return this.#isLeft
   }
@@ -225,13 +221,14 @@ export class TransactionStatement {
     this.#leavesState = leavesState
   }
 
-  /** Its first rows are on their way: from here on leaving it is harmless. */
+  /** Marks the first rows as delivered: from now on, abandoning the result is harmless. */
   streams(): void {
     this.#isStreaming = true
   }
 
   /**
-   * Null at the end of a result that is known to be complete. @throws StreamBrokenError; as `call`
+   * Returns the next chunk, or null at the end of a complete result.
+   * @throws StreamBrokenError; the errors of `call`
    */
   fetch(): Promise<duckdb.DataChunk | null> {
     return (this.#result as OpenResult).fetch((work) => this.call(work))
@@ -241,24 +238,22 @@ export class TransactionStatement {
     this.#result?.handleChunk(bytes)
   }
 
-  /** Not here: between two batches nothing runs, so that leaving the result breaks nothing. */
+  /** Does nothing: no call may run between two batches, so that abandoning the result is safe. */
   fetchAhead(): void {}
 
-  /** Ends it now, at the transaction's cost. */
+  /** Stops the statement at once, even if that breaks the transaction. */
   interrupt(): void {
     this.#isLeft = true
     this.#stop.abort()
     if (this.#calls === 0) void this.end()
   }
 
-  /** Its result cannot be passed on, whatever the engine makes of it. */
+  /** Breaks the transaction because the result cannot be delivered, unless it was abandoned. */
   fail(): void {
     if (!this.#isLeft) this.#options.onBroken()
   }
 
-  /**
-   * The next statement on the connection closes a stream that is open on it. Any number of calls.
-   */
+  /** Ends the statement. Idempotent. The connection's next statement closes any open stream. */
   end(): Promise<void> {
     if (this.#calls > 0) this.#leave()
     else if (!this.#isOver) {
@@ -277,7 +272,7 @@ export class TransactionStatement {
     if (this.#isLeft || this.#isOver) return
     this.#isLeft = true
     if (!this.#isStreaming) {
-      // At once: the next statement may arrive before this one is seen to fail.
+      // Break the transaction now: the next statement may arrive before this one has failed.
       this.#options.onBroken()
       this.#stop.abort()
     } else if (this.#calls > 0)

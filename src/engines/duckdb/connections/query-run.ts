@@ -1,11 +1,10 @@
 /**
- * One query's hold on a connection: calls are interrupted when it is cancelled, and the connection
- * goes back once, with nothing left on it.
+ * Runs one query on a pooled connection. Cancelling the query interrupts its calls. The connection
+ * is released exactly once, and is reused only if it is clean.
  *
- * DuckDB's binding ends a stream that failed half-way exactly as one that is complete: with an
- * empty chunk and no error. Only the type of the result tells: it is invalid then. What failed is
- * then asked by running the statement again under EXPLAIN ANALYZE, which keeps no rows and reports
- * errors.
+ * DuckDB's binding ends a failed stream like a complete one: with an empty chunk and no error. Only
+ * the result's type differs: it is invalid. To find the reason, the statement runs again under
+ * EXPLAIN ANALYZE, which keeps no rows and reports errors.
  */
 import type duckdb from '@duckdb/node-bindings'
 import type { Log } from '../../../base/log.ts'
@@ -32,18 +31,15 @@ export class QueryRun {
   #calls = 0
   #ending: Promise<void> | null = null
   #ahead: Promise<duckdb.DataChunk | null> | null = null
-  /**
-   * Made with the first chunk that is fetched ahead, which nobody might be waiting for when the run
-   * ends.
-   */
+  /** Interrupts a prefetch when the run ends. Created with the first prefetch. */
   #leaving: AbortController | null = null
   #callSignal: AbortSignal
 
   constructor(options: QueryRunOptions) {
     this.#options = options
     this.#callSignal = options.signal
-    // Between two pulls nobody else would notice; during a call the call fails and its caller ends
-    // the run.
+    // Between two pulls only this listener sees the abort. During a call, the call fails and its
+    // caller ends the run.
     this.#onAbort = () => {
       if (this.#calls === 0) void this.end()
     }
@@ -69,7 +65,9 @@ export class QueryRun {
     }
   }
 
-  /** Makes a read that was misjudged fail rather than write. Call it before anything else. */
+  /**
+   * Begins a read-only transaction, so that a write misclassified as a read fails. Call it first.
+   */
   async begin(): Promise<void> {
     this.#inTransaction = true
     await this.call(() => this.#options.connection.frame('begin'))
@@ -81,7 +79,8 @@ export class QueryRun {
   }
 
   /**
-   * Null at the end of a result that is known to be complete. @throws StreamBrokenError; as `call`
+   * Returns the next chunk, or null at the end of a complete result.
+   * @throws StreamBrokenError; the errors of `call`
    */
   fetch(): Promise<duckdb.DataChunk | null> {
     const ahead = this.#ahead
@@ -89,7 +88,7 @@ export class QueryRun {
     return ahead ?? this.#fetch()
   }
 
-  /** Has the next chunk computed, for the `fetch` that follows. */
+  /** Prefetches the chunk for the next `fetch`. */
   fetchAhead(): void {
     if (this.#ahead !== null || this.#ending !== null) return
     if (this.#leaving === null) {
@@ -97,8 +96,8 @@ export class QueryRun {
       this.#callSignal = AbortSignal.any([this.#options.signal, this.#leaving.signal])
     }
     this.#ahead = this.#fetch()
-    // Whoever fetches next is told; when it was cancelled there may be nobody, and the cancellation
-    // may have come too late to interrupt it.
+    // The next `fetch` reports a failure. After a cancellation no `fetch` may follow, and the
+    // interrupt may have come too late, so end the run here.
     const endIfLeft = (): void => {
       if (this.#options.signal.aborted) void this.end()
     }
@@ -113,7 +112,7 @@ export class QueryRun {
     return (this.#result as OpenResult).fetch((work) => this.call(work))
   }
 
-  /** Resolves when the connection is back. Never rejects; any number of calls. */
+  /** Resolves when the connection is released. Idempotent; never rejects. */
   end(): Promise<void> {
     return (this.#ending ??= this.#end())
   }
@@ -125,7 +124,7 @@ export class QueryRun {
     this.#ahead = null
     if (ahead !== null) {
       this.#leaving?.abort()
-      // Its failure has been told, or is that of the interruption.
+      // A failure has been reported already, or comes from the interrupt.
       const chunk = await ahead.catch(() => null)
       if (chunk !== null) emptyChunk(chunk)
     }
@@ -138,7 +137,7 @@ export class QueryRun {
     release(clean && !this.#leavesState ? 'clean' : 'dirty')
   }
 
-  /** A new statement on the connection closes the stream that is open on it, whatever it is at. */
+  /** Closes the connection's open stream by running a new statement. Returns whether it worked. */
   async #finish(step: 'rollback' | 'closeStream'): Promise<boolean> {
     const { connection, threads, log } = this.#options
     try {
@@ -146,8 +145,8 @@ export class QueryRun {
       await threads.run(new AbortController().signal, () => connection.frame(step))
       return true
     } catch (error) {
-      // `begin` itself was interrupted, so that there is nothing to roll back. Whatever else it is,
-      // the connection is not used again.
+      // Usually `begin` was interrupted and left nothing to roll back. The connection is not
+      // reused.
       log.debug({ error }, 'A connection was closed because its last result could not be closed.')
       return false
     }

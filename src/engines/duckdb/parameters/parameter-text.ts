@@ -1,7 +1,7 @@
 /**
- * Dates and times as results write them (`wire/results/calendar.ts`), in the engine's own words. It
- * would round away or ignore what its type has no place for: digits behind the last one kept, a
- * zone on a timestamp without, no zone on one with. Those are refused.
+ * Converts dates and times from the form in results (query-protocol/results/calendar.ts) to the
+ * engine's syntax. Refuses what the engine would round or ignore: surplus fractional digits, a zone
+ * on a timestamp without zone, and a missing zone on one with zone.
  */
 export type TextKind =
   | { readonly form: 'date' | 'interval' | 'integer' }
@@ -15,7 +15,7 @@ const CLOCK = String.raw`(\d\d:\d\d:\d\d)(?:\.(\d{1,9}))?`
 const ZONE = String.raw`(Z|[+-]\d\d(?::\d\d(?::\d\d)?)?)`
 const PATTERNS = {
   date: new RegExp(`^${DATE}$`),
-  // Beside ISO's T, a blank, as SQL has it.
+  // Accept SQL's space as well as ISO's T.
   timestamp: new RegExp(`^${DATE}[T ]${CLOCK}$`),
   zonedTimestamp: new RegExp(`^${DATE}[T ]${CLOCK}${ZONE}$`),
   time: new RegExp(`^${CLOCK}$`),
@@ -25,7 +25,7 @@ const INFINITE = /^-?infinity$/
 const INTEGER = /^-?[0-9]{1,10000}$/
 const INTERVAL = /^[-+0-9a-zA-Z:. ]{1,200}$/
 
-/** Null for what is not of the form, or could not be kept as it is. */
+/** Returns the engine's text; null if the value is malformed or would lose precision. */
 export function exactText(kind: TextKind, text: string): string | null {
   switch (kind.form) {
     case 'date': {
@@ -61,7 +61,7 @@ export function exactText(kind: TextKind, text: string): string | null {
   }
 }
 
-/** The engine has years before Christ where ISO 8601 has negative ones, and a year 0. */
+/** Converts year 0 and the negative years of ISO 8601 to the engine's years BC. */
 function dateText([, sign, year, rest]: readonly (string | undefined)[]): string {
   const astronomical = Number(`${sign === '-' ? '-' : ''}${year as string}`)
   return astronomical > 0

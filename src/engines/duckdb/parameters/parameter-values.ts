@@ -35,7 +35,7 @@ import {
 } from './scalar-values.ts'
 import { unfit, UnfitValue } from './unfit-value.ts'
 
-/** Made once for all items of a list: an enumeration's takes as long as it has values. */
+/** Caches logical types for all items of a list: creating an enum's takes time for each value. */
 const logicalTypes = new WeakMap<DuckDBType, duckdb.LogicalType>()
 
 function logicalTypeOf(type: DuckDBType): duckdb.LogicalType {
@@ -98,8 +98,8 @@ function convert(type: DuckDBType, value: QueryValue): duckdb.Value {
 }
 
 /**
- * The engine's own cast: items of a list are brought to its type. The interface has no other cast,
- * and no other way to a NULL with a type.
+ * Casts by putting the value into a list of the type. DuckDB's C API has no other cast, and no
+ * other way to make a typed NULL.
  */
 function cast(type: DuckDBType, from: duckdb.Value, value: QueryValue): duckdb.Value {
   try {
@@ -128,12 +128,12 @@ function listOf(type: DuckDBListType | DuckDBArrayType, value: QueryValue): duck
 }
 
 /**
- * From here on a list is one text that the engine reads: its interface takes a microsecond or more
- * for each value made one by one.
+ * Lists of this length are passed as one text that the engine parses, because creating each value
+ * through the C API takes a microsecond or more.
  */
 const WHOLE_LIST_ITEMS_MIN = 32
 
-/** Null unless every item is of a type, and in a form, whose text means the same within a list. */
+/** Returns the list as text; null if an item's text could mean something else inside a list. */
 function listText(type: DuckDBType, items: readonly QueryValue[]): string | null {
   const range = INTEGER_RANGES[type.typeId]
   if (
@@ -205,7 +205,7 @@ function keyOf({ keyType }: DuckDBMapType, key: string): PlainValue {
   }
 }
 
-/** The first member whose values look like this one: a result does not say which it was. */
+/** Picks the first union member that fits the value: results do not name the member. */
 function unionOf(type: DuckDBUnionType, value: QueryValue): duckdb.Value {
   for (const [index, member] of type.memberTypes.entries()) {
     if (!looksLike(member, value)) continue

@@ -49,7 +49,7 @@ export function integer(type: DuckDBType, value: QueryValue, { min, max }: Integ
   return whole
 }
 
-/** Digits that the type has no place for are refused, not rounded away. */
+/** Returns a decimal's unscaled value. Surplus digits are refused, not rounded. */
 export function unscaled(type: DuckDBDecimalType, value: QueryValue): bigint {
   const text =
     typeof value === 'bigint' || (typeof value === 'number' && Number.isSafeInteger(value))
@@ -104,7 +104,7 @@ export function castableText(type: DuckDBType, value: QueryValue): string {
   return text
 }
 
-/** The engine takes any text for JSON when it is cast to it as a value. */
+/** Validates JSON, because the engine accepts any text when it casts a value to JSON. */
 export function isJson(text: string): boolean {
   try {
     JSON.parse(text)

@@ -1,7 +1,4 @@
-/**
- * The engine's types by the names that results give them (`sqlTypeName`), so that a parameter can
- * name its own.
- */
+/** Parses the type names of results (`sqlTypeName`), so that a parameter can name its type. */
 import {
   ARRAY,
   BIGINT,
@@ -45,8 +42,8 @@ import {
 import { VALUE_DEPTH_MAX } from '../../../query-protocol/core/query-value.ts'
 
 /**
- * The engine's own bound for one array; here for all of a type multiplied, as a NULL of the type
- * takes memory for every item, outside its limit.
+ * The engine's limit for one array, applied to the product of all array sizes in a type: a NULL of
+ * the type takes memory for every item, outside the engine's memory limit.
  */
 const ARRAY_ITEMS_MAX = 99_999
 const DECIMAL_WIDTH_MAX = 38
@@ -99,7 +96,7 @@ interface Token {
   readonly text: string
 }
 
-/** Null when it names no type that a value can be made of. */
+/** Returns null if the name is no type that a parameter can have. */
 export function parseTypeName(name: string): DuckDBType | null {
   const tokens = tokenize(name)
   if (tokens === null) return null
@@ -222,7 +219,7 @@ class TypeParser {
     }
   }
 
-  /** Not an object: that would put names like numbers first. */
+  /** Returns arrays, because an object would put numeric names first. */
   #members(depth: number): { names: string[]; types: DuckDBType[] } | null {
     const names: string[] = []
     const types: DuckDBType[] = []
@@ -231,7 +228,7 @@ class TypeParser {
       const name = this.#tokens[this.#at++]
       if (name?.kind !== 'word' && name?.kind !== 'quoted') return null
       const type = this.type(depth + 1)
-      // To the engine, names that differ in case are one.
+      // The engine compares member names without case.
       if (type === null || seen.has(name.text.toLowerCase())) return null
       seen.add(name.text.toLowerCase())
       names.push(name.text)

@@ -3,8 +3,8 @@ import type { QueryRun } from '../connections/query-run.ts'
 import type { ResultEncoder } from './result-encoder.ts'
 
 /**
- * The batches of one result, pulled one by one. Not a generator: `return()` before the first pull
- * must give the connection back as well, which an unstarted generator would not do.
+ * The batches of one result, pulled one by one. This is a class because `return()` before the first
+ * pull must release the connection, which an unstarted generator would not do.
  */
 export class BatchStream implements AsyncIterableIterator<EngineBatch> {
   readonly #run: Pick<QueryRun, 'end'>
@@ -13,7 +13,9 @@ export class BatchStream implements AsyncIterableIterator<EngineBatch> {
   #encoder: ResultEncoder | null
   #pull: Promise<unknown> = Promise.resolve()
 
-  /** `encoder` is null when `first` is all there is; `fail` ends the run and says what to throw. */
+  /**
+   * `encoder` is null if `first` is the whole result. `fail` ends the run and returns the error.
+   */
   constructor(
     run: Pick<QueryRun, 'end'>,
     first: EngineBatch | null,

@@ -4,12 +4,12 @@ import type { ColumnData } from '../../../query-protocol/results/column-field.ts
 import { ByteBuffer, rowsEnd, ValidityBuffer, type Rows } from './growing-buffers.ts'
 
 export interface ColumnBuilder {
-  /** Held so far, without what the next `append` will add. */
+  /** Bytes appended since the last `take`. */
   readonly bytes: number
   append(vector: duckdb.Vector, rows: Rows): void
   /** Estimates the bytes that `append` of these rows would add: roughly, but never far below. */
   estimateBytes(vector: duckdb.Vector, rows: Rows): number
-  /** Starts anew. What it hands over is valid until the next `append`. */
+  /** Returns the column and resets the builder. The data is valid until the next `append`. */
   take(): ColumnData
 }
 
@@ -37,7 +37,7 @@ export abstract class BufferBuilder implements ColumnBuilder {
   }
 }
 
-/** More than the rows of a batch: only lists with many items get there. */
+/** Larger offset buffers are not reused. Only lists with many items need them. */
 const OFFSETS_KEPT_MAX = 1 << 18
 
 export abstract class PositionedBuilder extends BufferBuilder {

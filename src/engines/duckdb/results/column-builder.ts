@@ -1,10 +1,9 @@
 /**
- * Columns built straight from DuckDB's vectors: fixed-width values are copied as bytes, strings
- * into one buffer with positions; no JavaScript value is made on the way, save for the rare types
- * that travel as the engine's text.
+ * Builds columns straight from DuckDB's vectors: fixed-width values are copied as bytes, strings
+ * into one buffer with offsets. Only the rare types that travel as text become JavaScript values.
  *
- * A vector's memory is the engine's. It is valid while its chunk is held, so that everything here
- * copies.
+ * A vector's memory belongs to the engine and is valid only while its chunk is held, so every
+ * builder copies.
  */
 import { DuckDBDecimalType, DuckDBEnumType, DuckDBTypeId } from '@duckdb/node-api'
 import { fixedWidthBytes } from '../../../query-protocol/results/column-field.ts'

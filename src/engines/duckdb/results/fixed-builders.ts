@@ -1,4 +1,4 @@
-/** Columns whose values all take the same room. */
+/** Builders for columns of fixed-width values. */
 import duckdb from '@duckdb/node-bindings'
 import type { ColumnData } from '../../../query-protocol/results/column-field.ts'
 import { BufferBuilder, rowAt, validityOf, type ColumnBuilder } from './buffer-builder.ts'
@@ -77,7 +77,7 @@ export class BoolBuilder extends BufferBuilder {
   }
 }
 
-/** Stored in 2, 4, 8 or 16 bytes by its width; always 16 on the wire. */
+/** DuckDB stores a decimal in 2, 4, 8 or 16 bytes, depending on its width; the wire uses 16. */
 export class DecimalBuilder extends BufferBuilder {
   readonly #width: 2 | 4 | 8 | 16
 

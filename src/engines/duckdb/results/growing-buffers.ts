@@ -1,17 +1,17 @@
 /**
- * Buffers that column builders write into. The data that `take()` returns is valid until the
- * builder is written to again: batches copy it, and fresh memory for each was most of what the
- * garbage collector had to do while a large result was encoded.
+ * Buffers that column builders write into. The data that `take()` returns is valid until the next
+ * write. Buffers are reused because allocating them for each batch caused most of the garbage
+ * collection during a large result.
  */
 
-/** Which rows of a vector: a range, or, when `indices` is set, the first `count` of them. */
+/** Selected rows of a vector: a range, or the first `count` of `indices` if that is set. */
 export interface Rows {
   readonly start: number
   readonly count: number
   readonly indices: Uint32Array | null
 }
 
-/** How many rows the vector must be read up to. */
+/** Returns the highest selected row plus one. */
 export function rowsEnd(rows: Rows): number {
   if (rows.indices === null) return rows.start + rows.count
   let end = 0
@@ -20,16 +20,14 @@ export function rowsEnd(rows: Rows): number {
   return end
 }
 
-/** A buffer that one long value has blown up beyond this is not kept for the next batch. */
+/** A buffer that has grown beyond this size is not reused for the next batch. */
 const keptBytesMax = 1 << 20
 
 export class ByteBuffer {
   bytes: Uint8Array = new Uint8Array(64)
   length = 0
 
-  /**
-   * Makes room; afterwards `bytes` may be another array. What is beyond `length` may be anything.
-   */
+  /** Reserves space, which may replace `bytes`. Bytes beyond `length` are undefined. */
   reserve(more: number): void {
     const needed = this.length + more
     if (needed <= this.bytes.length) return
@@ -46,7 +44,7 @@ export class ByteBuffer {
   }
 }
 
-/** Bits of presence; none are kept until the first null. */
+/** A validity bitmap, allocated at the first null. */
 export class ValidityBuffer {
   #bits: Uint8Array | null = null
   length = 0
@@ -100,7 +98,7 @@ function countNulls(source: Uint8Array, rows: Rows): number {
   let nulls = 0
   for (let i = 0; i < rows.count; i++) {
     const row = rows.indices === null ? rows.start + i : (rows.indices[i] as number)
-    // Whole bytes of present rows are the rule.
+    // Skip eight rows without nulls at once, which is the common case.
     if (
       rows.indices === null &&
       (row & 7) === 0 &&

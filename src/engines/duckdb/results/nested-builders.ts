@@ -1,4 +1,4 @@
-/** Columns of columns: their children are built by builders of their own. */
+/** Builders for nested columns. Each child column has its own builder. */
 import duckdb from '@duckdb/node-bindings'
 import type { ColumnData } from '../../../query-protocol/results/column-field.ts'
 import { PositionedBuilder, rowAt, validityOf, type ColumnBuilder } from './buffer-builder.ts'
@@ -44,8 +44,7 @@ export class ListBuilder extends PositionedBuilder {
   }
 
   /**
-   * The child's rows in the order of the lists: a range when they lie one behind the other, as they
-   * nearly always do.
+   * Selects the child's rows in list order: a range if they are contiguous, as they usually are.
    */
   #select(
     vector: duckdb.Vector,
@@ -161,8 +160,8 @@ export class StructBuilder implements ColumnBuilder {
 }
 
 /**
- * A struct whose first member is the type index. Arrow's union has no nulls of its own: a null row
- * points at a member, which is null there.
+ * DuckDB stores a union as a struct whose first member is the type index. Arrow's union has no
+ * validity bitmap: a null row points at a member whose value is null.
  */
 export class UnionBuilder implements ColumnBuilder {
   readonly #tags = new ByteBuffer()

@@ -1,4 +1,4 @@
-/** The engine's memory that a running result holds, and how it is given back. */
+/** Tracks and frees the engine memory that a running result holds. */
 import duckdb from '@duckdb/node-bindings'
 import { nativeMemoryLeft } from '../../../base/process/buffer-collection.ts'
 
@@ -15,8 +15,8 @@ export class OpenResult {
   #hasMore: boolean
 
   /**
-   * `chunksReady` is how many the engine may have ready, or in the making, beside the one that is
-   * read: one a thread, and one in order. 0 for a result that is there as a whole.
+   * `chunksReady` is the number of chunks that the engine may buffer besides the one being read:
+   * one per thread, plus one. It is 0 for a materialized result.
    */
   constructor(raw: duckdb.Result, chunksReady: number) {
     this.raw = raw
@@ -53,13 +53,13 @@ export class OpenResult {
     if (bytes > this.#chunkBytesMax) this.#chunkBytesMax = bytes
   }
 
-  /** Nobody reads it any more. Once. */
+  /** Reports the memory that an abandoned result still holds. Call it once. */
   leave(): void {
     if (this.#hasMore) nativeMemoryLeft(this.#chunkBytesMax * this.#chunksReady)
   }
 }
 
-/** Gives back what the chunk holds. Nothing of it may be read after. */
+/** Frees the chunk's memory. The chunk must not be read afterwards. */
 export function emptyChunk(chunk: duckdb.DataChunk): void {
   duckdb.data_chunk_reset(chunk)
 }

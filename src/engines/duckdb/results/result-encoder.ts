@@ -14,21 +14,18 @@ import { createColumnBuilder } from './column-builder.ts'
 import { AHEAD_BYTES_MAX, emptyChunk } from './open-result.ts'
 import { resultFields, type EngineField } from './result-fields.ts'
 
-/**
- * A batch is handed on at this size: about 5 ms of conversion, during which the event loop stands
- * still.
- */
+/** Size at which a batch is sent. Converting it blocks the event loop for about 5 ms. */
 export const BATCH_BYTES_TARGET = 256 * 1024
 export const BATCH_ROWS_MAX = 65_536
-/** A complete result up to this size goes as `columns`, which is smaller and quicker there. */
+/** A complete result up to this size uses the `columns` format, which is smaller and faster. */
 export const SMALL_RESULT_BYTES_MAX = 64 * 1024
 
 export interface ChunkSource {
-  /** Null at the end. */
+  /** Returns the next chunk, or null at the end. */
   fetch(): Promise<duckdb.DataChunk | null>
-  /** Hint: the next chunk is going to be asked for, and there is room for it. */
+  /** Hints that the next chunk will be fetched, and that there is memory for it. */
   fetchAhead(): void
-  /** About so many bytes the chunk has. */
+  /** Reports the estimated size of a chunk. */
   handleChunk(bytes: number): void
 }
 
@@ -37,7 +34,7 @@ export interface EncodedStart {
   readonly header: Uint8Array
   /** Null when the result has no rows. */
   readonly first: EngineBatch | null
-  /** True when `first` is all. */
+  /** True if `first` is the whole result. */
   readonly complete: boolean
 }
 
@@ -57,9 +54,9 @@ export class ResultEncoder {
   /** Rows of the current chunk that no batch has taken yet. */
   #chunk: OpenChunk | null = null
   #ended = false
-  /** More than a small result, so that reading ahead pays. */
+  /** The result has outgrown the small format, so prefetching pays. */
   #isLarge = false
-  /** Within this `next`, for a chunk: the event loop had its turn. */
+  /** The current `next` has awaited a chunk, so the event loop has had a turn. */
   #hasWaited = false
 
   constructor(result: duckdb.Result, source: ChunkSource) {
@@ -97,13 +94,12 @@ export class ResultEncoder {
     if (!this.#hasWaited) await nextTurn()
     const rows = this.#rows
     const bytes = encodeArrowBatch(this.#fields, this.#take(), rows)
-    // The batch, and what the binding copied out of the engine's vectors for it: for text, 16 bytes
-    // a value.
+    // Count the batch and the binding's copies of the engine's vectors (16 bytes per text value).
     buffersMade(3 * bytes.length)
     return { bytes, rows }
   }
 
-  /** Gives back what it has not encoded. Any number of times, also during a `next`. */
+  /** Frees the rows that are not encoded yet. Idempotent, and safe during a `next`. */
   close(): void {
     this.#ended = true
     if (this.#chunk === null) return
@@ -155,8 +151,8 @@ export class ResultEncoder {
   }
 
   /**
-   * All that is left of a chunk, unless long values would make the batch several times its target;
-   * then the share that fits, one at least.
+   * Returns how many rows of the chunk to append: all that remain, unless long values would make
+   * the batch several times its target size. Returns at least one.
    */
   #rowsThatFit(current: OpenChunk): number {
     const left = { start: current.next, count: current.rows - current.next, indices: null }

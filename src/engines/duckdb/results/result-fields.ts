@@ -1,6 +1,6 @@
 /**
- * DuckDB's types as column layouts. What Arrow has a layout for keeps it; the rest travels as the
- * text that the engine would print.
+ * Maps DuckDB's types to column layouts. Types without an Arrow layout travel as the text that the
+ * engine would print.
  */
 import duckdb from '@duckdb/node-bindings'
 import {

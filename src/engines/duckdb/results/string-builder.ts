@@ -1,4 +1,4 @@
-/** Text and bytes as the engine stores them. */
+/** Builds VARCHAR and BLOB columns from the engine's string representation. */
 import duckdb from '@duckdb/node-bindings'
 import { PositionedBuilder, rowAt, validityOf } from './buffer-builder.ts'
 import { isPresent, rowsEnd, type Rows } from './growing-buffers.ts'
@@ -11,8 +11,8 @@ const INLINE_BYTES_MAX = 12
 
 export class StringBuilder extends PositionedBuilder {
   /**
-   * The vector that `estimateBytes` read, kept for the `append` that follows: each look at a vector
-   * costs a call into the library and an ArrayBuffer.
+   * The vector that `estimateBytes` read, cached for the next `append`: each read of a vector costs
+   * a native call and an ArrayBuffer.
    */
   #read: {
     readonly vector: duckdb.Vector
@@ -41,8 +41,8 @@ export class StringBuilder extends PositionedBuilder {
             data.length = at
             view = this.#room((count - i + 1) * INLINE_BYTES_MAX)
           }
-          // Whole words: what is too much is overwritten by the next string. (DuckDB exists for
-          // little-endian machines alone.)
+          // Copy whole words; the next string overwrites the surplus. DuckDB runs only on
+          // little-endian machines.
           view.setUint32(at, words[row * 4 + 1] as number, true)
           if (length > 4) {
             view.setUint32(at + 4, words[row * 4 + 2] as number, true)
@@ -104,15 +104,15 @@ function wordsOf(source: Uint8Array): Uint32Array {
 }
 
 /**
- * Neighbours on the heap are this far apart at most: alignment. Far below a page, so that whatever
- * lies between two strings is readable memory.
+ * Largest alignment gap between adjacent strings on the heap. It is far below a page, so the bytes
+ * between two strings are readable memory.
  */
 const HEAP_GAP_BYTES_MAX = 16
 const HEAP_WINDOW_BYTES_MAX = 1 << 20
 
 /**
- * Strings behind pointers. A call into the library for each costs more than its bytes, and strings
- * of one vector mostly lie one behind the other, so that a run of them is fetched at once.
+ * Reads strings that are not inline. A native call for each costs more than copying its bytes, and
+ * a vector's strings are mostly adjacent, so a run of them is fetched at once.
  */
 class HeapStrings {
   readonly #source: Uint8Array
@@ -130,7 +130,7 @@ class HeapStrings {
     this.#validity = validity
   }
 
-  /** `row` is the `i`-th of the rows. */
+  /** Returns the bytes of `row`, which is the `i`-th selected row. */
   bytesOf(i: number, row: number, length: number): Uint8Array {
     const address = this.#address(row)
     if (address < this.#start || address + length > this.#end) this.#open(i, row, address, length)
@@ -138,8 +138,8 @@ class HeapStrings {
   }
 
   /**
-   * User-space addresses have at most 48 bits (57 on the largest machines), exact in a double to
-   * 53; the kernel gives those beyond 47 only when asked.
+   * Returns a string's address as a double, which is exact up to 53 bits. The kernel hands out
+   * user-space addresses above 47 bits only on request.
    */
   #address(row: number): number {
     return (

@@ -47,7 +47,7 @@ export class EnumBuilder extends PositionedBuilder {
   }
 }
 
-/** The rare types, value by value through the engine's own rendering. */
+/** Renders rare types as the engine's text, one value at a time. */
 export class TextBuilder extends PositionedBuilder {
   readonly #render: (value: unknown) => string
 

@@ -1,6 +1,6 @@
 import { DuckDBListValue, DuckDBStructValue, DuckDBVariantValue } from '@duckdb/node-api'
 
-/** A VARIANT as JSON text; what JSON has no form for as the engine's text. */
+/** Renders a VARIANT as JSON. Values without a JSON form become the engine's text. */
 export function variantText(value: unknown): string {
   return JSON.stringify(plain(value))
 }

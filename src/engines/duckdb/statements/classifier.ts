@@ -1,8 +1,9 @@
 /**
- * Read or write, by DuckDB's own parser and without binding: `json_serialize_sql` turns SELECT-like
- * statements into a tree and refuses the rest. What it refuses is a write; in the tree, a call to a
- * function with side effects makes one too. What nothing is known of is a write. The parser gets
- * the outline of a statement (sql/outline.ts), and what it finds holds for all that share it.
+ * Classifies statements as reads or writes with DuckDB's parser, without binding.
+ * `json_serialize_sql` turns SELECT-like statements into a tree and refuses the rest, which are
+ * writes. A call to a function with side effects also makes a write, as does anything unknown. The
+ * parser gets a statement's outline (sql/outline.ts), so its result holds for all statements with
+ * that outline.
  */
 import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
@@ -36,7 +37,7 @@ import { Semaphore } from '../../../base/semaphore.ts'
 /** Facts about a statement, read before it runs. */
 export interface Inspection {
   readonly access: Access
-  /** For statistics: few, and without common table expressions. */
+  /** A bounded list of tables for statistics, without common table expressions. */
   readonly tables: readonly string[]
   /** Null for a statement that writes. */
   readonly references: TableReferences | null
@@ -57,7 +58,7 @@ const OTHER_STATEMENT: Inspection = {
 
 const SHORT_LIMIT = /\blimit\s+\d{1,3}\s*;?\s*$/i
 
-/** Whether a read yields fewer rows than DuckDB makes at a time. */
+/** Whether a read yields fewer rows than one DuckDB chunk holds. */
 export function isShort({ yieldsOneRow, isLimited }: Inspection, sql: string): boolean {
   return yieldsOneRow || (isLimited && SHORT_LIMIT.test(sql.slice(-32)))
 }
@@ -69,18 +70,18 @@ export interface Classifier {
    * parser; ERR_QUERY_CANCELLED by the signal
    */
   classify(sql: string, signal?: AbortSignal): Promise<Access>
-  /** After a change of the catalog, which may have changed what a macro does. */
+  /** Clears the cache. Call it after a catalog change, which may have redefined a macro. */
   forget(): void
   close(): Promise<void>
 }
 
 const CACHE_ENTRIES_MAX = 1024
-/** Longer statements are parsed each time rather than kept. */
+/** Longer statements are not cached. */
 const CACHED_CHARACTERS_MAX = 8192
 const MACRO_DEPTH_MAX = 8
-/** For statistics; a statement that joins more is rare. */
+/** Tables recorded for statistics; a statement rarely joins more. */
 const TABLES_MAX = 32
-/** For the one parser, which takes some 0.2 ms for a usual statement. */
+/** Queue limit of the single parser, which takes about 0.2 ms for a typical statement. */
 const WAITING_STATEMENTS_MAX = 4096
 
 /**
@@ -102,18 +103,18 @@ const HARMLESS_VOLATILE = new Set([
   'sleep_ms',
   'stats',
 ])
-/** Table functions carry no such mark. */
+/** Table functions that write. The catalog does not mark their side effects. */
 const WRITING_TABLE_FUNCTIONS = ['checkpoint', 'force_checkpoint']
 
 /** DuckDB's own functions. */
 interface OwnFunctions {
   readonly writing: ReadonlySet<string>
   readonly known: ReadonlySet<string>
-  /** Those that are nothing else as well. */
+  /** Names that are only aggregates, with no other overload. */
   readonly aggregates: ReadonlySet<string>
 }
 
-/** The same for all databases of a process. */
+/** Shared by all databases of the process. */
 let ownFunctions: Promise<OwnFunctions> | null = null
 
 async function readOwnFunctions(connection: duckdb.Connection): Promise<OwnFunctions> {
@@ -143,7 +144,7 @@ export class StatementClassifier implements Classifier {
   readonly #bySql = new LruMap<Inspection>(CACHE_ENTRIES_MAX)
   /** Callers of one outline share the inspection, also while it is under way. */
   readonly #byOutline = new LruMap<Promise<Inspection>>(CACHE_ENTRIES_MAX)
-  /** Counts the changes of the catalogue. What was found before the last one is not kept. */
+  /** Counts catalog changes. An inspection that began before the latest change is not cached. */
   #changes = 0
   readonly #queue = new Semaphore({
     slots: 1,
@@ -163,10 +164,7 @@ export class StatementClassifier implements Classifier {
     this.#lookup = lookup
   }
 
-  /**
-   * The connection becomes the classifier's own. Without a lookup an unknown function makes a
-   * write.
-   */
+  /** Takes ownership of the connection. Without a lookup, an unknown function counts as a write. */
   static async create(
     connection: duckdb.Connection,
     lookup: FunctionLookup | null,
@@ -214,7 +212,7 @@ export class StatementClassifier implements Classifier {
     this.#byOutline.clear()
   }
 
-  /** After what it is at. */
+  /** Closes after the running parse has finished. */
   close(): Promise<void> {
     return this.#queue.run(async () => {
       this.#lookup?.close()
@@ -232,7 +230,7 @@ export class StatementClassifier implements Classifier {
     try {
       return await inspecting
     } catch (error) {
-      // The error names a place in this statement, not in others of the outline.
+      // Do not cache the error: its position is wrong for other statements with this outline.
       this.#byOutline.delete(outline.text)
       throw error
     }
@@ -261,7 +259,7 @@ export class StatementClassifier implements Classifier {
     let tree = await this.#queue.run(() =>
       this.#parse(explained === 0 ? text : outlineSql(sql.slice(from)).text),
     )
-    // A value may matter after all, and an error names its place in the statement itself.
+    // Parse the original text: a literal may matter, and the error needs its true position.
     if (tree.error && tree.error_type === 'parser')
       tree = await this.#queue.run(() => this.#parse(sql.slice(from)))
     if (tree.error) {
@@ -283,7 +281,7 @@ export class StatementClassifier implements Classifier {
     }
   }
 
-  /** Not a SELECT: allowed or refused, but a write in any case. */
+  /** Checks a statement that is no SELECT against the policy. It always counts as a write. */
   async #inspectOther(
     text: string,
     statements: number,
@@ -315,7 +313,7 @@ export class StatementClassifier implements Classifier {
     if (this.#own.known.has(name)) return false
     const lookup = this.#lookup
     if (lookup === null || depth > MACRO_DEPTH_MAX) return true
-    // Without such a function it goes on as a read, and the engine says so in its own words.
+    // A function that does not exist counts as a read; the engine then reports it.
     const bodies = (await this.#queue.run(() => lookup.macroBodies(name))) ?? []
     for (const body of bodies) {
       const tree = await this.#queue.run(() => this.#parse(body))
@@ -334,7 +332,7 @@ export class StatementClassifier implements Classifier {
   }
 }
 
-/** For nodes that serve no database: only the parser, and no functions but DuckDB's own. */
+/** Creates a classifier for nodes without a database. It knows only DuckDB's own functions. */
 export async function createClassifier(): Promise<Classifier> {
   const database = await openDatabase(':memory:', {
     threads: 1,

@@ -1,4 +1,4 @@
-/** Describes a statement without running it: see query/description.ts. */
+/** Describes a statement without running it: see query-protocol/description.ts. */
 import duckdb from '@duckdb/node-bindings'
 import { DuckDBLogicalType } from '@duckdb/node-api'
 import { MeshError } from '../../../base/errors.ts'
@@ -25,8 +25,8 @@ export function descriptionPrefix(tokens: readonly SqlToken[]): number {
 type Prepare = (sql: string) => Promise<{ readonly statement: duckdb.PreparedStatement }>
 
 /**
- * Types for parameters that fit several functions: `$1 + 1` alone does not tell. The first type
- * that fits is taken for all of them.
+ * Types to try for ambiguous parameters, as in `$1 + 1`. The first type that fits is used for all
+ * of them.
  */
 const GUESSED_TYPES = [
   'VARCHAR',
@@ -40,7 +40,10 @@ const GUESSED_TYPES = [
   'UUID[]',
 ] as const
 
-/** `asked`: the whole question. @throws the engine's own error */
+/**
+ * `asked` is the statement with its description prefix.
+ * @throws the engine's own error
+ */
 export async function describeStatement(asked: string, prepare: Prepare): Promise<EngineResult> {
   const { tokens } = outlineSql(asked)
   const sql = asked.slice(tokens[descriptionPrefix(tokens)]?.start)
@@ -93,7 +96,7 @@ async function guess(
   const unknown = new Set(parameters.filter(isUnknown).map(({ name }) => name))
   let refusal: unknown = null
   for (const type of GUESSED_TYPES) {
-    // A value in the place of the parameter: the engine may leave even a cast one open.
+    // Replace the parameter by a value: the engine may leave even a cast parameter untyped.
     const value = `CAST(NULL AS ${type})`
     const guessed = replaceParameters(sql, 'duckdb', (name) => (unknown.has(name) ? value : null))
     try {

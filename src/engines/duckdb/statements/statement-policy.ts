@@ -39,7 +39,7 @@ const REFUSED_KEYWORDS: Readonly<Record<string, string>> = {
   CALL: 'Use SELECT * FROM the function.',
 }
 
-/** Functions that change the instance for everybody, or run SQL that nothing here has looked at. */
+/** Functions that change the instance for all users, or run SQL that was not checked. */
 const REFUSED_FUNCTIONS: ReadonlySet<string> = new Set([
   'enable_logging',
   'disable_logging',
@@ -52,10 +52,7 @@ const REFUSED_FUNCTIONS: ReadonlySet<string> = new Set([
   'query',
 ])
 
-/**
- * The folders of spill files and of cached tables are open to them; tables over files are tables or
- * views, which need no such call.
- */
+/** File functions could read the spill and cache folders. File tables do not need them. */
 const FILE_FUNCTION = /^(read_|parquet_|glob$|sniff_csv$|arrow_scan)/
 
 /** @throws MeshError ERR_SQL */
@@ -89,7 +86,7 @@ const ALLOWED_TYPES: ReadonlySet<duckdb.StatementType> = new Set([
   duckdb.StatementType.DROP,
   duckdb.StatementType.ANALYZE,
   duckdb.StatementType.VACUUM,
-  // Only of CHECKPOINT: the keyword CALL is refused.
+  // CHECKPOINT has this type; the keyword CALL is refused.
   duckdb.StatementType.CALL,
 ])
 
@@ -97,7 +94,10 @@ function refusal(message: string, nextStep: string, position: number): MeshError
   return new MeshError('ERR_SQL', message, { nextStep, details: { kind: 'Permission', position } })
 }
 
-/** `tokens` of the statement, EXPLAIN already taken off. @throws MeshError ERR_SQL */
+/**
+ * Checks the tokens of a statement, without its EXPLAIN prefix.
+ * @throws MeshError ERR_SQL
+ */
 export function checkKeywords(tokens: readonly SqlToken[]): void {
   const first = tokens[0]
   if (first === undefined) throw emptyStatement()
@@ -124,7 +124,7 @@ export function checkStatementType(type: duckdb.StatementType): void {
   )
 }
 
-/** After these a connection may hold what the next query must not see. */
+/** Whether a statement of this type may leave state that the next query must not see. */
 export function leavesConnectionState(type: duckdb.StatementType): boolean {
   return (
     type !== duckdb.StatementType.SELECT &&

@@ -14,7 +14,7 @@ export interface TreeFacts {
   /** Every called function, in lower case; operators are not among them. */
   readonly functions: ReadonlySet<string>
   readonly references: TableReferences
-  /** Nothing is selected from, or only aggregates of all rows. */
+  /** The statement has no FROM, or aggregates all rows. */
   readonly yieldsOneRow: boolean
 }
 

@@ -1,9 +1,9 @@
 /** Finds in the parse tree of a statement which tables it reads, and whether it reads files. */
 
 export interface TableReferences {
-  /** In lower case, without schema. */
+  /** Table names in lower case, without schema. */
   readonly names: readonly string[]
-  /** Those of `names` that a WITH clause defines somewhere in the statement. */
+  /** The names that a WITH clause defines somewhere in the statement. */
   readonly defined: ReadonlySet<string>
   /** Whether the statement asks which tables there are, or what their columns are. */
   readonly readsCatalogue: boolean

@@ -1,4 +1,4 @@
-/** Cancels what a connection does by the key that it got at its start, as poolers need it. */
+/** Sends a CancelRequest with the connection's backend key. This works through poolers, too. */
 import pg from 'pg'
 
 interface KeyedClient {
@@ -9,7 +9,7 @@ interface KeyedClient {
   readonly secretKey: number | null
 }
 
-/** The client's own connection: its type definitions leave out that it is exported. */
+/** The connection class of `pg`, with methods that its type definitions leave out. */
 type CancelConnection = pg.Connection & {
   connect(port: number | string, host?: string): void
   cancel(processID: number, secretKey: number): void
@@ -17,7 +17,7 @@ type CancelConnection = pg.Connection & {
 
 const TIMEOUT_MS = 5_000
 
-/** Whether the request was sent. The server closes the connection without an answer. */
+/** Returns whether the request was sent. The server closes the connection without a response. */
 export async function cancelByKey(client: pg.Client): Promise<boolean> {
   const { host, port, ssl, processID, secretKey } = client as unknown as KeyedClient
   if (processID === null || secretKey === null) return false

@@ -13,27 +13,27 @@ import { connectionSlots } from './connection-slots.ts'
 import type { Release, Semaphore } from '../../../base/semaphore.ts'
 
 const IDLE_TIMEOUT_MS = 60_000
-/** More than the node lets run at once: queries normally wait in admission, not here. */
+/** Above the node's concurrency limit: queries normally wait in admission, not here. */
 const WAITING_MAX = 10_000
-/** For the first answer on a new connection. */
+/** Timeout for the pool's own queries, such as the first on a new connection. */
 const ANSWER_TIMEOUT_MS = 5_000
 
 /**
- * `read`: a connection for one read by itself. `any`: for all that the client `pg` can do. `link`:
- * for clients' sessions, which may leave settings and prepared statements for one another.
+ * `read`: a single read outside a transaction. `any`: anything that the `pg` client can do. `link`:
+ * client sessions, which may leave settings and prepared statements for one another.
  */
 export type PoolUse = 'read' | 'any' | 'link'
 
 export interface PooledConnection extends RunClient {
   readonly client: pg.Client
   readonly session: ServerSession
-  /** Leads to one server session of its own, whose process is `backendPid`. */
+  /** The connection has its own server session (no pooler), whose process is `backendPid`. */
   readonly isDirect: boolean
-  /** Ends the read that has the connection, if one does. */
+  /** Interrupts the read that runs on the connection; null if there is none. */
   interrupt: (() => void) | null
   /** Settings that the server has reported, as they are now. */
   readonly reported: Map<string, string>
-  /** Traces of clients' sessions; null since the connection was last reset. */
+  /** State that client sessions have left; null if none has used it since the last reset. */
   lent: LinkState | null
 }
 
@@ -53,13 +53,13 @@ const FITS: Readonly<Record<PoolUse, (connection: Connection) => boolean>> = {
 
 export class ClientPool {
   readonly #target: ConnectionTarget
-  /** The server that connections lead to. Of several hosts in a URL, it may be another later. */
+  /** The server that connections lead to. It may change if the URL has several hosts. */
   #found: FoundServer | null = null
   readonly #createClient: () => pg.Client
   readonly #log: Log
   readonly #slots: Semaphore
   readonly #room = new ServerRoom()
-  /** The one that was used last is at the end, and is taken first. */
+  /** Idle connections as a stack: the most recently used is taken first. */
   readonly #idle: Connection[] = []
   readonly #open = new Set<Connection>()
   readonly #connecting = new Set<pg.Client>()
@@ -110,8 +110,8 @@ export class ClientPool {
   }
 
   /**
-   * The server does not answer. Ends the reads that wait for it, and refuses whatever waits for a
-   * connection, so that other copies can take them. A write may still get its answer.
+   * Handles the loss of the server: fails running reads and waiting callers, so that other copies
+   * can take them. A running write may still get its response.
    */
   handleServerLost(reason: MeshError): void {
     this.#slots.refuseWaiting(reason)
@@ -119,7 +119,7 @@ export class ClientPool {
     for (const { client, interrupt } of this.#open) if (interrupt !== null) cut(client)
   }
 
-  /** Prefers one whose settings fit. */
+  /** Takes an idle connection, preferring one that needs no reset. */
   #takeIdle(use: PoolUse): Connection | undefined {
     const { found } = this.#target.choice
     if (found !== this.#found) {
@@ -137,7 +137,7 @@ export class ClientPool {
 
   async #connect(signal: AbortSignal): Promise<Connection> {
     const client = this.#createClient()
-    // Its query hears of it as well; without a listener the process would end.
+    // The running query gets the error, too. Without a listener the process would crash.
     client.on('error', (error: Error) => {
       this.#log.debug({ err: error }, `A connection ended: ${error.message}`)
     })
@@ -154,7 +154,7 @@ export class ClientPool {
     } finally {
       this.#connecting.delete(client)
     }
-    // A pooler in between tells a process ID of its own.
+    // A pooler reports a process ID of its own.
     const isDirect = pid === (client as pg.Client & { processID: number | null }).processID
     if (client instanceof MeshClient) client.isPooled = !isDirect
     const connection: Connection = {
@@ -179,7 +179,7 @@ export class ClientPool {
     return connection
   }
 
-  /** Removes what the new user must not find. */
+  /** Resets session state that the next user must not see. */
   async #prepare(connection: Connection, use: PoolUse, signal: AbortSignal): Promise<void> {
     const { client, session, lent } = connection
     if (use === 'link' ? lent === null && session.isUsed : lent !== null) {
@@ -201,7 +201,7 @@ export class ClientPool {
   }
 
   /**
-   * Asks on a connection that the caller has. Cuts the connection on a timeout or an abort, so that
+   * Runs a query on an acquired connection. Cuts the connection on a timeout or an abort, so that
    * neither the caller nor `close` waits for a silent server.
    */
   async ask<Row extends unknown[]>(
@@ -230,7 +230,7 @@ export class ClientPool {
     return rows
   }
 
-  /** `isDiscarded`: its session was reset by DISCARD ALL. */
+  /** Returns a connection to the pool. `isDiscarded`: its session was reset by DISCARD ALL. */
   release(on: RunClient, state: 'clean' | 'broken', isDiscarded = false): void {
     const connection = on as Connection
     if (isDiscarded) connection.session.handleDiscarded()

@@ -1,6 +1,6 @@
 /**
- * Reads from its URL where a PostgreSQL database is. This file does not load the client, because
- * nodes without such a database read their options here, too.
+ * Parses the URL of a PostgreSQL database. This file does not load `pg`, because nodes without such
+ * a database import it, too.
  */
 import { MeshError } from '../../../base/errors.ts'
 import { type ConnectionParameters, parseConnectionUri } from '../target/connection-uri.ts'
@@ -14,7 +14,7 @@ export interface ConnectionTarget {
   readonly parameters: ConnectionParameters
   /** Connections in the pool; one more connection watches the server. */
   readonly connectionsMax: number
-  /** Holds the password; null: PGPASSFILE, `~/.pgpass` or PGPASSWORD. */
+  /** Path of the password file; null: PGPASSFILE, `~/.pgpass` or PGPASSWORD. */
   readonly passFile: string | null
   /** Parameters without a meaning here, which may be misspelt. */
   readonly unknown: readonly string[]
@@ -26,7 +26,7 @@ export interface FoundServer {
   readonly place: ServerPlace
   /** How the server reads a date such as 01/02/2024: MDY, DMY or YMD. Null: unknown. */
   readonly dateOrder: string | null
-  /** A pooler stands in between that refuses settings at the start of a connection. */
+  /** A pooler in front of the server refuses startup options. */
   readonly refusesOptions: boolean
 }
 
@@ -45,16 +45,16 @@ const PASSWORD_STEP =
   'Process listings show command lines. Put the password into a file named by ?passfile=/path or PGPASSFILE (mode 0600, lines of host:port:database:user:password), or into PGPASSWORD.'
 
 /**
- * Whether the text is a URL, even in capitals, with a slash too few or of another kind: taken for a
- * path, it would be repeated in messages, with its password.
+ * Whether the text looks like a URL, even in capitals, with a missing slash or another scheme. If
+ * it were taken for a path, messages would repeat it with its password.
  */
 export function isUrl(path: string): boolean {
   return /^\s*(?:[a-z][a-z0-9+.-]*:\/\/|postgres(?:ql)?:)/i.test(path)
 }
 
 /**
- * The text is never repeated in a message: it may hold a password. @throws MeshError
- * ERR_OPTION_INVALID
+ * Parses a database's URL. Errors never repeat the URL, which may hold a password.
+ * @throws MeshError ERR_OPTION_INVALID
  */
 export function parseConnectionTarget(database: string, url: string): ConnectionTarget {
   const refuse = (what: string, nextStep = FORM): MeshError =>
@@ -105,7 +105,7 @@ function checkParameters(
   refuse: (what: string, nextStep?: string) => MeshError,
 ): void {
   for (const [name, value] of Object.entries(parameters)) {
-    // A misspelt one must not cost the encryption without a word.
+    // A misspelt TLS parameter must not silently weaken the encryption.
     if (/^ssl[a-z_]{0,30}$/i.test(name) && !isKnown(name))
       throw refuse(
         `has the parameter ${name}, which is not known here`,

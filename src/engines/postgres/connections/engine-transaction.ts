@@ -1,11 +1,9 @@
 /**
- * A transaction of several statements on a connection that is held out of the pool until it has
- * ended. A result that is left half-read closes its cursor, which the transaction survives; a
- * statement that the server cancels or refuses breaks it, and the server itself then takes nothing
- * but a rollback.
+ * A transaction of several statements, which holds a pooled connection until it ends. Abandoning a
+ * result closes its cursor, and the transaction survives. A statement that the server cancels or
+ * refuses breaks the transaction; the server then accepts only a rollback.
  *
- * The server has its own bounds beside the node's, in case that the node is the one who hangs:
- * without a statement, and for a single one.
+ * The server gets its own idle and statement timeouts, in case the node hangs.
  */
 import { MeshError } from '../../../base/errors.ts'
 import type { Access, EngineRequest, EngineTransaction } from '../../engine.ts'
@@ -22,29 +20,29 @@ export interface PostgresTransactionOptions {
   readonly on: RunClient
   readonly access: Access
   readonly signal: AbortSignal
-  /** The engine is being closed, which waits for the connection. */
+  /** Aborts when the engine closes, which waits for the connection. */
   readonly closing: AbortSignal
-  /** The server ends it itself after so long without a statement; null: its own setting. */
+  /** Idle timeout, which the server enforces as well; null: the server's own setting. */
   readonly idleTimeoutMs: number | null
   /** Maximum time for one statement; null: the server's own setting. */
   readonly timeoutMs: number | null
-  /** Asks the server to stop what the connection does. */
+  /** Asks the server to cancel the connection's running statement. */
   readonly cancel: (backendPid: number) => Promise<boolean>
   readonly release: (state: 'clean' | 'broken') => void
-  /** Absent: nobody wants the position of the commit. */
+  /** Reads the commit's position; absent if the caller does not want it. */
   readonly positionIn?: PositionReader | undefined
   readonly onLost?: ((error: MeshError) => void) | undefined
-  /** Throws nothing: `start` says what is wrong with a statement. */
+  /** Never throws: `start` reports an invalid statement. */
   readonly traitsOf: (sql: string) => Promise<StatementTraits | null>
   /** Runs a statement through `open` and `read`, or `runAlone`; throws MeshError. */
   readonly start: (statement: TransactionStatement, request: EngineRequest) => Promise<EngineResult>
 }
 
-/** A server that is silent for so long is not there, and another copy may be. */
+/** After this time without a response the server counts as down, and another copy may be tried. */
 const BEGIN_TIMEOUT_MS = 10_000
 /** Maximum wait for the answer to COMMIT: as long as a client waits for it. */
 const COMMIT_TIMEOUT_MS = 30_000
-/** The node's own bound comes first. */
+/** The server's idle timeout is this multiple of the node's, so that the node's fires first. */
 const SERVER_IDLE_FACTOR = 2
 
 export class PostgresTransaction implements EngineTransaction {
@@ -58,7 +56,7 @@ export class PostgresTransaction implements EngineTransaction {
   #hasBegun = false
   #isBroken = false
   #wasInterrupted = false
-  /** Settings, locks or prepared statements that the connection would keep. */
+  /** A statement has left settings, locks or prepared statements on the connection. */
   #hasSessionState = false
   readonly #savepoints = new Savepoints()
   #statement: TransactionStatement | null = null
@@ -72,7 +70,7 @@ export class PostgresTransaction implements EngineTransaction {
     this.#onLost = () => {
       this.#isLost = true
       resolve()
-      // An end that is under way says itself what becomes of it.
+      // A commit or rollback in progress reports its own outcome.
       if (this.#ending === null && this.#hasBegun)
         options.onLost?.(
           new MeshError('ERR_TRANSACTION_LOST', 'the connection to the database server broke', {
@@ -158,7 +156,7 @@ export class PostgresTransaction implements EngineTransaction {
       return result
     } catch (error) {
       this.#isBroken = true
-      // The server says that it ends the connection before that has ended.
+      // The server's error arrives before the connection closes.
       if (error instanceof MeshError && error.code === 'ERR_TRANSACTION_LOST') this.#isLost = true
       await statement.end()
       throw this.#withSavepoint(error)
@@ -176,7 +174,7 @@ export class PostgresTransaction implements EngineTransaction {
     })
   }
 
-  /** In one turn with what then takes the room. */
+  /** Throws unless a statement may start. The caller must start it in the same event loop turn. */
   #checkRoom(isReturnToSavepoint = false): void {
     if (this.#ending !== null || this.#isLost)
       throw new MeshError(
@@ -236,7 +234,7 @@ export class PostgresTransaction implements EngineTransaction {
       })
     }
     await this.#giveBack()
-    // What the server answers to the commit of a transaction that it has given up.
+    // The server responds with ROLLBACK to the commit of an aborted transaction.
     if (command === 'ROLLBACK') throw abortedError()
   }
 
@@ -274,7 +272,7 @@ export class PostgresTransaction implements EngineTransaction {
       on: { client },
       access,
     } = this.#options
-    // A cancellation may still be on its way, and would meet whoever had the connection next.
+    // A cancel request may still be in flight, and would hit the connection's next user.
     const isClean =
       !this.#wasInterrupted &&
       // A read is expected to leave nothing behind, and its connection is not cleared.
@@ -286,8 +284,8 @@ export class PostgresTransaction implements EngineTransaction {
   }
 
   /**
-   * Cuts the connection when there is no answer in time, or soon after it was told to stop: a
-   * server that is silent would keep it for ever.
+   * Awaits a response, and cuts the connection on a timeout or `graceMs` after `stop` aborts. A
+   * silent server would otherwise hold the connection for ever.
    */
   async #within<T>(
     answer: Promise<T>,
@@ -329,13 +327,15 @@ export class PostgresTransaction implements EngineTransaction {
     this.#options.release(this.#isLost ? 'broken' : state)
   }
 
-  /** Whether the work was done before the time for it was over or the connection was gone. */
+  /**
+   * Returns whether the work succeeded within the grace period, and before the connection closed.
+   */
   async #inGrace(work: () => Promise<void>): Promise<boolean> {
     const { promise: tooLate, resolve } = Promise.withResolvers<boolean>()
     const timer = setTimeout(() => {
       resolve(false)
     }, GRACE_MS)
-    // What fails here is told by the connection being given up.
+    // A failure needs no report: the caller drops the connection.
     const isDone = await Promise.race([
       work().then(
         () => true,

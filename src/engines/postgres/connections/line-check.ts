@@ -1,7 +1,7 @@
 /**
- * Keeps writes from an old primary behind the address of the new one, as after a failover with a
- * virtual address or a pooler in between: each connection tells once which line of history its
- * server writes, and is asked again when the mesh has heard of a newer one.
+ * Keeps writes away from an old primary behind the new one's address, as after a failover with a
+ * virtual address or a pooler. Each connection is asked once which timeline its server writes, and
+ * again when the mesh learns of a newer one.
  */
 import type { Access, PrimaryState } from '../../engine.ts'
 import type { PostgresFailover } from '../failover.ts'
@@ -21,7 +21,7 @@ export class LineCheck {
     this.#failover = failover
   }
 
-  /** @throws MeshError ERR_NOT_PRIMARY, and as `ClientPool.acquire` */
+  /** @throws MeshError ERR_NOT_PRIMARY, and the errors of `ClientPool.acquire` */
   async acquire(
     pool: ClientPool,
     signal: AbortSignal,
@@ -29,12 +29,12 @@ export class LineCheck {
     use: PoolUse = 'any',
   ): Promise<PooledConnection> {
     const on = await pool.acquire(signal, use)
-    // The newest that this node has heard of.
+    // The newest timeline that this node knows.
     const { inUse } = this.#failover
     if (access === 'read' || inUse === null || isCurrent(this.#lines.get(on), inUse)) return on
     try {
       const [row] = await pool.ask<[string, string]>(on.client, LINE_QUERY, signal)
-      // The simple query has removed the session's statement without a name.
+      // The simple query has removed the session's unnamed statement.
       on.lent?.prepared.delete('')
       const line = { system: String(row?.[0]), timeline: Number(row?.[1]) }
       if (!isCurrent(line, inUse)) throw replicaError(this.#database)

@@ -1,6 +1,6 @@
 /**
- * The client of every connection to one server: values as text, in forms that do not depend on the
- * server's settings. The time zone stays the server's, since it decides what a local time means.
+ * Configures the `pg` client: values arrive as text, in formats that do not depend on the server's
+ * settings. The time zone stays the server's, since it decides what a local time means.
  */
 import { existsSync } from 'node:fs'
 import { homedir, userInfo } from 'node:os'
@@ -24,7 +24,7 @@ const SESSION = {
 const SERVER_SETTINGS = ['statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout']
 const CONNECT_TIMEOUT_MS = 5_000
 
-/** No value is read by the client: the text is what columns are built from. */
+/** Turns off the value parsers of `pg`: columns are built from the text. */
 export const asText: pg.CustomTypesConfig = { getTypeParser: () => (value: string) => value }
 
 /** Parts of the client that its type definitions leave out. */
@@ -38,12 +38,12 @@ const internals = pg.Client.prototype as unknown as ClientInternals
 export interface MeshClientConfig extends pg.ClientConfig {
   readonly found: FoundServer
   readonly needsChannelBinding: boolean
-  /** Leaves the server's own DateStyle, to find out about it. */
+  /** Leaves the server's DateStyle unchanged, so that it can be read. */
   readonly keepsDateStyle?: boolean
 }
 
 /**
- * What the URL says, completed by its service and then by the environment, as libpq does it.
+ * Returns the URL's parameters, completed by its service and then the environment, as in libpq.
  * @throws MeshError ERR_DATABASE_PATH
  */
 export function parametersOf(
@@ -59,7 +59,7 @@ export function parametersOf(
   return { ...defaults, ...(service === '' ? {} : readService(service, env)), ...parameters }
 }
 
-/** For the place where the server was found, or else for the first one of the URL. */
+/** Configures a client for the endpoint where the server was found, or else the URL's first. */
 export function clientConfig(
   target: ConnectionTarget,
   found: FoundServer | null = target.choice.found,
@@ -133,8 +133,8 @@ function styleOf(dateOrder: string | null): string {
 }
 
 /**
- * Removes what a user has left in a session: settings, locks, temporary tables. A pooler has
- * connected to the server with settings of its own, to which the session then returns.
+ * Clears a session's settings, locks and temporary tables. Behind a pooler the session returns to
+ * the pooler's own settings, so DateStyle is set again.
  */
 export async function clearSession(client: pg.ClientBase): Promise<void> {
   await client.query('DISCARD ALL')
@@ -142,7 +142,7 @@ export async function clearSession(client: pg.ClientBase): Promise<void> {
     await client.query(`SET DateStyle = '${client.dateStyle}'`)
 }
 
-/** Adds to the client what its settings cannot say. */
+/** Extends the `pg` client with behaviour that its configuration cannot express. */
 export class MeshClient extends pg.Client {
   readonly #config: MeshClientConfig
   #isBound = false
@@ -154,7 +154,7 @@ export class MeshClient extends pg.Client {
     this.#config = config
   }
 
-  /** Overrides the client's own. */
+  /** Overrides an internal method of `pg`. */
   getStartupConf(): Record<string, string> {
     const { found, keepsDateStyle } = this.#config
     const { dateOrder, refusesOptions } = found
@@ -162,7 +162,7 @@ export class MeshClient extends pg.Client {
     return {
       ...startup,
       ...(refusesOptions || options === undefined ? {} : { options }),
-      // By itself, since poolers keep it for each client.
+      // Send DateStyle outside `options`, because poolers track it for each client.
       ...(keepsDateStyle === true ? {} : { DateStyle: styleOf(dateOrder) }),
     }
   }
@@ -176,7 +176,7 @@ export class MeshClient extends pg.Client {
     return styleOf(this.#config.found.dateOrder)
   }
 
-  /** Overrides the client's own. */
+  /** Overrides an internal method of `pg`. */
   _handleAuthSASL(message: { readonly mechanisms: readonly string[] }): void {
     this.#isBound = message.mechanisms.includes('SCRAM-SHA-256-PLUS')
     if (this.#isBound || !this.#config.needsChannelBinding)
@@ -184,7 +184,7 @@ export class MeshClient extends pg.Client {
     else this.#refuseUnbound()
   }
 
-  /** Overrides the client's own. It comes first after the login, of whatever kind that was. */
+  /** Overrides an internal method of `pg`, which runs after every kind of login. */
   _handleBackendKeyData(message: unknown): void {
     internals._handleBackendKeyData.call(this, message)
     if (this.#config.needsChannelBinding && !this.#isBound) this.#refuseUnbound()
@@ -199,7 +199,7 @@ export class MeshClient extends pg.Client {
   }
 }
 
-/** Clients of a target's server, wherever that was found last. */
+/** Returns a client class that connects to wherever the target's server was last found. */
 export function clientClass(target: ConnectionTarget): new (config?: pg.ClientConfig) => pg.Client {
   return class extends MeshClient {
     constructor() {

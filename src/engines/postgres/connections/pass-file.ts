@@ -16,8 +16,9 @@ const FILE_BYTES_MAX = 1 << 20
 const OTHERS_MODE = 0o077
 
 /**
- * The password of the first line that matches; null when none does. Read anew for each connection,
- * so that a changed password is taken up. @throws MeshError ERR_DATABASE_PATH
+ * Returns the password of the first matching line, or null. The file is read for each connection,
+ * so that a changed password takes effect.
+ * @throws MeshError ERR_DATABASE_PATH
  */
 export async function readPassFile(path: string, key: PassFileKey): Promise<string | null> {
   const refuse = (why: string, cause?: unknown): MeshError =>

@@ -1,8 +1,8 @@
 /**
- * One query's hold on a connection. A read runs inside a read-only transaction, so that what was
- * misjudged fails rather than writes; what writes and gives rows runs in a transaction that is
- * committed after its last row, so that an error of the commit is seen. The connection goes back
- * once: clean, or ended when something may still be under way on it.
+ * Runs one query on a pooled connection. A read runs in a read-only transaction, so that a
+ * misclassified write fails. A write that returns rows is committed after its last row, so that the
+ * caller sees an error of the commit. The connection is released exactly once, and is closed if
+ * something may still run on it.
  */
 import type pg from 'pg'
 import type Cursor from 'pg-cursor'
@@ -24,11 +24,11 @@ export interface QueryRunOptions {
   readonly on: RunClient
   readonly access: Access
   readonly signal: AbortSignal
-  /** The server stops a statement itself after this long; null: its own setting. */
+  /** The server's `statement_timeout`; null: its own setting. */
   readonly timeoutMs: number | null
-  /** Absent: nobody wants the position of a write. */
+  /** Reads the position of a write; absent if the caller does not want it. */
   readonly positionIn?: PositionReader | undefined
-  /** Asks the server to stop what the connection does. */
+  /** Asks the server to cancel the connection's running statement. */
   readonly cancel: (backendPid: number) => Promise<boolean>
   readonly release: (state: 'clean' | 'broken') => void
 }
@@ -61,10 +61,10 @@ export class QueryRun {
   #pending: Promise<unknown> | null = null
   #ending: Promise<void> | null = null
   #mayBeKept = false
-  /** Its cursor then waits for an answer that will not come. */
+  /** Resolves when the connection closes; its cursor would otherwise wait for ever. */
   readonly #lost: Promise<void>
   readonly #onLost: () => void
-  /** The statement is done, and only its rows are still being read. */
+  /** The write is done and will be committed; only its rows are still being read. */
   #isKept = false
   readonly #onAbort = (): void => {
     if (this.#pending === null || this.#isKept) void this.end()
@@ -91,7 +91,7 @@ export class QueryRun {
     return this.#options.access
   }
 
-  /** Whether the server may have kept what the run wrote. */
+  /** Whether the server may have committed the write. */
   get mayBeKept(): boolean {
     return this.#mayBeKept || this.#isKept
   }
@@ -121,7 +121,7 @@ export class QueryRun {
     throw new Error('the connection ended')
   }
 
-  /** For what is read through `read`. */
+  /** Opens a cursor for `read`. */
   async open(sql: string, values: unknown[], types: readonly number[]): Promise<void> {
     const {
       access,
@@ -143,17 +143,17 @@ export class QueryRun {
     this.#isKept = true
   }
 
-  /** Ends it without its write. */
+  /** Ends the run and rolls back its write. */
   async undo(): Promise<void> {
     this.#isKept = false
     await this.end()
   }
 
-  /** Up to so many more rows. */
+  /** Reads up to `rowsMax` more rows. */
   read(rowsMax: number): Promise<RowsRead> {
     const cursor = this.#cursor as Cursor<TextRow>
-    // At once, and not when its caller comes to it: closing a cursor that has failed, or ended,
-    // waits for an answer that has come already.
+    // Drop a failed or finished cursor at once: closing it would wait for a response that has
+    // already arrived.
     return this.#call(() =>
       readCursor(cursor, rowsMax, () => {
         this.#cursor = null
@@ -161,13 +161,13 @@ export class QueryRun {
     )
   }
 
-  /** A write without rows, by itself, as some must not stand inside a transaction. */
+  /** Runs a write without rows outside a transaction, because some are not allowed inside one. */
   async runAlone(sql: string, values: unknown[]): Promise<void> {
     const {
       timeoutMs,
       on: { client, isDirect },
     } = this.#options
-    // Behind a pooler the setting would meet others; the node itself keeps the deadline.
+    // Behind a pooler the setting would affect other clients; the node enforces the deadline.
     if (timeoutMs !== null && isDirect !== false)
       await this.#call(() => client.query(`SET statement_timeout = ${limitOf(timeoutMs)}`))
     // The simple protocol would take several statements.
@@ -184,7 +184,10 @@ export class QueryRun {
     })
   }
 
-  /** After the last row. @throws the server's error, after which a write has not happened */
+  /**
+   * Commits a write. Call it after the last row.
+   * @throws the server's error, after which a write has not happened
+   */
   async commit(): Promise<void> {
     const {
       access,
@@ -197,14 +200,14 @@ export class QueryRun {
       this.#position = (await this.#call(() => commitOn(client, positionIn))).position
       this.#inTransaction = false
     } else if (positionIn !== undefined)
-      // The write has taken effect, whatever becomes of this question.
+      // The write has taken effect, even if this query fails.
       this.#position = await this.#call(() => client.query(textQuery(POSITION_QUERY))).then(
         ({ rows: [row = []] }) => positionIn(row),
         () => null,
       )
   }
 
-  /** The server is told to stop; should that not help in time, the connection is cut. */
+  /** Cancels the statement at the server, and cuts the connection if it does not stop in time. */
   async #interrupt(): Promise<void> {
     this.#isBroken = true
     const pending = this.#pending
@@ -214,14 +217,16 @@ export class QueryRun {
     })
   }
 
-  /** Whether the work was done before the time for it was over or the connection was gone. */
+  /**
+   * Returns whether the work succeeded within the grace period, and before the connection closed.
+   */
   async #inGrace(work: () => Promise<void>): Promise<boolean> {
     const { promise: tooLate, resolve } = Promise.withResolvers<boolean>()
     const timer = setTimeout(() => {
       cut(this.#options.on.client)
       resolve(false)
     }, GRACE_MS)
-    // A query that fails tells its own caller; here it only matters that it has ended.
+    // A failed query rejects for its own caller; here it only matters that it has ended.
     const done = await Promise.race([
       work().then(
         () => true,
@@ -235,8 +240,8 @@ export class QueryRun {
   }
 
   /**
-   * Resolves when the connection is back; what was neither committed nor kept is undone. Never
-   * rejects; any number of calls.
+   * Resolves when the connection is released. Rolls back unless `commit` or `commitOnEnd` was
+   * called. Idempotent; never rejects.
    */
   end(): Promise<void> {
     return (this.#ending ??= this.#end())
@@ -284,7 +289,7 @@ function textQuery(text: string): pg.QueryArrayConfig {
   return { text, rowMode: 'array', types: asText }
 }
 
-/** Whatever is under way on it fails. */
+/** Destroys the client's socket, which fails its running query. */
 export function cut(client: pg.ClientBase): void {
   ;(
     client as pg.ClientBase & { readonly connection?: { readonly stream: { destroy(): void } } }
@@ -292,8 +297,8 @@ export function cut(client: pg.ClientBase): void {
 }
 
 /**
- * `onOver`: called before the promise settles when the cursor has failed or given its last row,
- * after which it is not closed.
+ * Reads rows from a cursor. Calls `onOver` before the promise settles if the cursor has failed or
+ * returned its last row; the cursor must not be closed after that.
  */
 export function readCursor(
   cursor: Cursor<TextRow>,
@@ -314,7 +319,7 @@ export function readCursor(
   })
 }
 
-/** Whole milliseconds; 0 would mean none. */
+/** Rounds a timeout up to whole milliseconds, at least 1, because 0 turns it off. */
 export function limitOf(timeoutMs: number): number {
   return Math.min(Math.max(1, Math.ceil(timeoutMs)), 0x7fff_ffff)
 }

@@ -1,6 +1,6 @@
 /**
- * One read on a connection of the pool. Its rows wait here for their reader, and the server waits
- * when they are too many. The connection is free as soon as the server has sent everything, however
+ * Runs one read on a pooled connection. Rows queue here for the reader, and the socket pauses when
+ * the queue is full. The connection is released as soon as the server has sent everything, however
  * long the reader takes.
  */
 import { buffersMade } from '../../../base/process/buffer-collection.ts'
@@ -14,7 +14,7 @@ export interface ReadRunOptions {
   readonly on: PooledConnection
   readonly statement: ServerStatement
   readonly signal: AbortSignal
-  /** Asks the server to stop what the connection does. */
+  /** Asks the server to cancel the connection's running statement. */
   readonly cancel: () => Promise<boolean>
   readonly release: (state: 'clean' | 'broken') => void
 }
@@ -26,7 +26,7 @@ export interface ServerRows {
 }
 
 const QUEUED_BYTES_MAX = 512 << 10
-/** For the rest of a result that its reader has left: often it is on its way already. */
+/** Grace period before an abandoned read is cancelled: its rest is often in flight already. */
 const LEAVE_GRACE_MS = 20
 
 export class ReadRun implements RowReceiver {
@@ -54,7 +54,7 @@ export class ReadRun implements RowReceiver {
     on.session.start(statement, this)
   }
 
-  /** Null while the server has not answered. */
+  /** The result's columns; null until the server has responded. */
   get description(): ResultDescription | null {
     return this.#description
   }
@@ -65,7 +65,7 @@ export class ReadRun implements RowReceiver {
   }
 
   /**
-   * Resolves when the result has ended or more than so many bytes of it have come.
+   * Resolves when the result has ended or more than `bytesMin` are queued.
    * @throws the server's error; MeshError ERR_QUERY_CANCELLED
    */
   async wait(bytesMin: number): Promise<void> {
@@ -94,12 +94,12 @@ export class ReadRun implements RowReceiver {
     this.#queue = []
     this.#queuedBytes = 0
     this.#queuedRows = 0
-    // Afterwards it may be another run's.
+    // After the end, the connection may belong to another run.
     if (!this.#hasEnded) this.#options.on.session.resume()
     return taken
   }
 
-  /** Its reader wants no more of it. Any number of calls. */
+  /** Abandons the result. Idempotent. */
   leave(): void {
     this.#error ??= cancelledError()
     this.#leave(LEAVE_GRACE_MS)
@@ -146,7 +146,7 @@ export class ReadRun implements RowReceiver {
     signal.removeEventListener('abort', this.#onAbort)
     this.#hasEnded = true
     this.#error ??= error
-    // A cancellation may still be on its way, and would meet whoever had the connection next.
+    // A cancel request may still be in flight, and would hit the connection's next user.
     release(this.#wasCancelled ? 'broken' : 'clean')
     this.#wake?.()
   }

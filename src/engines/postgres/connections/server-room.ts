@@ -1,6 +1,6 @@
 /**
- * Waits for a connection while the server has none left, because other programs use them. The
- * server has no line, so this one asks again, at once when a connection of this node becomes free.
+ * Retries connecting while other programs use all of the server's connections. The server has no
+ * queue, so callers retry on a timer, or at once when this node releases a connection.
  */
 import { codeOf } from '../error-fields.ts'
 import { cancelledError } from '../../engine-errors.ts'
@@ -11,10 +11,12 @@ const WAIT_MS = 10_000
 const RETRY_MS = 100
 
 export class ServerRoom {
-  /** Those that wait, oldest first. */
+  /** Waiting callers, oldest first. */
   readonly #waiting = new Set<() => void>()
 
-  /** @throws what `connect` throws, after 10 s also that the server is full; ERR_QUERY_CANCELLED */
+  /**
+   * @throws the errors of `connect` (`too_many_connections` only after 10 s); ERR_QUERY_CANCELLED
+   */
   async connect<T>(signal: AbortSignal, connect: () => Promise<T>): Promise<T> {
     const untilMs = performance.now() + WAIT_MS
     for (;;) {
@@ -27,7 +29,7 @@ export class ServerRoom {
     }
   }
 
-  /** A connection of this node is free. */
+  /** Wakes the oldest waiter, because this node has released a connection. */
   handleFree(): void {
     const [next] = this.#waiting
     next?.()

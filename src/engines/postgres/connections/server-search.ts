@@ -1,7 +1,7 @@
 /**
- * Finds the server among the places that the URL names, as libpq does: the first that lets the node
- * in and has the session attributes asked for (manual, "Specifying Multiple Hosts"). Every other
- * connection then goes to the same place.
+ * Finds the server among the URL's endpoints, as libpq does: the first that accepts the login and
+ * has the requested session attributes (manual, "Specifying Multiple Hosts"). All other connections
+ * then use that endpoint.
  */
 import type pg from 'pg'
 import type { SessionAttributes } from '../target/parameter-names.ts'
@@ -21,7 +21,7 @@ const NO_TLS = /does not support SSL/
 
 export interface ServerSearchOptions {
   readonly target: ConnectionTarget
-  /** Time for the answer to each question on the connection. */
+  /** Timeout for each query on the connection. */
   readonly answerTimeoutMs: number
   readonly random: () => number
 }
@@ -41,7 +41,7 @@ export class ServerSearch implements WatchClient {
     return this
   }
 
-  /** @throws the server's error, or that of the way to it; ERR_DATABASE_PATH */
+  /** @throws the server's or the network's error; ERR_DATABASE_PATH */
   async connect(): Promise<void> {
     const { target, random } = this.#options
     const parameters = parametersOf(target)
@@ -54,7 +54,7 @@ export class ServerSearch implements WatchClient {
     for (const round of rounds) {
       for (const place of places) {
         const refused = failures.find((failure) => addressOf(failure.place) === addressOf(place))
-        // Another way to a host helps when the first was refused for its encryption.
+        // Try a failed host again only if it refused the connection's TLS mode.
         if (refused !== undefined && !refused.mayDifferByTls) continue
         const failure = await this.#try(place, round)
         if (failure === null) return
@@ -74,7 +74,7 @@ export class ServerSearch implements WatchClient {
       try {
         client = await this.#open(found)
       } catch (error) {
-        // Settings of the user's own must not be lost without a word.
+        // The user's own options must not be dropped silently.
         if (!OPTIONS_REFUSED.test(textOf(error)) || 'options' in parametersOf(target)) throw error
         found = { ...found, refusesOptions: true }
         client = await this.#open(found)
@@ -130,7 +130,7 @@ interface FailedPlace {
   readonly place: ServerPlace
   readonly error: unknown
   readonly mayDifferByTls: boolean
-  /** The server is there and refuses the account: another host would be asked behind its back. */
+  /** The server refused the password, so no other host is tried. */
   readonly endsSearch: boolean
 }
 
@@ -155,7 +155,7 @@ function fits(wanted: SessionAttributes, isStandby: boolean, isReadOnly: boolean
   }
 }
 
-/** The last error counts, and names each host when there are several. */
+/** Returns the last error. With several hosts, its message lists the error of each. */
 function summaryOf(failures: readonly FailedPlace[]): unknown {
   const told = failures.filter(({ error }) => !NO_TLS.test(textOf(error)))
   const shown = told.length === 0 ? failures : told
@@ -167,7 +167,7 @@ function summaryOf(failures: readonly FailedPlace[]): unknown {
   return Object.assign(new Error(message, { cause: last }), { code: codeOf(last) })
 }
 
-/** Hosts in a random order; the ways to each stay together. */
+/** Shuffles the hosts; the endpoints of one host stay together. */
 function shuffled(places: readonly ServerPlace[], random: () => number): ServerPlace[] {
   const turns = new Map(places.map((place) => [addressOf(place), random()]))
   const turnOf = (place: ServerPlace): number => turns.get(addressOf(place)) ?? 0

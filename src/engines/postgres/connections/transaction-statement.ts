@@ -6,7 +6,7 @@ import { cut, GRACE_MS, readCursor, type RowsRead, type TextRow } from './query-
 import { typedCursor } from './typed-cursor.ts'
 import { cancelledError } from '../../engine-errors.ts'
 
-/** For rows that are being computed when their reader leaves. */
+/** Grace period for rows that are being computed when their reader abandons the result. */
 const LEAVE_GRACE_MS = 1_000
 
 interface StatementOptions {
@@ -18,12 +18,9 @@ interface StatementOptions {
   readonly onEnded: () => void
 }
 
-/**
- * One statement of a transaction, as a query run is one of a pooled connection (query-run.ts),
- * without a transaction of its own around it.
- */
+/** One statement inside a transaction: the counterpart of `QueryRun` (query-run.ts). */
 export class TransactionStatement {
-  /** Resolves when nothing of it runs any more. */
+  /** Resolves when the statement has stopped running. */
   readonly ended: Promise<void>
   readonly #options: StatementOptions
   readonly #resolveEnded: () => void
@@ -50,19 +47,19 @@ export class TransactionStatement {
     return this.#options.signal
   }
 
-  /** Nobody waits for its rows any more. */
+  /** Whether the reader has abandoned the result. */
   get isLeft(): boolean {
     return this.#isLeft
   }
 
-  /** For what is read through `read`. */
+  /** Opens a cursor for `read`. */
   async open(sql: string, values: unknown[], types: readonly number[]): Promise<void> {
     if (this.#isLeft) throw cancelledError()
     this.#cursor = typedCursor<TextRow>(sql, values, types)
     this.#options.client.query(this.#cursor)
   }
 
-  /** Up to so many more rows. */
+  /** Reads up to `rowsMax` more rows. */
   read(rowsMax: number): Promise<RowsRead> {
     const cursor = this.#cursor as Cursor<TextRow>
     return this.#call(() =>
@@ -84,24 +81,24 @@ export class TransactionStatement {
     await this.#call(() => this.#options.client.query(query))
   }
 
-  /** Its first rows are on their way: from here on leaving it is harmless. */
+  /** Marks the first rows as delivered: from now on, abandoning the result is harmless. */
   streams(): void {
     this.#isStreaming = true
   }
 
-  /** Its result cannot be passed on, whatever the server makes of it. */
+  /** Breaks the transaction because the result cannot be delivered, unless it was abandoned. */
   fail(): void {
     if (!this.#isLeft) this.#options.onBroken()
   }
 
-  /** Ends it now, at the transaction's cost. */
+  /** Stops the statement at once, even if that breaks the transaction. */
   interrupt(): void {
     this.#isLeft = true
     if (this.#isPending) this.#stop()
     else void this.end()
   }
 
-  /** Resolves when its cursor is closed. Never rejects; any number of calls. */
+  /** Resolves when the cursor is closed. Idempotent; never rejects. */
   end(): Promise<void> {
     if (this.#isPending) this.#leave()
     else this.#ending ??= this.#end()
@@ -144,7 +141,7 @@ export class TransactionStatement {
     else this.#stop()
   }
 
-  /** The server is told to stop it; should that not help in time, the connection is cut. */
+  /** Cancels the statement at the server, and cuts the connection if it does not stop in time. */
   #stop(): void {
     clearTimeout(this.#grace)
     const cutOff = (): void => {

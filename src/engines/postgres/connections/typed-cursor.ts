@@ -1,7 +1,4 @@
-/**
- * The client's cursor, telling the server the types of parameters; by itself it lets all of them be
- * inferred from where they stand.
- */
+/** A `pg` cursor that sends the types of its parameters. By default the server infers them all. */
 import type pg from 'pg'
 import Cursor from 'pg-cursor'
 import { asText } from './mesh-client.ts'
@@ -26,14 +23,14 @@ export function typedCursor<Row>(
   cursor.submit = (connection: pg.Connection) => {
     const parsing = connection as unknown as ParsingConnection
     const parse = parsing.parse.bind(connection)
-    // The cursor sends Parse within submit, and nobody else can in between.
+    // The cursor sends Parse synchronously within submit, so no other query sees this override.
     parsing.parse = (query, more) => {
       parse({ ...query, types }, more)
     }
     try {
       submit(connection)
     } finally {
-      // What the class has is found again.
+      // Deleting the override restores the prototype's method.
       Reflect.deleteProperty(parsing, 'parse')
     }
   }

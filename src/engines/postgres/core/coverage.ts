@@ -1,31 +1,28 @@
 /**
- * Judges whether a copy has the write at a position. After a failover the new timeline has what the
- * old one had up to the place where it forked, and nothing written on the old one after that.
+ * Decides whether a copy has the write at a position. After a failover the new timeline contains
+ * the old one up to the fork, and nothing that was written on the old one after that.
  */
 import type { Position } from '../../../query-protocol/core/position.ts'
 
-/** What a copy knows of itself. */
+/** A copy's role, timeline and replay position. */
 export interface CopyHistory {
   readonly isPrimary: boolean
-  /** Null if the copy does not tell, and if another copy has replaced it as the primary. */
+  /** Null if the copy does not report it, or if another copy has replaced it as the primary. */
   readonly line: Pick<Position, 'system' | 'timeline'> | null
-  /** The newest timeline that the copy has heard of. It may not follow that yet. */
+  /** The newest timeline that the copy knows of. It may not follow that timeline yet. */
   readonly newestTimeline: number
   /** The copy has everything up to here, on its own timeline. Ignored for a primary. */
   readonly replayed: bigint
-  /**
-   * Where earlier timelines ended, by their number. The end of one that is missing here is at most
-   * `endsBy`.
-   */
+  /** End positions of earlier timelines, by timeline number. */
   readonly ends: ReadonlyMap<number, bigint>
-  /** Null if unknown. */
+  /** Upper bound for the end of a timeline that is missing from `ends`; null if unknown. */
   readonly endsBy: bigint | null
 }
 
 /**
  * - `has`: a read here sees the write.
  * - `behind`: the copy may have it soon.
- * - `unable`: the copy cannot tell, or follows another line of history. The primary can tell.
+ * - `unable`: the copy cannot decide, or follows another timeline. The primary can decide.
  * - `lost`: no copy that follows this one's history will ever have it.
  */
 export type Coverage = 'has' | 'behind' | 'unable' | 'lost'
@@ -34,7 +31,7 @@ export function coverageOf(
   { system, timeline, lsn }: Position,
   { isPrimary, line, newestTimeline, replayed, ends, endsBy }: CopyHistory,
 ): Coverage {
-  // A primary is the best there is, so it answers when there is nothing to compare.
+  // No copy is more current than a primary, so it serves the read when nothing can be compared.
   const unknown = isPrimary ? 'has' : 'unable'
   if (line === null || line.system !== system) return unknown
   if (line.timeline < timeline) return 'unable'

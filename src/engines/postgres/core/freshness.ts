@@ -1,19 +1,19 @@
 /**
- * How far a replica is behind its primary, from proofs that it had everything at some time.
+ * Estimates a replica's lag from proofs that it was up to date at some time.
  *
- * The best proof comes from the primary itself: its position in the log, asked for at a time t.
- * Once the replica has replayed that far, it had at least everything of t. So a replica that has
- * lost its primary, or whose receiver hangs, ages from its last proof, and a quiet primary does not
- * make it look old. While the primary cannot be asked, a working receiver with nothing left to
- * replay counts as a proof, unless it has been connected anew: it may follow another primary, such
- * as an old one that came back after a failover. The age of the last replayed commit is an upper
- * bound in any case. Without all of these, the lag is unknown.
+ * The best proof is the primary's WAL position, read at a time t. Once the replica has replayed
+ * that far, it has everything up to t. So a replica that has lost its primary, or whose receiver
+ * hangs, ages from its last proof, and an idle primary does not make it look stale. While the
+ * primary is unreachable, a working receiver with nothing left to replay counts as a proof, unless
+ * it has reconnected: it may then follow another primary, such as an old one that came back after a
+ * failover. The age of the last replayed commit is always an upper bound. Without any of these, the
+ * lag is unknown.
  */
 
 export interface ReplicaReading {
   /** A receiver is connected to a primary. */
   readonly hasReceiver: boolean
-  /** Time since the primary last sent something; null when the server does not tell. */
+  /** Time since the primary last sent something; null if the server does not report it. */
   readonly receiverSilentMs: number | null
   /** Positions in the log, in bytes; null when there is none. */
   readonly received: bigint | null
@@ -40,8 +40,8 @@ export class Freshness {
   #received: bigint | null = null
   #wasPrimaryAsked = false
   /**
-   * Since when the receiver has been without a primary, or has not moved although it should. Once
-   * the primary's position is known, only reaching a later one ends this.
+   * Time since which the receiver has had no primary, or has been stuck. Once the primary's
+   * position is known, only reaching a later position resets it.
    */
   #lostSinceMs: number | null = null
 
@@ -66,13 +66,13 @@ export class Freshness {
       this.#prove(nowMs)
   }
 
-  /** As of the last reading, unless the next one is overdue. Null while unknown. */
+  /** Returns the lag at the last reading, or now if the next one is overdue. Null while unknown. */
   lagMs(nowMs: number): number | null {
     const sinceMs = nowMs - this.#readAtMs
     return this.stalenessMs(sinceMs < READING_OVERDUE_MS ? this.#readAtMs : nowMs)
   }
 
-  /** The replica had everything this long ago, or later. Null while unknown. */
+  /** Returns an upper bound for the age of the replica's data; null while unknown. */
   stalenessMs(nowMs: number): number | null {
     const atMs = Math.max(this.#provenAtMs ?? -Infinity, this.#commitAtMs ?? -Infinity)
     return atMs === -Infinity ? null : Math.max(0, nowMs - atMs)

@@ -1,18 +1,18 @@
 /**
- * A connection to a PostgreSQL server that is lent to a client's session, which speaks the protocol
- * itself. Between transactions it is parked: the session finds it again, unless somebody else needs
- * it in the meantime.
+ * A pooled connection to a PostgreSQL server, borrowed by a client session that speaks the protocol
+ * itself. Between transactions it is parked: the session gets it back, unless another caller needs
+ * it first.
  */
 
 /** Traces of earlier sessions on a connection. */
 export interface LinkState {
-  /** Parse messages by the name of their statement; null if what the server has is unknown. */
+  /** Parse messages by statement name; null if the server's version of the statement is unknown. */
   readonly prepared: Map<string, Buffer | null>
   /** SQL that gives the session its settings; empty for those of the login, null if unknown. */
   settings: string | null
-  /** Last user of the connection. Another one resets it first if `mayHaveTraces`. */
+  /** Last user of the connection. Another user resets the connection first if `mayHaveTraces`. */
   user: object | null
-  /** A function or trigger may have left settings that nobody has asked for. */
+  /** A function or trigger may have changed settings unnoticed. */
   mayHaveTraces: boolean
   /** Settings that the server has reported by `ParameterStatus`. */
   readonly reported: Map<string, string>
@@ -24,8 +24,8 @@ export function freshState(reported: Map<string, string>): LinkState {
 }
 
 /**
- * `failed`: the connection has ended. `taken`: somebody else needs it while it is parked. `idle`:
- * somebody else needs it, and the client has let it wait for too long.
+ * `failed`: the connection has closed. `taken`: another caller needs it while it is parked. `idle`:
+ * another caller needs it, and the client has been idle for too long.
  */
 export type LinkLoss = 'failed' | 'taken' | 'idle'
 
@@ -36,7 +36,7 @@ export interface LinkReceiver {
   handleDrained(): void
   handleLost(loss: LinkLoss): void
   /**
-   * Somebody else waits for a connection. Called for receivers that keep theirs between
+   * Another caller waits for a connection. Called for receivers that hold theirs between
    * transactions without parking it, such as a session at another node.
    */
   handleWanted?(): void
@@ -50,23 +50,22 @@ export interface ServerLink {
   write(messages: Buffer): boolean
   pause(): void
   resume(): void
-  /** Asks the server to stop what runs. */
+  /** Asks the server to cancel the running statement. */
   cancel(): void
   /** The session is between two transactions, and may be without a link for now. */
   park(): void
-  /** Returns false when somebody else has the connection. */
+  /** Takes the parked connection back. Returns false if another caller has it. */
   unpark(): boolean
   /** Whether the next transaction may run here. Absent: always. */
   fits?(): boolean
   /**
-   * Keeps the connection for the session, which has something on it that cannot move, such as a
-   * temporary table. Returns false when too many connections are kept already.
+   * Pins the connection to a session with state that cannot move, such as a temporary table.
+   * Returns false if too many connections are pinned already.
    */
   pin(): boolean
   unpin(): void
   /**
-   * `dirty`: the session leaves something that nobody must find. `broken`: something may still be
-   * under way.
+   * `dirty`: the session leaves state that others must not see. `broken`: a query may still run.
    */
   release(state: 'clean' | 'dirty' | 'broken'): void
 }

@@ -1,6 +1,6 @@
 /**
- * Lends the connections of a pool to clients' sessions. Some connections always remain for the
- * queries of the mesh.
+ * Hands pooled connections to client sessions. Some connections always remain for the queries of
+ * the mesh.
  */
 import type { Socket } from 'node:net'
 import type { ClientPool, PooledConnection } from '../connections/client-pool.ts'
@@ -10,11 +10,11 @@ import { connectionSlots } from '../connections/connection-slots.ts'
 import type { Release, Semaphore } from '../../../base/semaphore.ts'
 import { closedError } from '../../engine-errors.ts'
 
-/** Share of the connections that sessions leave to the mesh, and share that they may keep. */
+/** Share of the connections reserved for the mesh; also the share that sessions may pin. */
 const RESERVED_RATIO = 0.25
 const WAITING_MAX = 10_000
 const LOOK_INTERVAL_MS = 1_000
-/** A client may let others wait this long within a transaction, or with a connection it keeps. */
+/** Longest idle time while others wait: inside a transaction, and on a pinned connection. */
 const IDLE_IN_TRANSACTION_MS = 60_000
 const IDLE_PINNED_MS = 600_000
 
@@ -49,7 +49,10 @@ export class ServerLinks {
     })
   }
 
-  /** `acquire`: takes a connection from the pool. @throws MeshError as it does */
+  /**
+   * Borrows the connection that `acquire` takes from the pool.
+   * @throws MeshError of `acquire`
+   */
   async lend(
     receiver: LinkReceiver,
     signal: AbortSignal,
@@ -66,7 +69,7 @@ export class ServerLinks {
     on.lent ??= freshState(on.reported)
     const link = new Link(this, on, receiver)
     this.#open.set(link, releaseSlot)
-    // Those who wait have asked for other connections, or found none to ask for.
+    // Callers that already wait have not asked for this connection yet.
     if (this.isWanted) link.askBack()
     return link
   }
@@ -86,7 +89,7 @@ export class ServerLinks {
     this.#timer ??= setInterval(() => this.#endIdle(), LOOK_INTERVAL_MS).unref()
   }
 
-  /** Ends sessions that let others wait. */
+  /** Closes idle links while other callers wait. */
   #endIdle(): void {
     if (!this.isWanted) {
       clearInterval(this.#timer as NodeJS.Timeout)
@@ -151,9 +154,9 @@ class Link implements ServerLink {
   isPinned = false
   #isOver = false
   #isAskedBack = false
-  /** Requests under way to stop what runs. They would meet the next user of the connection. */
+  /** Cancel requests in flight, which would hit the connection's next user. */
   #cancelling = 0
-  /** When the server was first seen waiting for the client; null while it works. */
+  /** Time since which the server has been seen waiting for the client; null while it works. */
   #quietSinceMs: number | null = null
   readonly #onDrain = (): void => this.#receiver.handleDrained()
   readonly #onClose = (): void => this.lose('failed')
@@ -172,7 +175,7 @@ class Link implements ServerLink {
     try {
       this.#receiver.handleData(chunk)
     } catch (error) {
-      // What the server sends is no message.
+      // The server sent a malformed message.
       this.#socket.destroy(error as Error)
     }
   }
@@ -220,7 +223,10 @@ class Link implements ServerLink {
     return nowMs - this.#quietSinceMs
   }
 
-  /** Returns whether the receiver is asked for the connection, for the first time. */
+  /**
+   * Asks the receiver to return the connection. Returns false if it cannot be asked, or was
+   * already.
+   */
   askBack(): boolean {
     if (this.#isAskedBack || this.#receiver.handleWanted === undefined) return false
     this.#isAskedBack = true

@@ -21,11 +21,11 @@ import { fieldOf, type DescribedColumn, type PostgresType } from './type-catalog
 
 const BATCH_BYTES_TARGET = 256 * 1024
 const BATCH_ROWS_MAX = 16_384
-/** A complete result up to this size goes as `columns`, which is smaller and quicker there. */
+/** A complete result up to this size uses the `columns` format, which is smaller and faster. */
 const SMALL_RESULT_BYTES_MAX = 64 * 1024
-/** Nothing is known of the rows' size yet. */
+/** Rows in the first read, when their size is still unknown. */
 const ROWS_FIRST = 32
-/** Rows may become longer: the next read asks for at most so many times the last. */
+/** Each read asks for at most this multiple of the last, because rows may get longer. */
 const GROWTH_MAX = 8
 /** Bytes counted for each value beside its text. */
 const VALUE_BYTES = 4
@@ -40,7 +40,7 @@ export interface EncodedStart {
   readonly header: Uint8Array
   /** Null when the result has no rows. */
   readonly first: EngineBatch | null
-  /** True when `first` is all. */
+  /** True if `first` is the whole result. */
   readonly complete: boolean
 }
 
@@ -48,7 +48,7 @@ export class ResultEncoder {
   readonly #parts: EncoderParts
   #types: readonly PostgresType[] = []
   #fields: readonly ColumnField[] = []
-  /** Read and not yet in a batch. */
+  /** Rows that are read but not yet in a batch. */
   #rows: Array<{ readonly row: TextRow; readonly bytes: number }> = []
   #bytes = 0
   #rowsNext = ROWS_FIRST
@@ -58,7 +58,7 @@ export class ResultEncoder {
     this.#parts = parts
   }
 
-  /** Known after `start`. */
+  /** The number of columns, known after `start`. */
   get columnCount(): number {
     return this.#fields.length
   }
@@ -165,7 +165,7 @@ export class ResultEncoder {
   }
 }
 
-/** The answer of a write that counts rows without giving them, as DuckDB words it. */
+/** Encodes the row count of a write that returns no rows, in the same form as DuckDB. */
 export function encodeCount(count: number): EncodedStart {
   const fields: ColumnField[] = [
     {

@@ -3,19 +3,19 @@ import type { EncodedStart, ResultEncoder } from './result-encoder.ts'
 
 export interface ResultStreamParts {
   readonly start: EncodedStart
-  /** Gives what follows the first batch, when that is not all. */
+  /** Encodes the batches after the first. */
   readonly encoder: Pick<ResultEncoder, 'next'>
-  /** After the last batch; a failure is the result's. */
+  /** Runs after the last batch; its failure fails the result. */
   readonly finish: () => Promise<void>
-  /** When its reader leaves. */
+  /** Runs when the reader abandons the result. */
   readonly leave: () => Promise<void>
-  /** Ends the run and says what to throw. */
+  /** Ends the run and returns the error to throw. */
   readonly fail: (error: unknown) => Promise<Error>
 }
 
 /**
- * Batches pulled one by one. No generator: its `return()` before the first pull would not give the
- * connection back.
+ * The batches of one result, pulled one by one. This is a class because a generator's `return()`
+ * before the first pull would not release the connection.
  */
 export class ResultStream implements AsyncIterableIterator<EngineBatch> {
   readonly #parts: ResultStreamParts

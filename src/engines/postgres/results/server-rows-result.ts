@@ -7,13 +7,13 @@ import type { ReadRun } from '../connections/read-run.ts'
 import { type DescribedColumn, fieldOf, type TypeCatalog } from './type-catalog.ts'
 
 const BATCH_BYTES_TARGET = 256 << 10
-/** OIDs of the two types. */
+/** OIDs of the timestamp types. */
 const TIMESTAMP = 1114
 const TIMESTAMPTZ = 1184
 const DIGIT_0 = 0x30
 const DIGIT_9 = 0x39
 
-/** Headers of results by their description, which prepared statements keep. */
+/** Caches result headers by description, which a prepared statement reuses for each run. */
 export class ServerRowsHeaders {
   readonly #types: TypeCatalog
   #known = new WeakMap<ResultDescription, Uint8Array | null>()
@@ -22,7 +22,9 @@ export class ServerRowsHeaders {
     this.#types = types
   }
 
-  /** Undefined while unknown; null for a result that has to be encoded here. */
+  /**
+   * Returns the cached header: undefined if there is none, null if the node must encode the rows.
+   */
   known(description: ResultDescription): Uint8Array | null | undefined {
     return this.#known.get(description)
   }
@@ -30,7 +32,7 @@ export class ServerRowsHeaders {
   async find(description: ResultDescription): Promise<Uint8Array | null> {
     const { columns } = description
     const types = await this.#types.typesOf(columns)
-    // How many dimensions an array has is known from its values only.
+    // Only an array's values show how many dimensions it has.
     const isPlain = types.every(({ item }) => item === null)
     const header = isPlain
       ? encodeColumnsHeader(
@@ -41,15 +43,16 @@ export class ServerRowsHeaders {
     return header
   }
 
-  /** After anything that may have changed a type. */
+  /** Clears the cache. Call it after anything that may have changed a type. */
   forget(): void {
     this.#known = new WeakMap()
   }
 }
 
 /**
- * Whether a timestamp has a year of more than four digits. The last of them do not fit the wire,
- * which the caller must learn before the result begins, so that such a result is encoded here.
+ * Whether a timestamp has a year of more than four digits. The largest such years do not fit the
+ * wire format. The caller must get that error before the result begins, so the node encodes the
+ * rows.
  */
 export function hasLateTimes({ columns }: ResultDescription, messages: Buffer): boolean {
   if (!columns.some(isTimestamp)) return false

@@ -1,4 +1,4 @@
-/** Types of result columns: the built-in ones by heart, others by the server's catalogue. */
+/** Resolves the types of result columns: built-in types from a table, others from the catalog. */
 import type { ColumnField, Layout } from '../../../query-protocol/results/column-field.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import type { CatalogQuery } from '../statements/function-catalog.ts'
@@ -67,7 +67,7 @@ const BUILT_IN: ReadonlyArray<readonly [oid: number, arrayOid: number, type: Pos
   [2278, 0, scalar('void', UTF8)],
 ]
 
-/** Other names of theirs that SQL takes. */
+/** SQL aliases of the built-in types. */
 const ALIASES: Readonly<Record<string, string>> = {
   bool: 'boolean',
   int8: 'bigint',
@@ -86,8 +86,8 @@ const ALIASES: Readonly<Record<string, string>> = {
 }
 
 /**
- * A built-in type by its name, with or without a width and `[]`; null for others. The width has no
- * place in an OID.
+ * Looks up a built-in type by name, with or without a width and `[]`; null for other types. The
+ * width is ignored, because an OID has none.
  */
 export function builtInType(name: string): { readonly oid: number; readonly name: string } | null {
   const match = /^([a-z][a-z0-9 ]*?)\s*(?:\([0-9, -]+\))?\s*((?:\[\])*)$/.exec(
@@ -101,7 +101,9 @@ export function builtInType(name: string): { readonly oid: number; readonly name
   return { oid: brackets === '' ? found[0] : found[1], name: plain }
 }
 
-/** `int2vector` and `oidvector` count as arrays, and are written otherwise. */
+/**
+ * Tests the output function, since `int2vector` and `oidvector` are arrays in another text form.
+ */
 const QUERY = `SELECT t.oid, format_type(t.oid, NULL), t.typoutput = 'pg_catalog.array_out'::regproc AND t.typelem <> 0, t.typelem, format_type(t.typelem, NULL), i.typdelim
   FROM pg_catalog.pg_type t LEFT JOIN pg_catalog.pg_type i ON i.oid = t.typelem WHERE t.oid = ANY($1::oid[])`
 
@@ -146,7 +148,7 @@ export class TypeCatalog {
     return this.#builtIn.get(oid) ?? this.#known.get(String(oid))
   }
 
-  /** After anything that may have made or dropped a type. */
+  /** Clears the cache. Call it after anything that may have changed a type. */
   forget(): void {
     this.#known.clear()
   }
@@ -156,10 +158,7 @@ function arrayOf(item: PostgresType): PostgresType {
   return { name: `${item.name}[]`, layout: { kind: 'list' }, item, delimiter: ',' }
 }
 
-/**
- * The column on the wire. An array's type does not say how many dimensions it has; null
- * `dimensions`: as text.
- */
+/** Returns the column's wire field. An array with null `dimensions` travels as text. */
 export function fieldOf(
   column: DescribedColumn,
   type: PostgresType,

@@ -1,6 +1,6 @@
 /**
- * Read or write, by PostgreSQL's own parser and the catalogue's word on functions. What it cannot
- * tell is a write.
+ * Classifies statements as reads or writes with PostgreSQL's parser and the function catalog. A
+ * statement that cannot be proven to read counts as a write.
  */
 import { hash } from 'node:crypto'
 import type { Access } from '../../engine.ts'
@@ -12,7 +12,7 @@ import { checkStatement, hasFormOfRead, partOfSession } from './statement-policy
 import { type StatementTraits, traitsOf } from './statement-traits.ts'
 
 const CACHE_ENTRIES_MAX = 1024
-/** Of longer statements only a hash is kept. */
+/** Longer statements are cached by their hash. */
 const KEPT_CHARACTERS_MAX = 8192
 const MISJUDGED_MAX = 256
 
@@ -21,7 +21,7 @@ export interface Inspection {
   readonly facts: StatementFacts
 }
 
-/** Whether a transaction that only reads must refuse it; what concerns the session is no change. */
+/** Whether a read-only transaction must refuse the statement. Session state is not data. */
 export function changesData({ access, facts }: Inspection): boolean {
   return access === 'write' && facts.transactionStep === null && partOfSession(facts) === null
 }
@@ -30,7 +30,7 @@ export class StatementClassifier {
   readonly #parser = new StatementParser()
   readonly #functions: FunctionCatalog
   readonly #facts = new LruMap<StatementFacts>(CACHE_ENTRIES_MAX)
-  /** Statements that look like reads, and write: through a view, say. */
+  /** Statements that look like reads but write, for example through a view. */
   readonly #misjudged = new LruMap<true>(MISJUDGED_MAX)
   #long: { readonly sql: string; readonly key: string } | null = null
 
@@ -54,7 +54,7 @@ export class StatementClassifier {
     return { access, facts }
   }
 
-  /** Null when the statement does not parse. */
+  /** Returns the statement's traits; null if it does not parse. */
   async traitsOf(sql: string): Promise<StatementTraits | null> {
     return await this.#factsOf(sql).then(traitsOf, () => null)
   }
@@ -70,7 +70,7 @@ export class StatementClassifier {
 
   #keyOf(sql: string): string {
     if (sql.length <= KEPT_CHARACTERS_MAX) return sql
-    // It is asked for several times in a row.
+    // Remember the last hash: the same statement is looked up several times in a row.
     if (this.#long?.sql !== sql) this.#long = { sql, key: hash('sha256', sql) }
     return this.#long.key
   }

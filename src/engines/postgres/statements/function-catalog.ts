@@ -1,19 +1,19 @@
 /**
- * Which functions change nothing, by the server's own catalogue: a function that is not volatile
- * may not write (CREATE FUNCTION, "IMMUTABLE STABLE VOLATILE").
+ * Looks up in the server's catalog which functions only read: a function that is not volatile may
+ * not write (CREATE FUNCTION, "IMMUTABLE STABLE VOLATILE").
  */
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { HARMLESS_VOLATILE, KNOWN_READS } from './statement-policy.ts'
 
 const ENTRIES_MAX = 4096
 
-/** Any function of the name, whatever its arguments, decides; without a schema, of any schema. */
+/** Matches every overload of a name. A name without a schema matches in all schemas. */
 const QUERY = `SELECT asked.name, n.nspname, p.provolatile = 'v'
   FROM unnest($1::text[]) AS asked(name)
   JOIN pg_catalog.pg_proc p ON p.proname = regexp_replace(asked.name, '^.*\\.', '')
   JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace AND (strpos(asked.name, '.') = 0 OR n.nspname = regexp_replace(asked.name, '\\.[^.]*$', ''))`
 
-/** Answers rows of text; null when the server cannot be asked. */
+/** Runs a query and returns its rows as text; null if the server is unavailable. */
 export type CatalogQuery = (
   sql: string,
   values: readonly unknown[],
@@ -41,8 +41,7 @@ export class FunctionCatalog {
     }
     if (unknown.length === 0) return true
     const rows = await this.#query(QUERY, [unknown])
-    // A schema of the user's may have a function of the same name; while nobody can be asked, the
-    // built-in one is meant.
+    // Without the catalog, assume the built-in function, though a user's schema may shadow it.
     if (rows === null)
       return unknown.every((name) => KNOWN_READS.has(name.replace(/^pg_catalog\./, '')))
     const writing = new Set(
@@ -61,7 +60,7 @@ export class FunctionCatalog {
     return writing.size === 0
   }
 
-  /** After anything that may have made or changed a function. */
+  /** Clears the cache. Call it after anything that may have changed a function. */
   forget(): void {
     this.#known.clear()
   }

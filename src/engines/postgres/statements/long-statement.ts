@@ -1,10 +1,9 @@
 /**
- * Shortens a long statement for the parser, without changing what it says about reading and
- * writing. Statements get long by their data: lists of values, rows to insert, texts. The parser
- * takes a second and 100 MB for 100,000 values.
+ * Shortens a long statement for the parser, without changing whether it reads or writes. Statements
+ * get long by their data: lists of values, rows to insert, strings. The parser takes a second and
+ * 100 MB for 100,000 values.
  *
- * Long texts become empty. Of items of a list that are alike but for their literals the first few
- * stay.
+ * Long strings become empty. When list items differ only in their literals, the first few stay.
  */
 import { SqlLexer } from '../../../sql/lexer.ts'
 
@@ -15,12 +14,12 @@ const TEXT_CHARACTERS_MAX = 32
 const VALUE_WORD = /^(?:null|true|false|default)$/i
 const SIGNS: ReadonlySet<string | undefined> = new Set(['+', '-'])
 const BEFORE_ITEM: ReadonlySet<string | undefined> = new Set([',', '(', '['])
-/** What literals look like when items are compared. */
+/** Placeholder for a literal when items are compared. */
 const LITERAL = '0'
 
 export interface ShortenedStatement {
   readonly sql: string
-  /** Position in the original statement of one in the shortened. */
+  /** Maps a position in the shortened statement to the original. */
   readonly originOf: (position: number) => number
 }
 

@@ -1,6 +1,6 @@
 /**
- * Read or write at a node without a server to ask: by PostgreSQL's own parser alone. Of functions
- * only the usual ones of the server are taken for reads, and every other one for a write.
+ * Classifies statements on a node without a server, with PostgreSQL's parser alone. Common built-in
+ * functions count as reads, and all other functions as writes.
  */
 import type { Access } from '../../engine.ts'
 import { StatementClassifier } from './classifier.ts'

@@ -1,7 +1,4 @@
-/**
- * The parser's thread: reads statements and answers with facts. One that the parser could not
- * survive ends it.
- */
+/** The parser's worker thread: parses statements and replies with their facts. */
 import { setFlagsFromString } from 'node:v8'
 import { parentPort } from 'node:worker_threads'
 import { hasSqlDetails, loadModule, parseSync } from 'libpg-query'
@@ -13,12 +10,12 @@ export type ParserAnswer =
   /** The tree is JSON, because copying a deep one to another thread can overflow the stack. */
   | { readonly kind: 'tree'; readonly json: string }
   | { readonly kind: 'refused'; readonly message: string; readonly position: number | null }
-  /** Even without its data. */
+  /** The statement is too long even after shortening. */
   | { readonly kind: 'too-long'; readonly characters: number; readonly charactersMax: number }
-  /** Its stack overflowed; what is left of it is not to be trusted. */
+  /** The parser's stack overflowed, so the thread must be replaced. */
   | { readonly kind: 'broken' }
 
-/** Shorter ones are parsed as they are. */
+/** Statements up to this length are not shortened. */
 const SHORT_CHARACTERS_MAX = 16 << 10
 /** The worst statement of this length takes about a second. */
 const PARSED_CHARACTERS_MAX = 256 << 10
@@ -36,10 +33,10 @@ export interface ParserReply {
 }
 
 /**
- * V8 would soon recompile the parser's largest function with its optimizing compiler, which takes
- * 600 MB and some seconds of a core. It decides so when it first compiles a function, which happens
- * at the function's first call. The flag counts for the whole process, so it is set only meanwhile:
- * the number is that of the one function that may still be optimized.
+ * Parses without V8's optimizing compiler, which would take 600 MB and some seconds of CPU for the
+ * parser's largest function. V8 decides this at a function's first call. The flag applies to the
+ * whole process, so it is set only during the parse. Its value is the index of the one function
+ * that may still be optimized.
  */
 function parseUnoptimized(sql: string): unknown {
   setFlagsFromString('--wasm-tier-up-filter=0')

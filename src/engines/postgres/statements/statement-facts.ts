@@ -5,27 +5,26 @@ export interface StatementFacts {
   /** Name of the first statement's node, such as `SelectStmt`; EXPLAIN is taken off. */
   readonly kind: string
   readonly isExplain: boolean
-  /** What it does with a transaction, such as `TRANS_STMT_SAVEPOINT`; null for other statements. */
+  /** Kind of transaction control, such as `TRANS_STMT_SAVEPOINT`; null for other statements. */
   readonly transactionStep: string | null
-  /** Name of the savepoint that it is about. */
+  /** Name of the savepoint that the statement refers to. */
   readonly savepoint: string | null
-  /** It locks rows, fills a table, or changes data in a WITH. */
+  /** The statement locks rows, fills a table, or changes data in a WITH. */
   readonly writes: boolean
-  /** It makes something that lives as long as its session. */
+  /** The statement creates a temporary object. */
   readonly isTemporary: boolean
-  /** Its setting or temporary table ends with the transaction. */
+  /** The statement's setting or temporary table ends with the transaction. */
   readonly isLocal: boolean
   /** Called functions, `schema.name` where written so; lower case unless quoted. */
   readonly functions: readonly string[]
   /**
-   * Tables and views that it names, `schema.name` where written so. Names of its WITH queries are
-   * left out wherever they stand.
+   * Tables and views in the statement, `schema.name` where written so, without its WITH queries.
    */
   readonly tables: readonly string[]
 }
 
 const CHANGES = new Set(['InsertStmt', 'UpdateStmt', 'DeleteStmt', 'MergeStmt'])
-/** Nobody needs more; what has them is a write. */
+/** A statement with more functions or tables than this counts as a write. */
 const NAMES_MAX = 1024
 
 type Tree = Readonly<Record<string, unknown>>
@@ -41,7 +40,7 @@ export function readFacts(parsed: unknown): StatementFacts {
   let writes = false
   let isTemporary = false
   let isLocal = tree?.['is_local'] === true || tree?.['name'] === 'TRANSACTION'
-  // With a list of its own instead of recursion: trees are as deep as a statement is long.
+  // Use an explicit stack: a tree can be as deep as its statement is long.
   const open: unknown[] = [tree]
   while (open.length > 0) {
     const node = open.pop()
@@ -84,7 +83,9 @@ function unwrap(node: unknown): [string, Tree | undefined] {
   return entry === undefined ? ['', undefined] : [entry[0], entry[1] as Tree]
 }
 
-/** A `RangeVar` stands bare where nothing else may stand, as after INSERT INTO. */
+/**
+ * Recognizes a `RangeVar` by its fields, since it has no wrapper in some nodes, as after INSERT.
+ */
 function isRelation(value: unknown): value is {
   readonly relname: string
   readonly schemaname?: string

@@ -1,8 +1,7 @@
 /**
- * PostgreSQL's own parser (libpg-query, WebAssembly) in a thread of its own. A deep statement
- * overflows its stack, and each time it loses some of it for good: some 25 of them leave a parser
- * that fails with every statement. So a thread that met one is replaced. It also keeps the 50 ms
- * that the worst statement takes off the event loop.
+ * Runs PostgreSQL's parser (libpg-query, WebAssembly) in a worker thread. A deeply nested statement
+ * overflows the parser's stack and leaks part of it; after about 25 overflows every parse fails. So
+ * the thread is replaced after an overflow. It also keeps slow parses off the event loop.
  */
 import { Worker } from 'node:worker_threads'
 import { MeshError } from '../../../base/errors.ts'
@@ -12,10 +11,10 @@ import type { StatementFacts } from './statement-facts.ts'
 import { closedError } from '../../engine-errors.ts'
 
 const WAITING_MAX = 1024
-/** For the next answer of the queue. */
+/** Timeout for the worker's next reply. */
 const ANSWER_TIMEOUT_MS = 10_000
 
-/** Some 6,000 operators in a row. */
+/** Enough for about 6,000 operators in a row. */
 const STACK_MB = 1
 
 interface Waiter {

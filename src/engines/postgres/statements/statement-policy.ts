@@ -35,7 +35,7 @@ const SAVEPOINTS: ReadonlySet<string> = new Set([
   'TRANS_STMT_RELEASE',
   'TRANS_STMT_ROLLBACK_TO',
 ])
-/** Not those that end with their transaction, whose names have an `xact`. */
+/** Session-level advisory locks. Transaction-level ones have `xact` in their names. */
 const SESSION_LOCK = /^(?:pg_catalog\.)?pg_(?:try_)?advisory_(?:lock|unlock)/
 
 /** @throws MeshError ERR_SQL */
@@ -79,14 +79,14 @@ function refusal(message: string, nextStep: string | undefined): MeshError {
   })
 }
 
-/** What in the statement lasts for a session; null if nothing does. */
+/** Names the part of the statement that needs a session; null if there is none. */
 export function partOfSession({ kind, isTemporary, functions }: StatementFacts): string | null {
   if (isTemporary) return 'a temporary table'
   const lock = functions.find((name) => SESSION_LOCK.test(name))
   return lock ?? OF_SESSION[kind] ?? null
 }
 
-/** They end with the transaction, or never leave it. */
+/** Statements whose effect ends with the transaction. */
 const WITHIN_TRANSACTION: ReadonlySet<string> = new Set([
   'SET CONSTRAINTS',
   'DECLARE',
@@ -95,7 +95,7 @@ const WITHIN_TRANSACTION: ReadonlySet<string> = new Set([
   'LOCK',
 ])
 
-/** What in the statement would outlast its transaction; null if nothing does. */
+/** Names the part of the statement that would outlast its transaction; null if there is none. */
 export function traceOf(facts: StatementFacts): string | null {
   const part = partOfSession(facts)
   return part === null || facts.isLocal || WITHIN_TRANSACTION.has(part) ? null : part
@@ -111,15 +111,12 @@ export function checkBehindPooler(facts: StatementFacts): void {
     )
 }
 
-/**
- * Whether its kind and form are those of a read; the functions that it calls have yet to be looked
- * at.
- */
+/** Whether the statement has the form of a read. The functions that it calls are not checked. */
 export function hasFormOfRead({ kind, writes }: StatementFacts): boolean {
   return !writes && (kind === 'SelectStmt' || kind === 'VariableShowStmt')
 }
 
-/** Whether it gives rows when it writes: those come through a cursor. */
+/** Whether a write may return rows, which are read through a cursor. */
 export function mayReturnRows({ kind, isExplain }: StatementFacts): boolean {
   return (
     isExplain ||
@@ -136,17 +133,14 @@ export function mayReturnRows({ kind, isExplain }: StatementFacts): boolean {
 }
 
 /**
- * Whether the server has done all of it when it gives the first row, as with RETURNING. A SELECT
- * that calls writing functions goes on as it is read.
+ * Whether the statement has done all its work by its first row, as with RETURNING. A SELECT that
+ * calls writing functions goes on as it is read.
  */
 export function isDoneByFirstRow({ kind, writes }: StatementFacts): boolean {
   return kind !== 'SelectStmt' || writes
 }
 
-/**
- * Volatile by the catalogue, and yet nothing that another query sees depends on whether, and where,
- * they are called.
- */
+/** Functions that the catalog marks as volatile, but that change nothing that other queries see. */
 export const HARMLESS_VOLATILE: ReadonlySet<string> = new Set([
   'random',
   'random_normal',
@@ -172,7 +166,7 @@ export const HARMLESS_VOLATILE: ReadonlySet<string> = new Set([
   'pg_tablespace_size',
 ])
 
-/** Usual ones that are no reason to ask the server's catalogue. */
+/** Common functions that count as reads when the catalog is unavailable. */
 export const KNOWN_READS: ReadonlySet<string> = new Set([
   ...HARMLESS_VOLATILE,
   'count',

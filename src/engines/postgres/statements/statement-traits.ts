@@ -1,4 +1,4 @@
-/** What a transaction has to know of a statement before it runs it. */
+/** The facts that a transaction needs about a statement before running it. */
 import type { StatementFacts } from './statement-facts.ts'
 import { traceOf } from './statement-policy.ts'
 
@@ -7,7 +7,7 @@ export interface StatementTraits {
     readonly step: 'set' | 'release' | 'return'
     readonly name: string
   } | null
-  /** Something of it lasts longer than the transaction. */
+  /** The statement has an effect that outlasts the transaction. */
   readonly changesSession: boolean
 }
 
@@ -35,7 +35,7 @@ export class Savepoints {
     return this.#names.at(-1) ?? null
   }
 
-  /** After the server has done it. Names may repeat; the latest counts. */
+  /** Records a savepoint step that the server has run. Names may repeat; the latest counts. */
   handle({ step, name }: NonNullable<StatementTraits['savepoint']>): void {
     if (step === 'set') this.#names.push(name)
     else this.#names.length = this.#names.lastIndexOf(name) + (step === 'release' ? 0 : 1)

@@ -1,6 +1,6 @@
 /** Parameters that a URL may have (libpq manual, "Parameter Key Words"). */
 
-/** What this adapter acts on, and the environment variable that gives it a default. */
+/** Supported parameters, each with the environment variable that gives its default. */
 export const PARAMETERS: Readonly<Record<string, string | null>> = {
   host: 'PGHOST',
   hostaddr: 'PGHOSTADDR',
@@ -30,8 +30,8 @@ export const PARAMETERS: Readonly<Record<string, string | null>> = {
 }
 
 /**
- * Taken, and without effect here: what other programs put into URLs, or what makes no difference
- * for a node.
+ * Parameters that are accepted and ignored: those of other programs, and those that a node does not
+ * need.
  */
 export const IGNORED: ReadonlySet<string> = new Set([
   'client_encoding',

@@ -1,6 +1,6 @@
 /**
- * The places where a URL says that the server may be, in the order in which they are tried: each
- * host with TLS, without it, or both, as libpq understands sslmode (manual, "SSL Support").
+ * Lists the endpoints of a URL in the order in which they are tried: each host with TLS, without
+ * it, or both, as libpq understands sslmode (manual, "SSL Support").
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { isIP } from 'node:net'
@@ -14,7 +14,7 @@ import type { SslMode } from './parameter-names.ts'
 export interface ServerPlace {
   /** A name, an address, or the folder of a Unix socket. */
   readonly host: string
-  /** Where to connect, when that is another address than the name says. */
+  /** The address to connect to (`hostaddr`); null to resolve `host`. */
   readonly address: string | null
   readonly port: number
   readonly tls: ConnectionOptions | null
@@ -26,7 +26,7 @@ export function addressOf({ host, address, port }: ServerPlace): string {
 }
 
 const PORT = 5432
-/** TLS first, as with libpq; `null` stands for none. */
+/** The attempts for each sslmode, in libpq's order; `null` means without TLS. */
 const ORDER: Readonly<Record<SslMode, ReadonlyArray<'tls' | null>>> = {
   disable: [null],
   allow: [null, 'tls'],
@@ -96,7 +96,7 @@ function tlsOptions(
     ...(revoked === null || !checksChain ? {} : { crl: revoked }),
     ...(lowest === undefined ? {} : { minVersion: lowest as 'TLSv1.2' }),
     ...(highest === undefined ? {} : { maxVersion: highest as 'TLSv1.3' }),
-    // `system` trusts so many that the name must fit, too.
+    // `system` trusts every public authority, so the host name must be checked, too.
     ...(mode === 'verify-full' || parameters['sslrootcert'] === 'system'
       ? {}
       : { checkServerIdentity: () => undefined }),

@@ -41,7 +41,7 @@ function readText(path: string): string {
   }
 }
 
-/** Null when the file has no such section. */
+/** Returns the parameters of a service; null if the file has no such section. */
 export function serviceIn(text: string, service: string): ConnectionParameters | null {
   let found: Record<string, string> | null = null
   for (const line of text.split(/\r?\n/).map((raw) => raw.trim())) {

@@ -1,10 +1,10 @@
 /**
- * The part that messages of PostgreSQL's protocol have in common in both directions: a type, a
- * length that counts itself, then numbers, texts and values. Several are taken for one write.
+ * Writes the framing that PostgreSQL's messages share in both directions: a type, a length that
+ * counts itself, then numbers, strings and values. Collects several messages for one write.
  */
 
 const FIRST_BYTES = 1_024
-/** A buffer that a large message has grown beyond this is not kept. */
+/** A buffer that has grown beyond this size is not reused. */
 const KEPT_BYTES_MAX = 256 << 10
 
 export class MessageBuffer {
@@ -24,7 +24,7 @@ export class MessageBuffer {
     return written
   }
 
-  /** Returns the place of the length, which `end` fills in. */
+  /** Begins a message. Returns the offset of its length, which `end` fills in. */
   protected begin(type: string): number {
     this.int8(type.charCodeAt(0))
     const start = this.#length
@@ -57,14 +57,14 @@ export class MessageBuffer {
     this.#length += bytes.copy(this.#buffer, this.#length)
   }
 
-  /** Ends in a zero byte. */
+  /** Writes a string that ends in a zero byte. */
   protected text(text: string): void {
     this.#room(3 * text.length + 1)
     this.#length += this.#buffer.write(text, this.#length)
     this.#buffer[this.#length++] = 0
   }
 
-  /** Behind its length; -1 is null. */
+  /** Writes a value after its length; the length -1 means null. */
   protected value(value: string | Buffer | null): void {
     if (value === null) {
       this.int32(-1)

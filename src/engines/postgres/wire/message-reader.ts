@@ -44,7 +44,7 @@ export interface ResultDescription {
   readonly columns: readonly DescribedColumn[]
 }
 
-/** RowDescription. */
+/** Reads the body of a RowDescription. */
 export function readColumns(body: Buffer): DescribedColumn[] {
   const columns: DescribedColumn[] = []
   const count = body.readUInt16BE(0)
@@ -53,7 +53,7 @@ export function readColumns(body: Buffer): DescribedColumn[] {
     const nameEnd = body.indexOf(0, at)
     columns.push({
       name: body.toString('utf8', at, nameEnd),
-      // After the table's OID and the column's number there.
+      // Skip the table's OID and the column's number.
       dataTypeID: body.readUInt32BE(nameEnd + 7),
       dataTypeModifier: body.readInt32BE(nameEnd + 13),
     })
@@ -62,7 +62,7 @@ export function readColumns(body: Buffer): DescribedColumn[] {
   return columns
 }
 
-/** Fields of an error by their letter, in the client's words. */
+/** Maps the letters of error fields to their names in `pg`. */
 const ERROR_FIELDS = {
   S: 'severity',
   C: 'code',
@@ -82,7 +82,7 @@ const ERROR_FIELDS = {
   R: 'routine',
 } as const satisfies Readonly<Record<string, keyof pg.DatabaseError>>
 
-/** ErrorResponse, as the client `pg` would throw it. */
+/** Reads an ErrorResponse into the error that `pg` would throw. */
 export function readError(body: Buffer): pg.DatabaseError {
   const fields = reportFieldsAt(body, 0)
   const error = new pg.DatabaseError(fields['M'] ?? '', body.length, 'error')

@@ -5,7 +5,7 @@ import { MessageBuffer } from './message-buffer.ts'
 export type BoundValue = string | Buffer | null
 
 export class MessageWriter extends MessageBuffer {
-  /** Simple protocol: may have several statements, and answers with a ReadyForQuery of its own. */
+  /** Writes a simple query, which may have several statements and gets its own ReadyForQuery. */
   query(sql: string): this {
     const start = this.begin('Q')
     this.text(sql)
@@ -30,7 +30,7 @@ export class MessageWriter extends MessageBuffer {
     return this.end(start)
   }
 
-  /** To the unnamed portal; all columns of the result as text. */
+  /** Binds the unnamed portal, with all result columns as text. */
   bind(name: string, values: readonly BoundValue[]): this {
     const start = this.begin('B')
     this.text('')

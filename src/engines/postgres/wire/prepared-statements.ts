@@ -1,19 +1,19 @@
 /**
- * The statements that one connection has prepared, by their text. A statement gets a name when it
- * comes for the second time, so that those that come once take no memory at the server.
+ * Caches one connection's prepared statements by their text. A statement gets a name on its second
+ * use, so that one-off statements take no memory at the server.
  */
 import type { ResultDescription } from './message-reader.ts'
 
-/** For each connection. A plan takes some ten kilobytes at the server. */
+/** Limit per connection. A plan takes some ten kilobytes at the server. */
 const STATEMENTS_MAX = 256
-/** Longer ones are parsed each time. */
+/** Longer statements are parsed each time. */
 const CHARACTERS_MAX = 16 << 10
 
 export interface PreparedStatement {
-  /** Empty while the server does not keep it. */
+  /** Empty until the statement is prepared under a name at the server. */
   name: string
   description: ResultDescription | null
-  /** Asked for since the last search for one to forget. */
+  /** The statement was used since the last eviction scan. */
   wasUsed: boolean
 }
 
@@ -22,7 +22,7 @@ export class PreparedStatements {
   readonly #forgotten: string[] = []
   #named = 0
 
-  /** Null for a statement that is not kept. */
+  /** Returns the statement's cache entry; null if it is too long to cache. */
   get(sql: string, types: readonly number[]): PreparedStatement | null {
     if (sql.length > CHARACTERS_MAX) return null
     const key = types.some((type) => type !== 0) ? `${types.join()} ${sql}` : sql
@@ -45,25 +45,25 @@ export class PreparedStatements {
     return `m${this.#named++}`
   }
 
-  /** Names that the server still keeps and nobody will ask for. */
+  /** Returns the names of evicted statements, which must be closed at the server. */
   takeForgotten(): readonly string[] {
     return this.#forgotten.length === 0 ? this.#forgotten : this.#forgotten.splice(0)
   }
 
-  /** For one that failed: the server may or may not keep it. */
+  /** Forgets a statement that failed, since the server may or may not still have it. */
   forget(statement: PreparedStatement): void {
     this.#forgotten.push(statement.name)
     statement.name = ''
     statement.description = null
   }
 
-  /** The server does not keep them any more. */
+  /** Forgets all statements, after the server has discarded them. */
   clear(): void {
     this.#known.clear()
     this.#forgotten.length = 0
   }
 
-  /** Second chance: the oldest one that was not used since the last search goes. */
+  /** Evicts the oldest statement that was not used since the last scan (second chance). */
   #makeRoom(): void {
     for (const [key, statement] of this.#known) {
       this.#known.delete(key)

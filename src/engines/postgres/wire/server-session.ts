@@ -1,10 +1,10 @@
 /**
- * Reads on one connection, each with one write and one wait. The client `pg` has opened the
- * connection and logged in; between reads it may use it for anything else.
+ * Runs reads on one connection, each in one round trip. The `pg` client has opened the connection
+ * and logged in, and may use it between reads.
  *
- * A read cannot write: its session has `default_transaction_read_only` on, or a read-only
- * transaction is around it. The first needs a session of its own, so that it is not used behind a
- * pooler, and is known to hold only once the server has said so.
+ * A read cannot write: it runs in a read-only transaction, or the session has
+ * `default_transaction_read_only` on. That setting needs a dedicated session, so it is not used
+ * behind a pooler, and it is relied on only once the server has confirmed it.
  */
 import type { Socket } from 'node:net'
 import type pg from 'pg'
@@ -23,25 +23,25 @@ export interface ServerStatement {
   readonly values: readonly BoundValue[]
   /** An OID for each parameter, 0 to let the server infer it. */
   readonly types: readonly number[]
-  /** The server stops the statement itself after this long; null: its own setting. */
+  /** The server's `statement_timeout`; null: its own setting. */
   readonly timeoutMs: number | null
 }
 
 export interface RowReceiver {
-  /** Before the first rows. */
+  /** Called before the first rows. */
   handleDescription(description: ResultDescription): void
   /** Whole DataRow messages, as the server sent them. */
   handleRows(messages: Buffer, rows: number): void
-  /** Once and last. The session is free again unless its connection is lost. */
+  /** Called once, at the end. The session is free again unless its connection is lost. */
   handleEnd(error: Error | null): void
 }
 
-/** The server's limit may exceed the deadline by this much: the node itself keeps the deadline. */
+/** The server's timeout may exceed the deadline by this factor: the node enforces the deadline. */
 const TIMEOUT_SLACK = 1.25
-/** Set in the middle, so that the next deadlines need no change. */
+/** A new timeout lies in the middle of the slack, so that similar deadlines need no change. */
 const TIMEOUT_FACTOR = 1.1
 const NOTHING: ResultDescription = { columns: [] }
-/** One for all sessions: nobody waits while writing. */
+/** All sessions share one writer, because writing is synchronous. */
 const writer = new MessageWriter()
 
 interface Run {
@@ -61,13 +61,13 @@ export class ServerSession implements MessageHandler {
   readonly #socket: Socket
   readonly #reader = new MessageReader()
   readonly #prepared = new PreparedStatements()
-  /** Its connection leads to one server session, and not to whichever a pooler chooses. */
+  /** The connection has its own server session; there is no pooler in between. */
   readonly #isOwn: boolean
   #run: Run | null = null
-  /** Gets all that the server sends, while the connection is lent. */
+  /** Receives all data from the server while a link has borrowed the connection. */
   #lentTo: ((chunk: Buffer) => void) | null = null
   #isReadOnly = false
-  /** Null: the server's own. */
+  /** The session's `statement_timeout`; null: the server's default. */
   #timeoutMs: number | null = null
   #isPaused = false
   #isClosed = false
@@ -91,7 +91,7 @@ export class ServerSession implements MessageHandler {
     this.#socket.on('close', this.#onClosed)
   }
 
-  /** Whether the session has settings that only reads may find. */
+  /** Whether the session has settings that are meant only for reads. */
   get isSetForReads(): boolean {
     return this.#isReadOnly || this.#timeoutMs !== null
   }
@@ -101,25 +101,25 @@ export class ServerSession implements MessageHandler {
     return this.isSetForReads || !this.#prepared.isEmpty
   }
 
-  /** Its settings are again as they were at first. */
+  /** Records that the session's settings were reset. */
   handleReset(): void {
     this.#isReadOnly = false
     this.#timeoutMs = null
   }
 
-  /** Nothing is left of what the session had. */
+  /** Records that DISCARD ALL has cleared the session. */
   handleDiscarded(): void {
     this.handleReset()
     this.#prepared.clear()
   }
 
-  /** Hands the socket over, for a user who speaks the protocol; null takes it back. */
+  /** Hands the socket to a borrower that speaks the protocol itself; null takes it back. */
   lend(receive: ((chunk: Buffer) => void) | null): Socket {
     this.#lentTo = receive
     return this.#socket
   }
 
-  /** One at a time. */
+  /** Starts a read. Only one may run at a time. */
   start(statement: ServerStatement, receiver: RowReceiver): void {
     const run: Run = {
       statement,
@@ -135,7 +135,7 @@ export class ServerSession implements MessageHandler {
     else this.#send(run)
   }
 
-  /** The server stops soon after, since nobody reads what it sends. */
+  /** Pauses the socket, so that back-pressure stops the server. */
   pause(): void {
     if (this.#run === null) return
     this.#isPaused = true
@@ -172,7 +172,7 @@ export class ServerSession implements MessageHandler {
     this.#socket.write(writer.take())
   }
 
-  /** The server runs nothing that follows it, up to the Sync, should it fail. */
+  /** Writes a command. If it fails, the server skips everything up to the next Sync. */
   #command(sql: string): void {
     writer.parse('', sql, []).bind('', []).execute()
   }
@@ -236,7 +236,7 @@ export class ServerSession implements MessageHandler {
       this.#isReadOnly = this.#isOwn
       this.#timeoutMs = run.timeoutMs
     } else if (prepared !== null && prepared.name !== '') {
-      // Whether the server still has it is not known.
+      // The server may or may not still have the statement.
       this.#prepared.forget(prepared)
       if (wasPrepared && isOutdated(error)) {
         Object.assign(run, { wasPrepared: false, syncs: 1, error: null })
@@ -256,15 +256,15 @@ export class ServerSession implements MessageHandler {
 }
 
 /**
- * The server has lost the prepared statement, or a table has changed so that the statement has
- * other columns now. Neither ran.
+ * Whether the server has lost the prepared statement, or a table change has altered its columns. In
+ * both cases the statement did not run.
  */
 function isOutdated(error: Error): boolean {
   const { code, routine } = error as pg.DatabaseError
   return code === '26000' || (code === '0A000' && routine === 'RevalidateCachedQuery')
 }
 
-/** Whole milliseconds; 0 would mean none. */
+/** Rounds a timeout up to whole milliseconds, at least 1, because 0 turns it off. */
 function limitOf(timeoutMs: number): number {
   return Math.min(Math.max(1, Math.ceil(timeoutMs)), 0x7fff_ffff)
 }
