@@ -5,7 +5,7 @@
 import { ALL_FEATURES, type MembershipFeatures } from '../../src/mesh/membership/core/features.ts'
 import { MEMBERLIST, PLAIN_SWIM } from '../../test/simulation/protocols.ts'
 import type { MembershipOptions } from '../../src/mesh/membership/core/options.ts'
-import { SimulatedMesh, type SimulationInit } from '../../test/simulation/mesh.ts'
+import { SimulatedMesh, type SimulationSetup } from '../../test/simulation/mesh.ts'
 
 export interface Configuration {
   readonly features: MembershipFeatures
@@ -39,7 +39,7 @@ const CHECKED_NODES_MAX = 200
 
 /** Without checks and transcripts: those are the tests' part. */
 export function createMesh(
-  init: Omit<SimulationInit, 'options' | 'features'> & { readonly configuration?: Configuration },
+  init: Omit<SimulationSetup, 'options' | 'features'> & { readonly configuration?: Configuration },
 ): SimulatedMesh {
   const { configuration = CONFIGURATIONS.ours, ...rest } = init
   return new SimulatedMesh({

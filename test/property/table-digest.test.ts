@@ -18,22 +18,22 @@ import { exchange } from '../unit/mesh/membership/core/push-pull-pair.ts'
 
 const SEED = 20_260_301
 
-interface Line {
+interface Row {
   readonly name: number
   readonly incarnation: number
   readonly state: StateClass
 }
-const anyLine: fc.Arbitrary<Line> = fc.record({
+const anyRow: fc.Arbitrary<Row> = fc.record({
   name: fc.nat(40),
   incarnation: fc.oneof(fc.nat(4), fc.integer({ min: 1_700_000_000_000, max: 1_700_000_000_003 })),
   state: fc.constantFrom<StateClass>(0, 1, 2),
 })
-/** One line a member. */
+/** One row a member. */
 const anyTable = fc
-  .array(anyLine, { maxLength: 60 })
-  .map((lines) => [...new Map(lines.map((line) => [line.name, line])).values()])
+  .array(anyRow, { maxLength: 60 })
+  .map((rows) => [...new Map(rows.map((row) => [row.name, row])).values()])
 
-function entryOf({ name, incarnation, state }: Line): SyncEntry {
+function entryOf({ name, incarnation, state }: Row): SyncEntry {
   const peerId = `m${name}`
   return state === 2
     ? {
@@ -50,7 +50,7 @@ function entryOf({ name, incarnation, state }: Line): SyncEntry {
       }
 }
 
-function machineOf(peerId: string, lines: readonly Line[]): Membership {
+function machineOf(peerId: string, rows: readonly Row[]): Membership {
   const machine = new Membership({
     record: record(peerId, 100),
     options: parseMembershipOptions(),
@@ -64,29 +64,29 @@ function machineOf(peerId: string, lines: readonly Line[]): Membership {
   const other = peerId === 'a' ? 'b' : 'a'
   machine.handleSync(0, {
     from: other,
-    entries: [{ signed: signed(other, 100), state: 'alive', leave: null }, ...lines.map(entryOf)],
+    entries: [{ signed: signed(other, 100), state: 'alive', leave: null }, ...rows.map(entryOf)],
   })
   return machine
 }
 
 describe('digests', () => {
-  it('are equal exactly when the sets of lines are, whole and by buckets', () => {
+  it('are equal exactly when the sets of rows are, whole and by buckets', () => {
     fc.assert(
       fc.property(anyTable, anyTable, fc.integer({ min: 0, max: 0xffffffff }), (one, two, salt) => {
-        const key = (lines: readonly Line[]): string =>
-          lines
+        const key = (rows: readonly Row[]): string =>
+          rows
             .map(({ name, incarnation, state }) => `${name} ${incarnation} ${state}`)
             .sort()
             .join()
-        const digest = (lines: readonly Line[]): TableDigest => {
+        const digest = (rows: readonly Row[]): TableDigest => {
           const sum = new TableDigest()
-          for (const { name, incarnation, state } of lines)
+          for (const { name, incarnation, state } of rows)
             sum.add(hashPeerId(`m${name}`), incarnation, state)
           return sum
         }
-        const prints = (lines: readonly Line[]): string => {
+        const prints = (rows: readonly Row[]): string => {
           const buckets = new BucketDigests(bucketCountFor(41))
-          for (const { name, incarnation, state } of lines)
+          for (const { name, incarnation, state } of rows)
             buckets.add(hashPeerId(`m${name}`), incarnation, state)
           return buckets.prints(salt).join()
         }
@@ -100,10 +100,10 @@ describe('digests', () => {
     )
   })
 
-  it('give different lines different prints', () => {
+  it('give different rows different prints', () => {
     fc.assert(
-      fc.property(anyLine, anyLine, fc.integer({ min: 0, max: 0xffffffff }), (one, two, salt) => {
-        const print = ({ name, incarnation, state }: Line): number =>
+      fc.property(anyRow, anyRow, fc.integer({ min: 0, max: 0xffffffff }), (one, two, salt) => {
+        const print = ({ name, incarnation, state }: Row): number =>
           rowPrint(hashPeerId(`m${name}`), incarnation, state, salt)
         const isSame =
           one.name === two.name && one.incarnation === two.incarnation && one.state === two.state
@@ -138,7 +138,7 @@ describe('an exchange', () => {
     )
   })
 
-  it('whatever stays different, carries no line twice', () => {
+  it('whatever stays different, carries no row twice', () => {
     fc.assert(
       fc.property(anyTable, anyTable, (one, two) => {
         const [a, b] = [machineOf('a', one), machineOf('b', two)]

@@ -4,7 +4,7 @@
  * and how long it took in virtual milliseconds.
  */
 import { describe, expect } from 'vitest'
-import { SimulatedMesh, type SimulationInit } from './mesh.ts'
+import { SimulatedMesh, type SimulationSetup } from './mesh.ts'
 import { scenario } from './scenario.ts'
 
 const NODES = 200
@@ -15,17 +15,17 @@ const GOSSIPSUB = { delayMs: 10, lossRatio: 0.02 }
  * about. Nothing here is compared by its transcript.
  */
 function joined(
-  init: Omit<SimulationInit, 'nodes'> & { readonly nodes?: number },
+  setup: Omit<SimulationSetup, 'nodes'> & { readonly nodes?: number },
   how: 'startJoined' | 'startAll' = 'startJoined',
 ): SimulatedMesh {
-  const mesh = new SimulatedMesh({ nodes: NODES, transcript: false, ...init })
+  const mesh = new SimulatedMesh({ nodes: NODES, transcript: false, ...setup })
   mesh[how]()
   mesh.runFor(1500)
   mesh.runUntil(() => mesh.isConverged(), { withinMs: 60_000, what: 'the join' })
   return mesh
 }
 
-/** Nobody that runs may be held for failed by anyone that runs. */
+/** Nobody that runs may be considered failed by anyone that runs. */
 function falselyFailed(mesh: SimulatedMesh): string[] {
   const running = mesh.running()
   return running.flatMap((of) =>
@@ -340,7 +340,7 @@ describe('leave', () => {
   scenario('a graceful leave is no failure, and is known to all', [51], (seed) => {
     const mesh = joined({ seed })
     mesh.leave(8)
-    mesh.runUntil(() => !mesh.isRunning(8), { withinMs: 5000, what: 'the farewell spread' })
+    mesh.runUntil(() => !mesh.isRunning(8), { withinMs: 5000, what: 'the leave message spread' })
     mesh.runUntil(() => mesh.running().every((of) => mesh.stateOf(of, 8) === 'left'), {
       withinMs: 60_000,
       what: 'left everywhere',

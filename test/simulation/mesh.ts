@@ -33,7 +33,7 @@ const EPOCH_MS = 1_700_000_000_000
 /** Nobody in particular: what the experimenter does. */
 const EXPERIMENTER = -1
 
-export interface SimulationInit {
+export interface SimulationSetup {
   readonly nodes: number
   readonly seed: number
   readonly options?: Partial<MembershipOptions>
@@ -66,7 +66,7 @@ export class SimulatedMesh {
   /** Null when it was not asked for. */
   readonly transcript: Transcript | null
   readonly events: SimulatedEvent[] = []
-  readonly #init: SimulationInit
+  readonly #setup: SimulationSetup
   readonly #options: MembershipOptions
   readonly #random: Random
   readonly #queue = new EventQueue<Happening>()
@@ -75,30 +75,30 @@ export class SimulatedMesh {
   readonly #indexes = new Map<string, number>()
   readonly #shells: Shells
 
-  constructor(init: SimulationInit) {
-    this.seed = init.seed
-    this.#init = init
-    this.#options = parseMembershipOptions(init.options ?? {})
-    this.#random = createRandom(init.seed)
-    this.#registry = init.safety === false ? null : new Registry()
-    this.network = new Network(createRandom(init.seed ^ 0x5eed), init.network ?? {})
-    this.transcript = init.transcript === false ? null : new Transcript()
+  constructor(setup: SimulationSetup) {
+    this.seed = setup.seed
+    this.#setup = setup
+    this.#options = parseMembershipOptions(setup.options ?? {})
+    this.#random = createRandom(setup.seed)
+    this.#registry = setup.safety === false ? null : new Registry()
+    this.network = new Network(createRandom(setup.seed ^ 0x5eed), setup.network ?? {})
+    this.transcript = setup.transcript === false ? null : new Transcript()
     this.#shells = new Shells({
       nodes: this.#nodes,
       queue: this.#queue,
       network: this.network,
       random: this.#random,
       transcript: this.transcript,
-      gossipsub: init.gossipsub ?? null,
-      syncIntervalMs: init.syncIntervalMs ?? null,
+      gossipsub: setup.gossipsub ?? null,
+      syncIntervalMs: setup.syncIntervalMs ?? null,
       indexOf: (peerId) => this.indexOf(peerId),
       onEvent:
-        init.onEvent ??
+        setup.onEvent ??
         ((node, event) => {
           this.events.push({ node, event })
         }),
     })
-    for (let index = 0; index < init.nodes; index++) {
+    for (let index = 0; index < setup.nodes; index++) {
       const peerId = peerIdOf(index)
       this.#indexes.set(peerId, index)
       this.#nodes.push({
@@ -234,7 +234,7 @@ export class SimulatedMesh {
     node.inbox = []
     node.outbox = []
     this.#shells.log(node, 'crash')
-    for (const witness of this.choose(this.#init.crashWitnesses ?? 0)) {
+    for (const witness of this.choose(this.#setup.crashWitnesses ?? 0)) {
       if (this.network.isOpen(index, witness))
         this.#queue.push(this.nowMs + this.network.delayMs(), witness, {
           kind: 'evidence',
@@ -371,7 +371,7 @@ export class SimulatedMesh {
     node.life++
     node.machine = this.#createMachine(node.peerId, node.index, node.life)
     node.monitor =
-      this.#init.partitionMonitor === false
+      this.#setup.partitionMonitor === false
         ? null
         : new PartitionMonitor({
             windowMs: 10 * probeIntervalMs,
@@ -426,8 +426,8 @@ export class SimulatedMesh {
     return new Membership({
       record,
       options: this.#options,
-      ...(this.#init.features === undefined ? {} : { features: this.#init.features }),
-      random: createRandom(this.#init.seed + 7919 * index + 104_729 * life),
+      ...(this.#setup.features === undefined ? {} : { features: this.#setup.features }),
+      random: createRandom(this.#setup.seed + 7919 * index + 104_729 * life),
       packetBudgetBytes: PACKET_BUDGET_BYTES,
       signRecord: (unsigned) => {
         const signed = { record: Object.freeze(unsigned), envelope: RECORD_ENVELOPE }

@@ -8,7 +8,7 @@
  * - Events tell the same story as the table, and only legal steps of it.
  * - Packets stay within their budget, and nobody sends to itself or to a stranger it was never told
  *   of.
- * - After its farewell a node answers pings and spreads the farewell, nothing else; after `stop` it
+ * - After its leave message a node answers pings and spreads the leave message, nothing else; after `stop` it
  *   does nothing.
  */
 import {
@@ -90,7 +90,7 @@ export class SafetyChecker {
   readonly #registry: Registry
   readonly #budgetBytes: number
   readonly #beliefs = new Map<string, Belief>()
-  readonly #told = new Map<string, HeldState>()
+  readonly #reported = new Map<string, HeldState>()
 
   constructor(selfId: string, registry: Registry, budgetBytes: number) {
     this.#selfId = selfId
@@ -146,23 +146,23 @@ export class SafetyChecker {
       )
     }
     this.#beliefs.set(peerId, belief)
-    const told = this.#told.get(peerId)
-    if (told === undefined)
+    const reported = this.#reported.get(peerId)
+    if (reported === undefined)
       assert(state === 'failed' || state === 'left', `${peerId} is ${state} and no event said so`)
-    else assert(told === state, `${peerId} is ${state}, the events say ${told}`)
+    else assert(reported === state, `${peerId} is ${state}, the events say ${reported}`)
   }
 
   #checkEvent(event: MemberEvent): void {
     const { peerId } = event.record
     assert(peerId !== this.#selfId, 'an event about the node itself')
     assert(event.reason.length > 0 && event.from.length > 0, 'an event says who and why')
-    const before = this.#told.get(peerId)
+    const before = this.#reported.get(peerId)
     assert(
       isLegal(event.type, before),
       `${event.type} about ${peerId} while it was ${before ?? 'unknown'}`,
     )
     const after = STATE_AFTER[event.type]
-    if (after !== null) this.#told.set(peerId, after)
+    if (after !== null) this.#reported.set(peerId, after)
   }
 
   #checkSend(to: string, packet: Packet): void {

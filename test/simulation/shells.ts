@@ -33,7 +33,7 @@ export interface GossipsubModel {
   readonly lossRatio: number
 }
 
-export interface ShellsParts {
+export interface ShellsDeps {
   readonly nodes: readonly SimulatedNode[]
   readonly indexOf: (peerId: string) => number
   readonly queue: EventQueue<Happening>
@@ -48,14 +48,14 @@ export interface ShellsParts {
 
 export class Shells {
   readonly totals = { packets: 0, bytes: 0, announcements: 0, streamMessages: 0, steps: 0 }
-  readonly #in: ShellsParts
+  readonly #deps: ShellsDeps
   readonly #syncs: SyncShell
 
-  constructor(parts: ShellsParts) {
-    this.#in = parts
+  constructor(deps: ShellsDeps) {
+    this.#deps = deps
     this.#syncs = new SyncShell({
-      ...parts,
-      intervalMs: parts.syncIntervalMs,
+      ...deps,
+      intervalMs: deps.syncIntervalMs,
       take: (node, from, entries) => {
         this.takeSync(node, from, entries)
       },
@@ -66,7 +66,7 @@ export class Shells {
   }
 
   get #nowMs(): number {
-    return this.#in.queue.nowMs
+    return this.#deps.queue.nowMs
   }
 
   handle(index: number, happening: Happening): void {
@@ -107,7 +107,7 @@ export class Shells {
       case 'census':
         if (happening.life !== node.life) return
         this.#tellSpreading(node)
-        if (node.isSpreading) this.#in.queue.push(this.#nowMs + CENSUS_MS, node.index, happening)
+        if (node.isSpreading) this.#deps.queue.push(this.#nowMs + CENSUS_MS, node.index, happening)
         break
       case 'packet': {
         const { from, packet, bytes } = happening
@@ -162,8 +162,9 @@ export class Shells {
         break
       case 'stream-ping': {
         const delayMs =
-          this.#in.network.delayMs() + this.#in.network.retransmissionMs(node.index, happening.from)
-        this.#in.queue.push(this.#nowMs + delayMs, happening.from, {
+          this.#deps.network.delayMs() +
+          this.#deps.network.retransmissionMs(node.index, happening.from)
+        this.#deps.queue.push(this.#nowMs + delayMs, happening.from, {
           kind: 'stream-pong',
           life: happening.fromLife,
           from: node.index,
@@ -209,7 +210,7 @@ export class Shells {
   }
 
   log(node: SimulatedNode, what: string, ...details: ReadonlyArray<string | number>): void {
-    this.#in.transcript?.add(`${this.#nowMs} ${node.index} ${what} ${details.join(' ')}`)
+    this.#deps.transcript?.add(`${this.#nowMs} ${node.index} ${what} ${details.join(' ')}`)
   }
 
   // --- effects
@@ -229,11 +230,11 @@ export class Shells {
   }
 
   #perform(node: SimulatedNode, effect: MembershipEffect): void {
-    const { network, queue } = this.#in
+    const { network, queue } = this.#deps
     switch (effect.kind) {
       case 'send': {
         const { packet } = effect
-        const to = this.#in.indexOf(effect.to)
+        const to = this.#deps.indexOf(effect.to)
         const bytes = packetBytes(packet) + SEAL_BYTES
         this.totals.packets++
         this.totals.bytes += bytes
@@ -253,14 +254,14 @@ export class Shells {
           effect.event.record.incarnation,
           effect.event.reason,
         )
-        this.#in.onEvent(node.index, effect.event)
+        this.#deps.onEvent(node.index, effect.event)
         this.#tellMonitor(node, effect.event)
         break
       case 'announce':
         this.#announce(node, effect.updates)
         break
       case 'sync':
-        this.#syncs.start(node, this.#in.indexOf(effect.peerId))
+        this.#syncs.start(node, this.#deps.indexOf(effect.peerId))
         break
       case 'forgotten':
         this.log(node, 'forgotten', effect.peerId)
@@ -269,10 +270,10 @@ export class Shells {
         this.log(node, 'twin', effect.record.incarnation)
         break
       case 'connect':
-        this.#connect(node, this.#in.indexOf(effect.peerId), effect.timeoutMs)
+        this.#connect(node, this.#deps.indexOf(effect.peerId), effect.timeoutMs)
         break
       case 'stream-ping': {
-        const to = this.#in.indexOf(effect.peerId)
+        const to = this.#deps.indexOf(effect.peerId)
         if (!network.isOpenBothWays(node.index, to) || !this.#node(to).running) break
         this.totals.streamMessages += 2
         const delayMs = network.delayMs() + network.retransmissionMs(node.index, to)
@@ -293,11 +294,11 @@ export class Shells {
 
   #announce(node: SimulatedNode, updates: readonly Update[]): void {
     this.totals.announcements++
-    const { gossipsub, network, random, queue } = this.#in
+    const { gossipsub, network, random, queue } = this.#deps
     if (gossipsub === null) return
     const { delayMs, lossRatio } = gossipsub
     const delivery: Happening = { kind: 'updates', from: node.index, updates }
-    for (const other of this.#in.nodes) {
+    for (const other of this.#deps.nodes) {
       if (other === node || !other.running || !network.isOpenBothWays(node.index, other.index))
         continue
       if (lossRatio > 0 && random() < lossRatio) continue
@@ -316,7 +317,7 @@ export class Shells {
    * refuses them.
    */
   #connect(node: SimulatedNode, about: number, timeoutMs: number): void {
-    const { network, queue } = this.#in
+    const { network, queue } = this.#deps
     const isReached =
       network.isOpenBothWays(node.index, about) &&
       !network.isLost(node.index, about) &&
@@ -350,7 +351,7 @@ export class Shells {
     const nextMs = node.machine.nextDeadlineMs()
     if (nextMs === null || (node.armedMs !== null && node.armedMs <= nextMs)) return
     node.armedMs = nextMs
-    this.#in.queue.push(nextMs, node.index, { kind: 'timer', life: node.life, atMs: nextMs })
+    this.#deps.queue.push(nextMs, node.index, { kind: 'timer', life: node.life, atMs: nextMs })
   }
 
   #release(node: SimulatedNode, life: number): void {
@@ -365,7 +366,7 @@ export class Shells {
       this.step(node, [], () => node.machine.handleTimeout(this.#nowMs))
       this.#look(node)
       if (node.isSpreading)
-        this.#in.queue.push(this.#nowMs + CENSUS_MS, node.index, { kind: 'census', life })
+        this.#deps.queue.push(this.#nowMs + CENSUS_MS, node.index, { kind: 'census', life })
     }
     for (const held of node.inbox.splice(0)) this.handle(node.index, held)
   }
@@ -382,7 +383,7 @@ export class Shells {
     node.monitor.handleEvent(this.#nowMs, { type, peerId })
     const nextMs = node.monitor.nextDeadlineMs()
     if (nextMs !== null && nextMs !== beforeMs)
-      this.#in.queue.push(nextMs, node.index, { kind: 'monitor', life: node.life })
+      this.#deps.queue.push(nextMs, node.index, { kind: 'monitor', life: node.life })
     this.#tellSpreading(node)
   }
 
@@ -393,7 +394,7 @@ export class Shells {
       node.monitor.handleTimeout(this.#nowMs)
       const nextMs = node.monitor.nextDeadlineMs()
       if (nextMs !== null)
-        this.#in.queue.push(nextMs, node.index, { kind: 'monitor', life: node.life })
+        this.#deps.queue.push(nextMs, node.index, { kind: 'monitor', life: node.life })
     }
     this.#tellSpreading(node)
   }
@@ -404,7 +405,10 @@ export class Shells {
     node.isSpreading = isSpreading
     this.log(node, isSpreading ? 'partition' : 'no partition')
     if (isSpreading)
-      this.#in.queue.push(this.#nowMs + CENSUS_MS, node.index, { kind: 'census', life: node.life })
+      this.#deps.queue.push(this.#nowMs + CENSUS_MS, node.index, {
+        kind: 'census',
+        life: node.life,
+      })
     this.step(node, [], () => node.machine.handlePartition(this.#nowMs, isSpreading))
   }
 
@@ -428,7 +432,7 @@ export class Shells {
   }
 
   #node(index: number): SimulatedNode {
-    const node = this.#in.nodes[index]
+    const node = this.#deps.nodes[index]
     if (node === undefined) throw new RangeError(`no node ${index}`)
     return node
   }

@@ -25,7 +25,7 @@ const JOIN_RETRY_MS = 1000
 const SECOND_SYNC_MS = 2000
 const TIMEOUT_MS = 5000
 
-export interface SyncShellParts {
+export interface SyncShellDeps {
   readonly nodes: readonly SimulatedNode[]
   readonly queue: EventQueue<Happening>
   readonly network: Network
@@ -38,40 +38,40 @@ export interface SyncShellParts {
 
 export class SyncShell {
   readonly totals = { syncs: 0, syncDifferences: 0 }
-  readonly #in: SyncShellParts
+  readonly #deps: SyncShellDeps
 
-  constructor(parts: SyncShellParts) {
-    this.#in = parts
+  constructor(deps: SyncShellDeps) {
+    this.#deps = deps
   }
 
   /** The first sync after joining; later ones follow by themselves. */
   arm(node: SimulatedNode): void {
-    if (this.#in.intervalMs !== 0) this.#armIn(node, this.#in.intervalMs ?? SECOND_SYNC_MS)
+    if (this.#deps.intervalMs !== 0) this.#armIn(node, this.#deps.intervalMs ?? SECOND_SYNC_MS)
   }
 
   handleTick(node: SimulatedNode, pausedMs: number): void {
     if (node.phase !== 'alive') return
     this.#armIn(
       node,
-      this.#in.intervalMs ??
+      this.#deps.intervalMs ??
         nextSyncMs(pausedMs, node.machine.countOf('alive') + node.machine.countOf('suspect') + 1),
     )
-    if (this.#in.intervalMs === null && !node.machine.takeSyncTurn(this.#in.queue.nowMs)) return
+    if (this.#deps.intervalMs === null && !node.machine.takeSyncTurn(this.#deps.queue.nowMs)) return
     const partner = this.#randomAliveMember(node)
     if (partner !== null) this.start(node, partner)
   }
 
   handleJoin(node: SimulatedNode): void {
     if (node.phase !== 'joining') return
-    const seed = this.#in.nodes.find(
+    const seed = this.#deps.nodes.find(
       (other) => other !== node && other.running && other.phase === 'alive',
     )
-    if (seed === undefined) this.#in.onJoined(node)
+    if (seed === undefined) this.#deps.onJoined(node)
     else this.start(node, seed.index)
   }
 
   start(node: SimulatedNode, partner: number): void {
-    const { network, queue, random } = this.#in
+    const { network, queue, random } = this.#deps
     if (!network.isOpenBothWays(node.index, partner)) {
       this.handleFailed(node.index, node.life)
       return
@@ -90,7 +90,7 @@ export class SyncShell {
     node: SimulatedNode,
     { from, fromLife, request, untilMs }: Extract<Happening, { kind: 'sync-question' }>,
   ): void {
-    const { network, queue, nodes } = this.#in
+    const { network, queue, nodes } = this.#deps
     const asker = nodes[from] as SimulatedNode
     if (!asker.running || asker.life !== fromLife || queue.nowMs > untilMs) return
     if (!network.isOpenBothWays(node.index, from)) {
@@ -98,7 +98,7 @@ export class SyncShell {
       return
     }
     if (request.kind === 'delta' || request.kind === 'whole') this.totals.syncDifferences++
-    this.#in.take(node, from, syncEntriesIn(request))
+    this.#deps.take(node, from, syncEntriesIn(request))
     const answer = node.machine.syncAnswer(queue.nowMs, asker.peerId, request)
     count(node, asker, answer)
     const delayMs = network.delayMs() + network.retransmissionMs(node.index, from)
@@ -116,25 +116,29 @@ export class SyncShell {
     node: SimulatedNode,
     { from, request, answer, untilMs }: Extract<Happening, { kind: 'sync-answer' }>,
   ): void {
-    const { queue } = this.#in
+    const { queue } = this.#deps
     if (queue.nowMs > untilMs) {
       this.handleFailed(node.index, node.life)
       return
     }
-    this.#in.take(node, from, syncEntriesIn(answer))
+    this.#deps.take(node, from, syncEntriesIn(answer))
     const next = node.machine.syncNext(queue.nowMs, request, answer)
     if (next !== null) this.#ask(node, from, next, { untilMs, delayMs: 0 })
-    else if (node.phase === 'joining') this.#in.onJoined(node)
+    else if (node.phase === 'joining') this.#deps.onJoined(node)
   }
 
   /** Retries a join. */
   handleFailed(index: number, life: number): void {
-    const node = this.#in.nodes[index] as SimulatedNode
+    const node = this.#deps.nodes[index] as SimulatedNode
     if (!node.running || node.life !== life || node.phase !== 'joining') return
-    this.#in.queue.push(this.#in.queue.nowMs + JOIN_RETRY_MS * (0.5 + this.#in.random()), index, {
-      kind: 'join',
-      life,
-    })
+    this.#deps.queue.push(
+      this.#deps.queue.nowMs + JOIN_RETRY_MS * (0.5 + this.#deps.random()),
+      index,
+      {
+        kind: 'join',
+        life,
+      },
+    )
   }
 
   #ask(
@@ -143,7 +147,7 @@ export class SyncShell {
     request: SyncRequest,
     { untilMs, delayMs }: { readonly untilMs: number; readonly delayMs: number },
   ): void {
-    const { network, queue, nodes } = this.#in
+    const { network, queue, nodes } = this.#deps
     count(node, nodes[to] as SimulatedNode, request)
     const atMs =
       queue.nowMs + delayMs + network.delayMs() + network.retransmissionMs(node.index, to)
@@ -157,17 +161,21 @@ export class SyncShell {
   }
 
   #armIn(node: SimulatedNode, ms: number): void {
-    this.#in.queue.push(this.#in.queue.nowMs + ms * (0.75 + 0.5 * this.#in.random()), node.index, {
-      kind: 'sync-tick',
-      life: node.life,
-      pausedMs: ms,
-    })
+    this.#deps.queue.push(
+      this.#deps.queue.nowMs + ms * (0.75 + 0.5 * this.#deps.random()),
+      node.index,
+      {
+        kind: 'sync-tick',
+        life: node.life,
+        pausedMs: ms,
+      },
+    )
   }
 
   #randomAliveMember(node: SimulatedNode): number | null {
     for (let attempt = 0; attempt < 5; attempt++) {
-      const other = this.#in.nodes[
-        randomInteger(this.#in.random, this.#in.nodes.length)
+      const other = this.#deps.nodes[
+        randomInteger(this.#deps.random, this.#deps.nodes.length)
       ] as SimulatedNode
       if (other !== node && node.machine.stateOf(other.peerId) === 'alive') return other.index
     }

@@ -45,7 +45,7 @@ export const heal: Experiment = {
     progress(`both sides hold each other for failed after ${declaredMs / 1000} s`)
     suspected = mesh
       .running()
-      .filter((index) => mesh.partitionMonitor(index)?.open?.isTold === true).length
+      .filter((index) => mesh.partitionMonitor(index)?.open?.isReported === true).length
     mesh.runFor((extent === 'quick' ? QUICK_PARTITION_MS : PARTITION_MS) - (mesh.nowMs - cutMs))
     mesh.network.healPartition()
     since = mesh.nowMs

@@ -1,9 +1,12 @@
-/** One round of requests to many members. A command waits 10 s for its answer, a round less. */
+/** Longest fan-out of requests to members. It must end before the CLI's timeout of 10 s. */
 export const ROUND_MS_MAX = 8_000
 export const REQUEST_TIMEOUT_MS = 3_000
 const parallelRequestsMax = 32
 
-/** `ask` must not reject. Its signal aborts when the round is over. */
+/**
+ * Asks all members, several at a time. `ask` must not reject. Its signal aborts when the round is
+ * over.
+ */
 export async function askMembers<Member, Answer>(
   members: readonly Member[],
   ask: (member: Member, signal: AbortSignal) => Promise<Answer>,

@@ -13,17 +13,20 @@ import type { PortProbe } from '../transport/port-probe.ts'
 import { decodeAnnouncement, decodePacket, encodeAnnouncement, encodePacket } from './wire/codec.ts'
 import type { Listeners } from '../../base/listeners.ts'
 import { MachineTimer } from '../../base/machine-timer.ts'
-import { discreetPacket, discreetUpdates } from './access/denied-peer-filter.ts'
+import { withoutDeniedInPacket, withoutDeniedUpdates } from './access/denied-peer-filter.ts'
 import { countRecipients, relayVerdict } from './relaying.ts'
 import { permittedUpdates } from './access/removals.ts'
-import { SyncDriver, type SyncDriverParts } from './sync.ts'
+import { SyncDriver, type SyncDriverDeps } from './sync.ts'
 
-const farewellCheckMs = 20
-/** An older announcement is a replay; one from further ahead has a wrong clock. */
+const leaveCheckMs = 20
+/**
+ * Largest age of an announcement, in both directions: an older one is a replay, and one from
+ * further ahead has a wrong clock.
+ */
 const announcementAgeMsMax = 120_000
 const warningIntervalMs = 60_000
 
-/** Called in the order in which the planes opened. */
+/** Receives member events. Listeners are called in the order in which their planes opened. */
 export interface MemberListener {
   /** A member joined, changed its record or its state, or the path to it changed. */
   handleEvent?(event: MemberEvent): void
@@ -44,7 +47,7 @@ export interface MemberListener {
   handleRefusing?(isRefusing: boolean): void
 }
 
-export interface MembershipDriverParts extends Omit<SyncDriverParts, 'perform'> {
+export interface MembershipDriverDeps extends Omit<SyncDriverDeps, 'perform'> {
   readonly membership: Membership
   readonly datagrams: Datagrams
   readonly mesh: Pick<
@@ -64,7 +67,7 @@ export interface MembershipDriverParts extends Omit<SyncDriverParts, 'perform'> 
 }
 
 export class MembershipDriver {
-  readonly #parts: MembershipDriverParts
+  readonly #deps: MembershipDriverDeps
   readonly #membership: Membership
   readonly #timer: MachineTimer
   readonly #syncs: SyncDriver
@@ -80,16 +83,16 @@ export class MembershipDriver {
     announcementsReceived: 0,
   }
 
-  constructor(parts: MembershipDriverParts) {
-    this.#parts = parts
-    this.#membership = parts.membership
+  constructor(deps: MembershipDriverDeps) {
+    this.#deps = deps
+    this.#membership = deps.membership
     const perform = (effects: readonly MembershipEffect[]): void => {
       this.#perform(effects)
     }
-    this.#timer = new MachineTimer(parts.clock, parts.membership, (nowMs) => {
-      perform(parts.membership.handleTimeout(nowMs))
+    this.#timer = new MachineTimer(deps.clock, deps.membership, (nowMs) => {
+      perform(deps.membership.handleTimeout(nowMs))
     })
-    this.#syncs = new SyncDriver({ ...parts, perform })
+    this.#syncs = new SyncDriver({ ...deps, perform })
   }
 
   get counters(): Readonly<Record<string, number>> {
@@ -97,17 +100,17 @@ export class MembershipDriver {
   }
 
   get #nowMs(): number {
-    return this.#parts.clock.nowMs()
+    return this.#deps.clock.nowMs()
   }
 
   async start(): Promise<void> {
-    const { datagrams, mesh, verifier } = this.#parts
+    const { datagrams, mesh, verifier } = this.#deps
     datagrams.onReceive((from, payload) => {
       const decoded = decodePacket(payload, verifier)
       if (!decoded.ok) return false
       this.#counters.updatesUnverified += decoded.unverified
       const { updates, ...packet } = decoded.value
-      const permitted = permittedUpdates(updates, from, this.#parts.mayRemove)
+      const permitted = permittedUpdates(updates, from, this.#deps.mayRemove)
       this.#perform(
         this.#membership.handlePacket(this.#nowMs, from, { ...packet, updates: permitted }),
       )
@@ -119,7 +122,7 @@ export class MembershipDriver {
       if (kind === 'refused' || (kind === 'closed' && !clean))
         this.#perform(this.#membership.handleEvidence(this.#nowMs, peerId, kind))
       // After a partition heals, a new connection is the moment to exchange what each side missed.
-      // One of the two asks.
+      // The node with the smaller PeerId starts the sync.
       else if (kind === 'opened' && this.#membership.self.record.peerId < peerId)
         void this.sync(peerId)
     })
@@ -136,7 +139,7 @@ export class MembershipDriver {
     this.#perform(this.#membership.updateSelf(this.#nowMs, patch))
   }
 
-  /** An operator says that a member will not come back. */
+  /** Removes a member that an operator does not expect back. */
   removeMember(peerId: string): void {
     this.#perform(this.#membership.removeMember(this.#nowMs, peerId))
   }
@@ -149,12 +152,12 @@ export class MembershipDriver {
     this.#perform(this.#membership.leave(this.#nowMs))
   }
 
-  /** Waits until the farewell of `leave` has been sent often enough, at most for `timeoutMs`. */
-  async farewell(timeoutMs: number): Promise<void> {
+  /** Waits until the leave message has been sent often enough, at most for `timeoutMs`. */
+  async waitForLeaveSent(timeoutMs: number): Promise<void> {
     const endMs = this.#nowMs + timeoutMs
     while (!this.#membership.isLeaveTransmitted && this.#nowMs < endMs)
       await new Promise<void>((resolve) => {
-        this.#parts.clock.setTimer(farewellCheckMs, resolve)
+        this.#deps.clock.setTimer(leaveCheckMs, resolve)
       })
   }
 
@@ -171,7 +174,7 @@ export class MembershipDriver {
 
   /** Validates gossip on the members topic. Only accepted messages are passed on. */
   handleAnnouncement(from: string, bytes: Uint8Array): GossipVerdict {
-    const decoded = decodeAnnouncement(bytes, this.#parts.verifier)
+    const decoded = decodeAnnouncement(bytes, this.#deps.verifier)
     if (!decoded.ok) {
       this.#counters.announcementsMalformed++
       return 'reject'
@@ -182,7 +185,7 @@ export class MembershipDriver {
       return 'ignore'
     }
     const { updates, atWallMs, recipients } = decoded.value
-    const aheadMs = atWallMs - this.#parts.clock.wallMs()
+    const aheadMs = atWallMs - this.#deps.clock.wallMs()
     if (Math.abs(aheadMs) > announcementAgeMsMax) {
       this.#counters.announcementsStale++
       this.#warnOfClock(from, aheadMs)
@@ -197,7 +200,7 @@ export class MembershipDriver {
       return 'ignore'
     }
     this.#counters.announcementsReceived++
-    const permitted = permittedUpdates(updates, from, this.#parts.mayRemove)
+    const permitted = permittedUpdates(updates, from, this.#deps.mayRemove)
     this.#perform(this.#membership.handleUpdates(this.#nowMs, { from, updates: permitted }))
     return relayVerdict(this.#membership, from, recipients)
   }
@@ -205,7 +208,7 @@ export class MembershipDriver {
   #warnOfClock(from: string, aheadMs: number): void {
     if (this.#nowMs - this.#clockWarnedAtMs < warningIntervalMs) return
     this.#clockWarnedAtMs = this.#nowMs
-    this.#parts.log.warn(
+    this.#deps.log.warn(
       { peerId: from, skewMs: Math.round(aheadMs) },
       `ignored an announcement ${Math.round(Math.abs(aheadMs) / 1000)} s ${aheadMs > 0 ? 'ahead of' : 'behind'} this node's clock; compare the clocks of both hosts`,
     )
@@ -214,21 +217,21 @@ export class MembershipDriver {
   #warnOfTwin({ name, udpHost, udpPort, peerId }: MemberRecord): void {
     if (this.#nowMs - this.#twinWarnedAtMs < warningIntervalMs) return
     this.#twinWarnedAtMs = this.#nowMs
-    this.#parts.log.error(
+    this.#deps.log.error(
       { peerId, name, udpHost, udpPort },
       `another process uses this node's identity, as ${name} at ${udpHost}:${udpPort}: its data folder is a copy of this one. Stop one of the two and delete identity.key from its data folder. (Harmless if seen once after a restart with the clock set back.)`,
     )
   }
 
   #perform(effects: readonly MembershipEffect[]): void {
-    const { listeners, datagrams } = this.#parts
+    const { listeners, datagrams } = this.#deps
     let isTableChanged = false
     for (const effect of effects) {
       switch (effect.kind) {
         case 'send':
           datagrams.send(
             effect.to,
-            encodePacket(discreetPacket(effect.packet, this.#parts.isAllowed)),
+            encodePacket(withoutDeniedInPacket(effect.packet, this.#deps.isAllowed)),
           )
           break
         case 'event':
@@ -236,7 +239,7 @@ export class MembershipDriver {
           isTableChanged = true
           break
         case 'announce':
-          this.#announce(discreetUpdates(effect.updates, this.#parts.isAllowed))
+          this.#announce(withoutDeniedUpdates(effect.updates, this.#deps.isAllowed))
           break
         case 'rtt':
           listeners.tell((listener) =>
@@ -278,7 +281,7 @@ export class MembershipDriver {
     sequence,
     timeoutMs,
   }: Extract<MembershipEffect, { kind: 'stream-ping' }>): Promise<void> {
-    const { mesh, log } = this.#parts
+    const { mesh, log } = this.#deps
     let answered = false
     try {
       if (mesh.connectedPeers().includes(peerId)) {
@@ -297,14 +300,14 @@ export class MembershipDriver {
     timeoutMs,
   }: Extract<MembershipEffect, { kind: 'connect' }>): Promise<void> {
     const { tcpMultiaddrs = [] } = this.#membership.member(peerId)?.signed.record ?? {}
-    const result = await this.#parts.probePort(tcpMultiaddrs, timeoutMs)
+    const result = await this.#deps.probePort(tcpMultiaddrs, timeoutMs)
     if (result !== null && !this.#isStopped)
       this.#perform(this.#membership.handleConnect(this.#nowMs, { peerId, result }))
   }
 
   #announce(updates: Parameters<typeof encodeAnnouncement>[0]['updates']): void {
     if (this.#isStopped || updates.length === 0) return
-    const { mesh, clock, log } = this.#parts
+    const { mesh, clock, log } = this.#deps
     this.#counters.announcementsSent++
     const recipients = countRecipients(this.#membership, mesh.subscribers('members'))
     mesh
@@ -315,7 +318,7 @@ export class MembershipDriver {
   }
 
   #handleEvent(event: MemberEvent): void {
-    const { datagrams, listeners, mesh, log } = this.#parts
+    const { datagrams, listeners, mesh, log } = this.#deps
     const { type, record } = event
     const { peerId, udpHost: host, udpPort: port, datagramPublicKey, datagramEpoch: epoch } = record
     if (type === 'member-left') datagrams.removePeer(peerId)
@@ -336,7 +339,7 @@ export class MembershipDriver {
   }
 
   #updateMesh(): void {
-    this.#parts.mesh.setMembers(
+    this.#deps.mesh.setMembers(
       this.#membership
         .members()
         .filter(({ state }) => state !== 'left')

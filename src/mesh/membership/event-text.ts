@@ -3,7 +3,10 @@ import { formatDuration } from '../../base/duration-text.ts'
 import { listText } from '../../base/list-text.ts'
 import type { MemberEventView } from './views.ts'
 
-/** One sentence: `db3 failed: its port refuses connections; suspected by db1 after 104ms`. */
+/**
+ * Describes an event in one sentence: `db3 failed: its port refuses connections; suspected by db1
+ * after 104ms`.
+ */
 export function memberEventText(event: MemberEventView): string {
   const { type, name, from, reason, evidence, sinceProbeMs, suspectedBy, suspicionMs } = event
   // Say who passed the news on only when it was not the member itself.
@@ -36,8 +39,8 @@ export function memberEventText(event: MemberEventView): string {
 }
 
 /**
- * `; suspected by db1 after 104ms, confirmed by db2 and db4, declared 12ms later`. Verdicts from
- * another member's table have no times.
+ * Describes a verdict: `; suspected by db1 after 104ms, confirmed by db2 and db4, declared 12ms
+ * later`. Verdicts from another member's table have no times.
  */
 function verdict(event: MemberEventView): string {
   const { from, name, suspectedBy, probeMs, suspicionMs, evidence, sinceProbeMs } = event

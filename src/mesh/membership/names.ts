@@ -10,19 +10,22 @@ import type { NameConflictEventView } from './views.ts'
  */
 const reportIntervalMs = 1_000
 
-export interface NameWatchParts {
+export interface NameWatchDeps {
   readonly names: NameRegistry
   readonly clock: Clock
   readonly publish: (event: NameConflictEventView) => void
 }
 
 export class NameWatch {
-  readonly #parts: NameWatchParts
-  /** Names reported within the interval, with the latest news that waits for its end. */
-  readonly #recent = new Map<string, { readonly told: NameEffect; waiting: NameEffect | null }>()
+  readonly #deps: NameWatchDeps
+  /** Names reported within the interval, each with the latest effect that waits for its end. */
+  readonly #recent = new Map<
+    string,
+    { readonly reported: NameEffect; waiting: NameEffect | null }
+  >()
 
-  constructor(parts: NameWatchParts) {
-    this.#parts = parts
+  constructor(deps: NameWatchDeps) {
+    this.#deps = deps
   }
 
   handleSelf(record: MemberRecord): void {
@@ -37,12 +40,12 @@ export class NameWatch {
   }
 
   forget(peerId: string): void {
-    this.#perform(this.#parts.names.forget(this.#parts.clock.nowMs(), peerId))
+    this.#perform(this.#deps.names.forget(this.#deps.clock.nowMs(), peerId))
   }
 
   #claim({ peerId, name, nameSinceMs: heldSinceMs }: MemberRecord, isLiving: boolean): void {
     const claim = { peerId, name, heldSinceMs, isLiving }
-    this.#perform(this.#parts.names.handleClaim(this.#parts.clock.nowMs(), claim))
+    this.#perform(this.#deps.names.handleClaim(this.#deps.clock.nowMs(), claim))
   }
 
   #perform(effects: readonly NameEffect[]): void {
@@ -54,9 +57,9 @@ export class NameWatch {
   }
 
   #report(effect: NameEffect): void {
-    const { clock, names, publish } = this.#parts
+    const { clock, names, publish } = this.#deps
     const { kind: type, name, keeper } = effect
-    this.#recent.set(name, { told: effect, waiting: null })
+    this.#recent.set(name, { reported: effect, waiting: null })
     clock.setTimer(reportIntervalMs, () => {
       this.#reportWaiting(name)
     })
@@ -69,10 +72,11 @@ export class NameWatch {
   }
 
   #reportWaiting(name: string): void {
-    const { told, waiting = null } = this.#recent.get(name) ?? {}
+    const { reported, waiting = null } = this.#recent.get(name) ?? {}
     this.#recent.delete(name)
     // Skip a conflict that began and ended within the interval.
-    const isOver = told?.kind === 'name-conflict-ended' && waiting?.kind === 'name-conflict-ended'
+    const isOver =
+      reported?.kind === 'name-conflict-ended' && waiting?.kind === 'name-conflict-ended'
     if (waiting !== null && !isOver) this.#report(waiting)
   }
 }

@@ -29,12 +29,11 @@ import { MembershipDriver, type MemberListener } from './driver.ts'
 import { MemberMemory } from './snapshot/member-memory.ts'
 import { NameWatch } from './names.ts'
 import { expectedMembers, PartitionDriver } from './partitions/partitions.ts'
-import { type Admission, openAdmission } from './access/open-access.ts'
+import { type AccessControl, openAccess } from './access/open-access.ts'
 import { Seeds } from './joining/seeds.ts'
 import type { PlaneDeps } from '../../base/plane.ts'
 import { joinAtStart } from './joining/at-start.ts'
 import { type Joining, openJoining } from './joining/open-joining.ts'
-import type { JoinTarget } from './joining/target.ts'
 import { openSockets, reachableUdp, type SocketOptions } from '../transport/sockets.ts'
 import type { MeshOptions } from '../transport/libp2p/mesh-options.ts'
 import type { AccessOptions } from './access/options.ts'
@@ -53,14 +52,14 @@ interface MembershipDeps extends PlaneDeps {
     partition?: string | null,
   ) => void
   readonly libp2pMetrics: MeshOptions['metrics']
-  /** Marks of the receivers to which this node posts alerts, for its member record. */
+  /** Hashes of the receivers to which this node posts alerts, for its member record. */
   readonly alertReceivers: readonly number[]
   readonly identity: Parameters<typeof createRecordSigner>[0]
   /** The databases in the first record of this node. */
   readonly offers: readonly DatabaseOffer[]
 }
 
-export interface MembershipPlane extends Admission, Stoppable, Omit<Joining, 'counters'> {
+export interface MembershipPlane extends AccessControl, Stoppable, Omit<Joining, 'counters'> {
   readonly self: { readonly peerId: string; readonly name: string }
   readonly mesh: Mesh
   readonly datagrams: Datagrams
@@ -117,16 +116,43 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
     closers.add('datagrams', () => datagrams.close())
     const table = await openTable(deps, { mesh, datagrams })
     const listeners = new Listeners<MemberListener>(log)
-    const admission = await openAdmission(
+    const accessControl = await openAccess(
       { ...deps, ...table, loaded: keyring, listeners },
       closers,
     )
-    const { access, keyring: keys } = admission
-    const { members } = table
-    const driver = createDriver(deps, { ...table, ...admission, listeners })
+    const { access, permissions, keyring: keys } = accessControl
+    const { members, memory } = table
+    const driver = new MembershipDriver({
+      membership: members,
+      datagrams,
+      mesh,
+      probePort,
+      verifier: createRecordVerifier(),
+      clock,
+      random,
+      log,
+      isAllowed: access.isAllowed,
+      mayRemove: (peerIds) => permissions.allows('settings', peerIds),
+      listeners,
+    })
     const watches = watchMembers(deps, closers, { ...table, listeners, driver })
     closers.keep('membership', driver)
-    const seeds = closers.keep('seeds', createSeeds(deps, { ...table, driver, target }))
+    const seeds = new Seeds({
+      seeds: options.seeds,
+      target,
+      remembered: memory.remembered,
+      retryMsMax: options.seedRetryMaxMs,
+      selfPeerId: mesh.peerId,
+      clock,
+      random,
+      log,
+      dial: (address, signal) => mesh.dial(address, signal),
+      resolve: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
+      sync: (peerId) => driver.sync(peerId),
+      aliveCount: () => members.aliveCount,
+      isMember: (peerId) => members.stateOf(peerId) !== undefined,
+    })
+    closers.keep('seeds', seeds)
     const { peerId } = mesh
     const joining = openJoining({ ...deps, ...table, access, keys, driver, seeds }, closers)
     const reachability = new ReachabilityService({
@@ -145,7 +171,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       ...watches,
       listeners,
       driver,
-      ...admission,
+      ...accessControl,
       ...joining,
       start: async () => {
         mesh.onGossip('members', (from, bytes) => driver.handleAnnouncement(from, bytes))
@@ -234,60 +260,7 @@ async function openTable(
   return { mesh, datagrams, memory, members, names, nameOf, addressesOf }
 }
 
-function createDriver(
-  { clock, random, log }: MembershipDeps,
-  {
-    mesh,
-    datagrams,
-    members,
-    access,
-    permissions,
-    listeners,
-  }: Table & Pick<MembershipPlane, 'access' | 'permissions' | 'listeners'>,
-): MembershipDriver {
-  return new MembershipDriver({
-    membership: members,
-    datagrams,
-    mesh,
-    probePort,
-    verifier: createRecordVerifier(),
-    clock,
-    random,
-    log,
-    isAllowed: access.isAllowed,
-    mayRemove: (peerIds) => permissions.allows('settings', peerIds),
-    listeners,
-  })
-}
-
-function createSeeds(
-  { options, clock, random, log }: MembershipDeps,
-  {
-    mesh,
-    memory,
-    members,
-    driver,
-    target,
-  }: Table & Pick<MembershipPlane, 'driver'> & { readonly target: JoinTarget | null },
-): Seeds {
-  return new Seeds({
-    seeds: options.seeds,
-    target,
-    remembered: memory.remembered,
-    retryMsMax: options.seedRetryMaxMs,
-    selfPeerId: mesh.peerId,
-    clock,
-    random,
-    log,
-    dial: (address, signal) => mesh.dial(address, signal),
-    resolve: async (host) => (await lookup(host, { all: true })).map(({ address }) => address),
-    sync: (peerId) => driver.sync(peerId),
-    aliveCount: () => members.aliveCount,
-    isMember: (peerId) => members.stateOf(peerId) !== undefined,
-  })
-}
-
-/** Everything in this plane that follows member events. It hears them before later planes. */
+/** Subscribes this plane's own components to member events, ahead of later planes. */
 function watchMembers(
   deps: MembershipDeps,
   closers: Closers,
@@ -336,7 +309,7 @@ function watchMembers(
     partitions,
     coordinates,
     start: () => {
-      // Tombstones live twice as long, so a member that has left since is known to have.
+      // Tombstones live twice as long, so the table still shows whether such a member has left.
       partitions.remember(memory.expected(options.membership.tombstoneRetentionMs / 2))
       partitions.start()
       // Stores since when this node has had its name, even when nobody else is there.

@@ -8,7 +8,13 @@ import {
   type OptionSpecs,
   type ValuesByKey,
 } from '../../base/options/specs.ts'
-import { type Label, type Labels, LABELS_MAX, labelsFault, readLabel } from '../../base/core/labels.ts'
+import {
+  type Label,
+  type Labels,
+  LABELS_MAX,
+  labelsFault,
+  readLabel,
+} from '../../base/core/labels.ts'
 import {
   MEMBERSHIP_OPTIONS,
   MEMBERSHIP_PRESETS,
@@ -120,7 +126,7 @@ export function memberOptionsOf(values: ValuesByKey) {
   }
 }
 
-/** The host's name in the form of a node's: other characters are replaced. */
+/** The host name as a valid node name: other characters become hyphens. */
 export function hostName(): string {
   const name = hostname()
     .replaceAll(/[^A-Za-z0-9._-]/g, '-')

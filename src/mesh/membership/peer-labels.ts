@@ -1,6 +1,6 @@
 /**
- * Decides which members have their own series. Their number is bounded, because every
- * label value costs storage wherever the metrics are scraped.
+ * Decides which members have their own metric series. Their number is bounded, because every label
+ * value costs storage wherever the metrics are scraped.
  */
 import {
   asNumber,
@@ -28,7 +28,7 @@ interface Entry {
   readonly isLabelled: boolean
 }
 
-/** A peer keeps its series until it leaves or is forgotten, whoever joins later. */
+/** A peer keeps its series until it leaves or is forgotten, however many join later. */
 export class PeerLabels {
   readonly #max: number
   /** Called with a name whose series must be dropped. */

@@ -1,7 +1,7 @@
 /**
  * Push-pull exchanges of the member table: asks a random member at intervals, or one that the
- * membership machine names, and answers others. core/membership/gossip/push-pull.ts decides what is
- * said; this driver encodes, verifies, bounds and counts it.
+ * membership machine names, and answers others. core/gossip/push-pull.ts makes the messages; this
+ * driver encodes, verifies, bounds and counts them.
  */
 import type { Mesh } from '../transport/libp2p/mesh.ts'
 import { type SyncAnswer, syncEntriesIn, type SyncRequest } from './core/gossip/sync-messages.ts'
@@ -20,25 +20,25 @@ import {
   encodeSyncRequest,
   syncBytesMax,
 } from './wire/sync.ts'
-import { discreetEntries } from './access/denied-peer-filter.ts'
+import { withoutDeniedEntries } from './access/denied-peer-filter.ts'
 import { type MayRemove, permittedEntries } from './access/removals.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 
 export const SYNC_PROTOCOL = '/reedbase/sync/2.0'
-/** Bounds a whole exchange. */
+/** Timeout for a whole exchange. */
 export const SYNC_TIMEOUT_MS = 5_000
 /**
  * Pause before the second sync. The first one misses members that joined elsewhere at the same
  * moment, and whatever did not fit into one exchange.
  */
 export const SECOND_SYNC_MS = 2_000
-/** Compare, delta, push. */
-const questionsMax = 3
+/** Most requests in one exchange: compare, delta and push. */
+const requestsMax = 3
 /** Exchanges that this node runs at the same time. */
 export const SYNCS_AT_ONCE_MAX = 16
 export const SYNCS_WAITING_MAX = 64
 
-export interface SyncDriverParts {
+export interface SyncDriverDeps {
   readonly membership: Pick<
     Membership,
     | 'handleSync'
@@ -61,7 +61,7 @@ export interface SyncDriverParts {
 }
 
 export class SyncDriver {
-  readonly #parts: SyncDriverParts
+  readonly #deps: SyncDriverDeps
   /** One exchange a peer at a time; further callers share it. */
   readonly #running = new Map<string, Promise<boolean>>()
   readonly #slots = new Semaphore({ slots: SYNCS_AT_ONCE_MAX, waitingMax: SYNCS_WAITING_MAX })
@@ -73,7 +73,7 @@ export class SyncDriver {
     /** Completed exchanges in which both tables were equal. */
     syncsEqual: 0,
     syncFailures: 0,
-    /** Given up because too many waited already. */
+    /** Exchanges given up because too many were already waiting. */
     syncsRefused: 0,
     syncQuestionsAnswered: 0,
     syncsMalformed: 0,
@@ -85,13 +85,13 @@ export class SyncDriver {
     syncBytesReceived: 0,
   }
 
-  constructor(parts: SyncDriverParts) {
-    this.#parts = parts
+  constructor(deps: SyncDriverDeps) {
+    this.#deps = deps
   }
 
   /** Begins to answer peers. */
   async start(): Promise<void> {
-    await this.#parts.mesh.onRequest(SYNC_PROTOCOL, syncBytesMax, (from, bytes) =>
+    await this.#deps.mesh.onRequest(SYNC_PROTOCOL, syncBytesMax, (from, bytes) =>
       this.#answer(from, bytes),
     )
   }
@@ -110,12 +110,12 @@ export class SyncDriver {
   sync(peerId: string): Promise<boolean> {
     const running =
       this.#running.get(peerId) ??
-      this.#inTurn(() => this.#exchange(peerId)).finally(() => this.#running.delete(peerId))
+      this.#withSlot(() => this.#exchange(peerId)).finally(() => this.#running.delete(peerId))
     this.#running.set(peerId, running)
     return running
   }
 
-  async #inTurn(exchange: () => Promise<boolean>): Promise<boolean> {
+  async #withSlot(exchange: () => Promise<boolean>): Promise<boolean> {
     if (this.#slots.isFull) {
       this.counters.syncsRefused++
       return false
@@ -124,13 +124,13 @@ export class SyncDriver {
   }
 
   async #exchange(peerId: string): Promise<boolean> {
-    const { membership, clock, random, log } = this.#parts
+    const { membership, clock, random, log } = this.#deps
     const untilMs = clock.nowMs() + SYNC_TIMEOUT_MS
     const salt = randomInteger(random, 2 ** 32)
     let request: SyncRequest | null = membership.syncRequest(clock.nowMs(), salt)
     let isPartial = false
     try {
-      for (let left = questionsMax; request !== null && left > 0 && !this.#isStopped; left--) {
+      for (let left = requestsMax; request !== null && left > 0 && !this.#isStopped; left--) {
         const answer: SyncAnswer = await this.#ask(peerId, request, untilMs - clock.nowMs())
         if (request.kind === 'compare' && answer.kind === 'nothing') this.counters.syncsEqual++
         if (answer.kind === 'entries' && answer.isPartial) isPartial = true
@@ -149,11 +149,11 @@ export class SyncDriver {
 
   /** @throws MeshError ERR_PEER_UNREACHABLE, ERR_PROTOCOL */
   async #ask(peerId: string, asked: SyncRequest, timeoutMs: number): Promise<SyncAnswer> {
-    const { mesh, verifier } = this.#parts
-    const request = this.#discreet(asked)
-    const question = encodeSyncRequest(request)
-    this.#countSent(request, question)
-    const bytes = await mesh.request(peerId, SYNC_PROTOCOL, question, {
+    const { mesh, verifier } = this.#deps
+    const request = this.#withoutDenied(asked)
+    const encoded = encodeSyncRequest(request)
+    this.#countSent(request, encoded)
+    const bytes = await mesh.request(peerId, SYNC_PROTOCOL, encoded, {
       timeoutMs: Math.max(1, timeoutMs),
       responseBytesMax: syncBytesMax,
     })
@@ -162,10 +162,10 @@ export class SyncDriver {
 
   /** @throws MeshError ERR_PROTOCOL, which resets the stream */
   #answer(from: string, bytes: Uint8Array): Uint8Array {
-    const { membership, verifier, clock } = this.#parts
+    const { membership, verifier, clock } = this.#deps
     const request = this.#received(from, bytes, decodeSyncRequest(bytes, verifier))
     this.#handleEntries(from, request)
-    const answer = this.#discreet(membership.syncAnswer(clock.nowMs(), from, request))
+    const answer = this.#withoutDenied(membership.syncAnswer(clock.nowMs(), from, request))
     const encoded = encodeSyncAnswer(answer)
     this.counters.syncQuestionsAnswered++
     this.#countSent(answer, encoded)
@@ -173,18 +173,18 @@ export class SyncDriver {
   }
 
   /**
-   * Call it also for a message without entries: it shows that the member is up, which ends a
-   * suspicion at once.
+   * Applies a message's entries. Even a message without any shows that the member is up, which ends
+   * a suspicion at once.
    */
   #handleEntries(from: string, message: SyncRequest | SyncAnswer): void {
-    const { membership, clock, perform, mayRemove } = this.#parts
+    const { membership, clock, perform, mayRemove } = this.#deps
     const entries = permittedEntries(syncEntriesIn(message), from, mayRemove)
     if (!this.#isStopped) perform(membership.handleSync(clock.nowMs(), { from, entries }))
   }
 
-  #discreet<Message extends SyncRequest | SyncAnswer>(message: Message): Message {
+  #withoutDenied<Message extends SyncRequest | SyncAnswer>(message: Message): Message {
     return 'entries' in message
-      ? { ...message, entries: discreetEntries(message.entries, this.#parts.isAllowed) }
+      ? { ...message, entries: withoutDeniedEntries(message.entries, this.#deps.isAllowed) }
       : message
   }
 
@@ -216,7 +216,7 @@ export class SyncDriver {
 
   #arm(afterMs: number): void {
     if (this.#isStopped) return
-    const { membership, clock, random } = this.#parts
+    const { membership, clock, random } = this.#deps
     this.#timer?.cancel()
     this.#timer = clock.setTimer(afterMs * (0.75 + 0.5 * random()), () => {
       const members = membership.countOf('alive') + membership.countOf('suspect') + 1

@@ -1,9 +1,10 @@
 /** Converts records, events and paths for operators: names for PeerIds, and wall-clock times. */
+import { writeHostPort } from '../../base/options/values.ts'
 import type { MemberEvent, MemberRecord, Path } from './core/types.ts'
 import { type Clock, wallOf } from '../../base/clock.ts'
 import type { MemberEventView, MemberRecordView, PathView } from './views.ts'
 
-interface ViewParts {
+interface ViewDeps {
   readonly clock: Clock
   readonly nameOf: (peerId: string) => string
 }
@@ -13,7 +14,7 @@ export function recordView(record: MemberRecord): MemberRecordView {
   return rest
 }
 
-export function memberEventView(event: MemberEvent, { clock, nameOf }: ViewParts): MemberEventView {
+export function memberEventView(event: MemberEvent, { clock, nameOf }: ViewDeps): MemberEventView {
   const { atMs, record, from, suspectedBy, confirmedBy, ...rest } = event
   return {
     ...rest,
@@ -29,7 +30,7 @@ export function memberEventView(event: MemberEvent, { clock, nameOf }: ViewParts
 export function pathView(
   path: Path,
   member: { readonly record: MemberRecord } & Pick<PathView, 'state' | 'denied'>,
-  { clock, nameOf }: ViewParts,
+  { clock, nameOf }: ViewDeps,
 ): PathView {
   const { peerId, udpHost, udpPort, tcpMultiaddrs } = member.record
   const wall = (monotonicMs: number | null): number | null =>
@@ -40,7 +41,7 @@ export function pathView(
     state: member.state,
     finding: path.finding,
     sinceWallMs: wallOf(clock, path.sinceMs),
-    udp: hostPort(udpHost, udpPort),
+    udp: writeHostPort({ host: udpHost, port: udpPort }),
     tcp: tcpMultiaddrs[0] ?? null,
     lastAckWallMs: wall(path.lastAckMs),
     lastHeardWallMs: wall(path.lastHeardMs),
@@ -49,8 +50,4 @@ export function pathView(
     lostInARow: path.lostInARow,
     denied: member.denied,
   }
-}
-
-function hostPort(host: string, port: number): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`
 }

@@ -66,7 +66,7 @@ export class Shutdown {
       ownQueries.drain(drainMs),
       ...this.#drains.map((drain) => drain(drainMs)),
     ])
-    await membership.driver.farewell(farewellTimeoutMs)
+    await membership.driver.waitForLeaveSent(farewellTimeoutMs)
     await logs.end(reason, monitorEndMs)
     await close()
     log.info({ reason }, 'stopped')

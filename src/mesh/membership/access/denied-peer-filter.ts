@@ -6,7 +6,7 @@ import type { Packet, SyncEntry, Update } from '../core/types.ts'
 
 type IsAllowed = (peerId: string) => boolean
 
-export function discreetUpdates(
+export function withoutDeniedUpdates(
   updates: readonly Update[],
   isAllowed: IsAllowed,
 ): readonly Update[] {
@@ -16,15 +16,15 @@ export function discreetUpdates(
   )
 }
 
-export function discreetPacket(packet: Packet, isAllowed: IsAllowed): Packet {
-  const updates = discreetUpdates(packet.updates, isAllowed)
+export function withoutDeniedInPacket(packet: Packet, isAllowed: IsAllowed): Packet {
+  const updates = withoutDeniedUpdates(packet.updates, isAllowed)
   const reports = allOrFiltered(packet.reports, ({ peerId }) => isAllowed(peerId))
   return updates === packet.updates && reports === packet.reports
     ? packet
     : { ...packet, updates, reports }
 }
 
-export function discreetEntries(
+export function withoutDeniedEntries(
   entries: readonly SyncEntry[],
   isAllowed: IsAllowed,
 ): readonly SyncEntry[] {
@@ -37,7 +37,7 @@ export function discreetEntries(
 /** Returns the same array when nothing is removed, which is nearly always. */
 function allOrFiltered<Item>(
   items: readonly Item[],
-  isKept: (item: Item) => boolean,
+  passes: (item: Item) => boolean,
 ): readonly Item[] {
-  return items.every(isKept) ? items : items.filter(isKept)
+  return items.every(passes) ? items : items.filter(passes)
 }

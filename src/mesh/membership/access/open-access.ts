@@ -1,4 +1,4 @@
-/** Opens the checks of who may take part and do what: peer lists, permissions, cluster keys. */
+/** Opens access control: peer lists, permissions, cluster keys. */
 import type { Keyring } from '../keys/keyring-file.ts'
 import type { Mesh } from '../../transport/libp2p/mesh.ts'
 import type { Membership } from '../core/membership.ts'
@@ -12,13 +12,13 @@ import type { AccessOptions } from './options.ts'
 import { PeerAccess } from './peer-access.ts'
 import { PeerPermissions } from './peer-permissions.ts'
 
-export interface Admission {
+export interface AccessControl {
   readonly access: PeerAccess
   readonly permissions: PeerPermissions
   readonly keyring: KeyringService
 }
 
-interface AdmissionDeps extends PlaneDeps {
+interface AccessDeps extends PlaneDeps {
   readonly options: AccessOptions
   readonly mesh: Mesh
   readonly datagrams: Datagrams
@@ -29,7 +29,7 @@ interface AdmissionDeps extends PlaneDeps {
 }
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
-export async function openAdmission(deps: AdmissionDeps, closers: Closers): Promise<Admission> {
+export async function openAccess(deps: AccessDeps, closers: Closers): Promise<AccessControl> {
   const { options, dataDir: folderPath, clock, random, log } = deps
   const { mesh, datagrams, members, nameOf, loaded, listeners } = deps
   const others = () =>

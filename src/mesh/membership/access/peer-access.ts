@@ -1,8 +1,8 @@
 /**
- * Which peers this node accepts besides the check of their cluster keys: none on the deny list
- * and, unless the allow list is empty, only those on the allow list. The lists come from the
- * options and from commands, whose part is kept in the data folder. A change takes effect at once
- * on connections, dials, datagrams and gossip, for this node only.
+ * Decides which peers this node accepts, beyond the check of their cluster keys: none on the deny
+ * list and, unless the allow list is empty, only those on the allow list. The lists come from the
+ * options and from commands, whose entries are stored in the data folder. A change takes effect at
+ * once on connections, dials, datagrams and gossip, for this node only.
  */
 import { loadPeerLists, type PeerLists, peersMax, savePeerLists } from './peer-lists-file.ts'
 import type { Mesh } from '../../transport/libp2p/mesh.ts'
@@ -13,7 +13,7 @@ import type { Log } from '../../../base/log.ts'
 import type { PeersView } from './views.ts'
 import type { PeerPermissions } from './peer-permissions.ts'
 
-interface PeerAccessParts {
+interface PeerAccessDeps {
   readonly folderPath: string
   readonly self: string
   /** Lists from the options, which no command changes. */
@@ -38,26 +38,26 @@ interface PeerAccessChange {
 }
 
 export class PeerAccess {
-  readonly #parts: PeerAccessParts
+  readonly #deps: PeerAccessDeps
   #lists: PeerLists
   #changing: Promise<void> = Promise.resolve()
 
   /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
-  static async open(parts: PeerAccessParts): Promise<PeerAccess> {
-    const access = new PeerAccess(parts, await loadPeerLists(parts.folderPath))
+  static async open(deps: PeerAccessDeps): Promise<PeerAccess> {
+    const access = new PeerAccess(deps, await loadPeerLists(deps.folderPath))
     access.#apply()
     return access
   }
 
-  private constructor(parts: PeerAccessParts, lists: PeerLists) {
-    this.#parts = parts
+  private constructor(deps: PeerAccessDeps, lists: PeerLists) {
+    this.#deps = deps
     this.#lists = lists
   }
 
   readonly isAllowed = (peerId: string): boolean => this.#isAllowedBy(this.#lists, peerId)
 
   list(): PeersView {
-    const { options, nameOf, members, permissions } = this.#parts
+    const { options, nameOf, members, permissions } = this.#deps
     const entries = (['allow', 'deny'] as const).flatMap((list) =>
       [...new Set([...options[list], ...this.#lists[list]])].map((peerId) => ({
         list,
@@ -86,7 +86,7 @@ export class PeerAccess {
   }
 
   async #change(change: PeerAccessChange): Promise<void> {
-    const { folderPath, members, onDenied, nameOf, log } = this.#parts
+    const { folderPath, members, onDenied, nameOf, log } = this.#deps
     const next = this.#next(change)
     await savePeerLists(folderPath, next)
     const before = members().filter(({ peerId }) => this.isAllowed(peerId))
@@ -101,7 +101,7 @@ export class PeerAccess {
   }
 
   #next({ list, peerIds, remove, force }: PeerAccessChange): PeerLists {
-    const { options, self } = this.#parts
+    const { options, self } = this.#deps
     if (list === 'deny' && !remove && peerIds.includes(self))
       throw new MeshError('ERR_OPTION_INVALID', 'a node cannot deny itself')
     const fixed = remove ? peerIds.find((peerId) => options[list].includes(peerId)) : undefined
@@ -121,7 +121,7 @@ export class PeerAccess {
   }
 
   #checkNobodyCutOff(next: PeerLists): void {
-    const { members, nameOf } = this.#parts
+    const { members, nameOf } = this.#deps
     const cutOff = members()
       .filter(
         ({ peerId, isUp }) => isUp && this.isAllowed(peerId) && !this.#isAllowedBy(next, peerId),
@@ -136,21 +136,22 @@ export class PeerAccess {
   }
 
   #isAllowedBy(lists: PeerLists, peerId: string): boolean {
-    const { options } = this.#parts
+    const { options } = this.#deps
     const isOn = (list: 'allow' | 'deny'): boolean =>
       options[list].includes(peerId) || lists[list].includes(peerId)
     return !isOn('deny') && (options.allow.length + lists.allow.length === 0 || isOn('allow'))
   }
 
   #apply(): void {
-    this.#parts.mesh.setAllowed(this.isAllowed)
-    this.#parts.datagrams.setAllowed(this.isAllowed)
+    this.#deps.mesh.setAllowed(this.isAllowed)
+    this.#deps.datagrams.setAllowed(this.isAllowed)
   }
 }
 
 export interface AllowedMember {
   readonly peerId: string
   readonly name: string
+  /** False for a failed member, which cannot confirm a change, so nobody waits for it. */
   readonly isUp: boolean
 }
 

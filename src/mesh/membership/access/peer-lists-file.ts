@@ -5,11 +5,11 @@ import { areTexts, parseJsonFile, writeJsonFile } from '../../../base/files/json
 import { readPrivateFile } from '../../../base/files/private-file.ts'
 
 const fileName = 'peers.json'
-/** PeerIds in each list. */
+/** Most PeerIds in each list. */
 export const peersMax = 512
 
 export interface PeerLists {
-  /** Unless it is empty, only these peers are let in. */
+  /** The only peers that may connect. An empty list allows all. */
   readonly allow: readonly string[]
   readonly deny: readonly string[]
 }

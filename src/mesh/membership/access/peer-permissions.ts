@@ -1,6 +1,6 @@
 /**
- * Enforces what peers may do at this node (core/permissions/peer-rules.ts). Connections prove
- * PeerIds, so rules name those: any member could take a name or a label.
+ * Enforces what peers may do at this node (core/peer-rules.ts). Connections prove PeerIds, so rules
+ * name those: any member could take a name or a label.
  */
 import { type Allowed, isAllowed } from '../../../base/core/allowed.ts'
 import {
@@ -15,13 +15,13 @@ import { MeshError } from '../../../base/errors.ts'
 import type { StreamRemote } from '../../../base/streams/streams.ts'
 import type { PeersView } from './views.ts'
 
-interface PeerPermissionsParts {
+interface PeerPermissionsDeps {
   readonly rules: PeerRules
   readonly nameOf: (peerId: string) => string
   readonly selfName: () => string
 }
 
-const refusedDeeds: Readonly<Record<PeerAction, string>> = {
+const refusalTexts: Readonly<Record<PeerAction, string>> = {
   queries: 'runs no queries for',
   writes: 'accepts no writes from',
   keys: 'accepts no cluster keys from',
@@ -29,16 +29,16 @@ const refusedDeeds: Readonly<Record<PeerAction, string>> = {
 }
 
 export class PeerPermissions {
-  readonly #parts: PeerPermissionsParts
+  readonly #deps: PeerPermissionsDeps
   #rules: PeerRules
   readonly counters = { refused: 0 }
 
-  constructor(parts: PeerPermissionsParts) {
-    this.#parts = parts
-    this.#rules = parts.rules
+  constructor(deps: PeerPermissionsDeps) {
+    this.#deps = deps
+    this.#rules = deps.rules
   }
 
-  /** Prepares other rules, which `apply` puts in force for all that arrives from then on. */
+  /** Prepares new rules, which take effect when `apply` is called. */
   prepare({ peers }: { readonly peers: PeerRules }): { apply(): void } {
     return {
       apply: () => {
@@ -47,7 +47,7 @@ export class PeerPermissions {
     }
   }
 
-  /** Whether all these peers may do it. */
+  /** Whether all these peers may perform the action. */
   allows(action: PeerAction, peerIds: readonly string[]): boolean {
     const areAllowed = firstRefused(this.#rules[action], peerIds) === null
     if (!areAllowed) this.counters.refused++
@@ -56,7 +56,7 @@ export class PeerPermissions {
 
   /**
    * Checks the sender of a request, which its connection proves, and the nodes that had it before,
-   * which only the sender vouches for. So a relay lends nobody its own permission.
+   * which only the sender vouches for. A relay thus cannot extend its own permission to others.
    * @throws MeshError ERR_FORBIDDEN
    */
   check(
@@ -68,11 +68,11 @@ export class PeerPermissions {
     const peerId = firstRefused(allowed, [...visited, remote.peerId])
     if (peerId === null) return
     this.counters.refused++
-    const { nameOf, selfName } = this.#parts
+    const { nameOf, selfName } = this.#deps
     const rule = `peers.${action} is ${describe(allowed, nameOf)}`
     throw new MeshError(
       'ERR_FORBIDDEN',
-      `${selfName()} ${refusedDeeds[action]} ${nameOf(peerId)}: ${rule} there`,
+      `${selfName()} ${refusalTexts[action]} ${nameOf(peerId)}: ${rule} there`,
       {
         nextStep: `Send it from a node that may, or add ${peerId} to peers.${action} at ${selfName()}.`,
         details: { rule, node: selfName(), action, peerId, started: 'no' },
@@ -87,7 +87,7 @@ export class PeerPermissions {
     const { pattern, allowed } = messageRule(messages, type)
     if (isAllowed(allowed, peerId)) return null
     this.counters.refused++
-    const { nameOf, selfName } = this.#parts
+    const { nameOf, selfName } = this.#deps
     const key = pattern === null ? 'peers.messages' : `peers.messages for ${pattern}`
     const rule = `${key} is ${describe(allowed, nameOf)}`
     return new MeshError(
@@ -105,7 +105,7 @@ export class PeerPermissions {
     const named = (allowed: Allowed) =>
       typeof allowed === 'string'
         ? allowed
-        : allowed.map((peerId) => ({ peerId, name: this.#parts.nameOf(peerId) }))
+        : allowed.map((peerId) => ({ peerId, name: this.#deps.nameOf(peerId) }))
     return [
       ...PEER_ACTIONS.map((action) => ({ action, allowed: named(this.#rules[action]) })),
       ...(typeof messages === 'string' || isList(messages)

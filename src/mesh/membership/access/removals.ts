@@ -1,7 +1,7 @@
 /**
  * Leaves out removals of members by peers that may not remove any (`peers.settings`). A removal is
  * unsigned, so the peer that passes it on must have that permission too. A permitted peer's own
- * announcement reaches every node, whatever lies between them.
+ * announcement still reaches every node, whichever peers relay it.
  */
 import type { SyncEntry, Update } from '../core/types.ts'
 

@@ -1,4 +1,4 @@
-/** Views of invitations, cluster keys and lists of peers, which decide who may take part. */
+/** The peer lists and permissions, as operators see them. */
 import type { PeerAction } from './core/peer-rules.ts'
 
 export interface PeersView {
@@ -12,7 +12,7 @@ export interface PeersView {
   readonly isExclusive: boolean
   /** Members that this node refuses. */
   readonly refused: readonly PeerVerdictView[]
-  /** What admitted peers may do here. Absent at a node of version 0.2, where they may do all. */
+  /** Permissions of admitted peers. Absent at a node of version 0.2, which permits everything. */
   readonly permissions?: ReadonlyArray<{
     readonly action: PeerAction | 'messages'
     /** Type of the messages that the rule covers; absent for a rule for all types. */

@@ -49,12 +49,12 @@ export async function joinAtStart(deps: StartDeps): Promise<JoinedStart> {
   const { listen } = options
   const [address] = target?.addresses ?? []
   if (address === undefined || options.isListenGiven) return { listen, target }
-  const where = hostPort(parseAddress(address.replace(/^dns:/, '')))
-  const host = where === null ? null : await ownAddressTowards(where.host, where.port)
+  const endpoint = hostPort(parseAddress(address.replace(/^dns:/, '')))
+  const host = endpoint === null ? null : await ownAddressTowards(endpoint.host, endpoint.port)
   if (host === null || isLoopback(host)) return { listen, target }
   log.info(
     { host, address },
-    `listens on ${host}, where ${where?.host ?? address} reaches this node; set --listen for another address`,
+    `listens on ${host}, endpoint ${endpoint?.host ?? address} reaches this node; set --listen for another address`,
   )
   return { listen: { ...listen, host }, target }
 }
@@ -72,7 +72,7 @@ async function targetAtStart(deps: StartDeps): Promise<JoinTarget | null> {
   return null
 }
 
-/** Passes over an invitation that this node has used already, as after a restart. */
+/** Redeems an invitation, unless this node has already used it before a restart. */
 async function redeemOnce(
   invitation: InvitationText,
   joined: string | null,

@@ -3,12 +3,12 @@ import type { FoundNode, LocalNetwork } from '../../transport/libp2p/local-netwo
 import type { Clock, Timer } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
 
-/** Nodes that are being joined at the same time. Others are found again later. */
+/** Most nodes being joined at the same time. Others are found again later. */
 const joinsAtOnceMax = 8
-/** Time after which a change of the cluster keys changes what is announced. */
+/** Interval at which the announcement is renewed if the cluster keys have changed. */
 const refreshMs = 30_000
 
-interface DiscoveryParts {
+interface DiscoveryDeps {
   readonly keys: () => readonly Uint8Array[]
   readonly open: (
     keys: readonly Uint8Array[],
@@ -23,7 +23,7 @@ interface DiscoveryParts {
 }
 
 export class Discovery {
-  readonly #parts: DiscoveryParts
+  readonly #deps: DiscoveryDeps
   readonly #joining = new Set<string>()
   #network: Promise<LocalNetwork> | null = null
   #keys: readonly Uint8Array[] = []
@@ -31,14 +31,14 @@ export class Discovery {
   #isStopped = false
   readonly counters = { nodesFound: 0, nodesFoundJoined: 0 }
 
-  constructor(parts: DiscoveryParts) {
-    this.#parts = parts
+  constructor(deps: DiscoveryDeps) {
+    this.#deps = deps
   }
 
   /** Resolves when the first query is on its way. */
   async start(): Promise<void> {
     if (this.#isStopped) return
-    const { keys, open, clock } = this.#parts
+    const { keys, open, clock } = this.#deps
     const current = keys()
     if (this.#network === null || current !== this.#keys) {
       const before = await this.#network
@@ -58,7 +58,7 @@ export class Discovery {
   }
 
   async #handleFound(node: FoundNode): Promise<void> {
-    const { selfPeerId, isMember, join, log } = this.#parts
+    const { selfPeerId, isMember, join, log } = this.#deps
     const { peerId, addresses } = node
     const isKnown = peerId === selfPeerId || isMember(peerId) || this.#joining.has(peerId)
     if (isKnown || this.#isStopped || this.#joining.size >= joinsAtOnceMax) return

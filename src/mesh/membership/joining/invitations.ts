@@ -27,7 +27,7 @@ import { writeHostPort } from '../../../base/options/values.ts'
 import { MachineTimer } from '../../../base/machine-timer.ts'
 import { isLoopback } from '../../transport/sockets.ts'
 
-interface InvitationServiceParts {
+interface InvitationServiceDeps {
   readonly mesh: Pick<Mesh, 'peerId' | 'multiaddrs' | 'setInvitations'>
   readonly cluster: string
   /** True when nodes need no cluster key to join from other hosts. */
@@ -40,7 +40,7 @@ interface InvitationServiceParts {
 }
 
 export class InvitationService implements InvitationHost {
-  readonly #parts: InvitationServiceParts
+  readonly #deps: InvitationServiceDeps
   readonly #invitations = new Invitations()
   readonly #secrets = new Map<string, Uint8Array>()
   readonly #timer: MachineTimer
@@ -51,9 +51,9 @@ export class InvitationService implements InvitationHost {
     invitationsRefused: 0,
   }
 
-  constructor(parts: InvitationServiceParts) {
-    this.#parts = parts
-    this.#timer = new MachineTimer(parts.clock, this.#invitations, (nowMs) => {
+  constructor(deps: InvitationServiceDeps) {
+    this.#deps = deps
+    this.#timer = new MachineTimer(deps.clock, this.#invitations, (nowMs) => {
       this.#invitations.handleTimeout(nowMs)
       this.#offer()
     })
@@ -71,7 +71,7 @@ export class InvitationService implements InvitationHost {
         'ERR_OPTION_INVALID',
         `an invitation is valid from ${INVITATION_MS_MIN} to ${INVITATION_MS_MAX} ms, not for ${forMs}`,
       )
-    const { mesh, cluster, clock, log } = this.#parts
+    const { mesh, cluster, clock, log } = this.#deps
     const secret = new Uint8Array(randomBytes(INVITATION_SECRET_BYTES))
     const id = invitationId(secret, cluster)
     if (!this.#invitations.issue(clock.nowMs(), id, forMs))
@@ -94,7 +94,7 @@ export class InvitationService implements InvitationHost {
 
   /** Open invitations, the oldest first. */
   list(): InvitationView[] {
-    const { clock } = this.#parts
+    const { clock } = this.#deps
     return this.#invitations
       .open(clock.nowMs())
       .map(({ id, expiresMs }) => this.#view(id, expiresMs))
@@ -102,7 +102,7 @@ export class InvitationService implements InvitationHost {
 
   /** Closes the invitations whose id begins with `id`, or all with null. Returns them. */
   revoke(id: string | null): InvitationView[] {
-    const nowMs = this.#parts.clock.nowMs()
+    const nowMs = this.#deps.clock.nowMs()
     const revoked = this.list().filter(
       (view) => (id === null || view.id.startsWith(id)) && this.#invitations.revoke(nowMs, view.id),
     )
@@ -111,7 +111,7 @@ export class InvitationService implements InvitationHost {
   }
 
   readonly admit = (id: string, peerId: string): Uint8Array | InvitationRefusal => {
-    const { isAllowed, keys, clock, log } = this.#parts
+    const { isAllowed, keys, clock, log } = this.#deps
     const isDenied = !isAllowed(peerId)
     if (!isDenied && this.#invitations.claim(clock.nowMs(), id)) return keys()
     log.warn({ peerId, invitation: id, isDenied }, 'refused a node that brought an invitation')
@@ -119,7 +119,7 @@ export class InvitationService implements InvitationHost {
   }
 
   readonly settle = (id: string, peerId: string, isStored: boolean): void => {
-    const { clock, log } = this.#parts
+    const { clock, log } = this.#deps
     this.#invitations.settle(clock.nowMs(), id, isStored)
     if (isStored) {
       this.counters.invitationsUsed++
@@ -129,7 +129,7 @@ export class InvitationService implements InvitationHost {
   }
 
   readonly refusalOf = (id: string): InvitationRefusal => {
-    const state = this.#invitations.stateOf(this.#parts.clock.nowMs(), id)
+    const state = this.#invitations.stateOf(this.#deps.clock.nowMs(), id)
     return this.#refuse(state === 'open' ? 'unknown' : state)
   }
 
@@ -140,14 +140,14 @@ export class InvitationService implements InvitationHost {
 
   /** Lets handshakes accept exactly the open invitations. */
   #offer(): void {
-    const open = new Set(this.#invitations.open(this.#parts.clock.nowMs()).map(({ id }) => id))
+    const open = new Set(this.#invitations.open(this.#deps.clock.nowMs()).map(({ id }) => id))
     for (const id of this.#secrets.keys()) if (!open.has(id)) this.#secrets.delete(id)
-    this.#parts.mesh.setInvitations({ secrets: [...this.#secrets.values()], host: this })
+    this.#deps.mesh.setInvitations({ secrets: [...this.#secrets.values()], host: this })
     this.#timer.rearm()
   }
 
   #view(id: string, expiresMs: number): InvitationView {
-    const { mesh, clock } = this.#parts
+    const { mesh, clock } = this.#deps
     const own = mesh
       .multiaddrs()
       .flatMap((address) => hostPort(parseAddress(address)) ?? [])
@@ -165,9 +165,9 @@ export class InvitationService implements InvitationHost {
     }
   }
 
-  /** The arguments that the invited node needs as well, because it must share these settings. */
+  /** The arguments of `rdb` that start the invited node with the settings that it must share. */
   #command(invitation: string, isLocalOnly: boolean): string[] {
-    const { cluster, isInsecure } = this.#parts
+    const { cluster, isInsecure } = this.#deps
     return [
       'start',
       ...(cluster === defaultClusterLabel ? [] : ['--cluster', cluster]),

@@ -1,4 +1,4 @@
-/** Joins others while the node runs. */
+/** Joins other nodes while this one runs, for `rdb join` and for discovery. */
 import { hostPort, parseAddress } from '../../transport/libp2p/connections/address.ts'
 import type { MeshOptions } from '../../transport/libp2p/mesh-options.ts'
 import type { Mesh } from '../../transport/libp2p/mesh.ts'
@@ -14,7 +14,7 @@ import { isLoopback } from '../../transport/sockets.ts'
 import { inviteFromLocalNode } from './local-node.ts'
 import { addressTarget, checkInvitation, type JoinTarget, redeem } from './target.ts'
 
-interface JoinerParts {
+interface JoinerDeps {
   readonly dataDir: string
   readonly cluster: string
   readonly identity: MeshOptions['privateKey']
@@ -30,19 +30,19 @@ interface JoinerParts {
 }
 
 export class Joiner {
-  readonly #parts: JoinerParts
+  readonly #deps: JoinerDeps
 
-  constructor(parts: JoinerParts) {
-    this.#parts = parts
+  constructor(deps: JoinerDeps) {
+    this.#deps = deps
   }
 
   /**
    * Joins the mesh of an address or invitation. The node remembers the address until it stops, and
-   * the members beyond that.
+   * the members across restarts.
    * @throws MeshError ERR_OPTION_INVALID, ERR_INVITATION, ERR_CLUSTER_KEY, ERR_PEER_UNREACHABLE
    */
   async join(to: string): Promise<JoinView> {
-    const { mesh, sync, seeds, nameOf, aliveCount } = this.#parts
+    const { mesh, sync, seeds, nameOf, aliveCount } = this.#deps
     const target = await this.#target(to)
     const address = target.addresses[0] ?? to
     const peerId = await mesh.dial(address)
@@ -57,7 +57,7 @@ export class Joiner {
 
   /** Tries the addresses one after the other. Rejects with the error of the last. */
   async joinFound({ addresses }: FoundNode): Promise<void> {
-    const { mesh, sync } = this.#parts
+    const { mesh, sync } = this.#deps
     let failure: unknown = new Error('it gives no address')
     for (const address of addresses) {
       try {
@@ -71,7 +71,7 @@ export class Joiner {
   }
 
   async #target(to: string): Promise<JoinTarget> {
-    const { dataDir, cluster, identity, keyring, aliveCount } = this.#parts
+    const { dataDir, cluster, identity, keyring, aliveCount } = this.#deps
     const text = to === LOCAL_TARGET ? await inviteFromLocalNode(dataDir, { isNeeded: true }) : to
     if (text === null || !isInvitation(text)) {
       const address = readJoinTarget(to)?.replace(/^dns:/, '')
@@ -94,14 +94,14 @@ export class Joiner {
 
   /** Members of other hosts must reach this node, and an open socket cannot change its address. */
   async #checkReachable(address: string): Promise<void> {
-    const { ownHost } = this.#parts
-    const where = hostPort(parseAddress(address))
-    if (where === null || !isLoopback(ownHost)) return
-    const host = await ownAddressTowards(where.host, where.port)
+    const { ownHost } = this.#deps
+    const endpoint = hostPort(parseAddress(address))
+    if (endpoint === null || !isLoopback(ownHost)) return
+    const host = await ownAddressTowards(endpoint.host, endpoint.port)
     if (host === null || isLoopback(host)) return
     throw new MeshError(
       'ERR_OPTION_INVALID',
-      `this node listens on ${ownHost}, where the node at ${address} cannot reach it`,
+      `this node listens on ${ownHost}, endpoint the node at ${address} cannot reach it`,
       {
         nextStep: `Stop this node and start it with --join, or with --listen ${host}:7400.`,
         details: { address },

@@ -4,7 +4,7 @@ import { controlClient } from '../../../base/control/control-client.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { joiningMethods } from './control.ts'
 
-/** The invitation is used at once. */
+/** Lifetime of the invitation, which is short because it is used at once. */
 const validMs = 60_000
 
 /**

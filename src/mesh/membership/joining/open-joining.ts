@@ -1,4 +1,4 @@
-/** Opens what lets nodes join this one, and this one join others while it runs. */
+/** Opens invitations, discovery, and joining other meshes while the node runs. */
 import type { MeshOptions } from '../../transport/libp2p/mesh-options.ts'
 import type { Mesh } from '../../transport/libp2p/mesh.ts'
 import type { Membership } from '../core/membership.ts'

@@ -26,12 +26,12 @@ const visitPauseMsMax = 3_600_000
 /** Addresses of one name dialled at once. */
 const namedAtOnce = 8
 const namePrefix = 'dns:'
-/** Seeds of the options, and nodes that were joined since. */
-const doorsMax = 256
+/** Most seeds, counting those of the options and the nodes joined since the start. */
+const seedsMax = 256
 const seedNextStep =
   'Start the node there, or correct --seed; its port must be open to this host for tcp and udp, and that of this node to it.'
 
-interface SeedsParts {
+interface SeedsDeps {
   readonly seeds: readonly string[]
   /** The node that `--join` names. */
   readonly target: JoinTarget | null
@@ -56,20 +56,20 @@ interface SeedsParts {
 }
 
 /** A seed or a remembered member. */
-interface Door {
+interface Contact {
   readonly addresses: readonly string[]
   /** Set for a seed whose addresses a name server knows. */
   readonly name: HostPort | null
-  readonly what: 'seed' | 'remembered member'
+  readonly kind: 'seed' | 'remembered member'
   /** Null until a seed has answered. */
   peerId: string | null
 }
 
 export class Seeds {
-  readonly #parts: SeedsParts
+  readonly #deps: SeedsDeps
   readonly #stop = new AbortController()
-  readonly #seeds: Door[] = []
-  readonly #remembered: readonly Door[]
+  readonly #seeds: Contact[] = []
+  readonly #remembered: readonly Contact[]
   #retry: Timer | null = null
   #hasBegun = false
   #failedRounds = 0
@@ -77,16 +77,16 @@ export class Seeds {
   #nextVisit = 0
   readonly counters = { joinRounds: 0, doorsTried: 0, doorsAnswered: 0 }
 
-  constructor(parts: SeedsParts) {
-    this.#parts = parts
-    for (const address of parts.seeds) this.add(addressTarget(address))
-    if (parts.target !== null) this.add(parts.target)
-    this.#remembered = parts.remembered
-      .filter(({ peerId }) => peerId !== parts.selfPeerId)
+  constructor(deps: SeedsDeps) {
+    this.#deps = deps
+    for (const address of deps.seeds) this.add(addressTarget(address))
+    if (deps.target !== null) this.add(deps.target)
+    this.#remembered = deps.remembered
+      .filter(({ peerId }) => peerId !== deps.selfPeerId)
       .map(({ peerId, tcpMultiaddrs: addresses }) => ({
         addresses,
         name: null,
-        what: 'remembered member',
+        kind: 'remembered member',
         peerId,
       }))
   }
@@ -94,10 +94,10 @@ export class Seeds {
   /** Resolves after the first sync, or when no address answered. */
   async join(): Promise<void> {
     this.#hasBegun = true
-    const doors = [...this.#seeds, ...this.#takeRemembered()]
-    if (doors.length === 0) return
+    const contacts = [...this.#seeds, ...this.#takeRemembered()]
+    if (contacts.length === 0) return
     this.counters.joinRounds++
-    const visits = doors.map((door) => this.#visit(door))
+    const visits = contacts.map((contact) => this.#visit(contact))
     const round = Promise.all(visits).then((answers) => {
       this.#handleRound(answers.includes(true))
     })
@@ -107,13 +107,16 @@ export class Seeds {
     await Promise.race([round, first.catch(() => round)])
   }
 
-  /** Visits this node as well from now on, while it is no member. */
+  /** Adds a seed, which is visited for as long as it is not a member. */
   add({ addresses, peerId }: JoinTarget): void {
     const [first = ''] = addresses
-    if (this.#seeds.length >= doorsMax || this.#seeds.some((door) => door.addresses[0] === first))
+    if (
+      this.#seeds.length >= seedsMax ||
+      this.#seeds.some((contact) => contact.addresses[0] === first)
+    )
       return
     const name = first.startsWith(namePrefix) ? readHostPort(first.slice(namePrefix.length)) : null
-    this.#seeds.push({ addresses, name, what: 'seed', peerId })
+    this.#seeds.push({ addresses, name, kind: 'seed', peerId })
     if (this.#hasBegun && this.#retry === null) this.#armRetry()
   }
 
@@ -124,7 +127,7 @@ export class Seeds {
 
   #handleRound(isAnswered: boolean): void {
     if (this.#stop.signal.aborted) return
-    const { log, aliveCount } = this.#parts
+    const { log, aliveCount } = this.#deps
     this.#failedRounds = isAnswered ? 0 : this.#failedRounds + 1
     if (aliveCount() === 0)
       log.warn(
@@ -138,16 +141,16 @@ export class Seeds {
     this.#armRetry()
   }
 
-  #takeRemembered(): Door[] {
+  #takeRemembered(): Contact[] {
     const { length } = this.#remembered
     return Array.from(
       { length: Math.min(rememberedAtOnce, length) },
-      () => this.#remembered[this.#nextRemembered++ % length] as Door,
+      () => this.#remembered[this.#nextRemembered++ % length] as Contact,
     )
   }
 
   #armRetry(): void {
-    const { retryMsMax, random, clock, aliveCount } = this.#parts
+    const { retryMsMax, random, clock, aliveCount } = this.#deps
     const others = aliveCount()
     const pauseMs =
       others === 0
@@ -165,40 +168,40 @@ export class Seeds {
 
   /** Visits the next address that leads to no known member. */
   async #visitNext(): Promise<void> {
-    const { selfPeerId, isMember } = this.#parts
-    const owed = [...this.#seeds, ...this.#remembered].filter(
+    const { selfPeerId, isMember } = this.#deps
+    const pending = [...this.#seeds, ...this.#remembered].filter(
       ({ peerId }) => peerId === null || (peerId !== selfPeerId && !isMember(peerId)),
     )
-    const door = owed[this.#nextVisit++ % owed.length]
-    if (door !== undefined) await this.#visit(door)
+    const contact = pending[this.#nextVisit++ % pending.length]
+    if (contact !== undefined) await this.#visit(contact)
   }
 
-  async #visit(door: Door): Promise<boolean> {
+  async #visit(contact: Contact): Promise<boolean> {
     this.counters.doorsTried++
-    const isOpen =
-      door.name === null
-        ? await this.#visitAddresses(door)
-        : await this.#visitNamed(door, door.name)
-    if (isOpen) this.counters.doorsAnswered++
-    return isOpen
+    const isAnswered =
+      contact.name === null
+        ? await this.#visitAddresses(contact)
+        : await this.#visitNamed(contact, contact.name)
+    if (isAnswered) this.counters.doorsAnswered++
+    return isAnswered
   }
 
-  async #visitAddresses(door: Door): Promise<boolean> {
-    for (const address of door.addresses) {
+  async #visitAddresses(contact: Contact): Promise<boolean> {
+    for (const address of contact.addresses) {
       if (this.#stop.signal.aborted) return false
-      if (await this.#joinThrough(door, address)) return true
+      if (await this.#joinThrough(contact, address)) return true
     }
     return false
   }
 
-  async #visitNamed(door: Door, { host, port }: HostPort): Promise<boolean> {
-    const { resolve, random, clock } = this.#parts
+  async #visitNamed(contact: Contact, { host, port }: HostPort): Promise<boolean> {
+    const { resolve, random, clock } = this.#deps
     let addresses: readonly string[]
     try {
       addresses = await within(dialTimeoutMs, clock, resolve(host))
     } catch (error) {
       this.#logFailure(
-        door,
+        contact,
         { seed: host },
         `the seed ${host} has no address: ${errorMessage(error)}`,
       )
@@ -209,47 +212,49 @@ export class Seeds {
       .sort((one, other) => one.at - other.at)
       .slice(0, namedAtOnce)
     const answers = await Promise.all(
-      drawn.map(({ address }) => this.#joinThrough(door, writeHostPort({ host: address, port }))),
+      drawn.map(({ address }) =>
+        this.#joinThrough(contact, writeHostPort({ host: address, port })),
+      ),
     )
     // Another node may answer the next time.
-    door.peerId = null
+    contact.peerId = null
     return answers.includes(true)
   }
 
-  async #joinThrough(door: Door, address: string): Promise<boolean> {
-    const { dial, sync, log, selfPeerId } = this.#parts
-    const { what } = door
+  async #joinThrough(contact: Contact, address: string): Promise<boolean> {
+    const { dial, sync, log, selfPeerId } = this.#deps
+    const { kind } = contact
     try {
       const timeout = AbortSignal.timeout(dialTimeoutMs)
       const peerId = await dial(address, AbortSignal.any([this.#stop.signal, timeout]))
-      door.peerId = peerId
+      contact.peerId = peerId
       if (peerId === selfPeerId) return false
       const isSynced = await sync(peerId)
       log.info(
         { seed: address, peerId },
         isSynced
-          ? `joined through ${what} ${address}`
-          : `${what} ${address} answered the dial but not the sync`,
+          ? `joined through ${kind} ${address}`
+          : `${kind} ${address} answered the dial but not the sync`,
       )
       return isSynced
     } catch (error) {
       const { code, nextStep } =
         error instanceof MeshError ? error : { code: undefined, nextStep: undefined }
-      const isSilentSeed = what === 'seed' && code === 'ERR_PEER_UNREACHABLE'
+      const isSilentSeed = kind === 'seed' && code === 'ERR_PEER_UNREACHABLE'
       this.#logFailure(
-        door,
+        contact,
         { seed: address, code, nextStep: isSilentSeed ? seedNextStep : nextStep },
-        `${what} ${address} is not reachable: ${errorMessage(error)}`,
+        `${kind} ${address} is not reachable: ${errorMessage(error)}`,
       )
       return false
     }
   }
 
   /** Warns only of seeds, which a person may have mistyped, and only while the node is alone. */
-  #logFailure({ what }: Door, fields: object, line: string): void {
+  #logFailure({ kind }: Contact, fields: object, message: string): void {
     if (this.#stop.signal.aborted) return
-    const { log, aliveCount } = this.#parts
-    log[what === 'seed' && aliveCount() === 0 ? 'warn' : 'debug'](fields, line)
+    const { log, aliveCount } = this.#deps
+    log[kind === 'seed' && aliveCount() === 0 ? 'warn' : 'debug'](fields, message)
   }
 }
 

@@ -10,16 +10,14 @@ import { RING_BOUNDS } from '../keys/keyring-store.ts'
 
 /** A node of the mesh to join. */
 export interface JoinTarget {
-  /** As `Mesh.dial` takes them, the one that answered first. */
+  /** Addresses in the form that `Mesh.dial` takes. The one that answered comes first. */
   readonly addresses: readonly string[]
   /** Null when only an address is known. */
   readonly peerId: string | null
 }
 
-interface Redeeming {
+interface RedeemDeps {
   readonly identity: MeshOptions['privateKey']
-  /** Label of this node's cluster. */
-  readonly cluster: string
   /** Stores the keys of the mesh. */
   readonly accept: (keys: KeysAnswer) => Promise<void>
   readonly signal?: AbortSignal
@@ -45,10 +43,10 @@ export function checkInvitation(text: string, cluster: string): InvitationText {
   )
 }
 
-/** @throws MeshError ERR_INVITATION, ERR_PEER_UNREACHABLE, ERR_PROTOCOL; what `accept` throws */
+/** @throws MeshError ERR_INVITATION, ERR_PEER_UNREACHABLE, ERR_PROTOCOL; any error of `accept` */
 export async function redeem(
   invitation: InvitationText,
-  { identity, accept, signal }: Omit<Redeeming, 'cluster'>,
+  { identity, accept, signal }: RedeemDeps,
 ): Promise<JoinTarget> {
   const answered = await redeemInvitation(invitation, {
     privateKey: identity,
@@ -84,7 +82,7 @@ export function targetOf(
 }
 
 /**
- * The keyring of a node after it got the one of a mesh; null when neither has a key.
+ * Merges the keyring of the inviting mesh into this node's. Returns null when neither has a key.
  * @throws MeshError ERR_CLUSTER_KEY when the node has the key of another mesh, ERR_KEYRING_DAMAGED
  * when it would hold too many keys
  */

@@ -1,8 +1,8 @@
 /**
  * The keyring: a text file with one cluster key per line, the one in use first. During a rotation
  * keys overlap: a new key is added everywhere, then used everywhere, then the old one is removed.
- * Lines that start with `#!` hold what nodes share beside the keys: the removed keys, and how often
- * the key in use has changed.
+ * Lines that start with `#!` hold the state that nodes share beside the keys: the removed keys, and
+ * how often the key in use has changed.
  */
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { mkdir } from 'node:fs/promises'

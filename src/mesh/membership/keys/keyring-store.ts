@@ -18,7 +18,7 @@ export const RING_BOUNDS = { keysMax, removedMax }
 export const EMPTY_RING: RingSummary = { fingerprints: [], removed: [], useVersion: 0 }
 const waitingChangesMax = 64
 
-export interface KeyringStoreParts {
+export interface KeyringStoreDeps {
   readonly folderPath: string
   readonly keyring: Keyring
   readonly mesh: Pick<Mesh, 'setClusterKeys'>
@@ -28,14 +28,14 @@ export interface KeyringStoreParts {
 
 export class KeyringStore {
   changes = 0
-  readonly #parts: KeyringStoreParts
+  readonly #deps: KeyringStoreDeps
   #ring: Ring | null
   #changing: Promise<void> = Promise.resolve()
   #waiting = 0
 
-  constructor(parts: KeyringStoreParts) {
-    this.#parts = parts
-    const { keys, removed, useVersion } = parts.keyring
+  constructor(deps: KeyringStoreDeps) {
+    this.#deps = deps
+    const { keys, removed, useVersion } = deps.keyring
     this.#ring = keys.length === 0 ? null : { keys: keys.map(describeKey), removed, useVersion }
   }
 
@@ -67,7 +67,7 @@ export class KeyringStore {
 
   /** Keys in the file, including those that nobody has installed yet. */
   async keysInFile(): Promise<RingKey[]> {
-    return (await loadKeyring(this.#parts.folderPath)).keys.map(describeKey)
+    return (await loadKeyring(this.#deps.folderPath)).keys.map(describeKey)
   }
 
   /** Runs changes one at a time. @throws MeshError ERR_OVERLOADED, ERR_DATA_DIR_UNUSABLE */
@@ -75,7 +75,7 @@ export class KeyringStore {
     await this.replace(() => next(this.require()))
   }
 
-  /** Like `change`, also on a node without a key. @throws MeshError as `change`, or as `next` */
+  /** Like `change`, also on a node without a key. @throws MeshError of `change` or `next` */
   async replace(next: (ring: Ring | null) => Ring | null): Promise<void> {
     if (this.#waiting >= waitingChangesMax)
       throw new MeshError('ERR_OVERLOADED', 'too many changes of the keyring wait for the disk')
@@ -93,7 +93,7 @@ export class KeyringStore {
   }
 
   async #apply(ring: Ring): Promise<void> {
-    const { mesh, datagrams, log } = this.#parts
+    const { mesh, datagrams, log } = this.#deps
     const summary = summarize(ring)
     if (this.#ring !== null && JSON.stringify(summary) === JSON.stringify(summarize(this.#ring)))
       return
@@ -116,7 +116,7 @@ export class KeyringStore {
       ({ fingerprint }) =>
         !removed.includes(fingerprint) && !keys.some((key) => key.fingerprint === fingerprint),
     )
-    await saveKeyring(this.#parts.folderPath, {
+    await saveKeyring(this.#deps.folderPath, {
       keys: [...keys, ...added].slice(0, keysMax).map(({ key }) => key),
       removed,
       useVersion,

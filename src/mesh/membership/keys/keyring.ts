@@ -1,10 +1,11 @@
 /**
  * Rotates the cluster keys over the whole mesh. Members that connect compare their keyrings
- * (core/keyring/ring.ts), so a member that missed a step catches up as long as it shares one key
- * with the ring.
+ * (core/ring.ts), so a member that missed a step catches up as long as it shares one key with the
+ * ring.
  *
  * As in Serf, any member that proved a current key on its connection may change keys. Rotation is
- * therefore hygiene. Replace a leaked key by hand: whoever has it would receive the next one too.
+ * therefore only a precaution. Replace a leaked key by hand: whoever has it would receive the next
+ * one too.
  */
 import {
   keysMax,
@@ -30,22 +31,16 @@ import {
   type KeysAnswer,
   type KeysQuestion,
 } from './wire/keys.ts'
+import type { AllowedMember } from '../access/peer-access.ts'
 import { askMembers, REQUEST_TIMEOUT_MS, ROUND_MS_MAX } from '../ask-members.ts'
 import { joinRings } from '../joining/target.ts'
-import { EMPTY_RING, KeyringStore, type KeyringStoreParts, RING_BOUNDS } from './keyring-store.ts'
+import { EMPTY_RING, KeyringStore, type KeyringStoreDeps, RING_BOUNDS } from './keyring-store.ts'
 
-/** Repairs what the comparison at the start of a connection missed. */
+/** Interval of the comparisons that repair differences missed at the start of a connection. */
 const compareIntervalMs = 30_000
-const nothingToTell: KeysQuestion = { ring: null, keys: [], wanted: [] }
+const emptyQuestion: KeysQuestion = { ring: null, keys: [], wanted: [] }
 
-interface KeyringMember {
-  readonly peerId: string
-  readonly name: string
-  /** A member that is down cannot confirm a change, so nobody waits for it. */
-  readonly isUp: boolean
-}
-
-interface KeyringServiceParts extends KeyringStoreParts {
+interface KeyringServiceDeps extends KeyringStoreDeps {
   readonly self: { readonly peerId: string }
   readonly mesh: Pick<
     Mesh,
@@ -58,7 +53,7 @@ interface KeyringServiceParts extends KeyringStoreParts {
     | 'renew'
   >
   /** Members other than this node that have not left. */
-  readonly members: () => readonly KeyringMember[]
+  readonly members: () => readonly AllowedMember[]
   /** Whether the peer may change the keys of this node. */
   readonly mayChange: (peerId: string) => boolean
   readonly clock: Clock
@@ -66,13 +61,13 @@ interface KeyringServiceParts extends KeyringStoreParts {
 }
 
 interface MemberAnswer {
-  readonly member: KeyringMember
+  readonly member: AllowedMember
   readonly ring: RingSummary | null
   readonly problem: string | null
 }
 
 export class KeyringService {
-  readonly #parts: KeyringServiceParts
+  readonly #deps: KeyringServiceDeps
   readonly #store: KeyringStore
   #timer: Timer | null = null
   #isStopped = false
@@ -84,9 +79,9 @@ export class KeyringService {
     strangers: 0,
   }
 
-  constructor(parts: KeyringServiceParts) {
-    this.#parts = parts
-    this.#store = new KeyringStore(parts)
+  constructor(deps: KeyringServiceDeps) {
+    this.#deps = deps
+    this.#store = new KeyringStore(deps)
   }
 
   get counters() {
@@ -94,12 +89,12 @@ export class KeyringService {
   }
 
   async start(): Promise<void> {
-    const { mesh, self } = this.#parts
+    const { mesh, self } = this.#deps
     await mesh.onRequest(KEYS_PROTOCOL, KEYS_MESSAGE_BYTES_MAX, (from, bytes) =>
       this.#answer(from, bytes),
     )
     mesh.onConnection(({ peerId, kind }) => {
-      // One of the two asks, and tells the other what it lacks.
+      // The node with the smaller PeerId starts the comparison.
       if (kind === 'opened' && self.peerId < peerId) void this.#compare(peerId)
     })
     this.#armComparison()
@@ -129,7 +124,7 @@ export class KeyringService {
         nextStep: 'Take one out first, with rdb keys:remove.',
       })
     })
-    return await this.#tellAll()
+    return await this.#reconcileAll()
   }
 
   /**
@@ -139,7 +134,7 @@ export class KeyringService {
   async use(fingerprint: string): Promise<KeysView> {
     const known = this.#store.find(fingerprint)
     await this.#store.change((ring) => useKey(ring, known) ?? ring)
-    return await this.#tellAll()
+    return await this.#reconcileAll()
   }
 
   /**
@@ -176,7 +171,7 @@ export class KeyringService {
         },
       )
     await this.#store.change((ring) => removeKey(ring, known, RING_BOUNDS) ?? ring)
-    return await this.#tellAll()
+    return await this.#reconcileAll()
   }
 
   /** The whole keyring, for a node that an invitation admits. */
@@ -212,7 +207,7 @@ export class KeyringService {
         decoded.ok ? 'this node has no keyring' : `a request about keys is ${decoded.reason}`,
       )
     }
-    if (!this.#parts.mesh.hasCurrentKey(from)) {
+    if (!this.#deps.mesh.hasCurrentKey(from)) {
       this.#counters.strangers++
       return encodeKeysAnswer({ ring: EMPTY_RING, keys: [], refused: 'stranger' })
     }
@@ -235,20 +230,20 @@ export class KeyringService {
     try {
       await this.#store.change((ring) => {
         const merged = mergeRing(ring, theirs, keys, RING_BOUNDS)
-        const isForbidden = merged.ok && merged.changed && !this.#parts.mayChange(from)
+        const isForbidden = merged.ok && merged.changed && !this.#deps.mayChange(from)
         if (merged.ok && !isForbidden) return merged.ring
         refused = merged.ok ? 'forbidden' : merged.refused
         return ring
       })
     } catch (error) {
-      this.#parts.log.error({ peerId: from, err: error }, 'storing a keyring change failed')
+      this.#deps.log.error({ peerId: from, err: error }, 'storing a keyring change failed')
       refused = error instanceof MeshError && error.code === 'ERR_OVERLOADED' ? 'busy' : 'failed'
     }
     return refused
   }
 
   #armComparison(): void {
-    const { clock, random, mesh } = this.#parts
+    const { clock, random, mesh } = this.#deps
     this.#timer = clock.setTimer(compareIntervalMs * (0.75 + 0.5 * random()), () => {
       const peers = mesh.connectedPeers()
       const chosen = peers[randomInteger(random, peers.length)]
@@ -264,7 +259,7 @@ export class KeyringService {
       this.#counters.comparisons++
     } catch (error) {
       this.#counters.comparisonFailures++
-      this.#parts.log.debug({ peerId, err: error }, 'comparing keyrings failed')
+      this.#deps.log.debug({ peerId, err: error }, 'comparing keyrings failed')
     }
   }
 
@@ -272,14 +267,14 @@ export class KeyringService {
   async #reconcile(peerId: string, signal: AbortSignal): Promise<RingSummary> {
     const first = await this.#exchange(peerId, { keys: [], wanted: [] }, signal)
     const { keys, removed } = this.#store.require()
-    const lackedThere = keys.filter(({ fingerprint }) => !first.fingerprints.includes(fingerprint))
-    const lackedHere = first.fingerprints.filter(
+    const missingThere = keys.filter(({ fingerprint }) => !first.fingerprints.includes(fingerprint))
+    const missingHere = first.fingerprints.filter(
       (fingerprint) =>
         !keys.some((key) => key.fingerprint === fingerprint) && !removed.includes(fingerprint),
     )
-    return lackedThere.length === 0 && lackedHere.length === 0
+    return missingThere.length === 0 && missingHere.length === 0
       ? first
-      : await this.#exchange(peerId, { keys: lackedThere, wanted: lackedHere }, signal)
+      : await this.#exchange(peerId, { keys: missingThere, wanted: missingHere }, signal)
   }
 
   async #exchange(
@@ -289,13 +284,13 @@ export class KeyringService {
   ): Promise<RingSummary> {
     const ring = summarize(this.#store.require())
     const answer = await this.#ask(peerId, { ...question, ring }, signal)
-    if (this.#parts.mesh.hasCurrentKey(peerId)) await this.#accept(peerId, answer.ring, answer.keys)
+    if (this.#deps.mesh.hasCurrentKey(peerId)) await this.#accept(peerId, answer.ring, answer.keys)
     return answer.ring
   }
 
   /** Renews the connection first: right after a removal none may prove a current key. */
   async #ask(peerId: string, question: KeysQuestion, signal: AbortSignal): Promise<KeysAnswer> {
-    const { mesh } = this.#parts
+    const { mesh } = this.#deps
     const details = { peerId }
     await mesh.renew(peerId, signal)
     if (question.keys.length > 0 && !mesh.hasCurrentKey(peerId))
@@ -326,21 +321,21 @@ export class KeyringService {
     return answer.value
   }
 
-  async #tellAll(): Promise<KeysView> {
-    return this.#view(await this.#all((peerId, signal) => this.#reconcile(peerId, signal)))
+  async #reconcileAll(): Promise<KeysView> {
+    return this.#view(await this.#fanOut((peerId, signal) => this.#reconcile(peerId, signal)))
   }
 
   async #askAll(): Promise<readonly MemberAnswer[]> {
-    return await this.#all(
-      async (peerId, signal) => (await this.#ask(peerId, nothingToTell, signal)).ring,
+    return await this.#fanOut(
+      async (peerId, signal) => (await this.#ask(peerId, emptyQuestion, signal)).ring,
     )
   }
 
-  async #all(
+  async #fanOut(
     ask: (peerId: string, signal: AbortSignal) => Promise<RingSummary>,
   ): Promise<readonly MemberAnswer[]> {
     const answers = await askMembers(
-      this.#parts.members(),
+      this.#deps.members(),
       async (member, signal): Promise<MemberAnswer> => {
         if (!member.isUp) return { member, ring: null, problem: 'down' }
         try {
@@ -364,13 +359,13 @@ export class KeyringService {
         isUp,
         fingerprints: ring?.fingerprints ?? null,
         problem,
-        agrees: ring !== null && isSameOffer(ring, own),
+        agrees: ring !== null && haveSameKeys(ring, own),
       })),
     }
   }
 }
 
-/** Begins with the kind of problem, for tables; the cause follows after a colon. */
+/** Describes a failed request as `kind: cause`, so that a table can show the kind alone. */
 function problemOf(error: unknown): string {
   const message = errorMessage(error)
   if (!(error instanceof MeshError) || error.code !== 'ERR_PROTOCOL') return `no answer: ${message}`
@@ -380,7 +375,7 @@ function problemOf(error: unknown): string {
     : `no usable answer: ${message}`
 }
 
-function isSameOffer(one: RingSummary, other: RingSummary): boolean {
+function haveSameKeys(one: RingSummary, other: RingSummary): boolean {
   return (
     one.fingerprints[0] === other.fingerprints[0] &&
     one.fingerprints.length === other.fingerprints.length &&

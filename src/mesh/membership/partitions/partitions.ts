@@ -23,12 +23,15 @@ import type {
 } from './views.ts'
 import { MachineTimer } from '../../../base/machine-timer.ts'
 
-/** One census covers all events of a burst. */
+/** Delay of the census after an event, so that one census covers a whole burst. */
 const censusDelayMs = 20
-/** Catches changes without an event: tombstones that a sync brought, and forgotten members. */
+/**
+ * The periodic census catches changes without an event: tombstones that a sync brought, and
+ * forgotten members.
+ */
 const censusIntervalMs = 5_000
 
-export interface PartitionDriverParts {
+export interface PartitionDriverDeps {
   readonly monitor: PartitionMonitor
   readonly quorum: QuorumWatch
   readonly policy: MinorityPolicy
@@ -45,7 +48,7 @@ export interface PartitionDriverParts {
 }
 
 export class PartitionDriver {
-  readonly #parts: PartitionDriverParts
+  readonly #deps: PartitionDriverDeps
   readonly #monitorTimer: MachineTimer
   readonly #quorumTimer: MachineTimer
   #censusTimer: Timer | null = null
@@ -60,9 +63,9 @@ export class PartitionDriver {
     minorityRefusals: 0,
   }
 
-  constructor(parts: PartitionDriverParts) {
-    this.#parts = parts
-    const { clock, monitor, quorum } = parts
+  constructor(deps: PartitionDriverDeps) {
+    this.#deps = deps
+    const { clock, monitor, quorum } = deps
     this.#monitorTimer = new MachineTimer(clock, monitor, (nowMs) => {
       this.#performPartition(monitor.handleTimeout(nowMs))
     })
@@ -73,13 +76,13 @@ export class PartitionDriver {
 
   /** Adds members from an earlier run, which may still be there. */
   remember(members: ReadonlyArray<Pick<Expected, 'peerId' | 'name'>>): void {
-    this.#parts.quorum.remember(this.#parts.clock.nowMs(), members)
+    this.#deps.quorum.remember(this.#deps.clock.nowMs(), members)
   }
 
   /** Begins to judge the quorum. Call it after the attempt to join. */
   start(): void {
     this.#isStarted = true
-    this.#parts.quorum.start(this.#parts.clock.nowMs())
+    this.#deps.quorum.start(this.#deps.clock.nowMs())
     this.#takeCensus()
   }
 
@@ -92,7 +95,7 @@ export class PartitionDriver {
 
   /** Returns the partition that the event belongs to; null when it stands alone. */
   handleEvent({ type, record: { peerId } }: MemberEvent): string | null {
-    const { monitor, clock } = this.#parts
+    const { monitor, clock } = this.#deps
     const nowMs = clock.nowMs()
     this.#performPartition(monitor.handleEvent(nowMs, { type, peerId }))
     if (this.#isStarted && !this.#isCensusSoon) {
@@ -107,15 +110,15 @@ export class PartitionDriver {
   }
 
   partitionStatus(): PartitionStatusView | null {
-    const { open } = this.#parts.monitor
+    const { open } = this.#deps.monitor
     if (open === null) return null
     const { id, sinceMs, reachable, away, lost } = open
-    const sinceWallMs = wallOf(this.#parts.clock, sinceMs)
+    const sinceWallMs = wallOf(this.#deps.clock, sinceMs)
     return { partition: partitionName(id), sinceWallMs, reachable, away, lost }
   }
 
   quorumStatus(): QuorumStatusView {
-    const { quorum, policy } = this.#parts
+    const { quorum, policy } = this.#deps
     return { hasQuorum: quorum.hasQuorum, ...quorum.count, policy }
   }
 
@@ -124,7 +127,7 @@ export class PartitionDriver {
    * write.
    */
   refusalOf(access: 'read' | 'write' | 'unknown'): MeshError | null {
-    const { quorum, policy, selfName } = this.#parts
+    const { quorum, policy, selfName } = this.#deps
     if (quorum.hasQuorum || policy === 'serve' || (policy === 'read-only' && access === 'read'))
       return null
     this.counters.minorityRefusals++
@@ -140,7 +143,7 @@ export class PartitionDriver {
       const { kind, reachable, lost, away } = effect
       const partition = partitionName(effect.id)
       if (kind === 'partition-grown') {
-        this.#parts.log.info(
+        this.#deps.log.info(
           { partition, reachable, lost },
           `${partition} grew: ${away} of ${reachable + away} members are lost`,
         )
@@ -148,12 +151,12 @@ export class PartitionDriver {
       }
       if (kind === 'partition-suspected') this.counters.partitionsSuspected++
       if (kind === 'partition-healed') this.counters.partitionsHealed++
-      this.#parts.publish({
+      this.#deps.publish({
         type: kind,
-        atWallMs: Math.round(this.#parts.clock.wallMs()),
+        atWallMs: Math.round(this.#deps.clock.wallMs()),
         reason:
           kind === 'partition-suspected'
-            ? `${lost} of ${reachable + away} members were lost within ${seconds(effect.withinMs)}; ${reachable} ${reachable === 1 ? 'is' : 'are'} on this side, which has ${this.#parts.quorum.hasQuorum ? 'a' : 'no'} quorum`
+            ? `${lost} of ${reachable + away} members were lost within ${seconds(effect.withinMs)}; ${reachable} ${reachable === 1 ? 'is' : 'are'} on this side, which has ${this.#deps.quorum.hasQuorum ? 'a' : 'no'} quorum`
             : describeEnd(effect),
         partition,
         reachable,
@@ -166,7 +169,7 @@ export class PartitionDriver {
   }
 
   #performQuorum(effects: readonly QuorumEffect[]): void {
-    const { clock, publish, onRefusing, policy } = this.#parts
+    const { clock, publish, onRefusing, policy } = this.#deps
     for (const { kind: type, ...count } of effects) {
       const isLost = type === 'quorum-lost'
       if (isLost) this.counters.quorumLosses++
@@ -182,15 +185,15 @@ export class PartitionDriver {
   }
 
   #reportSpreading(): void {
-    const isSpreading = this.#parts.monitor.isSpreading(this.#parts.clock.nowMs())
+    const isSpreading = this.#deps.monitor.isSpreading(this.#deps.clock.nowMs())
     if (isSpreading === this.#isSpreading) return
     this.#isSpreading = isSpreading
-    this.#parts.onSpreading(isSpreading)
+    this.#deps.onSpreading(isSpreading)
   }
 
   #takeCensus(): void {
     if (!this.#isStarted || this.#isStopped) return
-    const { quorum, clock, members, selfName } = this.#parts
+    const { quorum, clock, members, selfName } = this.#deps
     this.#isCensusSoon = false
     this.#reportSpreading()
     this.#performQuorum(quorum.handleCensus(clock.nowMs(), { selfName, members: members() }))
@@ -200,7 +203,7 @@ export class PartitionDriver {
   #armCensus(afterMs: number): void {
     this.#censusTimer?.cancel()
     if (!this.#isStopped)
-      this.#censusTimer = this.#parts.clock.setTimer(afterMs, () => {
+      this.#censusTimer = this.#deps.clock.setTimer(afterMs, () => {
         this.#takeCensus()
       })
   }

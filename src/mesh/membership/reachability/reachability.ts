@@ -13,17 +13,17 @@ import {
   REACHABILITY_ANSWER_BYTES_MAX,
   REACHABILITY_PROTOCOL,
   type ReachabilityAnswer,
-  type TroubledPath,
+  type DegradedPath,
 } from './wire/reachability.ts'
 import { askMembers, REQUEST_TIMEOUT_MS, ROUND_MS_MAX } from '../ask-members.ts'
 import { pathView } from '../to-views.ts'
 import { errorMessage } from '../../../base/errors.ts'
 
-/** The answer to a command is one line of at most 1 MiB. */
+/** Most paths listed, so that the control response stays within its limit of 1 MiB. */
 const pairsMax = 4_096
 const silentMax = 1_024
 
-/** The worst first. */
+/** Findings in the order of display, the worst first. */
 const order: readonly PathFinding[] = [
   'none',
   'inbound-only',
@@ -33,7 +33,7 @@ const order: readonly PathFinding[] = [
   'direct',
 ]
 
-interface ReachabilityParts {
+interface ReachabilityDeps {
   readonly selfPeerId: string
   readonly mesh: Pick<Mesh, 'request' | 'onRequest'>
   readonly paths: () => readonly Path[]
@@ -49,23 +49,23 @@ interface Report extends ReachabilityAnswer {
 
 export class ReachabilityService {
   readonly counters = { asked: 0, answered: 0, malformed: 0 }
-  readonly #parts: ReachabilityParts
+  readonly #deps: ReachabilityDeps
 
-  constructor(parts: ReachabilityParts) {
-    this.#parts = parts
+  constructor(deps: ReachabilityDeps) {
+    this.#deps = deps
   }
 
   async start(): Promise<void> {
-    await this.#parts.mesh.onRequest(REACHABILITY_PROTOCOL, 0, () => {
+    await this.#deps.mesh.onRequest(REACHABILITY_PROTOCOL, 0, () => {
       this.counters.answered++
-      return encodeReachability(this.#troubled())
+      return encodeReachability(this.#degradedPaths())
     })
   }
 
   /** Paths to every member that has not left: degraded ones first, failed members last. */
   paths(): PathView[] {
-    const { members, clock, nameOf, isAllowed } = this.#parts
-    const known = new Map(this.#parts.paths().map((path) => [path.peerId, path]))
+    const { members, clock, nameOf, isAllowed } = this.#deps
+    const known = new Map(this.#deps.paths().map((path) => [path.peerId, path]))
     return members()
       .filter(({ state }) => state !== 'left')
       .map(({ state, stateSinceMs, signed: { record } }) =>
@@ -80,12 +80,12 @@ export class ReachabilityService {
 
   /** Asks every member that is up. Never rejects: the view names members that did not answer. */
   async askMesh(): Promise<MeshReachabilityView> {
-    const { selfPeerId, isAllowed, nameOf } = this.#parts
+    const { selfPeerId, isAllowed, nameOf } = this.#deps
     const up = this.#up()
     const answers = await askMembers(up.filter(isAllowed), (peerId, signal) =>
       this.#ask(peerId, signal),
     )
-    const own: Report = { peerId: selfPeerId, troubled: this.#troubled(), omitted: 0 }
+    const own: Report = { peerId: selfPeerId, troubled: this.#degradedPaths(), omitted: 0 }
     const troubled = [own]
     const silent: Array<{ peerId: string; name: string; problem: string }> = []
     for (const answer of answers)
@@ -95,7 +95,7 @@ export class ReachabilityService {
     const degraded = troubled.flatMap(({ peerId: from, troubled: paths }): DegradedPathView[] =>
       paths
         .filter(
-          ({ peerId, finding }) => upOrHere.has(peerId) && isTroubled(finding) && peerId !== from,
+          ({ peerId, finding }) => upOrHere.has(peerId) && isDegraded(finding) && peerId !== from,
         )
         .map(({ peerId, ...path }) => ({ from: nameOf(from), to: nameOf(peerId), ...path })),
     )
@@ -114,7 +114,7 @@ export class ReachabilityService {
   ): Promise<Report | { readonly peerId: string; readonly problem: string }> {
     this.counters.asked++
     try {
-      const bytes = await this.#parts.mesh.request(
+      const bytes = await this.#deps.mesh.request(
         peerId,
         REACHABILITY_PROTOCOL,
         new Uint8Array(0),
@@ -138,11 +138,11 @@ export class ReachabilityService {
   }
 
   /** Degraded paths from here to members that are up. Packets to a denied peer say nothing. */
-  #troubled(): TroubledPath[] {
-    const { paths, clock, isAllowed } = this.#parts
+  #degradedPaths(): DegradedPath[] {
+    const { paths, clock, isAllowed } = this.#deps
     const up = new Set(this.#up().filter(isAllowed))
     return paths()
-      .filter(({ peerId, finding }) => up.has(peerId) && isTroubled(finding))
+      .filter(({ peerId, finding }) => up.has(peerId) && isDegraded(finding))
       .map(({ peerId, finding, sinceMs, lostInARow }) => ({
         peerId,
         finding,
@@ -152,7 +152,7 @@ export class ReachabilityService {
   }
 
   #up(): string[] {
-    return this.#parts
+    return this.#deps
       .members()
       .filter(isUp)
       .map(({ signed }) => signed.record.peerId)
@@ -163,11 +163,11 @@ function isUp({ state }: Pick<PathView, 'state'>): boolean {
   return state === 'alive' || state === 'suspect'
 }
 
-function isTroubled(finding: PathFinding): boolean {
+function isDegraded(finding: PathFinding): boolean {
   return finding !== 'direct' && finding !== 'unknown'
 }
 
-/** A failed or denied member says nothing about a path. */
+/** Sort key of a path. Failed and denied members come last: their paths show nothing. */
 function urgency(path: PathView): number {
   return isUp(path) && !path.denied ? order.indexOf(path.finding) : order.length
 }

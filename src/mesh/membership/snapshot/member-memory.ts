@@ -8,7 +8,7 @@ import {
 import type { Member } from '../core/types.ts'
 import type { Clock } from '../../../base/clock.ts'
 
-export interface MemberMemoryParts {
+export interface MemberMemoryDeps {
   /** Null when the data folder has no snapshot. */
   readonly loaded: MemberSnapshot | null
   readonly selfName: string
@@ -16,7 +16,7 @@ export interface MemberMemoryParts {
 }
 
 export class MemberMemory {
-  readonly #parts: MemberMemoryParts
+  readonly #deps: MemberMemoryDeps
   /** Unix time since when this node has had its name, over all its runs. */
   readonly nameSinceWallMs: number
   /** Members known to earlier runs, the latest seen first. */
@@ -24,9 +24,9 @@ export class MemberMemory {
   /** Members of this run and of earlier ones, by PeerId. */
   #known: ReadonlyMap<string, SnapshotMember>
 
-  constructor(parts: MemberMemoryParts) {
-    this.#parts = parts
-    const { loaded, selfName, clock } = parts
+  constructor(deps: MemberMemoryDeps) {
+    this.#deps = deps
+    const { loaded, selfName, clock } = deps
     this.remembered = loaded?.members ?? []
     this.#known = byPeerId(this.remembered)
     const nowWallMs = Math.round(clock.wallMs())
@@ -37,7 +37,7 @@ export class MemberMemory {
 
   /** Remembered members that did not leave and were seen within `ageMs`. */
   expected(ageMs: number): SnapshotMember[] {
-    const sinceMs = this.#parts.clock.wallMs() - ageMs
+    const sinceMs = this.#deps.clock.wallMs() - ageMs
     return this.remembered.filter(
       ({ hasLeft, lastSeenWallMs }) => !hasLeft && lastSeenWallMs >= sinceMs,
     )
@@ -49,7 +49,7 @@ export class MemberMemory {
   }
 
   collect(members: readonly Member[]): MemberSnapshot {
-    const { clock, selfName: name } = this.#parts
+    const { clock, selfName: name } = this.#deps
     const nowWallMs = Math.round(clock.wallMs())
     const known = byPeerId(
       [...this.#known.values()].filter(

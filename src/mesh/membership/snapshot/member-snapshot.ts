@@ -87,7 +87,7 @@ export async function saveMemberSnapshot(
   )
 }
 
-export interface SnapshotWriterParts {
+export interface SnapshotWriterDeps {
   /** Returns the content to write, including members from earlier runs. */
   readonly collect: () => MemberSnapshot
   readonly save: (snapshot: MemberSnapshot) => Promise<void>
@@ -97,24 +97,24 @@ export interface SnapshotWriterParts {
 
 /** Writes the snapshot after changes, at most every 10 s, and at the end. */
 export class SnapshotWriter {
-  readonly #parts: SnapshotWriterParts
+  readonly #deps: SnapshotWriterDeps
   #timer: Timer | null = null
   #timerAtMs = Infinity
   /** Time of the last comparison with the written file. */
-  #lastLookMs = -Infinity
+  #lastCheckMs = -Infinity
   #lastWriteMs = -Infinity
   #written = ''
   #writing: Promise<void> | null = null
   #closed = false
   readonly counters = { snapshotsWritten: 0, snapshotFailures: 0 }
 
-  constructor(parts: SnapshotWriterParts) {
-    this.#parts = parts
+  constructor(deps: SnapshotWriterDeps) {
+    this.#deps = deps
   }
 
-  /** Call it when a member has come, changed or gone. */
+  /** Schedules a write after a member has joined, changed or gone. */
   handleChange(): void {
-    this.#arm(Math.max(this.#parts.clock.nowMs() + settleMs, this.#lastLookMs + writeIntervalMs))
+    this.#arm(Math.max(this.#deps.clock.nowMs() + settleMs, this.#lastCheckMs + writeIntervalMs))
   }
 
   /** Writes the current state, then nothing more. */
@@ -122,26 +122,26 @@ export class SnapshotWriter {
     this.#closed = true
     this.#timer?.cancel()
     await this.#writing
-    await this.#write(this.#parts.collect())
+    await this.#write(this.#deps.collect())
   }
 
   #arm(atMs: number): void {
     if (this.#closed || this.#timerAtMs <= atMs) return
     this.#timer?.cancel()
     this.#timerAtMs = atMs
-    this.#timer = this.#parts.clock.setTimer(atMs - this.#parts.clock.nowMs(), () => {
+    this.#timer = this.#deps.clock.setTimer(atMs - this.#deps.clock.nowMs(), () => {
       this.#timer = null
       this.#timerAtMs = Infinity
-      this.#look()
+      this.#writeIfChanged()
     })
   }
 
-  #look(): void {
-    const nowMs = this.#parts.clock.nowMs()
-    this.#lastLookMs = nowMs
+  #writeIfChanged(): void {
+    const nowMs = this.#deps.clock.nowMs()
+    this.#lastCheckMs = nowMs
     // The last write has not finished.
     if (this.#writing !== null) return this.#arm(nowMs + writeIntervalMs)
-    const snapshot = this.#parts.collect()
+    const snapshot = this.#deps.collect()
     if (identityOf(snapshot) !== this.#written || nowMs - this.#lastWriteMs >= refreshIntervalMs) {
       this.#writing = this.#write(snapshot).finally(() => {
         this.#writing = null
@@ -152,7 +152,7 @@ export class SnapshotWriter {
 
   /** Never throws, so that a node with a full disk goes on. */
   async #write(snapshot: MemberSnapshot): Promise<void> {
-    const { save, clock, log } = this.#parts
+    const { save, clock, log } = this.#deps
     this.#lastWriteMs = clock.nowMs()
     try {
       await save(snapshot)

@@ -23,9 +23,9 @@ import { peerIdOfPublicKey, publicKeyOfPeerId } from './peer-id.ts'
 import { toWire } from './record.ts'
 import { MessageVerifier, type RecordVerifier } from './signatures.ts'
 
-/** Longer than any datagram; the datagram layer has a tighter limit. */
+/** Size limit of a packet. The datagram layer has a tighter limit. */
 const packetBytesMax = 1400
-/** Size of an announcement. */
+/** Largest size of an announcement. */
 export const announcementBytesMax = 64 << 10
 /** Updates in a packet or an announcement. */
 const updatesMax = 64
@@ -255,7 +255,7 @@ function millis(value: number): number {
   return Math.min(0xffff_ffff, Math.max(0, Math.round(value)))
 }
 
-/** Null when it is malformed. */
+/** Null for a malformed claim. */
 function claimFromWire(message: wire.Update): Update | null {
   const { kind, incarnation, probeMs, suspicionMs } = message
   const peerId = peerIdOfPublicKey(message.subject)
@@ -314,8 +314,8 @@ function reportsFromWire(messages: readonly wire.Report[]): Report[] | null {
 }
 
 /**
- * Refuses the message for malformed updates, which its sender made. Judges what others signed one
- * by one.
+ * Refuses the whole message for a malformed update, which is the sender's fault. Skips single
+ * updates with an invalid signature, which others made.
  */
 function updatesFromWire(
   messages: readonly wire.Update[],

@@ -31,7 +31,7 @@ export function coordinateToWire({
 
 /**
  * Null for a wrong length, for numbers that are not finite, and for values that no network has
- * (core/coordinates/coordinate.ts).
+ * (latency/core/coordinate.ts).
  */
 export function coordinateFromWire({
   vector,

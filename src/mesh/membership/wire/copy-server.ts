@@ -1,6 +1,6 @@
 /**
- * The server behind a copy in a member record. What follows from the rest of the record is left
- * out: a mesh with many databases of one server still fits the records of version 0.2.
+ * The server behind a copy in a member record. Fields that follow from the rest of the record are
+ * left out, so that a mesh with many databases of one server still fits the records of version 0.2.
  */
 import type { CopyServer, PrimaryInUse, ServerReport } from '../core/types.ts'
 import { labelForm } from '../../../base/name-forms.ts'
@@ -46,9 +46,9 @@ function inUseToWire(
   }
 }
 
-/** Null for a malformed one. */
+/** Null for a malformed message. */
 export function copyServerFromWire(
-  { state, system, timeline, startedUs, orphaned, inUse: told }: wire.CopyServer,
+  { state, system, timeline, startedUs, orphaned, inUse: sent }: wire.CopyServer,
   author: Author,
 ): CopyServer | null {
   const name = states[state]
@@ -56,15 +56,15 @@ export function copyServerFromWire(
   // A later version may know more states.
   const report =
     name === undefined || name === '' ? null : { state: name, system, timeline, startedUs }
-  if (report !== null && !isLine(report)) return null
+  if (report !== null && !isValidTimeline(report)) return null
   if (report !== null && !isCount(startedUs)) return null
-  if (told === undefined) return { report, isOrphaned, inUse: null }
-  const inUse = inUseFromWire(told, system, author)
+  if (sent === undefined) return { report, isOrphaned, inUse: null }
+  const inUse = inUseFromWire(sent, system, author)
   return inUse === null ? null : { report, isOrphaned, inUse }
 }
 
 function inUseFromWire(
-  { publicKey, name, system, ...told }: wire.PrimaryInUse,
+  { publicKey, name, system, ...sent }: wire.PrimaryInUse,
   reported: string,
   author: Author,
 ): PrimaryInUse | null {
@@ -72,12 +72,12 @@ function inUseFromWire(
   const peerId = isAuthor ? author.peerId : peerIdOfPublicKey(publicKey)
   if (peerId === null) return null
   const inUse = {
-    ...told,
+    ...sent,
     peerId,
     name: isAuthor ? author.name : name,
     system: system === '' ? reported : system,
   }
-  return isLine(inUse) &&
+  return isValidTimeline(inUse) &&
     labelForm.test(inUse.name) &&
     isCount(inUse.sinceMs) &&
     isCount(inUse.foundedMs)
@@ -85,6 +85,6 @@ function inUseFromWire(
     : null
 }
 
-function isLine({ system, timeline }: Pick<ServerReport, 'system' | 'timeline'>): boolean {
+function isValidTimeline({ system, timeline }: Pick<ServerReport, 'system' | 'timeline'>): boolean {
   return systemForm.test(system) && timeline >= 1 && timeline <= timelineMax
 }

@@ -36,13 +36,13 @@ export function copiesToWire(
     })
 }
 
-/** Null when a copy is of no database of the snapshot. */
+/** Null when a copy refers to a database that the snapshot does not list. */
 export function copiesFromWire(
   copies: readonly wire.CopyTables[],
   databases: readonly string[],
 ): CopyReport[] | null {
-  const reports = copies.flatMap(({ database: place, tables, partial }) => {
-    const database = databases[place]
+  const reports = copies.flatMap(({ database: index, tables, partial }) => {
+    const database = databases[index]
     if (database === undefined) return []
     return [
       {

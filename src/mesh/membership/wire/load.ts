@@ -3,7 +3,7 @@
  * gossipsub message of at most 40 KiB, with the member's latencies to its peers.
  *
  * To send one more field, add it to `LoadSnapshot` in membership.proto, run `npm run codecs`, and
- * add it to `core/load/types.ts`, `LoadMonitor.snapshot()` and the functions below.
+ * add it to `mesh/load/core/types.ts`, `LoadMonitor.snapshot()` and the functions below.
  *
  * `LoadSnapshot.paths` has 36 bytes for each of at most 100 peers: its public key (32 bytes), the
  * round trip in hundredths of a millisecond (24 bits, big-endian) and the loss ratio in 255ths.
@@ -158,7 +158,7 @@ function isWithin(value: number, max: number): boolean {
   return value >= 0 && value <= max
 }
 
-/** Encodes the first `VECTOR_PATHS_MAX` paths. Round trips above 167 s are sent as that. */
+/** Encodes the first `VECTOR_PATHS_MAX` paths. Round trips above 167 s are capped. */
 export function encodePaths(paths: readonly PathLatency[]): Uint8Array<ArrayBuffer> {
   const sent = paths.slice(0, VECTOR_PATHS_MAX)
   const bytes = new Uint8Array(pathBytes * sent.length)

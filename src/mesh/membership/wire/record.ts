@@ -1,6 +1,6 @@
 /**
- * Member records and farewells as bytes (`MemberRecord` and `MemberLeave` in membership.proto), and
- * the bounds that both sides check.
+ * Member records and leave messages as bytes (`MemberRecord` and `MemberLeave` in
+ * membership.proto), and the bounds that both sides check.
  */
 import { BlockList, isIP } from 'node:net'
 import {
@@ -27,16 +27,16 @@ import {
  */
 export const recordBounds = {
   recordBytesMax: 32 << 10,
-  /** Members of version 0.2 take no more. Some 250 databases with short names fit. */
+  /** Largest record that members of version 0.2 accept. Some 250 databases with short names fit. */
   firstBytesMax: 8 << 10,
   multiaddrsMax: 8,
   multiaddrCharactersMax: 256,
   databasesMax: 256,
-  /** The first ones are all that members of version 0.2 know. */
+  /** Databases in the field that members of version 0.2 read. */
   firstDatabases: 64,
   alertReceiversMax: 16,
   capacityMax: 1_000_000,
-  /** A datagram's header has 48 bits for it. */
+  /** A datagram's header has 48 bits for the epoch. */
   epochMax: 2 ** 48 - 1,
 } as const
 
@@ -186,7 +186,7 @@ export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
   const peerId = peerIdOfPublicKey(publicKey)
   if (peerId === null) return refuse('the public key is not 32 bytes')
   const labels = labelled.map(readLabel)
-  // Found here, because an object keeps only one of two equal keys.
+  // Duplicates must be found here, because an object keeps only one of two equal keys.
   const labelFault = labels.every((label): label is Label => label !== null)
     ? labelsFault(labels)
     : 'a label is malformed'
@@ -224,7 +224,7 @@ export function encodeLeave(leave: Leave): Uint8Array {
 }
 
 export function decodeLeave(bytes: Uint8Array): Decoded<Leave> {
-  if (bytes.length > 2 * publicKeyBytes) return refuse('the farewell is too long')
+  if (bytes.length > 2 * publicKeyBytes) return refuse('the leave message is too long')
   const message = contain(() => wire.MemberLeave.decode(bytes))
   if (!message.ok) return message
   const peerId = peerIdOfPublicKey(message.value.publicKey)

@@ -1,5 +1,5 @@
 /**
- * Signs and verifies member records and farewells. A `SignedEnvelope` holds the encoded
+ * Signs and verifies member records and leave messages. A `SignedEnvelope` holds the encoded
  * `MemberRecord` or `MemberLeave` and an Ed25519 signature by its subject's identity key, over
  * `reedbase-member-record-v1` or `reedbase-member-leave-v1` followed by these exact bytes. Other
  * members pass the envelope on unchanged.
@@ -98,8 +98,8 @@ export interface RecordVerifier {
 
 export interface RecordVerifierOptions {
   /**
-   * Envelopes in the cache. More save signature checks in a large mesh; each costs its bytes twice.
-   * Default 8,192.
+   * Most envelopes in the cache. More save signature checks in a large mesh; each costs its bytes
+   * twice. Default 8,192.
    */
   readonly entriesMax?: number
   /** Bytes of the envelopes in the cache. Default 16 MiB. */

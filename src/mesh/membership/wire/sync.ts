@@ -1,12 +1,12 @@
 /**
  * Messages of `/reedbase/sync/2.0` as bytes (SyncRequest and SyncAnswer in membership.proto).
- * Digests and prints are little-endian numbers of 16 or 32 bits, one after the other. Lines of the
+ * Digests and prints are little-endian numbers of 16 or 32 bits, one after the other. Rows of the
  * member table are an encoded `SyncLines`, compressed by raw deflate (RFC 1951) where that is
  * shorter, and at most 1 MiB when expanded.
  *
- * Decoders return the reason of a refusal and never throw. They leave out and count lines that
- * their subject did not sign. After four invalid signatures they refuse the whole message with the
- * reason `signatures`.
+ * Decoders return the reason of a refusal and never throw. They leave out and count rows that their
+ * subject did not sign. After four invalid signatures they refuse the whole message with the reason
+ * `signatures`.
  */
 import { deflateRawSync, inflateRawSync } from 'node:zlib'
 import {
@@ -24,19 +24,19 @@ import { contain, type DecodedFromOthers, refuse } from './decoding.ts'
 import { toWire } from './record.ts'
 import { MessageVerifier, type RecordVerifier } from './signatures.ts'
 
-/** Size of a sync request or answer: uncompressed lines and the largest number of prints. */
+/** Size of a sync request or answer: uncompressed rows and the largest number of prints. */
 export const syncBytesMax = SYNC_ROWS_BYTES_MAX + 4 * SYNC_PRINTS_MAX + 2 * BUCKETS_MAX + 64
 /**
- * Higher levels take up to twice as long and save 2 %: half of a line are keys and a signature,
- * which do not compress.
+ * Higher levels take up to twice as long and save 2 %: half of a row is keys and a signature, which
+ * do not compress.
  */
 const deflateLevel = 1
 
 const requestKinds = { compare: 1, whole: 2, delta: 3, push: 4 } as const
 const answerKinds = { nothing: 1, buckets: 2, entries: 3 } as const
 const encodings = { plain: 0, deflate: 1 } as const
-const lineStates = { alive: 1, suspect: 2, failed: 3, left: 4, removed: 5 } as const
-const lineStateNames = [null, 'alive', 'suspect', 'failed', 'left', 'removed'] as const
+const rowStates = { alive: 1, suspect: 2, failed: 3, left: 4, removed: 5 } as const
+const rowStateNames = [null, 'alive', 'suspect', 'failed', 'left', 'removed'] as const
 
 const noBytes = new Uint8Array(0)
 
@@ -51,7 +51,7 @@ export function encodeSyncRequest(request: SyncRequest): Uint8Array {
         digest: words([request.digest.first, request.digest.second]),
       })
     case 'whole':
-      return wire.SyncRequest.encode({ kind, salt: request.salt, ...packLines(request.entries) })
+      return wire.SyncRequest.encode({ kind, salt: request.salt, ...packRows(request.entries) })
     case 'delta':
       return wire.SyncRequest.encode({
         kind,
@@ -61,7 +61,7 @@ export function encodeSyncRequest(request: SyncRequest): Uint8Array {
         known: words(request.known),
       })
     case 'push':
-      return wire.SyncRequest.encode({ kind, ...packLines(request.entries) })
+      return wire.SyncRequest.encode({ kind, ...packRows(request.entries) })
   }
 }
 
@@ -85,7 +85,7 @@ export function decodeSyncRequest(
     }
     case requestKinds.whole:
     case requestKinds.push: {
-      const read = unpackLines(lines, encoding, verifier)
+      const read = unpackRows(lines, encoding, verifier)
       if (!read.ok) return read
       return {
         ...read,
@@ -106,7 +106,7 @@ export function decodeSyncRequest(
       )
         return refuse('the buckets are out of range')
       if (known === null || known.length > SYNC_PRINTS_MAX)
-        return refuse('the known lines are out of range')
+        return refuse('the known rows are out of range')
       return all({ kind: 'delta', salt, bucketCount, buckets: [...buckets], known: [...known] })
     }
     default:
@@ -124,7 +124,7 @@ export function encodeSyncAnswer(answer: SyncAnswer): Uint8Array {
     case 'entries':
       return wire.SyncAnswer.encode({
         kind,
-        ...packLines(answer.entries),
+        ...packRows(answer.entries),
         wanted: words(answer.wanted),
         partial: answer.isPartial,
       })
@@ -151,8 +151,8 @@ export function decodeSyncAnswer(
     case answerKinds.entries: {
       const wanted = fromWords(message.value.wanted)
       if (wanted === null || wanted.length > SYNC_PRINTS_MAX)
-        return refuse('the wanted lines are out of range')
-      const read = unpackLines(lines, encoding, verifier)
+        return refuse('the wanted rows are out of range')
+      const read = unpackRows(lines, encoding, verifier)
       return read.ok
         ? {
             ...read,
@@ -174,12 +174,12 @@ function all<Value>(value: Value): DecodedFromOthers<Value> {
   return { ok: true, value, unverified: 0, unknown: 0 }
 }
 
-function packLines(entries: readonly SyncEntry[]): {
+function packRows(entries: readonly SyncEntry[]): {
   readonly lines: Uint8Array<ArrayBuffer>
   readonly encoding: number
 } {
   if (entries.length === 0) return { lines: noBytes, encoding: encodings.plain }
-  const plain = wire.SyncLines.encode({ lines: entries.map(lineToWire) })
+  const plain = wire.SyncLines.encode({ lines: entries.map(rowToWire) })
   if (plain.length < COMPRESS_FROM_BYTES) return { lines: plain, encoding: encodings.plain }
   const packed = deflateRawSync(plain, { level: deflateLevel })
   return packed.length < plain.length
@@ -187,36 +187,36 @@ function packLines(entries: readonly SyncEntry[]): {
     : { lines: plain, encoding: encodings.plain }
 }
 
-function unpackLines(
+function unpackRows(
   lines: Uint8Array,
   encoding: number,
   verifier: RecordVerifier,
 ): DecodedFromOthers<readonly SyncEntry[]> {
   if (encoding !== encodings.plain && encoding !== encodings.deflate)
-    return refuse('the lines are of an unknown encoding')
+    return refuse('the rows are of an unknown encoding')
   const plain = contain<Uint8Array>(() =>
     encoding === encodings.plain
       ? lines
       : inflateRawSync(lines, { maxOutputLength: SYNC_ROWS_BYTES_MAX }),
   )
-  if (!plain.ok) return refuse('the lines do not expand')
-  if (plain.value.length > SYNC_ROWS_BYTES_MAX) return refuse('the lines are longer than 1 MiB')
+  if (!plain.ok) return refuse('the rows do not expand')
+  if (plain.value.length > SYNC_ROWS_BYTES_MAX) return refuse('the rows are longer than 1 MiB')
   const message = contain(() =>
     wire.SyncLines.decode(plain.value, { limits: { lines: SYNC_ROWS_MAX } }),
   )
-  return message.ok ? linesFromWire(message.value.lines, verifier) : message
+  return message.ok ? rowsFromWire(message.value.lines, verifier) : message
 }
 
-function lineToWire({ signed, state, leave, ageMs }: SyncEntry): wire.SyncLine {
+function rowToWire({ signed, state, leave, ageMs }: SyncEntry): wire.SyncLine {
   return {
     envelope: toWire(signed.envelope),
-    state: state === 'left' && leave === null ? lineStates.removed : lineStates[state],
+    state: state === 'left' && leave === null ? rowStates.removed : rowStates[state],
     leave: leave === null ? noBytes : toWire(leave.envelope),
     ageMs: ageMs === undefined ? 0 : Math.round(ageMs),
   }
 }
 
-function linesFromWire(
+function rowsFromWire(
   lines: readonly wire.SyncLine[],
   verifier: RecordVerifier,
 ): DecodedFromOthers<readonly SyncEntry[]> {
@@ -224,14 +224,15 @@ function linesFromWire(
   const messageVerifier = new MessageVerifier(verifier)
   let unverified = 0
   let unknown = 0
-  for (const { envelope, state: stateNumber, leave: farewell, ageMs } of lines) {
-    const state = lineStateNames[stateNumber]
+  for (const { envelope, state: stateNumber, leave: leaveEnvelope, ageMs } of lines) {
+    const state = rowStateNames[stateNumber]
     if (state === undefined || state === null) {
       unknown++
       continue
     }
     const signed = messageVerifier.verifyRecord(envelope)
-    const leave = state === 'left' && signed !== null ? messageVerifier.verifyLeave(farewell) : null
+    const leave =
+      state === 'left' && signed !== null ? messageVerifier.verifyLeave(leaveEnvelope) : null
     if (messageVerifier.isForged) return refuse('signatures')
     if (signed === null || (state === 'left' && leave?.peerId !== signed.record.peerId))
       unverified++

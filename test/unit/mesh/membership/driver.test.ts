@@ -11,7 +11,7 @@ import { createRandom } from '../../../../src/base/core/random.ts'
 import { Listeners } from '../../../../src/base/listeners.ts'
 import {
   MembershipDriver,
-  type MembershipDriverParts,
+  type MembershipDriverDeps,
   type MemberListener,
 } from '../../../../src/mesh/membership/driver.ts'
 import {
@@ -38,7 +38,7 @@ class Node {
   port: 'open' | 'refused' | 'silent' | null = 'open'
   handleSyncRequest: (from: string, bytes: Uint8Array) => Uint8Array | Promise<Uint8Array> = () =>
     new Uint8Array()
-  handleConnection: Parameters<MembershipDriverParts['mesh']['onConnection']>[0] = () => undefined
+  handleConnection: Parameters<MembershipDriverDeps['mesh']['onConnection']>[0] = () => undefined
 
   constructor(world: World, signer: RecordSigner, name: string) {
     const datagrams = world.datagrams.open({ peerId: signer.peerId })
@@ -257,18 +257,21 @@ describe('an announcement', () => {
   it.each([
     [1, 'accept'],
     [2, 'keep'],
-  ])('of a farewell that %i of 2 members got has the verdict %s', async (recipients, verdict) => {
-    const [a, b] = await pair()
-    a.driver.handleAnnouncement(peerIdOf(2), announce([record(2)]))
-    const leave = (signers[1] as RecordSigner).signLeave(b.record.incarnation)
-    const farewell = encodeAnnouncement({
-      updates: [{ kind: 'left', leave }],
-      atWallMs: world.clock.wallMs(),
-      recipients,
-    })
-    expect(a.driver.handleAnnouncement(b.record.peerId, farewell)).toBe(verdict)
-    expect(a.states()).toEqual(['b left', 'c alive'])
-  })
+  ])(
+    'of a leave message that %i of 2 members got has the verdict %s',
+    async (recipients, verdict) => {
+      const [a, b] = await pair()
+      a.driver.handleAnnouncement(peerIdOf(2), announce([record(2)]))
+      const leave = (signers[1] as RecordSigner).signLeave(b.record.incarnation)
+      const leaveMessage = encodeAnnouncement({
+        updates: [{ kind: 'left', leave }],
+        atWallMs: world.clock.wallMs(),
+        recipients,
+      })
+      expect(a.driver.handleAnnouncement(b.record.peerId, leaveMessage)).toBe(verdict)
+      expect(a.states()).toEqual(['b left', 'c alive'])
+    },
+  )
 
   it('counts the living members among the subscribers as its recipients', async () => {
     const [a, b] = await pair()

@@ -22,7 +22,7 @@ function setUp() {
     },
   })
   watch.handleSelf(createTestRecord('12D3self', { name: 'db1', nameSinceMs: 100 }))
-  const tell = (type: MemberEventType, peerId: string, nameSinceMs: number): void => {
+  const emit = (type: MemberEventType, peerId: string, nameSinceMs: number): void => {
     const event: MemberEvent = {
       type,
       atMs: 0,
@@ -38,16 +38,16 @@ function setUp() {
     }
     watch.handleEvent(event)
   }
-  return { names, events, log, tell, clock }
+  return { names, events, log, emit, clock }
 }
 
 describe('a conflict of names', () => {
   it('is reported when it starts and ends', () => {
-    const { events, log, tell, clock } = setUp()
-    tell('member-joined', '12D3younger', 200)
-    tell('member-suspected', '12D3younger', 200)
+    const { events, log, emit, clock } = setUp()
+    emit('member-joined', '12D3younger', 200)
+    emit('member-suspected', '12D3younger', 200)
     clock.advance(1_000)
-    tell('member-failed', '12D3younger', 200)
+    emit('member-failed', '12D3younger', 200)
     expect(events).toEqual([
       {
         type: 'name-conflict',
@@ -71,17 +71,17 @@ describe('a conflict of names', () => {
   })
 
   it('is reported at most once a second with its current state', () => {
-    const { events, log, tell, clock } = setUp()
+    const { events, log, emit, clock } = setUp()
     for (let index = 0; index < 40; index++)
-      tell('member-joined', `12D3other${index}`, 1_000 - index)
+      emit('member-joined', `12D3other${index}`, 1_000 - index)
     expect(events.map(({ others }) => others)).toEqual([['12D3other0']])
     clock.advance(1_000)
     expect(events.map(({ others }) => others[0])).toEqual(['12D3other0', '12D3other39'])
-    for (let index = 0; index < 40; index++) tell('member-left', `12D3other${index}`, 1_000 - index)
+    for (let index = 0; index < 40; index++) emit('member-left', `12D3other${index}`, 1_000 - index)
     clock.advance(10_000)
     expect(log.lines.map((line) => line.split(' ')[0])).toEqual(['warn', 'warn', 'info'])
     for (const type of ['member-joined', 'member-left', 'member-joined', 'member-left'] as const)
-      tell(type, '12D3late', 2_000)
+      emit(type, '12D3late', 2_000)
     clock.advance(10_000)
     expect([events.slice(3).map(({ type }) => type), clock.pending]).toEqual([
       ['name-conflict', 'name-conflict-ended'],
@@ -93,16 +93,16 @@ describe('a conflict of names', () => {
     ['member-left', null],
     ['member-failed', 'db1~theirs'],
   ] as const)('this node has the name once the older is %s', (type, shown) => {
-    const { names, tell } = setUp()
-    tell('member-joined', '12D3theirs', 50)
+    const { names, emit } = setUp()
+    emit('member-joined', '12D3theirs', 50)
     expect(names.keeperOf('db1')).toBe('12D3theirs')
-    tell(type, '12D3theirs', 50)
+    emit(type, '12D3theirs', 50)
     expect([names.keeperOf('db1'), names.isContested('db1')]).toEqual(['12D3self', false])
     if (shown !== null) expect(names.shownName('12D3theirs', 'db1')).toBe(shown)
   })
 
   it('is suspended while the other member is on probation', () => {
-    const { names, tell } = setUp()
+    const { names, emit } = setUp()
     for (const [type, contested] of [
       ['member-joined', true],
       ['member-failed', false],
@@ -110,7 +110,7 @@ describe('a conflict of names', () => {
       ['member-joined', true],
       ['member-flapping', true],
     ] as const) {
-      tell(type, '12D3other', 200)
+      emit(type, '12D3other', 200)
       expect(names.isContested('db1')).toBe(contested)
     }
   })

@@ -7,9 +7,9 @@
 /** Time that an invitation is valid, unless its issuer chooses another. */
 export const INVITATION_MS = 600_000
 export const INVITATION_MS_MIN = 1_000
-/** An invitation admits whoever has it, so it should not lie around. */
+/** An invitation admits whoever has it, so its lifetime is limited. */
 export const INVITATION_MS_MAX = 3_600_000
-/** Invitations that are open at the same time. Each adds a protocol to every handshake. */
+/** Most invitations open at the same time. Each adds a protocol to every handshake. */
 export const OPEN_INVITATIONS_MAX = 32
 /** Closed invitations that are remembered, to tell later callers why they are refused. */
 export const CLOSED_INVITATIONS_MAX = 256
@@ -63,7 +63,7 @@ export class Invitations {
     return this.stateOf(nowMs, id) === 'open' && this.#move(id, 'revoked')
   }
 
-  /** Null when none is open. A claimed one expires when its claim ends. */
+  /** The next expiry, or null if none is open. A claimed invitation expires after its claim. */
   nextDeadlineMs(): number | null {
     const deadlines = [...this.#all.values()]
       .filter(({ state }) => state === 'open')

@@ -1,6 +1,6 @@
 /**
- * The cluster keys that members agree on, and how two opinions become one. The order in which
- * members hear of a rotation does not matter:
+ * The cluster keys that members agree on, and how two keyrings merge. The order in which members
+ * hear of a rotation does not matter:
  *
  * - keys are a set that grows;
  * - removals are a set that grows, and win over keys;
@@ -9,12 +9,12 @@
  *
  * Merging is thus commutative, associative and idempotent, up to the bounds. Extension: Serf
  * spreads each step as a query that a member may miss; here any two members that meet repair each
- * other, and a removed key cannot return with a member that slept through its removal.
+ * other, and a removed key cannot return with a member that was down during its removal.
  */
 
-/** Keys in the ring. Each costs a check per datagram and an encrypter to negotiate. */
+/** Most keys in the ring. Each costs a check per datagram and an encrypter to negotiate. */
 export const keysMax = 4
-/** Removed keys whose fingerprints are kept. */
+/** Most removed keys whose fingerprints are remembered. */
 export const removedMax = 64
 
 export interface RingKey {
@@ -23,7 +23,7 @@ export interface RingKey {
   readonly key: Uint8Array
 }
 
-/** Never empty. */
+/** A keyring with at least one key. */
 export interface Ring {
   /** The key in use first. */
   readonly keys: readonly RingKey[]
@@ -62,8 +62,8 @@ export function summarize({ keys, removed, useVersion }: Ring): RingSummary {
 /** Removals of keys never held here that one message may add. */
 export const REMOVALS_HEARD_MAX = 8
 /**
- * The lead of a choice that is followed. A count that leaps further is not honest, and its highest
- * value could never be outdone.
+ * Largest lead of a peer's `useVersion` that this node follows. A larger leap is not honest, and
+ * the highest possible value could never be outranked.
  */
 export const USE_VERSION_LEAP_MAX = 1_000_000
 

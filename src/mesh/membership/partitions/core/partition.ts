@@ -3,7 +3,7 @@
  * at once have one cause: the network was cut, or a rack lost its power. Nobody inside can tell
  * which, so both are reported as a suspected partition, with the sizes of both sides.
  *
- * The monitor hears who joined, failed and left, and keeps the members lost within a window that
+ * The monitor receives joins, failures and leaves, and keeps the members lost within a window that
  * covers the spread of detection. Members that this node never saw here cannot be lost.
  *
  *   closed ──many lost within the window──▶ open ──nearly all back, for the dwell──▶ healed
@@ -24,18 +24,18 @@ import { Deadlines } from '../../../../base/core/deadlines.ts'
 
 export interface PartitionOptions {
   /**
-   * Losses this close together belong together. Larger: covers slower detection; takes unrelated
-   * crashes for a cut more often.
+   * Window within which losses belong together. A larger one covers slower detection, but mistakes
+   * unrelated crashes for a partition more often.
    */
   readonly windowMs: number
   /**
    * Time without another loss after which the size is reported, at the latest after five times as
-   * long. Larger: a more accurate size; a later report.
+   * long. A larger value gives a more accurate size, but a later report.
    */
   readonly settleMs: number
   /**
-   * Time for which nearly all must be back. Larger: a flapping link makes fewer partitions; the
-   * heal is reported later.
+   * Time for which nearly all must be back. With a larger value a flapping link makes fewer
+   * partitions, but healing is reported later.
    */
   readonly dwellMs: number
   /** Time after which the partition is given up, since membership forgets its members too. */
@@ -63,12 +63,12 @@ export interface OpenPartition extends PartitionSizes {
   readonly id: number
   /** Time of the first loss. */
   readonly sinceMs: number
-  readonly isTold: boolean
+  readonly isReported: boolean
 }
 
 export type PartitionEffect = PartitionSizes & { readonly id: number } & (
     | {
-        /** Once for each partition, when its size has settled. */
+        /** Emitted once for each partition, when its size has settled. */
         readonly kind: 'partition-suspected'
         /** From the first loss to the last so far. */
         readonly withinMs: number
@@ -89,14 +89,14 @@ interface Partition {
   lastLossMs: number
   lost: number
   returned: number
-  isTold: boolean
+  isReported: boolean
   /** Time since which few enough are away, or null. */
   reunitedMs: number | null
 }
 
 export class PartitionMonitor {
   readonly #options: PartitionOptions
-  readonly #here = new Set<string>()
+  readonly #reachable = new Set<string>()
   /** Members lost within the window outside of a partition, with the time, oldest first. */
   readonly #recent = new Map<string, number>()
   readonly #deadlines = new Deadlines<'settle' | 'dwell' | 'forget'>()
@@ -110,8 +110,8 @@ export class PartitionMonitor {
   /** The open partition, for health and status. */
   get open(): OpenPartition | null {
     if (this.#partition === null) return null
-    const { id, sinceMs, isTold } = this.#partition
-    return { id, sinceMs, isTold, ...this.#sizes(this.#partition) }
+    const { id, sinceMs, isReported } = this.#partition
+    return { id, sinceMs, isReported, ...this.#sizes(this.#partition) }
   }
 
   /** The id of the open partition if this member was lost in it and is not back. */
@@ -124,20 +124,20 @@ export class PartitionMonitor {
     return this.#partition !== null && nowMs - this.#partition.lastLossMs <= this.#options.windowMs
   }
 
-  /** An event of membership. O(1), amortised. */
+  /** Takes a member event. O(1), amortised. */
   handleEvent(
     nowMs: number,
     { type, peerId }: { readonly type: MemberEventType; readonly peerId: string },
   ): PartitionEffect[] {
     if (type === 'member-failed') return this.#handleLost(nowMs, peerId)
     if (type !== 'member-joined' && type !== 'member-left') return []
-    if (type === 'member-joined') this.#here.add(peerId)
-    else this.#here.delete(peerId)
+    if (type === 'member-joined') this.#reachable.add(peerId)
+    else this.#reachable.delete(peerId)
     this.#recent.delete(peerId)
     const partition = this.#partition
     if (partition === null || !partition.away.delete(peerId)) return []
     if (type === 'member-joined') partition.returned++
-    return this.#weigh(nowMs, partition)
+    return this.#checkEnd(nowMs, partition)
   }
 
   nextDeadlineMs(): number | null {
@@ -148,7 +148,7 @@ export class PartitionMonitor {
     const effects: PartitionEffect[] = []
     for (const due of this.#deadlines.takeAllDue(nowMs)) {
       if (this.#partition === null) continue
-      if (due === 'settle') effects.push(...this.#tell(this.#partition))
+      if (due === 'settle') effects.push(...this.#report(this.#partition))
       else {
         const kind = due === 'forget' ? 'partition-ended' : 'partition-healed'
         effects.push(...this.#close(nowMs, this.#partition, kind))
@@ -158,7 +158,7 @@ export class PartitionMonitor {
   }
 
   #handleLost(nowMs: number, peerId: string): PartitionEffect[] {
-    if (!this.#here.delete(peerId)) return []
+    if (!this.#reachable.delete(peerId)) return []
     for (const [recent, atMs] of this.#recent) {
       if (nowMs - atMs <= this.#options.windowMs) break
       this.#recent.delete(recent)
@@ -166,7 +166,7 @@ export class PartitionMonitor {
     if (this.#partition !== null && this.isSpreading(nowMs))
       return this.#grow(nowMs, this.#partition, [peerId])
     this.#recent.set(peerId, nowMs)
-    const before = 1 + this.#here.size + this.#recent.size
+    const before = 1 + this.#reachable.size + this.#recent.size
     if (this.#recent.size < Math.max(PARTITION_LOSSES_MIN, PARTITION_LOSS_RATIO_MIN * before))
       return []
     const lost = [...this.#recent.keys()]
@@ -185,13 +185,13 @@ export class PartitionMonitor {
       lastLossMs: nowMs,
       lost: 0,
       returned: 0,
-      isTold: false,
+      isReported: false,
       reunitedMs: null,
     }
   }
 
   #grow(nowMs: number, partition: Partition, peerIds: readonly string[]): PartitionEffect[] {
-    const { id, away, sinceMs, lost, isTold } = partition
+    const { id, away, sinceMs, lost, isReported } = partition
     for (const peerId of peerIds) away.add(peerId)
     partition.lost = Math.max(lost, away.size)
     partition.lastLossMs = nowMs
@@ -199,7 +199,7 @@ export class PartitionMonitor {
       partition.reunitedMs = null
       this.#deadlines.delete('dwell')
     }
-    if (isTold)
+    if (isReported)
       return away.size > lost ? [{ kind: 'partition-grown', id, ...this.#sizes(partition) }] : []
     const { settleMs } = this.#options
     const atMs = Math.min(nowMs + settleMs, sinceMs + settlesMax * settleMs)
@@ -207,8 +207,8 @@ export class PartitionMonitor {
     return []
   }
 
-  /** A lost member is back, or will not come back. */
-  #weigh(nowMs: number, partition: Partition): PartitionEffect[] {
+  /** Checks whether the partition is over, after a lost member returned or left. */
+  #checkEnd(nowMs: number, partition: Partition): PartitionEffect[] {
     if (!this.#isReunited(partition)) return []
     if (partition.returned === 0)
       return partition.away.size === 0 ? this.#close(nowMs, partition, 'partition-ended') : []
@@ -222,9 +222,9 @@ export class PartitionMonitor {
     return away.size <= Math.floor(PARTITION_STAY_AWAY_RATIO_MAX * lost)
   }
 
-  #tell(partition: Partition): PartitionEffect[] {
-    if (partition.isTold) return []
-    partition.isTold = true
+  #report(partition: Partition): PartitionEffect[] {
+    if (partition.isReported) return []
+    partition.isReported = true
     const { id, lastLossMs, sinceMs } = partition
     const withinMs = lastLossMs - sinceMs
     return [{ kind: 'partition-suspected', id, withinMs, ...this.#sizes(partition) }]
@@ -237,7 +237,7 @@ export class PartitionMonitor {
   ): PartitionEffect[] {
     const { id, reunitedMs, sinceMs } = partition
     const durationMs = (reunitedMs ?? nowMs) - sinceMs
-    const effects = this.#tell(partition)
+    const effects = this.#report(partition)
     effects.push({ kind, id, durationMs, ...this.#sizes(partition) })
     this.#partition = null
     this.#deadlines.clear()
@@ -245,6 +245,6 @@ export class PartitionMonitor {
   }
 
   #sizes({ away, lost }: Partition): PartitionSizes {
-    return { reachable: 1 + this.#here.size, away: away.size, lost }
+    return { reachable: 1 + this.#reachable.size, away: away.size, lost }
   }
 }

@@ -1,13 +1,13 @@
 /**
- * Whether this node sees the greater part of the mesh (extension). Of two sides of a cut at most
+ * Decides whether this node sees a majority of the mesh (extension). Of two sides of a cut at most
  * one has a majority, so a node that stops writing without one keeps the copies from diverging;
  * whether it does is its own policy (`--minority-policy`).
  *
  * The count is against every member that is expected: this node, the members here, and those that
  * failed after this node had seen them alive or remembered them from an earlier run. Identities
- * that are dead by hearsay alone are free to make up, so they don't count. Not expected are members
- * that left or were removed by an operator, and failed ones whose name a living member bears: a
- * node that lost its data folder returns with a new identity.
+ * known only from other members' tombstones cost nothing to make up, so they don't count. Members
+ * that left or were removed by an operator are not expected, nor are failed ones whose name a
+ * living member has: a node that lost its data folder returns with a new identity.
  *
  * Two rules keep a minority from calling itself the whole: a failed member that membership forgets,
  * and one remembered from an earlier run that the table does not list, stay expected until there is
@@ -30,12 +30,12 @@ export interface QuorumOptions {
   readonly dwellMs: number
 }
 
-/** A line of the census: a member other than this node. */
+/** A row of the census: a member other than this node. */
 export interface Expected {
   readonly peerId: string
   readonly name: string
   readonly state: MemberState
-  /** It has been alive here, possibly between two censuses. */
+  /** True if the member has been alive here, possibly between two censuses. */
   readonly wasMet?: boolean
 }
 
@@ -55,7 +55,7 @@ export class QuorumWatch {
   #unlisted = new Map<string, string>()
   /** Listed members that were alive here before, or are remembered. */
   #met = new Set<string>()
-  /** Failed members among those, by PeerId, with their names. */
+  /** Failed members among `#met`, by PeerId, with their names. */
   #failed = new Map<string, string>()
   #count: QuorumCount
   #hasQuorum = true
@@ -84,13 +84,13 @@ export class QuorumWatch {
     return []
   }
 
-  /** Starts to judge, once the node has tried to join. Hand in a census right after. */
+  /** Starts to judge, once the node has tried to join. Call `handleCensus` right after. */
   start(_nowMs: number): QuorumEffect[] {
     this.#isJudging = true
     return []
   }
 
-  /** All members other than this node, the failed and the left included. O(N). */
+  /** Takes all members other than this node, the failed and the left included. O(N). */
   handleCensus(
     nowMs: number,
     { selfName, members }: { readonly selfName: string; readonly members: Iterable<Expected> },

@@ -24,7 +24,7 @@ const findings: readonly PathFinding[] = [
   'none',
 ]
 
-export interface TroubledPath {
+export interface DegradedPath {
   readonly peerId: string
   readonly finding: PathFinding
   /** How long the finding has held. */
@@ -33,13 +33,13 @@ export interface TroubledPath {
 }
 
 export interface ReachabilityAnswer {
-  readonly troubled: readonly TroubledPath[]
+  readonly troubled: readonly DegradedPath[]
   /** Paths beyond `REACHABILITY_PATHS_MAX`. */
   readonly omitted: number
 }
 
 /** Encodes the first paths and counts the rest. */
-export function encodeReachability(troubled: readonly TroubledPath[]): Uint8Array {
+export function encodeReachability(troubled: readonly DegradedPath[]): Uint8Array {
   const paths = troubled
     .slice(0, REACHABILITY_PATHS_MAX)
     .map(({ peerId, finding, forMs, lostInARow }) => [
@@ -64,7 +64,7 @@ export function decodeReachability(bytes: Uint8Array): Decoded<ReachabilityAnswe
   const omitted = message?.omitted
   if (!Array.isArray(paths) || paths.length > REACHABILITY_PATHS_MAX || !isCount(omitted))
     return refuse('no list of paths')
-  const troubled: TroubledPath[] = []
+  const troubled: DegradedPath[] = []
   for (const path of paths as readonly unknown[]) {
     const [peerId, findingName, forMs, lostInARow] = Array.isArray(path) ? (path as unknown[]) : []
     const finding = findings.find((known) => known === findingName)

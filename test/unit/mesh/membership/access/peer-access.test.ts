@@ -14,9 +14,9 @@ import type {
 } from '../../../../../src/mesh/membership/core/types.ts'
 import { PeerAccess } from '../../../../../src/mesh/membership/access/peer-access.ts'
 import {
-  discreetEntries,
-  discreetPacket,
-  discreetUpdates,
+  withoutDeniedEntries,
+  withoutDeniedInPacket,
+  withoutDeniedUpdates,
 } from '../../../../../src/mesh/membership/access/denied-peer-filter.ts'
 import { claimUpdate, createTestRecord } from '../../../../support/member-records.ts'
 import { silentLog } from '../../../../support/log.ts'
@@ -157,13 +157,13 @@ describe('a node that refuses a peer', () => {
       record,
       claimUpdate('suspect', b, 1, c),
     ]
-    expect(discreetUpdates(updates, isAllowed)).toEqual(updates.slice(2))
+    expect(withoutDeniedUpdates(updates, isAllowed)).toEqual(updates.slice(2))
     const entries: SyncEntry[] = [
       { signed: signed(a), state: 'failed', leave: null },
       { signed: signed(a), state: 'alive', leave: null },
       { signed: signed(b), state: 'failed', leave: null },
     ]
-    expect(discreetEntries(entries, isAllowed)).toEqual(entries.slice(1))
+    expect(withoutDeniedEntries(entries, isAllowed)).toEqual(entries.slice(1))
   })
 
   it('does not report on the peer, and leaves other packets unchanged', () => {
@@ -174,7 +174,7 @@ describe('a node that refuses a peer', () => {
       coordinate: null,
       reports: [{ peerId: b, incarnation: 1, verdict: 'dead', evidence: 'probe' }],
     }
-    expect(discreetPacket(packet, isAllowed)).toBe(packet)
+    expect(withoutDeniedInPacket(packet, isAllowed)).toBe(packet)
     const about = {
       ...packet,
       reports: [
@@ -182,6 +182,6 @@ describe('a node that refuses a peer', () => {
         { peerId: a, incarnation: 1, verdict: 'dead' as const, evidence: 'probe' as const },
       ],
     }
-    expect(discreetPacket(about, isAllowed)).toEqual(packet)
+    expect(withoutDeniedInPacket(about, isAllowed)).toEqual(packet)
   })
 })

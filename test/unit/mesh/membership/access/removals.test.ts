@@ -24,7 +24,7 @@ it('keeps removals only if their author and their sender may remove members', ()
   expect(permittedUpdates([other], 'a', mayRemove)).toEqual([other])
 })
 
-it('keeps removals out of the member table of others, and farewells in it', () => {
+it('keeps removals out of the member table of others, and leave messages in it', () => {
   const signed = { record: record('x', 1), envelope: new Uint8Array(0) }
   const removed: SyncEntry = { signed, state: 'left', leave: null }
   const left: SyncEntry = {

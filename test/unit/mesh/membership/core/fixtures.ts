@@ -96,7 +96,7 @@ export function claim(
  * A verdict counts when two members that are in have told it, each by its own authenticated word.
  * Makes members up where there are too few.
  */
-export function tellFailed(
+export function reportFailed(
   machine: Membership,
   nowMs: number,
   update: Exclude<Update, { kind: 'record' | 'left' }>,
@@ -134,7 +134,7 @@ export function packet(probe: Probe | null, updates: readonly Update[] = []): Pa
 /** A machine named `self` at incarnation 100. */
 export function createMachine(
   options: Partial<MembershipOptions> = {},
-  init: Partial<MembershipMachineDeps> = {},
+  deps: Partial<MembershipMachineDeps> = {},
 ): Membership {
   return new Membership({
     record: record('self', 100),
@@ -143,7 +143,7 @@ export function createMachine(
     packetBudgetBytes: 1300,
     signRecord: (unsigned) => ({ record: unsigned, envelope: new Uint8Array(300) }),
     signLeave: signedLeave,
-    ...init,
+    ...deps,
   })
 }
 
@@ -151,9 +151,9 @@ export function createMachine(
 export function createAlive(
   members: readonly string[],
   options: Partial<MembershipOptions> = {},
-  init: Partial<MembershipMachineDeps> = {},
+  deps: Partial<MembershipMachineDeps> = {},
 ): Membership {
-  const machine = createMachine(options, init)
+  const machine = createMachine(options, deps)
   machine.start(0)
   machine.handleSync(0, {
     from: members[0] ?? 'nobody',
@@ -163,7 +163,7 @@ export function createAlive(
   return machine
 }
 
-/** The lines that a push-pull sync offers to a stranger, the machine's own first. */
+/** The rows that a push-pull sync offers to a stranger, the machine's own first. */
 export function offeredBy(machine: Membership): readonly SyncEntry[] {
   return syncEntriesIn(machine.syncAnswer(0, 'stranger', { kind: 'whole', salt: 0, entries: [] }))
 }

@@ -15,8 +15,8 @@ import type { MembershipEffect } from '../../../../../src/mesh/membership/core/t
 import { advance, claim, createAlive as createAny, isPing, packet, sendsIn } from './fixtures.ts'
 
 const MEMBERS = ['a', 'b', 'c', 'd', 'e', 'f']
-const createAlive: typeof createAny = (members, options, init) =>
-  createAny(members, options, { features: { ...MEMBERLIST, streamProbes: false }, ...init })
+const createAlive: typeof createAny = (members, options, deps) =>
+  createAny(members, options, { features: { ...MEMBERLIST, streamProbes: false }, ...deps })
 
 function ackAll(machine: Membership): (effect: MembershipEffect, nowMs: number) => void {
   return (effect, nowMs) => {

@@ -20,7 +20,7 @@ import {
   sendsIn,
   signed,
   signedLeave,
-  tellFailed,
+  reportFailed,
 } from './fixtures.ts'
 
 const MEMBERS = ['a', 'b', 'c', 'd', 'e']
@@ -94,13 +94,13 @@ describe('life', () => {
     expect(tick.some(({ kind }) => kind === 'announce')).toBe(!mesh.atOnce)
   })
 
-  it('a leaving node spreads its signed farewell, answers pings, and reports when it is done', () => {
+  it('a leaving node spreads its signed leave message, answers pings, and reports when it is done', () => {
     const machine = createAlive(MEMBERS)
     machine.handlePacket(1, 'a', packet(null, [claim('suspect', 'b', 1)]))
     const told = machine.leave(10)
-    const farewell = [{ kind: 'left', leave: { peerId: 'self', incarnation: 100 } }]
+    const leaveMessage = [{ kind: 'left', leave: { peerId: 'self', incarnation: 100 } }]
     expect(told).toMatchObject(
-      told.map(() => ({ kind: 'send', packet: { probe: null, updates: farewell } })),
+      told.map(() => ({ kind: 'send', packet: { probe: null, updates: leaveMessage } })),
     )
     expect(new Set(sendsIn(told).map(({ to }) => to))).toEqual(new Set(MEMBERS))
     expect([machine.selfState, machine.isLeaveTransmitted, offeredBy(machine)[0]?.state]).toEqual([
@@ -121,7 +121,7 @@ describe('life', () => {
     ])
     expect(answer).toHaveLength(1)
     const [announced, ...rest] = advance(machine, 60_000)
-    expect(announced?.effect).toMatchObject({ kind: 'announce', updates: farewell })
+    expect(announced?.effect).toMatchObject({ kind: 'announce', updates: leaveMessage })
     expect(rest.every(({ effect }) => effect.kind === 'send' && effect.packet.probe === null)).toBe(
       true,
     )
@@ -216,7 +216,7 @@ describe('what is believed', () => {
 
   it('a failed member comes back with a higher incarnation only', () => {
     const machine = createAlive(['a', 'b'])
-    expect(eventsIn(tellFailed(machine, 1, claim('failed', 'b', 1, 'a')))).toMatchObject([
+    expect(eventsIn(reportFailed(machine, 1, claim('failed', 'b', 1, 'a')))).toMatchObject([
       { type: 'member-suspected', from: 'a' },
       { type: 'member-failed', from: 'a' },
     ])
@@ -401,7 +401,7 @@ describe('push-pull sync', () => {
     ['the member itself', 'b', 'left'],
     ['a second member', 'c', 'failed'],
   ] as const)(
-    'who is held for dead because one table says so is in again by the word of %s',
+    'who is considered dead because one table says so is in again by the word of %s',
     (_who, from, state) => {
       const machine = createAlive(['a', 'c'])
       machine.handleSync(1, {
@@ -426,7 +426,7 @@ describe('push-pull sync', () => {
     ['a second table that agrees', 'c', 'failed', 5, null],
     ['an older record', 'c', 'alive', 4, null],
     ['whoever is no member', 'stranger', 'alive', 5, null],
-    ['a second member, after a signed farewell', 'c', 'alive', 5, signedLeave('b', 5)],
+    ['a second member, after a signed leave message', 'c', 'alive', 5, signedLeave('b', 5)],
   ] as const)('but not by %s', (_who, from, state, incarnation, leave) => {
     const machine = createAlive(['a', 'c'])
     machine.handleSync(1, {
@@ -473,9 +473,9 @@ describe('push-pull sync', () => {
     expect(offeredBy(machine).map((entry) => entry.signed.record.peerId)).toEqual(['self', 'a'])
   })
 
-  it('a node that syncs while it is held for failed is told so at once', () => {
+  it('a node that syncs while it is considered failed is told so at once', () => {
     const machine = createAlive(['a', 'b', 'c'])
-    tellFailed(machine, 1, claim('failed', 'b', 1))
+    reportFailed(machine, 1, claim('failed', 'b', 1))
     expect(
       sendsIn(
         machine.handleSync(2, {

@@ -12,13 +12,13 @@ import {
   packet,
   recordUpdate,
   signed,
-  tellFailed,
+  reportFailed,
 } from './fixtures.ts'
 
 const MEMBERS = ['a', 'b', 'c', 'd']
 
 function failed(machine: Membership, nowMs = 0): void {
-  tellFailed(
+  reportFailed(
     machine,
     nowMs,
     claim('failed', 'b', machine.member('b')?.signed.record.incarnation ?? 0, 'a'),
@@ -97,7 +97,7 @@ describe('coming back', () => {
     failed(machine)
     const effects = machine.handleUpdates(20_000, { from: 'b', updates: [recordUpdate('b', 2)] })
     expect(effects.some((effect) => isPing(effect) && effect.to === 'b')).toBe(true)
-    expect(eventsIn(tellFailed(machine, 30_000, claim('failed', 'b', 2, 'c')))).toMatchObject([
+    expect(eventsIn(reportFailed(machine, 30_000, claim('failed', 'b', 2, 'c')))).toMatchObject([
       { type: 'member-failed' },
     ])
     expect(machine.member('b')).toMatchObject({ state: 'failed', probationUntilMs: null })
@@ -152,7 +152,7 @@ describe('a verdict told by a single member', () => {
 
   it('of a host that refuses counts once another says the same', () => {
     const machine = createAlive(MEMBERS)
-    tellFailed(machine, 1, { ...lone, evidence: 'refused' } as ReturnType<typeof claim>)
+    reportFailed(machine, 1, { ...lone, evidence: 'refused' } as ReturnType<typeof claim>)
     expect(machine.member('b')?.state).toBe('failed')
   })
 })

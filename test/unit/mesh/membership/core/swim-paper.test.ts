@@ -18,8 +18,8 @@ import {
 } from './fixtures.ts'
 
 /** The protocol of the paper, without what is built on it. */
-const createAlive: typeof createAny = (members, options, init) =>
-  createAny(members, options, { features: PLAIN_SWIM, ...init })
+const createAlive: typeof createAny = (members, options, deps) =>
+  createAny(members, options, { features: PLAIN_SWIM, ...deps })
 const MEMBERS = ['a', 'b', 'c', 'd', 'e', 'f']
 
 describe('SWIM §3.1, the failure detector', () => {

@@ -54,12 +54,12 @@ function setUp(policy: MinorityPolicy = 'serve') {
     'member-left': 'left',
     'member-suspected': 'suspect',
   } as const
-  const tell = (type: keyof typeof states, ...peerIds: string[]): Array<string | null> =>
+  const emit = (type: keyof typeof states, ...peerIds: string[]): Array<string | null> =>
     peerIds.map((peerId) => {
       table.set(peerId, { peerId, name: peerId, state: states[type], wasMet: true })
       return driver.handleEvent(eventOf(type, peerId))
     })
-  return { driver, clock, log, events, spreading, refusing, table, tell, censuses: () => censuses }
+  return { driver, clock, log, events, spreading, refusing, table, emit, censuses: () => censuses }
 }
 
 function eventOf(type: MemberEventType, peerId: string): MemberEvent {
@@ -80,11 +80,11 @@ function eventOf(type: MemberEventType, peerId: string): MemberEvent {
 
 describe('a partition', () => {
   it('is logged as one event, marks its members, and informs membership while it spreads', () => {
-    const { driver, clock, log, events, spreading, tell } = setUp()
-    tell('member-joined', 'a', 'b', 'c', 'd')
+    const { driver, clock, log, events, spreading, emit } = setUp()
+    emit('member-joined', 'a', 'b', 'c', 'd')
     driver.start()
-    expect(tell('member-failed', 'a', 'b', 'c')).toEqual([null, 'partition-1', 'partition-1'])
-    expect(tell('member-suspected', 'd')).toEqual(['partition-1'])
+    expect(emit('member-failed', 'a', 'b', 'c')).toEqual([null, 'partition-1', 'partition-1'])
+    expect(emit('member-suspected', 'd')).toEqual(['partition-1'])
     clock.advance(1_000)
     expect(events.filter(({ type }) => type === 'partition-suspected')).toEqual([
       {
@@ -110,7 +110,7 @@ describe('a partition', () => {
     expect(spreading).toEqual([true])
     clock.advance(20_000)
     expect(spreading).toEqual([true, false])
-    tell('member-joined', 'a', 'b', 'c')
+    emit('member-joined', 'a', 'b', 'c')
     clock.advance(5_000)
     expect(events.at(-2)).toMatchObject({
       type: 'partition-healed',
@@ -122,21 +122,21 @@ describe('a partition', () => {
   })
 
   it('does not mark later failures', () => {
-    const { driver, clock, tell } = setUp()
-    tell('member-joined', 'a', 'b', 'c', 'd', 'e')
+    const { driver, clock, emit } = setUp()
+    emit('member-joined', 'a', 'b', 'c', 'd', 'e')
     driver.start()
-    tell('member-failed', 'a', 'b')
+    emit('member-failed', 'a', 'b')
     clock.advance(60_000)
-    expect(tell('member-failed', 'c')).toEqual([null])
+    expect(emit('member-failed', 'c')).toEqual([null])
   })
 })
 
 describe('quorum', () => {
   it('is checked once for a burst of events, and periodically without any', () => {
-    const { driver, clock, tell, censuses } = setUp()
+    const { driver, clock, emit, censuses } = setUp()
     driver.start()
     const before = censuses()
-    tell('member-joined', ...Array.from({ length: 100 }, (_, index) => `m${index}`))
+    emit('member-joined', ...Array.from({ length: 100 }, (_, index) => `m${index}`))
     clock.advance(20)
     expect(censuses() - before).toBe(1)
     clock.advance(15_000)
@@ -144,10 +144,10 @@ describe('quorum', () => {
   })
 
   it('is checked during a constant flow of events', () => {
-    const { driver, clock, tell, censuses } = setUp()
+    const { driver, clock, emit, censuses } = setUp()
     driver.start()
     for (let count = 0; count < 100; count++) {
-      tell('member-joined', `m${count}`)
+      emit('member-joined', `m${count}`)
       clock.advance(10)
     }
     expect(censuses()).toBeGreaterThan(30)
@@ -166,18 +166,18 @@ describe('quorum', () => {
     ['serve', [null, null, null], []],
     ['read-only', [null, 'ERR_QUORUM_LOST', 'ERR_QUORUM_LOST'], []],
     ['refuse', ['ERR_QUORUM_LOST', 'ERR_QUORUM_LOST', 'ERR_QUORUM_LOST'], [true]],
-  ] as const)('lost, with the policy %s', (policy, codes, told) => {
-    const { driver, refusing, tell, clock, log } = setUp(policy)
-    tell('member-joined', 'a', 'b')
+  ] as const)('lost, with the policy %s', (policy, codes, reported) => {
+    const { driver, refusing, emit, clock, log } = setUp(policy)
+    emit('member-joined', 'a', 'b')
     driver.start()
     const refusals = () =>
       (['read', 'write', 'unknown'] as const).map(
         (access) => driver.refusalOf(access)?.code ?? null,
       )
     expect(refusals()).toEqual([null, null, null])
-    tell('member-failed', 'a', 'b')
+    emit('member-failed', 'a', 'b')
     clock.advance(20)
-    expect([refusals(), refusing]).toEqual([codes, told])
+    expect([refusals(), refusing]).toEqual([codes, reported])
     expect(
       log.lines.some((line) =>
         line.startsWith(
@@ -192,17 +192,17 @@ describe('quorum', () => {
       needed: 2,
       policy,
     })
-    tell('member-joined', 'a')
+    emit('member-joined', 'a')
     clock.advance(3_000)
     expect([refusals(), refusing]).toEqual([
       [null, null, null],
-      [...told, ...told.map(() => false)],
+      [...reported, ...reported.map(() => false)],
     ])
   })
 
   it('names the sizes in its error, and marks the query as not started', () => {
-    const { driver, tell } = setUp('refuse')
-    tell('member-failed', 'a')
+    const { driver, emit } = setUp('refuse')
+    emit('member-failed', 'a')
     driver.start()
     expect(driver.refusalOf('read')).toMatchObject({
       message:
@@ -212,13 +212,13 @@ describe('quorum', () => {
   })
 
   it('is not checked before the node has tried to join, nor after it stops', () => {
-    const { driver, clock, tell, events } = setUp()
-    tell('member-failed', 'a', 'b')
+    const { driver, clock, emit, events } = setUp()
+    emit('member-failed', 'a', 'b')
     clock.advance(60_000)
     expect(events).toEqual([])
     driver.start()
     driver.stop()
-    tell('member-joined', 'a', 'b')
+    emit('member-joined', 'a', 'b')
     clock.advance(60_000)
     expect(events.map(({ type }) => type)).toEqual(['quorum-lost'])
     expect(clock.pending).toBe(0)

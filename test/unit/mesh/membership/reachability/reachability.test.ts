@@ -12,7 +12,7 @@ import {
   encodeReachability,
   REACHABILITY_ANSWER_BYTES_MAX,
   REACHABILITY_PATHS_MAX,
-  type TroubledPath,
+  type DegradedPath,
 } from '../../../../../src/mesh/membership/reachability/wire/reachability.ts'
 import { createTestRecord } from '../../../../support/member-records.ts'
 import { VirtualClock } from '../../../../support/clock.ts'
@@ -39,7 +39,7 @@ const path = (name: string, finding: PathFinding, lostInARow = 0): Path => ({
   lastStreamMs: null,
   lostInARow,
 })
-const troubled = (name: string, finding: PathFinding = 'none'): TroubledPath => ({
+const troubled = (name: string, finding: PathFinding = 'none'): DegradedPath => ({
   peerId: peerId(name),
   finding,
   forMs: 1_000,

@@ -359,7 +359,7 @@ describe('a message with bad signatures', () => {
     envelope.with(-1, (envelope.at(-1) as number) ^ 1)
   const genuineLeave = (): SignedLeave => (signers[1] as RecordSigner).signLeave(1)
 
-  /** Farewells, because ten of them fit into a packet. */
+  /** Leave messages, because ten of them fit into a packet. */
   const forgeUpdates = (count: number): Update[] =>
     Array.from({ length: count }, (_, index) => ({ kind: 'left', leave: forgeLeave(index) }))
   const kinds: Array<

@@ -56,7 +56,7 @@ describe('load snapshots', () => {
     })
   })
 
-  it('tell the first 64 of 256 databases in the fields that version 0.2 reads', () => {
+  it('carry the first 64 of 256 databases in the fields that version 0.2 reads', () => {
     const names = Array.from({ length: 256 }, (_, index) => `a_long_name_of_a_database_${index}`)
     const lagsMs = Object.fromEntries(names.map((name, index) => [name, index]))
     const many = { ...snapshot, readyDatabases: names, lagsMs }
@@ -65,7 +65,7 @@ describe('load snapshots', () => {
     expect(wire.LoadSnapshot.decode(bytes).readyDatabases).toEqual(names.slice(0, 64))
   })
 
-  it('tell which tables a copy has, with their digests', () => {
+  it('carry the tables of a copy, with their digests', () => {
     const tables = [
       { name: 'orders', digest: 'aGVsbG' },
       { name: 'ünread', digest: null },

@@ -21,7 +21,7 @@ beforeAll(async () => {
 })
 
 describe('records', () => {
-  it('tell the first 64 of 256 databases in the field that version 0.2 reads', () => {
+  it('carry the first 64 of 256 databases in the field that version 0.2 reads', () => {
     const databases = Array.from({ length: 256 }, (_, index) => ({
       name: `a_long_name_of_a_database_${index}`,
       role: 'replica' as const,
@@ -252,7 +252,7 @@ describe('signatures', () => {
     const verifier = createRecordVerifier()
     expect(verifier.verifyLeave(one.signRecord(createTestRecord(one.peerId)).envelope)).toBeNull()
     expect(verifier.verifyRecord(one.signLeave(1).envelope)).toBeNull()
-    // A farewell's bytes under a record's signature: the label differs.
+    // A leave message's bytes under a record's signature: the label differs.
     const record = wire.SignedEnvelope.decode(one.signRecord(createTestRecord(one.peerId)).envelope)
     expect(verifier.verifyLeave(wire.SignedEnvelope.encode(record))).toBeNull()
   })

@@ -134,7 +134,7 @@ describe('requests and answers', () => {
     )
   })
 
-  it('have about the size that the core expects, and never more per line', () => {
+  it('have about the size that the core expects, and never more per row', () => {
     const isPlain = (message: SyncRequest | SyncAnswer): boolean =>
       !('entries' in message) || message.entries.length < 2
     fc.assert(
@@ -209,8 +209,8 @@ describe('compression', () => {
     const bomb = deflateRawSync(new Uint8Array(SYNC_ROWS_BYTES_MAX + 1))
     expect(bomb.length).toBeLessThan(2000)
     for (const [lines, reason] of [
-      [bomb, 'the lines do not expand'],
-      [Buffer.from('no deflate'), 'the lines do not expand'],
+      [bomb, 'the rows do not expand'],
+      [Buffer.from('no deflate'), 'the rows do not expand'],
     ] as const) {
       expect(
         decodeSyncRequest(wire.SyncRequest.encode({ kind: 4, lines, encoding: 1 }), verifier),
@@ -222,7 +222,7 @@ describe('compression', () => {
     const whole = deflateRawSync(new Uint8Array(SYNC_ROWS_BYTES_MAX))
     expect(
       decodeSyncRequest(wire.SyncRequest.encode({ kind: 4, lines: whole, encoding: 1 }), verifier),
-    ).not.toMatchObject({ reason: 'the lines do not expand' })
+    ).not.toMatchObject({ reason: 'the rows do not expand' })
   })
 })
 
@@ -249,13 +249,10 @@ describe('refuses', () => {
       () => ({ kind: 3, bucketCount: 1, known: bytesOf(4 * SYNC_PRINTS_MAX + 4) }),
     ],
     ['an unknown encoding', () => ({ kind: 4, encoding: 2 })],
-    ['lines that are none', () => ({ kind: 4, lines: Uint8Array.from([0x0a, 5, 1]) })],
+    ['rows that are none', () => ({ kind: 4, lines: Uint8Array.from([0x0a, 5, 1]) })],
+    ['plain rows of more than 1 MiB', () => ({ kind: 4, lines: bytesOf(SYNC_ROWS_BYTES_MAX + 1) })],
     [
-      'plain lines of more than 1 MiB',
-      () => ({ kind: 4, lines: bytesOf(SYNC_ROWS_BYTES_MAX + 1) }),
-    ],
-    [
-      'too many lines',
+      'too many rows',
       () => ({
         kind: 4,
         lines: wire.SyncLines.encode({
@@ -320,7 +317,7 @@ describe('refuses', () => {
   }
 })
 
-describe('lines', () => {
+describe('rows', () => {
   const spoil = (envelope: Uint8Array): Uint8Array =>
     envelope.with(-1, (envelope.at(-1) as number) ^ 1)
   const forged = (index: number): SyncEntry => {

@@ -12,10 +12,10 @@ import {
 } from '../../../../../../src/mesh/membership/core/detection/paths.ts'
 
 /** While each ping of x gets lost, 50 of others are answered. */
-function lose(book: PathTracker, count: number, fromMs = 10): Array<string | undefined> {
+function lose(tracker: PathTracker, count: number, fromMs = 10): Array<string | undefined> {
   return Array.from({ length: count }, (_, index) => {
-    const finding = book.noteLost(fromMs + index, 'x', 0.05)?.to
-    for (let ping = 0; ping < 50; ping++) book.noteAck(fromMs + index, `other${ping}`)
+    const finding = tracker.noteLost(fromMs + index, 'x', 0.05)?.to
+    for (let ping = 0; ping < 50; ping++) tracker.noteAck(fromMs + index, `other${ping}`)
     return finding
   })
 }
@@ -28,12 +28,12 @@ function lose(book: PathTracker, count: number, fromMs = 10): Array<string | und
 function probe({
   members,
   seconds,
-  book = new PathTracker(),
+  tracker = new PathTracker(),
   isLost,
 }: {
   members: number
   seconds: number
-  book?: PathTracker
+  tracker?: PathTracker
   isLost: (second: number, member: number) => boolean
 }): Array<{ second: number; member: number; to: string; lostInARow: number }> {
   const directLoss = new DirectLoss({ windowMs: 10_000 })
@@ -46,18 +46,18 @@ function probe({
       const [nowMs, peerId] = [1000 * second, String(member)]
       const lost = isLost(second, member)
       directLoss.note(nowMs, peerId, lost)
-      if (lost) book.noteStream(nowMs, peerId)
+      if (lost) tracker.noteStream(nowMs, peerId)
       const change = lost
-        ? book.noteLost(nowMs, peerId, directLoss.ratio(nowMs, peerId))
-        : book.noteAck(nowMs, peerId)
+        ? tracker.noteLost(nowMs, peerId, directLoss.ratio(nowMs, peerId))
+        : tracker.noteAck(nowMs, peerId)
       if (change !== null)
         changes.push({
           second,
           member,
           to: change.to,
-          lostInARow: book.path(peerId)?.lostInARow ?? 0,
+          lostInARow: tracker.path(peerId)?.lostInARow ?? 0,
         })
-      if (book.isInDoubt(peerId)) doubtful.push(member)
+      if (tracker.isInDoubt(peerId)) doubtful.push(member)
     }
   }
   return changes
@@ -65,11 +65,11 @@ function probe({
 
 describe('a path', () => {
   it('is unknown, then direct with the first ack', () => {
-    const book = new PathTracker()
-    book.noteHeard(1, 'x')
-    expect(book.path('x')?.finding).toBe('unknown')
-    expect(book.noteAck(2, 'x')).toEqual({ from: 'unknown', to: 'direct' })
-    expect(book.path('x')).toEqual({
+    const tracker = new PathTracker()
+    tracker.noteHeard(1, 'x')
+    expect(tracker.path('x')?.finding).toBe('unknown')
+    expect(tracker.noteAck(2, 'x')).toEqual({ from: 'unknown', to: 'direct' })
+    expect(tracker.path('x')).toEqual({
       peerId: 'x',
       finding: 'direct',
       sinceMs: 2,
@@ -79,80 +79,80 @@ describe('a path', () => {
       lastStreamMs: null,
       lostInARow: 0,
     })
-    expect(book.path('y')).toBeUndefined()
+    expect(tracker.path('y')).toBeUndefined()
   })
 
   it.each([
     [
       'inbound-only',
-      (book: PathTracker) => {
-        book.noteHeard(12, 'x')
+      (tracker: PathTracker) => {
+        tracker.noteHeard(12, 'x')
       },
     ],
     [
       'indirect-only',
-      (book: PathTracker) => {
-        book.noteIndirect(12, 'x')
+      (tracker: PathTracker) => {
+        tracker.noteIndirect(12, 'x')
       },
     ],
     [
       'stream-only',
-      (book: PathTracker) => {
-        book.noteStream(12, 'x')
+      (tracker: PathTracker) => {
+        tracker.noteStream(12, 'x')
       },
     ],
     ['none', () => undefined],
   ] as const)(
     'is %s after enough losses in a row, by what else was seen meanwhile',
     (finding, see) => {
-      const book = new PathTracker()
-      book.noteAck(1, 'x')
-      book.noteHeard(2, 'x')
-      expect(lose(book, DEGRADED_AFTER_MIN - 2)).toEqual(
+      const tracker = new PathTracker()
+      tracker.noteAck(1, 'x')
+      tracker.noteHeard(2, 'x')
+      expect(lose(tracker, DEGRADED_AFTER_MIN - 2)).toEqual(
         new Array(DEGRADED_AFTER_MIN - 2).fill(undefined),
       )
-      see(book)
-      expect(book.isInDoubt('x')).toBe(true)
-      expect(lose(book, 2, 20)).toEqual([undefined, finding])
-      expect([book.path('x')?.finding, book.isInDoubt('x')]).toEqual([finding, false])
+      see(tracker)
+      expect(tracker.isInDoubt('x')).toBe(true)
+      expect(lose(tracker, 2, 20)).toEqual([undefined, finding])
+      expect([tracker.path('x')?.finding, tracker.isInDoubt('x')]).toEqual([finding, false])
     },
   )
 
   it('is not explained by what was seen before the losses began', () => {
-    const book = new PathTracker()
-    book.noteStream(5, 'x')
-    lose(book, DEGRADED_AFTER_MIN)
-    expect(book.path('x')?.finding).toBe('none')
-    expect(book.noteStream(50, 'x')).toEqual({ from: 'none', to: 'stream-only' })
+    const tracker = new PathTracker()
+    tracker.noteStream(5, 'x')
+    lose(tracker, DEGRADED_AFTER_MIN)
+    expect(tracker.path('x')?.finding).toBe('none')
+    expect(tracker.noteStream(50, 'x')).toEqual({ from: 'none', to: 'stream-only' })
   })
 
   it('is restored by several acks in a row, not by one', () => {
-    const book = new PathTracker()
-    book.noteIndirect(11, 'x')
-    lose(book, DEGRADED_AFTER_MIN)
+    const tracker = new PathTracker()
+    tracker.noteIndirect(11, 'x')
+    lose(tracker, DEGRADED_AFTER_MIN)
     expect(
-      Array.from({ length: RESTORED_AFTER }, (_, index) => book.noteAck(30 + index, 'x')?.to),
+      Array.from({ length: RESTORED_AFTER }, (_, index) => tracker.noteAck(30 + index, 'x')?.to),
     ).toEqual([undefined, undefined, 'direct'])
   })
 
   it('holds what was concluded until an ack, and says at most once what did not change', () => {
-    const book = new PathTracker()
-    book.noteIndirect(11, 'x')
-    lose(book, DEGRADED_AFTER_MAX)
-    for (let ping = 0; ping < 5; ping++) expect(book.noteLost(100 + ping, 'x', 0.9)).toBeNull()
-    expect(book.isInDoubt('x')).toBe(false)
-    book.noteAck(200, 'x')
-    book.noteLost(201, 'x', 0.05)
-    expect(book.isInDoubt('x')).toBe(true)
+    const tracker = new PathTracker()
+    tracker.noteIndirect(11, 'x')
+    lose(tracker, DEGRADED_AFTER_MAX)
+    for (let ping = 0; ping < 5; ping++) expect(tracker.noteLost(100 + ping, 'x', 0.9)).toBeNull()
+    expect(tracker.isInDoubt('x')).toBe(false)
+    tracker.noteAck(200, 'x')
+    tracker.noteLost(201, 'x', 0.05)
+    expect(tracker.isInDoubt('x')).toBe(true)
   })
 
   it('is bounded in number, and forgotten with its member', () => {
-    const book = new PathTracker()
-    for (let index = 0; index < 100_010; index++) book.noteHeard(index, `m${index}`)
-    expect(book.paths()).toHaveLength(100_000)
-    expect(book.path('m9')).toBeUndefined()
-    book.forget('m10')
-    expect(book.path('m10')).toBeUndefined()
+    const tracker = new PathTracker()
+    for (let index = 0; index < 100_010; index++) tracker.noteHeard(index, `m${index}`)
+    expect(tracker.paths()).toHaveLength(100_000)
+    expect(tracker.path('m9')).toBeUndefined()
+    tracker.forget('m10')
+    expect(tracker.path('m10')).toBeUndefined()
   })
 })
 
@@ -172,20 +172,20 @@ describe('chance', () => {
 
 describe('a node that no answer reaches', () => {
   it('finds all its paths broken after as many unanswered pings together as one path alone would take', () => {
-    const book = new PathTracker()
+    const tracker = new PathTracker()
     const peers = ['x', 'y', 'z']
     for (const peerId of peers)
-      for (let ack = 0; ack < RESTORED_AFTER; ack++) book.noteAck(ack, peerId)
+      for (let ack = 0; ack < RESTORED_AFTER; ack++) tracker.noteAck(ack, peerId)
     const pings = Math.floor((DEGRADED_AFTER_MAX - 1) / peers.length)
     for (let ping = 1; ping <= pings; ping++) {
       for (const peerId of peers) {
-        book.noteHeard(1000 * ping, peerId)
-        book.noteLost(1000 * ping, peerId, 1)
+        tracker.noteHeard(1000 * ping, peerId)
+        tracker.noteLost(1000 * ping, peerId, 1)
       }
     }
-    expect(book.paths().filter(({ finding }) => finding === 'direct')).toHaveLength(3)
-    for (const peerId of peers) book.noteLost(1000 * pings + 1, peerId, 1)
-    expect(book.paths().map(({ finding }) => finding)).toEqual([
+    expect(tracker.paths().filter(({ finding }) => finding === 'direct')).toHaveLength(3)
+    for (const peerId of peers) tracker.noteLost(1000 * pings + 1, peerId, 1)
+    expect(tracker.paths().map(({ finding }) => finding)).toEqual([
       'inbound-only',
       'inbound-only',
       'inbound-only',
@@ -263,24 +263,24 @@ describe('a path that breaks is found', () => {
   })
 
   it('a broken path is found after 40 pings at the latest', () => {
-    const book = new PathTracker()
+    const tracker = new PathTracker()
     const findings = Array.from(
       { length: DEGRADED_AFTER_MAX },
-      (_, index) => book.noteLost(index, 'x', 1)?.to,
+      (_, index) => tracker.noteLost(index, 'x', 1)?.to,
     )
     expect([findings.at(-2), findings.at(-1)]).toEqual([undefined, 'none'])
   })
 
   it('though a broken path lets an ack through now and then: its losses are not those of a path that works', () => {
     const pingsUntilFound = (ackLossy: boolean): number => {
-      const book = new PathTracker()
-      for (let ping = 0; ping < DEGRADED_AFTER_MAX; ping++) book.noteLost(ping, 'lossy', 0.05)
+      const tracker = new PathTracker()
+      for (let ping = 0; ping < DEGRADED_AFTER_MAX; ping++) tracker.noteLost(ping, 'lossy', 0.05)
       for (let ping = 1; ; ping++) {
-        if (book.noteLost(1000 + ping, 'x', 0.05) !== null) return ping
-        for (let other = 0; other < 5; other++) book.noteAck(1000 + ping, `other${other}`)
-        for (let loss = 0; loss < 9; loss++) book.noteLost(1000 + ping, 'lossy', 0.05)
-        if (ackLossy && ping % 2 === 0) book.noteAck(1000 + ping, 'lossy')
-        if (ackLossy && ping % 2 === 0) book.noteLost(1000 + ping, 'lossy', 0.05)
+        if (tracker.noteLost(1000 + ping, 'x', 0.05) !== null) return ping
+        for (let other = 0; other < 5; other++) tracker.noteAck(1000 + ping, `other${other}`)
+        for (let loss = 0; loss < 9; loss++) tracker.noteLost(1000 + ping, 'lossy', 0.05)
+        if (ackLossy && ping % 2 === 0) tracker.noteAck(1000 + ping, 'lossy')
+        if (ackLossy && ping % 2 === 0) tracker.noteLost(1000 + ping, 'lossy', 0.05)
       }
     }
     expect(pingsUntilFound(true)).toBe(pingsUntilFound(false))

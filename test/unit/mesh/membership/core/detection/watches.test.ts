@@ -14,7 +14,7 @@ import {
   isPing,
   packet,
   recordUpdate,
-  tellFailed,
+  reportFailed,
 } from '../fixtures.ts'
 
 /** With K = 10 all six observe each other. */
@@ -148,7 +148,7 @@ describe('a watch', () => {
   })
 
   it('counts from the silence, however long before it began', () => {
-    bench.perform(tellFailed(bench.machine, bench.nowMs, claim('failed', 'b', 1, 'a')))
+    bench.perform(reportFailed(bench.machine, bench.nowMs, claim('failed', 'b', 1, 'a')))
     bench.perform(
       bench.machine.handleUpdates(bench.nowMs, { from: 'b', updates: [recordUpdate('b', 2)] }),
     )

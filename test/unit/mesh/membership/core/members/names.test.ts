@@ -11,23 +11,23 @@ const claim = (
   changes: Partial<NameClaim> = {},
 ): NameClaim => ({ peerId, name: 'db1', heldSinceMs, isLiving: true, ...changes })
 
-function bookOf(...claims: readonly NameClaim[]): NameRegistry {
-  const book = new NameRegistry()
-  for (const each of claims) book.handleClaim(0, each)
-  return book
+function registryOf(...claims: readonly NameClaim[]): NameRegistry {
+  const registry = new NameRegistry()
+  for (const each of claims) registry.handleClaim(0, each)
+  return registry
 }
 
 describe('a name', () => {
-  it('is kept by the member that has borne it longest, and told', () => {
-    const book = bookOf(claim('12D3KooWyounger', 200))
-    expect(book.handleClaim(1, claim('12D3KooWolder', 100))).toEqual([
+  it('is kept by the member that has borne it longest, and reported', () => {
+    const registry = registryOf(claim('12D3KooWyounger', 200))
+    expect(registry.handleClaim(1, claim('12D3KooWolder', 100))).toEqual([
       { kind: 'name-conflict', name: 'db1', keeper: '12D3KooWolder', others: ['12D3KooWyounger'] },
     ])
     expect([
-      book.shownName('12D3KooWolder', 'db1'),
-      book.shownName('12D3KooWyounger', 'db1'),
+      registry.shownName('12D3KooWolder', 'db1'),
+      registry.shownName('12D3KooWyounger', 'db1'),
     ]).toEqual(['db1', 'db1~ounger'])
-    expect([book.isContested('db1'), book.isContested('db2')]).toEqual([true, false])
+    expect([registry.isContested('db1'), registry.isContested('db2')]).toEqual([true, false])
   })
 
   it('goes to the same member whatever the order of the news', () => {
@@ -38,58 +38,63 @@ describe('a name', () => {
       claim('d', 10, { isLiving: false }),
     ]
     const keepers = claims.map((_, index) =>
-      bookOf(...claims.slice(index), ...claims.slice(0, index)).keeperOf('db1'),
+      registryOf(...claims.slice(index), ...claims.slice(0, index)).keeperOf('db1'),
     )
     expect(keepers).toEqual(['b', 'b', 'b', 'b'])
-    expect(bookOf(claim('c', 100), claim('a', 100)).keeperOf('db1')).toBe('a')
+    expect(registryOf(claim('c', 100), claim('a', 100)).keeperOf('db1')).toBe('a')
   })
 
   it('is not held by the dead against the living: a node that lost its data folder gets its name back', () => {
-    const book = bookOf(claim('old', 100))
-    expect(book.handleClaim(1, claim('new', 900))).toMatchObject([
+    const registry = registryOf(claim('old', 100))
+    expect(registry.handleClaim(1, claim('new', 900))).toMatchObject([
       { kind: 'name-conflict', keeper: 'old' },
     ])
-    expect(book.handleClaim(2, claim('old', 100, { isLiving: false }))).toEqual([
+    expect(registry.handleClaim(2, claim('old', 100, { isLiving: false }))).toEqual([
       { kind: 'name-conflict-ended', name: 'db1', keeper: 'new' },
     ])
-    expect([book.shownName('new', 'db1'), book.shownName('old', 'db1')]).toEqual(['db1', 'db1~old'])
-    expect(book.handleClaim(3, claim('old', 100))).toMatchObject([
+    expect([registry.shownName('new', 'db1'), registry.shownName('old', 'db1')]).toEqual([
+      'db1',
+      'db1~old',
+    ])
+    expect(registry.handleClaim(3, claim('old', 100))).toMatchObject([
       { kind: 'name-conflict', keeper: 'old', others: ['new'] },
     ])
   })
 
   it('is free again when its bearer has gone', () => {
-    const book = bookOf(claim('a', 1), claim('b', 2))
-    expect(book.forget(3, 'a')).toEqual([{ kind: 'name-conflict-ended', name: 'db1', keeper: 'b' }])
-    expect(book.forget(4, 'b')).toEqual([])
-    expect([book.keeperOf('db1'), book.shownName('b', 'db1'), book.forget(5, 'b')]).toEqual([
-      null,
-      'db1',
-      [],
+    const registry = registryOf(claim('a', 1), claim('b', 2))
+    expect(registry.forget(3, 'a')).toEqual([
+      { kind: 'name-conflict-ended', name: 'db1', keeper: 'b' },
     ])
+    expect(registry.forget(4, 'b')).toEqual([])
+    expect([
+      registry.keeperOf('db1'),
+      registry.shownName('b', 'db1'),
+      registry.forget(5, 'b'),
+    ]).toEqual([null, 'db1', []])
   })
 
   it('is given up by a member that takes another', () => {
-    const book = bookOf(claim('a', 1), claim('b', 2))
-    expect(book.handleClaim(3, claim('b', 3, { name: 'db2' }))).toEqual([
+    const registry = registryOf(claim('a', 1), claim('b', 2))
+    expect(registry.handleClaim(3, claim('b', 3, { name: 'db2' }))).toEqual([
       { kind: 'name-conflict-ended', name: 'db1', keeper: 'a' },
     ])
-    expect(book.shownName('b', 'db2')).toBe('db2')
+    expect(registry.shownName('b', 'db2')).toBe('db2')
   })
 
-  it('is not told twice about the same members, but when another one comes', () => {
-    const book = bookOf(claim('a', 1), claim('b', 2))
-    expect(book.handleClaim(3, claim('b', 2))).toEqual([])
-    expect(book.handleClaim(4, claim('c', 3))).toMatchObject([
+  it('is not reported twice about the same members, but when another one comes', () => {
+    const registry = registryOf(claim('a', 1), claim('b', 2))
+    expect(registry.handleClaim(3, claim('b', 2))).toEqual([])
+    expect(registry.handleClaim(4, claim('c', 3))).toMatchObject([
       { kind: 'name-conflict', others: ['b', 'c'] },
     ])
   })
 
-  it('that thousands bear costs a few comparisons each, and is told anew only when the first ones change', () => {
+  it('that thousands bear costs a few comparisons each, and is reported anew only when the first ones change', () => {
     let looks = 0
     const count = 2_000
     const effects: NameEffect[] = []
-    const book = new NameRegistry()
+    const registry = new NameRegistry()
     for (let index = 0; index < count; index++) {
       const heldSinceMs = ((index * 1_237) % count) + 100
       const one = {
@@ -101,20 +106,20 @@ describe('a name', () => {
           return heldSinceMs
         },
       }
-      effects.push(...book.handleClaim(0, one))
+      effects.push(...registry.handleClaim(0, one))
     }
     expect(looks).toBeLessThan(count * 4 * Math.ceil(Math.log2(count)))
     expect(effects.length).toBeLessThan(count / 10)
-    expect(book.handleClaim(1, claim('first', 1))).toMatchObject([{ keeper: 'first' }])
-    expect(book.handleClaim(2, claim('last', 1e9))).toEqual([])
-    for (let index = 0; index < count; index++) book.forget(3, `p${index}`)
-    expect([book.keeperOf('db1'), book.forget(4, 'last')]).toEqual([
+    expect(registry.handleClaim(1, claim('first', 1))).toMatchObject([{ keeper: 'first' }])
+    expect(registry.handleClaim(2, claim('last', 1e9))).toEqual([])
+    for (let index = 0; index < count; index++) registry.forget(3, `p${index}`)
+    expect([registry.keeperOf('db1'), registry.forget(4, 'last')]).toEqual([
       'first',
       [{ kind: 'name-conflict-ended', name: 'db1', keeper: 'first' }],
     ])
   })
 
-  it('of a stranger that the book has not heard of is marked when somebody bears it', () => {
-    expect(bookOf(claim('a', 1)).shownName('12D3KooWstranger', 'db1')).toBe('db1~ranger')
+  it('of a stranger that the registry has not heard of is marked when somebody bears it', () => {
+    expect(registryOf(claim('a', 1)).shownName('12D3KooWstranger', 'db1')).toBe('db1~ranger')
   })
 })

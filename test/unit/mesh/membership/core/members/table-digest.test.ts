@@ -34,7 +34,7 @@ import {
   recordUpdate,
   signed,
   signedLeave,
-  tellFailed,
+  reportFailed,
 } from '../fixtures.ts'
 import { exchange } from '../push-pull-pair.ts'
 
@@ -63,7 +63,7 @@ const alive = (peerIds: readonly string[], incarnation = 1): SyncEntry[] =>
   peerIds.map((peerId) => ({ signed: signed(peerId, incarnation), state: 'alive', leave: null }))
 
 describe('a table digest', () => {
-  it('does not depend on the order of the lines', () => {
+  it('does not depend on the order of the rows', () => {
     const one = new TableDigest()
     const two = new TableDigest()
     for (const hash of [1, 2, -3]) one.add(hash, 10, living)
@@ -72,13 +72,13 @@ describe('a table digest', () => {
     expect(one.digest.count).toBe(3)
   })
 
-  it('sees each part of a line, the digits of an incarnation above 32 bits among them', () => {
+  it('sees each part of a row, the digits of an incarnation above 32 bits among them', () => {
     const of = (hash: number, incarnation: number, state: 0 | 1 | 2): string => {
       const digest = new TableDigest()
       digest.add(hash, incarnation, state)
       return `${digest.digest.first} ${digest.digest.second}`
     }
-    const lines = [
+    const rows = [
       of(1, 5, living),
       of(2, 5, living),
       of(1, 6, living),
@@ -87,9 +87,9 @@ describe('a table digest', () => {
       of(1, 5, failed),
       of(1, 5, left),
     ]
-    expect(new Set(lines).size).toBe(lines.length)
+    expect(new Set(rows).size).toBe(rows.length)
     // Both lanes differ each time: neither is a function of the other.
-    expect(new Set(lines.flatMap((line) => line.split(' '))).size).toBe(2 * lines.length)
+    expect(new Set(rows.flatMap((row) => row.split(' '))).size).toBe(2 * rows.length)
   })
 
   it('deals the members evenly into buckets', () => {
@@ -146,7 +146,7 @@ describe('what counts as the same', () => {
     expect(exchange(a, b).kinds).toEqual(['compare', 'nothing'])
   })
 
-  it('failure, farewell and incarnation do', () => {
+  it('failure, leave message and incarnation do', () => {
     const digests = [
       recordUpdate('c', 2),
       claim('removed', 'c', 1, 'd'),
@@ -178,7 +178,7 @@ describe('what counts as the same', () => {
     const a = machineOf('a', alive(['c', 'd']))
     const b = machineOf('b', alive(['d']))
     b.handleUpdates(1, { from: 'd', updates: [recordUpdate('c', 2)] })
-    tellFailed(a, 1, { ...claim('failed', 'c', 1, 'd'), evidence: 'refused' } as ReturnType<
+    reportFailed(a, 1, { ...claim('failed', 'c', 1, 'd'), evidence: 'refused' } as ReturnType<
       typeof claim
     >)
     expect(a.stateOf('c')).toBe('failed')
@@ -195,7 +195,7 @@ describe('an exchange', () => {
     expect(bytes).toBeLessThan(30)
   })
 
-  it('carries only the differing lines, both ways', () => {
+  it('carries only the differing rows, both ways', () => {
     const common = names(200)
     const a = machineOf('a', [
       ...alive(common),
@@ -232,11 +232,11 @@ describe('an exchange', () => {
     expect([a.memberCount, b.stateOf('a'), a.tableDigest]).toEqual([101, 'alive', b.tableDigest])
   })
 
-  it('repairs a missed farewell and a missed failure', () => {
+  it('repairs a missed leave message and a missed failure', () => {
     const a = machineOf('a', alive(['c', 'd', 'e']))
     const b = machineOf('b', alive(['c', 'd', 'e']))
     b.handleUpdates(1, { from: 'e', updates: [{ kind: 'left', leave: signedLeave('c', 1) }] })
-    tellFailed(b, 1, { ...claim('failed', 'd', 1, 'e'), evidence: 'refused' } as ReturnType<
+    reportFailed(b, 1, { ...claim('failed', 'd', 1, 'e'), evidence: 'refused' } as ReturnType<
       typeof claim
     >)
     expect(b.stateOf('d')).toBe('failed')
@@ -260,11 +260,11 @@ describe('an exchange', () => {
 
   it('always asks for claims about the asker itself', () => {
     const a = machineOf('a', alive(['c']))
-    const lines = [
+    const rows = [
       { signed: signed('a', 50), state: 'failed' as const, leave: null },
       { signed: signed('c', 0), state: 'alive' as const, leave: null },
     ]
-    a.handleSync(1, { from: 'b', entries: lines })
+    a.handleSync(1, { from: 'b', entries: rows })
     const next = a.syncNext(2, a.syncRequest(2, 5), { kind: 'buckets', prints: new Uint16Array(1) })
     const known = next?.kind === 'delta' ? next.known : []
     expect(known).not.toContain(rowPrint(hashPeerId('a'), 50, failed, 5))
@@ -314,7 +314,7 @@ describe('bounds', () => {
   const large = (peerIds: readonly string[]): SyncEntry[] =>
     peerIds.map((peerId) => ({ signed: signed(peerId, 1, 8000), state: 'alive', leave: null }))
 
-  it('a table of more than 1 MiB comes in several exchanges that start at different places', () => {
+  it('a table of more than 1 MiB comes in several exchanges that start at different offsets', () => {
     const b = machineOf('b', large(names(300)))
     const a = createMachine({}, { record: record('a', 100) })
     a.start(0)
@@ -330,17 +330,17 @@ describe('bounds', () => {
     expect([a.memberCount, a.tableDigest]).toEqual([301, b.tableDigest])
   })
 
-  it('exchanges start at different places when not all lines fit', () => {
+  it('exchanges start at different offsets when not all rows fit', () => {
     const b = machineOf('b', large(names(300)))
     const firsts = [1, 2, 3].map((round) => {
       const answer = b.syncAnswer(1, 'x', { kind: 'whole', salt: round * 97, entries: [] })
-      // Behind the answerer's own line.
+      // Behind the answerer's own row.
       return answer.kind === 'entries' ? answer.entries[1]?.signed.record.peerId : undefined
     })
     expect(new Set(firsts).size).toBe(3)
   })
 
-  it('the lines of a push are bounded as well', () => {
+  it('the rows of a push are bounded as well', () => {
     const a = machineOf('a', large(names(300)))
     const b = machineOf('b', alive(['c']))
     for (const salt of [1, 2, 3, 4]) exchange(a, b, { salt: (salt * 0x2f123457) >>> 0 })
@@ -407,7 +407,7 @@ describe('a lasting difference between tables', () => {
     expect(exchange(a, b, { nowMs: 3 }).carried).toEqual(['e 2 alive'])
   })
 
-  it('a tombstone that is silent on one side causes no lines', () => {
+  it('a tombstone that is silent on one side causes no rows', () => {
     const a = machineOf('a', alive(['c']))
     const b = machineOf('b', alive(['c']))
     a.handleSync(0, {

@@ -16,10 +16,10 @@ class Watcher {
   nowMs = 0
 
   constructor(others: number) {
-    this.tell('member-joined', ids(others))
+    this.emit('member-joined', ids(others))
   }
 
-  tell(type: MemberEventType, peerIds: readonly string[], everyMs = 0): this {
+  emit(type: MemberEventType, peerIds: readonly string[], everyMs = 0): this {
     for (const peerId of peerIds) {
       this.effects.push(...this.monitor.handleEvent(this.nowMs, { type, peerId }))
       if (everyMs > 0) this.wait(everyMs)
@@ -48,8 +48,8 @@ class Watcher {
 }
 
 describe('losses', () => {
-  it('of a third at once are one partition, told once with both sides', () => {
-    const watcher = new Watcher(29).tell('member-failed', ids(10), 50).wait(60_000)
+  it('of a third at once are one partition, reported once with both sides', () => {
+    const watcher = new Watcher(29).emit('member-failed', ids(10), 50).wait(60_000)
     expect(watcher.effects).toEqual([
       { kind: 'partition-suspected', id: 1, withinMs: 450, reachable: 20, away: 10, lost: 10 },
     ])
@@ -58,31 +58,31 @@ describe('losses', () => {
       sinceMs: 0,
       away: 10,
       reachable: 20,
-      isTold: true,
+      isReported: true,
     })
   })
 
-  it('that go on while they are counted are told when they have settled, at the latest after five times that', () => {
-    const settled = new Watcher(29).tell('member-failed', ids(6), 10)
+  it('that go on while they are counted are reported when they have settled, at the latest after five times that', () => {
+    const settled = new Watcher(29).emit('member-failed', ids(6), 10)
     expect(settled.kinds).toEqual([])
-    expect(settled.monitor.open).toMatchObject({ away: 6, isTold: false })
-    // The 20th of 100 makes them many; that is later than five times the settling, so they are told
+    expect(settled.monitor.open).toMatchObject({ away: 6, isReported: false })
+    // The 20th of 100 makes them many; that is later than five times the settling, so they are reported
     // at once.
-    const endless = new Watcher(99).tell('member-failed', ids(60), 300)
+    const endless = new Watcher(99).emit('member-failed', ids(60), 300)
     expect(endless.effects[0]).toMatchObject({
       kind: 'partition-suspected',
       lost: 20,
       withinMs: 19 * 300,
     })
-    const slow = new Watcher(19).tell('member-failed', ids(14), 900)
+    const slow = new Watcher(19).emit('member-failed', ids(14), 900)
     expect(slow.effects[0]).toMatchObject({ kind: 'partition-suspected', lost: 6, withinMs: 4_500 })
   })
 
-  it('that come after it was told are added, and not told again', () => {
+  it('that come after it was reported are added, and not reported again', () => {
     const watcher = new Watcher(29)
-      .tell('member-failed', ids(7))
+      .emit('member-failed', ids(7))
       .wait(2_000)
-      .tell('member-failed', ids(3, 7))
+      .emit('member-failed', ids(3, 7))
       .wait(2_000)
     expect(watcher.kinds).toEqual([
       'partition-suspected',
@@ -99,49 +99,49 @@ describe('losses', () => {
     ['five of thirty', 29, 5],
     ['two of eleven', 10, 2],
   ])('%s is no partition', (_what, others, lost) => {
-    const watcher = new Watcher(others).tell('member-failed', ids(lost)).wait(60_000)
+    const watcher = new Watcher(others).emit('member-failed', ids(lost)).wait(60_000)
     expect([watcher.kinds, watcher.monitor.open]).toEqual([[], null])
   })
 
   it('one by one, further apart than the window allows, are no partition', () => {
-    const watcher = new Watcher(9).tell('member-failed', ids(5), 10_001).wait(60_000)
+    const watcher = new Watcher(9).emit('member-failed', ids(5), 10_001).wait(60_000)
     expect(watcher.monitor.open).toBeNull()
   })
 
   it('of members that came back in between do not add up', () => {
     const watcher = new Watcher(9)
     for (const peerId of ids(9))
-      watcher.tell('member-failed', [peerId]).wait(300).tell('member-joined', [peerId])
+      watcher.emit('member-failed', [peerId]).wait(300).emit('member-joined', [peerId])
     expect(watcher.monitor.open).toBeNull()
   })
 
   it('of members that were never here are none: a newcomer learns of old failures', () => {
-    expect(new Watcher(5).tell('member-failed', ids(20, 100)).monitor.open).toBeNull()
+    expect(new Watcher(5).emit('member-failed', ids(20, 100)).monitor.open).toBeNull()
   })
 
-  it('farewells are none', () => {
-    expect(new Watcher(9).tell('member-left', ids(9)).monitor.open).toBeNull()
+  it('leave messages are none', () => {
+    expect(new Watcher(9).emit('member-left', ids(9)).monitor.open).toBeNull()
   })
 
   it('long after the partition are failures of their own; many of them are a part of it again', () => {
     const watcher = new Watcher(29)
-      .tell('member-failed', ids(10))
+      .emit('member-failed', ids(10))
       .wait(60_000)
-      .tell('member-failed', ['m20'])
+      .emit('member-failed', ['m20'])
     expect([watcher.monitor.partitionOf('m20'), watcher.monitor.partitionOf('m0')]).toEqual([
       null,
       1,
     ])
-    watcher.tell('member-failed', ids(8, 10))
+    watcher.emit('member-failed', ids(8, 10))
     expect(watcher.monitor.open).toMatchObject({ id: 1, away: 19 })
   })
 })
 
 describe('a partition', () => {
-  const cut = (): Watcher => new Watcher(29).tell('member-failed', ids(10), 100).wait(29_000)
+  const cut = (): Watcher => new Watcher(29).emit('member-failed', ids(10), 100).wait(29_000)
 
   it('heals when all are back, as long ago as the last came', () => {
-    const watcher = cut().tell('member-joined', ids(10), 10).wait(10_000)
+    const watcher = cut().emit('member-joined', ids(10), 10).wait(10_000)
     expect(watcher.effects.at(-1)).toEqual({
       kind: 'partition-healed',
       id: 1,
@@ -154,9 +154,9 @@ describe('a partition', () => {
   })
 
   it('heals when nearly all are back: some may really have crashed', () => {
-    const watcher = cut().tell('member-joined', ids(8)).wait(10_000)
+    const watcher = cut().emit('member-joined', ids(8)).wait(10_000)
     expect(watcher.monitor.open).toMatchObject({ away: 2 })
-    watcher.tell('member-joined', ['m8']).wait(10_000)
+    watcher.emit('member-joined', ['m8']).wait(10_000)
     expect(watcher.effects.at(-1)).toMatchObject({
       kind: 'partition-healed',
       away: 1,
@@ -166,9 +166,9 @@ describe('a partition', () => {
 
   it('heals a dwell after nearly all were back, not after the last', () => {
     const watcher = cut()
-      .tell('member-joined', ids(9))
+      .emit('member-joined', ids(9))
       .wait(1_500)
-      .tell('member-joined', ['m9'])
+      .emit('member-joined', ['m9'])
       .wait(500)
     expect(watcher.effects.at(-1)).toMatchObject({ kind: 'partition-healed', away: 0 })
   })
@@ -176,9 +176,9 @@ describe('a partition', () => {
   it('goes on when its members are lost again within the dwell', () => {
     const watcher = cut()
     for (let round = 0; round < 5; round++)
-      watcher.tell('member-joined', ids(10)).wait(1_500).tell('member-failed', ids(10)).wait(1_500)
+      watcher.emit('member-joined', ids(10)).wait(1_500).emit('member-failed', ids(10)).wait(1_500)
     expect(watcher.kinds).toEqual(['partition-suspected'])
-    watcher.tell('member-joined', ids(10)).wait(2_000)
+    watcher.emit('member-joined', ids(10)).wait(2_000)
     expect(watcher.effects.at(-1)).toMatchObject({
       kind: 'partition-healed',
       lost: 10,
@@ -187,13 +187,13 @@ describe('a partition', () => {
   })
 
   it('is not over while its members are only returning', () => {
-    expect(cut().tell('member-returning', ids(10)).wait(60_000).monitor.open).toMatchObject({
+    expect(cut().emit('member-returning', ids(10)).wait(60_000).monitor.open).toMatchObject({
       away: 10,
     })
   })
 
   it('ends when its members were removed', () => {
-    const watcher = cut().tell('member-left', ids(10))
+    const watcher = cut().emit('member-left', ids(10))
     expect(watcher.effects.at(-1)).toMatchObject({
       kind: 'partition-ended',
       id: 1,
@@ -204,7 +204,7 @@ describe('a partition', () => {
 
   it('heals when some came back and the rest was removed', () => {
     expect(
-      cut().tell('member-joined', ids(5)).tell('member-left', ids(5, 5)).wait(5_000).effects.at(-1),
+      cut().emit('member-joined', ids(5)).emit('member-left', ids(5, 5)).wait(5_000).effects.at(-1),
     ).toMatchObject({ kind: 'partition-healed', reachable: 25 })
   })
 
@@ -215,22 +215,22 @@ describe('a partition', () => {
     })
   })
 
-  it('is told before its end, however short it was', () => {
-    const watcher = new Watcher(29).tell('member-failed', ids(10)).tell('member-left', ids(10))
+  it('is reported before its end, however short it was', () => {
+    const watcher = new Watcher(29).emit('member-failed', ids(10)).emit('member-left', ids(10))
     expect(watcher.kinds).toEqual(['partition-suspected', 'partition-ended'])
   })
 
   it('may be followed by another one, with an id of its own', () => {
     const watcher = cut()
-      .tell('member-joined', ids(10))
+      .emit('member-joined', ids(10))
       .wait(10_000)
-      .tell('member-failed', ids(12))
+      .emit('member-failed', ids(12))
       .wait(5_000)
     expect(watcher.effects.at(-1)).toMatchObject({ kind: 'partition-suspected', id: 2, lost: 12 })
   })
 
   it('spreads only as long as losses come', () => {
-    const watcher = new Watcher(29).tell('member-failed', ids(10))
+    const watcher = new Watcher(29).emit('member-failed', ids(10))
     expect(watcher.monitor.isSpreading(10_000)).toBe(true)
     expect(watcher.monitor.isSpreading(10_001)).toBe(false)
   })
