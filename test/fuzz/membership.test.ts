@@ -1,6 +1,7 @@
 /**
  * Operations in any order against the membership machine, most of them by liars. Only owners sign
- * records and leave messages; everything else may be said by anybody, about anybody, at any incarnation.
+ * records and leave messages; anybody may make any other claim, about any member, at any
+ * incarnation.
  */
 import { describe, expect, it } from 'vitest'
 import { Membership } from '../../src/mesh/membership/core/membership.ts'

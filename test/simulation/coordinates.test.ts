@@ -32,7 +32,7 @@ function medianOf(
   return errors.map(read).toSorted((a, b) => a - b)[Math.floor(errors.length / 2)] as number
 }
 
-describe('coordinates tell round trips of', () => {
+describe('coordinates predict round trips of', () => {
   it.each<{
     scenario: CoordinateScenario
     nodes: number
@@ -58,7 +58,7 @@ describe('coordinates tell round trips of', () => {
     })
   })
 
-  it('a distant node gets a large height, the others spread by place', () => {
+  it('a distant node gets a large height, the others spread by position', () => {
     for (const seed of SEEDS.slice(0, 3)) {
       const random = createRandom(seed)
       const nodes = createNodes(25, random, () => ({ dimensions: 2 }))

@@ -1,6 +1,6 @@
 /**
- * The virtual clock: what happens to whom, in order of time, and of scheduling where times are
- * equal, so that a run has exactly one order.
+ * The virtual clock: a queue of events, ordered by time and then by scheduling, so that a run has
+ * exactly one order.
  *
  * A binary heap in parallel arrays, not of objects: a large mesh schedules tens of millions of
  * deliveries, and those of one announcement share one payload.
@@ -25,7 +25,7 @@ export class EventQueue<T> {
     return this.#size
   }
 
-  /** Whom the payload that `next` answered last is for. */
+  /** The recipient of the payload that `next` returned last. */
   get node(): number {
     return this.#taken
   }
@@ -37,7 +37,7 @@ export class EventQueue<T> {
 
   /**
    * Advances the clock to the next event if it lies no later than `untilMs`; otherwise to
-   * `untilMs`, and answers null.
+   * `untilMs`, and returns null.
    */
   next(untilMs: number): T | null {
     const firstMs = this.#atMs[0] as number
@@ -64,7 +64,7 @@ export class EventQueue<T> {
     let index = from
     while (index > 0) {
       const parent = (index - 1) >> 1
-      // What is scheduled later comes later, so equal times never move up.
+      // An event scheduled later runs later, so equal times never move up.
       if ((this.#atMs[parent] as number) <= atMs) break
       this.#move(parent, index)
       index = parent

@@ -1,7 +1,7 @@
 /**
- * 200 nodes, or 100 where much is sent, the real machine, virtual time. The safety checkers
- * (safety.ts) look at every step of every run here; what the tests themselves assert is convergence
- * and how long it took in virtual milliseconds.
+ * Runs the real machine in virtual time on 200 nodes, or on 100 where traffic is heavy. The safety
+ * checkers (safety.ts) look at every step of every run here; what the tests themselves assert is
+ * convergence and how long it took in virtual milliseconds.
  */
 import { describe, expect } from 'vitest'
 import { SimulatedMesh, type SimulationSetup } from './mesh.ts'
@@ -11,8 +11,8 @@ const NODES = 200
 const GOSSIPSUB = { delayMs: 10, lossRatio: 0.02 }
 
 /**
- * Of long-standing members unless told otherwise: how they join is what the first scenarios are
- * about. Nothing here is compared by its transcript.
+ * Builds a mesh whose members joined long ago by default; the first scenarios cover joining.
+ * Nothing here is compared by its transcript.
  */
 function joined(
   setup: Omit<SimulationSetup, 'nodes'> & { readonly nodes?: number },
@@ -25,7 +25,7 @@ function joined(
   return mesh
 }
 
-/** Nobody that runs may be considered failed by anyone that runs. */
+/** Asserts that no running node considers another running node failed. */
 function falselyFailed(mesh: SimulatedMesh): string[] {
   const running = mesh.running()
   return running.flatMap((of) =>
@@ -76,7 +76,7 @@ describe('crash', () => {
       withinMs: 60_000,
       what: 'detection by all',
     })
-    // Within two periods it is probed by someone, within one more suspected; the fuse is
+    // Within two periods it is probed by someone, within one more suspected; the suspicion lasts
     // 4·log10(200) periods; then it spreads.
     expect(tookMs).toBeLessThan(3000 + 9200 + 4000)
     expect(mesh.countEvents('member-failed')).toBe(NODES - 1)

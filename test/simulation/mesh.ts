@@ -1,6 +1,6 @@
 /**
  * A whole mesh in one process and in virtual time: the real membership machine in every node,
- * shells.ts around it, and the experimenter's hands: joining, crashes, restarts, pauses, questions.
+ * shells.ts around it, and the test's controls: joins, crashes, restarts, pauses and queries.
  * Everything random comes from one seed, so a run is replayed exactly by its seed.
  */
 import type { MembershipFeatures } from '../../src/mesh/membership/core/features.ts'
@@ -30,7 +30,7 @@ const RECORD_ENVELOPE = new Uint8Array(330)
 const LEAVE_ENVELOPE = new Uint8Array(150)
 const NO_KEY = new Uint8Array(0)
 const EPOCH_MS = 1_700_000_000_000
-/** Nobody in particular: what the experimenter does. */
+/** The recipient of events that belong to the test, not to a node. */
 const EXPERIMENTER = -1
 
 export interface SimulationSetup {
@@ -41,7 +41,7 @@ export interface SimulationSetup {
   readonly network?: Partial<NetworkConditions>
   /** Null: piggyback alone has to carry the news. */
   readonly gossipsub?: GossipsubModel | null
-  /** Push-pull with a random member so often, and not as the real node spaces them; 0 for never. */
+  /** A fixed interval of push-pull syncs, instead of the real node's schedule; 0 for never. */
   readonly syncIntervalMs?: number
   /** Number of live nodes that notice a crash at once, by their closed connection. */
   readonly crashWitnesses?: number
@@ -51,7 +51,7 @@ export interface SimulationSetup {
   readonly safety?: boolean
   /** A hash over all that happened; costs time. */
   readonly transcript?: boolean
-  /** Hears every event; then none is kept in `events`. */
+  /** Receives every event; `events` then stays empty. */
   readonly onEvent?: (node: number, event: MemberEvent) => void
 }
 
@@ -63,7 +63,7 @@ export interface SimulatedEvent {
 export class SimulatedMesh {
   readonly seed: number
   readonly network: Network
-  /** Null when it was not asked for. */
+  /** Null when the transcript is switched off. */
   readonly transcript: Transcript | null
   readonly events: SimulatedEvent[] = []
   readonly #setup: SimulationSetup
@@ -165,7 +165,7 @@ export class SimulatedMesh {
     return this.#nodes.filter((node) => node.running).map((node) => node.index)
   }
 
-  /** A random subset, for who crashes and who is cut off. */
+  /** A random subset, for choosing the nodes to crash or cut off. */
   choose(count: number, except: readonly number[] = []): number[] {
     return shuffle(
       this.#random,
@@ -216,7 +216,8 @@ export class SimulatedMesh {
   }
 
   /**
-   * Also restarts: the same identity, a new life with a higher incarnation and a new datagram key.
+   * Starts or restarts a node. A restart keeps the identity, with a higher incarnation and a new
+   * datagram key.
    */
   start(index: number): void {
     const node = this.#node(index)
@@ -227,7 +228,7 @@ export class SimulatedMesh {
     else this.#shells.becomeAlive(node)
   }
 
-  /** SIGKILL: nothing is said. */
+  /** Ends a node like SIGKILL, without a leave message. */
   crash(index: number): void {
     const node = this.#node(index)
     node.running = false
@@ -319,8 +320,8 @@ export class SimulatedMesh {
   // --- what the experimenter asks
 
   /**
-   * Every running member holds every running one for alive, every crashed one for failed or
-   * forgotten, every left one likewise.
+   * Whether every running member sees running members as alive, crashed ones as failed or
+   * forgotten, and departed ones as left or forgotten.
    */
   isConverged(): boolean {
     const present = this.#nodes.filter((node) => node.running && !node.hasLeft)

@@ -1,15 +1,14 @@
 /**
- * What must hold after every step, whatever the network does. A violation throws at once, at the
- * step that caused it.
+ * Invariants that must hold after every step, whatever the network does. A violation throws at
+ * once, at the step that caused it.
  *
  * - Nobody believes a record that its owner did not sign, nor passes on a claim about an
  *   incarnation that was never issued.
  * - At one incarnation a member's state only ever gets worse; the incarnation itself never sinks.
- * - Events tell the same story as the table, and only legal steps of it.
- * - Packets stay within their budget, and nobody sends to itself or to a stranger it was never told
- *   of.
- * - After its leave message a node answers pings and spreads the leave message, nothing else; after `stop` it
- *   does nothing.
+ * - Events agree with the table, and show only legal transitions.
+ * - Packets stay within their budget, and nobody sends to itself or to an unknown member.
+ * - After its leave message a node answers pings and spreads that message, nothing else; after
+ *   `stop` it does nothing.
  */
 import {
   LEAVE_OVERHEAD_BYTES,
@@ -212,7 +211,7 @@ function isLegal(type: MemberEventType, before: HeldState | undefined): boolean 
     // A member on probation may fail again.
     case 'member-failed':
       return before !== undefined && before !== 'left'
-    // Also of a member that was only ever a tombstone here.
+    // This also applies to a member that was only ever a tombstone here.
     case 'member-left':
       return before !== 'left'
     case 'member-returning':

@@ -1,4 +1,6 @@
-/** Runs a scenario for each seed, or only for `SIM_SEED`; what fails says which seed replays it. */
+/**
+ * Runs a scenario for each seed, or only for `SIM_SEED`; a failure names the seed that replays it.
+ */
 import { it } from 'vitest'
 
 const forced = process.env['SIM_SEED']

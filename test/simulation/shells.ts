@@ -1,7 +1,7 @@
 /**
- * What stands around the machines in the real node, in virtual time and a few lines each:
- * datagrams, gossipsub, streams, TCP connects, push-pull syncs, joining by a seed, the partition
- * monitor. Effects go out here, happenings come in.
+ * Small models, in virtual time, of the real node's drivers and transports: datagrams, gossipsub,
+ * streams, TCP connects, push-pull syncs, joining by a seed, the partition monitor. They perform
+ * the machines' effects and deliver their inputs.
  */
 import { updateSubject } from '../../src/mesh/membership/core/gossip/dissemination.ts'
 import type {
@@ -23,7 +23,7 @@ import type { Transcript } from './transcript.ts'
 const INBOX_MAX = 256
 /** Messages that wait in the queue of a blocked process. */
 const BLOCKED_INBOX_MAX = 4096
-/** The partition driver looks again so often whether losses still belong together. */
+/** Interval at which the partition driver checks whether losses still belong together. */
 const CENSUS_MS = 5000
 
 export interface GossipsubModel {
@@ -40,7 +40,7 @@ export interface ShellsDeps {
   readonly network: Network
   readonly random: Random
   readonly gossipsub: GossipsubModel | null
-  /** Null: as the real node spaces its syncs. */
+  /** Null for the real node's schedule of syncs. */
   readonly syncIntervalMs: number | null
   readonly transcript: Transcript | null
   readonly onEvent: (node: number, event: MemberEvent) => void
@@ -84,7 +84,7 @@ export class Shells {
       const isTimer =
         happening.kind === 'timer' || happening.kind === 'monitor' || happening.kind === 'census'
       if (node.hold === 'paused' || !isTimer) {
-        // Only what arrives is kept; timers are late and run at the release.
+        // Only incoming messages are queued; timers are late and run at the release.
         if (
           !isTimer &&
           node.inbox.length < (node.hold === 'paused' ? INBOX_MAX : BLOCKED_INBOX_MAX)
@@ -217,7 +217,7 @@ export class Shells {
 
   #performAll(node: SimulatedNode, effects: readonly MembershipEffect[]): void {
     for (const effect of effects) {
-      // A blocked node sends nothing; what it finds out by itself it knows all the same.
+      // A blocked node sends nothing; its own findings still change its table.
       if (
         node.hold === 'blocked' &&
         effect.kind !== 'event' &&
@@ -332,10 +332,7 @@ export class Shells {
     })
   }
 
-  /**
-   * Another node's lines, as they come in a sync; also when there are none, for they show that it
-   * is there.
-   */
+  /** Delivers another node's rows from a sync. An empty list still shows that the node is alive. */
   takeSync(node: SimulatedNode, from: number, entries: readonly SyncEntry[]): void {
     const subjects =
       node.checker === null ? [] : entries.map(({ signed }): Update => ({ kind: 'record', signed }))
@@ -361,7 +358,7 @@ export class Shells {
     this.log(node, 'release')
     this.#performAll(node, node.outbox.splice(0))
     if (wasPaused) {
-      // As Node's event loop does it: late timers first, then what lies in the sockets.
+      // Like Node's event loop, run late timers first, then read the sockets.
       node.armedMs = null
       this.step(node, [], () => node.machine.handleTimeout(this.#nowMs))
       this.#look(node)

@@ -11,7 +11,7 @@ import type { Traffic } from './traffic.ts'
 
 export type ConnectResult = 'open' | 'refused' | 'silent'
 
-/** `life`: what belongs to an earlier life of the node is void. */
+/** `life`: events of an earlier run of the node are ignored. */
 export type Happening =
   | { readonly kind: 'timer'; readonly life: number; readonly atMs: number }
   | { readonly kind: 'monitor'; readonly life: number }
@@ -82,7 +82,7 @@ export interface SimulatedNode {
    * timers run on.
    */
   hold: 'none' | 'paused' | 'blocked'
-  /** When the present hold ends. */
+  /** End of the current hold. */
   heldUntilMs: number
   inbox: Happening[]
   outbox: MembershipEffect[]

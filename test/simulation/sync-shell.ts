@@ -1,7 +1,7 @@
 /**
  * Push-pull over streams, as src/mesh/membership/sync.ts makes it: the machine's own questions and
- * answers, one round trip each, with somebody at random every interval, with a seed to join, and
- * with whomever the machine asks for.
+ * answers, one round trip each, with a random member at each interval, with a seed to join, and
+ * with any member that the machine names.
  */
 import { nextSyncMs } from '../../src/mesh/membership/core/gossip/push-pull.ts'
 import {
@@ -19,8 +19,8 @@ import { SYNC_FRAME_BYTES } from './traffic.ts'
 
 const JOIN_RETRY_MS = 1000
 /**
- * Who joins in a crowd misses those that joined at the same moment elsewhere; one more sync soon
- * after finds them.
+ * A node that joins in a crowd misses those that joined at the same moment elsewhere; one more sync
+ * soon after finds them.
  */
 const SECOND_SYNC_MS = 2000
 const TIMEOUT_MS = 5000
@@ -30,7 +30,7 @@ export interface SyncShellDeps {
   readonly queue: EventQueue<Happening>
   readonly network: Network
   readonly random: Random
-  /** Null: as the real node spaces them; 0: never but to join. */
+  /** Interval of syncs: null for the real node's schedule, 0 to sync only when joining. */
   readonly intervalMs: number | null
   readonly take: (node: SimulatedNode, from: number, entries: readonly SyncEntry[]) => void
   readonly onJoined: (node: SimulatedNode) => void

@@ -1,12 +1,11 @@
 /**
- * What a node sends and receives, counted, and the cost models of what the simulator does not
- * encode:
+ * Counts a node's traffic, with cost models for the messages that the simulator does not encode:
  *
  * - a datagram: the machine's own upper bound of the packet (dissemination.ts) plus header and
  *   seal;
  * - a gossipsub announcement: its updates and the envelope of one message, received COPIES times by
  *   every node, which in turn sends it on as often (a mesh degree of 6–8, where most neighbours
- *   have it already by the time one could send it), plus an IHAVE line to those outside the mesh;
+ *   have it already by the time one could send it), plus an IHAVE entry to those outside the mesh;
  * - a message of a push-pull sync: the machine's own estimate (push-pull.ts) plus stream and
  *   frames.
  */
@@ -29,11 +28,11 @@ import type { Packet, SyncEntry, Update } from '../../src/mesh/membership/core/t
 
 /** Header, counter and authentication tag of a sealed datagram. */
 export const SEAL_BYTES = 45
-/** Each node receives an announcement about so often. */
+/** Copies of an announcement that each node receives, roughly. */
 export const ANNOUNCEMENT_COPIES = 3
 /** Topic, message id, sender, stream frame and TLS record. */
 export const ANNOUNCEMENT_OVERHEAD_BYTES = 120
-/** IHAVE and IDONTWANT lines about one message, at each node. */
+/** IHAVE and IDONTWANT entries about one message, at each node. */
 export const ANNOUNCEMENT_CONTROL_BYTES = 100
 /** Opening the stream, its frames and its share of TLS records, for each message of a sync. */
 export const SYNC_FRAME_BYTES = 60
@@ -83,9 +82,9 @@ export function announcementBytes(updates: readonly Update[]): number {
 }
 
 /**
- * Estimate of the message's encoded size, within a few bytes except for compressed lines. These
- * shrink to 0.6 in large numbers, since keys and a signature make up half of a line, and the first
- * line costs 0.5 more.
+ * Estimate of the message's encoded size, within a few bytes except for compressed rows. These
+ * shrink to 0.6 in large numbers, since keys and a signature make up half of a row, and the first
+ * row costs 0.5 more.
  */
 export function syncMessageBytes(message: SyncRequest | SyncAnswer): number {
   switch (message.kind) {

@@ -40,13 +40,13 @@ class Node {
   readonly peerId: string
   readonly membership: Membership
   readonly driver: SyncDriver
-  /** Of each question asked: whom, and after how long it would have been given up. */
+  /** The target and the timeout of each request. */
   readonly asked: Array<{ readonly peerId: string; readonly timeoutMs: number }> = []
   denied = new Set<string>()
   handle: Handler = () => {
     throw new Error('it does not answer yet')
   }
-  /** In place of the mesh's way. */
+  /** Replaces the mesh's delivery of requests. */
   request: ((peerId: string, bytes: Uint8Array) => Promise<Uint8Array>) | null = null
 
   constructor(index: number) {
@@ -272,7 +272,7 @@ describe('failures of a table sync', () => {
     }
     const ended = await Promise.all(results)
     expect(ended.filter(Boolean).length).toBe(SYNCS_AT_ONCE_MAX + SYNCS_WAITING_MAX)
-    // All places are free again.
+    // All slots are free again.
     a.request = () => Promise.resolve(encodeSyncAnswer({ kind: 'nothing' }))
     expect(
       await Promise.all(
@@ -283,7 +283,7 @@ describe('failures of a table sync', () => {
 })
 
 describe('periodic table syncs', () => {
-  /** When questions were asked, while the clock ran. */
+  /** Times of the requests made while the clock ran. */
   async function run(node: Node, ms: number): Promise<number[]> {
     const times: number[] = []
     for (let step = 0; step < ms / 50; step++) {

@@ -39,7 +39,7 @@ export type KeysRefusal = RingRefusal | 'stranger' | 'failed' | 'busy' | 'forbid
 export interface KeysAnswer {
   readonly ring: RingSummary
   readonly keys: readonly RingKey[]
-  /** Why the receiver did not keep what the request shared; null when it did. */
+  /** Why the receiver did not store the request's ring and keys; null when it did. */
   readonly refused: KeysRefusal | null
 }
 

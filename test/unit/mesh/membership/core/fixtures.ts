@@ -93,8 +93,7 @@ export function claim(
 }
 
 /**
- * A verdict counts when two members that are in have told it, each by its own authenticated word.
- * Makes members up where there are too few.
+ * Delivers a verdict from the two active members that it needs. Adds members if there are too few.
  */
 export function reportFailed(
   machine: Membership,
@@ -147,7 +146,7 @@ export function createMachine(
   })
 }
 
-/** Alive at 0 ms, with these members at incarnation 1. */
+/** A machine that is alive at 0 ms, with these members at incarnation 1. */
 export function createAlive(
   members: readonly string[],
   options: Partial<MembershipOptions> = {},

@@ -97,12 +97,12 @@ describe('life', () => {
   it('a leaving node spreads its signed leave message, answers pings, and reports when it is done', () => {
     const machine = createAlive(MEMBERS)
     machine.handlePacket(1, 'a', packet(null, [claim('suspect', 'b', 1)]))
-    const told = machine.leave(10)
+    const effects = machine.leave(10)
     const leaveMessage = [{ kind: 'left', leave: { peerId: 'self', incarnation: 100 } }]
-    expect(told).toMatchObject(
-      told.map(() => ({ kind: 'send', packet: { probe: null, updates: leaveMessage } })),
+    expect(effects).toMatchObject(
+      effects.map(() => ({ kind: 'send', packet: { probe: null, updates: leaveMessage } })),
     )
-    expect(new Set(sendsIn(told).map(({ to }) => to))).toEqual(new Set(MEMBERS))
+    expect(new Set(sendsIn(effects).map(({ to }) => to))).toEqual(new Set(MEMBERS))
     expect([machine.selfState, machine.isLeaveTransmitted, offeredBy(machine)[0]?.state]).toEqual([
       'left',
       false,
@@ -473,7 +473,7 @@ describe('push-pull sync', () => {
     expect(offeredBy(machine).map((entry) => entry.signed.record.peerId)).toEqual(['self', 'a'])
   })
 
-  it('a node that syncs while it is considered failed is told so at once', () => {
+  it('a node that syncs while it is considered failed is notified at once', () => {
     const machine = createAlive(['a', 'b', 'c'])
     reportFailed(machine, 1, claim('failed', 'b', 1))
     expect(

@@ -139,7 +139,7 @@ describe('coming back', () => {
   })
 })
 
-describe('a verdict told by a single member', () => {
+describe('a verdict sent by a single member', () => {
   const lone = { ...claim('failed', 'b', 1, 'a'), confirmedBy: [] } as Update
 
   it('on probes that nobody confirmed is an accusation to others', () => {
@@ -157,7 +157,7 @@ describe('a verdict told by a single member', () => {
   })
 })
 
-describe('a verdict told by one member, whatever names it lists', () => {
+describe('a verdict sent by one member, whatever names it lists', () => {
   it('counts as a suspicion however often it is repeated, and starts a probe', () => {
     const machine = createAlive(MEMBERS)
     for (let nowMs = 1; nowMs < 200; nowMs++)

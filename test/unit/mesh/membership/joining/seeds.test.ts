@@ -8,11 +8,11 @@ import { createRecordingLog } from '../../../../support/log.ts'
 interface World {
   readonly seeds?: readonly string[]
   readonly remembered?: readonly string[]
-  /** Address to PeerId of those that answer. */
+  /** The PeerId at each address that answers. */
   readonly listening?: Record<string, string>
   readonly members?: Set<string>
   readonly names?: Record<string, readonly string[]>
-  /** Those among `members` that are alive. */
+  /** The living ones among `members`. */
   alive?: number
 }
 

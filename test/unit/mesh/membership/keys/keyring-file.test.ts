@@ -59,7 +59,7 @@ describe('the keyring', () => {
     expect((await loadKeyring(deeper)).keys).toEqual([key(1), key(2)])
   })
 
-  it('keeps what members tell each other beside the keys, also when a key is added by hand', async () => {
+  it('keeps the shared state beside the keys, also when a key is added by hand', async () => {
     const removed = Array.from({ length: removedMax + 3 }, (_, index) =>
       keyFingerprint(key(100 + index)),
     )

@@ -27,9 +27,9 @@ interface Node {
   isSilent: boolean
   /** Lets no peer change its keys. */
   isGuarded: boolean
-  /** What it thinks of the connections of others. */
+  /** The node's view of the other nodes' connections. */
   proves: boolean
-  /** It has no connection that proves a key, in its own eyes. */
+  /** The node sees no connection that proves a current key. */
   isBlind: boolean
   keysInFile(): Promise<string[]>
 }

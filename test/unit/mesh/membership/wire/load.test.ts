@@ -132,7 +132,7 @@ describe('load snapshots', () => {
     expect(
       decodeLoadSnapshot(wire.LoadSnapshot.encode({ ...sent, serviceCodes: Uint8Array.of(5) })).ok,
     ).toBe(false)
-    // A code that is none is a time that is not known.
+    // An invalid code reads as an unknown time.
     expect(
       decodeLoadSnapshot(
         wire.LoadSnapshot.encode({ ...sent, serviceCodes: Uint8Array.of(200, 0) }),

@@ -14,7 +14,7 @@ import {
 } from '../../../../../src/mesh/membership/wire/load.ts'
 import { peerIdOfPublicKey } from '../../../../../src/mesh/membership/wire/peer-id.ts'
 
-/** Not on the curve, most of them; nothing here signs. */
+/** Most of these keys are not on the curve, which is fine because nothing here signs. */
 const peerIdOf = (number: number): string =>
   peerIdOfPublicKey(new Uint8Array(32).fill(number)) ?? ''
 let teller: string

@@ -155,7 +155,7 @@ describe('records', () => {
 
   it.each(faults)('are neither signed nor believed with %s', (_what, fields) => {
     expect(() => one.signRecord(createTestRecord(one.peerId, fields))).toThrow(RangeError)
-    // As a node that keeps no bounds would send it.
+    // The record as a node that checks no bounds would send it.
     const { databases, labels, alertReceivers = [], ...rest } = createTestRecord(one.peerId, fields)
     const genuine = wire.MemberRecord.decode(encodeRecord(createTestRecord(one.peerId)))
     const bytes = wire.MemberRecord.encode({

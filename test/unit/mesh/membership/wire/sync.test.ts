@@ -50,7 +50,7 @@ beforeAll(async () => {
   })
 })
 
-/** Nothing shortens it. */
+/** Returns bytes that do not compress. */
 function noise(length: number, seed: string): Uint8Array {
   const parts = Array.from({ length: Math.ceil(length / 64) }, (_, index) =>
     createHash('sha512').update(`${seed} ${index}`).digest(),
@@ -58,7 +58,7 @@ function noise(length: number, seed: string): Uint8Array {
   return new Uint8Array(Buffer.concat(parts).subarray(0, length))
 }
 
-/** With its own keys and addresses, as real ones have. */
+/** A member with its own keys and addresses, like a real one. */
 function recordOf(signer: RecordSigner, name = 'db'): SignedRecord {
   const udpHost = `10.0.0.${signer.peerId.charCodeAt(20)}`
   return signer.signRecord(

@@ -14,7 +14,7 @@ function tableOf(peerIds: readonly string[]): MemberTable {
 
 const names = Array.from({ length: 200 }, (_, index) => `12D3KooWobserver${index}`)
 
-/** As node `self` computes them. */
+/** The observers as node `self` computes them. */
 function computed(self: string, subject: string, all: readonly string[], count: number): string[] {
   const table = tableOf(all.filter((name) => name !== self))
   return observersOf(

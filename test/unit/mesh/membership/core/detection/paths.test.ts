@@ -22,8 +22,8 @@ function lose(tracker: PathTracker, count: number, fromMs = 10): Array<string | 
 
 /**
  * A node that pings one member a second in turn, and one that it is in doubt about again in the
- * next second, as the prober does; every member is alive and answers over its stream. `isLost`:
- * whether a ping, or its ack, is.
+ * next second, as the prober does; every member is alive and answers over its stream. `isLost`
+ * decides whether a ping or its ack is lost.
  */
 function probe({
   members,
@@ -255,7 +255,7 @@ describe('a path that breaks is found', () => {
     }
   })
 
-  it('even when all break at once: the others are no yardstick then', () => {
+  it('even when all break at once: the others are no baseline then', () => {
     const found = probe({ members: 9, seconds: 600, isLost: (second) => second > 300 }).filter(
       ({ to }) => to !== 'direct',
     )

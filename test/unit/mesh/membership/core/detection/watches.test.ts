@@ -22,7 +22,7 @@ const MEMBERS = ['a', 'b', 'c', 'd', 'e', 'f']
 
 type Answer = 'ack' | 'silence'
 
-/** Runs the machine; the members answer pings as told, and the subject's port does as told. */
+/** Runs the machine; the members answer pings and the subject's port behaves as scripted. */
 class Bench {
   readonly machine: Membership
   readonly effects: Array<{ readonly atMs: number; readonly effect: MembershipEffect }> = []
@@ -408,8 +408,7 @@ describe('a watch', () => {
               .filter(({ effect }) => isPing(effect) && effect.to === 'b').length,
       )
     }
-    // By chance this node's own loss looks calm now and then; half of the observers at once, it
-    // does not.
+    // One observer's own loss may look low by chance, but not that of half of them at once.
     expect(sentBefore.filter((sent) => sent < 30).length).toBeLessThanOrEqual(5)
   })
 

@@ -58,7 +58,7 @@ describe('BroadcastQueue', () => {
     expect(queue.take(updateBytes(record), 9).map(updateSubject)).toEqual(['big'])
   })
 
-  it('skips members that the packet already tells about', () => {
+  it('skips members that the packet already has an update about', () => {
     const queue = new BroadcastQueue()
     queue.push(claim('a'))
     queue.push(claim('b'))

@@ -18,7 +18,7 @@ function registryOf(...claims: readonly NameClaim[]): NameRegistry {
 }
 
 describe('a name', () => {
-  it('is kept by the member that has borne it longest, and reported', () => {
+  it('is kept by the member that has held it longest, and reported', () => {
     const registry = registryOf(claim('12D3KooWyounger', 200))
     expect(registry.handleClaim(1, claim('12D3KooWolder', 100))).toEqual([
       { kind: 'name-conflict', name: 'db1', keeper: '12D3KooWolder', others: ['12D3KooWyounger'] },
@@ -90,7 +90,7 @@ describe('a name', () => {
     ])
   })
 
-  it('that thousands bear costs a few comparisons each, and is reported anew only when the first ones change', () => {
+  it('that thousands claim costs a few comparisons each, and is reported anew only when the first ones change', () => {
     let looks = 0
     const count = 2_000
     const effects: NameEffect[] = []
@@ -119,7 +119,7 @@ describe('a name', () => {
     ])
   })
 
-  it('of a stranger that the registry has not heard of is marked when somebody bears it', () => {
+  it('of a stranger that the registry has not heard of is marked when a member has it', () => {
     expect(registryOf(claim('a', 1)).shownName('12D3KooWstranger', 'db1')).toBe('db1~ranger')
   })
 })

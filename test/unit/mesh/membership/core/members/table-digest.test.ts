@@ -244,7 +244,7 @@ describe('an exchange', () => {
     expect([a.stateOf('c'), a.stateOf('d')]).toEqual(['left', 'suspect'])
   })
 
-  it('tells the reader what is held about it, even a silent tombstone', () => {
+  it('sends the recipient its own row, even a silent tombstone', () => {
     const b = machineOf('b', [])
     b.handleSync(0, {
       from: 'a',

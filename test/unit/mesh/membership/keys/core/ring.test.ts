@@ -24,7 +24,7 @@ const ring = (names: string, part: Partial<Ring> = {}): Ring => ({
 })
 const names = (of: Ring): string => of.keys.map(({ fingerprint }) => fingerprint).join('')
 
-/** What this ring has become after it met the other and was given all its keys. */
+/** Returns this ring after it met the other and was given all its keys. */
 function meet(one: Ring, other: Ring): Ring {
   const merged = mergeRing(one, summarize(other), other.keys, bounds)
   if (!merged.ok) throw new Error(merged.refused)
@@ -73,21 +73,21 @@ describe('a ring that meets another', () => {
     expect(names(meet(ring('a'), removed))).toBe('b')
   })
 
-  it('keeps the removals of keys that it held, however many others it is told of', () => {
+  it('keeps the removals of keys that it held, however many others peers report', () => {
     let own = removeKey(useKey(ring('ab'), 'b') as Ring, 'a', bounds) as Ring
     own = meet(own, ring('b', { removed: ['a'], useVersion: 1 }))
-    const told = (from: number): string[] =>
+    const madeUp = (from: number): string[] =>
       Array.from({ length: 64 }, (_, index) => `made-up-${from + index}`)
-    const afterOne = meet(own, ring('b', { removed: told(0) }))
+    const afterOne = meet(own, ring('b', { removed: madeUp(0) }))
     expect(afterOne.removed).toHaveLength(1 + REMOVALS_HEARD_MAX)
     for (let from = 64; from < 2_000; from += 64)
-      own = meet(own, ring('b', { removed: told(from) }))
+      own = meet(own, ring('b', { removed: madeUp(from) }))
     expect([own.removed.length, own.removed.at(-1)]).toEqual([bounds.removedMax, 'a'])
     expect(names(meet(own, ring('ab')))).toBe('b')
-    // A true removal finds room in a full book.
+    // A true removal finds room in a full list.
     const full = meet(
       { ...own, keys: [key('b'), key('c')] },
-      ring('b', { removed: ['c', ...told(0)] }),
+      ring('b', { removed: ['c', ...madeUp(0)] }),
     )
     expect([names(full), full.removed.slice(-2)]).toEqual(['b', ['a', 'c']])
   })

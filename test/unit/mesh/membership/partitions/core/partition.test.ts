@@ -66,8 +66,8 @@ describe('losses', () => {
     const settled = new Watcher(29).emit('member-failed', ids(6), 10)
     expect(settled.kinds).toEqual([])
     expect(settled.monitor.open).toMatchObject({ away: 6, isReported: false })
-    // The 20th of 100 makes them many; that is later than five times the settling, so they are reported
-    // at once.
+    // The 20th loss of 100 opens the partition; that is later than five times the settling, so they
+    // are reported at once.
     const endless = new Watcher(99).emit('member-failed', ids(60), 300)
     expect(endless.effects[0]).toMatchObject({
       kind: 'partition-suspected',
