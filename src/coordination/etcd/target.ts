@@ -40,7 +40,7 @@ const fileParameters = ['password-file', 'cacert', 'cert', 'key'] as const
 export function readEtcdUrl(text: string, folder: string): EtcdTarget | string {
   const [, scheme, login, hostList = '', query = ''] = urlForm.exec(text) ?? []
   if (scheme === undefined)
-    return 'is no URL of etcd; write etcd://HOST:PORT, with commas between several hosts'
+    return 'is not a URL of etcd; write etcd://HOST:PORT, with commas between several hosts'
   const hosts = hostList.split(',').map(readHost)
   if (!hosts.every((host) => host !== null))
     return 'names a host without the form HOST:PORT, such as etcd1:2379 or [::1]:2379'

@@ -212,7 +212,7 @@ export class Belonging {
     this.#inTurn(async () => {
       if (this.#group !== null) await writeGroup(dataDir, this.#group)
     }).catch((error: unknown) =>
-      log.warn({ err: error }, 'the voters of the coordination group could not be noted on disk'),
+      log.warn({ err: error }, 'the voters of the coordination group could not be saved to disk'),
     )
     return true
   }

@@ -37,7 +37,7 @@ export async function readGroup(dataDir: string): Promise<KnownGroup | null> {
         ? { id, voters, replaced, voterId }
         : null,
     nextStep:
-      'Remove the folder coordination in the data folder, and start the node again: it joins the group anew.',
+      'Remove the folder coordination in the data folder, and start the node again: it rejoins the group.',
   })
 }
 

@@ -50,7 +50,7 @@ it('reads user, password and files of etcd', () => {
 
 it.each([
   ['off', 'is "off"; it takes on, or the URL of etcd'],
-  ['etcd:/etcd1', 'is no URL of etcd; write etcd://HOST:PORT'],
+  ['etcd:/etcd1', 'is not a URL of etcd; write etcd://HOST:PORT'],
   ['etcd://etcd1:0', 'names a host without the form HOST:PORT'],
   [`etcd://${'a,'.repeat(16)}a`, 'names 17 hosts; at most 16 are used'],
   ['etcd://etcd1?ca=x', 'has an unknown parameter; there are password-file, cacert, cert, key'],

@@ -89,7 +89,7 @@ async function openOrReplace(
       if (!message.includes('lock on file')) {
         log.warn(
           { database, path, reason: message },
-          `The table cache of ${database} is unusable and is built anew.`,
+          `The table cache of ${database} is unusable and is rebuilt.`,
         )
         await removeCacheFile(path)
         return await openDatabase(path, configuration)

@@ -133,7 +133,7 @@ export class DataFilesEngine implements DuckDbEngine {
   async #replace(before: Current, isDamaged: boolean): Promise<void> {
     const { log, database } = this.#options
     if (isDamaged) {
-      log.warn({ database }, `The table cache of ${database} is damaged and is built anew.`)
+      log.warn({ database }, `The table cache of ${database} is damaged and is rebuilt.`)
       await before.engine.close()
       before.cache.release()
       if (before.cache.path !== null) await removeCacheFile(before.cache.path)

@@ -72,7 +72,7 @@ export class LiveTable {
         successors.length === 0
           ? {
               message: `the table ${this.name} has lost its file: ${names.slice(0, 3).join(', ')} is gone`,
-              nextStep: 'Put the file back, or ask SHOW TABLES for the tables that are there.',
+              nextStep: 'Put the file back, or run SHOW TABLES to list the tables.',
             }
           : {
               message: `there is no table ${this.name} any more: the sheets of ${names.join(', ')} have changed`,

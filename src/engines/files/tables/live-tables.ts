@@ -190,13 +190,13 @@ export class LiveTables {
   }
 
   #fileError(file: string): MeshError {
-    const parts = file.split('/').at(-1) ?? file
-    const table = tableName(stemOf(parts))
+    const name = file.split('/').at(-1) ?? file
+    const table = tableName(stemOf(name))
     return permissionError(
       `${file} is a file, and a query reaches only the tables of its database`,
       this.#tables.has(table)
         ? `Write ${table}, the table of this file.`
-        : 'Ask SHOW TABLES for the tables.',
+        : 'Run SHOW TABLES to list the tables.',
     )
   }
 

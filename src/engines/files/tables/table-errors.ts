@@ -48,7 +48,7 @@ export function cacheError(table: string, error: unknown): MeshError {
   if (!isCacheFull({ message }))
     return tableError({
       message: `the table ${table} could not be read: ${message}`,
-      nextStep: 'Ask again. If it stays, correct the file or the settings of the table.',
+      nextStep: 'Try again. If the error persists, correct the file or the settings of the table.',
     })
   return new MeshError(
     'ERR_TABLE_FILE',
@@ -56,7 +56,7 @@ export function cacheError(table: string, error: unknown): MeshError {
     {
       nextStep: message.includes('Out of Memory')
         ? 'Give the database more memory, such as memory=4GB.'
-        : 'Free space on the disk that holds the data folder, then ask again.',
+        : 'Free space on the disk that holds the data folder, then try again.',
       details: { table },
     },
   )

@@ -161,7 +161,7 @@ export class TableRefresher {
       if (error !== CHANGED) throw error
       throw tableError({
         message: `the files of the table ${table.name} change while they are read`,
-        nextStep: 'Write a new file beside the old one and rename it, or ask again later.',
+        nextStep: 'Write a new file beside the old one and rename it, or try again later.',
       })
     }
   }

@@ -25,7 +25,7 @@ export async function checkTypes(
     const reason = TYPE_NAME.test(type) ? await refusal(connection, type) : ''
     if (reason !== null)
       throw tableError({
-        message: `The type "${type}" of column ${column} is no DuckDB type.${reason}`,
+        message: `The type "${type}" of column ${column} is not a DuckDB type.${reason}`,
         nextStep: `Set types.${column} of the table to one such as VARCHAR, BIGINT or DECIMAL(18,2).`,
       })
   }

@@ -157,7 +157,7 @@ export function encodingNotices(
         {
           ...common,
           kind: 'damaged-letters',
-          message: `Line ${damagedLine} has bytes that are no ${encoding}. They became \ufffd.`,
+          message: `Line ${damagedLine} has bytes that are not valid ${encoding}. They became \ufffd.`,
           line: damagedLine,
         },
       ]

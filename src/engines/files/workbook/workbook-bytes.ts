@@ -22,7 +22,7 @@ export async function readWorkbookBytes(path: string, name: string): Promise<Buf
   if (signature !== ZIP)
     throw fileError(
       { file: name },
-      'this is no Excel workbook.',
+      'this is not an Excel workbook.',
       'Save it in Excel again, as an Excel workbook (.xlsx) or as CSV.',
     )
   if (bytes.subarray(0, 100).includes('opendocument'))

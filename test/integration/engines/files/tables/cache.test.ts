@@ -27,7 +27,7 @@ describe('the cache of tables', () => {
     return (JSON.parse(comment) as { readAtMs: number }).readAtMs
   }
 
-  it('survives a restart, and is built anew for other settings', async () => {
+  it('survives a restart, and is rebuilt for other settings', async () => {
     const first = await readAtMs('t')
     expect(await readAtMs('t')).toBe(first)
     const engine = await folder.serve({ tables: { t: { types: { a: 'VARCHAR' } } } })
@@ -48,7 +48,7 @@ describe('the cache of tables', () => {
     const log = createRecordingLog()
     engine = await folder.serve({ log })
     expect(await rows(engine, 'SELECT count(*), max(a) FROM t')).toEqual([[300_000n, 299_999n]])
-    expect(log.lines.join()).toMatch(/warn .*is built anew/)
+    expect(log.lines.join()).toMatch(/warn .*is rebuilt/)
     await engine.close()
     await writeFile(await cacheFile(), 'no database')
     engine = await folder.serve()

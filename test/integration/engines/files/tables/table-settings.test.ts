@@ -22,7 +22,7 @@ describe('settings of tables', () => {
       const engine = await folder.serve({ tables: { orders: { types: { zip: type } } } })
       await expect(rows(engine, 'FROM orders')).rejects.toMatchObject({
         code: 'ERR_TABLE_FILE',
-        message: expect.stringContaining(`The type "${type}" of column zip is no DuckDB type.`),
+        message: expect.stringContaining(`The type "${type}" of column zip is not a DuckDB type.`),
         nextStep: 'Set types.zip of the table to one such as VARCHAR, BIGINT or DECIMAL(18,2).',
       })
       await engine.close()
