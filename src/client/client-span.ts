@@ -21,7 +21,10 @@ export function isTelemetryRegistered(): boolean {
   return registry?.trace !== undefined
 }
 
-/** @throws what `send` throws */
+/**
+ * Sends the request inside a client span.
+ * @throws the errors of `send`
+ */
 export async function withClientSpan(
   request: QueryRequest,
   send: (request: QueryRequest) => Promise<QueryResponse>,

@@ -31,7 +31,7 @@ export async function connect(options: ConnectOptions = {}): Promise<Client> {
   return await connectAs(false, options)
 }
 
-/** `connect` for `rdb`, which gets in when programs have taken all places of the local node. */
+/** Connects for `rdb`, which has reserved slots at the local node. */
 export async function connectCommandLine(options: ConnectOptions = {}): Promise<Client> {
   return await connectAs(true, options)
 }
@@ -72,7 +72,7 @@ async function openSeveral(
       nextStep: 'Name at least one node, or leave it out for the local node.',
     })
   const { SeveralNodes } = await import('./several-nodes.ts')
-  // Its loading must not count as a delay of the first node.
+  // Load this module now, so that its loading does not count as a delay of the first node.
   await import('./remote-node.ts')
   const open = (node: string, own: AbortSignal | undefined): Promise<NodeLink> =>
     NodeLink.open({ ...options, node }, own, null)

@@ -15,11 +15,11 @@ import type { ConnectOptions } from './types.ts'
 export interface LinkOptions extends Omit<ConnectOptions, 'node'> {
   /** Null for the local node. */
   readonly node: string | null
-  /** The client is `rdb`, for which the local node keeps places. */
+  /** The client is `rdb`, for which the local node reserves slots. */
   readonly isCommandLine?: boolean
 }
 
-/** A healthy node on a busy machine may take this long to answer. */
+/** A timeout below this is too short even for a healthy node on a busy machine. */
 const hastyMs = 100
 
 interface Opener extends AskedNode, Omit<RemoteNode, 'ping'>, Partial<Pick<RemoteNode, 'ping'>> {
@@ -152,7 +152,7 @@ async function localOpener(
         return await openLocal(node, COMMAND_LINE_QUERY_PROTOCOL, signal)
       } catch (error) {
         if (!(error instanceof MeshError) || error.code !== 'ERR_PROTOCOL') throw error
-        // Nodes before 0.3 have no such places.
+        // Nodes before 0.3 have no reserved slots.
         return await openLocal(node, protocol, signal)
       }
     },

@@ -2,13 +2,13 @@ import type * as QueryResults from './query-result.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryResult } from './types.ts'
 
-/** Kept, because even the import of a loaded module takes as long as sending a query. */
+/** Cached, because even importing a loaded module takes as long as sending a query. */
 let decoder: typeof QueryResults | null = null
 
-/** Decodes an answer. Loads the decoder while the node works on the first query. */
+/** Decodes a response. Loads the decoder while the node works on the first query. */
 export async function openResult(answer: Promise<QueryResponse>): Promise<QueryResult> {
   if (decoder === null) {
-    // The answer may fail before the decoder is there.
+    // The query may fail while the decoder loads; avoid an unhandled rejection.
     answer.catch(() => undefined)
     decoder = await import('./query-result.ts')
   }

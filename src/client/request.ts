@@ -13,7 +13,7 @@ import type { QueryOptions, RouteWishes } from './types.ts'
 const timeoutMsDefault = 30_000
 /** The longest delay of a timer, about 24 days. */
 const timeoutMsMax = 2 ** 31 - 1
-/** The type check keeps the list complete. */
+/** Names of the route hints. The type check keeps the list complete. */
 const wishNames = Object.keys({
   localOnly: 0,
   preferRemote: 0,
@@ -59,7 +59,7 @@ export function toRequest(sql: string, options: QueryOptions = {}): QueryRequest
   }
 }
 
-/** Only the engine reads positions, so this refuses just what no position can be. */
+/** Checks only the form of a position, since only the engine can parse it. */
 function checkPosition(after: unknown): void {
   if (after === undefined || after === '') return
   if (

@@ -15,7 +15,10 @@ const SESSIONS_MAX = 10_000
 export class SessionPositions {
   readonly #positions = new Map<string, string>()
 
-  /** @throws what `send` throws */
+  /**
+   * Sends a request with its session's position, and records the new one.
+   * @throws the errors of `send`
+   */
   async send(
     request: QueryRequest,
     send: (request: QueryRequest) => Promise<QueryResponse>,
@@ -35,7 +38,7 @@ export class SessionPositions {
       })
       return { ...response, batches }
     } catch (error) {
-      // The session has been told of its loss, and goes on from here.
+      // The error reports the lost write once; the session continues from the new position.
       if (error instanceof MeshError && error.code === 'ERR_WRITE_LOST')
         this.#learn(key, error.details['position'])
       throw error

@@ -1,11 +1,10 @@
 /**
- * Sends requests to the first node of a list that answers, and to the next one when it dies or
- * hangs. Later it returns to a node that stands before it.
+ * Sends requests to the first node of a list that responds, and fails over to the next when it dies
+ * or hangs. Later it fails back to a node that stands earlier in the list.
  *
- * A request that no node has started is sent again as it is. One that may have started is sent
- * again within a read-only transaction: a read gives its rows there, and a write is refused without
- * an effect, so that its sender gets the error of the loss. Once rows have come, nothing is sent
- * again.
+ * A request that no node has started is retried as it is. One that may have started is retried in a
+ * read-only transaction: a read returns its rows, and a write is refused without effect, so that
+ * the caller gets the original error. Nothing is retried once rows have arrived.
  */
 import { randomBytes } from 'node:crypto'
 import { systemClock } from '../base/system-clock.ts'
@@ -34,7 +33,7 @@ export interface SeveralNodesOptions {
 interface Place {
   readonly index: number
   readonly link: Link
-  /** Finds out when the node hangs. */
+  /** Detects that the node hangs. */
   readonly silent: SilentPeers
   /** Requests whose result has not ended. */
   inFlight: number
@@ -42,14 +41,14 @@ interface Place {
   isLeft: boolean
 }
 
-/** A node that has not answered by then is no longer waited for alone. */
+/** If a node has not responded after this time, the next one is dialled in parallel. */
 const NEXT_AFTER_MS = 1_000
 const RETURN_AFTER_MS = 10_000
-/** Time for the answer to a ping. */
+/** Ping timeout. */
 const HANGS_AFTER_MS = 1_000
-/** Reads that are sent again at a time, so that the next node is not flooded. */
+/** Maximum concurrent read retries, so that the next node is not flooded. */
 const AGAIN_MAX = 16
-/** Statements that need no try to know that they write. */
+/** First words of statements that certainly write. */
 const WRITE_WORDS: ReadonlySet<string> = new Set(
   'INSERT UPDATE DELETE MERGE TRUNCATE CREATE ALTER DROP COPY CALL GRANT REVOKE'.split(' '),
 )
@@ -57,7 +56,7 @@ const WRITE_WORDS: ReadonlySet<string> = new Set(
 export class SeveralNodes implements RequestSender {
   readonly #options: SeveralNodesOptions
   readonly #clock: Clock
-  /** Places of open transactions by id, whose steps have no other. */
+  /** The connection of each open transaction, by id. All its steps must use it. */
   readonly #transactions = new Map<string, Place>()
   readonly #places = new Set<Place>()
   #current: Place | null = null
@@ -107,7 +106,7 @@ export class SeveralNodes implements RequestSender {
         if (place === null || signal?.aborted === true) throw loss ?? error
         if (!isLoss(error)) throw mayHaveStarted && loss !== null ? withRepeat(loss, error) : error
         this.#leave(place)
-        // A begin that was not answered has kept nothing.
+        // An unanswered `begin` has committed nothing.
         mayHaveStarted ||= error.details['started'] !== 'no' && transaction === undefined
         loss ??= error
         if (mayHaveStarted && isCertainWrite(request.sql)) throw loss
@@ -122,7 +121,7 @@ export class SeveralNodes implements RequestSender {
     await Promise.all([...this.#places].map(({ link }) => link.close()))
   }
 
-  /** If the node hangs, the answer of another one may come before its own. */
+  /** Sends the request, and hedges it on another node if this one hangs. */
   async #askUnlessSilent(
     place: Place,
     request: QueryRequest,
@@ -152,7 +151,7 @@ export class SeveralNodes implements RequestSender {
     }
   }
 
-  /** Null when the request must not be sent twice, or no other node answers it. */
+  /** Sends the request to another node. Returns null if it is refused or fails there. */
   async #askBeside(
     request: QueryRequest,
     signal: AbortSignal | undefined,
@@ -167,7 +166,10 @@ export class SeveralNodes implements RequestSender {
     }
   }
 
-  /** @throws MeshError also ERR_READ_ONLY when the statement writes */
+  /**
+   * Retries a request that may have started, allowing it only to read.
+   * @throws MeshError also ERR_READ_ONLY when the statement writes
+   */
   async #readAgain(
     place: Place,
     request: QueryRequest,
@@ -176,7 +178,7 @@ export class SeveralNodes implements RequestSender {
     const deadlineMs = this.#clock.nowMs() + request.timeoutMs
     const release = this.#retries.tryAcquire() ?? (await this.#waitForRetrySlot(request.timeoutMs))
     try {
-      // The tables of the mesh cannot be written, and have no transactions.
+      // The mesh tables cannot be written, and have no transactions.
       return request.database === MESH_DATABASE
         ? await this.#ask(place, { ...request, timeoutMs: this.#left(deadlineMs) }, signal)
         : await this.#readOnly(place, request, signal, deadlineMs)
@@ -216,7 +218,7 @@ export class SeveralNodes implements RequestSender {
       signal,
     )
     const life = begun.batches[Symbol.asyncIterator]()
-    // Its end rolls the transaction back.
+    // Ending the result of the `begin` rolls the transaction back.
     const end = (): void => {
       life.return?.().catch(() => undefined)
     }
@@ -236,7 +238,7 @@ export class SeveralNodes implements RequestSender {
     }
   }
 
-  /** Waits for the first rows: until they come, the request can be sent again. */
+  /** Sends the request and waits for its first rows, since it can be retried until they arrive. */
   async #ask(
     place: Place,
     request: QueryRequest,
@@ -272,7 +274,7 @@ export class SeveralNodes implements RequestSender {
     return await withDeadline(bound, () => opening)
   }
 
-  /** The first node that answers. The preferred ones have a start. */
+  /** Connects to the first node that responds. Preferred nodes get a head start. */
   #openFirst(): Promise<Place> {
     const { nodes, open } = this.#options
     const all = [...nodes.keys()]
@@ -364,8 +366,8 @@ function tooLate(): MeshError {
 }
 
 /**
- * The first loss stays the error: the statement may be a write that took effect there, which the
- * error of the repeated read would deny.
+ * Adds the retry's error to the original loss, which stays the error: the statement may be a write
+ * that took effect on the lost node.
  */
 function withRepeat(loss: MeshError, error: unknown): MeshError {
   if (!(error instanceof MeshError) || error.code === 'ERR_READ_ONLY') return loss
@@ -376,7 +378,7 @@ function withRepeat(loss: MeshError, error: unknown): MeshError {
   )
 }
 
-/** The node is gone, or about to be. */
+/** Whether the error means that the node is gone, or is shutting down. */
 function isLoss(error: unknown): error is MeshError {
   return (
     error instanceof MeshError && (error.code === 'ERR_NO_NODE' || error.code === 'ERR_DRAINING')

@@ -45,7 +45,7 @@ export async function runTransaction<T>(
   const transaction = await OpenTransaction.begin(send, database, options)
   let result: T
   try {
-    // It must come before all others.
+    // The isolation level must be set before any other statement.
     if (isolation !== null) await transaction.query(isolation)
     result = await work(transaction)
   } catch (error) {

@@ -31,7 +31,7 @@ export interface ConnectOptions {
 }
 
 export interface QueryOptions {
-  /** May be left out if the mesh has only one. */
+  /** Name of the database. May be left out if the mesh has only one. */
   readonly database?: string
   readonly parameters?: readonly QueryValue[]
   readonly priority?: Priority
@@ -86,7 +86,7 @@ export interface Client {
   /**
    * Runs `work` in a transaction on one copy of the database, and commits when it resolves, or
    * rolls back when it throws. Never retries by itself: after ERR_TRANSACTION_LOST or
-   * ERR_TRANSACTION_CONFLICT nothing was kept, and you may run it again.
+   * ERR_TRANSACTION_CONFLICT nothing was committed, and you may run it again.
    * @throws MeshError also ERR_TRANSACTION_ABORTED, ERR_QUERY_AMBIGUOUS if the commit was not
    * answered; what `work` throws
    */
@@ -108,7 +108,10 @@ export interface TransactionOptions {
   readonly readOnly?: boolean
   /** Default: that of the server, the database or the role. */
   readonly isolation?: IsolationLevel
-  /** For the whole transaction. Default 600,000. The node has its own limits: docs/OPTIONS.md. */
+  /**
+   * Timeout for the whole transaction. Default 600,000. The node has its own limits: see
+   * docs/OPTIONS.md.
+   */
   readonly timeoutMs?: number
   /** Aborting rolls back. */
   readonly signal?: AbortSignal
@@ -129,10 +132,10 @@ export interface Transaction {
   /** The node that runs the transaction, and why. */
   readonly route: RouteReport | null
   /**
-   * One query at a time: read its result to the end, or leave the loop, before the next. After a
+   * Runs a statement. Read its result to the end, or leave the loop, before the next query. After a
    * failed query the transaction can only be rolled back, wholly or to a savepoint.
-   * @throws MeshError ERR_TRANSACTION_BUSY, ERR_TRANSACTION_ABORTED, ERR_TRANSACTION_LOST, and as
-   * any query
+   * @throws MeshError ERR_TRANSACTION_BUSY, ERR_TRANSACTION_ABORTED, ERR_TRANSACTION_LOST, and the
+   * errors of any query
    */
   query(sql: string, options?: TransactionQueryOptions): Promise<QueryResult>
 }

@@ -31,9 +31,9 @@ export interface ResultReceiver {
   ): AsyncIterableIterator<EngineBatch, undefined>
 }
 
-/** The index gives the bit and the number that travel. Append only. */
+/** A codec's index gives its bit and its number on the wire. Append only. */
 const codecs: readonly Codec[] = ['zstd', 'deflate']
-/** From Node 22.15 on. */
+/** Node has zstd from version 22.15 on. */
 const hasZstd = process.versions['zstd'] !== undefined
 /** Codecs of this process, best first. */
 const own: readonly Codec[] = hasZstd ? codecs : ['deflate']
@@ -47,12 +47,12 @@ export const OWN_COMPRESSIONS: number = own.reduce(
   0,
 )
 
-/** 0 means no codec. */
+/** Returns the codec's number on the wire; 0 means no codec. */
 export function numberOfCodec(codec: Codec | null): number {
   return codec === null ? 0 : codecs.indexOf(codec) + 1
 }
 
-/** Undefined for a codec that is unknown, or that was not offered. */
+/** Returns the codec for a wire number; undefined if it is unknown or was not offered. */
 export function codecOfNumber(number: number, offered: number): Codec | null | undefined {
   if (number === 0) return null
   const codec = codecs[number - 1]
@@ -91,7 +91,7 @@ export class Compression {
     this.#rttMs = rttMs
   }
 
-  /** The receiver for the answer to a request to that peer. */
+  /** Creates the receiver for a response from the target. */
   receiver(target: string): ResultReceiver {
     const link = this.#inbound.link(target)
     const isOffered = mayPay(this.mode, {
@@ -128,7 +128,10 @@ export class Compression {
     })
   }
 
-  /** The sender for a result, or null if compression cannot pay. `offered` is the client's mask. */
+  /**
+   * Creates the sender for a result; null if compression cannot pay. `offered` is the client's
+   * mask.
+   */
   sender(offered: number, remote: StreamRemote): CompressingSender | null {
     // A client on this host may read slowly, but its link is fast.
     if (

@@ -1,9 +1,9 @@
 /**
- * Asks an engine for the parameters and columns of a statement without running it. The question is
- * SQL itself, `PREPARE reedbase_description AS statement`, so that it takes the way of any read.
- * Nodes of older versions refuse the keyword, and so never run the statement.
+ * Asks an engine for the parameters and columns of a statement without running it. The request is
+ * plain SQL, `PREPARE reedbase_description AS statement`, so that it is routed like any read. Older
+ * nodes refuse the keyword, and so never run the statement.
  *
- * The answer has no rows, and two structs as columns: the first has a field for each parameter, the
+ * The result has no rows and two struct columns: the first has a field for each parameter, the
  * second one for each column.
  */
 import type { ColumnField } from './results/column-field.ts'
@@ -11,7 +11,7 @@ import { encodeColumnsHeader } from './results/columns-format.ts'
 import { decodeFields } from './results/decoder.ts'
 import type { EngineResult } from './results/encoded-result.ts'
 
-/** In the way of no statement that a program would prepare. */
+/** A statement name that no program is likely to use. */
 export const DESCRIPTION_NAME = 'reedbase_description'
 
 export interface StatementDescription {
@@ -42,5 +42,5 @@ export function decodeDescription({
 }
 
 async function* noBatches(): AsyncGenerator<never, void, void> {
-  // A description is its header.
+  // A description has only a header.
 }

@@ -1,9 +1,8 @@
 /**
- * Limits of the query protocol. Each side enforces them by itself, and trusts the other in none.
+ * Limits of the query protocol. Each side enforces them without trusting the other.
  *
- * SQL and parameters together are bounded by what the receiver announces in Hello, which
- * `encodeRequest` checks. A rule for every query belongs in `QueryService.handle`
- * (node/queries/query-service.ts).
+ * SQL and parameters together are bounded by the size that the receiver announces in Hello, which
+ * `encodeRequest` checks. A rule for every query belongs in `QueryService.handle`.
  */
 import { decodeLimits } from './wire/decoders.ts'
 
@@ -34,8 +33,8 @@ export const SESSION_SEND_BYTES = 6 << 10
 /** Maximum size of a batch, as the engine makes it. */
 export const BATCH_BYTES_MAX = 64 << 20
 /**
- * Fragments of one batch; an honest sender makes at most a quarter of this. The receiver lets
- * the sender go on before it has the whole batch, so only this limit bounds their memory.
+ * Maximum fragments of one batch; an honest sender makes at most a quarter of this. The receiver
+ * grants credit before it has the whole batch, so only this limit bounds their memory.
  */
 export const BATCH_FRAGMENTS_MAX = 1024
 /** Minimum credit that a batch or fragment costs, because an empty one takes memory as well. */
@@ -52,7 +51,7 @@ export const STALL_MS = 30_000
 export const HELLO_TIMEOUT_MS = 10_000
 /** Queries of one stream at a time. A waiting query takes some kilobytes at the server. */
 export const IN_FLIGHT_PER_STREAM_MAX = 16_384
-/** Programs with a client on the local socket of a node. The command line has places of its own. */
+/** Maximum client programs on a node's local socket. The command line has reserved slots. */
 export const LOCAL_CLIENTS_MAX = 256
 /** Bulk streams from one client to one server. */
 export const BULK_STREAMS_MAX = 8

@@ -1,9 +1,9 @@
 /**
  * Result batches with an observer between their source and their reader.
  *
- * This is not an async generator, because the `return()` of a generator runs no `finally` before
- * the first `next()`, and waits for a pending `next()`: a reader that leaves would keep everything
- * upstream running. `PassedBatches` passes `return()` on at once in both cases.
+ * This is not an async generator, because a generator's `return()` runs no `finally` before the
+ * first `next()`, and waits for a pending `next()`: a reader that abandons the result would keep
+ * everything upstream running. `PassedBatches` passes `return()` on at once in both cases.
  */
 import type { EngineBatch } from './results/encoded-result.ts'
 

@@ -1,8 +1,8 @@
-/** Tells what the failure of one step means for the whole transaction. */
+/** Translates the failure of one step into its consequence for the whole transaction. */
 import { MeshError } from '../base/errors.ts'
 import type { TransactionStep } from './wire/types.ts'
 
-/** The connection to the transaction is lost. */
+/** Errors that mean that the connection to the transaction is lost. */
 const wayLost: ReadonlySet<string> = new Set([
   'ERR_PEER_UNREACHABLE',
   'ERR_QUERY_BROKEN',
@@ -20,8 +20,8 @@ const unanswered: ReadonlySet<string> = new Set([
 ])
 
 /**
- * Returns ERR_TRANSACTION_LOST if the connection is lost, in which case nothing was kept, and
- * ERR_QUERY_AMBIGUOUS for a commit that was sent but not answered. Other errors stay as they are.
+ * Returns ERR_TRANSACTION_LOST if the connection is lost, in which case nothing was committed, and
+ * ERR_QUERY_AMBIGUOUS for a commit that was sent but not answered. Other errors pass unchanged.
  */
 export function transactionLoss(error: unknown, step: TransactionStep['step']): unknown {
   if (!(error instanceof MeshError)) return error

@@ -13,8 +13,8 @@ import type { Codec } from './compression.ts'
 
 export const QUERY_PROTOCOL = '/reedbase/query/1.0'
 /**
- * The same for `rdb` on the local socket, where it has places of its own: operators must get in
- * when programs have taken all others.
+ * The query protocol for `rdb` on the local socket. It has reserved slots, so that operators can
+ * connect when programs have taken all others.
  */
 export const COMMAND_LINE_QUERY_PROTOCOL = '/reedbase/query/1.0/command-line'
 
@@ -33,7 +33,7 @@ export type ExplainRequest = Pick<
   'database' | 'sql' | 'parameters' | 'hints' | 'priority'
 >
 
-/** Observes what the handler finds out about a query, even if it never gets an answer. */
+/** Observes what the handler finds out about a query, even if the query gets no response. */
 export interface QueryWatch {
   handleClassified(access: QueryRequest['access'], priority: Priority): void
   handleDecision(

@@ -132,13 +132,13 @@ export class BulkReceiver implements QueryBulkStream {
       query.fail(decodeFailure(frame.failure))
       return true
     }
-    // The query ended before the Attach arrived. The multiplexed stream tells how.
+    // The query ended before the Attach arrived. The multiplexed stream reports its outcome.
     if (frame.cancel !== undefined && frame.cancel.id === this.#id && query !== null)
       this.#free(query)
     return true
   }
 
-  /** The last frame of the query has arrived. */
+  /** Frees the stream for the next query, after the last frame of this one. */
   #free(query: ClientQuery): void {
     this.#drainTimer?.cancel()
     this.#drainTimer = null

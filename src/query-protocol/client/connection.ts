@@ -44,9 +44,9 @@ export class ClientConnection implements QueryConnection {
   readonly opened: Promise<void>
   readonly #options: ClientConnectionOptions
   readonly #queries = new QueryTable<ClientQuery>()
-  /** Queries that came while the stream was being opened. */
+  /** Queries that wait for the stream to open. */
   readonly #waiting = new Set<ClientQuery>()
-  /** Begins of open transactions. Each is a query that ends with its transaction. */
+  /** The `begin` requests of open transactions. Each stays in flight until its transaction ends. */
   readonly #begun = new Set<ClientQuery>()
   readonly #opening = new AbortController()
   readonly #alarm: Alarm
@@ -302,8 +302,8 @@ export class ClientConnection implements QueryConnection {
 
   #handleFailure(failure: Failure): void {
     if (failure.id !== 0) return this.#queries.get(failure.id)?.fail(decodeFailure(failure))
-    // The server closes the stream, and has not begun any query without an answer. The next query
-    // opens another stream.
+    // The server is closing the stream. It has not started any query that has no response yet. The
+    // next query opens another stream.
     this.#options.onClosed()
     for (const query of this.#queries.values())
       if (!query.hasResponse) query.fail(decodeFailure(failure))
@@ -311,11 +311,11 @@ export class ClientConnection implements QueryConnection {
 
   #handleResponse(response: Response): boolean {
     const query = this.#queries.get(response.id)
-    // The query was cancelled or timed out while the answer was on its way.
+    // The query was cancelled or timed out while the response was in flight.
     if (query === undefined) return true
     if (!query.handleResponse(response)) return false
     if (response.end !== undefined) this.#reportLoad(query.trailer, response.end.inFlight)
-    // The answer to a begin brings only its end, so it needs no bulk stream.
+    // The response to a `begin` has no batches, so it needs no bulk stream.
     if (response.end === undefined) {
       if (query.request.transaction?.step !== 'begin') this.#bulk?.attach(response.id, query)
       else if (this.#queries.has(response.id)) this.#begun.add(query)
@@ -328,8 +328,8 @@ export class ClientConnection implements QueryConnection {
   }
 
   /**
-   * With `asIs` the queries get the error itself, otherwise one that tells whether they may have
-   * run.
+   * Closes the connection and fails its queries: with `error` itself if `asIs`, otherwise with an
+   * error that says whether they may have run.
    */
   #shut(error: Error, asIs: boolean): void {
     if (this.#closed) return

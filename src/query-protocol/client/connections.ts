@@ -19,7 +19,7 @@ import { unlessAborted } from '../../base/unless-aborted.ts'
 export interface QueryConnectionsOptions extends Partial<ClientLimits> {
   /** Opens a stream to a peer, or to a local socket. */
   readonly open: ClientOptions['open']
-  /** Absent: requests no compressed batches. */
+  /** Without it, the client requests no compressed batches. */
   readonly compression?: Compression
   readonly clock?: Clock
   readonly log?: Log
@@ -40,11 +40,11 @@ export class QueryConnections {
   }
 
   /**
-   * Resolves with the head of the answer. Until then a broken stream is ERR_PEER_UNREACHABLE, with
-   * `details.started` 'no' if the request cannot have reached the target, otherwise 'unknown';
-   * afterwards `batches` throws ERR_QUERY_BROKEN with `details.rowsDelivered`. An error of the
-   * target comes as it is, with `details.started` 'no' when the target promises that nothing was
-   * executed.
+   * Sends a query, and resolves with the head of the response. A stream that breaks before that
+   * gives ERR_PEER_UNREACHABLE, with `details.started` 'no' if the request cannot have reached the
+   * target, otherwise 'unknown'. After that, `batches` throws ERR_QUERY_BROKEN with
+   * `details.rowsDelivered`. Errors of the target pass unchanged, with `details.started` 'no' if it
+   * promises that nothing was executed.
    * @throws MeshError also ERR_OVERLOADED, ERR_QUERY_TIMEOUT, ERR_QUERY_CANCELLED,
    * ERR_QUERY_TOO_LARGE, ERR_OPTION_INVALID, ERR_PROTOCOL
    */
@@ -69,7 +69,7 @@ export class QueryConnections {
         ),
       )
     }
-    // A relayed request already names the codecs of its sender, which decompresses the answer.
+    // A relayed request already names the codecs of its sender, which decompresses the response.
     const receiver =
       (request.compressions ?? 0) === 0 ? (this.#compression?.receiver(target) ?? null) : null
     const query = new ClientQuery(this.#options.clock, request, signal ?? null, receiver)
@@ -101,12 +101,12 @@ export class QueryConnections {
     return this.#connections.get(target)?.working ?? 0
   }
 
-  /** Calls the handler with the load that an answer reports of the node that ran the query. */
+  /** Subscribes to the load that each response reports for the node that ran the query. */
   onPeerLoad(handler: PeerLoadHandler): void {
     this.#loadHandlers.push(handler)
   }
 
-  /** Fails the running queries: with ERR_NODE_STOPPED, or as when the far side is lost. */
+  /** Closes all connections, and fails their queries: by default with ERR_NODE_STOPPED. */
   async close(
     reason = new MeshError('ERR_NODE_STOPPED', 'the query client was closed'),
   ): Promise<void> {

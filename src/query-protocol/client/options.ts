@@ -11,13 +11,13 @@ import {
 } from '../limits.ts'
 
 export interface ClientLimits {
-  /** Queries to one target at a time. Refuses more with ERR_OVERLOADED. The target may set less. */
+  /** Maximum concurrent queries to one target; more get ERR_OVERLOADED. The target may lower it. */
   readonly inFlightPerTargetMax: number
   /** Maximum time to open a stream and receive Hello. */
   readonly openTimeoutMs: number
   /** Interval of the checks that close a connection without new queries. */
   readonly idleMs: number
-  /** Large results from one target at a time. More have to wait. */
+  /** Maximum concurrent large results from one target; more have to wait. */
   readonly bulkStreamsMax: number
   readonly bulkWaitersMax: number
   /** Unread bytes of one result. More is faster over long distances, and costs memory. */
@@ -33,14 +33,14 @@ export const CLIENT_LIMITS: ClientLimits = {
   windowBytes: WINDOW_BYTES,
 }
 
-/** Shared by the connections of a client with their bulk streams. */
+/** The limits and dependencies that a client's connections and bulk streams share. */
 export interface ClientOptions extends ClientLimits {
   readonly open: (target: string, protocol: string, signal: AbortSignal) => Promise<ByteStream>
   readonly clock: Clock
   readonly log: Log | null
 }
 
-/** Shared by the bulk streams of one connection. */
+/** The dependencies that the bulk streams of one connection share. */
 export interface BulkOptions extends ClientOptions {
   readonly target: string
   /** Token of the session, from Hello. */

@@ -1,4 +1,4 @@
-/** One query at the client, from the request to the end of its batches, on whichever streams. */
+/** One query at the client, from the request to its last batch, across its streams. */
 import { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { EngineBatch } from '../results/encoded-result.ts'
@@ -13,19 +13,19 @@ import type { QueryRequest, QueryTrailer } from '../wire/types.ts'
 
 /** The part of a stream that its queries use. */
 export interface QueryChannel {
-  /** Tells the server to stop. */
+  /** Asks the server to cancel the query. */
   cancel(query: ClientQuery): void
   /** The query has ended at the client. */
   ended(query: ClientQuery): void
 }
 
 export interface QueryConnection extends QueryChannel {
-  /** If the transport does not have the request, the server cannot have seen it. */
+  /** Whether the transport has taken the request. If not, the server cannot have seen it. */
   isSent(query: ClientQuery): boolean
 }
 
 export interface QueryBulkStream extends QueryChannel {
-  /** The consumer took batches of that size. */
+  /** Reports that the consumer has read batches of this size. */
   consumed(query: ClientQuery, bytes: number): void
 }
 
@@ -95,7 +95,7 @@ export class ClientQuery {
     }
   }
 
-  /** No more frames can come. */
+  /** Whether the query has ended, so that no more frames can come. */
   get ended(): boolean {
     return this.#ended
   }
@@ -186,7 +186,7 @@ export class ClientQuery {
     return true
   }
 
-  /** Null if the batch is compressed without an agreed codec. */
+  /** Builds a batch; null if it is compressed without an agreed codec. */
   #batch(rows: number, bytes: Uint8Array, rawBytes: number | undefined): EngineBatch | null {
     if (rawBytes === undefined) return { rows, bytes }
     return this.#codec === null ? null : { rows, bytes, rawBytes }
@@ -229,7 +229,7 @@ export class ClientQuery {
     }
   }
 
-  /** Ends the query, and tells the server. */
+  /** Ends the query, and cancels it at the server. */
   stop(error: MeshError): void {
     if (this.#ended) return
     const withFacts =

@@ -1,20 +1,20 @@
 /**
- * Tells a peer that hangs from one whose query is slow. While a query waits for its first row, its
- * peer gets pings on the same connection. A process that works answers them at once, however long
- * the query takes.
+ * Distinguishes a hung peer from one whose query is slow. While a query waits for its first row,
+ * its peer is pinged on the same connection. A healthy process responds at once, however long the
+ * query takes.
  *
- * A busy process takes longer. So an answer to any query counts as well, and a peer whose pings
- * took long gets more time for the next ones: leaving it would only add to the load.
+ * A busy process takes longer. So a response to any query counts as well, and a peer with slow
+ * pings gets a longer timeout: failing over would only add to the load.
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 
 export interface SilentPeersParts {
-  /** Resolves when the peer has answered, and rejects when it has not for some seconds. */
+  /** Resolves when the peer responds; rejects after some seconds without a response. */
   readonly ping: (peerId: string) => Promise<unknown>
   /** Usual round-trip time; null while unknown. */
   readonly latencyTo: (peerId: string) => number | null
   readonly clock: Clock
-  /** Time for the answer to a ping, beside some round trips. Default 400. */
+  /** Ping timeout, to which some round trips are added. Default 400. */
   readonly answerMs?: number
 }
 
@@ -26,27 +26,27 @@ interface Wait {
 interface Pulse {
   /** Queries that wait for the peer, oldest first. */
   readonly waits: Set<Wait>
-  /** Time of the last answer, or of the end of a ping without one. */
+  /** Time of the last response, or of the end of a failed ping. */
   heardMs: number
   /** Longest time of a recent ping. */
   slowestMs: number
   isPinged: boolean
-  /** Time of the ping that was not answered; null while the peer answers. */
+  /** Time of the unanswered ping; null while the peer responds. */
   silentSinceMs: number | null
 }
 
 const LOOK_EVERY_MS = 150
-/** Time without a first row or a ping's answer after which a peer gets the next ping. */
+/** A peer is pinged after this time without a first row or a ping response. */
 const PING_AFTER_MS = 300
-/** With both times above this stays below 1 s. */
+/** Default ping timeout. With the two times above, detection stays below 1 s. */
 const ANSWER_MS = 400
 const ROUND_TRIPS = 4
-/** Time for an answer, as a multiple of the longest time that one took recently. */
+/** The ping timeout grows to this multiple of the slowest recent ping. */
 const PATIENCE = 3
 const PATIENCE_MS_MAX = 5_000
-/** A peer that was slow once is trusted to be fast after some fast answers. */
+/** The slowest ping's time decays by this factor with each later ping. */
 const FORGETTING = 0.7
-/** By then the membership has judged the peer. */
+/** Drop the record after 60 s: SWIM has decided by then. */
 const FORGET_MS = 60_000
 
 export class SilentPeers {
@@ -63,8 +63,8 @@ export class SilentPeers {
   }
 
   /**
-   * Watches the peer for a query, until the returned function is called, which is told whether the
-   * peer has answered. `onSilent` is called once if the peer hangs, at once if that is known.
+   * Watches the peer for one query. Call the returned function to stop, with whether the peer has
+   * responded. `onSilent` is called once if the peer hangs, at once if that is known already.
    */
   watch(peerId: string, onSilent: () => void): (hasAnswered: boolean) => void {
     const nowMs = this.#parts.clock.nowMs()
@@ -91,7 +91,7 @@ export class SilentPeers {
     }
   }
 
-  /** One timer for all queries, because most end before it is due. */
+  /** Schedules the next check. All queries share one timer, because most end before it fires. */
   #look(): void {
     if (this.#isLooking) return
     this.#isLooking = true
@@ -103,7 +103,7 @@ export class SilentPeers {
     })
   }
 
-  /** False if the peer needs no further look. */
+  /** Pings the peer if that is due. Returns false if it needs no further check. */
   #lookAt(peerId: string, pulse: Pulse): boolean {
     const { waits, heardMs, silentSinceMs, isPinged } = pulse
     const nowMs = this.#parts.clock.nowMs()
@@ -130,7 +130,7 @@ export class SilentPeers {
     let timer: Timer | null = null
     const wait = (dueMs: number): void => {
       timer = clock.setTimer(dueMs - clock.nowMs(), () => {
-        // If this process was too busy to read the answer, it is not the peer that hangs.
+        // A late timer means that this process was too busy to read the response: wait longer.
         if (clock.nowMs() - dueMs > LOOK_EVERY_MS) wait(clock.nowMs() + LOOK_EVERY_MS)
         else if (pulse.heardMs > sentMs && pulse.heardMs + limitMs > clock.nowMs())
           wait(pulse.heardMs + limitMs)

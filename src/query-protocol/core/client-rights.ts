@@ -13,7 +13,7 @@ export interface ClientRights {
 }
 
 /**
- * Checks a request whose answer tells about every database.
+ * Checks a request whose response covers every database.
  * @param what completes "… may not"
  * @throws MeshError ERR_FORBIDDEN
  */

@@ -23,29 +23,27 @@ export type CompressionMode = (typeof COMPRESSION_MODES)[number]
 export const COMPRESSED_BYTES_MIN = 4 << 10
 /** 256 Mbit/s: a link at or above it is fast. */
 export const SLOW_BYTES_PER_SECOND = 32_000_000
-/**
- * A closer peer is on the same host or behind the same switch, where processors are the bottleneck.
- */
+/** A closer peer is on the same host or switch, where the CPU is the bottleneck. */
 export const NEAR_RTT_MS = 1
-/** Fewer bytes say more about buffers than about the link. */
+/** Minimum sample size: fewer bytes say more about buffers than about the link. */
 const evidenceBytesMin = 256 << 10
 /** Bytes above which the figures of a link are halved, so that old ones fade. */
 const memoryBytes = 4 << 20
 /** Time after which the figures of a link are dropped: paths change. */
 const memoryMs = 5 * 60_000
-/** Links remembered in each direction, those used last. */
+/** Number of most recently used links that are remembered in each direction. */
 export const LINKS_MAX = 1_000
 
 const margin = 2
-/** Compressed share of a batch, and compression speed, until there is a batch to judge by. */
+/** Assumed compression ratio and speed, until a batch has been measured. */
 const ratioAssumed = 0.5
 const bytesPerMsAssumed = 200_000
 /**
- * The fastest recent batch tells the time to compress, because slower ones also waited for a
- * processor. It grows by this factor with each later batch, so that old figures fade.
+ * The fastest recent batch gives the compression time, because slower ones also waited for a CPU.
+ * The estimate grows by this factor with each later batch, so that old figures fade.
  */
 const slowerPerBatch = 1.05
-/** Batches sent as they are after one that did not pay. */
+/** Number of batches sent uncompressed after one that did not pay. */
 const pauseBatches = 32
 
 /** Bytes over one direction of a link, and the time for which one side waited for them. */
@@ -54,7 +52,7 @@ export class LinkRate {
   #waitedMs = 0
   #atMs = -Infinity
 
-  /** Null without enough bytes in the last five minutes; Infinity when nobody waited. */
+  /** Returns the bandwidth: null without enough recent bytes, Infinity if nobody waited. */
   bytesPerSecond(nowMs: number): number | null {
     if (nowMs - this.#atMs > memoryMs || this.#bytes < evidenceBytesMin) return null
     return (this.#bytes * 1_000) / this.#waitedMs
@@ -83,7 +81,7 @@ export class LinkRates {
     return this.#links.get(peer)?.bytesPerSecond(nowMs) ?? null
   }
 
-  /** The link for a result on its way to or from that peer. */
+  /** Returns the peer's link, creating it on first use. */
   link(peer: string): LinkRate {
     const link = this.#links.get(peer) ?? new LinkRate()
     this.#links.set(peer, link)
@@ -126,7 +124,7 @@ export class BatchCompression {
     return false
   }
 
-  /** Learns from a compressed batch. False when it is better sent as it was. */
+  /** Records a compressed batch. Returns false if the original should be sent instead. */
   handleCompressed(
     batchBytes: number,
     compressedBytes: number,

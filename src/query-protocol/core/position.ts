@@ -1,7 +1,7 @@
 /**
  * Positions of writes in a replicated log, as the text `SYSTEM/TIMELINE/LSN`: the identifier of the
- * replicated system, the number of its timeline, and the place in the log. A failover starts a new
- * timeline. Everything that is written later on one timeline has a higher LSN.
+ * replicated system, the number of its timeline, and the offset in the log. A failover starts a new
+ * timeline. Within one timeline, later writes have higher LSNs.
  */
 export interface Position {
   readonly system: string
@@ -31,9 +31,8 @@ export function parseLsn(text: string): bigint | null {
 }
 
 /**
- * The position that a session keeps when it learns another one. Answers may arrive in another order
- * than their writes. A position of another system replaces the old one, because the two cannot be
- * compared.
+ * Returns the later of two positions, since responses may arrive out of write order. A position of
+ * another system replaces the known one, because the two cannot be compared.
  */
 export function laterPosition(known: string, learned: string): string {
   const before = readPosition(known)

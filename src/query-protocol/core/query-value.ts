@@ -69,7 +69,7 @@ export function typed(type: string, value: PlainValue): TypedValue {
   return new TypedValue(type, value)
 }
 
-/** A list. `Array.isArray` alone does not narrow a readonly array. */
+/** Whether the value is a list. `Array.isArray` alone does not narrow a readonly array. */
 export function isList(value: QueryValue): value is readonly QueryValue[] {
   return Array.isArray(value)
 }

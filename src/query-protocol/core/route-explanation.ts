@@ -28,7 +28,7 @@ export interface CandidateExplanation {
   readonly cpuPercent: number | null
   readonly memoryPercent: number | null
   readonly inFlight: number
-  /** Figure of the strategy, lower is better; null if the candidate was not scored. */
+  /** The strategy's score, where lower is better; null if the candidate was not scored. */
   readonly score: number | null
   readonly verdict: 'chosen' | 'fallback' | PassedOver
 }

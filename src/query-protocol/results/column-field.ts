@@ -3,7 +3,7 @@
  * `sqlType` names the original type.
  */
 
-/** In the order of Arrow's codes. */
+/** Time units, in the order of Arrow's codes. */
 export const TIME_UNITS = ['second', 'millisecond', 'microsecond', 'nanosecond'] as const
 export type TimeUnit = (typeof TIME_UNITS)[number]
 
@@ -47,7 +47,7 @@ export interface ColumnData {
   readonly nullCount: number
   /** One bit per row, least significant first, set for a value; null when every row has a value. */
   readonly validity: Uint8Array | null
-  /** `length + 1` positions into `data` (utf8, binary) or the child (list, map). */
+  /** `length + 1` offsets into `data` (utf8, binary) or the child (list, map). */
   readonly offsets: Int32Array | null
   /** Fixed-width values, packed bits of a bool, text and blob bytes, or a union's type indexes. */
   readonly data: Uint8Array | null
@@ -91,13 +91,13 @@ export function childCount(layout: Layout): number | null {
   return layout.kind === 'list' || layout.kind === 'fixed-list' || layout.kind === 'map' ? 1 : 0
 }
 
-/** Columns of a result, nested ones included. */
+/** Maximum columns of a result, nested ones included. */
 export const FIELDS_MAX = 65_536
-/** Levels of nested columns. */
+/** Maximum nesting of columns. */
 export const FIELD_DEPTH_MAX = 64
-/** Rows of a batch, and items of its nested columns, whose positions are 32-bit. */
+/** Maximum rows of a batch, and items of its nested columns, whose offsets are 32-bit. */
 export const ITEMS_MAX = 0x7fff_fff0
-/** Rows of a column that takes no bytes for them, so that a few bytes cannot claim billions. */
+/** Maximum rows of a column whose rows take no bytes, so that a few bytes cannot claim billions. */
 export const EMPTY_ITEMS_MAX = 1 << 24
 
 /** Whether a column may have this many rows, which depends on whether its rows take bytes. */

@@ -6,8 +6,8 @@ import { type DecimalForm, ExactNumber, type ResultValue, type ValueReader } fro
 import { setField } from '../core/query-value.ts'
 
 /**
- * @param decimals reads numbers for text output: see printed-numbers.ts. Null for the values of the
- * library.
+ * Creates the reader of a column.
+ * @param decimals formats numbers for text output (printed-numbers.ts); null for library values
  */
 export function createValueReader(
   field: ColumnField,

@@ -11,8 +11,8 @@ import { createTextReader } from './postgres/text-values.ts'
 import type { DecimalForm, ResultBatch, ResultDecoder, ResultValue, ValueReader } from './types.ts'
 
 /**
- * @param decimals reads values for text output, with all digits of their numbers. By default, they
- * are those of the library.
+ * Creates the decoder for a result's batches.
+ * @param decimals reads values for text output, with all their digits; null for library values
  * @throws MeshError ERR_PROTOCOL when the header does not have the format
  */
 export function createResultDecoder(

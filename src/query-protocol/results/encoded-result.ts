@@ -1,11 +1,14 @@
 /** A result as its engine encoded it. Nodes pass these bytes on unchanged. */
 
 /**
- * `arrow`: the header is an Arrow IPC schema message and each batch a record-batch message, both
- * encapsulated. `columns`: see wire/results. `raw`: opaque, for benchmarks. `postgres`: rows as a
- * PostgreSQL server sent them, only for those who ask for it; see wire/results/postgres.
+ * - `arrow`: the header is an Arrow IPC schema message and each batch a record-batch message, both
+ * encapsulated.
+ * - `columns`: see columns-format.ts.
+ * - `raw`: opaque, for benchmarks.
+ * - `postgres`: rows as a PostgreSQL server sent them, only for readers that ask for it; see
+ * postgres/server-rows.ts.
  *
- * The index travels: append only.
+ * The index is sent on the wire: append only.
  */
 export const RESULT_FORMATS = ['arrow', 'columns', 'raw', 'postgres'] as const
 

@@ -1,7 +1,7 @@
 /**
  * The part of FlatBuffers that Arrow's metadata needs (https://flatbuffers.dev/internals). A
- * general Arrow library takes 140 ms to import, and reads without bounds checks. This takes two and
- * checks every position.
+ * general Arrow library takes 140 ms to import, and reads without bounds checks. This file takes 2
+ * ms and checks every offset.
  */
 import { MeshError } from '../../base/errors.ts'
 

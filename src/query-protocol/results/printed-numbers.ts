@@ -35,7 +35,7 @@ const smallestNormal = 2 ** -126
 
 /** The double with the fewest digits that rounds to the 32-bit float `value`. */
 export function shortestFloat(value: number): number {
-  // Six digits are always enough to tell a decimal of up to six digits, except near zero.
+  // Start at six digits, which preserve every decimal of up to six digits, except near zero.
   for (let digits = Math.abs(value) < smallestNormal ? 1 : 6; digits < 9; digits++) {
     const candidate = Number(value.toPrecision(digits))
     if (Math.fround(candidate) === value) return candidate

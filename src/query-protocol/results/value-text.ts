@@ -54,7 +54,7 @@ function quoted(field: string): string {
   return field === '' || /[",\r\n]/.test(field) ? `"${field.replaceAll('"', '""')}"` : field
 }
 
-/** JavaScript writes -0 as 0. */
+/** Keeps the sign of -0, which JavaScript would write as 0. */
 function numberText(value: number): string {
   return Object.is(value, -0) ? '-0' : String(value)
 }

@@ -18,7 +18,7 @@ export interface QueryServerCounters {
   bulkRefused: number
 }
 
-/** Shared by a server with its sessions, queries and bulk streams. */
+/** The state that a server shares with its sessions, queries and bulk streams. */
 export interface ServerContext {
   readonly handler: QueryHandler
   readonly inFlightPerStreamMax: number

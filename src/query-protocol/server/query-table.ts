@@ -15,7 +15,7 @@ export class QueryTable<Query extends object> {
   #queries: Array<Query | null> = new Array<Query | null>(slotsMin).fill(null)
   #mask = slotsMin - 1
   #size = 0
-  /** Entries outside of their own slot. Usually 0, since callers count their ids up. */
+  /** Number of entries outside their home slot. Usually 0, since ids are sequential. */
   #displaced = 0
 
   get size(): number {
@@ -77,7 +77,7 @@ export class QueryTable<Query extends object> {
     return (id & this.#mask) === slot
   }
 
-  /** A copy: the table may change during the iteration. */
+  /** Returns a copy, so that the table may change during the iteration. */
   values(): Query[] {
     return this.#queries.filter((query) => query !== null)
   }

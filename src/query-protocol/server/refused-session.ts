@@ -1,6 +1,6 @@
 /**
- * The answer to a client that found no place: a session that refuses every request with the reason.
- * A closed connection would look like a node that is gone.
+ * Serves a client above the connection limit with a session that refuses every request with the
+ * reason. A closed connection would look like a node that is gone.
  */
 import type { MeshError } from '../../base/errors.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
@@ -9,7 +9,7 @@ import { encodeFailure } from '../wire/failures.ts'
 import type { FrameWriter } from '../../base/streams/framing.ts'
 import type { ServerContext } from './context.ts'
 
-/** The client then opens another stream for its next query, which may find a place. */
+/** The session closes after this time. The client's next stream may then find a free slot. */
 const LIFE_MS = 1_000
 
 export function refuseSession(

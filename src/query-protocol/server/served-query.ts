@@ -102,7 +102,7 @@ export class ServedQuery {
     this.#onAttached?.()
   }
 
-  /** False if the query needs no bulk stream. */
+  /** Attaches a bulk stream. Returns false if the query needs none. */
   attach(sender: BulkSender): boolean {
     if (this.#ended || !this.#headSent || this.#bulk !== null) return false
     this.#bulk = sender
@@ -111,7 +111,7 @@ export class ServedQuery {
     return true
   }
 
-  /** Never rejects. */
+  /** Runs the handler and sends its result. Never rejects. */
   async #run(): Promise<void> {
     let batches: AsyncIterator<EngineBatch> | null = null
     try {
@@ -119,7 +119,8 @@ export class ServedQuery {
       const response = await this.#context.handler(this.#request, context)
       this.#chooseCompression(response)
       batches = response.batches[Symbol.asyncIterator]()
-      // The head is the answer to a begin: it has no batches, and ends with the transaction.
+      // The head is the whole response to a `begin`, which has no batches and ends with the
+      // transaction.
       if (this.#request.transaction?.step === 'begin' && this.#stopped === null)
         this.#sendHead(response, null)
       while (!this.#isStopped()) {
@@ -132,7 +133,7 @@ export class ServedQuery {
           break
         }
         const sending = this.#take(response, next.value)
-        // Most results are small. An await without need would take as long as encoding the answer.
+        // Most results are small, and a needless await would take as long as encoding the response.
         if (sending !== null) await sending
       }
     } catch (error) {

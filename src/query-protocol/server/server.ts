@@ -1,5 +1,5 @@
 /**
- * The server of `/reedbase/query/1.0`. The first frame of a stream tells its purpose: Hello opens a
+ * The server of `/reedbase/query/1.0`. The first frame of a stream sets its purpose: Hello opens a
  * session that multiplexes requests and small results; Attach makes the stream the bulk stream of
  * one query of a session.
  */
@@ -33,15 +33,15 @@ import { ServerSession } from './session.ts'
 
 export interface QueryServerOptions {
   readonly handler: QueryHandler
-  /** Queries of one stream at a time. Refuses more with ERR_OVERLOADED. Default 16,384. */
+  /** Maximum concurrent queries of one stream; more get ERR_OVERLOADED. Default 16,384. */
   readonly inFlightPerStreamMax?: number
-  /** A consumer that takes nothing for this long loses its query. Default 30,000. */
+  /** A query is cancelled when its consumer reads nothing for this long. Default 30,000. */
   readonly stallMs?: number
-  /** Default 10,000. */
+  /** Timeout for the first frame of a stream. Default 10,000. */
   readonly helloTimeoutMs?: number
-  /** Programs with a client on the local socket. Refuses the queries of more. Default: no limit. */
+  /** Maximum client programs on the local socket; more are refused. Default: no limit. */
   readonly localClientsMax?: number
-  /** Absent: this node compresses no batches. */
+  /** Without it, this node compresses no batches. */
   readonly compression?: Compression
   readonly clock?: Clock
   readonly log?: Log
@@ -53,7 +53,7 @@ interface OpenBulk {
   readonly closed: Promise<void>
 }
 
-/** Least time that clients have to take the last frames when the node stops. */
+/** Minimum time for clients to read the last frames when the node stops. */
 const LAST_FRAMES_MS = 500
 /** Maximum time for the clients to close their streams at the very end. */
 const CLOSE_MS = 2_000
@@ -131,8 +131,8 @@ export class QueryServer {
   }
 
   /**
-   * Serves a stream until it closes. Never throws, whatever the other side sends. `hasOwnPlace`: it
-   * does not count as a local client.
+   * Serves a stream until it closes. Never throws, whatever the other side sends. With
+   * `hasReservedSlot` the stream does not count against `localClientsMax`.
    */
   accept(stream: ByteStream, hasOwnPlace = stream.remote.kind !== 'local-client'): void {
     const { clock, counters, log } = this.#context
@@ -276,7 +276,7 @@ export class QueryServer {
       return closedStream
     }
     const token = randomBytes(SESSION_TOKEN_BYTES)
-    // Answered even if the version is refused, so that the other side can name both versions.
+    // Respond even to a refused version, so that the other side can name both versions.
     const requestBytesMax = REQUEST_FRAME_BYTES_MAX
     writer.push(
       encodeFrame({
@@ -322,7 +322,7 @@ export class QueryServer {
       sender = new BulkSender(this.#context, stream, writer, id, credit)
       if (session?.attach(id, sender) === true) this.#context.counters.bulkTransfers++
       else {
-        // The query may have ended meanwhile. The session's stream has told the client.
+        // The query may have ended meanwhile. The session's stream has reported that to the client.
         this.#context.counters.bulkRefused++
         sender.finish(encodeFrame({ cancel: { id } }))
       }

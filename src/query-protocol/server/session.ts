@@ -48,7 +48,7 @@ export class ServerSession implements QueryHost {
     return frame.attach === undefined
   }
 
-  /** False if no such query waits for a bulk stream. */
+  /** Attaches a bulk stream. Returns false if no such query waits for one. */
   attach(id: number, sender: BulkSender): boolean {
     return this.#queries.get(id)?.attach(sender) ?? false
   }
@@ -79,7 +79,7 @@ export class ServerSession implements QueryHost {
     for (const query of this.#queries.values()) query.stop(error)
   }
 
-  /** Tells the client that requests which come too late for an answer have not begun. */
+  /** Closes the stream, and reports to the client that its unanswered requests have not started. */
   close(): Promise<void> {
     return (this.#closing ??= this.#close())
   }
@@ -90,7 +90,9 @@ export class ServerSession implements QueryHost {
     if (!this.#closed) await this.#stream.close()
   }
 
-  /** For a client that does not read, first stops reading its requests, then aborts the stream. */
+  /**
+   * Sends a frame. If the client does not read, pauses its requests, and later aborts the stream.
+   */
   send(frame: Uint8Array): void {
     this.#writer.push(frame)
     if (!this.#writer.isBlocked) return
@@ -111,7 +113,7 @@ export class ServerSession implements QueryHost {
 
   sendAnswer(frame: Uint8Array): void {
     if (this.#closed) return
-    // With other queries on the way, another answer may be about to come.
+    // With other queries in flight, wait briefly: another response may share the send.
     this.#writer.isPatient = this.#queries.size > 1
     this.send(frame)
     if (!this.#writer.isPatient) this.#writer.flush()

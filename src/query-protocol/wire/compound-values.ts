@@ -53,7 +53,7 @@ export function encodeCompound(value: QueryValue): Uint8Array<ArrayBuffer> {
   return writer.finish()
 }
 
-/** Undefined for bytes that no value encodes to, and above the limits. */
+/** Returns undefined for malformed bytes, and for values above the limits. */
 export function decodeCompound(bytes: Uint8Array): QueryValue | undefined {
   const reader = new CompoundReader(bytes)
   const value = reader.value(0)
@@ -332,7 +332,7 @@ class CompoundReader {
     return this.#bytes.subarray(this.#at - length, this.#at)
   }
 
-  /** Undefined for invalid UTF-8, which would grow when a node forwards it. No writer makes it. */
+  /** Returns undefined for invalid UTF-8, which would grow when a node forwards it. */
   #text(): string | undefined {
     const view = this.#view()
     const text = view?.toString('utf8')

@@ -225,7 +225,7 @@ function readResponse(): Response {
   return response
 }
 
-/** Forwarded answers have no route, so the generated decoder is fast enough. */
+/** Forwarded responses have no route, so the generated decoder is fast enough. */
 function readRoute(response: Response): void {
   try {
     response.route = Route.decode(reader.bytes(), { limits: routeLimits })

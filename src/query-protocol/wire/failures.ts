@@ -7,8 +7,8 @@ import { decodeDetails } from '../../base/error-details.ts'
 const charactersMax = 16_384
 
 /**
- * Codes that version 0.2 does not know, and what it gets instead. It would try the next node with a
- * query whose error it does not know, although the fault lies in the query.
+ * Substitutes for codes that version 0.2 does not know. After an unknown code it would retry the
+ * query on the next node, although the fault lies in the query.
  */
 const STAND_INS: Partial<Record<ErrorCode, ErrorCode>> = {
   ERR_ENGINE_CRASHED: 'ERR_SQL',

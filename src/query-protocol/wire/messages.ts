@@ -22,7 +22,7 @@ import type { QueryRequest, QueryTrailer, RouteReport } from './types.ts'
 export const QUERY_WIRE_VERSION = 1
 export const SESSION_TOKEN_BYTES = 16
 export const TRANSACTION_ID_BYTES = 16
-/** A position of PostgreSQL has at most 50. */
+/** A PostgreSQL position has at most 50 characters. */
 export const POSITION_CHARACTERS_MAX = 128
 /** Names of the time zone database, such as `America/Port-au-Prince` or `Etc/GMT+2`. */
 const timeZoneForm = /^[\w+/-]{1,64}$/
@@ -36,10 +36,10 @@ const { parameters: parametersMax, visited: visitedMax } = decodeLimits.limits.r
 /** Field numbers of query.proto, held equal by test/unit/query-protocol/wire/messages.test.ts. */
 const field = { request: 1, response: 2, batch: 3 } as const
 
-/** The index is what travels: append only. */
+/** The index is sent on the wire: append only. */
 const accesses = ['read', 'write', 'unknown'] as const
 const priorities: readonly Priority[] = ['critical', 'high', 'normal', 'low']
-/** The index plus 1 travels; 0 means no transaction. */
+/** The index plus 1 is sent on the wire; 0 means no transaction. */
 const steps = ['begin', 'statement', 'commit', 'rollback'] as const
 
 /** Requests with a longer timeout are refused. */
@@ -61,7 +61,7 @@ export function decodeFrame(bytes: Uint8Array): Frame | null {
 }
 
 /**
- * `frameBytesMax`: what the receiver takes.
+ * Encodes a Request frame. `frameBytesMax` is the receiver's limit.
  * @throws MeshError ERR_QUERY_TOO_LARGE when SQL and parameters exceed it
  * @throws MeshError ERR_OPTION_INVALID when a parameter has no form on the wire
  */
@@ -343,7 +343,7 @@ function decodeLoad({
   serviceCode,
 }: Load): LoadDigest {
   const serviceMs = serviceTimeMs(serviceCode)
-  // Not spread: that makes V8 call its runtime, which took 2 % of a client's time for small
+  // Avoid a spread: it makes V8 call its runtime, which took 2 % of a client's time for small
   // queries.
   if (serviceMs === null)
     return { cpuPercent, memoryPercent, inFlight, overloaded, drill, sequence }

@@ -4,7 +4,7 @@ import { cleanShownName } from '../../base/name-forms.ts'
 import type { Route } from './generated/query.ts'
 import type { RouteReport } from './types.ts'
 
-/** The index is what travels: append only. */
+/** The index is sent on the wire: append only. */
 const decisions = ['local', 'forward', 'local-overloaded'] as const
 const verdicts: ReadonlyArray<CandidateExplanation['verdict']> = [
   'chosen',
@@ -26,7 +26,7 @@ const verdicts: ReadonlyArray<CandidateExplanation['verdict']> = [
   'slow',
 ]
 
-/** Stand for later ones: clients of version 0.2 refuse a report with an unknown verdict. */
+/** Substitutes for newer verdicts: clients of version 0.2 refuse a report with an unknown one. */
 const releasedVerdicts: Partial<
   Readonly<Record<CandidateExplanation['verdict'], CandidateExplanation['verdict']>>
 > = { orphaned: 'too-stale', 'other-labels': 'other-zone', forbidden: 'not-ready' }

@@ -28,7 +28,7 @@ export interface QueryRequest {
   readonly visited: readonly string[]
   /** Fill `RouteReport.candidates`. */
   readonly explain: boolean
-  /** The sender has no better place: run the query even above the thresholds. */
+  /** The sender has no better target: run the query even above the thresholds. */
   readonly lastResort: boolean
   /** On a two-hop route the PeerId of the node that runs the query; otherwise empty. */
   readonly finalPeerId: string
@@ -42,7 +42,7 @@ export interface QueryRequest {
   /** W3C Trace Context of the caller's span. Absent if nothing is traced. */
   readonly traceparent?: string | undefined
   /**
-   * Position of a write that the answer must include, from the trailer of an earlier query. Empty
+   * Position of a write that the result must include, from the trailer of an earlier query. Empty
    * before the first write. Absent: the caller does not want positions.
    */
   readonly after?: string | undefined
@@ -51,11 +51,11 @@ export interface QueryRequest {
    * UTC. PostgreSQL servers and nodes of version 0.2 ignore it.
    */
   readonly timeZone?: string | undefined
-  /** `7 / 2` is 3, as PostgreSQL has it. Absent: as the engine has it. */
+  /** Makes `7 / 2` equal 3, as in PostgreSQL. Absent: the engine's default. */
   readonly dividesIntegers?: boolean | undefined
   /**
-   * Rows after which the client leaves on purpose, so that the query log does not call the query
-   * cancelled. Not sent to other nodes.
+   * Number of rows after which the client stops reading on purpose, so that the query log does not
+   * call the query cancelled. Not sent to other nodes.
    */
   readonly rowsWanted?: number | undefined
 }
@@ -83,7 +83,7 @@ export interface RouteReport {
 
 export interface QueryTrailer {
   readonly rows: number
-  /** From the start of the engine to its last batch. */
+  /** Time from the start of the engine to its last batch. */
   readonly engineMs: number
   /** Load of the node that ran the query, at its end. */
   readonly load: LoadDigest | null

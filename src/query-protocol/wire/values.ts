@@ -4,7 +4,7 @@ import type { QueryValue } from '../core/query-value.ts'
 import { decodeCompound, encodeCompound, isCompound, UnencodableValue } from './compound-values.ts'
 import type { Value } from './generated/query.ts'
 
-/** 128 bits have at most this many decimal digits, and any number with fewer fits. */
+/** A 128-bit integer has at most this many decimal digits; any number with fewer fits. */
 const integerDigitsMax = 39
 const integerPattern = /^-?[0-9]{1,39}$/
 const integerMin = -(1n << 127n)
@@ -41,7 +41,9 @@ function compound(value: QueryValue, index: number): Uint8Array<ArrayBuffer> {
   }
 }
 
-/** Undefined for what `encodeValue` never makes: a node must be able to forward what it decodes. */
+/**
+ * Returns undefined for values that `encodeValue` never makes, since they could not be forwarded.
+ */
 export function decodeValue(value: Value): QueryValue | undefined {
   if (value.isNull === true) return null
   if (value.text !== undefined) return value.text

@@ -5,9 +5,9 @@
 
 export type ArrayItem = string | null | readonly ArrayItem[]
 
-/** @throws RangeError on what is no array literal */
+/** @throws RangeError if the text is no array literal */
 export function parseArrayLiteral(text: string, delimiter = ','): readonly ArrayItem[] {
-  // Bounds such as [0:2]= are positions, not values.
+  // Skip bounds such as [0:2]=, which hold no values.
   let at = text.startsWith('[') ? text.indexOf('=') + 1 : 0
   const fail = (): RangeError => new RangeError(`not an array: ${text.slice(0, 80)}`)
   // Clients may write blanks between the parts.

@@ -1,4 +1,4 @@
-/** Columns of the wire out of PostgreSQL's text values. */
+/** Converts PostgreSQL's text values to columns. */
 import type { ColumnData, ColumnField } from '../column-field.ts'
 import { dimensionsOf, parseArrayLiteral, type ArrayItem } from './array-literal.ts'
 import { daysOf, microsOfDay, microsOfTimestamp } from './temporal-text.ts'
@@ -6,8 +6,8 @@ import { daysOf, microsOfDay, microsOfTimestamp } from './temporal-text.ts'
 type Texts = ReadonlyArray<string | null>
 
 /**
- * `delimiter` is the one between an array's items. @throws RangeError on a text that is not of its
- * type
+ * Builds a column from text values. `delimiter` separates the items of an array.
+ * @throws RangeError on a text that is not of its type
  */
 export function columnDataOf(field: ColumnField, values: Texts, delimiter = ','): ColumnData {
   if (field.layout.kind !== 'list') return scalars(field, values)
@@ -23,7 +23,7 @@ function lists(field: ColumnField, arrays: ReadonlyArray<readonly ArrayItem[] | 
   const items: ArrayItem[] = []
   arrays.forEach((array, row) => {
     for (const item of array ?? []) {
-      // A null among arrays cannot be: PostgreSQL's arrays of several dimensions are rectangular.
+      // No sub-array can be null: PostgreSQL's multidimensional arrays are rectangular.
       if ((child.layout.kind === 'list') !== Array.isArray(item))
         throw new RangeError(
           `an array has ${dimensionsOf(array ?? []) ?? 0} dimensions where those before it had another number`,

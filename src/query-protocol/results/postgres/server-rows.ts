@@ -16,12 +16,12 @@ const DATA_ROW = 0x44
 /** Type, length and number of values. */
 const HEAD_BYTES = 7
 
-/** Rows without columns, as of `SELECT FROM t`: how many there are is all that they tell. */
+/** Encodes rows without columns, as from `SELECT FROM t`, where only their number matters. */
 export function emptyRows(rowCount: number): Uint8Array {
   return Buffer.alloc(HEAD_BYTES * rowCount, Uint8Array.of(DATA_ROW, 0, 0, 0, HEAD_BYTES - 1, 0, 0))
 }
 
-/** Where the values of a batch are. */
+/** A batch of DataRow messages with the offsets of its values. */
 export interface ServerRows {
   readonly bytes: Buffer
   readonly rowCount: number
@@ -102,7 +102,7 @@ export function decodeServerRows(
 }
 
 /**
- * `delimiter` is the one between an array's items.
+ * Builds a column from text values. `delimiter` separates the items of an array.
  * @throws MeshError ERR_SQL for a value that the wire cannot hold
  */
 export function convertColumn(

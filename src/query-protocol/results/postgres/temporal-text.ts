@@ -1,4 +1,4 @@
-/** Dates and times out of PostgreSQL's ISO output, as the wire counts them. */
+/** Parses PostgreSQL's ISO dates and times into the counts that columns hold. */
 
 const DATE_INFINITY = 0x7fff_ffff
 const TIMESTAMP_INFINITY = 0x7fff_ffff_ffff_ffffn
@@ -52,7 +52,7 @@ export function microsOfTimestamp(text: string): bigint {
   return micros
 }
 
-/** `+02`, `+05:30`, or with the seconds that zones had before there was standard time. */
+/** Parses a zone offset: `+02`, `+05:30`, or with seconds, as zones had before standard time. */
 function microsOfOffset(text: string | undefined): bigint {
   if (text === undefined || text === '+00') return 0n
   const [hours = 0, minutes = 0, seconds = 0] = text.slice(1).split(':').map(Number)

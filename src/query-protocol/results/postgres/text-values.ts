@@ -1,6 +1,6 @@
 /**
- * Reads the values of the format `postgres` from their text, one by one: the same values as by way
- * of columns, without making those.
+ * Reads values of the format `postgres` straight from their text. The values are the same as those
+ * read through columns, without the cost of building the columns.
  */
 import { dateText, timestampText } from '../calendar.ts'
 import type { ColumnField } from '../column-field.ts'
@@ -11,7 +11,7 @@ import { daysOf, microsOfTimestamp } from './temporal-text.ts'
 
 type TextReader = (bytes: Buffer, start: number, end: number) => ResultValue
 
-/** `decimals` as in `createValueReader`. */
+/** Creates the reader of a column. For `decimals`, see `createValueReader`. */
 export function createTextReader(
   field: ColumnField,
   { bytes, places, columnCount }: ServerRows,
@@ -49,7 +49,7 @@ function textReaderOf(field: ColumnField): TextReader {
         ? convert((text) => Math.fround(Number(text)))
         : convert((text) => Number(text))
     case 'date':
-      // Four digits of a year: as PostgreSQL writes it.
+      // A date with a four-digit year already has the right form.
       return convert((text) => (text.length === 10 ? text : dateText(daysOf(text))))
     case 'time':
       return (bytes, start, end) => bytes.toString('latin1', start, end)
@@ -62,7 +62,7 @@ function textReaderOf(field: ColumnField): TextReader {
   }
 }
 
-/** Of at most 32 bits. */
+/** Parses an integer of at most 32 bits. */
 function readInteger(bytes: Buffer, start: number, end: number): number {
   const isNegative = bytes[start] === 0x2d
   let value = 0
