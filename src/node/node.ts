@@ -16,7 +16,7 @@ import { fixedOptions, optionsAtStart } from './mesh-settings/at-start.ts'
 import { createMeshNode, type InspectedNode } from './mesh-node.ts'
 import { receiverMark } from '../monitoring/alerts/receiver-option.ts'
 import { openObservation } from '../monitoring/open-observation.ts'
-import { openLoad } from '../mesh/load/open-load.ts'
+import { createLoadMonitor, openLoad } from '../mesh/load/open-load.ts'
 import { openLatency } from '../mesh/latency/open-latency.ts'
 import { MemberViews } from '../mesh/member-views.ts'
 import { openDatabases } from '../databases/open-databases.ts'
@@ -53,6 +53,7 @@ export async function startNode(given: NodeOptions, needs: StartNeeds): Promise<
     const { context, ...start } = await readFolder(folder, given, { ...needs, observation })
     const { identity, origin } = start
 
+    const monitor = createLoadMonitor({ ...context, peerId: identity.publicKey.toString() })
     const engines = await openEngines(context)
     closers.keep('engines', engines)
     const membership = await openMembership({
@@ -64,7 +65,8 @@ export async function startNode(given: NodeOptions, needs: StartNeeds): Promise<
     })
     closers.keep('membership', membership)
     const { measurements } = observation
-    const load = closers.keep('load', await openLoad({ ...context, ...measurements, membership }))
+    const load = await openLoad({ ...context, ...measurements, monitor, membership })
+    closers.keep('load', load)
     const latency = await openLatency({ ...context, ...measurements, membership, load })
     closers.keep('latency', latency)
     const memberViews = new MemberViews({ ...context, membership, load, latency })

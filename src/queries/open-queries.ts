@@ -189,14 +189,14 @@ function openPlacement(
   closers.add('shared reads', () => {
     sharedReads.stop()
   })
-  const parts = engineParts(deps)
-  const { retryBudget } = parts
+  const local = localDeps(deps)
+  const { retryBudget } = local
   const waits = new Waits({ databases, retryBudget, clock })
   const service = new QueryService({
     databases,
     waits,
-    ...peerParts(deps),
-    ...parts,
+    ...peerDeps(deps),
+    ...local,
     classifyUnserved: unserved.classify,
     hotspots,
     sharedReads,
@@ -258,8 +258,8 @@ function openStrategies({ options, plugins, random }: QueriesDeps): DatabaseStra
   })
 }
 
-/** Parts of the local node that the query service uses. */
-function engineParts({ options, clock, random, ...deps }: QueriesDeps) {
+/** What the query service needs to run queries on the local node. */
+function localDeps({ options, clock, random, ...deps }: QueriesDeps) {
   const { engines, uses } = deps.engines
   const { monitor } = deps.load
   const { gate, experience } = deps.routing
@@ -292,7 +292,7 @@ function engineParts({ options, clock, random, ...deps }: QueriesDeps) {
 }
 
 /** What the query service needs to reach peers. */
-function peerParts({ membership, latency, routing, clock }: QueriesDeps) {
+function peerDeps({ membership, latency, routing, clock }: QueriesDeps) {
   const { connections, directory, experience, refusals } = routing
   const { services } = routing.gate
   const { twoHop, health } = latency

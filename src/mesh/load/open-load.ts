@@ -14,16 +14,19 @@ import { LoadDriver } from './load-driver.ts'
 import type { LoadReading } from './load-probe.ts'
 import { type OverloadOptions, thresholdsOf } from './options.ts'
 
-type ThresholdsByDatabase = ReadonlyMap<string, Readonly<Partial<LoadThresholds>>>
+type Thresholds = Readonly<Partial<LoadThresholds>>
+
+export interface LoadMonitorDeps {
+  readonly peerId: string
+  readonly options: OverloadOptions & {
+    readonly databases: ReadonlyArray<{ readonly name: string; readonly thresholds: Thresholds }>
+  }
+  /** Thresholds of databases that the program sets, by name. */
+  readonly plugins: { readonly thresholdsOf: ReadonlyMap<string, Thresholds> }
+}
 
 export interface LoadDeps extends PlaneDeps {
-  readonly options: OverloadOptions & {
-    readonly databases: ReadonlyArray<{
-      readonly name: string
-      readonly thresholds: Readonly<Partial<LoadThresholds>>
-    }>
-  }
-  readonly plugins: { readonly thresholdsOf: ThresholdsByDatabase }
+  readonly monitor: LoadMonitor
   readonly membership: Pick<MembershipPlane, 'mesh' | 'members' | 'listeners'>
   /** Called once a second, after the listeners of the plane. */
   readonly onReading: (reading: LoadReading) => void
@@ -69,10 +72,9 @@ export interface LoadPlane extends Stoppable {
 }
 
 export async function openLoad(deps: LoadDeps): Promise<LoadPlane> {
-  const { membership, onReading, clock, log } = deps
+  const { monitor, membership, onReading, clock, log } = deps
   const { mesh, members } = membership
   return await openPlane(log, (closers) => {
-    const monitor = createMonitor(deps)
     const listeners = new Listeners<LoadListener>(log)
     const sources: ReportSources = {
       reachable: (peerIds) => peerIds,
@@ -126,9 +128,13 @@ export async function openLoad(deps: LoadDeps): Promise<LoadPlane> {
   })
 }
 
-function createMonitor({ options, plugins, membership }: LoadDeps): LoadMonitor {
+/**
+ * Call it before the membership opens, so that wrong thresholds do not use up an invitation.
+ * @throws MeshError ERR_OPTION_INVALID
+ */
+export function createLoadMonitor({ peerId, options, plugins }: LoadMonitorDeps): LoadMonitor {
   return new LoadMonitor({
-    peerId: membership.mesh.peerId,
+    peerId,
     intervalMs: options.loadIntervalMs,
     thresholds: thresholdsOf(options),
     thresholdsOf: new Map([

@@ -7,11 +7,10 @@ import { laterPosition } from '../../query-protocol/core/position.ts'
 import type { PeerView } from '../routing/core/types.ts'
 import type { RouteHints } from '../../sql/hints.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { Clock } from '../../base/clock.ts'
+import { type Clock, pause } from '../../base/clock.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
-import { unlessAborted } from '../../base/unless-aborted.ts'
 import { ANSWER_MS, PRIMARY_WAIT_MS } from './waits.ts'
 import type { Sessions } from './sessions.ts'
 
@@ -134,7 +133,8 @@ export class OwnWrites {
         // The next round takes as long as this one, because each copy waits for the write.
         const tookMs = clock.nowMs() - roundStartedMs
         if (clock.nowMs() + PAUSE_MS + tookMs >= giveUpMs) throw nowhereError(request, behind)
-        await pause(clock, signal)
+        await pause(clock, PAUSE_MS, signal)
+        signal.throwIfAborted()
         roundStartedMs = clock.nowMs()
         lacking.clear()
       }
@@ -187,14 +187,4 @@ function nowhereError({ database }: QueryRequest, cause: MeshError): MeshError {
       cause,
     },
   )
-}
-
-async function pause(clock: Clock, signal: AbortSignal): Promise<void> {
-  const over = Promise.withResolvers<void>()
-  const timer = clock.setTimer(PAUSE_MS, over.resolve)
-  try {
-    await unlessAborted(over.promise, signal)
-  } finally {
-    timer.cancel()
-  }
 }
