@@ -33,12 +33,16 @@ function setUp(members: readonly MemberView[] = [], isInMesh = true) {
   const removed: string[] = []
   const left: string[] = []
   const deps = {
-    views: {
+    memberViews: {
       self: () => ({ name: 'db1', peerId: 'a' }),
-      memberViews: () => members,
+      list: () => members,
       localLoad: () => load,
     },
     membership: {
+      reachability: {
+        paths: () => [],
+        askMesh: () => Promise.resolve({ answered: 1, silent: [], degraded: [], omitted: 0 }),
+      },
       driver: {
         removeMember: (peerId: string) => {
           if (isInMesh) removed.push(peerId)
@@ -47,10 +51,6 @@ function setUp(members: readonly MemberView[] = [], isInMesh = true) {
       members: {
         member: (peerId: string) => ({ state: removed.includes(peerId) ? 'left' : 'failed' }),
       },
-    },
-    reachability: {
-      paths: () => [],
-      askMesh: () => Promise.resolve({ answered: 1, silent: [], degraded: [], omitted: 0 }),
     },
     observation: {
       events: {
