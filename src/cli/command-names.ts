@@ -1,12 +1,13 @@
-/** Finds the commands that a user means who writes a space for a colon, or an unknown name. */
+/** Resolves names written with a space for a colon, and suggests commands for unknown names. */
 import { isNearlySame, nearestName } from '../base/options/suggestion.ts'
 import { commandGroups } from './commands/list.ts'
 
 const entries = Object.values(commandGroups).flat()
 export const commandNames: readonly string[] = entries.map(({ name }) => name)
-/** Names of commands that stop or delete something. */
-const endingNames = entries.filter(({ ends }) => ends === true).map(({ name }) => name)
-/** The beginnings of names with a colon: `lease` for `lease:run`, `db` and `db:routing`. */
+const destructiveNames = entries
+  .filter(({ isDestructive }) => isDestructive === true)
+  .map(({ name }) => name)
+/** Prefixes of names with a colon: `lease` for `lease:run`, `db` and `db:routing`. */
 const families: readonly string[] = [
   ...new Set(
     commandNames.flatMap((name) => {
@@ -17,7 +18,7 @@ const families: readonly string[] = [
 ]
 const PARTS_MAX = Math.max(...commandNames.map((name) => name.split(':').length))
 
-/** Accepts `rdb lease run` for `rdb lease:run`, also behind `help` and `--no-color`. */
+/** Accepts `rdb lease run` for `rdb lease:run`, also after `help` and `--no-color`. */
 export function withJoinedName(args: readonly string[]): readonly string[] {
   const [first, ...others] = args
   if (first === 'help' || first === '--no-color') return [first, ...withJoinedName(others)]
@@ -58,14 +59,16 @@ function nearestOf(family: string, action: string): string | null {
 }
 
 function nearestCommand(name: string): string | null {
-  const harmless = commandNames.filter((known) => !endingNames.includes(known))
-  const nearest = nearestName(name, [...harmless, ...families, ...endingNames])
+  const harmless = commandNames.filter((known) => !destructiveNames.includes(known))
+  const nearest = nearestName(name, [...harmless, ...families, ...destructiveNames])
   return nearest === null ? null : unlessRisky(name, nearest)
 }
 
 /** Drops a suggestion that stops or deletes something, unless just one letter is wrong. */
 function unlessRisky(name: string, suggestion: string): string | null {
-  return endingNames.includes(suggestion) && !isNearlySame(name, suggestion) ? null : suggestion
+  return destructiveNames.includes(suggestion) && !isNearlySame(name, suggestion)
+    ? null
+    : suggestion
 }
 
 /** Returns the command, or the commands of a family. */

@@ -1,4 +1,4 @@
-/** The frame that most commands share: the local node, `--json`, `--watch`, notes and examples. */
+/** Shared set-up of commands: the local node, `--json`, `--watch`, notes and examples. */
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { MeshError } from '../base/errors.ts'
@@ -29,7 +29,7 @@ interface Help {
 }
 
 interface NodeCommand<Flags, Arguments extends unknown[]> extends Help {
-  /** The command may create the data folder, so it never takes that of a node elsewhere. */
+  /** The command may create the data folder, so it does not look for a running node's folder. */
   readonly isOwnFolder?: true
   /** `--node` may also be the address of a node elsewhere. */
   readonly takesAddress?: true
@@ -41,7 +41,7 @@ interface ViewCommand<View, Flags, Arguments extends unknown[]> extends Help {
   readonly canWatch?: true
   readonly look: (node: LocalNode, flags: Flags, ...given: Arguments) => Promise<View>
   readonly text: (view: View, flags: Flags) => string
-  /** 0 by default. */
+  /** Returns the exit code for a view. Without this function, the code is 0. */
   readonly exitCode?: (view: View) => number
 }
 
@@ -70,12 +70,12 @@ export function addNodeOptions(command: Command): Command {
     : command.option('--node <name>', 'name of the node, if several run on this host')
 }
 
-/** Tells an address, such as 10.0.0.1:7400, from the name of a node. */
+/** Distinguishes an address, such as 10.0.0.1:7400, from the name of a node. */
 export function isNodeAddress(node: string | undefined): node is string {
   return node !== undefined && !labelForm.test(node)
 }
 
-/** The data folder that a command may create. */
+/** Returns the data folder for a command that may create it. */
 export function dataDirOf(
   { dataDir }: NodeFlags,
   { env, cwd }: Pick<CliContext, 'env' | 'cwd'>,
@@ -84,12 +84,12 @@ export function dataDirOf(
 }
 
 /**
- * The data folder of the node to ask, wherever it was started.
+ * Finds the data folder of the node to ask, wherever that node was started.
  * @throws MeshError ERR_SEVERAL_NODES, ERR_NO_NODE, ERR_OPTION_INVALID
  */
 export async function findDataDir(
   flags: NodeFlags,
-  context: Pick<CliContext, 'env' | 'cwd' | 'parts'>,
+  context: Pick<CliContext, 'env' | 'cwd' | 'modules'>,
 ): Promise<string> {
   const { dataDir, node } = flags
   if (dataDir !== undefined && node !== undefined)
@@ -98,7 +98,7 @@ export async function findDataDir(
     })
   if (node === undefined && (dataDir ?? context.env['REEDBASE_DATA_DIR']) !== undefined)
     return dataDirOf(flags, context)
-  const { chooseDataDir } = await context.parts.control()
+  const { chooseDataDir } = await context.modules.control()
   return await chooseDataDir(context.cwd, node)
 }
 
@@ -134,7 +134,7 @@ export function viewCommand<View, Flags extends ViewFlags, Arguments extends unk
   { canWatch, look, text, exitCode, ...help }: ViewCommand<View, Flags, Arguments>,
 ): void {
   if (canWatch === true)
-    command.option('-w, --watch', 'refresh every second: in place on a terminal, below elsewhere')
+    command.option('-w, --watch', 'refresh every second: redraw on a terminal, append otherwise')
   command.option(
     '--json',
     canWatch === true ? 'print JSON; one line a view with --watch' : 'print JSON',
@@ -158,7 +158,7 @@ export function viewCommand<View, Flags extends ViewFlags, Arguments extends unk
   })
 }
 
-/** Indented for people, or one line a value with `--watch`. */
+/** Formats JSON with indentation, or on one line with `--watch`. */
 export function jsonText(value: unknown, { watch: isWatched }: ViewFlags = {}): string {
   return `${JSON.stringify(value, null, isWatched === true ? 0 : 2)}\n`
 }

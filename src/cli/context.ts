@@ -1,4 +1,4 @@
-/** Everything that a command uses of its process, so that tests can replace it. */
+/** A command's access to its process, behind an interface that tests can replace. */
 import { writeSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { addAbortSignal } from 'node:stream'
@@ -56,15 +56,15 @@ export interface RunningNode {
   readonly done: Promise<void>
 }
 
-/** Large modules that only some commands load. */
-export interface Parts {
+/** Loaders of the large modules that only some commands need. */
+export interface LazyModules {
   client(): Promise<{ connect(options?: ConnectOptions): Promise<Client> }>
   control(): Promise<ControlCalls>
   daemon(): Promise<{ startDetached(start: DetachedStart): Promise<DetachedNode> }>
   node(): Promise<{
     startOperatedNode(
       options: NodeOptions,
-      parts: { readonly log: Log; readonly origin: NodeOrigin },
+      deps: { readonly log: Log; readonly origin: NodeOrigin },
     ): Promise<RunningNode>
   }>
 }
@@ -82,15 +82,15 @@ export interface CliContext {
   }
   readonly env: Readonly<Record<string, string | undefined>>
   readonly cwd: string
-  readonly parts: Parts
+  readonly modules: LazyModules
   wallMs(): number
   nowMs(): number
-  /** Passes signals to the handler instead of ending the process, until the result is called. */
+  /** Passes signals to the handler instead of exiting. Returns a function that undoes this. */
   onSignal(handler: (signal: StopSignal) => void): () => void
   /** Calls the handler at SIGHUP, unless that comes from a closed terminal, which ends the node. */
   onHangUp(handler: () => void): void
   /** Sends a message to the process that started this one, if it still listens. */
-  tellParent(message: string): Promise<void>
+  notifyParent(message: string): Promise<void>
   /** Ends the process immediately with this signal. */
   exitNow(signal: StopSignal): void
   /**
@@ -129,7 +129,7 @@ export function processContext(argv: readonly string[]): CliContext {
     },
     env,
     cwd: process.cwd(),
-    parts: {
+    modules: {
       client: async () => ({
         connect: (await import('../client/connect.ts')).connectCommandLine,
       }),
@@ -158,7 +158,7 @@ export function processContext(argv: readonly string[]): CliContext {
         else handler()
       })
     },
-    tellParent: (message) =>
+    notifyParent: (message) =>
       new Promise((resolve) => {
         if (process.send === undefined || !process.connected) resolve()
         else process.send(message, undefined, undefined, () => resolve())
@@ -231,7 +231,7 @@ async function writeAll(stream: NodeJS.WriteStream, data: string | Uint8Array): 
         else reject(error)
       }),
     )
-  // A full disk makes short writes, which Node's stream for files would take for complete ones.
+  // A full disk causes short writes, which Node's file stream would treat as complete.
   const { fd } = stream as { fd: number }
   const bytes = typeof data === 'string' ? Buffer.from(data) : data
   for (let written = 0; written < bytes.length;) written += writeSync(fd, bytes, written)

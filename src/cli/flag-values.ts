@@ -1,4 +1,4 @@
-/** Values of flags that several commands read. All throw MeshError ERR_OPTION_INVALID. */
+/** Parsers of flag values that several commands share. Bad values throw ERR_OPTION_INVALID. */
 import { MeshError } from '../base/errors.ts'
 import { readNumber, readPercent } from '../base/options/values.ts'
 import { readDuration, writeDuration } from '../base/options/core/quantity.ts'
@@ -42,4 +42,9 @@ export function percentFlag(flag: string, text: string | undefined, min = 0): nu
 /** Reads a threshold. `default`, the node's own threshold, becomes null. */
 export function thresholdFlag(flag: string, text: string | undefined): number | null | undefined {
   return text === 'default' ? null : percentFlag(flag, text, 1)
+}
+
+/** Collects the values of a flag that may be repeated. */
+export function repeated(value: string, previous: readonly string[] = []): readonly string[] {
+  return [...previous, value]
 }

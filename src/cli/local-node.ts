@@ -18,7 +18,7 @@ export class LocalNode {
     this.signal = signal
   }
 
-  /** The node on another data folder. */
+  /** Returns a handle for the node on another data folder. */
   at(dataDir: string): LocalNode {
     return new LocalNode(this.#context, dataDir, this.signal)
   }
@@ -28,7 +28,7 @@ export class LocalNode {
     name: Name,
     ...fields: ArgumentsOf<ControlMethods[Name]>
   ): Promise<ResultOf<ControlMethods[Name]>> {
-    const { controlClient } = await this.#context.parts.control()
+    const { controlClient } = await this.#context.modules.control()
     return await controlClient(this, this.signal).call(name, ...fields)
   }
 
@@ -37,7 +37,7 @@ export class LocalNode {
     name: Name,
     ...fields: ArgumentsOf<ControlMethods[Name]>
   ): AsyncGenerator<ResultOf<ControlMethods[Name]>, void, void> {
-    const { controlClient } = await this.#context.parts.control()
+    const { controlClient } = await this.#context.modules.control()
     yield* controlClient(this, this.signal).stream(name, ...fields)
   }
 
@@ -59,7 +59,7 @@ export class LocalNode {
     name: Name,
     ...fields: ArgumentsOf<ControlMethods[Name]>
   ): AsyncGenerator<ResultOf<ControlMethods[Name]>, void, void> {
-    const { isStillNoted } = await this.#context.parts.control()
+    const { isStillNoted } = await this.#context.modules.control()
     try {
       yield* this.stream(name, ...fields)
     } catch (error) {
@@ -73,8 +73,8 @@ export class LocalNode {
   }
 
   /**
-   * Runs `online`, or `offline` if no process uses the data folder. A node that uses it without
-   * answering keeps its error.
+   * Runs `online`, or `offline` if no process uses the data folder. Throws if a node holds the
+   * folder but does not answer.
    */
   async onlineOrOffline<T>(online: () => Promise<T>, offline: () => Promise<T>): Promise<T> {
     try {

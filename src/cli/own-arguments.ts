@@ -1,4 +1,4 @@
-/** Tells the options of `rdb` from texts, and from the options of a command that it runs. */
+/** Separates the options of `rdb` from SQL comments and from the options of a program it runs. */
 import type { Command, Option } from 'commander'
 
 type ValueOption = Pick<Option, 'long' | 'short' | 'required'>
@@ -40,15 +40,15 @@ export function separateCommand(args: readonly string[], program: Command): read
   const start = args.findIndex((arg) => !arg.startsWith('-'))
   const { registeredArguments = [], options = [] } =
     program.commands.find((command) => command.name() === args[start]) ?? {}
-  const place = registeredArguments.findIndex((argument) => argument.name() === 'command')
-  if (place < 0) return args
+  const position = registeredArguments.findIndex((argument) => argument.name() === 'command')
+  if (position < 0) return args
   let count = 0
   for (let index = start + 1; index < args.length; index++) {
     const arg = args[index] ?? ''
-    if (arg === '--') return count < place ? args.slice(0, index) : args
+    if (arg === '--') return count < position ? args.slice(0, index) : args
     if (arg.startsWith('-') && arg !== '-') {
       if (takesValue(arg, options)) index++
-    } else if (count++ === place) return [...args.slice(0, index), '--', ...args.slice(index)]
+    } else if (count++ === position) return [...args.slice(0, index), '--', ...args.slice(index)]
   }
   return args
 }

@@ -14,7 +14,7 @@ const noColor = ['--no-color', 'print plain text, like with NO_COLOR set'] as co
 /** Runs one command and returns its exit code. */
 export async function run(given: readonly string[], context: CliContext): Promise<number> {
   const args = withJoinedName(given)
-  // commander writes synchronously, so its texts wait for the end.
+  // commander writes synchronously, so buffer its output and write it at the end.
   const texts: Array<readonly [StreamName, string]> = []
   const program = await createProgram(args, context, (stream, text) => texts.push([stream, text]))
   try {
@@ -64,7 +64,7 @@ async function createProgram(
     )
     .showHelpAfterError('Usage: rdb <command> [options]\nnext: rdb --help lists the commands.')
     .allowExcessArguments()
-    // Refuses --version behind a command, instead of ignoring it.
+    // Refuses --version after a command, instead of ignoring it.
     .enablePositionalOptions()
   const showVersion = async (): Promise<void> => {
     if (program.opts<{ readonly version?: true }>().version !== true) return
@@ -101,7 +101,7 @@ async function addCommands(
         .description(`${summary.charAt(0).toUpperCase()}${summary.slice(1)}.`)
       if (!selected.includes(name)) continue
       const configure = await load()
-      // The program allows them only to name an unknown command.
+      // The program allows excess arguments only so that it can name an unknown command.
       command.allowExcessArguments(false)
       configure(command, context)
       command.option(...noColor)

@@ -6,7 +6,7 @@ export interface CommandEntry {
   readonly name: string
   readonly summary: string
   /** The command stops or deletes something, so only a near miss of its name suggests it. */
-  readonly ends?: true
+  readonly isDestructive?: true
   /** Returns the function that adds arguments, options, help and the action. */
   readonly load: () => Promise<(command: Command, context: CliContext) => void>
 }
@@ -21,13 +21,13 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'stop',
       summary: 'stop the local node and wait for its end',
-      ends: true,
+      isDestructive: true,
       load: async () => (await import('./node/leave.ts')).configureStop,
     },
     {
       name: 'restart',
       summary: 'restart the local node, or all nodes one after the other',
-      ends: true,
+      isDestructive: true,
       load: async () => (await import('./node/restart.ts')).configureRestart,
     },
     {
@@ -58,7 +58,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'leave',
       summary: 'stop the local node gracefully',
-      ends: true,
+      isDestructive: true,
       load: async () => (await import('./node/leave.ts')).configureLeave,
     },
     {
@@ -74,13 +74,13 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'db:measure:stop',
       summary: 'stop the local node gracefully, like leave',
-      ends: true,
+      isDestructive: true,
       load: async () => (await import('./node/leave.ts')).configureMeasureStop,
     },
     {
       name: 'db:measure:restart',
       summary: 'restart the local node with the options of its last start',
-      ends: true,
+      isDestructive: true,
       load: async () => (await import('./node/measurement.ts')).configureMeasureRestart,
     },
   ],
@@ -128,7 +128,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'db:unregister',
       summary: 'stop serving a database on the local node',
-      ends: true,
+      isDestructive: true,
       load: async () => (await import('./databases/registry.ts')).configureUnregister,
     },
     {
@@ -166,7 +166,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'members:force-leave',
       summary: 'remove a failed member from the mesh',
-      ends: true,
+      isDestructive: true,
       load: async () => (await import('./mesh/members.ts')).configureForceLeave,
     },
     {
@@ -195,7 +195,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'coordination:recover',
       summary: 'continue with one voter after most were lost for good',
-      ends: true,
+      isDestructive: true,
       load: async () =>
         (await import('./coordination/coordination.ts')).configureCoordinationRecover,
     },
@@ -251,7 +251,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'settings:unset',
       summary: 'remove a setting from all nodes',
-      ends: true,
+      isDestructive: true,
       load: async () => (await import('./settings/settings.ts')).configureSettingsUnset,
     },
     {
@@ -262,7 +262,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'settings:forget',
       summary: 'drop settings that the local node keeps from an earlier mesh',
-      ends: true,
+      isDestructive: true,
       load: async () => (await import('./settings/settings.ts')).configureSettingsForget,
     },
   ],
@@ -290,7 +290,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'keys:remove',
       summary: 'remove a cluster key from every member',
-      ends: true,
+      isDestructive: true,
       load: async () => (await import('./access/keys.ts')).configureRemove,
     },
     {
@@ -306,7 +306,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'peers:deny',
       summary: 'block a peer immediately',
-      ends: true,
+      isDestructive: true,
       load: async () => (await import('./access/peers.ts')).configureDeny,
     },
     {
@@ -327,7 +327,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'users:remove',
       summary: 'remove a user from every node',
-      ends: true,
+      isDestructive: true,
       load: async () => (await import('./access/users.ts')).configureUsersRemove,
     },
     {
@@ -343,7 +343,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'tokens:remove',
       summary: 'refuse the token of an HTTP client from now on',
-      ends: true,
+      isDestructive: true,
       load: async () => (await import('./access/tokens.ts')).configureTokensRemove,
     },
   ],

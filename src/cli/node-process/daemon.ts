@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdir, open, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import { MeshError } from '../../base/errors.ts'
+import { errorMessage, MeshError } from '../../base/errors.ts'
 import { nodeLogName, readyMessage } from './start-file.ts'
 
 const checkMs = 50
@@ -110,7 +110,7 @@ async function launch(
   } catch (error) {
     throw new MeshError(
       'ERR_DATA_DIR_UNUSABLE',
-      `cannot start a node on ${dataDir}: ${(error as Error).message}`,
+      `cannot start a node on ${dataDir}: ${errorMessage(error)}`,
       { cause: error, details: { path: dataDir } },
     )
   }
@@ -142,7 +142,7 @@ function startError(
   })
 }
 
-/** The last lines of a file after the position `from`. */
+/** Returns the last lines of a file, starting no earlier than the byte offset `from`. */
 async function tail(path: string, from: number): Promise<string[]> {
   const { size } = await stat(path)
   const start = Math.max(from, size - tailBytesMax)

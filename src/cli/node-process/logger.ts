@@ -9,11 +9,11 @@ export interface LoggerOptions {
   /** Whether stdout is a terminal. */
   readonly isTerminal: boolean
   readonly color: boolean
-  /** Default 1, which is stdout. */
+  /** File descriptor to write to. Defaults to stdout. */
   readonly fd?: number
 }
 
-/** Lines kept while the destination takes nothing, for example on a full disk. */
+/** Limit of the buffer for lines that cannot be written, for example on a full disk. */
 const unwrittenBytesMax = 1 << 20
 
 export async function createLogger({
@@ -32,7 +32,7 @@ export async function createLogger({
   // Synchronous, so that no line is lost when the process ends suddenly.
   const destination = pino.destination({ fd, sync: true, maxLength: unwrittenBytesMax })
   destination.on('error', () => {
-    // The node must outlive its log, and there is no other place to report this.
+    // A failing log must not stop the node, and there is nowhere else to report the failure.
   })
   if (format !== 'pretty' && !(format === 'auto' && isTerminal)) {
     // The type leaves out pino's index signature, which a promise cannot carry.
@@ -44,7 +44,7 @@ export async function createLogger({
     colorize: color,
     translateTime: 'SYS:HH:MM:ss.l',
     ignore: 'pid,hostname',
-    // People want the sentence. At level debug they look for a fault and need the fields, too.
+    // Show only the message, except at level debug, where the fields help to find a fault.
     hideObject: level !== 'debug',
     messageFormat: (fields, key) =>
       `${String(fields[key])}${typeof fields['nextStep'] === 'string' ? ` Next: ${fields['nextStep']}` : ''}`,

@@ -8,7 +8,7 @@ import {
   writeRestartNote,
 } from '../../base/local/restart-note.ts'
 import { isRestartedBySystemd } from '../../base/process/service-manager.ts'
-import { MeshError } from '../../base/errors.ts'
+import { errorMessage, MeshError } from '../../base/errors.ts'
 import type { NodeConfiguration, NodeOptions } from '../../node/config/options.ts'
 import type { Restarter } from '../../node/restarts/own-restart.ts'
 import { checkStart } from '../../node/check-start.ts'
@@ -67,7 +67,7 @@ export function processRestarter(
       isDue = true
     },
     finish: async () => {
-      // A user has stopped the node while it was about to restart.
+      // Remove the note, in case a user stopped the node while it was about to restart.
       if (!isDue) return await removeRestartNote(options.dataDir)
       if (await isRestartedBySystemd(context.env)) throw new Exit(restartExitCode)
       context.replaceProcess?.(argumentsOf(process.argv.slice(2), options.dataDir))
@@ -87,7 +87,7 @@ async function reportFailure(
   error: unknown,
 ): Promise<void> {
   const code = error instanceof MeshError ? ` (${error.code})` : ''
-  const problem = `${(error as Error).message}${code}`
+  const problem = `${errorMessage(error)}${code}`
   await writeRestartNote(dataDir, { ...note, problem })
   const { tellNodes } = await import('../../client/tell-nodes.ts')
   await tellNodes(

@@ -17,7 +17,7 @@ function holdsSecret(key: string, value: unknown): boolean {
   return withheldKeys.has(key) || (key === 'coordination' && maskPasswords(text) !== text)
 }
 
-/** @param flags by option key */
+/** Builds the content of start.json from the flags (by option key) and the environment. */
 export function startFileOf(
   flags: Readonly<Record<string, unknown>>,
   {
@@ -32,21 +32,21 @@ export function startFileOf(
     readonly defaultName?: string
   },
 ): StartFile {
-  const kept: Record<string, string> = {}
+  const saved: Record<string, string> = {}
   const withheld: string[] = []
   for (const { key, flag, env: variable } of OPTION_TABLE) {
     if (flags[key] !== undefined && holdsSecret(key, flags[key])) withheld.push(flag)
     const value = env[variable]
     if (value === undefined) continue
     if (holdsSecret(key, value)) withheld.push(variable)
-    else kept[variable] = value
+    else saved[variable] = value
   }
   const config = env[CONFIG_ENV]
-  if (config !== undefined) kept[CONFIG_ENV] = config
+  if (config !== undefined) saved[CONFIG_ENV] = config
   return {
     args: argsOf(flags),
     cwd,
-    env: kept,
+    env: saved,
     withheld,
     logFile: logFileOf(dataDir),
     ...(defaultName === undefined ? {} : { defaultName }),

@@ -13,13 +13,13 @@ import { databaseNameForm } from '../../base/name-forms.ts'
 import type { CliContext } from '../context.ts'
 import { argsOf } from './start-file.ts'
 
-/** Nodes started in one folder without --data-dir. */
+/** Maximum number of nodes started in one working directory without --data-dir. */
 const foldersMax = 100
 
 type Flags = Readonly<Record<string, unknown>>
 
 export interface StartPlan {
-  /** By option key, with the chosen databases and data folder. */
+  /** The flags by option key, including the chosen databases and data folder. */
   readonly flags: Flags
   /** The name of the node, unless an option gives one. It stays with the data folder. */
   readonly defaultName: string
@@ -74,7 +74,7 @@ function databaseOf(source: string, cwd: string): string {
   return `${name}=${source}`
 }
 
-/** A URL may name several hosts, which the class URL does not read. */
+/** Uses a pattern, because the URL class cannot parse a URL with several hosts. */
 function nameOfUrl(url: string): string {
   return cleanName(/^[a-z]+:\/\/[^/?]*\/([^?]*)/i.exec(url)?.[1] ?? '')
 }
@@ -119,7 +119,7 @@ async function chooseFolder(flags: Flags, cwd: string): Promise<string> {
   throw new MeshError('ERR_DATA_DIR_LOCKED', `${foldersMax} nodes run in ${cwd} already`)
 }
 
-/** The data folder may have been chosen, so it does not tell two commands apart. */
+/** Returns the arguments without --data-dir, which may have been chosen automatically. */
 function ownArgs({ args }: Pick<StartFile, 'args'>): readonly string[] {
   return args.filter((arg) => !arg.startsWith('--data-dir='))
 }
@@ -147,7 +147,7 @@ async function alreadyRunning(dataDir: string): Promise<MeshError> {
   )
 }
 
-/** The name of the last start, or that of the host with a number that no running node has. */
+/** Returns the name of the last start, or the host's name with a number if that is in use. */
 async function chooseName(dataDir: string): Promise<string> {
   const taken = new Set(
     (await runningNodes())

@@ -6,7 +6,7 @@ import { drawTable } from './table.ts'
 
 const differencesShown = 3
 
-/** The databases of the mesh, with a row a copy, and where copies differ. */
+/** Formats the databases of the mesh, one row per copy, and the differences between copies. */
 export function databasesTable(databases: readonly DatabaseView[], output: TextOutput): string {
   if (databases.length === 0) return 'No node of the mesh serves a database.\n'
   const rows = databases.flatMap(({ name, path, copies }) =>
@@ -24,9 +24,9 @@ export function databasesTable(databases: readonly DatabaseView[], output: TextO
       { title: 'Database' },
       { title: 'Node' },
       { title: 'Role' },
-      { title: 'Engine', need: 2 },
+      { title: 'Engine', priority: 2 },
       { title: 'Ready' },
-      { title: 'Path', need: 1 },
+      { title: 'Path', priority: 1 },
     ],
     rows,
     output,

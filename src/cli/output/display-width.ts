@@ -22,26 +22,26 @@ export function displayWidth(text: string): number {
   return plain.test(text) ? text.length : stringWidth(text)
 }
 
-/** Returns the longest beginning that leaves room for an ellipsis, with the ellipsis. */
+/** Returns the longest prefix that leaves room for an ellipsis, with the ellipsis. */
 export function cutToWidth(text: string, width: number): string {
-  let kept = ''
+  let shown = ''
   let used = 0
   for (const { segment } of segmenter.segment(text)) {
     used += stringWidth(segment)
     if (used > width - 1) break
-    kept += segment
+    shown += segment
   }
-  return `${kept}…`
+  return `${shown}…`
 }
 
-/** Returns the longest end that leaves room for an ellipsis, with the ellipsis. */
+/** Returns the longest suffix that leaves room for an ellipsis, with the ellipsis. */
 export function cutStartToWidth(text: string, width: number): string {
-  let kept = ''
+  let shown = ''
   let used = 0
   for (const { segment } of [...segmenter.segment(text)].reverse()) {
     used += stringWidth(segment)
     if (used > width - 1) break
-    kept = `${segment}${kept}`
+    shown = `${segment}${shown}`
   }
-  return `…${kept}`
+  return `…${shown}`
 }

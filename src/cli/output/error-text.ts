@@ -1,5 +1,5 @@
-/** Errors for people: what happened, what a database server adds to that, and the next step. */
-import { ERRORS, MeshError } from '../../base/errors.ts'
+/** Formats errors as text: the message, a database server's detail, and the next step. */
+import { toMeshError, ERRORS, MeshError } from '../../base/errors.ts'
 import { DEBUG_ENV } from '../../node/config/table.ts'
 import type { CliContext } from '../context.ts'
 
@@ -12,10 +12,7 @@ export function errorText(
   error: unknown,
   { env, stderr }: Pick<CliContext, 'env' | 'stderr'>,
 ): string {
-  const { message, code, nextStep, details } =
-    error instanceof MeshError
-      ? error
-      : new MeshError('ERR_INTERNAL', error instanceof Error ? error.message : String(error))
+  const { message, code, nextStep, details } = toMeshError(error)
   const isDebugging = env[DEBUG_ENV] === '1'
   const hint =
     code === 'ERR_INTERNAL' && !isDebugging ? ` Set ${DEBUG_ENV}=1 to see where it happened.` : ''

@@ -1,4 +1,4 @@
-/** A routing decision that was asked for without running the query. */
+/** Formats the routing decision of `rdb db:explain-route` and the shell's `.explain`. */
 import type { ExplainCandidateView, ExplainView } from '../../queries/routing/views.ts'
 import type { TextOutput } from '../context.ts'
 import { formatCount, formatLatency, formatPercent } from './format.ts'
@@ -7,12 +7,12 @@ import { drawTable, isFitting, type TableColumn } from './table.ts'
 
 const columns: readonly TableColumn[] = [
   { title: 'Node' },
-  { title: 'Place', need: 2 },
-  { title: 'Latency', align: 'right', need: 6 },
-  { title: 'CPU', align: 'right', need: 4 },
-  { title: 'Memory', align: 'right', need: 3 },
-  { title: 'In flight', align: 'right', need: 1 },
-  { title: 'Score', align: 'right', need: 5 },
+  { title: 'Zone', priority: 2 },
+  { title: 'Latency', align: 'right', priority: 6 },
+  { title: 'CPU', align: 'right', priority: 4 },
+  { title: 'Memory', align: 'right', priority: 3 },
+  { title: 'In flight', align: 'right', priority: 1 },
+  { title: 'Score', align: 'right', priority: 5 },
   { title: 'Verdict' },
 ]
 const columnsWithReason: readonly TableColumn[] = [...columns, { title: 'Why' }]
@@ -47,7 +47,7 @@ export function explainTable(view: ExplainView, output: TextOutput): string {
       ({ scope, table, ratePerSecond }) =>
         `Hot: ${scope === 'node' ? 'this node' : (table ?? database)} with ${formatCount(Math.round(ratePerSecond))} queries/s`,
     ),
-    keptTo === null ? null : `Kept to: ${keptToText(keptTo)}`,
+    keptTo === null ? null : `Pinned to: ${pinnedText(keptTo)}`,
     view.shared === null ? null : `Shared: ${sharedTexts[view.shared]}`,
     queue === null ? null : `Queue: ${queueText(queue, priority)}`,
     `Strategy: ${view.strategy}`,
@@ -80,7 +80,7 @@ function decisionText({ decision, code, node, target }: ExplainView): string {
   }
 }
 
-function keptToText({ why, name, forMs }: NonNullable<ExplainView['keptTo']>): string {
+function pinnedText({ why, name, forMs }: NonNullable<ExplainView['keptTo']>): string {
   switch (why) {
     case 'written':
       return `${name}, where its session wrote${forMs === null ? '' : `, for another ${formatDuration(forMs)}`}`
@@ -92,7 +92,7 @@ function keptToText({ why, name, forMs }: NonNullable<ExplainView['keptTo']>): s
 }
 
 const sharedTexts = {
-  held: 'a result that is held here answers it',
+  held: 'a result that is cached here answers it',
   'under-way': 'the same read is running here and answers both',
 } as const
 
@@ -100,12 +100,12 @@ function queueText(
   { running, limit, position, waiting, waitingMax, refusal }: NonNullable<ExplainView['queue']>,
   priority: ExplainView['priority'],
 ): string {
-  const places = `${formatCount(running)} of ${formatCount(Math.floor(limit))} places are taken`
-  if (position === 0) return `${places}, so it starts at once`
-  const line = `${formatCount(waiting)} of at most ${formatCount(waitingMax)} of priority ${priority} wait`
+  const slots = `${formatCount(running)} of ${formatCount(Math.floor(limit))} slots in use`
+  if (position === 0) return `${slots}, so it starts at once`
+  const queued = `${formatCount(waiting)} of at most ${formatCount(waitingMax)} of priority ${priority} wait`
   return refusal === null
-    ? `${places}; it would be number ${formatCount(position)} in line (${line})`
-    : `${places}, and it would be refused: ${refusal === 'class-full' ? line : 'the queue is full'}`
+    ? `${slots}; it would be number ${formatCount(position)} in the queue (${queued})`
+    : `${slots}, and it would be refused: ${refusal === 'class-full' ? queued : 'the queue is full'}`
 }
 
 function candidateRow(candidate: ExplainCandidateView): string[] {

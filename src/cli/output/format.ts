@@ -1,11 +1,11 @@
-/** Figures as all commands write them for people. */
+/** Formats numbers, times and addresses for the text output of all commands. */
 import { formatDuration } from '../../base/duration-text.ts'
 
 export function formatPercent(percent: number | null): string {
   return percent === null ? '–' : `${Math.round(percent)}%`
 }
 
-/** `1 (33%)` of a total. */
+/** Formats a part with its share of the total: `1 (33%)`. */
 export function formatShare(part: number, total: number): string {
   return `${part} (${total === 0 ? 0 : Math.round((part / total) * 100)}%)`
 }

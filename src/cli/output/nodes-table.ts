@@ -35,14 +35,14 @@ export function nodesTable(
   const table = drawTable(
     [
       { title: 'Location' },
-      { title: 'Type', need: 3 },
+      { title: 'Type', priority: 3 },
       { title: 'Status' },
-      { title: 'CPU', align: 'right', need: 6 },
-      { title: 'Memory', align: 'right', need: 5 },
-      { title: 'In flight', align: 'right', need: 1 },
-      { title: 'Latency', align: 'right', need: 7 },
-      ...(hasLags ? [{ title: 'Lag', align: 'right', need: 2 } as const] : []),
-      { title: 'Last check', need: 4 },
+      { title: 'CPU', align: 'right', priority: 6 },
+      { title: 'Memory', align: 'right', priority: 5 },
+      { title: 'In flight', align: 'right', priority: 1 },
+      { title: 'Latency', align: 'right', priority: 7 },
+      ...(hasLags ? [{ title: 'Lag', align: 'right', priority: 2 } as const] : []),
+      { title: 'Last check', priority: 4 },
     ],
     rows,
     output,
@@ -61,7 +61,7 @@ function latencyText(
   return timedOut === true ? style('red', 'timeout') : formatLatency(latencyMs)
 }
 
-/** A line for each node that is not healthy. In the table they would outgrow most terminals. */
+/** Lists why nodes are not healthy. The reasons are too long for a column of the table. */
 export function statusReasons(
   nodes: ReadonlyArray<{ readonly name: string; readonly statusReason: string | null }>,
 ): string {

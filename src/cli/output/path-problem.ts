@@ -1,8 +1,8 @@
 import type { PathView } from '../../mesh/membership/views.ts'
 
 /**
- * What is wrong with the path from the local node to a running member, and how to repair it. Null
- * if nothing is known to be wrong.
+ * Describes the problem of the path from the local node to a running member, and its remedy.
+ * Returns null if no problem is known.
  * @param here name of the local node
  */
 export function pathProblem(

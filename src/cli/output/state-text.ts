@@ -22,7 +22,7 @@ export function isUp({ state }: { readonly state: MemberState }): boolean {
   return state === 'alive' || state === 'suspect'
 }
 
-/** Adds the number of members that suspect it. */
+/** Formats a member's state. For a suspect, adds the number of members that suspect it. */
 export function memberStateText(
   { state, suspectedBy }: Pick<MemberView, 'state' | 'suspectedBy'>,
   { style }: TextOutput,
@@ -37,7 +37,7 @@ export function drillMark(isDrill: boolean): string {
   return isDrill ? ' (drill)' : ''
 }
 
-/** The role is shown only for a primary. */
+/** Returns the name, with the role only for a primary. */
 export function withRole({ name, role }: { readonly name: string; readonly role: string }): string {
   return role === 'primary' ? `${name} (primary)` : name
 }

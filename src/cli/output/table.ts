@@ -7,10 +7,10 @@ export interface TableColumn {
   readonly title: string
   readonly align?: 'left' | 'right'
   /**
-   * On a terminal that is too narrow, the column with the lowest need is left out first. A column
-   * without a need always stays.
+   * On a terminal that is too narrow, the column with the lowest priority is hidden first. A column
+   * without a priority always stays.
    */
-  readonly need?: number
+  readonly priority?: number
 }
 
 type Rows = ReadonlyArray<readonly string[]>
@@ -22,12 +22,12 @@ export function drawTable(
 ): string {
   const head = columns.map(({ title }) => output.style('bold', title))
   const widths = widthsOf([head, ...rows])
-  const needOf = (index: number): number => columns[index]?.need ?? Infinity
-  const byNeed = [...columns.keys()].sort((left, right) => needOf(left) - needOf(right))
+  const priorityOf = (index: number): number => columns[index]?.priority ?? Infinity
+  const byPriority = [...columns.keys()].sort((left, right) => priorityOf(left) - priorityOf(right))
   const shown = new Set(columns.keys())
-  for (const index of byNeed) {
+  for (const index of byPriority) {
     const isFitting = tableWidth([...shown].map((column) => widths[column] ?? 0)) <= roomOf(output)
-    if (isFitting || needOf(index) === Infinity) break
+    if (isFitting || priorityOf(index) === Infinity) break
     shown.delete(index)
   }
   const rule = (left: string, middle: string, right: string): string =>
@@ -60,7 +60,7 @@ export function isFitting(
   return tableWidth(widthsOf([titles, ...rows])) <= roomOf(output)
 }
 
-/** A line for each field, with the values below each other. */
+/** Draws one line per field, with the values aligned. */
 export function drawFields(
   fields: ReadonlyArray<readonly [title: string, value: string]>,
   { style }: Pick<TextOutput, 'style'>,

@@ -5,7 +5,7 @@ import type { TextOutput } from '../context.ts'
 export interface WatchOptions {
   /** Pause between the end of one rendering and the start of the next. */
   readonly intervalMs: number
-  /** Redraws in place on a terminal. JSON is appended there, too. */
+  /** Whether a terminal is redrawn. Otherwise each view is appended, as JSON always is. */
   readonly isRedrawn: boolean
   readonly signal: AbortSignal
 }

@@ -1,20 +1,21 @@
 import type { QueryResult } from '../../client/types.ts'
 import type { ResultBatch } from '../../query-protocol/results/types.ts'
 import type { CliContext } from '../context.ts'
-import { counted } from '../output/format.ts'
+import { counted, formatPercent, listed } from '../output/format.ts'
 import { formatDuration } from '../../base/duration-text.ts'
+import type { LocalNode } from '../local-node.ts'
 
 const firstAfterMs = 500
 const intervalMs = 200
 const clearLine = '\r\u001b[K'
 
-/** Tables are read for the first time when a query waits this long. */
+/** After this wait, ask the node why: it may be reading tables for the first time. */
 const askAfterMs = 1_000
 const askIntervalMs = 500
 
 /**
- * A line on a terminal with the elapsed time and the rows of a long query, and why it waits before
- * the first ones.
+ * Shows a status line on a terminal during a long query: the elapsed time, and the row count or the
+ * reason for the wait.
  */
 export class Progress {
   readonly #context: Pick<CliContext, 'stdout' | 'stderr' | 'nowMs'>
@@ -26,7 +27,7 @@ export class Progress {
   #askedAtMs = -Infinity
   #waitsFor: string | null = null
 
-  /** @param reason what a query without rows waits for; asked every half second */
+  /** @param reason returns why the query has no rows yet; polled every half second */
   constructor(
     context: Pick<CliContext, 'stdout' | 'stderr' | 'nowMs'>,
     reason: () => Promise<string | null> = () => Promise.resolve(null),
@@ -74,7 +75,7 @@ export class Progress {
 
   #ask(elapsedMs: number): void {
     if (elapsedMs < askAfterMs || elapsedMs - this.#askedAtMs < askIntervalMs) return
-    // One question at a time.
+    // Allow only one request at a time.
     this.#askedAtMs = Infinity
     const note = (reason: string | null): void => {
       this.#waitsFor = reason
@@ -95,7 +96,7 @@ export class Progress {
   }
 }
 
-/** The same result with other batches. */
+/** Returns the same result with its batches replaced. */
 export function withBatches(result: QueryResult, batches: AsyncIterable<ResultBatch>): QueryResult {
   return {
     columns: result.columns,
@@ -105,4 +106,18 @@ export function withBatches(result: QueryResult, batches: AsyncIterable<ResultBa
     trailer: () => result.trailer(),
     [Symbol.asyncIterator]: () => batches[Symbol.asyncIterator](),
   }
+}
+
+const tablesShown = 3
+
+/** Names the tables that the local node is reading, with their progress; null if none. */
+export async function readingText(node: LocalNode, database: string): Promise<string | null> {
+  const reports = await node.ask('tables', { database })
+  const reading = reports
+    .filter(({ state }) => state === 'reading')
+    // Some file readers report no progress.
+    .map(({ name, progress }) =>
+      progress === 0 ? name : `${name} (${formatPercent(progress * 100)})`,
+    )
+  return reading.length === 0 ? null : `reading ${listed(reading, tablesShown)}`
 }

@@ -7,7 +7,7 @@ import { cutToWidth, displayWidth, visible } from '../output/display-width.ts'
 import { counted, formatCount, formatLatency, formatPercent } from '../output/format.ts'
 import { formatDuration } from '../../base/duration-text.ts'
 
-/** One line for stderr, or nothing if the query simply ran on the local node. */
+/** Returns one line for stderr, or nothing if the query simply ran on the local node. */
 export function routeNotice(
   route: RouteReport | null,
   { style }: Pick<TextOutput, 'style'>,
@@ -39,7 +39,7 @@ export function routeNotice(
   }
 }
 
-/** The node refused the query at first and took it when all others had failed. */
+/** Whether the peer first refused the query as overloaded, then ran it when all others failed. */
 function isForwardedToOverloaded({ decision, executedBy, failedAttempts }: RouteReport): boolean {
   return (
     decision === 'forward' &&
@@ -96,8 +96,8 @@ function candidateLine(candidate: CandidateExplanation): string {
 }
 
 /**
- * Splits the total time into the engine's, one round trip to a remote node, and the rest: waiting
- * for a place, encoding and the way to the local node.
+ * Splits the total time into engine time, one round trip to a remote node, and the rest: waiting
+ * for a slot, encoding, and the hop to the local node.
  */
 export function routingTimes(
   { decision, latencyMs, executedBy }: RouteReport,
@@ -109,7 +109,7 @@ export function routingTimes(
   }: {
     readonly firstAnswerMs: number
     readonly totalMs: number
-    /** The local node's for the database; null when unknown. */
+    /** The local node's thresholds for the database; null when unknown. */
     readonly thresholds: NodesView['thresholds'] | null
   },
 ): string {

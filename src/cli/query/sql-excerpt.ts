@@ -7,7 +7,7 @@ const charactersMax = 4 * columnsMax
 
 /**
  * The line of the SQL around a position, with a caret below it. Empty if the position is outside.
- * @param position in UTF-16 units from 0
+ * @param position offset in UTF-16 code units
  */
 export function sqlExcerpt(sql: string, position: number): string {
   if (!Number.isInteger(position) || position < 0 || position > sql.length) return ''

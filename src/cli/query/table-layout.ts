@@ -3,7 +3,7 @@ import type { ResultColumn } from '../../query-protocol/results/types.ts'
 
 /** A text column keeps this width before the rows are shown as records instead. */
 const textWidthMin = 8
-/** Numbers of DuckDB and PostgreSQL, of which no digit may be cut. */
+/** Numeric types of DuckDB and PostgreSQL. Their values are never cut. */
 const numeric =
   /^(?:U?(?:TINY|SMALL|BIG|HUGE)?INT|U?INTEGER|BIGNUM|DOUBLE(?: PRECISION)?|FLOAT|REAL|OID|(?:DECIMAL|NUMERIC)(?:\(.*\))?)$/i
 
@@ -48,8 +48,8 @@ export function columnWidths(
 }
 
 /**
- * The line between the rows above and below it, whose columns may differ in width; null where there
- * are none.
+ * Draws the rule between two rows, whose column widths may differ. `above` is null at the top of
+ * the table, and `below` at the bottom.
  */
 export function ruleLine(above: readonly number[] | null, below: readonly number[] | null): string {
   const up = bordersOf(above)

@@ -12,7 +12,7 @@ import { ChunkedText, type ResultWriter } from './chunked-text.ts'
 import { rowBlocks } from './row-blocks.ts'
 import { type ColumnNeed, columnWidths, isNumeric, ruleLine } from './table-layout.ts'
 
-/** No terminal is as wide; a longer text is cut before it is measured. */
+/** A longer text fits no terminal, so it is cut before it is measured. */
 const cellCharactersMax = 10_000
 
 export const writeTable: ResultWriter = async (result, output) => {
@@ -33,7 +33,7 @@ export const writeTable: ResultWriter = async (result, output) => {
   return table.cutValues
 }
 
-/** EXPLAIN of DuckDB and of PostgreSQL, whose plans are drawings of several lines. */
+/** Recognizes the result of EXPLAIN in DuckDB and PostgreSQL: a drawing of several lines. */
 function isPlan(columns: readonly ResultColumn[]): boolean {
   const names = columns.map(({ name }) => name).join()
   return names === 'explain_key,explain_value' || names === 'QUERY PLAN'
@@ -88,7 +88,7 @@ class Table {
     for (const cells of rows) {
       this.#rows++
       if (widths === null) this.#addRecord(cells)
-      else this.#addLine(cells, widths)
+      else this.#addRow(cells, widths)
       if (this.#text.isFull) await this.#text.flush()
     }
     await this.#text.flush()
@@ -114,11 +114,11 @@ class Table {
     if (last?.join() === widths?.join()) return
     this.#text.add(ruleLine(last, widths))
     if (last !== null || widths === null) return
-    this.#addLine(this.#titles, widths, { isCounted: false })
+    this.#addRow(this.#titles, widths, { isCounted: false })
     this.#text.add(ruleLine(widths, widths))
   }
 
-  #addLine(
+  #addRow(
     cells: readonly string[],
     widths: readonly number[],
     { isCounted } = { isCounted: true },

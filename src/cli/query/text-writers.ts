@@ -6,7 +6,7 @@ import { csvLine, escapeFormula, toJson, toText } from '../../query-protocol/res
 import type { TextOutput } from '../context.ts'
 import { ChunkedText, type ResultWriter } from './chunked-text.ts'
 
-/** One array with a row a line. */
+/** Writes one JSON array, one row per line. */
 export const writeJson: ResultWriter = async (result, output) => {
   const object = jsonObject(result)
   let count = 0
@@ -18,7 +18,7 @@ export const writeJson: ResultWriter = async (result, output) => {
   return 0
 }
 
-/** One object a line. Every line is complete, even if the result breaks off after it. */
+/** Writes one object per line. Every line is complete, even if the result fails midway. */
 export const writeJsonLines: ResultWriter = async (result, output) => {
   const object = jsonObject(result)
   await writeRows(result, output, { head: '', lineOf: (row) => `${object(row)}\n` })
@@ -27,7 +27,7 @@ export const writeJsonLines: ResultWriter = async (result, output) => {
 
 export const writeCsv: ResultWriter = csvWriter((field) => field)
 
-/** CSV in which no text is a formula. */
+/** Writes CSV with texts escaped so that spreadsheets do not run them as formulas. */
 export const writeSpreadsheetCsv: ResultWriter = csvWriter(escapeFormula)
 
 function csvWriter(safe: (field: string) => string): ResultWriter {
@@ -50,7 +50,7 @@ async function writeRows(
   }: { readonly head: string; readonly lineOf: (row: readonly ResultValue[]) => string },
 ): Promise<void> {
   const text = new ChunkedText(output)
-  // Written with the first rows, so that a query that fails writes nothing.
+  // Buffer the header until the first rows arrive, so that a failed query writes nothing.
   text.add(head)
   for await (const batch of result) {
     for (let row = 0; row < batch.rowCount; row++) {

@@ -1,4 +1,4 @@
-/** What `.tables` prints. */
+/** Formats the output of `.tables`. */
 import { MeshError } from '../../base/errors.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import type { TextOutput } from '../context.ts'

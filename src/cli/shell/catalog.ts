@@ -6,7 +6,7 @@ export interface CatalogTable {
   /** Includes the schema, unless that is `main` or `public`. */
   readonly name: string
   readonly columns: ReadonlyArray<{ readonly name: string; readonly type: string }>
-  /** Its files cannot be read. */
+  /** Whether the table's files cannot be read. */
   readonly isFailed?: boolean
 }
 
@@ -19,7 +19,7 @@ const defaultSchemas: ReadonlySet<string> = new Set(['main', 'public'])
 const sql = `SELECT table_schema, table_name, column_name, data_type FROM information_schema.columns
 WHERE table_schema NOT IN ('information_schema', 'pg_catalog') ORDER BY table_schema, table_name, ordinal_position LIMIT ${columnsMax}`
 
-/** The tables as SQL must write them. */
+/** Reads the tables, with their names quoted for use in SQL. */
 export async function readCatalog(
   client: Pick<Client, 'query'>,
   database: string,
@@ -34,8 +34,8 @@ export async function readCatalog(
 }
 
 /**
- * The tables of data files as far as the node knows them. Columns are empty for files that no query
- * has needed yet: to ask by SQL would read them all.
+ * Converts the node's reports on file tables. A table that no query has needed yet has no columns:
+ * querying the catalog with SQL would read every file.
  */
 export function catalogOf(reports: readonly TableReport[]): CatalogTable[] {
   return reports.map(({ name, columns, state }) => ({
@@ -73,7 +73,7 @@ export async function readTables(
   return [...tables.values()]
 }
 
-/** Keeps the tables that were read last, so that completion need not wait. */
+/** Caches the tables, so that completion need not wait. */
 export class Catalog {
   readonly #read: () => Promise<CatalogTable[]>
   readonly #nowMs: () => number
@@ -91,7 +91,7 @@ export class Catalog {
   }
 
   /** Call this after a statement that may have changed the tables. */
-  forget(): void {
+  invalidate(): void {
     this.#readAtMs = null
   }
 
@@ -103,7 +103,7 @@ export class Catalog {
       .then(
         (tables) => {
           this.#tables = tables
-          // Columns of files come with the first query that has them read.
+          // A file table has no columns until a query reads it, so keep refreshing until then.
           const isComplete = tables.every(({ columns }) => columns.length > 0)
           this.#readAtMs = isComplete ? this.#nowMs() : null
         },
@@ -115,7 +115,7 @@ export class Catalog {
   }
 }
 
-/** Words that DuckDB, and mostly PostgreSQL, takes for no name unless they are quoted. */
+/** Reserved words of DuckDB, and mostly of PostgreSQL. As names they must be quoted. */
 const RESERVED: ReadonlySet<string> = new Set(
   `all analyse analyze and any array as asc asymmetric both case cast check collate column
 constraint create default deferrable desc describe distinct do else end except false fetch for

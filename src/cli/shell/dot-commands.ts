@@ -30,7 +30,7 @@ export const dotCommands: readonly DotCommand[] = [
 ]
 
 /** Commands that people know from psql, MySQL and other shells. */
-const habits: Readonly<Record<string, string>> = {
+const aliases: Readonly<Record<string, string>> = {
   exit: '.quit',
   quit: '.quit',
   help: '.help',
@@ -56,9 +56,9 @@ export function dotCommand(
   if (isInStatement && !text.startsWith('\\')) return null
   if (text.startsWith('.')) return text
   const [, word = '', argument = ''] = /^(\S+)\s*([^]*)$/.exec(text) ?? []
-  if (!word.startsWith('\\')) return argument === '' ? (habits[word.toLowerCase()] ?? null) : null
+  if (!word.startsWith('\\')) return argument === '' ? (aliases[word.toLowerCase()] ?? null) : null
   // psql's `+` asks for more details.
-  return `${habits[word.replace(/\+$/, '')] ?? word} ${argument}`.trimEnd()
+  return `${aliases[word.replace(/\+$/, '')] ?? word} ${argument}`.trimEnd()
 }
 
 export function helpText(): string {

@@ -1,4 +1,4 @@
-/** The lines typed in earlier shells: one a line in a file that only the user can read. */
+/** The shell's history: one entry per line, in a file that only the user can read. */
 import { appendFile, chmod, mkdir, readFile, rename, stat, writeFile } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -29,7 +29,10 @@ export class ShellHistory {
     this.#path = path
   }
 
-  /** Returns the entries, too, the latest first. @throws the error of the file system */
+  /**
+   * Opens the history and returns its entries, the latest first.
+   * @throws the error of the file system
+   */
   static async open(
     path: string,
   ): Promise<{ readonly history: ShellHistory; readonly entries: string[] }> {
@@ -47,22 +50,22 @@ export class ShellHistory {
     const lines = (await readFile(path, 'utf8'))
       .split('\n')
       .filter((line) => line !== '' && line.length <= HISTORY_ENTRY_CHARACTERS_MAX)
-    const kept = lines.slice(-HISTORY_ENTRIES_MAX)
-    if (lines.length > 2 * HISTORY_ENTRIES_MAX) await replace(path, kept)
-    history.#last = kept.at(-1) ?? null
-    return { history, entries: kept.reverse() }
+    const recent = lines.slice(-HISTORY_ENTRIES_MAX)
+    if (lines.length > 2 * HISTORY_ENTRIES_MAX) await replace(path, recent)
+    history.#last = recent.at(-1) ?? null
+    return { history, entries: recent.reverse() }
   }
 
   /** Appends the entry unless it repeats the last. Several shells can share the file. */
   async add(entry: string): Promise<void> {
-    if (!isKept(entry) || entry === this.#last) return
+    if (!shouldSave(entry) || entry === this.#last) return
     this.#last = entry
     await appendFile(this.#path, `${entry}\n`, { mode: 0o600 })
   }
 }
 
 /** Whether the history saves the entry: one line, not too long, and without a leading space. */
-export function isKept(entry: string): boolean {
+export function shouldSave(entry: string): boolean {
   return (
     entry !== '' &&
     !entry.startsWith(' ') &&

@@ -67,7 +67,7 @@ async function* linesOf(
   signal: AbortSignal,
 ): AsyncGenerator<string, void, void> {
   const aborted = Promise.withResolvers<never>()
-  // It may abort while nobody waits for the input.
+  // The signal may abort while nothing awaits this promise.
   aborted.promise.catch(() => undefined)
   const abort = (): void => aborted.reject(signal.reason as Error)
 

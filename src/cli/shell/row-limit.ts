@@ -5,15 +5,17 @@ import { counted, formatCount } from '../output/format.ts'
 /** Passes on the first rows of a result. */
 export class RowLimit {
   readonly #rowsMax: number
-  /** Leaves a read at the limit, which cancels it. Other statements must run to their end. */
-  readonly #mayLeave: boolean
+  /** Whether to cancel at the limit. Only reads may be cancelled; other statements must finish. */
+  readonly #mayCancel: boolean
   #shown = 0
-  /** Null if there are more rows, but nobody counted them. */
+  /**
+   * Number of rows beyond the limit, or null if the query was cancelled before they were counted.
+   */
   #hidden: number | null = 0
 
-  constructor(rowsMax: number, mayLeave: boolean) {
+  constructor(rowsMax: number, mayCancel: boolean) {
     this.#rowsMax = rowsMax
-    this.#mayLeave = mayLeave
+    this.#mayCancel = mayCancel
   }
 
   async *apply(result: QueryResult): AsyncGenerator<ResultBatch, void, void> {
@@ -22,7 +24,7 @@ export class RowLimit {
       this.#shown += rowCount
       if (rowCount > 0) yield { rowCount, value: (row, column) => batch.value(row, column) }
       if (rowCount === batch.rowCount) continue
-      if (this.#mayLeave) {
+      if (this.#mayCancel) {
         this.#hidden = null
         return
       }
@@ -30,7 +32,7 @@ export class RowLimit {
     }
   }
 
-  /** How many rows were shown, and how to see the others. */
+  /** Says how many rows were shown, and how to see the others. */
   text(): string {
     if (this.#hidden === 0) return counted(this.#shown, 'row')
     const total = this.#hidden === null ? '' : ` of ${formatCount(this.#shown + this.#hidden)}`

@@ -11,7 +11,7 @@ import { transactionWord, type TransactionWord } from './statements.ts'
 /** Longer than any node keeps an idle transaction open, so that the node's own limit applies. */
 const transactionTimeoutMs = 24 * 3_600_000
 
-export interface SessionParts {
+export interface SessionDeps {
   readonly database: string
   readonly timeoutMs: number
   readonly decimals: DecimalForm
@@ -34,14 +34,14 @@ interface OpenTransaction {
 const rolledBack = Symbol('rolled back')
 
 export class ShellSession {
-  readonly #parts: SessionParts
+  readonly #deps: SessionDeps
   /** Lets statements see what earlier ones wrote, on whichever copy they run. */
   readonly #name = `shell-${randomUUID()}`
   #client: Promise<Client> | null = null
   #open: OpenTransaction | null = null
 
-  constructor(parts: SessionParts) {
-    this.#parts = parts
+  constructor(deps: SessionDeps) {
+    this.#deps = deps
   }
 
   /** `failed` means that only ROLLBACK is possible, wholly or to a savepoint. */
@@ -51,7 +51,7 @@ export class ShellSession {
 
   /** Connects if there is no connection. @throws MeshError */
   async client(signal: AbortSignal): Promise<Client> {
-    const connecting = (this.#client ??= this.#parts.connect(signal))
+    const connecting = (this.#client ??= this.#deps.connect(signal))
     try {
       return await connecting
     } catch (error) {
@@ -67,7 +67,7 @@ export class ShellSession {
   async run(sql: string, signal: AbortSignal): Promise<Answer | string> {
     const word = transactionWord(sql)
     if (word !== null) return await this.#changeTransaction(word, signal)
-    const { database, timeoutMs, decimals } = this.#parts
+    const { database, timeoutMs, decimals } = this.#deps
     const open = this.#open
     if (open === null) {
       const result = await this.#onConnection(
@@ -129,7 +129,7 @@ export class ShellSession {
     return word.kind === 'commit' ? 'Committed.' : 'Rolled back.'
   }
 
-  /** The client's transaction is a function. It runs here until the user ends the transaction. */
+  /** The client runs a transaction as a callback, which here waits for COMMIT or ROLLBACK. */
   async #begin(
     client: Client,
     { isReadOnly: readOnly, isolation }: Extract<TransactionWord, { kind: 'begin' }>,
@@ -142,7 +142,7 @@ export class ShellSession {
     signal.addEventListener('abort', abort)
     const ended = client
       .transaction(
-        this.#parts.database,
+        this.#deps.database,
         async (transaction) => {
           started.resolve(transaction)
           if ((await ending.promise) === 'rollback') throw rolledBack
@@ -159,7 +159,7 @@ export class ShellSession {
         started.reject(error as Error)
         if (error !== rolledBack) throw error
       })
-    // It may fail long before someone calls end().
+    // The transaction may fail long before end() is called.
     ended.catch(() => undefined)
     try {
       return {

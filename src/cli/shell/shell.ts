@@ -11,8 +11,7 @@ import { explainTable } from '../output/explain-table.ts'
 import { formatCount } from '../output/format.ts'
 import { formatDuration } from '../../base/duration-text.ts'
 import { nodesTable } from '../output/nodes-table.ts'
-import { Progress, withBatches } from '../query/progress.ts'
-import { readingText } from '../query/reading-text.ts'
+import { Progress, withBatches, readingText } from '../query/progress.ts'
 import { loadWriter, type OutputFormat } from '../query/result-writer.ts'
 import { cutValuesText, routeNotice } from '../query/route-text.ts'
 import { sqlExcerpt } from '../query/sql-excerpt.ts'
@@ -44,7 +43,7 @@ export class Shell {
   readonly #context: CliContext
   #rowsMax: number
   #isTiming: boolean
-  #isOverloadTold = false
+  #isOverloadReported = false
 
   constructor(options: ShellOptions, context: CliContext) {
     const { database, dataDir, timeoutMs, decimals, isInteractive } = options
@@ -57,7 +56,8 @@ export class Shell {
       database,
       timeoutMs,
       decimals,
-      connect: async (signal) => await (await context.parts.client()).connect({ dataDir, signal }),
+      connect: async (signal) =>
+        await (await context.modules.client()).connect({ dataDir, signal }),
     })
     this.catalog = new Catalog(
       async () => await this.#readCatalog(AbortSignal.timeout(timeoutMs)),
@@ -181,8 +181,8 @@ export class Shell {
   /** A node without healthy peers would give the same warning with each statement. */
   #newNotice(route: RouteReport | null): string {
     const isOverloaded = route?.decision === 'local-overloaded' && route.failedAttempts.length === 0
-    const isKnown = isOverloaded && this.#isOverloadTold
-    this.#isOverloadTold = isOverloaded
+    const isKnown = isOverloaded && this.#isOverloadReported
+    this.#isOverloadReported = isOverloaded
     return isKnown ? '' : routeNotice(route, this.#context.stderr)
   }
 
@@ -210,7 +210,7 @@ export class Shell {
       if (cut > 0) await stderr.write(`${cutValuesText(cut)}\n`)
       if (isInteractive || this.#isTiming)
         await stderr.write(`${limit.text()}${this.#timingText(answer, nowMs() - startedMs)}\n`)
-      if (!isSurelyRead(sql)) this.catalog.forget()
+      if (!isSurelyRead(sql)) this.catalog.invalidate()
     } finally {
       await progress.end()
     }

@@ -20,9 +20,9 @@ export class StatementReader {
   #text = ''
   #textLine = 1
   #line = 1
-  /** Line of its first word, or null until there is one. */
+  /** Line of the unfinished statement's first word, or null until there is one. */
   #startLine: number | null = null
-  /** Opens again the token that the last line left unfinished: see `SqlLexer.reopening`. */
+  /** Text that reopens the token that the last line left unfinished: see `SqlLexer.reopening`. */
   #reopening = ''
   #isQuoted = false
 

@@ -5,17 +5,17 @@
 import { createInterface, type Interface } from 'node:readline'
 import { Writable } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
-import { MeshError } from '../../base/errors.ts'
+import { errorMessage, MeshError } from '../../base/errors.ts'
 import { softwareVersion } from '../../base/version.ts'
 import { type CliContext, signalExitCodes, type StopSignal } from '../context.ts'
 import { counted } from '../output/format.ts'
 import { complete } from './completion.ts'
 import { dotCommand } from './dot-commands.ts'
-import { asOneLine, historyPath, HISTORY_ENTRIES_MAX, isKept, ShellHistory } from './history.ts'
+import { asOneLine, historyPath, HISTORY_ENTRIES_MAX, shouldSave, ShellHistory } from './history.ts'
 import type { Shell } from './shell.ts'
 import { StatementReader, INPUT_CHARACTERS_MAX } from './statements.ts'
 
-/** Lines kept of a paste while a statement runs. */
+/** Maximum number of typed or pasted lines that are queued while a statement runs. */
 const linesWaitingMax = 10_000
 /** Maximum time that the first Tab waits for the tables, which may have to start an engine. */
 const catalogWaitMs = 3_000
@@ -48,7 +48,7 @@ async function openHistory({
   try {
     return await ShellHistory.open(historyPath(env))
   } catch (error) {
-    await stderr.write(`The history of this shell is not saved: ${(error as Error).message}\n`)
+    await stderr.write(`The history of this shell is not saved: ${errorMessage(error)}\n`)
     return { history: null, entries: [] }
   }
 }
@@ -225,7 +225,7 @@ class TerminalShell {
     if (lines.length === 1 && lines[0]?.startsWith(' ') === true && this.#entries[0] === lines[0])
       this.#entries.shift()
     for (const entry of whole === null ? lines : [whole])
-      if (isKept(entry)) await this.#history?.add(entry).catch(() => undefined)
+      if (shouldSave(entry)) await this.#history?.add(entry).catch(() => undefined)
   }
 
   /** Ctrl-C cancels the running statement, or else clears the line. */

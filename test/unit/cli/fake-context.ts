@@ -12,7 +12,7 @@ import type {
 import {
   type CliContext,
   type ControlCalls,
-  type Parts,
+  type LazyModules,
   type StopSignal,
   type TextOutput,
   OutputClosed,
@@ -56,8 +56,8 @@ export interface FakeOptions {
   /** Before there is a client. */
   readonly connect?: () => void
   readonly query?: (sql: string, options: QueryOptions) => Promise<QueryResult>
-  readonly node?: Parts['node']
-  readonly daemon?: Parts['daemon']
+  readonly node?: LazyModules['node']
+  readonly daemon?: LazyModules['daemon']
   /** `/srv` by default, which is not there. */
   readonly cwd?: string
 }
@@ -76,8 +76,8 @@ export class FakeProcess {
   readonly queries: Array<{ readonly sql: string; readonly options: QueryOptions }> = []
   readonly transactions: Array<{ database: string; options: TransactionOptions; end: string }> = []
   readonly exits: string[] = []
-  /** What the process that started this one was told. */
-  readonly told: string[] = []
+  /** Messages sent to the parent process. */
+  readonly parentMessages: string[] = []
   clientsClosed = 0
   /** Sends SIGHUP. */
   hangUp: () => void = () => undefined
@@ -131,15 +131,15 @@ export class FakeProcess {
           this.#handlers = this.#handlers.filter((other) => other !== handler)
         }
       },
-      tellParent: (message) => {
-        this.told.push(message)
+      notifyParent: (message) => {
+        this.parentMessages.push(message)
         return Promise.resolve()
       },
       exitNow: (signal) => {
         this.exits.push(signal)
       },
       replaceProcess: null,
-      parts: {
+      modules: {
         control: () => Promise.resolve(this.#control()),
         client: () =>
           Promise.resolve({
@@ -187,7 +187,9 @@ export class FakeProcess {
     }
   }
 
-  #connect(options: ConnectOptions): ReturnType<Awaited<ReturnType<Parts['client']>>['connect']> {
+  #connect(
+    options: ConnectOptions,
+  ): ReturnType<Awaited<ReturnType<LazyModules['client']>>['connect']> {
     this.connects.push(options)
     this.#options.connect?.()
     return Promise.resolve({

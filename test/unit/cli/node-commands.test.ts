@@ -263,7 +263,7 @@ describe('members', () => {
     ).toContain('│ 12D3KooWxxlocal1 │')
   })
 
-  const told = (
+  const eventOf = (
     changes: Partial<MemberEventView> & Pick<MemberEventView, 'type' | 'reason'>,
   ): MemberEventView => ({
     atWallMs: nowWallMs,
@@ -279,8 +279,8 @@ describe('members', () => {
     ...changes,
   })
   const events: EventView[] = [
-    told({ type: 'member-joined', from: 'local1', reason: 'is a known member, alive' }),
-    told({
+    eventOf({ type: 'member-joined', from: 'local1', reason: 'is a known member, alive' }),
+    eventOf({
       type: 'member-failed',
       atWallMs: nowWallMs + 1_234,
       from: 'remote2',

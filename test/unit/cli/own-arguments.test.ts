@@ -23,7 +23,7 @@ describe('the command of rdb lease:run', () => {
   it.each([
     ['lease:run', '--', 'echo', 'hi'],
     ['lease', 'run', '--wait', '0s', '--', 'echo', 'hi'],
-  ])('does not lend its first word to a lease without a name: %s %s %s %s', async (...args) => {
+  ])('does not use its first word as the name of the lease: %s %s %s %s', async (...args) => {
     const process = new FakeProcess()
     const { code, stderr } = await process.run(...args)
     expect([code, process.requests]).toEqual([2, []])

@@ -149,11 +149,15 @@ async function reportStep(
   { stdout, stderr }: CliContext,
 ): Promise<void> {
   await stdout.write(keysTable(view, stdout))
-  const open = view.members.filter(isOpen).map(({ name }) => name)
-  if (open.length > 0)
-    throw new MeshError('ERR_KEYS_INCOMPLETE', `${done} here, but not on ${open.join(', ')}`, {
-      details: { members: open.join(', ') },
-    })
+  const unconfirmed = view.members.filter(isUnconfirmed).map(({ name }) => name)
+  if (unconfirmed.length > 0)
+    throw new MeshError(
+      'ERR_KEYS_INCOMPLETE',
+      `${done} here, but not on ${unconfirmed.join(', ')}`,
+      {
+        details: { members: unconfirmed.join(', ') },
+      },
+    )
   const down = view.members.filter(({ isUp }) => !isUp).map(({ name }) => name)
   const confirmed = view.members.length - down.length
   await stdout.write(
@@ -181,14 +185,14 @@ async function listMesh(node: LocalNode, flags: ViewFlags, context: CliContext):
   const view = await node.ask('keys-list', { mesh: true })
   if (flags.json === true) return await stdout.write(jsonText(view))
   await stdout.write(keysTable(view, stdout))
-  const open = view.members.filter(isOpen).map(({ name }) => name)
-  if (open.length > 0)
+  const unconfirmed = view.members.filter(isUnconfirmed).map(({ name }) => name)
+  if (unconfirmed.length > 0)
     await stderr.write(
-      `next: Repeat rdb keys:install or rdb keys:use, because ${open.join(', ')} did not complete the last step.\n`,
+      `next: Repeat rdb keys:install or rdb keys:use, because ${unconfirmed.join(', ')} did not complete the last step.\n`,
     )
 }
 
-function isOpen({ isUp, agrees }: KeysMemberView): boolean {
+function isUnconfirmed({ isUp, agrees }: KeysMemberView): boolean {
   return isUp && !agrees
 }
 
@@ -224,7 +228,7 @@ function keysTable({ fingerprints, members }: KeysView, output: TextOutput): str
         ...keyCells(member.fingerprints),
         agrees ? '' : output.style('yellow', 'differs from this node'),
       ]
-    // --json has the whole problem.
+    // Show only the headline; --json has the whole problem.
     const [headline] = (problem ?? 'no answer').split(': ', 1)
     const note = isUp
       ? output.style('red', `did not confirm: ${headline ?? ''}`)

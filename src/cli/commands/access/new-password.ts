@@ -3,10 +3,10 @@ import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { createInterface } from 'node:readline'
 import { Writable } from 'node:stream'
-import { MeshError } from '../../../base/errors.ts'
+import { errorMessage, MeshError } from '../../../base/errors.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 
-/** PostgreSQL clients send no longer ones. */
+/** PostgreSQL clients do not send longer passwords. */
 const PASSWORD_BYTES_MAX = 1_024
 
 export interface PasswordFlags {
@@ -41,7 +41,7 @@ async function readPasswordFile(path: string): Promise<string> {
   } catch (error) {
     throw new MeshError(
       'ERR_OPTION_INVALID',
-      `cannot read the file of --password-file: ${(error as Error).message}`,
+      `cannot read the file of --password-file: ${errorMessage(error)}`,
       { nextStep: 'Check the path and its permissions.', cause: error },
     )
   }
@@ -63,7 +63,7 @@ function checkPassword(content: string, source: string): string {
   })
 }
 
-/** Edits the line as readline does, and shows nothing of it. Ctrl-D ends it without an answer. */
+/** Reads a line with readline's editing keys and no echo. Ctrl-D returns an empty answer. */
 async function readHidden(
   question: string,
   stderr: TextOutput,
@@ -86,7 +86,7 @@ async function readHidden(
   })
   // In raw mode the terminal sends no signal.
   lines.once('SIGINT', () => process.kill(process.pid, 'SIGINT'))
-  // Asked last: the terminal echoes what is typed before readline has switched that off.
+  // Prompt last: the terminal echoes typed characters until readline has turned echo off.
   await stderr.write(question)
   try {
     return await promise

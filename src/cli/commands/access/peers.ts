@@ -31,7 +31,7 @@ export function configureAllow(command: Command, context: CliContext): void {
 export function configureDeny(command: Command, context: CliContext): void {
   changeCommand(command, context, {
     list: 'deny',
-    notes: `The local node closes its connections to the peer and ignores it from then on, also after a restart. Other nodes are not affected: run the command beside each, or rotate the cluster keys as docs/guides/key-rotation.md describes.`,
+    notes: `The local node closes its connections to the peer and ignores it from then on, also after a restart. Other nodes are not affected: run the command on each of them, or rotate the cluster keys as docs/guides/key-rotation.md describes.`,
   })
 }
 
@@ -58,7 +58,7 @@ function peersText(view: PeersView, output: TextOutput): string {
   return `${listsText(view, output)}${permissionsText(view)}`
 }
 
-/** Nothing while admitted peers may do everything. */
+/** Lists the restricted permissions. Empty if admitted peers may do everything. */
 function permissionsText({ permissions = [] }: PeersView): string {
   return permissions
     .filter(({ allowed }) => allowed !== 'all')

@@ -10,9 +10,10 @@ import {
 import { MeshError } from '../../../base/errors.ts'
 import { databaseNameForm, labelForm } from '../../../base/name-forms.ts'
 import { jsonText, nodeCommand, type NodeFlags, type ViewFlags } from '../../command.ts'
-import type { CliContext, TextOutput } from '../../context.ts'
+import type { CliContext } from '../../context.ts'
 import type { LocalNode } from '../../local-node.ts'
-import { drawTable } from '../../output/table.ts'
+import { repeated } from '../../flag-values.ts'
+import { rightsTable, rightsText } from './rights.ts'
 
 interface AddFlags extends NodeFlags {
   readonly readOnly?: true
@@ -26,7 +27,7 @@ export function configureTokensAdd(command: Command, context: CliContext): void 
     .option(
       '--db <name>',
       'a database that the client may use; repeat it for several (default: all)',
-      (name: string, previous: readonly string[] = []) => [...previous, name],
+      repeated,
     )
   nodeCommand(command, context, {
     notes: `Prints the token once; the data folder keeps only its digest. Once a node has a token, HTTP asks every client for one, except for health checks.`,
@@ -47,7 +48,7 @@ export function configureTokensAdd(command: Command, context: CliContext): void 
       }
       await saveHttpTokens(node.dataDir, [...tokens, token])
       await context.stdout.write(`${secret}\n`)
-      await reportReload(node, context, `${name} ${rightsText(token)}`)
+      await reportReload(node, context, `${name} may ${rightsText(token)}`)
     },
   })
 }
@@ -59,8 +60,9 @@ export function configureTokensList(command: Command, context: CliContext): void
     run: async (node, flags: ViewFlags) => {
       const tokens = await loadHttpTokens(node.dataDir)
       const shown = tokens.map(({ digest: _, ...token }) => token)
+      const rows = shown.map((token) => ({ ...token, wallMs: token.createdWallMs }))
       await context.stdout.write(
-        flags.json === true ? jsonText(shown) : tokensTable(tokens, context.stdout),
+        flags.json === true ? jsonText(shown) : rightsTable(rows, 'Created', context.stdout),
       )
     },
   })
@@ -82,7 +84,7 @@ export function configureTokensRemove(command: Command, context: CliContext): vo
       try {
         await reportReload(node, context, `The token ${name} is removed`)
       } catch (error) {
-        // The node goes on with the tokens that it has.
+        // Restore the file, because the node keeps its old tokens after a failed reload.
         await saveHttpTokens(node.dataDir, tokens)
         if (!(error instanceof MeshError && error.code === 'ERR_HTTP_UNPROTECTED')) throw error
         throw new MeshError(
@@ -120,7 +122,7 @@ function checkNew(name: string, databases: readonly string[], tokens: readonly H
     throw refuse(`${HTTP_TOKENS_MAX} tokens exist, which is the limit`, 'Remove unused tokens.')
 }
 
-/** Has the running node read the tokens again. */
+/** Makes the running node reload the tokens, and reports when the change takes effect. */
 async function reportReload(node: LocalNode, context: CliContext, done: string): Promise<void> {
   try {
     await node.ask('reload')
@@ -129,26 +131,4 @@ async function reportReload(node: LocalNode, context: CliContext, done: string):
     if (!(error instanceof MeshError && error.code === 'ERR_NO_NODE')) throw error
     await context.stderr.write(`${done}, from the next start of the node.\n`)
   }
-}
-
-function rightsText({ databases, writes }: HttpToken): string {
-  const scope = databases === 'all' ? 'all databases' : databasesText(databases)
-  return `may ${writes ? 'read and write' : 'read'} ${scope}`
-}
-
-function databasesText(databases: HttpToken['databases']): string {
-  return typeof databases === 'string' ? databases : databases.join(', ')
-}
-
-function tokensTable(tokens: readonly HttpToken[], output: TextOutput): string {
-  return drawTable(
-    [{ title: 'Name' }, { title: 'Databases' }, { title: 'Access' }, { title: 'Created' }],
-    tokens.map(({ name, databases, writes, createdWallMs }) => [
-      name,
-      databasesText(databases),
-      writes ? 'read and write' : 'read',
-      new Date(createdWallMs).toISOString().slice(0, 10),
-    ]),
-    output,
-  )
 }

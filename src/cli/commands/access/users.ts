@@ -3,7 +3,6 @@ import { randomBytes } from 'node:crypto'
 import type { Command } from 'commander'
 import { makeFolder } from '../../../mesh/membership/keys/keyring-file.ts'
 import { loadUsers, saveUsers } from '../../../servers/access/users/users-file.ts'
-import type { Allowed } from '../../../base/core/allowed.ts'
 import { applyUserCommand, type UserCommand } from '../../../servers/access/users/core/commands.ts'
 import {
   presentUsers,
@@ -14,10 +13,11 @@ import { MeshError } from '../../../base/errors.ts'
 import type { UserChangeView } from '../../../servers/access/users/views.ts'
 import { databaseNameForm, labelForm } from '../../../base/name-forms.ts'
 import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
-import type { CliContext, TextOutput } from '../../context.ts'
+import type { CliContext } from '../../context.ts'
 import { type PasswordFlags, readNewPassword } from './new-password.ts'
 import type { LocalNode } from '../../local-node.ts'
-import { drawTable } from '../../output/table.ts'
+import { repeated } from '../../flag-values.ts'
+import { type Rights, rightsTable, rightsText } from './rights.ts'
 
 interface AddFlags extends ViewFlags, PasswordFlags {
   readonly readOnly?: true
@@ -33,7 +33,7 @@ export function configureUsersAdd(command: Command, context: CliContext): void {
     .option(
       '--database <name>',
       'a database that the user may use; repeat it for several (default: all)',
-      (name: string, previous: readonly string[] = []) => [...previous, name],
+      repeated,
     )
   nodeCommand(command, context, {
     notes: `${passwordNotes} Every node of the mesh then knows the user. Once there is a user, PostgreSQL clients need a name and a password, also on this host.`,
@@ -94,9 +94,10 @@ export function configureUsersList(command: Command, context: CliContext): void 
   nodeCommand(command, context, {
     examples: ['rdb users:list'],
     run: async (node, flags: ViewFlags) => {
-      const users = await loadUsers(node.dataDir)
+      const shown = shownUsers(await loadUsers(node.dataDir))
+      const rows = shown.map((user) => ({ ...user, wallMs: user.changedWallMs }))
       await context.stdout.write(
-        flags.json === true ? jsonText(shownUsers(users)) : usersTable(users, context.stdout),
+        flags.json === true ? jsonText(shown) : rightsTable(rows, 'Changed', context.stdout),
       )
     },
   })
@@ -112,7 +113,7 @@ async function noteUnserved(
     await node.ask('nodes', { database })
   } catch (error) {
     if (!(error instanceof MeshError)) throw error
-    // Without a running node, nobody knows the databases of the mesh.
+    // The databases of the mesh are unknown without a running node.
     if (error.code === 'ERR_NO_NODE') return
     if (error.code !== 'ERR_DATABASE_UNKNOWN') throw error
     await stderr.write(`note: ${error.message}\n`)
@@ -135,7 +136,7 @@ async function readVerifier(
   return verifierOfPassword(await readNewPassword(name, flags, context, node.signal))
 }
 
-/** Changes a user through the running node, which tells the others, or on its data folder. */
+/** Changes a user through the running node, which notifies its peers, or in the data folder. */
 async function change(
   node: LocalNode,
   command: UserCommand,
@@ -204,10 +205,8 @@ function checkNames(name: string, databases: readonly string[]): void {
     )
 }
 
-interface ShownUser {
+interface ShownUser extends Rights {
   readonly name: string
-  readonly databases: Allowed
-  readonly writes: boolean
   readonly changedWallMs: number
 }
 
@@ -218,26 +217,4 @@ function shownUsers(users: Users): ShownUser[] {
     writes,
     changedWallMs: version,
   }))
-}
-
-function rightsText({ databases, writes }: Pick<ShownUser, 'databases' | 'writes'>): string {
-  const scope = databases === 'all' ? 'all databases' : databasesText(databases)
-  return `${writes ? 'read and write' : 'read'} ${scope}`
-}
-
-function databasesText(databases: Allowed): string {
-  return typeof databases === 'string' ? databases : databases.join(', ')
-}
-
-function usersTable(users: Users, output: TextOutput): string {
-  return drawTable(
-    [{ title: 'Name' }, { title: 'Databases' }, { title: 'Access' }, { title: 'Changed' }],
-    shownUsers(users).map(({ name, databases, writes, changedWallMs }) => [
-      name,
-      databasesText(databases),
-      writes ? 'read and write' : 'read',
-      new Date(changedWallMs).toISOString().slice(0, 10),
-    ]),
-    output,
-  )
 }

@@ -12,7 +12,7 @@ import { LocalNode } from '../../local-node.ts'
 import { listed } from '../../output/format.ts'
 
 /** Maximum time to ask the local node for names, while the user waits at the prompt. */
-const askMs = 500
+const lookupTimeoutMs = 500
 const meaningCharactersMax = 100
 const offersMax = 1_000
 /** Characters that no shell expands, runs or splits at. */
@@ -75,14 +75,14 @@ async function knownValues(
       },
       context,
     )
-    const node = new LocalNode(context, folder, AbortSignal.timeout(askMs))
+    const node = new LocalNode(context, folder, AbortSignal.timeout(lookupTimeoutMs))
     if (kind === 'settings') return await settingKeys(node)
     if (kind === 'tables') return await tableValues(node, words)
     if (kind !== 'fingerprints') return memberValues(kind, await node.ask('members'))
     const { fingerprints } = await node.ask('keys-list', { mesh: false })
     return fingerprints.map((value, index) => ({ value, meaning: index === 0 ? 'in use' : '' }))
   } catch {
-    // Without an answer there is nothing to offer.
+    // Offer nothing if the node does not answer.
     return []
   }
 }
@@ -107,7 +107,7 @@ function valueOf(flag: string, words: readonly string[]): string | undefined {
     : words.find((word) => word.startsWith(`${flag}=`))?.slice(flag.length + 1)
 }
 
-/** The tables of the database that the command names. */
+/** Offers the tables of the database that the command names. */
 async function tableValues(node: LocalNode, words: readonly string[]): Promise<Offer[]> {
   const [, database = ''] = words.filter((word) => !word.startsWith('-'))
   const reports = await node.ask('tables', { database })

@@ -1,4 +1,4 @@
-/** Finds the words that can follow on a command line in the definitions of the commands. */
+/** Finds completions for a command line, using the definitions of the commands. */
 import type { Command, Option } from 'commander'
 
 /** Values that only a running node or the shell knows. */
@@ -21,7 +21,7 @@ export interface Offer {
 
 export interface Offers {
   readonly offers: readonly Offer[]
-  /** Further values to look up. Each gets `prefix` in front. */
+  /** The kind of values still to look up, and the prefix to put before each. */
   readonly values: { readonly kind: ValueKind; readonly prefix: string }
 }
 
@@ -55,7 +55,7 @@ const kindsOfArguments: Readonly<Record<string, ValueKind>> = {
 }
 
 export interface OffersInput {
-  /** The command that the words name must be configured. */
+  /** The `rdb` program. The command that `words` names must already be configured. */
   readonly program: Command
   /** The words after `rdb`. The last one is under the cursor and may be empty. */
   readonly words: readonly string[]
@@ -76,12 +76,13 @@ export function offersFor({ program, words, nodeChoices }: OffersInput): Offers 
   ]
   const at = given.findIndex((word) => !word.startsWith('-'))
   if (at < 0)
-    return starting(
+    return offersStartingWith(
       current.startsWith('-') ? help.visibleOptions(program).flatMap(optionOffers) : commands,
       current,
     )
   const name = given[at]
-  if (name === 'help') return given.length === at + 1 ? starting(commands, current) : nothing
+  if (name === 'help')
+    return given.length === at + 1 ? offersStartingWith(commands, current) : nothing
   const command = program.commands.find((known) => known.name() === name)
   return command === undefined
     ? nothing
@@ -106,7 +107,7 @@ function commandOffers(command: Command, { given, current, nodeChoices }: Comman
   let argumentCount = 0
   for (let index = 0; index < given.length; index++) {
     const word = given[index] ?? ''
-    // What follows may belong to another command.
+    // The words after `--` may belong to another program.
     if (word === '--') return nothing
     const option = optionOf(word)
     if (option === undefined) {
@@ -122,15 +123,15 @@ function commandOffers(command: Command, { given, current, nodeChoices }: Comman
       ({ parseArg, long, short }) =>
         parseArg !== undefined || !given.some((word) => word === long || word === short),
     )
-    return starting(left.flatMap(optionOffers), current)
+    return offersStartingWith(left.flatMap(optionOffers), current)
   }
   const list = command.registeredArguments
   const last = list.at(-1)
   const argument = list[argumentCount] ?? (last?.variadic === true ? last : undefined)
-  if (argument === undefined) return starting(options.flatMap(optionOffers), current)
+  if (argument === undefined) return offersStartingWith(options.flatMap(optionOffers), current)
   if (argument.argChoices !== undefined) {
     const meaning = argument.description
-    return starting(
+    return offersStartingWith(
       argument.argChoices.map((value) => ({ value, meaning })),
       current,
     )
@@ -163,6 +164,6 @@ function optionOffers({ long, short, description }: Option): Offer[] {
   return value === undefined ? [] : [{ value, meaning: description }]
 }
 
-function starting(offers: readonly Offer[], current: string): Offers {
+function offersStartingWith(offers: readonly Offer[], current: string): Offers {
   return { ...nothing, offers: offers.filter(({ value }) => value.startsWith(current)) }
 }

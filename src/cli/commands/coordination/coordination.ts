@@ -81,8 +81,8 @@ function votersTable({ voters }: GroupView, { stdout }: CliContext): string {
       { title: 'VOTER' },
       { title: 'STATE' },
       { title: 'ROLE' },
-      // Tells on which hosts to start the voters that are down.
-      ...(isAddressShown ? [{ title: 'ADDRESS', need: 1 }] : []),
+      // The address shows on which hosts to start the voters that are down.
+      ...(isAddressShown ? [{ title: 'ADDRESS', priority: 1 }] : []),
     ],
     voters.map(({ name, isUp, isLeader, isLocal, problem, tcpMultiaddrs = [] }) => [
       isLocal ? `${name} (local)` : name,

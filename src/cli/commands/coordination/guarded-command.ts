@@ -8,7 +8,8 @@ import { constants } from 'node:os'
 import type { Writable } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
 import { MeshError } from '../../../base/errors.ts'
-import { isProgram } from './is-program.ts'
+import { accessSync, constants as fileModes, statSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
 
 const SURVIVORS_CHECK_MS = 20
 
@@ -72,14 +73,15 @@ export async function startGuarded(
 }
 
 /**
- * The gate: a shell that waits for a line on file descriptor 3, then replaces itself with the
+ * A start barrier: the shell waits for a line on file descriptor 3, then replaces itself with the
  * command. It exits if the pipe closes first. The subshell protects the command's variable `line`.
  */
-const gateScript = '(read -r line <&3) && exec "$@" 3<&-'
+const barrierScript = '(read -r line <&3) && exec "$@" 3<&-'
 
 /**
- * This process may be suspended or killed at any moment, so the command waits behind a gate until
- * the guard knows its group and its time. Windows has no process groups, and so no guard.
+ * Starts the command and its guard. This process may be suspended or killed at any moment, so the
+ * command waits at a barrier until the guard knows its process group and its deadline. Windows has
+ * no process groups, and therefore no guard.
  */
 function spawnGuarded(
   program: string,
@@ -91,27 +93,27 @@ function spawnGuarded(
     return { child: spawn(program, args, { stdio: 'inherit', env, detached: true }), guard: null }
   if (!isProgram(program, env['PATH']))
     throw notStarted(program, new Error('no executable file has this name'))
-  const child = spawn('/bin/sh', ['-c', gateScript, 'rdb', program, ...args], {
+  const child = spawn('/bin/sh', ['-c', barrierScript, 'rdb', program, ...args], {
     stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
     env,
     detached: true,
   })
   if (child.pid === undefined) return { child, guard: null }
-  const gate = child.stdio[3] as Writable
+  const barrier = child.stdio[3] as Writable
   // A write fails only if the command has been killed, which its exit code reports.
-  gate.on('error', () => undefined)
+  barrier.on('error', () => undefined)
   const guard = startGuard()
   const firstMs = leftMs()
   guard.stdin?.write(`-${child.pid}\n${firstMs === null ? '' : secondsLine(firstMs)}`)
   // Check the time again: it may have run out while this process was suspended before the write.
-  if ((leftMs() ?? Infinity) > 0) gate.end('\n')
+  if ((leftMs() ?? Infinity) > 0) barrier.end('\n')
   else signalGroup(-child.pid, 'SIGKILL')
   return { child, guard }
 }
 
 function notStarted(program: string, cause: Error): MeshError {
   return new MeshError('ERR_OPTION_INVALID', `${program} cannot be started: ${cause.message}`, {
-    nextStep: 'Check the name of the command behind --.',
+    nextStep: 'Check the name of the command after --.',
     cause,
   })
 }
@@ -130,10 +132,10 @@ function signalGroup(group: number, signal: NodeJS.Signals | 0): boolean {
 }
 
 /**
- * Reads the group, then how many seconds it has left, again and again, then `done`. A background
- * job waits for that time, and each line replaces it. SIGUSR1 ends the job with its `sleep`, which
- * inherits the ignored signals. After the group it ends the guard ($$), which must not signal a job
- * that has ended: another process may have its id.
+ * The guard reads the process group, then any number of lines with the seconds left, then `done`. A
+ * background job sleeps for that time, and each new line replaces the job. SIGUSR1 ends the job and
+ * its `sleep`, which inherits the ignored signals. On expiry the job kills the group and also the
+ * guard ($$): the guard must not signal a finished job, whose id another process may have by then.
  */
 const guardScript = `
 trap '' INT TERM HUP
@@ -159,4 +161,23 @@ function startGuard(): ChildProcess {
   guard.stdin.on('error', () => undefined)
   guard.unref()
   return guard
+}
+
+/** Folders that the system searches for programs when PATH is not set. */
+const STANDARD_PATH = '/usr/bin:/bin'
+
+/** Whether `program` is the path of an executable file, or the name of one in `searchPath`. */
+function isProgram(program: string, searchPath: string = STANDARD_PATH): boolean {
+  if (program.includes('/')) return isExecutable(program)
+  return searchPath.split(delimiter).some((folder) => isExecutable(join(folder, program)))
+}
+
+function isExecutable(path: string): boolean {
+  try {
+    accessSync(path, fileModes.X_OK)
+    return statSync(path).isFile()
+  } catch {
+    // The file is missing, or this user may not run it.
+    return false
+  }
 }

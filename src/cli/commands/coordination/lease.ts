@@ -13,12 +13,10 @@ import { LocalNode } from '../../local-node.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
 import { drawTable } from '../../output/table.ts'
 
-/**
- * Shares of the lease's time that remain when the command gets SIGTERM, and when it gets SIGKILL.
- */
+/** Fractions of the TTL that remain when the command gets SIGTERM and SIGKILL. */
 const TERM_SHARE = 0.3
 const KILL_SHARE = 0.1
-/** Share that remains when the guard kills the command, because this process is suspended. */
+/** Fraction of the TTL that remains when the guard kills the command of a suspended process. */
 const GUARD_SHARE = 0.05
 /** Exit code of a command that SIGKILL has ended. */
 const KILLED = 137
@@ -55,9 +53,9 @@ export function configureLeaseRun(command: Command, context: CliContext): void {
       const waitMs =
         flags.wait === undefined ? null : durationFlag('--wait', flags.wait, { minMs: 0 })
       const purpose = words.join(' ')
-      const news = node.follow('lease-hold', { name, ttlMs, waitMs, purpose })
+      const updates = node.follow('lease-hold', { name, ttlMs, waitMs, purpose })
       const run = new LeasedRun(node, context, { name, ttlMs, keepMs, words })
-      throw new Exit(await run.follow(news))
+      throw new Exit(await run.follow(updates))
     },
   })
 }
@@ -76,7 +74,7 @@ class LeasedRun {
   readonly #leased: LeasedCommand
   readonly #acquired = Promise.withResolvers<number>()
   #command: GuardedCommand | null = null
-  #ending: readonly NodeJS.Timeout[] = []
+  #killTimers: readonly NodeJS.Timeout[] = []
   /** Time at which the lease ends without another renewal, on the clock of `monotonicMs`. */
   #endsAtMs = 0
   #isLost = false
@@ -90,11 +88,11 @@ class LeasedRun {
   }
 
   /** Runs the command once the lease is held, and returns its exit code. */
-  async follow(news: AsyncIterable<LeaseUpdate>): Promise<number> {
+  async follow(updates: AsyncIterable<LeaseUpdate>): Promise<number> {
     const { name } = this.#leased
     const { signal } = this.#node
     // If the node ends, the command continues until the lease is about to end.
-    this.#watch(news).catch((error: unknown) => this.#acquired.reject(error as Error))
+    this.#watch(updates).catch((error: unknown) => this.#acquired.reject(error as Error))
     const token = await this.#acquired.promise
     const interrupt = (): void => this.#command?.kill('SIGTERM')
     signal.addEventListener('abort', interrupt)
@@ -113,7 +111,7 @@ class LeasedRun {
       return code
     } finally {
       signal.removeEventListener('abort', interrupt)
-      for (const timer of this.#ending) clearTimeout(timer)
+      for (const timer of this.#killTimers) clearTimeout(timer)
       if (!this.#isLost) await this.#release(token)
     }
   }
@@ -129,8 +127,8 @@ class LeasedRun {
     await node.ask('lease-release', { name, token }).catch(() => undefined)
   }
 
-  async #watch(news: AsyncIterable<LeaseUpdate>): Promise<void> {
-    for await (const item of news)
+  async #watch(updates: AsyncIterable<LeaseUpdate>): Promise<void> {
+    for await (const item of updates)
       if (item.kind === 'held') {
         this.#arm(item)
         this.#acquired.resolve(item.token)
@@ -162,8 +160,8 @@ class LeasedRun {
     const leftMs = Math.min(remainingMs, endsAtMs - nowMs)
     const { ttlMs } = this.#leased
     this.#endsAtMs = nowMs + leftMs
-    for (const timer of this.#ending) clearTimeout(timer)
-    this.#ending = [
+    for (const timer of this.#killTimers) clearTimeout(timer)
+    this.#killTimers = [
       setTimeout(() => this.#endUnlessRenewed('SIGTERM'), Math.max(0, leftMs - ttlMs * TERM_SHARE)),
       setTimeout(() => this.#endUnlessRenewed('SIGKILL'), Math.max(0, leftMs - ttlMs * KILL_SHARE)),
     ]
@@ -211,10 +209,10 @@ export function configureLeaseList(command: Command, context: CliContext): void 
               { title: 'Lease' },
               { title: 'Holder' },
               { title: 'Since' },
-              { title: 'Token', align: 'right', need: 1 },
-              { title: 'Lasts', align: 'right', need: 1 },
-              { title: 'Waiting', need: 2 },
-              { title: 'For', need: 1 },
+              { title: 'Token', align: 'right', priority: 1 },
+              { title: 'Lasts', align: 'right', priority: 1 },
+              { title: 'Waiting', priority: 2 },
+              { title: 'For', priority: 1 },
             ],
             leases.map(({ name, holder, sinceWallMs, token, ttlMs, waiting }) => [
               name,

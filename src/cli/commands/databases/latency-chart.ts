@@ -38,9 +38,9 @@ interface Scales {
   readonly y: ScaleLinear<number, number>
 }
 
-interface Look {
+interface LineStyle {
   readonly color: string
-  /** Attribute for dashes, or empty. */
+  /** The SVG attribute for dashes, or empty for a solid line. */
   readonly dash: string
 }
 
@@ -70,7 +70,7 @@ export function latencyChart(view: LatencyView, nowWallMs: number): string {
     showsThreshold ? thresholdLine(scales.y(thresholdMs), thresholdMs) : '',
     ...nodes.map((node, index) => {
       const runs = runsOf(node.points, pointMs)
-      const drawn = runs.map((run) => drawRun(run, lookOf(index), middle, scales.y))
+      const drawn = runs.map((run) => drawRun(run, lineStyleOf(index), middle, scales.y))
       return `<g><title>${escape(summaryOf(node))}</title>${drawn.join('')}</g>`
     }),
     highestMs === 0
@@ -114,7 +114,7 @@ function thresholdLine(y: number, thresholdMs: number): string {
   return `<line class="threshold" x1="${margin.left}" x2="${right}" y1="${px(y)}" y2="${px(y)}"/><text x="${right - 4}" y="${px(y - 5)}" text-anchor="end">threshold ${escape(formatDuration(thresholdMs))}</text>`
 }
 
-function lookOf(index: number): Look {
+function lineStyleOf(index: number): LineStyle {
   const dash = dashes[Math.floor(index / colors.length)] ?? ''
   return {
     color: colors[index % colors.length] ?? colors[0],
@@ -124,13 +124,13 @@ function lookOf(index: number): Look {
 
 function drawRun(
   run: LatencyPointView[],
-  { color, dash }: Look,
+  { color, dash }: LineStyle,
   middle: (point: LatencyPointView) => number,
   y: Scales['y'],
 ): string {
   const [first] = run
   if (first !== undefined && run.length === 1) {
-    // One point makes no line.
+    // A single point cannot form a line, so draw a dot.
     const at = px(middle(first))
     return `<line x1="${at}" x2="${at}" y1="${px(y(first.minMs))}" y2="${px(y(first.maxMs))}" stroke="${color}" opacity="0.4"/><circle cx="${at}" cy="${px(y(first.meanMs))}" r="2.5" fill="${color}"/>`
   }
@@ -144,7 +144,7 @@ function drawRun(
 }
 
 function legendLine({ name, role }: LatencyNodeView, index: number): string {
-  const { color, dash } = lookOf(index)
+  const { color, dash } = lineStyleOf(index)
   const x = right + 16
   const y = margin.top + 4 + index * legendLinePx
   const shown =
@@ -171,7 +171,7 @@ function runsOf(points: readonly LatencyPointView[], pointMs: number): LatencyPo
   return runs
 }
 
-/** Times like in the tables, and dates as d3 writes them. */
+/** Formats times as the tables do, and dates as d3 does. */
 function tickText(date: Date, format: (date: Date) => string): string {
   return date.getHours() === 0 && date.getMinutes() === 0
     ? format(date)

@@ -15,7 +15,7 @@ import { drawTable, type TableColumn } from '../../output/table.ts'
 const trendCells = 16
 const bars = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'] as const
 
-/** Round trips to each peer that serves a database. */
+/** Formats the round trips to each peer that serves a database. */
 export function latencyTable(
   { database, sinceWallMs, thresholdMs, pointMs, nodes }: LatencyView,
   { isWide }: { readonly isWide: boolean },
@@ -30,13 +30,13 @@ export function latencyTable(
     { title: 'Status' },
     { title: 'Current', align: 'right' },
     { title: 'Average', align: 'right' },
-    { title: 'Min', align: 'right', need: 5 },
-    { title: 'Max', align: 'right', need: 6 },
-    { title: 'Samples', align: 'right', need: 1 },
-    { title: 'Quality', align: 'right', need: 2 },
+    { title: 'Min', align: 'right', priority: 5 },
+    { title: 'Max', align: 'right', priority: 6 },
+    { title: 'Samples', align: 'right', priority: 1 },
+    { title: 'Quality', align: 'right', priority: 2 },
   ]
   const wideColumns = ['p99', 'Jitter', 'Loss', 'First byte', 'Traffic', 'Bandwidth'].map(
-    (title): TableColumn => ({ title, align: 'right', need: 3 }),
+    (title): TableColumn => ({ title, align: 'right', priority: 3 }),
   )
   const untilWallMs = Math.max(nowWallMs, sinceWallMs + trendCells * pointMs)
   const rows = nodes.map((node) => {
@@ -62,7 +62,7 @@ export function latencyTable(
       ...columns,
       ...(isWide ? wideColumns : []),
       // Programs read the points from the JSON instead.
-      ...(output.isTerminal ? [{ title: 'Trend', need: 4 }] : []),
+      ...(output.isTerminal ? [{ title: 'Trend', priority: 4 }] : []),
     ],
     rows,
     output,

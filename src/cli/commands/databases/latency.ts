@@ -2,7 +2,7 @@
 import { writeFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { MeshError } from '../../../base/errors.ts'
+import { errorMessage, MeshError } from '../../../base/errors.ts'
 import {
   LATENCY_HOURS_MAX,
   LATENCY_HOURS_MIN,
@@ -60,7 +60,7 @@ async function writeChart(
   } catch (error) {
     throw new MeshError(
       'ERR_OPTION_INVALID',
-      `cannot write the chart ${path}: ${(error as Error).message}`,
+      `cannot write the chart ${path}: ${errorMessage(error)}`,
       { nextStep: 'Give --chart a file in a folder that you may write to.', cause: error },
     )
   }

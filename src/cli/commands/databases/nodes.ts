@@ -24,7 +24,7 @@ export function configureDatabases(command: Command, context: CliContext): void 
   viewCommand(command, context, {
     canWatch: true,
     notes:
-      'Paths are shown only for databases that the local node serves. Below the table stands which tables are not the same on all nodes, as far as queries have read them.',
+      'Paths are shown only for databases that the local node serves. Tables that differ between nodes are listed below, as far as queries have read them.',
     examples: [
       'rdb db:databases',
       'rdb db:databases --watch',

@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import { ConfigFile } from '../../../node/config/config-file.ts'
 import { readStartFile } from '../../../node/restarts/start-file.ts'
 import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
-import { MeshError } from '../../../base/errors.ts'
+import { errorMessage, MeshError } from '../../../base/errors.ts'
 import { onlyDatabase } from '../../../queries/only-database.ts'
 import {
   loadNodeConfiguration,
@@ -20,7 +20,7 @@ import type {
 } from '../../../node/databases/views.ts'
 import type { CliContext } from '../../context.ts'
 
-interface Offline {
+interface OfflineOptions {
   readonly dataDir: string
   /** The value of `--config`. */
   readonly config?: string | undefined
@@ -32,7 +32,7 @@ interface Offline {
 export async function registerOffline(
   name: string,
   entry: DatabaseEntry,
-  offline: Offline,
+  offline: OfflineOptions,
   context: CliContext,
 ): Promise<RegistryView> {
   const { file, configuration } = await openConfiguration(offline, context)
@@ -42,7 +42,7 @@ export async function registerOffline(
     await access(entry.path).catch((error: unknown) => {
       throw new MeshError(
         'ERR_DATABASE_PATH',
-        `cannot read ${entry.path} for the database ${name}: ${(error as Error).message}`,
+        `cannot read ${entry.path} for the database ${name}: ${errorMessage(error)}`,
         { cause: error, details: { path: entry.path } },
       )
     })
@@ -65,7 +65,7 @@ export async function registerOffline(
 /** @throws MeshError ERR_DATABASE_UNKNOWN, ERR_CONFIG_FILE */
 export async function unregisterOffline(
   name: string,
-  offline: Offline,
+  offline: OfflineOptions,
   context: CliContext,
 ): Promise<RegistryView> {
   const { file } = await openConfiguration(offline, context)
@@ -88,7 +88,7 @@ export async function unregisterOffline(
 export async function configureRoutingOffline(
   named: string | undefined,
   change: RoutingChange | null,
-  offline: Offline,
+  offline: OfflineOptions,
   context: CliContext,
 ): Promise<RoutingConfigView> {
   const { dataDir } = offline
@@ -126,7 +126,7 @@ export async function configureRoutingOffline(
 
 /** Opens the file of `--config`, of the last start or, by default, of the data folder. */
 async function openConfiguration(
-  { dataDir, config, save }: Offline,
+  { dataDir, config, save }: OfflineOptions,
   { env, cwd }: Pick<CliContext, 'env' | 'cwd'>,
 ): Promise<{ readonly configuration: NodeConfiguration; readonly file: ConfigFile }> {
   if (!save) throw unsaved(dataDir)
@@ -154,7 +154,7 @@ function unsaved(dataDir: string): MeshError {
   )
 }
 
-/** Notes about flags and variables that win over a key in the file. */
+/** Returns a note for each key of the file that a flag or a variable overrides. */
 function overrides({ overriddenBy }: NodeConfiguration, keys: readonly string[]): string[] {
   return keys.flatMap((key) => {
     const source = overriddenBy.get(key)

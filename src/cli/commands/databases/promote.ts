@@ -1,4 +1,4 @@
-/** `rdb db:promote`. */
+/** `rdb db:promote`: sends the writes of a database to the local node's PostgreSQL server. */
 import type { Command } from 'commander'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'

@@ -14,11 +14,7 @@ import type {
 } from '../../../node/databases/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
-import {
-  addEverywhereOption,
-  changeDatabaseEverywhere,
-  refuseWithEverywhere,
-} from '../settings/everywhere.ts'
+import { changeDatabaseEverywhere, refuseWithEverywhere } from '../settings/everywhere.ts'
 import { thresholdFlag } from '../../flag-values.ts'
 import { counted } from '../../output/format.ts'
 import { changedSettingExitCode, changedSettingText } from '../settings/settings-text.ts'
@@ -154,7 +150,8 @@ function alreadyServed(name: string, path: string): MeshError {
 }
 
 function addFileOptions(command: Command, everywhere: string): void {
-  addEverywhereOption(command, everywhere)
+  command
+    .option('--everywhere', everywhere)
     .option('--no-save', 'change the running node, but not its configuration file')
     .option('--config <file>', 'configuration file, if no node is running')
 }
@@ -192,7 +189,7 @@ function unregisteredText({ name, node, otherNodes, ended }: RegistryView): stri
   return `${node} stopped serving ${name}. ${others}.\n${cut}`
 }
 
-/** Names the changed file and what to know before the next start. */
+/** Names the changed file and adds the notes about the next start. */
 export function savedText(
   {
     file,

@@ -10,7 +10,6 @@ import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import {
   accountOf,
-  addEverywhereOption,
   changeDatabaseEverywhere,
   refuseWithEverywhere,
 } from '../settings/everywhere.ts'
@@ -43,7 +42,7 @@ export function configureRouting(command: Command, context: CliContext): void {
       `how a peer is chosen: ${STRATEGY_NAMES.join(', ')} (default: the node's)`,
     )
     .option('--no-save', 'change the running node, but not its configuration file')
-  addEverywhereOption(command, 'change it at every node that serves the database')
+    .option('--everywhere', 'change it at every node that serves the database')
   viewCommand(command, context, {
     notes: `Without options, it shows the current settings. A change is checked, saved in the configuration file and applied to the running node, or refused as a whole. The value default removes a setting of the database. With --everywhere, all nodes agree on the change; what a node's own file says about the database wins there.`,
     examples: [
@@ -130,7 +129,7 @@ async function changeEverywhere(
   return await changeDatabaseEverywhere(node, database, edit, context)
 }
 
-/** Null without an option that changes something. */
+/** Returns the change that the flags ask for, or null if they change nothing. */
 function changeOf(flags: Flags): RoutingChange | null {
   const cpu = thresholdFlag('--cpu-threshold', flags.cpuThreshold)
   const memory = thresholdFlag('--memory-threshold', flags.memoryThreshold)

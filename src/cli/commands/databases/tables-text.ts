@@ -1,4 +1,4 @@
-/** The tables of a database for people. */
+/** Formats the tables of a database as text. */
 import type { TableNotice, TableReport } from '../../../engines/file-tables.ts'
 import type { TextOutput } from '../../context.ts'
 import { cutToWidth, displayWidth, visible } from '../../output/display-width.ts'
@@ -9,10 +9,10 @@ const filesShown = 10
 const noticesShown = 20
 const tablesLeftShown = 10
 const columnsWidthMin = 20
-/** For pipes and files. A table with hundreds of columns would make every line as long. */
+/** Width limit for pipes and files: one table with hundreds of columns would widen every row. */
 const columnsWidthMax = 200
 
-/** All tables, a row each, and what was noticed. */
+/** Formats all tables, one per row, followed by their errors and notices. */
 export function tablesText(reports: readonly TableReport[], output: TextOutput): string {
   if (reports.length === 0) return 'No tables.\n'
   const rows = reports.map((report) => [
@@ -36,9 +36,9 @@ export function tablesText(reports: readonly TableReport[], output: TextOutput):
     [
       { title: 'Table' },
       { title: 'Rows', align: 'right' },
-      { title: 'File', need: 2 },
-      { title: 'Encoding', need: 1 },
-      { title: 'Columns', need: 3 },
+      { title: 'File', priority: 2 },
+      { title: 'Encoding', priority: 1 },
+      { title: 'Columns', priority: 3 },
     ],
     rows.map((cells) =>
       cells.map((cell) => (displayWidth(cell) > room ? cutToWidth(cell, room) : cell)),
@@ -48,7 +48,7 @@ export function tablesText(reports: readonly TableReport[], output: TextOutput):
   return `${table}${noticesText(reports, output)}`
 }
 
-/** One table with its columns, its files and what was noticed. */
+/** Formats one table with its columns, its files and its notices. */
 export function tableText(report: TableReport, output: TextOutput): string {
   const { name, files, encodings, columns } = report
   const fields = drawFields(
@@ -113,6 +113,6 @@ function noticesText(
 }
 
 function noticeText({ file, message, nextStep }: TableNotice): string {
-  const place = file === null ? '' : `${visible(file)}: `
-  return `${place}${visible(message)}${nextStep === null ? '' : `\n  next: ${visible(nextStep)}`}`
+  const prefix = file === null ? '' : `${visible(file)}: `
+  return `${prefix}${visible(message)}${nextStep === null ? '' : `\n  next: ${visible(nextStep)}`}`
 }

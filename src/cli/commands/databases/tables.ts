@@ -1,4 +1,4 @@
-/** `rdb db:tables`: the tables of a database, and what was noticed in their files. */
+/** `rdb db:tables`: the tables of a database, and the notices about their files. */
 import type { Command } from 'commander'
 import type { Client } from '../../../client/types.ts'
 import { MeshError } from '../../../base/errors.ts'
@@ -8,21 +8,20 @@ import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { tableText, tablesText } from './tables-text.ts'
-import { Progress } from '../../query/progress.ts'
-import { readingText } from '../../query/reading-text.ts'
+import { Progress, readingText } from '../../query/progress.ts'
 import { readTables } from '../../shell/catalog.ts'
 
-/** Reading large files takes as long as it takes; Ctrl-C ends the wait. */
+/** Effectively no limit, because large files can take very long to read. Ctrl-C ends the wait. */
 const timeoutMs = 24 * 3_600_000
 
 export function configureTables(command: Command, context: CliContext): void {
   command
     .argument('[database]', 'name of the database; not needed if there is only one')
-    .argument('[table]', 'one table, with its columns, its files and all that was noticed')
+    .argument('[table]', 'one table, with its columns, its files and all its notices')
     .option('--json', 'print JSON')
   nodeCommand(command, context, {
     notes:
-      'Files that no query has needed yet are read first. What was noticed tells lines that were left out, and columns whose meaning is in doubt, with the setting that settles it.',
+      'Files that no query has needed yet are read first. Notices name skipped lines and ambiguous columns, each with the setting that resolves it.',
     examples: [
       'rdb db:tables shop',
       'rdb db:tables shop orders',
@@ -74,34 +73,34 @@ async function readReports(
     if (!(error instanceof MeshError && error.code === 'ERR_NOT_SERVING')) throw error
     isServedHere = false
     await context.stderr.write(
-      `Another node answers: ${error.message}. For files and what was noticed: ${error.nextStep}\n`,
+      `Another node answers: ${error.message}. For files and notices: ${error.nextStep}\n`,
     )
   }
   if (reports.length > 0 && reports.every(isRead)) return reports
   const { dataDir, signal } = node
-  const client = await (await context.parts.client()).connect({ dataDir, signal })
+  const client = await (await context.modules.client()).connect({ dataDir, signal })
   const progress = new Progress(context, () => readingText(node, database))
   try {
-    const catalogue = await readCatalogue(client, {
+    const catalog = await queryCatalog(client, {
       database,
       signal,
       timeoutMs,
       ...(isServedHere ? { route: { localOnly: true } } : {}),
     })
-    return reports.length > 0 ? await ask() : catalogue
+    return reports.length > 0 ? await ask() : catalog
   } finally {
     await progress.end()
     await client.close()
   }
 }
 
-/** A table whose rows had to make room in the cache has kept its columns. */
+/** Reports whether the files were read. A table evicted from the cache keeps its columns. */
 function isRead({ state, columns }: TableReport): boolean {
   return state === 'ready' || state === 'failed' || (state === 'unread' && columns.length > 0)
 }
 
-/** Asks by SQL, which also makes the engine read its files. */
-async function readCatalogue(
+/** Queries the catalog with SQL, which also makes the engine read its files. */
+async function queryCatalog(
   client: Client,
   options: Parameters<typeof readTables>[1],
 ): Promise<TableReport[]> {

@@ -55,11 +55,12 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
   ])
   const { env, cwd } = context
   const isNamed = flags.config !== undefined || env[CONFIG_ENV] !== undefined
-  // A named configuration may name the data folder, too. Any other lies in the data folder.
-  const isFolderOpen = isNamed && flags.dataDir === undefined && flags.node === undefined
+  // A configuration file that the user names may set the data folder. The default file lies in the
+  // data folder.
+  const mayConfigSetFolder = isNamed && flags.dataDir === undefined && flags.node === undefined
   const configured = await loadConfiguration(
     () => ({
-      flags: { config: flags.config, dataDir: isFolderOpen ? undefined : node.dataDir },
+      flags: { config: flags.config, dataDir: mayConfigSetFolder ? undefined : node.dataDir },
       env,
       cwd,
     }),
@@ -67,7 +68,9 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
   )
   const configuredDir = configured.options?.dataDir ?? node.dataDir
   const dataDir =
-    isFolderOpen && configuredDir !== dataDirOf({}, { env: {}, cwd }) ? configuredDir : node.dataDir
+    mayConfigSetFolder && configuredDir !== dataDirOf({}, { env: {}, cwd })
+      ? configuredDir
+      : node.dataDir
   const state = await folder.examineFolder(dataDir)
   const { options, finding } =
     isNamed || configured.options === null || state.lastStart === null
@@ -97,7 +100,7 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
   return areas.flatMap((area) => found.filter((one) => one.area === area))
 }
 
-/** A running node keeps its connections, but its next start reads the files again. */
+/** Checks whether the next start would succeed. Connects to servers only if no node runs. */
 async function startFindings(
   options: NodeOptions,
   { isRunning }: { readonly isRunning: boolean },
@@ -110,7 +113,7 @@ async function startFindings(
     text: text.replace(/\.$/, ''),
     remedy: nextStep,
   }))
-  // A running node tells which tables it cannot read.
+  // A running node reports its unreadable tables itself.
   if (isRunning) return findings
   const { parquetFindings } = await import('./table-checks.ts')
   const files = options.databases.map(({ name, path }) => parquetFindings(name, path))
@@ -145,7 +148,7 @@ interface Configuration {
   readonly finding: Finding
 }
 
-/** The options of the last start, which may differ from the environment of this shell. */
+/** Loads the options of the last start, which may differ from this shell's environment. */
 async function lastConfiguration(
   { args, env, cwd }: StartFile,
   dataDir: string,

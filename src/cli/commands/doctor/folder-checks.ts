@@ -23,7 +23,7 @@ export interface FolderState {
   readonly runtime: RuntimeFile | null
   /** Whether the node accepts connections on its socket. */
   readonly isAnswering: boolean
-  /** The options of the last start by a command. */
+  /** The options with which a command last started the node. */
   readonly lastStart: StartFile | null
   readonly findings: readonly Finding[]
 }

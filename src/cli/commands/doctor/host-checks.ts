@@ -3,6 +3,7 @@ import { readFile, statfs } from 'node:fs/promises'
 import { untestedSystem } from '../../../base/process/platform.ts'
 import { formatBytes, formatCount } from '../../output/format.ts'
 import { fail, type Finding, ok, shellWord, warn } from './finding.ts'
+import { errorMessage } from '../../../base/errors.ts'
 
 /** A clock outside of these years is wrong. */
 const yearMin = 2025
@@ -40,7 +41,7 @@ async function duckdbFinding(): Promise<Finding> {
     const { version } = await import('@duckdb/node-api')
     return ok('software', `DuckDB ${version()}`)
   } catch (error) {
-    const [message = ''] = (error instanceof Error ? error.message : String(error)).split('\n', 1)
+    const [message = ''] = errorMessage(error).split('\n', 1)
     return fail(
       'software',
       `cannot load DuckDB: ${message}`,
@@ -73,8 +74,8 @@ export async function diskFinding(folder: string): Promise<Finding> {
 }
 
 /**
- * The file limit of a process, or of this shell if `pid` is null. Returns null if the system does
- * not report limits.
+ * Checks the open-file limit of a process, or of this shell if `pid` is null. Returns null if the
+ * system does not report limits.
  */
 export async function filesFinding(pid: number | null): Promise<Finding | null> {
   const limits = await readFile(`/proc/${pid ?? 'self'}/limits`, 'utf8').catch(() => null)
@@ -91,7 +92,10 @@ export async function filesFinding(pid: number | null): Promise<Finding | null> 
   )
 }
 
-/** Null if the system does not report the limit. @param path of the kernel setting, for tests */
+/**
+ * Checks the limit of UDP receive buffers. Returns null if the system does not report it.
+ * @param path file of the kernel setting, for tests
+ */
 export async function udpBufferFinding(
   path = '/proc/sys/net/core/rmem_max',
 ): Promise<Finding | null> {

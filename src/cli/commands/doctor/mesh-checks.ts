@@ -11,7 +11,7 @@ import { pathProblem } from '../../output/path-problem.ts'
 import { isUp } from '../../output/state-text.ts'
 import { fail, type Finding, ok, warn } from './finding.ts'
 
-/** Smaller differences may come from the way of the messages. */
+/** Network delay alone can explain a smaller clock difference. */
 const skewMsNoted = 2_000
 const skewMsHarmful = 30_000
 const listedMax = 5
@@ -23,7 +23,7 @@ export interface MeshAnswers {
   readonly reachability: ReachabilityView
 }
 
-/** @param options.version of this command, with its build */
+/** @param options.version the version and build of this command */
 export function meshFindings(
   { status, members, keys, reachability }: MeshAnswers,
   { version }: { readonly version: string },

@@ -12,7 +12,7 @@ import { isLoopback } from '../../../mesh/transport/sockets.ts'
 import { fail, type Finding, ok, warn } from './finding.ts'
 
 const dialMs = 2_000
-const greetMs = 5_000
+const handshakeMs = 5_000
 const seedsMax = 16
 
 export async function networkFindings(options: NodeOptions): Promise<Finding[]> {
@@ -24,7 +24,7 @@ export async function networkFindings(options: NodeOptions): Promise<Finding[]> 
     ...(typeof http.listen === 'object' ? await httpPortFindings(http.listen) : []),
     isFree ? await advertiseFinding(options) : null,
     await loopbackFinding(options),
-    ...(await seedFindings(seeds, (seed) => greetSeed(seed, options))),
+    ...(await seedFindings(seeds, (seed) => handshakeWithSeed(seed, options))),
   ].filter((finding) => finding !== null)
 }
 
@@ -49,8 +49,8 @@ export async function loopbackFinding(
   { listen, advertise, seeds }: Pick<NodeOptions, 'listen' | 'advertise' | 'seeds'>,
   addressTowards: (host: string, port: number) => Promise<string | null> = ownAddressTowards,
 ): Promise<Finding | null> {
-  const told = advertise?.host ?? listen.host
-  if (!isLoopback(told)) return null
+  const advertised = advertise?.host ?? listen.host
+  if (!isLoopback(advertised)) return null
   for (const seed of seeds.slice(0, seedsMax)) {
     const target = seedTarget(seed)
     const own = target === null ? null : await addressTowards(target.host, target.port)
@@ -59,7 +59,7 @@ export async function loopbackFinding(
     const flag = advertise === null ? '--listen' : '--advertise'
     return fail(
       'reachability',
-      `other hosts cannot reach this node: it gives them the address ${told}, and the seed ${seed} is on another host`,
+      `other hosts cannot reach this node: it gives them the address ${advertised}, and the seed ${seed} is on another host`,
       `Use the address that the seed reaches: ${flag} ${writeHostPort({ host: own, port: advertise?.port ?? listen.port })}`,
     )
   }
@@ -146,28 +146,31 @@ async function bindError(bound: Server | Socket): Promise<string | null> {
   }
 }
 
-/** Rejects with the reason for which the node at the address does not let this one in. */
-type Greet = (seed: string) => Promise<void>
+/** Connects to a seed as the node would. Rejects with the reason if the seed refuses. */
+type Handshake = (seed: string) => Promise<void>
 
 /** Connects to each seed. Only a running node can test UDP. */
-export async function seedFindings(seeds: readonly string[], greet: Greet): Promise<Finding[]> {
-  return await Promise.all(seeds.slice(0, seedsMax).map((seed) => seedFinding(seed, greet)))
+export async function seedFindings(
+  seeds: readonly string[],
+  handshake: Handshake,
+): Promise<Finding[]> {
+  return await Promise.all(seeds.slice(0, seedsMax).map((seed) => seedFinding(seed, handshake)))
 }
 
 /** Proves the cluster key and label to the seed, with the identity that the node will have. */
-async function greetSeed(seed: string, { dataDir, cluster }: NodeOptions): Promise<void> {
+async function handshakeWithSeed(seed: string, { dataDir, cluster }: NodeOptions): Promise<void> {
   const [{ openRemote }, { loadIdentity }] = await Promise.all([
     import('../../../client/remote-node.ts'),
     import('../../../mesh/identity.ts'),
   ])
   // The check of the data folder reports a damaged identity.
   const identity = await loadIdentity(dataDir).catch(() => null)
-  const signal = AbortSignal.timeout(greetMs)
+  const signal = AbortSignal.timeout(handshakeMs)
   const remote = await openRemote(seed, { dataDir, cluster, signal }, identity)
   await remote.close()
 }
 
-async function seedFinding(seed: string, greet: Greet): Promise<Finding> {
+async function seedFinding(seed: string, handshake: Handshake): Promise<Finding> {
   const target = seedTarget(seed)
   if (target === null)
     return warn(
@@ -185,7 +188,7 @@ async function seedFinding(seed: string, greet: Greet): Promise<Finding> {
     )
   switch (await connectOnce({ host: address.address, port }, dialMs)) {
     case 'open':
-      return await greetFinding(seed, greet)
+      return await handshakeFinding(seed, handshake)
     case 'refused':
       return fail(
         'reachability',
@@ -201,9 +204,9 @@ async function seedFinding(seed: string, greet: Greet): Promise<Finding> {
   }
 }
 
-async function greetFinding(seed: string, greet: Greet): Promise<Finding> {
+async function handshakeFinding(seed: string, handshake: Handshake): Promise<Finding> {
   try {
-    await greet(seed)
+    await handshake(seed)
     return ok('reachability', `the seed ${seed} lets this node in`)
   } catch (error) {
     if (!(error instanceof MeshError)) throw error

@@ -5,13 +5,13 @@ import { formatOf } from '../../../engines/files/tables/table-files.ts'
 import type { TableReport } from '../../../engines/file-tables.ts'
 import { fail, type Finding, shellWord } from './finding.ts'
 
-/** Parquet files begin and end with one of them; the second is that of encrypted files. */
-const parquetMarks = ['PAR1', 'PARE']
-const markBytes = 4
+/** Magic bytes at both ends of a Parquet file. PARE marks an encrypted file. */
+const parquetMagics = ['PAR1', 'PARE']
+const magicBytes = 4
 const entriesMax = 10_000
 const reportedMax = 5
 
-/** Tables that the running node has failed to read. */
+/** Reports the tables that the running node failed to read. */
 export function tableFindings(database: string, reports: readonly TableReport[]): Finding[] {
   return reports
     .flatMap(({ name, state, error }) =>
@@ -28,7 +28,7 @@ export function tableFindings(database: string, reports: readonly TableReport[])
     .slice(0, reportedMax)
 }
 
-/** Parquet files that are damaged or something else, by their first and last bytes. */
+/** Reports Parquet files whose first and last bytes are not the format's magic bytes. */
 export async function parquetFindings(database: string, path: string): Promise<Finding[]> {
   const findings: Finding[] = []
   for await (const file of parquetFiles(path)) {
@@ -45,10 +45,10 @@ export async function parquetFindings(database: string, path: string): Promise<F
   return findings
 }
 
-/** Without hidden folders, as the engine lists them. */
+/** Lists the Parquet files under a path. Skips hidden files and folders, as the engine does. */
 async function* parquetFiles(path: string): AsyncIterable<string> {
   const found = await stat(path).catch(() => null)
-  // The checks of a start report a path that cannot be used.
+  // `checkStart` reports a path that cannot be used.
   if (found === null) return
   if (!found.isDirectory()) {
     if (formatOf(path.split(sep).at(-1) ?? '') === 'parquet') yield path
@@ -67,16 +67,23 @@ async function* parquetFiles(path: string): AsyncIterable<string> {
 
 async function isParquet(path: string): Promise<boolean> {
   const file = await open(path).catch(() => null)
-  // Other users' files are reported when the node, which may run as another user, reads them.
+  // Skip a file that this user cannot open: the node may run as another user.
   if (file === null) return true
   try {
     const { size } = await file.stat()
-    const markAt = async (position: number): Promise<string> => {
-      const { buffer, bytesRead } = await file.read(Buffer.alloc(markBytes), 0, markBytes, position)
+    const magicAt = async (position: number): Promise<string> => {
+      const { buffer, bytesRead } = await file.read(
+        Buffer.alloc(magicBytes),
+        0,
+        magicBytes,
+        position,
+      )
       return buffer.toString('latin1', 0, bytesRead)
     }
-    const start = await markAt(0)
-    return parquetMarks.includes(start) && (await markAt(Math.max(0, size - markBytes))) === start
+    const start = await magicAt(0)
+    return (
+      parquetMagics.includes(start) && (await magicAt(Math.max(0, size - magicBytes))) === start
+    )
   } finally {
     await file.close()
   }

@@ -16,7 +16,7 @@ import { formatDuration } from '../../../base/duration-text.ts'
 interface InviteFlags extends ViewFlags {
   readonly for: string
   readonly list?: true
-  /** True without an id. */
+  /** The id of an invitation, or true to revoke all. */
   readonly revoke?: string | true
 }
 

@@ -81,7 +81,7 @@ export function matchesMember(
   )
 }
 
-/** Events that concern no single member pass only without a filter. */
+/** An event about no single member matches only if no filter is set. */
 export function matchesEvent(flags: FilterFlags, event: EventView): boolean {
   if (isMemberEvent(event))
     return matchesMember(flags, { state: stateAfter(event), record: event.record })
@@ -89,7 +89,7 @@ export function matchesEvent(flags: FilterFlags, event: EventView): boolean {
   return [state, zone, label, database].every((wanted) => wanted === undefined)
 }
 
-/** Null for events that do not change the state. */
+/** Returns the member's state after the event, or null if the event does not change it. */
 function stateAfter({ type }: MemberEventView): MemberState | null {
   switch (type) {
     case 'member-returning':

@@ -28,7 +28,7 @@ export function membersTable(
   const versions = new Set(members.filter(isUp).map(versionOf))
   const columns: readonly MemberColumn[] = [
     { title: 'Name', text: ({ name, local }) => `${name}${local ? ' (this node)' : ''}` },
-    { title: 'PeerId', need: 9, isShownFor: () => isWide, text: ({ record }) => record.peerId },
+    { title: 'PeerId', priority: 9, isShownFor: () => isWide, text: ({ record }) => record.peerId },
     {
       title: 'State',
       text: (member) =>
@@ -36,42 +36,47 @@ export function membersTable(
     },
     {
       title: 'Since',
-      need: 2,
+      priority: 2,
       text: ({ stateSinceWallMs }) => formatAge(stateSinceWallMs, wallMs()),
     },
     {
       title: 'Zone',
-      need: 3,
+      priority: 3,
       isShownFor: ({ record }) => isWide || zoneOf(record) !== 'default/default',
       text: ({ record }) => zoneOf(record),
     },
     {
       title: 'Labels',
-      need: 4,
+      priority: 4,
       isShownFor: ({ record }) => labelTexts(record.labels).length > 0,
       text: ({ record }) => labelTexts(record.labels).join(', ') || '–',
     },
-    { title: 'Version', need: 4, isShownFor: () => isWide || versions.size > 1, text: versionOf },
+    {
+      title: 'Version',
+      priority: 4,
+      isShownFor: () => isWide || versions.size > 1,
+      text: versionOf,
+    },
     {
       title: 'Address',
-      need: 1,
+      priority: 1,
       text: ({ record: { tcpMultiaddrs } }) => formatAddress(tcpMultiaddrs[0] ?? '–'),
     },
     {
       title: 'RTT',
       align: 'right',
-      need: 6,
+      priority: 6,
       text: ({ local, latency }) => (local ? '–' : formatLatency(latency?.smoothedMs ?? null)),
     },
     {
       title: 'Databases',
-      need: 5,
+      priority: 5,
       text: ({ record }) => record.databases.map(withRole).join(', ') || '–',
     },
     ...(['cpuPercent', 'memoryPercent'] as const).map((figure): MemberColumn => ({
       title: figure === 'cpuPercent' ? 'CPU' : 'Mem',
       align: 'right',
-      need: 4,
+      priority: 4,
       text: ({ load }) => formatPercent(load?.[figure] ?? null),
     })),
     {

@@ -22,11 +22,11 @@ const findingStyles: Readonly<Record<PathFinding, Style>> = {
   'stream-only': 'yellow',
   none: 'red',
 }
-/** A matrix of more members becomes a list of pairs. */
+/** With more members than this, the matrix becomes a list of pairs. */
 const matrixNodesMax = 12
 const pairsShownMax = 50
-/** Lost pings in a row, to every member, that point at this node. */
-const deafAfter = 5
+/** If this many pings in a row to every member are lost, the fault is probably local. */
+const isolatedAfterLosses = 5
 
 export function configureReachability(command: Command, context: CliContext): void {
   command.option('--mesh', 'ask every member, and show all degraded paths between members')
@@ -78,12 +78,13 @@ function pathsText(view: ReachabilityView, { stdout: output, wallMs }: CliContex
   const up = paths.filter(isExpected)
   const direct = up.filter(({ finding }) => finding === 'direct').length
   const summary = `${name} reaches ${direct} of ${counted(up.length, 'running member')} directly.`
-  const isDeaf = up.length > 1 && up.every(({ lostInARow }) => lostInARow >= deafAfter)
-  const deaf = `No member answers datagrams from ${name}. Check its own UDP port and firewall, and see what the others report: rdb reachability --mesh`
-  return `${table}${[...advice, summary, ...(isDeaf ? [deaf] : [])].join('\n')}\n`
+  const isIsolated =
+    up.length > 1 && up.every(({ lostInARow }) => lostInARow >= isolatedAfterLosses)
+  const isolated = `No member answers datagrams from ${name}. Check its own UDP port and firewall, and see what the others report: rdb reachability --mesh`
+  return `${table}${[...advice, summary, ...(isIsolated ? [isolated] : [])].join('\n')}\n`
 }
 
-/** Whether the member should answer: a denied one does not, whatever the path. */
+/** Whether the member should answer. A denied member never does, even over a working path. */
 function isExpected(path: PathView): boolean {
   return isUp(path) && !path.denied
 }

@@ -1,11 +1,11 @@
-/** Reads the body of a message from an argument or from stdin, without changing it on the way. */
+/** Reads the body of a message from an argument or from stdin, without altering it. */
 import { isUtf8 } from 'node:buffer'
 import { MeshError } from '../../../base/errors.ts'
 import type { CliContext } from '../../context.ts'
 
 /**
- * Returns JSON for an object or list, bytes for what is not UTF-8, and otherwise text.
- * @throws MeshError ERR_OPTION_INVALID for a number that would arrive as another one
+ * Returns JSON for an object or list, bytes for input that is not UTF-8, and otherwise text.
+ * @throws MeshError ERR_OPTION_INVALID for a number that would lose precision
  */
 export async function readBody(
   given: string | undefined,

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import type { ReceivedMessage } from '../../../mesh/messages/types.ts'
 import { BODY_BYTES_MAX } from '../../../mesh/messages/core/options.ts'
 
-/** Commands lead process groups of their own, so that everything that they started ends too. */
+/** Each command gets its own process group, so that its children end with it. */
 const hasGroups = process.platform !== 'win32'
 const running = new Set<ChildProcess>()
 process.on('exit', () => running.forEach(end))
@@ -58,6 +58,6 @@ function end(child: ChildProcess): void {
     try {
       process.kill(-child.pid, 'SIGTERM')
     } catch {
-      // It has ended meanwhile.
+      // The process group has already ended.
     }
 }

@@ -174,10 +174,10 @@ With a command, each message runs it: the body is its stdin, and REEDBASE_MESSAG
 
 async function withClient<T>(
   { dataDir, signal }: LocalNode,
-  { parts }: CliContext,
+  { modules }: CliContext,
   work: (client: Client) => Promise<T>,
 ): Promise<T> {
-  const { connect } = await parts.client()
+  const { connect } = await modules.client()
   const client = await connect({ dataDir, signal })
   try {
     return await work(client)

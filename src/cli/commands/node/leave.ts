@@ -12,7 +12,7 @@ import { formatDuration } from '../../../base/duration-text.ts'
 
 /** Time to notify the mesh and to close databases, beyond the --drain of running queries. */
 const closingMs = 20_000
-/** Time between two looks at the queries that a stopping node still runs. */
+/** Interval for polling the number of queries that a stopping node still runs. */
 const progressMs = 500
 
 export interface LeaveFlags extends NodeFlags {
@@ -71,7 +71,7 @@ export function addTimeoutOption(command: Command): Command {
 export async function stopNode(
   node: LocalNode,
   { timeout }: LeaveFlags,
-  { stdout, parts }: Pick<CliContext, 'stdout' | 'parts'>,
+  { stdout, modules }: Pick<CliContext, 'stdout' | 'modules'>,
 ): Promise<LeavingView> {
   const givenMs = timeout === undefined ? null : durationFlag('--timeout', timeout)
   const view = await node.ask('leave')
@@ -81,7 +81,7 @@ export async function stopNode(
       ? ''
       : ` after ${counted(inFlight, 'running query', 'running queries')}, at most ${formatDuration(drainMs)}`
   await stdout.write(`Stopping ${name}${running}…`)
-  const { untilGone } = await parts.control()
+  const { untilGone } = await modules.control()
   const waited = AbortSignal.timeout(Math.ceil(givenMs ?? drainMs + closingMs))
   const gone = new AbortController()
   if (inFlight > 0) void showProgress(node, inFlight, { stdout, gone: gone.signal })

@@ -10,7 +10,7 @@ import { writeDuration } from '../../../base/options/core/quantity.ts'
 import type { DatabaseEntry } from '../../../node/databases/views.ts'
 import { nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
-import { intervalFlag } from '../../flag-values.ts'
+import { repeated, intervalFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { startFlagsOf } from './start.ts'
 import { reportStart, startInBackground, startMsMax } from './measurement.ts'
@@ -44,7 +44,7 @@ export function configureMeasureStart(command: Command, context: CliContext): vo
     .option(
       '--db <name=path>',
       'a database to add to the configuration file, as in rdb start; repeatable',
-      (text: string, previous: string[] = []) => [...previous, text],
+      repeated,
     )
     .option('--json', 'print JSON')
   explainStartOptions(command)
@@ -66,7 +66,7 @@ export function configureMeasureStart(command: Command, context: CliContext): vo
   })
 }
 
-/** Tells users who forget the `--` in front of an option of `rdb start`. */
+/** Adds a hint to the error when the `--` before an option of `rdb start` is missing. */
 function explainStartOptions(command: Command): void {
   const { outputError } = command.configureOutput()
   const unknownOption = /^(error: unknown option '(--[\w-]+)(?:=[^']*)?')/
@@ -158,8 +158,8 @@ async function adjust(
 }
 
 /**
- * Returns false if another command was faster. The configuration file is then left unchanged,
- * because the other node may have been started with it.
+ * Starts the node. Returns false if another command started one first. The configuration file is
+ * then left unchanged, because the other node may have been started with it.
  */
 async function start(
   node: LocalNode,
@@ -194,7 +194,7 @@ async function start(
     },
     async () => {
       const isServed = (): boolean => options.databases.some(({ name }) => name === database)
-      // Another command may have written the same just now, so that the file needed no change.
+      // Reload: another command may just have written the same entry, leaving nothing to change.
       if (!isServed()) ({ options } = loadNodeConfiguration({ flags, env, cwd }))
       if (!isServed()) {
         const override = entries.some(({ name }) => name === database)

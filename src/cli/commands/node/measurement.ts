@@ -64,9 +64,9 @@ export function configureMeasureRestart(command: Command, context: CliContext): 
 export async function startInBackground(
   { dataDir, signal }: LocalNode,
   { args, env, cwd }: Pick<DetachedStart, 'args' | 'env' | 'cwd'>,
-  { parts, stderr }: CliContext,
+  { modules, stderr }: CliContext,
 ): Promise<void> {
-  const { startDetached } = await parts.daemon()
+  const { startDetached } = await modules.daemon()
   await startDetached({
     args: [...args, `--data-dir=${dataDir}`],
     env,

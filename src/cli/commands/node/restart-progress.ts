@@ -9,10 +9,10 @@ import { counted, formatAge } from '../../output/format.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
 import { drawTable } from '../../output/table.ts'
 
-const lookMs = 250
+const pollMs = 250
 /** Maximum silence of the local node: it may restart while the group elects a leader. */
 const silentMsMax = 180_000
-/** Time for which calls fail until the user hears of it: a busy node may only be slow. */
+/** How long calls must fail before the user is notified: a busy node may only be slow. */
 const noticeMs = { gone: 2_000, silent: 10_000 }
 
 type NodeView = RollingRestartView['nodes'][number]
@@ -24,7 +24,7 @@ const stateStyles: Readonly<Record<NodeView['state'], Style>> = {
   failed: 'red',
 }
 
-/** States that nobody updates after the end of the restart, in other words. */
+/** Labels for the states that are no longer updated once the restart has ended. */
 const endedStates: Readonly<Partial<Record<NodeView['state'], string>>> = {
   waiting: 'left as it is',
   restarting: 'was restarting at the end',
@@ -50,13 +50,13 @@ export async function followRestart(
   await write(`Restarting ${counted(length, 'node')}, one at a time: ${names}.\n`)
   let view = first
   let answeredMs = nowMs()
-  const contact = new Contact(node, context)
+  const connection = new ConnectionReporter(node, context)
   for (;;) {
     const before = view
     try {
       const next = await node.ask('restart-status')
       answeredMs = nowMs()
-      await contact.handleAnswer()
+      await connection.handleAnswer()
       if (next?.id !== first.id) {
         await write('Another restart has begun, so the end of this one is unknown.\n')
         return view
@@ -65,38 +65,38 @@ export async function followRestart(
     } catch (error) {
       if (!(error instanceof MeshError) || nowMs() - answeredMs > silentMsMax) throw error
       node.signal.throwIfAborted()
-      await contact.handleFailure(error)
+      await connection.handleFailure(error)
     }
     for (const [index, one] of view.nodes.entries())
       await write(stepText(one, before.nodes[index], `${index + 1}/${length}`, stdout))
     if (view.outcome !== 'running') break
-    await delay(lookMs, undefined, { signal: node.signal })
+    await delay(pollMs, undefined, { signal: node.signal })
   }
   await write(endText(view))
   return view
 }
 
 /**
- * Tells the user when the local node stops answering, and when it answers again. Its own restart is
- * no news.
+ * Reports when the local node stops answering and when it answers again. Stays silent during that
+ * node's own planned restart.
  */
-class Contact {
+class ConnectionReporter {
   readonly #node: LocalNode
-  readonly #context: Pick<CliContext, 'stderr' | 'nowMs' | 'parts'>
+  readonly #context: Pick<CliContext, 'stderr' | 'nowMs' | 'modules'>
   #failingSinceMs: number | null = null
   #isReported = false
 
-  constructor(node: LocalNode, context: Pick<CliContext, 'stderr' | 'nowMs' | 'parts'>) {
+  constructor(node: LocalNode, context: Pick<CliContext, 'stderr' | 'nowMs' | 'modules'>) {
     this.#node = node
     this.#context = context
   }
 
   async handleFailure({ code, message, details }: MeshError): Promise<void> {
-    const { stderr, nowMs, parts } = this.#context
-    const { isReturning } = await parts.control()
+    const { stderr, nowMs, modules } = this.#context
+    const { isReturning } = await modules.control()
     if (await isReturning(this.#node)) this.#failingSinceMs = null
     else this.#failingSinceMs ??= nowMs()
-    // A process that holds its data folder without answering is named in the details.
+    // The details have a pid if a process holds the data folder but does not answer.
     const isGone = code === 'ERR_NO_NODE' && details['pid'] === undefined
     const failingMs = this.#failingSinceMs === null ? 0 : nowMs() - this.#failingSinceMs
     if (this.#isReported || failingMs < (isGone ? noticeMs.gone : noticeMs.silent)) return
@@ -119,7 +119,7 @@ class Contact {
 function stepText(
   { name, state, sinceWallMs }: NodeView,
   before: NodeView | undefined,
-  place: string,
+  position: string,
   { style }: Pick<TextOutput, 'style'>,
 ): string {
   if (before?.state === state) return ''
@@ -132,11 +132,11 @@ function stepText(
     case 'waiting':
       return ''
     case 'restarting':
-      return `${place} ${name} restarts…\n`
+      return `${position} ${name} restarts…\n`
     case 'restarted':
-      return `${place} ${name} ${style('green', 'is back')}${took}\n`
+      return `${position} ${name} ${style('green', 'is back')}${took}\n`
     case 'failed':
-      return `${place} ${name} ${style('red', 'failed')}${took}\n`
+      return `${position} ${name} ${style('red', 'failed')}${took}\n`
   }
 }
 

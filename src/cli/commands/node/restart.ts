@@ -50,7 +50,7 @@ export function configureRestart(command: Command, context: CliContext): void {
       checkFlags(flags)
       if (flags.status === true) return await showStatus(node, flags, context)
       if (flags.cancel === true) return await cancel(node, flags, context)
-      await untilLeft(node, context, async () => {
+      await withInterruptNote(node, context, async () => {
         if (flags.all === true || flags.nodes !== undefined)
           await restartNodes(node, flags, context)
         else await restartHere(node, flags, context)
@@ -82,8 +82,8 @@ function checkFlags({ all, nodes, pause, status, cancel: isCancel, upgrade }: Re
     })
 }
 
-/** Tells a user who presses Ctrl-C that the restart continues. */
-async function untilLeft(
+/** Runs `work`. On Ctrl-C, notes that the restart continues without this command. */
+async function withInterruptNote(
   node: LocalNode,
   { stderr }: CliContext,
   work: () => Promise<void>,
@@ -100,13 +100,13 @@ async function untilLeft(
 async function restartHere(
   node: LocalNode,
   { upgrade, timeout, json }: RestartFlags,
-  { parts, stdout, wallMs }: CliContext,
+  { modules, stdout, wallMs }: CliContext,
 ): Promise<void> {
   const awayMs = timeout === undefined ? waits.awayMs : durationFlag('--timeout', timeout)
   const write = async (text: string): Promise<void> => {
     if (json !== true) await stdout.write(text)
   }
-  const { untilRestarted } = await parts.control()
+  const { untilRestarted } = await modules.control()
   let stopping: Extract<RestartStep, { kind: 'stopping' }> | null = null
   for await (const step of node.stream('restart', { upgrade: upgrade === true })) {
     if (step.kind === 'upgrading') await write('Running the upgrade command…\n')

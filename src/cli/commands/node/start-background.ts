@@ -11,14 +11,14 @@ import { startInBackground } from './measurement.ts'
 
 const databasesShown = 5
 
-/** @throws MeshError ERR_START_FAILED with the end of the node's log, and as `rdb start` */
+/** @throws MeshError ERR_START_FAILED with the end of the node's log, or any error of `rdb start` */
 export async function startBackground(
   { flags, defaultName, notes }: StartPlan,
   context: CliContext,
 ): Promise<void> {
   const { env, cwd, stdout, stderr } = context
-  // Wrong options and paths are refused here, where no log is around them, and before the log
-  // needs a data folder.
+  // Check options and paths here, so that the error is not buried in a log and no data folder is
+  // created for a start that must fail.
   const { options } = loadNodeConfiguration({ flags, env, cwd, defaultName })
   for (const { name, path, role } of options.databases)
     if (!isUrl(path)) await inspectDatabasePath(name, path, role)

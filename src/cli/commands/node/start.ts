@@ -1,7 +1,7 @@
 /** `rdb start`: runs a node until it is stopped by a signal or by `rdb leave`. */
 import { flushCompileCache } from 'node:module'
 import { Command, Help, Option } from 'commander'
-import { MeshError } from '../../../base/errors.ts'
+import { errorMessage, MeshError } from '../../../base/errors.ts'
 import {
   BASIC_OPTIONS,
   OPTION_TABLE,
@@ -18,6 +18,7 @@ import {
 } from '../../context.ts'
 import type { StartPlan } from '../../node-process/start-plan.ts'
 import { counted } from '../../output/format.ts'
+import { repeated } from '../../flag-values.ts'
 
 const startGraceMs = 5_000
 
@@ -62,9 +63,7 @@ function flagOf({ flag, form, listMax, help, default: fallback, group }: NodeOpt
   const value = form.placeholder === null ? '' : ` <${form.placeholder}>`
   const shown = fallback === null || fallback === false ? '' : ` (default ${String(fallback)})`
   const option = new Option(`${flag}${value}`, `${help}${shown}`).helpGroup(`${group}:`)
-  return listMax === undefined
-    ? option
-    : option.argParser((text, previous: string[] | undefined) => [...(previous ?? []), text])
+  return listMax === undefined ? option : option.argParser(repeated)
 }
 
 /** `--help` shows the options that most operators set, `--help-all` every one. */
@@ -92,7 +91,7 @@ function addHelpAll(command: Command): void {
   })
 }
 
-/** The given flags by the option keys that `loadNodeConfiguration` reads. */
+/** Returns the given flags under the option keys that `loadNodeConfiguration` reads. */
 function flagValues(command: Command): Record<string, unknown> {
   const values = command.opts<Record<string, unknown>>()
   const given: Record<string, unknown> = { config: values['config'] }
@@ -102,7 +101,7 @@ function flagValues(command: Command): Record<string, unknown> {
 
 /**
  * Parses options of `rdb start` that were given elsewhere.
- * @param source where the options stand, for the error
+ * @param source origin of the options, for the error message
  * @throws MeshError ERR_OPTION_UNKNOWN
  */
 export function startFlagsOf(
@@ -119,7 +118,7 @@ export function startFlagsOf(
   } catch (error) {
     throw new MeshError(
       'ERR_OPTION_UNKNOWN',
-      `${source}: ${(error as Error).message.replace(/^error: /, '')}`,
+      `${source}: ${errorMessage(error).replace(/^error: /, '')}`,
       { nextStep: 'See the options with rdb start --help.', cause: error },
     )
   }
@@ -135,7 +134,6 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     { boundHeapGrowth },
     { readyMessage, startFileOf },
     { serviceManager },
-    { reloadOnHangUp },
     { processRestarter },
   ] = await Promise.all([
     import('../../../node/config/options.ts'),
@@ -144,7 +142,6 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     import('../../../base/process/heap-growth.ts'),
     import('../../node-process/start-file.ts'),
     import('../../../base/process/service-manager.ts'),
-    import('../../node-process/hang-up.ts'),
     import('../../node-process/restarter.ts'),
   ])
   const configuration = loadNodeConfiguration({ flags, env, cwd, defaultName })
@@ -166,7 +163,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
       cwd,
       defaultName,
     })
-    const { startOperatedNode } = await context.parts.node()
+    const { startOperatedNode } = await context.modules.node()
     const restarter = processRestarter(configuration, context)
     const starting = startOperatedNode(options, {
       log,
@@ -181,7 +178,7 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     reloadOnHangUp(node, log, context)
     const manager = serviceManager(env, log)
     await manager.ready(`${options.name} serves ${counted(options.databases.length, 'database')}`)
-    await context.tellParent(readyMessage)
+    await context.notifyParent(readyMessage)
     // Save compiled code now, because a node that is killed could not do it later.
     flushCompileCache()
     const signal = await Promise.race([signals.first, node.done.then(() => null)])
@@ -238,4 +235,18 @@ function watchSignals(context: CliContext): {
     resolve(signal)
   })
   return { first, release }
+}
+
+/** Reloads the configuration at SIGHUP. The log says what changed, or why nothing did. */
+function reloadOnHangUp(
+  node: Pick<RunningNode, 'reload'>,
+  log: Pick<Log, 'error'>,
+  context: Pick<CliContext, 'onHangUp'>,
+): void {
+  context.onHangUp(() => {
+    node.reload().catch((error: unknown) => {
+      const nextStep = error instanceof MeshError ? error.nextStep : undefined
+      log.error({ err: error, nextStep }, `Nothing was reloaded: ${errorMessage(error)}`)
+    })
+  })
 }

@@ -116,7 +116,7 @@ function alertsText({ alerts }: NodeStatusView, output: TextOutput): string {
     .join('\n')
 }
 
-/** Returns no fields while the mesh has no settings, and this node has kept none. */
+/** Returns no fields while the mesh has no settings, and this node has cached none. */
 function settingsFields({ settings }: NodeStatusView, output: TextOutput): Field[] {
   if (settings === undefined) return []
   const problems = settings.problems.map(

@@ -8,8 +8,7 @@ import type { CliContext } from '../../context.ts'
 import { explainTable } from '../../output/explain-table.ts'
 import { formatBytes } from '../../output/format.ts'
 import { parseParameter } from './parameters.ts'
-import { addQueryOptions, type QueryFlags, readSql } from './query-flags.ts'
-import { splitDatabase } from './sql-argument.ts'
+import { addQueryOptions, type QueryFlags, readSql, splitDatabase } from './query-flags.ts'
 import { sqlExcerpt } from '../../query/sql-excerpt.ts'
 
 export function configureExplainRoute(command: Command, context: CliContext): void {

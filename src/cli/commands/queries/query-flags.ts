@@ -1,11 +1,13 @@
-/** The flags and the SQL that `rdb db:query` and `rdb db:explain-route` read alike. */
+/** The flags and arguments that `rdb db:query` and `rdb db:explain-route` share. */
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { Option, type Command } from 'commander'
 import type { Priority } from '../../../base/core/priority.ts'
-import { MeshError } from '../../../base/errors.ts'
+import { errorMessage, MeshError } from '../../../base/errors.ts'
 import type { NodeFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
+import { databaseNameForm } from '../../../base/name-forms.ts'
+import { repeated } from '../../flag-values.ts'
 
 export interface QueryFlags extends NodeFlags {
   readonly file?: string
@@ -21,7 +23,7 @@ export function addQueryOptions(command: Command): Command {
     .option(
       '-p, --param <value>',
       'value of the next placeholder (? or, in PostgreSQL, $1); repeatable',
-      (text: string, previous: string[] = []) => [...previous, text],
+      repeated,
     )
     .addOption(
       new Option('--priority <priority>', 'how soon it runs on a busy node')
@@ -99,7 +101,7 @@ async function readSqlFile(path: string, cwd: string): Promise<string> {
     return await readFile(resolve(cwd, path), 'utf8')
   } catch (error) {
     return refuse(
-      `--file ${path} cannot be read: ${(error as Error).message}`,
+      `--file ${path} cannot be read: ${errorMessage(error)}`,
       'Check the path and its permissions.',
     )
   }
@@ -107,4 +109,17 @@ async function readSqlFile(path: string, cwd: string): Promise<string> {
 
 function refuse(message: string, nextStep: string): never {
   throw new MeshError('ERR_OPTION_INVALID', message, { nextStep })
+}
+
+/**
+ * Decides whether the first argument is the optional database or already a statement. Only one-word
+ * statements such as CHECKPOINT look like a name; they need the database before them.
+ */
+export function splitDatabase(
+  first: string | undefined,
+  others: readonly string[],
+): { readonly database: string | undefined; readonly sql: readonly string[] } {
+  return first === undefined || databaseNameForm.test(first)
+    ? { database: first, sql: others }
+    : { database: undefined, sql: [first, ...others] }
 }

@@ -13,8 +13,8 @@ import type { LocalNode } from '../../local-node.ts'
 import { counted } from '../../output/format.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
 import { parseParameter } from './parameters.ts'
-import { Progress } from '../../query/progress.ts'
-import { addQueryOptions, type QueryFlags, readStatements } from './query-flags.ts'
+import { Progress, readingText } from '../../query/progress.ts'
+import { addQueryOptions, type QueryFlags, readStatements, splitDatabase } from './query-flags.ts'
 import {
   decimalsOption,
   loadWriter,
@@ -29,8 +29,6 @@ import {
   routingTimes,
   statementLine,
 } from '../../query/route-text.ts'
-import { readingText } from '../../query/reading-text.ts'
-import { splitDatabase } from './sql-argument.ts'
 import { sqlExcerpt } from '../../query/sql-excerpt.ts'
 
 interface Flags extends QueryFlags {
@@ -50,7 +48,7 @@ const notes = `Only results go to stdout. In JSON, integers keep all digits, dec
 
 --param reads a JSON number, true, false, null or "text"; anything else is a text. Name a type after :: to get exactly that: 12.340::DECIMAL(18,3), 2024-05-06::DATE, 1 day 02:00:00::INTERVAL, \\x00ff::BLOB, null::DATE. Write lists and structs as JSON: [1, 2]::BIGINT[], {"a": 1}::STRUCT(a BIGINT).
 
---transaction writes each result before the commit, so check the exit code: only 0 means that the changes were kept. Several results form one array of arrays in JSON, and are separated by an empty line in CSV.`
+--transaction writes each result before the commit, so check the exit code: only 0 means that the changes were committed. Several results form one array of arrays in JSON, and are separated by an empty line in CSV.`
 
 export function configureQuery(command: Command, context: CliContext): void {
   command
@@ -64,7 +62,7 @@ export function configureQuery(command: Command, context: CliContext): void {
     )
     .addOption(decimalsOption())
     .option('--escape-formulas', 'in CSV for spreadsheets: an apostrophe before texts such as =1+1')
-    .option('-t, --transaction', 'run all statements on one copy, and keep all changes or none')
+    .option('-t, --transaction', 'run all statements on one copy, and commit all changes or none')
     .option('--read-only', 'with --transaction: the statements only read, so any copy will do')
     .option('--timeout <duration>', 'time limit (ms, s, m, h)', '30s')
     .option('-v, --verbose', 'report on stderr where the query ran, why, and how long it took')
@@ -98,7 +96,7 @@ export function configureQuery(command: Command, context: CliContext): void {
       if (format === 'arrow') checkArrow(flags, given, context)
       const statements = await readStatements(given, flags, context, signal)
       const isRemote = isNodeAddress(flags.node)
-      // Another node completes an empty name itself.
+      // A remote node resolves an empty database name itself.
       const database = isRemote ? (named ?? '') : await node.databaseOf(named)
       const reason = isRemote ? undefined : () => readingText(node, database)
       const run = new QueryRun({ flags, format, timeoutMs, signal, reason }, context)
@@ -166,11 +164,11 @@ class QueryRun {
 
   async connect(dataDir: string): Promise<Client> {
     const { node, cluster } = this.#flags
-    const { parts, env } = this.#context
+    const { modules, env } = this.#context
     const label = cluster ?? env['REEDBASE_CLUSTER'] ?? defaultClusterLabel
     const remote = isNodeAddress(node) ? { node, keyringDir: dataDir, cluster: label } : {}
     try {
-      const { connect } = await parts.client()
+      const { connect } = await modules.client()
       return await connect({
         dataDir,
         timeoutMs: this.#timeoutMs,
@@ -183,7 +181,7 @@ class QueryRun {
     }
   }
 
-  /** Asks while the query runs. Without an answer, the report goes without the thresholds. */
+  /** Fetches the thresholds while the query runs. If that fails, the report omits them. */
   askThresholds(node: LocalNode, database: string): void {
     this.#thresholds = node
       .ask('nodes', { database })
@@ -235,7 +233,7 @@ class QueryRun {
       )
   }
 
-  /** Reports what became of the query, and returns the error to end the command with. */
+  /** Reports the outcome of a failed query, and returns the error that ends the command. */
   async explainError(caught: unknown): Promise<unknown> {
     await this.#progress.end()
     const { stderr } = this.#context

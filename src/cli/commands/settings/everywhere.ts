@@ -1,6 +1,5 @@
 /** Implements `--everywhere`, with which a command changes all nodes of the mesh. */
 import { userInfo } from 'node:os'
-import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
 import {
   type DatabaseFields,
@@ -11,10 +10,6 @@ import { DATABASE_PREFIX } from '../../../node/mesh-settings/apply-settings.ts'
 import type { MeshSettingsView } from '../../../node/mesh-settings/views.ts'
 import type { CliContext } from '../../context.ts'
 import type { LocalNode } from '../../local-node.ts'
-
-export function addEverywhereOption(command: Command, description: string): Command {
-  return command.option('--everywhere', description)
-}
 
 /** Returns the account that runs the command, for the history of settings. */
 export function accountOf({ env }: Pick<CliContext, 'env'>): string {

@@ -1,5 +1,9 @@
 /** Formats the settings of the whole mesh as text. */
-import type { MeshSettingsView, MeshSettingView } from '../../../node/mesh-settings/views.ts'
+import type {
+  MeshSettingsView,
+  MeshSettingView,
+  SettingChangeView,
+} from '../../../node/mesh-settings/views.ts'
 import type { TextOutput } from '../../context.ts'
 import { formatMoment, listed } from '../../output/format.ts'
 import { drawTable } from '../../output/table.ts'
@@ -14,16 +18,16 @@ export function settingsText(view: MeshSettingsView, output: TextOutput): string
     [
       { title: 'Setting' },
       { title: 'Value' },
-      { title: 'Version', align: 'right', need: 1 },
-      { title: 'Changed', need: 2 },
-      { title: 'By', need: 3 },
+      { title: 'Version', align: 'right', priority: 1 },
+      { title: 'Changed', priority: 2 },
+      { title: 'By', priority: 3 },
     ],
     settings.map(({ key, value, version, changedWallMs, changedBy, changedAt }) => [
       key,
       value,
       String(version),
       formatMoment(changedWallMs),
-      changedBy === '' ? changedAt : `${changedBy} at ${changedAt}`,
+      authorText({ changedBy, changedAt }),
     ]),
     output,
   )
@@ -50,11 +54,11 @@ export function changedSettingText(view: MeshSettingsView, output: TextOutput): 
     setting === undefined
       ? `Removed from the whole mesh.\n`
       : `${setting.key} is ${setting.value} for the whole mesh (version ${setting.version}), applied ${where}.\n`
-  const kept =
+  const undoHint =
     setting !== undefined && changedSettingExitCode(view) !== 0
       ? `The setting stays. To remove it: rdb settings:unset ${setting.key} --everywhere\n`
       : ''
-  return `${done}${exceptionsText(view.settings, output)}${membersText(view, output)}${kept}`
+  return `${done}${exceptionsText(view.settings, output)}${membersText(view, output)}${undoHint}`
 }
 
 /** Returns 3 if no node can apply the setting. Nodes may have a value of their own. */
@@ -99,4 +103,32 @@ function membersText({ members }: MeshSettingsView, { style }: TextOutput): stri
       ({ name, problem }) => `${style('yellow', 'note:')} ${name}: ${problem ?? 'no answer'}\n`,
     ),
   ].join('')
+}
+
+export function historyText(changes: readonly SettingChangeView[], output: TextOutput): string {
+  if (changes.length === 0) return 'No setting of the mesh was ever changed.\n'
+  return drawTable(
+    [
+      { title: 'Changed' },
+      { title: 'Setting' },
+      { title: 'Value' },
+      { title: 'Version', align: 'right', priority: 1 },
+      { title: 'By', priority: 2 },
+    ],
+    changes.map(({ key, value, version, changedWallMs, changedBy, changedAt }) => [
+      formatMoment(changedWallMs),
+      key,
+      value ?? output.style('dim', 'removed'),
+      String(version),
+      authorText({ changedBy, changedAt }),
+    ]),
+    output,
+  )
+}
+
+function authorText({
+  changedBy,
+  changedAt,
+}: Pick<SettingChangeView, 'changedBy' | 'changedAt'>): string {
+  return changedBy === '' ? changedAt : `${changedBy} at ${changedAt}`
 }

@@ -1,13 +1,15 @@
 /** `rdb settings:…`: changes the settings that all nodes of the mesh share. */
 import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
-import type { SettingChangeView } from '../../../node/mesh-settings/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
-import type { CliContext, TextOutput } from '../../context.ts'
-import { formatMoment } from '../../output/format.ts'
-import { changedSettingExitCode, changedSettingText, settingsText } from './settings-text.ts'
-import { drawTable } from '../../output/table.ts'
-import { accountOf, addEverywhereOption } from './everywhere.ts'
+import type { CliContext } from '../../context.ts'
+import {
+  changedSettingExitCode,
+  changedSettingText,
+  settingsText,
+  historyText,
+} from './settings-text.ts'
+import { accountOf } from './everywhere.ts'
 
 interface ChangeFlags extends ViewFlags {
   readonly everywhere?: true
@@ -89,11 +91,9 @@ export function configureSettingsForget(command: Command, context: CliContext): 
 }
 
 function addChangeOptions(command: Command): void {
-  addEverywhereOption(command, 'change all nodes of the mesh; required')
-  command.option(
-    '--if-version <n>',
-    'fail unless the setting has this version; 0: unless it is not set',
-  )
+  command
+    .option('--everywhere', 'change all nodes of the mesh; required')
+    .option('--if-version <n>', 'fail unless the setting has this version; 0: unless it is not set')
 }
 
 /** @throws MeshError ERR_OPTION_INVALID */
@@ -101,7 +101,7 @@ function conditions({ everywhere, ifVersion }: ChangeFlags, context: CliContext)
   if (everywhere !== true)
     throw new MeshError('ERR_OPTION_INVALID', 'this command changes every node of the mesh', {
       nextStep:
-        'Add --everywhere if you want that. To change one node, edit its configuration file and run rdb reload beside it.',
+        'Add --everywhere if you want that. To change one node, edit its configuration file and run rdb reload on its host.',
     })
   if (ifVersion !== undefined && !/^\d{1,15}$/.test(ifVersion))
     throw new MeshError(
@@ -112,32 +112,4 @@ function conditions({ everywhere, ifVersion }: ChangeFlags, context: CliContext)
     ifVersion: ifVersion === undefined ? null : Number(ifVersion),
     by: accountOf(context),
   }
-}
-
-function historyText(changes: readonly SettingChangeView[], output: TextOutput): string {
-  if (changes.length === 0) return 'No setting of the mesh was ever changed.\n'
-  return drawTable(
-    [
-      { title: 'Changed' },
-      { title: 'Setting' },
-      { title: 'Value' },
-      { title: 'Version', align: 'right', need: 1 },
-      { title: 'By', need: 2 },
-    ],
-    changes.map(({ key, value, version, changedWallMs, changedBy, changedAt }) => [
-      formatMoment(changedWallMs),
-      key,
-      value ?? output.style('dim', 'removed'),
-      String(version),
-      authorText({ changedBy, changedAt }),
-    ]),
-    output,
-  )
-}
-
-function authorText({
-  changedBy,
-  changedAt,
-}: Pick<SettingChangeView, 'changedBy' | 'changedAt'>): string {
-  return changedBy === '' ? changedAt : `${changedBy} at ${changedAt}`
 }

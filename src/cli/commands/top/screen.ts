@@ -7,7 +7,7 @@ import { isUp, stateStyles, statusName, statusStyles } from '../../output/state-
 import type { SortKey, SortOrder } from './order.ts'
 import type { TopNode, TopRates, TopSnapshot } from './snapshot.ts'
 
-interface Piece {
+interface Span {
   readonly text: string
   readonly style?: Style
 }
@@ -16,22 +16,22 @@ interface NodeColumn {
   readonly title: string
   readonly key?: SortKey
   readonly isRight?: boolean
-  /** The column with the lowest need is left out first. */
-  readonly need: number
-  readonly piece: (node: TopNode) => Piece
+  /** The column with the lowest priority is left out first. */
+  readonly priority: number
+  readonly span: (node: TopNode) => Span
 }
 
 export interface ScreenView {
   readonly snapshot: TopSnapshot
-  /** In the order of `sort`. */
+  /** The nodes, sorted by `sort`. */
   readonly nodes: readonly TopNode[]
-  /** One line each, the latest last. */
+  /** Recent events as lines of text, the latest last. */
   readonly events: readonly string[]
   readonly sort: SortOrder
-  /** Nodes scrolled past. */
+  /** Number of nodes scrolled off the top. */
   readonly offset: number
   readonly isPaused: boolean
-  /** Why the node does not answer, or null. */
+  /** The error of the last refresh, or null if the node answered. */
   readonly problem: string | null
 }
 
@@ -52,20 +52,20 @@ const nodeColumns: readonly NodeColumn[] = [
   {
     title: 'Node',
     key: 'name',
-    need: 99,
-    piece: ({ name, isLocal }) => ({ text: visible(`${isLocal ? '● ' : '  '}${name}`) }),
+    priority: 99,
+    span: ({ name, isLocal }) => ({ text: visible(`${isLocal ? '● ' : '  '}${name}`) }),
   },
   {
     title: 'State',
     key: 'state',
-    need: 8,
-    piece: ({ state }) => ({ text: state, style: stateStyles[state] }),
+    priority: 8,
+    span: ({ state }) => ({ text: state, style: stateStyles[state] }),
   },
   {
     title: 'Status',
     key: 'status',
-    need: 9,
-    piece: (node) =>
+    priority: 9,
+    span: (node) =>
       isUp(node)
         ? {
             text: node.overloaded ? 'Overloaded' : statusName(node.status),
@@ -77,15 +77,15 @@ const nodeColumns: readonly NodeColumn[] = [
     title: 'CPU',
     key: 'cpu',
     isRight: true,
-    need: 7,
-    piece: ({ cpuPercent, drill }) => ({
+    priority: 7,
+    span: ({ cpuPercent, drill }) => ({
       text: `${formatPercent(cpuPercent)}${drill ? ' drill' : ''}`,
     }),
   },
   {
     title: '',
-    need: 2,
-    piece: ({ cpuPercent, overloaded }) => ({
+    priority: 2,
+    span: ({ cpuPercent, overloaded }) => ({
       text: bar(cpuPercent),
       style: overloaded ? 'yellow' : 'cyan',
     }),
@@ -94,35 +94,40 @@ const nodeColumns: readonly NodeColumn[] = [
     title: 'Mem',
     key: 'memory',
     isRight: true,
-    need: 6,
-    piece: ({ memoryPercent }) => ({ text: formatPercent(memoryPercent) }),
+    priority: 6,
+    span: ({ memoryPercent }) => ({ text: formatPercent(memoryPercent) }),
   },
   {
     title: 'Flight',
     key: 'in flight',
     isRight: true,
-    need: 5,
-    piece: ({ inFlight }) => ({ text: inFlight === null ? '–' : String(inFlight) }),
+    priority: 5,
+    span: ({ inFlight }) => ({ text: inFlight === null ? '–' : String(inFlight) }),
   },
   {
     title: 'Latency',
     key: 'latency',
     isRight: true,
-    need: 7.5,
-    piece: ({ latencyMs }) => ({ text: formatLatency(latencyMs) }),
+    priority: 7.5,
+    span: ({ latencyMs }) => ({ text: formatLatency(latencyMs) }),
   },
-  { title: 'p99', isRight: true, need: 3, piece: ({ p99Ms }) => ({ text: formatLatency(p99Ms) }) },
+  {
+    title: 'p99',
+    isRight: true,
+    priority: 3,
+    span: ({ p99Ms }) => ({ text: formatLatency(p99Ms) }),
+  },
   {
     title: 'Loss',
     isRight: true,
-    need: 2.5,
-    piece: ({ lossPercent }) => ({ text: formatPercent(lossPercent) }),
+    priority: 2.5,
+    span: ({ lossPercent }) => ({ text: formatPercent(lossPercent) }),
   },
-  { title: 'Place', need: 1, piece: ({ place }) => ({ text: visible(place) }) },
+  { title: 'Zone', priority: 1, span: ({ place }) => ({ text: visible(place) }) },
   {
     title: 'Databases',
-    need: 4,
-    piece: ({ databases }) => ({ text: visible(databases.join(', ')) }),
+    priority: 4,
+    span: ({ databases }) => ({ text: visible(databases.join(', ')) }),
   },
 ]
 
@@ -141,7 +146,7 @@ export function screenLines(
   const shown = nodes.slice(offset, offset + nodeRoom(size))
   const isScrolled = shown.length < nodes.length
   const title = `  ${headline(snapshot)}${isPaused ? '  paused' : ''}`
-  const top: Piece[][] = [
+  const top: Span[][] = [
     withClock([{ text: 'rdb top', style: 'bold' }, { text: title }], snapshot, columns),
     meshLine(snapshot),
     rateLine(snapshot.rates, columns),
@@ -166,10 +171,10 @@ export function screenLines(
   const lines = top.slice(0, Math.max(1, rows - 1))
   while (lines.length < rows - 1) lines.push([])
   lines.push([{ text: 'q quit  ←→ sort  r reverse  ↑↓ scroll  space pause', style: 'dim' }])
-  return lines.map((pieces) => drawn(pieces, columns, output))
+  return lines.map((spans) => drawn(spans, columns, output))
 }
 
-/** The whole snapshot for a pipe, with lines of any length. */
+/** Formats the whole snapshot for a pipe, without cutting lines. */
 export function snapshotText(
   snapshot: TopSnapshot,
   nodes: readonly TopNode[],
@@ -182,14 +187,14 @@ export function snapshotText(
     attentionLine(snapshot.attention),
     ...nodeTable(nodes, null, Infinity),
   ]
-  return lines.map((pieces) => `${drawn(pieces, Infinity, output)}\n`).join('')
+  return lines.map((spans) => `${drawn(spans, Infinity, output)}\n`).join('')
 }
 
 function headline({ name, version, uptimeMs }: TopSnapshot): string {
   return `${visible(name)}  version ${version}  up ${formatDuration(uptimeMs)}`
 }
 
-function meshLine({ members, quorum, partition }: TopSnapshot): Piece[] {
+function meshLine({ members, quorum, partition }: TopSnapshot): Span[] {
   const counts = Object.entries(members)
     .filter(([, count]) => count > 0)
     .map(([state, count]) => `${count} ${state}`)
@@ -203,7 +208,7 @@ function meshLine({ members, quorum, partition }: TopSnapshot): Piece[] {
   ]
 }
 
-function rateLine(rates: TopRates | null, columns: number): Piece[] {
+function rateLine(rates: TopRates | null, columns: number): Span[] {
   if (rates === null) return [{ text: 'Rates of this node: available soon', style: 'dim' }]
   const parts = [
     ...(columns < 100 ? [] : [`${perSecond(rates.local)} here`]),
@@ -222,35 +227,35 @@ function perSecond(rate: number): string {
   return rate >= 10 || rate === 0 ? Math.round(rate).toLocaleString('en-US') : rate.toFixed(1)
 }
 
-function attentionLine(sentences: readonly string[]): Piece[] {
+function attentionLine(sentences: readonly string[]): Span[] {
   return sentences.length === 0
     ? [{ text: 'Nothing needs attention.', style: 'green' }]
     : [{ text: `Attention: ${sentences.join('; ')}`, style: 'yellow' }]
 }
 
-function nodeTable(nodes: readonly TopNode[], sort: SortOrder | null, columns: number): Piece[][] {
+function nodeTable(nodes: readonly TopNode[], sort: SortOrder | null, columns: number): Span[][] {
   const isSorted = ({ key }: NodeColumn): boolean => sort !== null && key === sort.key
   const all = nodeColumns.map((column) => {
     const title = `${column.title}${isSorted(column) ? (sort?.isReversed === true ? '▴' : '▾') : ''}`
-    const pieces = nodes.map((node) => column.piece(node))
-    const widest = [title, ...pieces.map(({ text }) => text)].reduce(
+    const spans = nodes.map((node) => column.span(node))
+    const widest = [title, ...spans.map(({ text }) => text)].reduce(
       (width, text) => Math.max(width, displayWidth(text)),
       0,
     )
     const widthMax =
       column.title === 'Databases' && columns < Infinity ? databasesWidthMax : Infinity
     // The column that the nodes are sorted by must stay visible.
-    const need = isSorted(column) ? 98 : column.need
+    const priority = isSorted(column) ? 98 : column.priority
     const isRight = column.isRight === true
-    return { title, pieces, width: Math.min(widest, widthMax), need, isRight }
+    return { title, spans, width: Math.min(widest, widthMax), priority, isRight }
   })
   let shown = all
-  for (const column of all.toSorted((left, right) => left.need - right.need)) {
+  for (const column of all.toSorted((left, right) => left.priority - right.priority)) {
     const total = shown.reduce((sum, { width }) => sum + width + gap, -gap)
     if (total <= columns || shown.length === 1) break
     shown = shown.filter((other) => other !== column)
   }
-  const line = (cellOf: (column: (typeof all)[number]) => Piece): Piece[] =>
+  const line = (cellOf: (column: (typeof all)[number]) => Span): Span[] =>
     shown.flatMap((column, index) => {
       const { text, style } = cellOf(column)
       const cut = displayWidth(text) > column.width ? cutToWidth(text, column.width) : text
@@ -264,7 +269,7 @@ function nodeTable(nodes: readonly TopNode[], sort: SortOrder | null, columns: n
     })
   return [
     line(({ title }) => ({ text: title, style: 'bold' })),
-    ...nodes.map((_, row) => line(({ pieces }) => pieces[row] ?? { text: '' })),
+    ...nodes.map((_, row) => line(({ spans }) => spans[row] ?? { text: '' })),
   ]
 }
 
@@ -275,7 +280,7 @@ function bar(percent: number | null): string {
 }
 
 /** Puts the time at the right edge, if there is room. */
-function withClock(left: readonly Piece[], { atWallMs }: TopSnapshot, columns: number): Piece[] {
+function withClock(left: readonly Span[], { atWallMs }: TopSnapshot, columns: number): Span[] {
   const clock = formatClock(atWallMs)
   const used = left.reduce((sum, { text }) => sum + displayWidth(text), clock.length)
   return used >= columns ? [...left] : [...left, { text: `${' '.repeat(columns - used)}${clock}` }]
@@ -283,13 +288,13 @@ function withClock(left: readonly Piece[], { atWallMs }: TopSnapshot, columns: n
 
 /** Cuts the line at the edge, because a wrapped one would push others off the screen. */
 function drawn(
-  pieces: readonly Piece[],
+  spans: readonly Span[],
   columns: number,
   { style: color }: Pick<TextOutput, 'style'>,
 ): string {
   let left = columns
   let line = ''
-  for (const { text, style } of pieces) {
+  for (const { text, style } of spans) {
     if (left <= 0) break
     const width = displayWidth(text)
     const shown = width <= left ? text : cutToWidth(text, left)

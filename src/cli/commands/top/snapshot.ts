@@ -17,16 +17,16 @@ export interface TopNode {
   readonly inFlight: number | null
   readonly overloaded: boolean
   readonly drill: boolean
-  /** Null for the local node and until the first measurement, like `p99Ms` and `lossPercent`. */
+  /** Latency and loss are null for the local node and until the first measurement. */
   readonly latencyMs: number | null
   readonly p99Ms: number | null
   readonly lossPercent: number | null
-  /** `datacenter/rack`. */
+  /** The zone, as `datacenter/rack`. */
   readonly place: string
   readonly databases: readonly string[]
 }
 
-/** Events a second on the local node. */
+/** Rates per second on the local node. */
 export interface TopRates {
   readonly queries: number
   readonly local: number
@@ -42,7 +42,7 @@ export interface TopSnapshot extends Pick<
   'name' | 'version' | 'uptimeMs' | 'http' | 'members' | 'quorum' | 'partition'
 > {
   readonly atWallMs: number
-  /** Null for the first snapshot. */
+  /** The first snapshot has no rates. */
   readonly rates: TopRates | null
   /** Sentences about problems, the most severe first. */
   readonly attention: readonly string[]
@@ -100,7 +100,7 @@ function toNode({ record, name, local, state, status, latency, load }: MemberVie
 const localCounters = ['queriesLocal', 'queriesLocalOverloaded']
 const failureCounters = ['queriesRefused', 'queryServerFailed', 'queryServerTimedOut']
 
-/** Null if the node was restarted in between. */
+/** Returns the rates between two samples, or null if the node restarted in between. */
 function ratesBetween(before: TopSample, after: TopSample): TopRates | null {
   const seconds = (after.atMs - before.atMs) / 1_000
   if (before.status.pid !== after.status.pid || !(seconds > 0)) return null
@@ -138,7 +138,7 @@ function attentionTo(status: NodeStatusView, nodes: readonly TopNode[]): string[
       ? []
       : [`partition: ${partition.away} of ${partition.lost} lost members are away`]),
     ...alerts
-      // The sentences above say more about these two.
+      // The sentences above already cover quorum and partition.
       .filter(({ rule }) => rule !== 'quorum' && rule !== 'partition')
       .map(
         ({ rule, severity, subject }) =>

@@ -11,7 +11,7 @@ import { type TopSample, type TopSnapshot, toSnapshot } from './snapshot.ts'
 /** Alternate screen, hidden cursor, no line wrap. */
 const enterScreen = '\u001b[?1049h\u001b[?25l\u001b[?7l'
 const leaveScreen = '\u001b[?7h\u001b[?25h\u001b[?1049l'
-const eventsKept = 200
+const eventsMax = 200
 const reconnectMs = 1_000
 const hangUpExitCode = 129
 
@@ -39,7 +39,7 @@ export async function runTerminalView(
   const draw = (): void => view.draw()
   const onKey = (_text: string | undefined, key: Key): void => view.handleKey(key)
   const restore = (): void => {
-    // Synchronous, because this also runs when the process exits.
+    // Write synchronously, because this also runs when the process exits.
     writeSync(stdout.fd, leaveScreen)
     stdin.setRawMode(false)
   }
@@ -47,7 +47,7 @@ export async function runTerminalView(
   const release = context.onSignal((signal) =>
     ending.abort(new Exit(signal === 'SIGINT' ? 0 : signalExitCodes[signal])),
   )
-  // Before the screen changes, so that an error stays visible.
+  // Fetch before switching screens, so that an error stays visible.
   await view.look()
   process.on('exit', restore)
   process.on('SIGHUP', onHangUp)
@@ -163,7 +163,7 @@ class TerminalView {
     while (!signal.aborted) {
       try {
         for await (const line of this.#sources.events(signal)) {
-          this.#events.splice(0, this.#events.length - eventsKept + 1)
+          this.#events.splice(0, this.#events.length - eventsMax + 1)
           this.#events.push(line)
         }
       } catch (error) {

@@ -68,7 +68,7 @@ describe('the log', () => {
           fd,
           format,
         })
-        // Beyond what is kept for later, so that dropping is seen to be quiet too.
+        // Beyond what is buffered, so that dropping is seen to be quiet too.
         for (let line = 0; line < 20; line++) log.info({}, 'x'.repeat(100_000))
       } finally {
         closeSync(fd)

@@ -68,7 +68,7 @@ describe('without a running node', () => {
   })
 })
 
-it('tells how many nodes have a change, and why others do not', async () => {
+it('reports how many nodes have a change, and why others do not', async () => {
   const member = { peerId: 'p', isUp: true, agrees: true, problem: null }
   const members = [
     { ...member, name: 'b' },

@@ -525,7 +525,7 @@ describe('db:measure:start', () => {
   it.each([
     ['a database that nothing names', 'db:measure:start users', 'ERR_DATABASE_UNKNOWN'],
     [
-      'a data folder behind --',
+      'a data folder after --',
       'db:measure:start users --db users=. -- --data-dir x',
       'ERR_OPTION_INVALID',
     ],
@@ -592,9 +592,9 @@ describe('db:measure:restart', () => {
     logFile: null,
   }
 
-  async function restarting(kept: object, env: Record<string, string> = {}) {
+  async function restarting(saved: object, env: Record<string, string> = {}) {
     await mkdir(join(cwd, '.reedbase'))
-    await writeFile(join(cwd, '.reedbase/start.json'), JSON.stringify(kept))
+    await writeFile(join(cwd, '.reedbase/start.json'), JSON.stringify(saved))
     const starts: DetachedStart[] = []
     const { process, rdb } = fake(
       ({ method }) =>

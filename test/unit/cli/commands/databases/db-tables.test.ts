@@ -67,7 +67,7 @@ async function run(
 }
 
 describe('db:tables', () => {
-  it('lists the tables with their files, and what was noticed', async () => {
+  it('lists the tables with their files, and notices', async () => {
     const { stdout, process } = await run([[broken, orders]])
     expect(stdout).toBe(
       [
@@ -128,7 +128,7 @@ describe('db:tables', () => {
       new MeshError('ERR_NOT_SERVING', 'this node does not serve shop', {
         nextStep: 'Run the command on db2.',
       }),
-      'Another node answers: this node does not serve shop. For files and what was noticed: Run the command on db2.\n',
+      'Another node answers: this node does not serve shop. For files and notices: Run the command on db2.\n',
     ],
   ])('asks %s by SQL', async (_what, answer, note) => {
     const { code, stdout, stderr } = await run([answer], '--json')

@@ -333,7 +333,7 @@ describe('doctor: mesh', () => {
       'fail keys: b has other keys than this node, or another key in use',
     ],
     [
-      'keys that nobody told',
+      'keys that nobody reported',
       {
         keys: {
           fingerprints: ['a'],

@@ -116,7 +116,7 @@ The node on /srv/one answers again.
     expect(await fake.run('restart', '--all')).toMatchObject({ code: 0, stderr: '' })
   })
 
-  it('tells what a cancelled restart leaves as it is, and never that a node still restarts', async () => {
+  it('reports what a cancelled restart leaves as it is, and never that a node still restarts', async () => {
     const cancelled = (...left: NodeView[]) =>
       new FakeProcess({
         control: () => view('cancelled', node('db1', 'restarting', 1_000), ...left),

@@ -1,5 +1,5 @@
 import { describe, expect, it, vi } from 'vitest'
-import type { Parts, RunningNode } from '../../../../../src/cli/context.ts'
+import type { LazyModules, RunningNode } from '../../../../../src/cli/context.ts'
 import { MeshError } from '../../../../../src/base/errors.ts'
 import type { NodeOptions } from '../../../../../src/node/config/options.ts'
 import { FakeProcess } from '../../fake-context.ts'
@@ -9,7 +9,7 @@ interface FakeNode {
   readonly stops: string[]
   readonly reloads: () => number
   readonly end: () => void
-  readonly part: Parts['node']
+  readonly part: LazyModules['node']
 }
 
 function fakeNode({ stopHangs = false } = {}): FakeNode {
@@ -98,7 +98,7 @@ describe('start', () => {
     expect(await outcome).toMatchObject({ code: 0 })
   })
 
-  it('tells the parent process when the node is ready, and nothing if it fails', async () => {
+  it('notifies the parent process when the node is ready, and nothing if it fails', async () => {
     const node = fakeNode()
     const all = Promise.withResolvers<void>()
     const process = new FakeProcess({
@@ -115,10 +115,10 @@ describe('start', () => {
     })
     const outcome = process.run('start', ...quiet)
     await node.started
-    expect(process.told).toEqual([])
+    expect(process.parentMessages).toEqual([])
     all.resolve()
     await vi.waitFor(() => {
-      expect(process.told).toEqual(['ready'])
+      expect(process.parentMessages).toEqual(['ready'])
     })
     node.end()
     await outcome
@@ -128,7 +128,7 @@ describe('start', () => {
           startOperatedNode: () => Promise.reject(new MeshError('ERR_PORT_BUSY', 'taken')),
         }),
     })
-    expect([(await failing.run('start', ...quiet)).code, failing.told]).toEqual([2, []])
+    expect([(await failing.run('start', ...quiet)).code, failing.parentMessages]).toEqual([2, []])
   })
 
   it.each(['SIGINT', 'SIGTERM'] as const)('dies at once of a second %s', async (signal) => {
@@ -145,16 +145,16 @@ describe('start', () => {
 
   it('stops gracefully if a signal arrives during the start', async () => {
     const node = fakeNode()
-    const gate = Promise.withResolvers<void>()
+    const barrier = Promise.withResolvers<void>()
     const process: FakeProcess = new FakeProcess({
       node: async () => {
         process.signal('SIGINT')
-        await gate.promise
+        await barrier.promise
         return await node.part()
       },
     })
     const outcome = process.run('start', ...quiet)
-    gate.resolve()
+    barrier.resolve()
     expect(await outcome).toMatchObject({ code: 0 })
     expect(node.stops).toEqual(['SIGINT'])
   })

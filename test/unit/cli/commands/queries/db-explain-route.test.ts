@@ -123,7 +123,7 @@ describe('db:explain-route', () => {
         'Shared load: 75% of such reads go to peers, the others stay',
         'Strategy: nearest',
         '┌───────────────────┬────────────┬─────────┬─────┬────────┬───────────┬───────┬───────────┬──────────────────────────────────────────────────────────────────────┐',
-        '│ Node              │ Place      │ Latency │ CPU │ Memory │ In flight │ Score │ Verdict   │ Why                                                                  │',
+        '│ Node              │ Zone       │ Latency │ CPU │ Memory │ In flight │ Score │ Verdict   │ Why                                                                  │',
         '├───────────────────┼────────────┼─────────┼─────┼────────┼───────────┼───────┼───────────┼──────────────────────────────────────────────────────────────────────┤',
         '│ local1 (local)    │ eu-west/r1 │       – │ 85% │    40% │        12 │     – │ fallback  │ Local CPU 85% exceeds threshold 80%; it runs here if no peer answers │',
         '│ remote1 (primary) │ eu-west/r1 │    45ms │ 21% │    40% │         1 │  90.8 │ chosen    │ First by nearest                                                     │',
@@ -139,7 +139,7 @@ describe('db:explain-route', () => {
 
   it.each([
     [200, /│ Verdict +│ Why +│/],
-    [80, /│ Node +│ Place +│ Latency │ CPU │ Memory │ Score │ Verdict +│\n/],
+    [80, /│ Node +│ Zone +│ Latency │ CPU │ Memory │ Score │ Verdict +│\n/],
     [42, /│ Node +│ Verdict +│\n/],
   ])(
     'keeps its table to %d columns, with the reasons below where they have no room',
@@ -232,26 +232,26 @@ describe('db:explain-route', () => {
     [
       'where it wrote',
       { keptTo: { why: 'written', peerId: 'b', name: 'remote1', forMs: 3_000 } },
-      'Kept to: remote1, where its session wrote, for another 3s',
+      'Pinned to: remote1, where its session wrote, for another 3s',
     ],
     [
       'where its session is',
       { keptTo: { why: 'session', peerId: 'b', name: 'remote1', forMs: null } },
-      'Kept to: remote1, where its session is',
+      'Pinned to: remote1, where its session is',
     ],
     [
       'where its tables are warm',
       { keptTo: { why: 'tables', peerId: 'b', name: 'remote1', forMs: null } },
-      'Kept to: remote1, which has its tables warm, if it leaves this node',
+      'Pinned to: remote1, which has its tables warm, if it leaves this node',
     ],
-    ['a held result', { shared: 'held' }, 'Shared: a result that is held here answers it'],
+    ['a held result', { shared: 'held' }, 'Shared: a result that is cached here answers it'],
     [
       'a run under way',
       { shared: 'under-way' },
       'Shared: the same read is running here and answers both',
     ],
     [
-      'a free place',
+      'a free slot',
       {
         queue: {
           running: 1_000,
@@ -262,10 +262,10 @@ describe('db:explain-route', () => {
           refusal: null,
         },
       },
-      'Queue: 1,000 of 1,020 places are taken, so it starts at once',
+      'Queue: 1,000 of 1,020 slots in use, so it starts at once',
     ],
     [
-      'a place in line',
+      'a position in the queue',
       {
         queue: {
           running: 20,
@@ -276,7 +276,7 @@ describe('db:explain-route', () => {
           refusal: null,
         },
       },
-      'Queue: 20 of 20 places are taken; it would be number 8 in line (5 of at most 12,288 of priority normal wait)',
+      'Queue: 20 of 20 slots in use; it would be number 8 in the queue (5 of at most 12,288 of priority normal wait)',
     ],
     [
       'a line that is full',
@@ -290,7 +290,7 @@ describe('db:explain-route', () => {
           refusal: 'class-full',
         },
       },
-      'Queue: 20 of 20 places are taken, and it would be refused: 7 of at most 7 of priority normal wait',
+      'Queue: 20 of 20 slots in use, and it would be refused: 7 of at most 7 of priority normal wait',
     ],
     [
       'lines that are full',
@@ -304,7 +304,7 @@ describe('db:explain-route', () => {
           refusal: 'queue-full',
         },
       },
-      'Queue: 20 of 20 places are taken, and it would be refused: the queue is full',
+      'Queue: 20 of 20 slots in use, and it would be refused: the queue is full',
     ],
   ])('shows %s', async (_what, changes, line) => {
     const { stdout } = await new FakeProcess({ control: () => ({ ...view, ...changes }) }).run(

@@ -401,7 +401,7 @@ describe('db:query without a database', () => {
     expect(queries).toMatchObject([{ sql, options: { database: 'shop' } }])
   })
 
-  it('lists several, and tells how to get one', async () => {
+  it('lists several, and says how to get one', async () => {
     const [several] = await ask(['shop', 'users'], ['SELECT 1'])
     expect(several).toMatchObject({
       code: 2,
