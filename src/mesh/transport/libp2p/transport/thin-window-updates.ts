@@ -6,6 +6,13 @@
  */
 import type { Stream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
 import { StreamState, YamuxStream } from '@libp2p/yamux/stream'
+import { toError } from '../../../../base/errors.ts'
+
+/** Methods of libp2p's muxers that see each stream before it sends anything. */
+interface HookedMuxer extends StreamMuxer {
+  onCreateStream?(options: unknown): Stream
+  onRemoteStream?(stream: Stream): void
+}
 
 /** Wraps a muxer factory. Streams of other muxers stay as they are. */
 export function thinWindowUpdates(factory: () => StreamMuxerFactory): () => StreamMuxerFactory {
@@ -14,15 +21,15 @@ export function thinWindowUpdates(factory: () => StreamMuxerFactory): () => Stre
     return {
       protocol: muxers.protocol,
       createStreamMuxer(connection): StreamMuxer {
-        const muxer = muxers.createStreamMuxer(connection)
-        const createStream = muxer.createStream.bind(muxer)
-        muxer.createStream = async (options) => thin(await createStream(options))
+        const muxer: HookedMuxer = muxers.createStreamMuxer(connection)
+        const onCreateStream = muxer.onCreateStream?.bind(muxer)
+        if (onCreateStream !== undefined)
+          muxer.onCreateStream = (options) => thin(onCreateStream(options))
         // The `stream` event is no use here: a muxer keeps early streams for the first listener,
         // which must be libp2p's.
-        const inbound = muxer as StreamMuxer & { onRemoteStream?(stream: Stream): void }
-        const onRemoteStream = inbound.onRemoteStream?.bind(muxer)
+        const onRemoteStream = muxer.onRemoteStream?.bind(muxer)
         if (onRemoteStream !== undefined)
-          inbound.onRemoteStream = (stream) => onRemoteStream(thin(stream))
+          muxer.onRemoteStream = (stream) => onRemoteStream(thin(stream))
         return muxer
       },
     }
@@ -44,8 +51,14 @@ function thin(stream: Stream): Stream {
   stream.sendWindowUpdate = () => {
     // Updates that open, acknowledge or pause a stream always pass.
     const usedBytes = windows.recvWindow - windows.recvWindowCapacity
-    if (stream.state !== StreamState.Established || 2 * usedBytes >= windows.recvWindow)
+    if (stream.state === StreamState.Established && 2 * usedBytes < windows.recvWindow) return
+    try {
       sendWindowUpdate()
+    } catch (error) {
+      // The connection has closed. yamux sends the first update from a microtask, where an error
+      // would end the process.
+      stream.abort(toError(error))
+    }
   }
   return stream
 }
