@@ -29,7 +29,12 @@ function follow(
   const abort = muxer.abort.bind(muxer)
   muxer.abort = (error) => {
     closeSoon()
-    abort(error)
+    try {
+      abort(error)
+    } catch (failure) {
+      // yamux aborts its streams, then sends GoAway even on a connection that takes no more bytes.
+      if (connection.writeStatus !== 'closed' && connection.writeStatus !== 'closing') throw failure
+    }
   }
   const onTransportClosed = muxer.onTransportClosed?.bind(muxer)
   muxer.onTransportClosed = () => {
