@@ -22,7 +22,7 @@ import { type Release, Semaphore } from '../base/semaphore.ts'
 
 type Link = Pick<NodeLink, 'send' | 'ping' | 'close'>
 
-export interface SeveralNodesOptions {
+export interface SeveralNodesDeps {
   /** `host:port` or multiaddr, the preferred one first. */
   readonly nodes: readonly string[]
   readonly open: (node: string, signal: AbortSignal | undefined) => Promise<Link>
@@ -30,7 +30,7 @@ export interface SeveralNodesOptions {
 }
 
 /** The connection to a node. */
-interface Place {
+interface NodeConnection {
   readonly index: number
   readonly link: Link
   /** Detects that the node hangs. */
@@ -38,74 +38,74 @@ interface Place {
   /** Requests whose result has not ended. */
   inFlight: number
   /** New requests go to another node. */
-  isLeft: boolean
+  isRetired: boolean
 }
 
 /** If a node has not responded after this time, the next one is dialled in parallel. */
 const NEXT_AFTER_MS = 1_000
-const RETURN_AFTER_MS = 10_000
+const FAIL_BACK_AFTER_MS = 10_000
 /** Ping timeout. */
 const HANGS_AFTER_MS = 1_000
 /** Maximum concurrent read retries, so that the next node is not flooded. */
-const AGAIN_MAX = 16
+const RETRIES_MAX = 16
 /** First words of statements that certainly write. */
 const WRITE_WORDS: ReadonlySet<string> = new Set(
   'INSERT UPDATE DELETE MERGE TRUNCATE CREATE ALTER DROP COPY CALL GRANT REVOKE'.split(' '),
 )
 
 export class SeveralNodes implements RequestSender {
-  readonly #options: SeveralNodesOptions
+  readonly #deps: SeveralNodesDeps
   readonly #clock: Clock
   /** The connection of each open transaction, by id. All its steps must use it. */
-  readonly #transactions = new Map<string, Place>()
-  readonly #places = new Set<Place>()
-  #current: Place | null = null
-  #opening: Promise<Place> | null = null
-  #returning: Timer | null = null
+  readonly #transactions = new Map<string, NodeConnection>()
+  readonly #connections = new Set<NodeConnection>()
+  #current: NodeConnection | null = null
+  #opening: Promise<NodeConnection> | null = null
+  #failBackTimer: Timer | null = null
   /** Index of the node that was lost last, which is tried last. */
   #lost: number | null = null
   #slowestPingMs = 0
   /** The queue holds each running request at most once, until its timeout. */
-  readonly #retries = new Semaphore({ slots: AGAIN_MAX, waitingMax: Infinity })
+  readonly #retries = new Semaphore({ slots: RETRIES_MAX, waitingMax: Infinity })
   #isClosed = false
 
-  private constructor(options: SeveralNodesOptions) {
-    this.#options = options
-    this.#clock = options.clock ?? systemClock
+  private constructor(deps: SeveralNodesDeps) {
+    this.#deps = deps
+    this.#clock = deps.clock ?? systemClock
   }
 
   /** @throws MeshError the error of the first node that failed, when none answers */
   static async open(
-    options: SeveralNodesOptions,
+    deps: SeveralNodesDeps,
     signal: AbortSignal | undefined,
   ): Promise<SeveralNodes> {
-    const nodes = new SeveralNodes(options)
-    await nodes.#place(signal)
+    const nodes = new SeveralNodes(deps)
+    await nodes.#connection(signal)
     return nodes
   }
 
   async send(request: QueryRequest, signal: AbortSignal | undefined): Promise<QueryResponse> {
     const { transaction } = request
     if (transaction !== undefined && transaction.step !== 'begin') {
-      const place = this.#transactions.get(transaction.id)
-      if (place === undefined)
+      const connection = this.#transactions.get(transaction.id)
+      if (connection === undefined)
         throw notStarted('ERR_TRANSACTION_LOST', 'the connection to its node is lost')
-      return await place.link.send(request, signal)
+      return await connection.link.send(request, signal)
     }
     const deadlineMs = this.#clock.nowMs() + request.timeoutMs
     let loss: MeshError | null = null
     let mayHaveStarted = false
-    for (let attempts = 0; attempts <= this.#options.nodes.length; attempts++) {
-      let place: Place | null = null
+    for (let attempts = 0; attempts <= this.#deps.nodes.length; attempts++) {
+      let connection: NodeConnection | null = null
       try {
-        place = await this.#place(signal, this.#left(deadlineMs))
-        const timeoutMs = this.#left(deadlineMs)
-        const ask = mayHaveStarted ? this.#readAgain : this.#askUnlessSilent
-        return await ask.call(this, place, { ...request, timeoutMs }, signal)
+        connection = await this.#connection(signal, this.#remainingMs(deadlineMs))
+        const timeoutMs = this.#remainingMs(deadlineMs)
+        const ask = mayHaveStarted ? this.#retryAsRead : this.#askUnlessSilent
+        return await ask.call(this, connection, { ...request, timeoutMs }, signal)
       } catch (error) {
-        if (place === null || signal?.aborted === true) throw loss ?? error
+        if (connection === null || signal?.aborted === true) throw loss ?? error
         if (!isLoss(error)) throw mayHaveStarted && loss !== null ? withRepeat(loss, error) : error
-        this.#leave(place)
+        this.#retire(connection)
         // An unanswered `begin` has committed nothing.
         mayHaveStarted ||= error.details['started'] !== 'no' && transaction === undefined
         loss ??= error
@@ -117,50 +117,50 @@ export class SeveralNodes implements RequestSender {
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#returning?.cancel()
-    await Promise.all([...this.#places].map(({ link }) => link.close()))
+    this.#failBackTimer?.cancel()
+    await Promise.all([...this.#connections].map(({ link }) => link.close()))
   }
 
   /** Sends the request, and hedges it on another node if this one hangs. */
   async #askUnlessSilent(
-    place: Place,
+    connection: NodeConnection,
     request: QueryRequest,
     signal: AbortSignal | undefined,
   ): Promise<QueryResponse> {
     const left = new AbortController()
     const answer = this.#ask(
-      place,
+      connection,
       request,
       signal === undefined ? left.signal : AbortSignal.any([signal, left.signal]),
     )
     const silence = Promise.withResolvers<null>()
-    const unwatch = place.silent.watch('', () => {
-      this.#leave(place)
+    const unwatch = connection.silent.watch('', () => {
+      this.#retire(connection)
       silence.resolve(null)
     })
     try {
       const first = await Promise.race([answer, silence.promise])
       if (first !== null) return first
       if (request.transaction === undefined && isCertainWrite(request.sql)) return await answer
-      const other = await this.#askBeside(request, signal)
+      const other = await this.#hedge(request, signal)
       if (other === null) return await answer
       left.abort()
       return other
     } finally {
-      unwatch(!place.isLeft)
+      unwatch(!connection.isRetired)
     }
   }
 
   /** Sends the request to another node. Returns null if it is refused or fails there. */
-  async #askBeside(
+  async #hedge(
     request: QueryRequest,
     signal: AbortSignal | undefined,
   ): Promise<QueryResponse | null> {
     try {
-      const place = await this.#place(signal, request.timeoutMs)
+      const connection = await this.#connection(signal, request.timeoutMs)
       return request.transaction === undefined
-        ? await this.#readAgain(place, request, signal)
-        : await this.#ask(place, request, signal)
+        ? await this.#retryAsRead(connection, request, signal)
+        : await this.#ask(connection, request, signal)
     } catch {
       return null
     }
@@ -170,8 +170,8 @@ export class SeveralNodes implements RequestSender {
    * Retries a request that may have started, allowing it only to read.
    * @throws MeshError also ERR_READ_ONLY when the statement writes
    */
-  async #readAgain(
-    place: Place,
+  async #retryAsRead(
+    connection: NodeConnection,
     request: QueryRequest,
     signal: AbortSignal | undefined,
   ): Promise<QueryResponse> {
@@ -180,8 +180,12 @@ export class SeveralNodes implements RequestSender {
     try {
       // The mesh tables cannot be written, and have no transactions.
       return request.database === MESH_DATABASE
-        ? await this.#ask(place, { ...request, timeoutMs: this.#left(deadlineMs) }, signal)
-        : await this.#readOnly(place, request, signal, deadlineMs)
+        ? await this.#ask(
+            connection,
+            { ...request, timeoutMs: this.#remainingMs(deadlineMs) },
+            signal,
+          )
+        : await this.#readOnly(connection, request, signal, deadlineMs)
     } finally {
       release()
     }
@@ -193,25 +197,25 @@ export class SeveralNodes implements RequestSender {
     return await this.#retries.acquire(timeout.signal).finally(() => timer.cancel())
   }
 
-  #left(deadlineMs: number): number {
+  #remainingMs(deadlineMs: number): number {
     return Math.max(1, deadlineMs - this.#clock.nowMs())
   }
 
   /** Runs the statement in a transaction of its own. */
   async #readOnly(
-    place: Place,
+    connection: NodeConnection,
     request: QueryRequest,
     signal: AbortSignal | undefined,
     deadlineMs: number,
   ): Promise<QueryResponse> {
     const id = randomBytes(16).toString('hex')
     const begun = await this.#ask(
-      place,
+      connection,
       {
         ...request,
         sql: 'BEGIN READ ONLY',
         parameters: [],
-        timeoutMs: this.#left(deadlineMs),
+        timeoutMs: this.#remainingMs(deadlineMs),
         access: 'read',
         transaction: { id, step: 'begin' },
       },
@@ -225,10 +229,10 @@ export class SeveralNodes implements RequestSender {
     try {
       const statement = {
         ...request,
-        timeoutMs: this.#left(deadlineMs),
+        timeoutMs: this.#remainingMs(deadlineMs),
         transaction: { id, step: 'statement' },
       } as const
-      const { batches: rows, ...response } = await place.link.send(statement, signal)
+      const { batches: rows, ...response } = await connection.link.send(statement, signal)
       const batches = new PassedBatches(rows, { handleEnded: end })
       await batches.prefetch()
       return { ...response, batches }
@@ -240,22 +244,22 @@ export class SeveralNodes implements RequestSender {
 
   /** Sends the request and waits for its first rows, since it can be retried until they arrive. */
   async #ask(
-    place: Place,
+    connection: NodeConnection,
     request: QueryRequest,
     signal: AbortSignal | undefined,
   ): Promise<QueryResponse> {
     const id = request.transaction?.id ?? null
     const handleEnded = (): void => {
-      place.inFlight--
-      if (id !== null && this.#transactions.get(id) === place) this.#transactions.delete(id)
-      this.#closeIfUnused(place)
+      connection.inFlight--
+      if (id !== null && this.#transactions.get(id) === connection) this.#transactions.delete(id)
+      this.#closeIfUnused(connection)
     }
-    place.inFlight++
+    connection.inFlight++
     try {
-      const response = await place.link.send(request, signal)
+      const response = await connection.link.send(request, signal)
       const batches = new PassedBatches(response.batches, { handleEnded })
       if (id === null) await batches.prefetch()
-      else this.#transactions.set(id, place)
+      else this.#transactions.set(id, connection)
       return { ...response, batches }
     } catch (error) {
       handleEnded()
@@ -263,7 +267,10 @@ export class SeveralNodes implements RequestSender {
     }
   }
 
-  async #place(signal: AbortSignal | undefined, timeoutMs = Infinity): Promise<Place> {
+  async #connection(
+    signal: AbortSignal | undefined,
+    timeoutMs = Infinity,
+  ): Promise<NodeConnection> {
     if (this.#isClosed) throw notStarted('ERR_NODE_STOPPED', 'the client has been closed')
     if (this.#current !== null) return this.#current
     this.#opening ??= this.#openFirst().finally(() => {
@@ -275,11 +282,11 @@ export class SeveralNodes implements RequestSender {
   }
 
   /** Connects to the first node that responds. Preferred nodes get a head start. */
-  #openFirst(): Promise<Place> {
-    const { nodes, open } = this.#options
+  #openFirst(): Promise<NodeConnection> {
+    const { nodes, open } = this.#deps
     const all = [...nodes.keys()]
     const order = [...all.filter((index) => index !== this.#lost), ...all].slice(0, nodes.length)
-    const { promise, resolve, reject } = Promise.withResolvers<Place>()
+    const { promise, resolve, reject } = Promise.withResolvers<NodeConnection>()
     const done = new AbortController()
     const errors: unknown[] = []
     let timer: Timer | null = null
@@ -305,7 +312,7 @@ export class SeveralNodes implements RequestSender {
     return promise
   }
 
-  #enter(index: number, link: Link): Place {
+  #enter(index: number, link: Link): NodeConnection {
     const clock = this.#clock
     const ping = async (): Promise<void> => {
       const sentMs = clock.nowMs()
@@ -315,49 +322,50 @@ export class SeveralNodes implements RequestSender {
     // Nodes that have answered late are busy rather than hanging.
     const answerMs = Math.max(HANGS_AFTER_MS, 2 * this.#slowestPingMs)
     const silent = new SilentPeers({ ping, latencyTo: () => null, answerMs, clock })
-    const place: Place = { index, link, silent, inFlight: 0, isLeft: false }
-    this.#places.add(place)
-    this.#current = place
-    this.#returnSoon(place)
-    return place
+    const connection: NodeConnection = { index, link, silent, inFlight: 0, isRetired: false }
+    this.#connections.add(connection)
+    this.#current = connection
+    this.#scheduleFailBack(connection)
+    return connection
   }
 
   /** Returns to a preferred node when one answers again. */
-  #returnSoon(from: Place): void {
-    this.#returning?.cancel()
+  #scheduleFailBack(from: NodeConnection): void {
+    this.#failBackTimer?.cancel()
     if (from.index === 0 || this.#isClosed) return
-    this.#returning = this.#clock.setTimer(RETURN_AFTER_MS, () => {
-      void this.#return(from)
+    this.#failBackTimer = this.#clock.setTimer(FAIL_BACK_AFTER_MS, () => {
+      void this.#failBack(from)
     })
   }
 
-  async #return(from: Place): Promise<void> {
-    const { nodes, open } = this.#options
+  async #failBack(from: NodeConnection): Promise<void> {
+    const { nodes, open } = this.#deps
     for (const [index, node] of nodes.slice(0, from.index).entries()) {
       const link = await open(node, undefined).catch(() => null)
       if (link === null) continue
       if (this.#current !== from || this.#isClosed) return void (await link.close())
       this.#enter(index, link)
       this.#lost = null
-      from.isLeft = true
+      from.isRetired = true
       this.#closeIfUnused(from)
       return
     }
-    if (this.#current === from) this.#returnSoon(from)
+    if (this.#current === from) this.#scheduleFailBack(from)
   }
 
-  #leave(place: Place): void {
-    place.isLeft = true
-    if (this.#current === place) {
+  #retire(connection: NodeConnection): void {
+    connection.isRetired = true
+    if (this.#current === connection) {
       this.#current = null
-      this.#lost = place.index
+      this.#lost = connection.index
     }
-    this.#closeIfUnused(place)
+    this.#closeIfUnused(connection)
   }
 
-  #closeIfUnused(place: Place): void {
-    if (!place.isLeft || place.inFlight > 0 || !this.#places.delete(place)) return
-    place.link.close().catch(() => undefined)
+  #closeIfUnused(connection: NodeConnection): void {
+    if (!connection.isRetired || connection.inFlight > 0 || !this.#connections.delete(connection))
+      return
+    connection.link.close().catch(() => undefined)
   }
 }
 

@@ -12,7 +12,7 @@ interface Message {
 }
 
 /** Resolves when every node has answered or failed, at the latest after `timeoutMs`. */
-export async function tellNodes(
+export async function notifyNodes(
   addresses: readonly string[],
   { protocol, bytes, answerBytesMax }: Message,
   {
@@ -35,7 +35,7 @@ export async function tellNodes(
     clock: systemClock,
   })
   const signal = AbortSignal.timeout(timeoutMs)
-  const tell = async (address: string): Promise<void> => {
+  const notify = async (address: string): Promise<void> => {
     const peerId = await mesh.dial(address, signal)
     await mesh.request(peerId, protocol, bytes, {
       timeoutMs,
@@ -45,7 +45,7 @@ export async function tellNodes(
   }
   try {
     await mesh.start()
-    await Promise.allSettled(addresses.map(tell))
+    await Promise.allSettled(addresses.map(notify))
   } finally {
     await mesh.stop()
   }

@@ -152,7 +152,7 @@ export class Compression {
   }
 }
 
-interface SenderOptions {
+interface SenderDeps {
   readonly codec: Codec
   readonly mode: CompressionMode
   readonly link: LinkRate
@@ -162,22 +162,22 @@ interface SenderOptions {
 
 /** Compresses the batches of one result. */
 export class CompressingSender {
-  readonly #options: SenderOptions
+  readonly #deps: SenderDeps
   readonly #decision: BatchCompression
   #sentBytes = 0
 
-  constructor(options: SenderOptions) {
-    this.#options = options
-    this.#decision = new BatchCompression(options.mode)
+  constructor(deps: SenderDeps) {
+    this.#deps = deps
+    this.#decision = new BatchCompression(deps.mode)
   }
 
   get codec(): Codec {
-    return this.#options.codec
+    return this.#deps.codec
   }
 
   /** Whether to compress the batch. False for batches that are already compressed, at a relay. */
   isDue(batch: EngineBatch): boolean {
-    const { link, clock } = this.#options
+    const { link, clock } = this.#deps
     return (
       batch.bytes.length >= COMPRESSED_BYTES_MIN &&
       batch.rawBytes === undefined &&
@@ -188,7 +188,7 @@ export class CompressingSender {
 
   /** Returns the batch to send: the original if compression saved too little. */
   async compress(batch: EngineBatch): Promise<EngineBatch> {
-    const { codec, link, clock, counters } = this.#options
+    const { codec, link, clock, counters } = this.#deps
     const startedMs = clock.nowMs()
     const bytes = await jobs.run(() => compressed(codec, batch.bytes))
     const nowMs = clock.nowMs()
@@ -214,7 +214,7 @@ export class CompressingSender {
   handleSent(bytes: number, waitedMs: number): void {
     this.#sentBytes += bytes
     if (this.#sentBytes > WINDOW_BYTES)
-      this.#options.link.handleTransfer(this.#options.clock.nowMs(), bytes, waitedMs)
+      this.#deps.link.handleTransfer(this.#deps.clock.nowMs(), bytes, waitedMs)
   }
 }
 

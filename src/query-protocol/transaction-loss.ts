@@ -3,7 +3,7 @@ import { MeshError } from '../base/errors.ts'
 import type { TransactionStep } from './wire/types.ts'
 
 /** Errors that mean that the connection to the transaction is lost. */
-const wayLost: ReadonlySet<string> = new Set([
+const connectionLost: ReadonlySet<string> = new Set([
   'ERR_PEER_UNREACHABLE',
   'ERR_QUERY_BROKEN',
   'ERR_NO_NODE',
@@ -12,7 +12,7 @@ const wayLost: ReadonlySet<string> = new Set([
 ])
 /** Errors after which a commit may have taken effect or not. */
 const unanswered: ReadonlySet<string> = new Set([
-  ...wayLost,
+  ...connectionLost,
   'ERR_QUERY_TIMEOUT',
   'ERR_QUERY_CANCELLED',
   'ERR_PROTOCOL',
@@ -36,7 +36,7 @@ export function transactionLoss(error: unknown, step: TransactionStep['step']): 
       },
     )
   }
-  return wayLost.has(code)
+  return connectionLost.has(code)
     ? new MeshError('ERR_TRANSACTION_LOST', message, { details, cause: error })
     : error
 }

@@ -77,13 +77,13 @@ export function lentServer(
   changes: Partial<PostgresEngine> = {},
 ): PostgresEngine & { readonly links: LentLink[] } {
   const links: LentLink[] = []
-  const lend = (receiver: LinkReceiver): Promise<ServerLink> => {
+  const borrow = (receiver: LinkReceiver): Promise<ServerLink> => {
     const link = new LentLink(receiver)
     links.push(link)
     return Promise.resolve(link)
   }
   const engine = fakeEngine({ ...changes, kind: 'postgres' }) as PostgresEngine
-  return Object.assign(engine, { links, lend })
+  return Object.assign(engine, { links, borrow })
 }
 
 /** A session that keeps what it gets. */

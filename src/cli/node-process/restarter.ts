@@ -89,8 +89,8 @@ async function reportFailure(
   const code = error instanceof MeshError ? ` (${error.code})` : ''
   const problem = `${errorMessage(error)}${code}`
   await writeRestartNote(dataDir, { ...note, problem })
-  const { tellNodes } = await import('../../client/tell-nodes.ts')
-  await tellNodes(
+  const { notifyNodes } = await import('../../client/tell-nodes.ts')
+  await notifyNodes(
     note.members,
     {
       protocol: RESTART_PROTOCOL,

@@ -247,7 +247,7 @@ export class Engine implements DuckDbEngine {
       const encoder = new ResultEncoder(result, statement)
       const { format, header, first, complete } = await encoder.start()
       if (complete) await statement.end()
-      else statement.streams()
+      else statement.markStreaming()
       return {
         format,
         header,

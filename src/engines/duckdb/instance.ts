@@ -56,7 +56,7 @@ export async function spillFolder(
  * Lets SQL reach only these files and folders, and locks the settings. DuckDB adds its own file and
  * the spill folder.
  */
-export async function closeDoors(
+export async function applySandbox(
   connection: duckdb.Connection,
   paths: readonly string[],
   folders: readonly string[],
@@ -69,7 +69,7 @@ export async function closeDoors(
   )
   await runStatement(connection, 'SET GLOBAL enable_external_access = false')
   // Connections set these for themselves; users' statements cannot set anything.
-  const ofConnections = [STREAMING_BUFFER.setting, ...CALLER_SETTINGS].map(sqlString)
-  await runStatement(connection, `SET GLOBAL allowed_configs = [${ofConnections.join(', ')}]`)
+  const connectionSettings = [STREAMING_BUFFER.setting, ...CALLER_SETTINGS].map(sqlString)
+  await runStatement(connection, `SET GLOBAL allowed_configs = [${connectionSettings.join(', ')}]`)
   await runStatement(connection, 'SET GLOBAL lock_configuration = true')
 }

@@ -4,7 +4,7 @@
  */
 import duckdb from '@duckdb/node-bindings'
 import { Engine, type DuckDbOptions } from './duckdb-engine.ts'
-import { closeDoors, configuration } from './instance.ts'
+import { applySandbox, configuration } from './instance.ts'
 import type { MemoryContent, OwnStatement } from './memory-content.ts'
 import { openDatabase, runStatement } from './raw-database.ts'
 import { StatementClassifier } from './statements/classifier.ts'
@@ -29,7 +29,7 @@ export class MemoryEngine extends Engine {
     const database = await openDatabase(':memory:', configuration(options, ''))
     try {
       const connection = await duckdb.connect(database)
-      await closeDoors(connection, content.files, content.folders)
+      await applySandbox(connection, content.files, content.folders)
       const classifier = await StatementClassifier.create(await duckdb.connect(database), NO_MACROS)
       const engine = new MemoryEngine(options, database, classifier, connection)
       await engine.define(content.statements)

@@ -8,7 +8,7 @@ import { threadsForQueries } from './connections/engine-threads.ts'
 import { inspectDatabasePath, pathError } from './database-path.ts'
 import { DatabaseFileEngine } from './database-file-engine.ts'
 import type { DuckDbEngine, DuckDbOptions } from './duckdb-options.ts'
-import { closeDoors, configuration, spillFolder } from './instance.ts'
+import { applySandbox, configuration, spillFolder } from './instance.ts'
 import { MemoryEngine } from './memory-database.ts'
 import { openDatabase } from './raw-database.ts'
 import { readFailure } from './sql-error.ts'
@@ -45,7 +45,7 @@ async function openDatabaseFile(options: DuckDbOptions, path: string): Promise<D
   }
   try {
     const connection = await duckdb.connect(database)
-    await closeDoors(connection, [], [])
+    await applySandbox(connection, [], [])
     const lookup = macroLookup(await duckdb.connect(database))
     const classifier = await StatementClassifier.create(connection, lookup)
     options.log.info(

@@ -24,7 +24,7 @@ export interface PostgresEngine extends QueryEngine {
    * `write` requires the primary.
    * @throws MeshError
    */
-  lend(receiver: LinkReceiver, signal: AbortSignal, access: Access): Promise<ServerLink>
+  borrow(receiver: LinkReceiver, signal: AbortSignal, access: Access): Promise<ServerLink>
   /** Queries that hold a connection, and those that wait for one. */
   counts(): { readonly running: number; readonly waiting: number }
 }

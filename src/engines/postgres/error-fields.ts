@@ -61,7 +61,10 @@ export function codeOf(error: unknown): string {
 
 /** `sql` is the text that the position refers to. */
 export function serverDetails(error: unknown, sql: string): Record<string, string | number> {
-  const details: Record<string, string | number> = { kind: codeOf(error), ...placeOf(error, sql) }
+  const details: Record<string, string | number> = {
+    kind: codeOf(error),
+    ...locationOf(error, sql),
+  }
   for (const [field, name] of FIELDS) {
     const value = (error as Readonly<Record<string, unknown>>)[field]
     if (typeof value === 'string' && value !== '')
@@ -104,13 +107,13 @@ function stepIn(
 }
 
 /** Locates the error in the statement: position from 0, line and column from 1. */
-function placeOf(error: unknown, sql: string): Record<string, number> {
+function locationOf(error: unknown, sql: string): Record<string, number> {
   const reported = Number((error as { readonly position?: unknown }).position ?? Number.NaN)
-  return Number.isSafeInteger(reported) && reported > 0 ? placeAt(sql, reported - 1) : {}
+  return Number.isSafeInteger(reported) && reported > 0 ? locationAt(sql, reported - 1) : {}
 }
 
 /** Converts an offset in code points, as the server counts, to position, line and column. */
-export function placeAt(sql: string, characters: number): Record<string, number> {
+export function locationAt(sql: string, characters: number): Record<string, number> {
   const position = [...sql].slice(0, characters).join('').length
   const before = sql.slice(0, position)
   return { position, line: before.split('\n').length, column: position - before.lastIndexOf('\n') }

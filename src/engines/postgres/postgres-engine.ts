@@ -13,7 +13,7 @@ import { ClientPool, type PooledConnection } from './connections/client-pool.ts'
 import type { ConnectionTarget } from './connections/connection-target.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
 import { ServerLinks } from './links/server-links.ts'
-import { LineCheck } from './connections/line-check.ts'
+import { TimelineCheck } from './connections/line-check.ts'
 import { cancelByKey } from './connections/cancel-request.ts'
 import { QueryRun, type StatementRun } from './connections/query-run.ts'
 import { ServerSearch } from './connections/server-search.ts'
@@ -58,7 +58,7 @@ export class Engine implements PostgresEngine {
   readonly #transactionPool: ClientPool
   readonly #pools: ReadonlySet<ClientPool>
   readonly #links: ServerLinks
-  readonly #lines: LineCheck
+  readonly #timelines: TimelineCheck
   readonly #watch: ServerWatch
   readonly #positions: ServerPositions
   readonly #classifier: StatementClassifier
@@ -80,7 +80,7 @@ export class Engine implements PostgresEngine {
     this.#pool = new ClientPool(target, log)
     this.#transactionPool = target.connectionsMax === 1 ? new ClientPool(target, log) : this.#pool
     this.#pools = new Set([this.#pool, this.#transactionPool])
-    this.#lines = new LineCheck(database, this.failover)
+    this.#timelines = new TimelineCheck(database, this.failover)
     this.#links = new ServerLinks({
       pool: this.#pool,
       connectionsMax: target.connectionsMax,
@@ -122,7 +122,7 @@ export class Engine implements PostgresEngine {
     this.#transactions = new Transactions({
       max: this.transactionsMax,
       pool: this.#transactionPool,
-      lines: this.#lines,
+      timelines: this.#timelines,
       classifier: this.#classifier,
       positions: this.#positions,
       closing: this.#closing.signal,
@@ -200,25 +200,25 @@ export class Engine implements PostgresEngine {
     let run: QueryRun | null = null
     const fail = async (error: unknown): Promise<MeshError> => {
       const isOverdue = performance.now() - startedMs >= (request.timeoutMs ?? Infinity)
-      await run?.undo()
+      await run?.rollback()
       // Poll now, so that the next query finds the server marked as down, or as a replica.
       if (isConnectionLost(error) || (error as { readonly code?: unknown }).code === '25006')
         await this.#watch.poll()
-      const told = meshErrorOf(error, {
+      const reported = meshErrorOf(error, {
         sql: request.sql,
         access: run === null ? 'read' : access,
         isConnecting: run === null,
-        isUndone: run?.mayBeKept !== true,
+        isUndone: run?.mayBeCommitted !== true,
         isOverdue,
         aborted: signal.aborted,
         delivered,
         isPrimary: this.role === 'primary',
       })
-      if (isMisjudged(told)) this.#classifier.handleWrite(request.sql)
-      return told
+      if (isMisjudged(reported)) this.#classifier.handleWrite(request.sql)
+      return reported
     }
     try {
-      const on = await this.#lines.acquire(this.#pool, signal, access)
+      const on = await this.#timelines.acquire(this.#pool, signal, access)
       run = new QueryRun({
         on,
         access,
@@ -232,7 +232,7 @@ export class Engine implements PostgresEngine {
       })
       const { start, encoder } = await this.#start(run, request, inspection)
       delivered = true
-      if (isDoneByFirstRow(inspection.facts)) run.keep()
+      if (isDoneByFirstRow(inspection.facts)) run.commitOnEnd()
       return {
         format: start.format,
         header: start.header,
@@ -262,10 +262,10 @@ export class Engine implements PostgresEngine {
     if (access === 'write' && this.role !== 'primary') throw replicaError(this.database)
   }
 
-  async lend(receiver: LinkReceiver, signal: AbortSignal, access: Access): Promise<ServerLink> {
+  async borrow(receiver: LinkReceiver, signal: AbortSignal, access: Access): Promise<ServerLink> {
     this.#checkServing(access)
-    return await this.#links.lend(receiver, signal, () =>
-      this.#lines.acquire(this.#pool, signal, access, 'link'),
+    return await this.#links.borrow(receiver, signal, () =>
+      this.#timelines.acquire(this.#pool, signal, access, 'link'),
     )
   }
 
@@ -278,15 +278,15 @@ export class Engine implements PostgresEngine {
     // If the server is known to be down, a poll would only delay the retry on another copy.
     if ((isConnectionLost(error) && this.isReady()) || codeOf(error) === '25006')
       await this.#watch.poll()
-    const told = meshErrorOf(error, {
+    const reported = meshErrorOf(error, {
       ...run,
       sql: request.sql,
       access: 'read',
       aborted: request.signal.aborted || this.#closing.signal.aborted,
       isPrimary: this.role === 'primary',
     })
-    if (isMisjudged(told)) this.#classifier.handleWrite(request.sql)
-    return told
+    if (isMisjudged(reported)) this.#classifier.handleWrite(request.sql)
+    return reported
   }
 
   async #start(

@@ -20,7 +20,7 @@ import {
 import type { TypeCatalog } from './results/type-catalog.ts'
 import { cancelledError } from '../engine-errors.ts'
 
-export interface ReadsParts {
+export interface ReadsDeps {
   readonly pool: ClientPool
   readonly types: TypeCatalog
   readonly headers: ServerRowsHeaders
@@ -46,19 +46,19 @@ const SMALL_RESULT_BYTES_MAX = 64 << 10
 const noPosition = (): null => null
 
 export class Reads {
-  readonly #parts: ReadsParts
+  readonly #deps: ReadsDeps
 
-  constructor(parts: ReadsParts) {
-    this.#parts = parts
+  constructor(deps: ReadsDeps) {
+    this.#deps = deps
   }
 
   async execute(request: EngineRequest): Promise<EngineResult> {
-    const { headers } = this.#parts
+    const { headers } = this.#deps
     const startedMs = performance.now()
     let run: ReadRun | null = null
     const fail = (error: unknown, delivered = true): Promise<Error> => {
       run?.leave()
-      return this.#parts.explain(error, {
+      return this.#deps.explain(error, {
         request,
         delivered,
         isConnecting: run === null,
@@ -87,7 +87,7 @@ export class Reads {
   }
 
   async #start({ sql, parameters, signal, timeoutMs }: EngineRequest): Promise<ReadRun> {
-    const { pool, cancel } = this.#parts
+    const { pool, cancel } = this.#deps
     const statement = {
       sql,
       values: parameterValues(parameters),
@@ -122,7 +122,7 @@ export class Reads {
         const rows = taken === null ? [] : readRows(taken.bytes, columns.length)
         return { columns, rows, isLast: run.hasEnded, count: null }
       },
-      typesOf: (described) => this.#parts.types.typesOf(described),
+      typesOf: (described) => this.#deps.types.typesOf(described),
     })
     const start = columns.length === 0 ? encodeNothing() : await encoder.start()
     if (columns.length === 0) run.leave()

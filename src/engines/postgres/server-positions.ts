@@ -19,9 +19,9 @@ export type PositionRow = ReadonlyArray<string | null>
 /** Extracts the position from the row; null if it is unknown. */
 export type PositionReader = (row: PositionRow) => string | null
 type Rows = ReadonlyArray<ReadonlyArray<string | null>>
-type Line = Pick<Position, 'system' | 'timeline'>
+type Lineage = Pick<Position, 'system' | 'timeline'>
 
-export interface ServerPositionsParts {
+export interface ServerPositionsDeps {
   readonly database: string
   readonly watch: Pick<ServerWatch, 'state' | 'query' | 'poll'>
   readonly failover: Pick<PostgresFailover, 'isReplaced' | 'inUse'>
@@ -41,7 +41,7 @@ const REPLAYED_QUERY =
 /** Maximum wait for replay. Healthy replicas lag less; beyond it the primary responds sooner. */
 const REPLAY_WAIT_MS = 100
 /** After a wait has timed out, reads skip the wait for this long. */
-const HOPELESS_MS = 1_000
+const SKIP_WAIT_MS = 1_000
 const STATE_CHANGES_MAX = 3
 const PAGE_BYTES = 8_192n
 const SEGMENT_BYTES = 16n << 20n
@@ -49,18 +49,18 @@ const PAGE_HEADER_BYTES = 24n
 const SEGMENT_HEADER_BYTES = 40n
 
 export class ServerPositions {
-  readonly #parts: ServerPositionsParts
+  readonly #deps: ServerPositionsDeps
   /** The timeline and role for which the fields below are cached. */
-  #of = ''
+  #cacheKey = ''
   #replayed = 0n
   #ends: ReadonlyMap<number, bigint> = new Map()
   #endsBy: bigint | null = null
   #learning: Promise<void> | null = null
   #polling: Promise<void> | null = null
-  #hopelessUntilMs = 0
+  #skipWaitUntilMs = 0
 
-  constructor(parts: ServerPositionsParts) {
-    this.#parts = parts
+  constructor(deps: ServerPositionsDeps) {
+    this.#deps = deps
   }
 
   /**
@@ -68,23 +68,23 @@ export class ServerPositions {
    * promoted server forgets this when it restarts.
    */
   handleChange(): void {
-    if (this.#parts.watch.state.ready) void this.#learnEnds()
+    if (this.#deps.watch.state.ready) void this.#learnEnds()
   }
 
   /** Returns no reader for a server that reports no timeline: it may not know the query either. */
   reader(isWanted: boolean | undefined): PositionReader | undefined {
-    return isWanted === true && this.#parts.watch.state.history !== null
+    return isWanted === true && this.#deps.watch.state.history !== null
       ? (row) => this.#positionIn(row)
       : undefined
   }
 
   #positionIn([lsnText, file]: PositionRow): string | null {
-    const line = lineOf(this.#parts.watch.state)
+    const lineage = lineageOf(this.#deps.watch.state)
     const lsn = parseLsn(lsnText ?? '')
     const timeline = Number.parseInt(file?.slice(0, 8) ?? '', 16)
-    return line === null || lsn === null || !(timeline > 0)
+    return lineage === null || lsn === null || !(timeline > 0)
       ? null
-      : writePosition({ system: line.system, timeline, lsn: withoutHeader(lsn) })
+      : writePosition({ system: lineage.system, timeline, lsn: withoutHeader(lsn) })
   }
 
   /** Implements `QueryEngine.awaitPosition`. */
@@ -93,14 +93,15 @@ export class ServerPositions {
     if (wanted === null)
       throw new MeshError(
         'ERR_OPTION_INVALID',
-        `${JSON.stringify(text)} is no position of ${this.#parts.database}`,
+        `${JSON.stringify(text)} is no position of ${this.#deps.database}`,
         {
           nextStep: 'Pass the position that an earlier answer had, unchanged.',
           details: { started: 'no' },
         },
       )
-    const line = lineOf(this.#parts.watch.state)
-    if (line?.system === wanted.system && line.timeline > wanted.timeline) await this.#knowEnds()
+    const lineage = lineageOf(this.#deps.watch.state)
+    if (lineage?.system === wanted.system && lineage.timeline > wanted.timeline)
+      await this.#knowEnds()
     let coverage = this.#coverageOf(wanted)
     if (coverage === 'behind') coverage = await this.#waitFor(wanted, signal)
     if (coverage === 'lost') throw this.#lostError(text)
@@ -112,11 +113,11 @@ export class ServerPositions {
     const {
       watch: { state },
       failover: { isReplaced, inUse },
-    } = this.#parts
-    this.#keepTo(state)
+    } = this.#deps
+    this.#resetIfChanged(state)
     return coverageOf(wanted, {
       isPrimary: state.role === 'primary' && !isReplaced,
-      line: isReplaced ? null : lineOf(state),
+      lineage: isReplaced ? null : lineageOf(state),
       newestTimeline: inUse?.system === wanted.system ? inUse.timeline : 0,
       replayed: this.#replayed,
       ends: this.#ends,
@@ -133,10 +134,10 @@ export class ServerPositions {
       const coverage = this.#coverageOf(wanted)
       if (coverage !== 'behind') return coverage
       const nowMs = performance.now()
-      if (nowMs < this.#hopelessUntilMs) return coverage
+      if (nowMs < this.#skipWaitUntilMs) return coverage
       const leftMs = startedMs + REPLAY_WAIT_MS - nowMs
       if (leftMs <= 0) {
-        this.#hopelessUntilMs = nowMs + HOPELESS_MS
+        this.#skipWaitUntilMs = nowMs + SKIP_WAIT_MS
         return coverage
       }
       await new Promise((resolve) => {
@@ -153,24 +154,24 @@ export class ServerPositions {
   }
 
   async #askReplayed(): Promise<void> {
-    const { watch } = this.#parts
+    const { watch } = this.#deps
     const { state } = watch
     const [[lsn, timeline] = []] = (await watch.query(REPLAYED_QUERY, [])) ?? []
     // The replica has switched timelines since the watch last polled.
-    if (typeof timeline === 'string' && Number(timeline) !== lineOf(state)?.timeline) {
+    if (typeof timeline === 'string' && Number(timeline) !== lineageOf(state)?.timeline) {
       await watch.poll()
       return
     }
-    this.#keepTo(state)
+    this.#resetIfChanged(state)
     const replayed = parseLsn(lsn ?? '')
     if (replayed !== null && replayed > this.#replayed) this.#replayed = replayed
   }
 
-  #keepTo({ history, role }: ServerState): void {
-    const of = `${history} ${role}`
+  #resetIfChanged({ history, role }: ServerState): void {
+    const cacheKey = `${history} ${role}`
     // A server that is down may come back with the same history.
-    if (history === null || of === this.#of) return
-    this.#of = of
+    if (history === null || cacheKey === this.#cacheKey) return
+    this.#cacheKey = cacheKey
     this.#replayed = 0n
     this.#ends = new Map()
     this.#endsBy = null
@@ -183,24 +184,24 @@ export class ServerPositions {
    */
   async #knowEnds(): Promise<void> {
     for (let changes = 0; changes < STATE_CHANGES_MAX; changes++) {
-      this.#keepTo(this.#parts.watch.state)
-      const of = this.#of
+      this.#resetIfChanged(this.#deps.watch.state)
+      const cacheKey = this.#cacheKey
       await this.#learnEnds()
-      this.#keepTo(this.#parts.watch.state)
-      if (of === this.#of) return
+      this.#resetIfChanged(this.#deps.watch.state)
+      if (cacheKey === this.#cacheKey) return
     }
   }
 
   #learnEnds(): Promise<void> {
-    const { state } = this.#parts.watch
-    this.#keepTo(state)
-    const line = lineOf(state)
-    if (line === null || line.timeline === 1) return Promise.resolve()
-    return (this.#learning ??= this.#askEnds(this.#of, line.timeline))
+    const { state } = this.#deps.watch
+    this.#resetIfChanged(state)
+    const lineage = lineageOf(state)
+    if (lineage === null || lineage.timeline === 1) return Promise.resolve()
+    return (this.#learning ??= this.#askEnds(this.#cacheKey, lineage.timeline))
   }
 
-  async #askEnds(of: string, timeline: number): Promise<void> {
-    const { watch } = this.#parts
+  async #askEnds(cacheKey: string, timeline: number): Promise<void> {
+    const { watch } = this.#deps
     const ends = historyOf(await this.#historyFile(timeline))
     // A promoted server remembers where its recovery ended, which is where its timeline began.
     // After a crash it reports the end of crash recovery, which is later.
@@ -208,7 +209,7 @@ export class ServerPositions {
       watch.state.role === 'primary'
         ? await watch.query('SELECT pg_catalog.pg_last_wal_replay_lsn()::text', [])
         : []
-    if (of !== this.#of) return
+    if (cacheKey !== this.#cacheKey) return
     if (answer === null) {
       // The next read asks again.
       this.#learning = null
@@ -224,7 +225,7 @@ export class ServerPositions {
    */
   async #historyFile(timeline: number): Promise<string> {
     const ask = async (sql: string, values: readonly unknown[]): Promise<Rows> =>
-      (await this.#parts.watch.query(sql, values)) ?? []
+      (await this.#deps.watch.query(sql, values)) ?? []
     const right = "SELECT has_function_privilege('pg_catalog.pg_read_file(text)', 'execute')"
     if ((await ask(right, []))[0]?.[0] !== 't') return ''
     const name = timeline.toString(16).toUpperCase().padStart(8, '0')
@@ -234,15 +235,15 @@ export class ServerPositions {
 
   /** Translates the position to the newest timeline, so that every replica can compare it. */
   #translated(wanted: Position): string {
-    const line = lineOf(this.#parts.watch.state)
-    if (line === null) return writePosition(wanted)
-    return writePosition({ ...line, lsn: line.system === wanted.system ? wanted.lsn : 0n })
+    const lineage = lineageOf(this.#deps.watch.state)
+    if (lineage === null) return writePosition(wanted)
+    return writePosition({ ...lineage, lsn: lineage.system === wanted.system ? wanted.lsn : 0n })
   }
 
   #behindError(): MeshError {
     return new MeshError(
       'ERR_TOO_STALE',
-      `this copy of ${this.#parts.database} does not have the last write of the session yet`,
+      `this copy of ${this.#deps.database} does not have the last write of the session yet`,
       {
         nextStep: 'Try again shortly, and leave out local-only, so that another copy can answer.',
         details: { started: 'no', reason: 'position' },
@@ -251,16 +252,16 @@ export class ServerPositions {
   }
 
   #lostError(text: string): MeshError {
-    const line = lineOf(this.#parts.watch.state) as Line
+    const lineage = lineageOf(this.#deps.watch.state) as Lineage
     return new MeshError(
       'ERR_WRITE_LOST',
-      `a failover of ${this.#parts.database} lost the last write of the session: the new primary took over before it had received ${text}`,
-      { details: { started: 'no', position: writePosition({ ...line, lsn: 0n }) } },
+      `a failover of ${this.#deps.database} lost the last write of the session: the new primary took over before it had received ${text}`,
+      { details: { started: 'no', position: writePosition({ ...lineage, lsn: 0n }) } },
     )
   }
 }
 
-function lineOf({ history }: ServerState): Line | null {
+function lineageOf({ history }: ServerState): Lineage | null {
   const [system, timeline] = history?.split('/') ?? []
   return system === undefined || timeline === undefined
     ? null

@@ -12,7 +12,7 @@ export interface ServerReading {
   /** Only for roles with the rights of `pg_monitor`. */
   readonly receiverSilentMs: number | null
   /** Null if the server does not expose a control file. */
-  readonly line: {
+  readonly lineage: {
     readonly system: string
     readonly timeline: number
     readonly startedUs: number
@@ -36,13 +36,13 @@ export const READING_QUERY = `SELECT ${COLUMNS} ${SOURCE}`
 const PRIMARY_TIMELINE = `('x' || left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8))::bit(32)::int`
 
 /** System identifier and timeline of a primary; at a replica the timeline is 0. */
-export const LINE_QUERY = `SELECT system_identifier::text, CASE WHEN pg_catalog.pg_is_in_recovery() THEN 0 ELSE ${PRIMARY_TIMELINE} END::text FROM pg_catalog.pg_control_system()`
+export const TIMELINE_QUERY = `SELECT system_identifier::text, CASE WHEN pg_catalog.pg_is_in_recovery() THEN 0 ELSE ${PRIMARY_TIMELINE} END::text FROM pg_catalog.pg_control_system()`
 
 /**
  * A replica has no current WAL file. Its receiver knows the timeline first, the control file only
  * later.
  */
-export const READING_WITH_LINE_QUERY = `SELECT ${COLUMNS},
+export const READING_WITH_TIMELINE_QUERY = `SELECT ${COLUMNS},
     (SELECT system_identifier FROM pg_catalog.pg_control_system()),
     CASE WHEN r.recovering THEN greatest(
         (SELECT received_tli FROM pg_catalog.pg_stat_wal_receiver),
@@ -53,8 +53,8 @@ export const READING_WITH_LINE_QUERY = `SELECT ${COLUMNS},
   ${SOURCE}`
 
 export function readServer(row: ReadonlyArray<string | null>): ServerReading {
-  const [recovering, replayed, received, commitAgeMs, hasReceiver, silentMs, ...line] = row
-  const [system, timeline, startedUs] = line
+  const [recovering, replayed, received, commitAgeMs, hasReceiver, silentMs, ...lineage] = row
+  const [system, timeline, startedUs] = lineage
   return {
     isPrimary: recovering === 'f',
     replayed: positionOf(replayed),
@@ -62,7 +62,7 @@ export function readServer(row: ReadonlyArray<string | null>): ServerReading {
     commitAgeMs: numberOf(commitAgeMs),
     hasReceiver: hasReceiver === 't',
     receiverSilentMs: numberOf(silentMs),
-    line:
+    lineage:
       typeof system === 'string' && typeof timeline === 'string'
         ? { system, timeline: Number(timeline), startedUs: Number(startedUs) }
         : null,
@@ -73,15 +73,15 @@ export function readServer(row: ReadonlyArray<string | null>): ServerReading {
  * Whether the replica receives an older timeline than the primary writes, so that their positions
  * cannot be compared. Always false for a role that may not read the receiver's timeline.
  */
-export function receivesOlderLine(
-  { receiverSilentMs, line }: ServerReading,
+export function receivesOlderTimeline(
+  { receiverSilentMs, lineage }: ServerReading,
   primary: PrimaryReading | null,
 ): boolean {
   return (
     receiverSilentMs !== null &&
-    line !== null &&
+    lineage !== null &&
     primary !== null &&
-    line.timeline < primary.timeline
+    lineage.timeline < primary.timeline
   )
 }
 

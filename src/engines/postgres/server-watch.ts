@@ -13,9 +13,9 @@ import { codeOf } from './error-fields.ts'
 import {
   type PrimaryReading,
   READING_QUERY,
-  READING_WITH_LINE_QUERY,
+  READING_WITH_TIMELINE_QUERY,
   readServer,
-  receivesOlderLine,
+  receivesOlderTimeline,
   type ServerReading,
 } from './server-reading.ts'
 
@@ -31,7 +31,7 @@ export interface WatchClient {
   on(event: 'error' | 'end', listener: (error?: Error) => void): unknown
 }
 
-export interface ServerWatchOptions {
+export interface ServerWatchDeps {
   readonly database: string
   readonly createClient: () => WatchClient
   /** Maximum age of role and lag. Higher: a promotion is noticed later. Lower: more queries. */
@@ -60,14 +60,14 @@ export interface ServerState {
 }
 
 /** Poll interval while the server is down or a promotion is expected. */
-const QUICK_LOOK_MS = 100
+const QUICK_POLL_MS = 100
 /** Duration of quick polling; after it, SLOW_POLL_MS applies. */
 const QUICK_FOR_MS = 300_000
-const SLOW_LOOK_MS = 500
+const SLOW_POLL_MS = 500
 /** Retry delay after a refused login, since the server logs each attempt. */
 const REFUSED_RETRY_MS = 5_000
 /** Poll interval for a replica's lag. */
-const REPLICA_LOOK_MS = 500
+const REPLICA_POLL_MS = 500
 /** The primary's position is awaited this long before the replica is asked for its own. */
 const POSITION_WAIT_MS = 100
 
@@ -89,7 +89,7 @@ const DOWN: ServerState = {
 const VERSION_QUERY = `SELECT pg_catalog.pg_current_snapshot()::text, CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_last_wal_replay_lsn()::text ELSE '' END`
 
 export class ServerWatch {
-  readonly #options: ServerWatchOptions
+  readonly #deps: ServerWatchDeps
   #state = DOWN
   #freshness = new Freshness()
   #client: WatchClient | null = null
@@ -104,10 +104,10 @@ export class ServerWatch {
   /** Counts connections. Each may lead to another server, such as one restored from a backup. */
   #connects = 0
   /** False while connected to a server that cannot report its timeline. */
-  #tellsHistory = true
+  #reportsHistory = true
 
-  constructor(options: ServerWatchOptions) {
-    this.#options = options
+  constructor(deps: ServerWatchDeps) {
+    this.#deps = deps
   }
 
   get state(): ServerState {
@@ -160,26 +160,26 @@ export class ServerWatch {
       const reading = await this.#askServer(client)
       this.#failure = null
       this.#setState(this.#read(reading, primary))
-      this.#schedule(this.#nextLookMs())
+      this.#schedule(this.#nextPollMs())
     } catch (error) {
       this.#lose(client, error)
-      this.#schedule(codeOf(error).startsWith('28') ? REFUSED_RETRY_MS : this.#quickLookMs())
+      this.#schedule(codeOf(error).startsWith('28') ? REFUSED_RETRY_MS : this.#quickPollMs())
     }
   }
 
-  #nextLookMs(): number {
-    const { pollIntervalMs, isPrimaryMissing } = this.#options
-    if (this.#state.role === 'replica' && isPrimaryMissing()) return this.#quickLookMs()
+  #nextPollMs(): number {
+    const { pollIntervalMs, isPrimaryMissing } = this.#deps
+    if (this.#state.role === 'replica' && isPrimaryMissing()) return this.#quickPollMs()
     this.#quickSinceMs = null
     return this.#state.role === 'replica'
-      ? Math.min(REPLICA_LOOK_MS, pollIntervalMs)
+      ? Math.min(REPLICA_POLL_MS, pollIntervalMs)
       : pollIntervalMs
   }
 
-  #quickLookMs(): number {
+  #quickPollMs(): number {
     const nowMs = performance.now()
     this.#quickSinceMs ??= nowMs
-    return nowMs - this.#quickSinceMs < QUICK_FOR_MS ? QUICK_LOOK_MS : SLOW_LOOK_MS
+    return nowMs - this.#quickSinceMs < QUICK_FOR_MS ? QUICK_POLL_MS : SLOW_POLL_MS
   }
 
   /**
@@ -189,7 +189,7 @@ export class ServerWatch {
     if (this.#state.role === 'primary') return null
     const { promise: tooLate, resolve } = Promise.withResolvers<null>()
     const timer = setTimeout(resolve, POSITION_WAIT_MS, null)
-    const asked = await Promise.race([this.#options.primaryPosition(), tooLate])
+    const asked = await Promise.race([this.#deps.primaryPosition(), tooLate])
     clearTimeout(timer)
     const position = asked === null ? null : readPosition(asked.position)
     return asked === null || position === null || position.system !== this.#state.report?.system
@@ -202,48 +202,48 @@ export class ServerWatch {
   }
 
   #read(reading: ServerReading, primary: PrimaryReading | null): ServerState {
-    const { isPrimary, hasReceiver, line } = reading
+    const { isPrimary, hasReceiver, lineage } = reading
     const before = this.#state.report
     const nowMs = performance.now()
-    if (isPrimary || (before !== null && before.system !== line?.system))
+    if (isPrimary || (before !== null && before.system !== lineage?.system))
       this.#freshness = new Freshness()
-    const isFollowing = hasReceiver && !receivesOlderLine(reading, primary)
+    const isFollowing = hasReceiver && !receivesOlderTimeline(reading, primary)
     if (!isPrimary)
       this.#freshness.handleReading(nowMs, { ...reading, hasReceiver: isFollowing, primary })
-    const wasStandby = before?.state === 'standby' && before.startedUs === line?.startedUs
+    const wasStandby = before?.state === 'standby' && before.startedUs === lineage?.startedUs
     return {
       ready: true,
       role: isPrimary ? 'primary' : 'replica',
-      history: line === null ? null : `${line.system}/${line.timeline}`,
+      history: lineage === null ? null : `${lineage.system}/${lineage.timeline}`,
       isOrphaned: !isPrimary && this.#freshness.isOrphaned(nowMs),
       report:
-        line === null
+        lineage === null
           ? null
           : {
-              ...line,
+              ...lineage,
               state: isPrimary ? 'primary' : hasReceiver || wasStandby ? 'standby' : 'recovering',
             },
     }
   }
 
   async #askServer(client: WatchClient): Promise<ServerReading> {
-    if (this.#tellsHistory)
+    if (this.#reportsHistory)
       try {
-        return readServer((await this.#ask(client, READING_WITH_LINE_QUERY, []))[0] ?? [])
+        return readServer((await this.#ask(client, READING_WITH_TIMELINE_QUERY, []))[0] ?? [])
       } catch (error) {
         // Servers that speak PostgreSQL's protocol need not have its control file.
         if (isConnectionLost(error)) throw error
-        this.#tellsHistory = false
-        this.#options.log.debug(
-          { database: this.#options.database, err: error },
-          `The server of ${this.#options.database} does not tell its history: ${messageOf(error)}`,
+        this.#reportsHistory = false
+        this.#deps.log.debug(
+          { database: this.#deps.database, err: error },
+          `The server of ${this.#deps.database} does not tell its history: ${messageOf(error)}`,
         )
       }
     return readServer((await this.#ask(client, READING_QUERY, []))[0] ?? [])
   }
 
   async #connect(): Promise<WatchClient> {
-    const client = this.#options.createClient()
+    const client = this.#deps.createClient()
     // Notice a closed connection at once, not at the next poll.
     const onLost = (error?: Error): void => {
       if (this.#client !== client) return
@@ -261,21 +261,21 @@ export class ServerWatch {
     }
     this.#client = client
     this.#connects++
-    this.#tellsHistory = true
+    this.#reportsHistory = true
     return client
   }
 
   #lose(client: WatchClient | null, error: unknown): void {
     this.#client = null
     client?.end().catch((failure: unknown) => {
-      this.#options.log.debug({ err: failure }, 'A lost connection could not be ended.')
+      this.#deps.log.debug({ err: failure }, 'A lost connection could not be ended.')
     })
     const failure = messageOf(error)
-    const line = `The server of ${this.#options.database} ${this.#state.ready ? 'is lost' : 'does not answer'}: ${failure}`
+    const message = `The server of ${this.#deps.database} ${this.#state.ready ? 'is lost' : 'does not answer'}: ${failure}`
     // Warn once for each reason, since the retries never end.
     if (this.#state.ready || failure !== this.#failure)
-      this.#options.log.warn({ database: this.#options.database, err: error }, line)
-    else this.#options.log.debug({ database: this.#options.database, err: error }, line)
+      this.#deps.log.warn({ database: this.#deps.database, err: error }, message)
+    else this.#deps.log.debug({ database: this.#deps.database, err: error }, message)
     this.#failure = failure
     this.#cause = error instanceof AggregateError ? (error.errors[0] ?? error) : error
     // Keep the last known role: a server that is down has not changed its role.
@@ -295,13 +295,13 @@ export class ServerWatch {
     const before = this.#state
     this.#state = state
     const isSame = before.ready === state.ready && before.role === state.role
-    if (isSame && isSameLine(before, state)) return
+    if (isSame && isSameHistory(before, state)) return
     if (state.ready && !isSame)
-      this.#options.log.info(
-        { database: this.#options.database, role: state.role },
-        `The server of ${this.#options.database} answers as ${state.role}.`,
+      this.#deps.log.info(
+        { database: this.#deps.database, role: state.role },
+        `The server of ${this.#deps.database} answers as ${state.role}.`,
       )
-    this.#options.onChange()
+    this.#deps.onChange()
   }
 
   /** Runs a query and returns its rows as text; null if the server is unavailable. */
@@ -314,9 +314,9 @@ export class ServerWatch {
     try {
       return await this.#ask(client, text, values)
     } catch (error) {
-      this.#options.log.debug(
-        { database: this.#options.database, err: error },
-        `The catalogue of ${this.#options.database} did not answer: ${messageOf(error)}`,
+      this.#deps.log.debug(
+        { database: this.#deps.database, err: error },
+        `The catalogue of ${this.#deps.database} did not answer: ${messageOf(error)}`,
       )
       return null
     }
@@ -371,13 +371,13 @@ export class ServerWatch {
     this.#client = null
     this.#state = { ...this.#state, ready: false, report: null }
     await client?.end().catch((error: unknown) => {
-      this.#options.log.debug({ err: error }, 'The watching connection could not be ended.')
+      this.#deps.log.debug({ err: error }, 'The watching connection could not be ended.')
     })
     await this.#polling
   }
 }
 
-function isSameLine(one: ServerState, other: ServerState): boolean {
+function isSameHistory(one: ServerState, other: ServerState): boolean {
   return (
     one.history === other.history &&
     one.isOrphaned === other.isOrphaned &&

@@ -7,7 +7,7 @@ import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import type { ClientPool, PooledConnection } from './connections/client-pool.ts'
 import { PostgresTransaction } from './connections/engine-transaction.ts'
-import type { LineCheck } from './connections/line-check.ts'
+import type { TimelineCheck } from './connections/line-check.ts'
 import type { StatementRun } from './connections/query-run.ts'
 import type { TransactionStatement } from './connections/transaction-statement.ts'
 import { ResultStream } from './results/result-stream.ts'
@@ -24,11 +24,11 @@ import { checkBehindPooler } from './statements/statement-policy.ts'
 import { connectionSlots } from './connections/connection-slots.ts'
 import type { Semaphore } from '../../base/semaphore.ts'
 
-export interface TransactionsParts {
+export interface TransactionsDeps {
   /** Maximum number of transactions that hold a connection. */
   readonly max: number
   readonly pool: ClientPool
-  readonly lines: LineCheck
+  readonly timelines: TimelineCheck
   readonly classifier: StatementClassifier
   readonly positions: ServerPositions
   readonly closing: AbortSignal
@@ -50,13 +50,13 @@ export interface TransactionsParts {
 const NOT_STARTED = { started: 'no' } as const
 
 export class Transactions {
-  readonly #parts: TransactionsParts
+  readonly #deps: TransactionsDeps
   /** A BEGIN waits here until the previous transaction has returned its connection. */
   readonly #slots: Semaphore
 
-  constructor(parts: TransactionsParts) {
-    this.#parts = parts
-    this.#slots = connectionSlots({ slots: parts.max, waitingMax: Infinity })
+  constructor(deps: TransactionsDeps) {
+    this.#deps = deps
+    this.#slots = connectionSlots({ slots: deps.max, waitingMax: Infinity })
   }
 
   async begin({
@@ -67,12 +67,12 @@ export class Transactions {
     wantsPosition,
     onLost,
   }: BeginOptions): Promise<EngineTransaction> {
-    const { pool, lines, classifier, positions, closing, cancel, forget } = this.#parts
+    const { pool, timelines, classifier, positions, closing, cancel, forget } = this.#deps
     const signal = AbortSignal.any([callers, closing])
     const releaseSlot = await this.#slots.acquire(signal)
     let on: PooledConnection
     try {
-      on = await lines.acquire(pool, signal, access)
+      on = await timelines.acquire(pool, signal, access)
     } catch (error) {
       releaseSlot()
       throw await this.#failedBegin(error, signal)
@@ -108,14 +108,14 @@ export class Transactions {
   }
 
   async #failedBegin(error: unknown, { aborted }: AbortSignal): Promise<MeshError> {
-    if (isConnectionLost(error)) await this.#parts.poll()
+    if (isConnectionLost(error)) await this.#deps.poll()
     return meshErrorOf(error, {
       sql: 'BEGIN',
       access: 'read',
       isConnecting: true,
       aborted,
       delivered: false,
-      isPrimary: this.#parts.isPrimary(),
+      isPrimary: this.#deps.isPrimary(),
     })
   }
 
@@ -129,7 +129,7 @@ export class Transactions {
     }: { readonly access: Access; readonly timeoutMs: number; readonly isPooled: boolean },
   ): Promise<EngineResult> {
     const startedMs = performance.now()
-    const inspection = await this.#parts.classifier.inspect(request.sql, true)
+    const inspection = await this.#deps.classifier.inspect(request.sql, true)
     if (isPooled) checkBehindPooler(inspection.facts)
     if (transactionAccess === 'read' && changesData(inspection))
       throw readOnlyTransactionError(NOT_STARTED)
@@ -137,14 +137,14 @@ export class Transactions {
       const isOverdue = performance.now() - startedMs >= timeoutMs
       statement.fail()
       await statement.end()
-      if (isConnectionLost(error)) await this.#parts.poll()
+      if (isConnectionLost(error)) await this.#deps.poll()
       return transactionErrorOf(error, {
         sql: request.sql,
         access: transactionAccess,
         isOverdue,
         aborted: request.signal.aborted,
         delivered: false,
-        isPrimary: this.#parts.isPrimary(),
+        isPrimary: this.#deps.isPrimary(),
       })
     }
     const run = {
@@ -156,16 +156,16 @@ export class Transactions {
       read: statement.read.bind(statement),
     }
     try {
-      const { start, encoder } = await this.#parts.start(run, request, inspection)
+      const { start, encoder } = await this.#deps.start(run, request, inspection)
       if (start.complete) await statement.end()
-      else statement.streams()
+      else statement.markStreaming()
       return {
         format: start.format,
         header: start.header,
         batches: new ResultStream({
           start,
           encoder,
-          finish: () => this.#parts.finish(run),
+          finish: () => this.#deps.finish(run),
           leave: () => statement.end(),
           fail,
         }),

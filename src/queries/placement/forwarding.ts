@@ -11,14 +11,14 @@ import { BREAKS_MAX } from '../routing/core/reconnect-tries.ts'
 import type { RetryBudget } from '../routing/core/retry-budget.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Timer } from '../../base/clock.ts'
-import { SilentPeers, type SilentPeersParts } from '../../query-protocol/client/silent-peers.ts'
+import { SilentPeers, type SilentPeersDeps } from '../../query-protocol/client/silent-peers.ts'
 import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
 import type { FailedAttempt, QueryRequest } from '../../query-protocol/wire/types.ts'
 import { copyBehind } from './own-writes.ts'
 import { describeFailed, type Exhausted, isBreak } from './exhausted-error.ts'
 import { askPeer, type PeerAttemptParts, type PeerPlace } from './peer-attempt.ts'
 
-export interface ForwardingParts extends PeerAttemptParts, SilentPeersParts {
+export interface ForwardingParts extends PeerAttemptParts, SilentPeersDeps {
   readonly peerName: (peerId: string) => string
   /** The relay of the two-hop route to a peer; null when the direct connection is better. */
   readonly routeTo: (peerId: string) => { readonly via: string } | null

@@ -2,13 +2,13 @@
 import { MeshError } from '../../base/errors.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import { BulkReceiver } from './bulk-receiver.ts'
-import type { BulkOptions } from './options.ts'
+import type { BulkDeps } from './options.ts'
 import type { ClientQuery } from './query.ts'
 import { openWithin } from '../../base/streams/stream-lifetime.ts'
 import { QUERY_PROTOCOL } from '../types.ts'
 
 export class BulkPool {
-  readonly #options: BulkOptions
+  readonly #deps: BulkDeps
   readonly #idle: BulkReceiver[] = []
   readonly #open = new Set<BulkReceiver>()
   readonly #waiting: Array<{ readonly id: number; readonly query: ClientQuery }> = []
@@ -16,8 +16,8 @@ export class BulkPool {
   #openingCount = 0
   #closed = false
 
-  constructor(options: BulkOptions) {
-    this.#options = options
+  constructor(deps: BulkDeps) {
+    this.#deps = deps
   }
 
   /** Gives the query a bulk stream, now or when one is free. Fails the query if too many wait. */
@@ -27,7 +27,7 @@ export class BulkPool {
       receiver.attach(id, query)
       return
     }
-    if (this.#waiting.length >= this.#options.bulkWaitersMax) {
+    if (this.#waiting.length >= this.#deps.bulkWaitersMax) {
       query.stop(
         new MeshError(
           'ERR_OVERLOADED',
@@ -37,7 +37,7 @@ export class BulkPool {
       return
     }
     this.#waiting.push({ id, query })
-    if (this.#open.size + this.#openingCount >= this.#options.bulkStreamsMax) return
+    if (this.#open.size + this.#openingCount >= this.#deps.bulkStreamsMax) return
     this.#openingCount++
     this.#openOne()
       .catch((error: unknown) => this.#failFirst(error))
@@ -55,7 +55,7 @@ export class BulkPool {
   }
 
   async #openOne(): Promise<void> {
-    const { clock, open, openTimeoutMs, target } = this.#options
+    const { clock, open, openTimeoutMs, target } = this.#deps
     const timeout = new AbortController()
     const timer = clock.setTimer(openTimeoutMs, () =>
       timeout.abort(new Error(`no bulk stream within ${openTimeoutMs} ms`)),
@@ -75,8 +75,8 @@ export class BulkPool {
       return
     }
     const receiver: BulkReceiver = new BulkReceiver(stream, {
-      ...this.#options,
-      onFree: () => this.#lend(receiver),
+      ...this.#deps,
+      onFree: () => this.#assign(receiver),
       onClosed: () => {
         this.#open.delete(receiver)
         const at = this.#idle.indexOf(receiver)
@@ -85,10 +85,10 @@ export class BulkPool {
       },
     })
     this.#open.add(receiver)
-    this.#lend(receiver)
+    this.#assign(receiver)
   }
 
-  #lend(receiver: BulkReceiver): void {
+  #assign(receiver: BulkReceiver): void {
     for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) {
       if (next.query.ended) continue
       receiver.attach(next.id, next.query)
@@ -107,7 +107,7 @@ export class BulkPool {
 
   #failFirst(error: unknown): void {
     if (this.#closed) return
-    this.#options.log?.debug({ error: String(error) }, 'opening a bulk stream failed')
+    this.#deps.log?.debug({ error: String(error) }, 'opening a bulk stream failed')
     // Other streams are in use: the query can wait for one of them.
     if (this.#open.size > 0) return
     for (const { query } of this.#waiting.splice(0)) {

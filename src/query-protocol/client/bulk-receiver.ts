@@ -7,7 +7,7 @@ import { FRAME_BYTES_MAX, FrameReader, FrameWriter } from '../../base/streams/fr
 import type { Frame } from '../wire/generated/query.ts'
 import { decodeFrame, encodeFrame, QUERY_WIRE_VERSION } from '../wire/messages.ts'
 import { decodeFailure } from '../wire/failures.ts'
-import type { BulkOptions } from './options.ts'
+import type { BulkDeps } from './options.ts'
 import type { ClientQuery, QueryBulkStream } from './query.ts'
 import { TURN_BYTES_MAX } from '../limits.ts'
 import { creditOfBatch } from '../batch-credit.ts'
@@ -17,7 +17,7 @@ import { TurnBound } from '../../base/streams/turn-bound.ts'
 /** Time for a cancelled query to send its last frame. After that the stream is aborted. */
 const drainTimeoutMs = 5000
 
-export interface BulkReceiverOptions extends BulkOptions {
+export interface BulkReceiverDeps extends BulkDeps {
   /** The stream can take another query. */
   readonly onFree: () => void
   readonly onClosed: () => void
@@ -25,7 +25,7 @@ export interface BulkReceiverOptions extends BulkOptions {
 
 export class BulkReceiver implements QueryBulkStream {
   readonly #stream: ByteStream
-  readonly #options: BulkReceiverOptions
+  readonly #deps: BulkReceiverDeps
   readonly #writer: FrameWriter
   /** Null on a shared connection, whose data is decrypted and split before one stream can pause. */
   readonly #turn: TurnBound | null
@@ -37,9 +37,9 @@ export class BulkReceiver implements QueryBulkStream {
   #drainTimer: Timer | null = null
   #closed = false
 
-  constructor(stream: ByteStream, options: BulkReceiverOptions) {
+  constructor(stream: ByteStream, deps: BulkReceiverDeps) {
     this.#stream = stream
-    this.#options = options
+    this.#deps = deps
     this.#writer = new FrameWriter(stream)
     this.#turn = stream.isAlone ? new TurnBound(stream, TURN_BYTES_MAX) : null
     const reader = new FrameReader((bytes) => {
@@ -68,15 +68,15 @@ export class BulkReceiver implements QueryBulkStream {
     this.#id = id
     this.#query = query
     this.#creditBytes = 0
-    this.#grantedBytes = this.#options.windowBytes
+    this.#grantedBytes = this.#deps.windowBytes
     query.bulk = this
     this.#writer.push(
       encodeFrame({
         attach: {
           wireVersion: QUERY_WIRE_VERSION,
-          token: this.#options.token as Uint8Array<ArrayBuffer>,
+          token: this.#deps.token as Uint8Array<ArrayBuffer>,
           id,
-          credit: this.#options.windowBytes,
+          credit: this.#deps.windowBytes,
         },
       }),
     )
@@ -90,7 +90,7 @@ export class BulkReceiver implements QueryBulkStream {
   consumed(query: ClientQuery, bytes: number): void {
     if (this.#query !== query) return
     this.#creditBytes += bytes
-    if (this.#creditBytes < this.#options.windowBytes / 4) return
+    if (this.#creditBytes < this.#deps.windowBytes / 4) return
     this.#writer.push(encodeFrame({ credit: { id: this.#id, bytes: this.#creditBytes } }))
     this.#grantedBytes += this.#creditBytes
     this.#creditBytes = 0
@@ -99,7 +99,7 @@ export class BulkReceiver implements QueryBulkStream {
   /** Drops what the server still sends for a query that ended at the client first. */
   ended(query: ClientQuery): void {
     if (this.#closed || this.#query !== query) return
-    this.#drainTimer ??= this.#options.clock.setTimer(drainTimeoutMs, () => {
+    this.#drainTimer ??= this.#deps.clock.setTimer(drainTimeoutMs, () => {
       this.abort(new Error(`a cancelled query sent no last frame within ${drainTimeoutMs} ms`))
     })
   }
@@ -121,7 +121,7 @@ export class BulkReceiver implements QueryBulkStream {
     }
     if (frame.end !== undefined) {
       if (frame.end.id !== this.#id || query === null) return false
-      this.#options.onEnd(frame.end)
+      this.#deps.onEnd(frame.end)
       this.#free(query)
       if (!query.ended) query.handleEnd(frame.end)
       return true
@@ -147,7 +147,7 @@ export class BulkReceiver implements QueryBulkStream {
     query.bulk = null
     // Let the caller pass on the last frame before the next query starts.
     queueMicrotask(() => {
-      if (!this.#closed) this.#options.onFree()
+      if (!this.#closed) this.#deps.onFree()
     })
   }
 
@@ -159,7 +159,7 @@ export class BulkReceiver implements QueryBulkStream {
     this.#turn?.close()
     const query = this.#query
     this.#query = null
-    this.#options.onClosed()
+    this.#deps.onClosed()
     query?.breakOff(`the bulk stream failed (${error?.message ?? 'it was closed'})`, error)
   }
 }

@@ -16,7 +16,7 @@ import {
 import { decodeFailure } from '../wire/failures.ts'
 import { Alarm } from '../../base/alarm.ts'
 import { BulkPool } from './bulk-pool.ts'
-import type { ClientOptions } from './options.ts'
+import type { ClientDeps } from './options.ts'
 import type { ClientQuery, QueryConnection } from './query.ts'
 import { INLINE_BYTES_MAX, QUEUED_BYTES_MAX, SESSION_SEND_BYTES } from '../limits.ts'
 import { QueryTable } from '../server/query-table.ts'
@@ -24,7 +24,7 @@ import { closeWithFarSide, openWithin } from '../../base/streams/stream-lifetime
 import { QUERY_PROTOCOL } from '../types.ts'
 import type { QueryTrailer } from '../wire/types.ts'
 
-export interface ClientConnectionOptions extends ClientOptions {
+export interface ClientConnectionDeps extends ClientDeps {
   readonly target: string
   readonly onLoad: (load: LoadDigest, inFlight: number) => void
   readonly onClosed: () => void
@@ -42,7 +42,7 @@ const passedOnAsIs: ReadonlySet<string> = new Set([
 export class ClientConnection implements QueryConnection {
   /** Rejects if the target does not answer, or breaks the protocol. */
   readonly opened: Promise<void>
-  readonly #options: ClientConnectionOptions
+  readonly #deps: ClientConnectionDeps
   readonly #queries = new QueryTable<ClientQuery>()
   /** Queries that wait for the stream to open. */
   readonly #waiting = new Set<ClientQuery>()
@@ -64,10 +64,10 @@ export class ClientConnection implements QueryConnection {
   #onClosedEarly: ((error: Error) => void) | null = null
   #closed = false
 
-  constructor(options: ClientConnectionOptions) {
-    this.#options = options
-    this.#inFlightMax = options.inFlightPerTargetMax
-    this.#alarm = new Alarm(options.clock, (nowMs) => this.#handleDue(nowMs))
+  constructor(deps: ClientConnectionDeps) {
+    this.#deps = deps
+    this.#inFlightMax = deps.inFlightPerTargetMax
+    this.#alarm = new Alarm(deps.clock, (nowMs) => this.#handleDue(nowMs))
     this.opened = this.#open()
   }
 
@@ -90,7 +90,7 @@ export class ClientConnection implements QueryConnection {
 
   /** Opens the stream, exchanges Hello, and sends the waiting queries. */
   async #open(): Promise<void> {
-    const { clock, target, openTimeoutMs } = this.#options
+    const { clock, target, openTimeoutMs } = this.#deps
     const tooSlow = new MeshError(
       'ERR_PEER_UNREACHABLE',
       `no query stream to ${target} within ${openTimeoutMs} ms`,
@@ -101,7 +101,7 @@ export class ClientConnection implements QueryConnection {
     })
     try {
       const stream = await openWithin(
-        (signal) => this.#options.open(target, QUERY_PROTOCOL, signal),
+        (signal) => this.#deps.open(target, QUERY_PROTOCOL, signal),
         this.#opening.signal,
       )
       if (this.#isShut()) {
@@ -200,13 +200,13 @@ export class ClientConnection implements QueryConnection {
         try {
           if (!this.#closed) reader.push(chunk)
         } catch (error) {
-          this.#options.log?.warn(
-            { target: this.#options.target, error: String(error) },
+          this.#deps.log?.warn(
+            { target: this.#deps.target, error: String(error) },
             'query stream aborted: the server broke the protocol',
           )
           const broken = new MeshError(
             'ERR_PROTOCOL',
-            `${this.#options.target} broke the query protocol`,
+            `${this.#deps.target} broke the query protocol`,
             { cause: error },
           )
           reject(broken)
@@ -218,29 +218,26 @@ export class ClientConnection implements QueryConnection {
   }
 
   #ready(hello: Hello): void {
-    const { clock, idleMs } = this.#options
+    const { clock, idleMs } = this.#deps
     if (hello.inFlightMax > 0) this.#inFlightMax = Math.min(this.#inFlightMax, hello.inFlightMax)
     this.#requestBytesMax = hello.requestBytesMax ?? FRAME_BYTES_MAX
     this.#bulk = new BulkPool({
-      ...this.#options,
+      ...this.#deps,
       token: hello.token,
       onEnd: (end) => this.#reportLoad(decodeTrailer(end), end.inFlight),
     })
     // One periodic check is cheaper than a timer that every query resets.
-    const lookWhetherIdle = (): void => {
+    const checkIdle = (): void => {
       const isIdle = this.inFlight === 0 && this.#requests === this.#requestsSeen
       this.#requestsSeen = this.#requests
-      if (!isIdle) this.#idleTimer = clock.setTimer(idleMs, lookWhetherIdle)
+      if (!isIdle) this.#idleTimer = clock.setTimer(idleMs, checkIdle)
       else
         this.close(new MeshError('ERR_NODE_STOPPED', 'the stream was idle')).catch(
           (error: unknown) =>
-            this.#options.log?.debug(
-              { error: String(error) },
-              'closing an idle query stream failed',
-            ),
+            this.#deps.log?.debug({ error: String(error) }, 'closing an idle query stream failed'),
         )
     }
-    this.#idleTimer = clock.setTimer(idleMs, lookWhetherIdle)
+    this.#idleTimer = clock.setTimer(idleMs, checkIdle)
     for (const query of [...this.#waiting]) {
       this.#waiting.delete(query)
       this.#send(query, Math.max(1, query.deadlineMs - clock.nowMs()))
@@ -304,7 +301,7 @@ export class ClientConnection implements QueryConnection {
     if (failure.id !== 0) return this.#queries.get(failure.id)?.fail(decodeFailure(failure))
     // The server is closing the stream. It has not started any query that has no response yet. The
     // next query opens another stream.
-    this.#options.onClosed()
+    this.#deps.onClosed()
     for (const query of this.#queries.values())
       if (!query.hasResponse) query.fail(decodeFailure(failure))
   }
@@ -324,7 +321,7 @@ export class ClientConnection implements QueryConnection {
   }
 
   #reportLoad(trailer: QueryTrailer | null, inFlight: number): void {
-    if (trailer !== null && trailer.load !== null) this.#options.onLoad(trailer.load, inFlight)
+    if (trailer !== null && trailer.load !== null) this.#deps.onLoad(trailer.load, inFlight)
   }
 
   /**
@@ -339,14 +336,11 @@ export class ClientConnection implements QueryConnection {
     this.#opening.abort(error)
     this.#writer?.close()
     this.#bulk?.close()
-    this.#options.onClosed()
+    this.#deps.onClosed()
     for (const query of [...this.#waiting, ...this.#queries.values()]) {
       if (asIs) query.stop(error as MeshError)
       else
-        query.breakOff(
-          `the query stream to ${this.#options.target} failed (${error.message})`,
-          error,
-        )
+        query.breakOff(`the query stream to ${this.#deps.target} failed (${error.message})`, error)
     }
   }
 }

@@ -9,7 +9,7 @@ import { MeshError, notStarted, toMeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { ClientConnection } from './connection.ts'
-import { CLIENT_LIMITS, type ClientLimits, type ClientOptions } from './options.ts'
+import { CLIENT_LIMITS, type ClientLimits, type ClientDeps } from './options.ts'
 import { ClientQuery } from './query.ts'
 import type { Compression } from '../compression.ts'
 import type { QueryResponse } from '../types.ts'
@@ -18,7 +18,7 @@ import { unlessAborted } from '../../base/unless-aborted.ts'
 
 export interface QueryConnectionsOptions extends Partial<ClientLimits> {
   /** Opens a stream to a peer, or to a local socket. */
-  readonly open: ClientOptions['open']
+  readonly open: ClientDeps['open']
   /** Without it, the client requests no compressed batches. */
   readonly compression?: Compression
   readonly clock?: Clock
@@ -28,7 +28,7 @@ export interface QueryConnectionsOptions extends Partial<ClientLimits> {
 export type PeerLoadHandler = (target: string, load: LoadDigest, inFlight: number) => void
 
 export class QueryConnections {
-  readonly #options: ClientOptions
+  readonly #deps: ClientDeps
   readonly #compression: Compression | null
   readonly #connections = new Map<string, ClientConnection>()
   readonly #loadHandlers: PeerLoadHandler[] = []
@@ -36,7 +36,7 @@ export class QueryConnections {
 
   constructor({ compression, clock, log, ...options }: QueryConnectionsOptions) {
     this.#compression = compression ?? null
-    this.#options = { ...CLIENT_LIMITS, ...options, clock: clock ?? systemClock, log: log ?? null }
+    this.#deps = { ...CLIENT_LIMITS, ...options, clock: clock ?? systemClock, log: log ?? null }
   }
 
   /**
@@ -72,7 +72,7 @@ export class QueryConnections {
     // A relayed request already names the codecs of its sender, which decompresses the response.
     const receiver =
       (request.compressions ?? 0) === 0 ? (this.#compression?.receiver(target) ?? null) : null
-    const query = new ClientQuery(this.#options.clock, request, signal ?? null, receiver)
+    const query = new ClientQuery(this.#deps.clock, request, signal ?? null, receiver)
     connection.start(query)
     return query.response
   }
@@ -120,7 +120,7 @@ export class QueryConnections {
     if (known !== undefined && !known.isClosed) return known
     const connection: ClientConnection = new ClientConnection({
       target,
-      ...this.#options,
+      ...this.#deps,
       onLoad: (load, inFlight) => {
         for (const handler of this.#loadHandlers) handler(target, load, inFlight)
       },

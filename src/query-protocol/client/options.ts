@@ -34,14 +34,14 @@ export const CLIENT_LIMITS: ClientLimits = {
 }
 
 /** The limits and dependencies that a client's connections and bulk streams share. */
-export interface ClientOptions extends ClientLimits {
+export interface ClientDeps extends ClientLimits {
   readonly open: (target: string, protocol: string, signal: AbortSignal) => Promise<ByteStream>
   readonly clock: Clock
   readonly log: Log | null
 }
 
 /** The dependencies that the bulk streams of one connection share. */
-export interface BulkOptions extends ClientOptions {
+export interface BulkDeps extends ClientDeps {
   readonly target: string
   /** Token of the session, from Hello. */
   readonly token: Uint8Array

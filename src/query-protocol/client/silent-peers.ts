@@ -8,7 +8,7 @@
  */
 import type { Clock, Timer } from '../../base/clock.ts'
 
-export interface SilentPeersParts {
+export interface SilentPeersDeps {
   /** Resolves when the peer responds; rejects after some seconds without a response. */
   readonly ping: (peerId: string) => Promise<unknown>
   /** Usual round-trip time; null while unknown. */
@@ -23,7 +23,7 @@ interface Wait {
   readonly onSilent: () => void
 }
 
-interface Pulse {
+interface PeerState {
   /** Queries that wait for the peer, oldest first. */
   readonly waits: Set<Wait>
   /** Time of the last response, or of the end of a failed ping. */
@@ -35,31 +35,31 @@ interface Pulse {
   silentSinceMs: number | null
 }
 
-const LOOK_EVERY_MS = 150
+const CHECK_INTERVAL_MS = 150
 /** A peer is pinged after this time without a first row or a ping response. */
 const PING_AFTER_MS = 300
 /** Default ping timeout. With the two times above, detection stays below 1 s. */
 const ANSWER_MS = 400
 const ROUND_TRIPS = 4
 /** The ping timeout grows to this multiple of the slowest recent ping. */
-const PATIENCE = 3
-const PATIENCE_MS_MAX = 5_000
+const SLOW_PING_FACTOR = 3
+const SLOW_PING_MS_MAX = 5_000
 /** The slowest ping's time decays by this factor with each later ping. */
-const FORGETTING = 0.7
+const SLOW_PING_DECAY = 0.7
 /** Drop the record after 60 s: SWIM has decided by then. */
 const FORGET_MS = 60_000
 
 export class SilentPeers {
-  readonly #parts: SilentPeersParts
-  readonly #pulses = new Map<string, Pulse>()
-  #isLooking = false
+  readonly #deps: SilentPeersDeps
+  readonly #peers = new Map<string, PeerState>()
+  #isCheckScheduled = false
 
-  constructor(parts: SilentPeersParts) {
-    this.#parts = parts
+  constructor(deps: SilentPeersDeps) {
+    this.#deps = deps
   }
 
   isSilent(peerId: string): boolean {
-    return (this.#pulses.get(peerId)?.silentSinceMs ?? null) !== null
+    return (this.#peers.get(peerId)?.silentSinceMs ?? null) !== null
   }
 
   /**
@@ -67,94 +67,94 @@ export class SilentPeers {
    * responded. `onSilent` is called once if the peer hangs, at once if that is known already.
    */
   watch(peerId: string, onSilent: () => void): (hasAnswered: boolean) => void {
-    const nowMs = this.#parts.clock.nowMs()
-    let pulse = this.#pulses.get(peerId)
-    if (pulse === undefined) {
-      pulse = {
+    const nowMs = this.#deps.clock.nowMs()
+    let peer = this.#peers.get(peerId)
+    if (peer === undefined) {
+      peer = {
         waits: new Set(),
         heardMs: -Infinity,
         slowestMs: 0,
         isPinged: false,
         silentSinceMs: null,
       }
-      this.#pulses.set(peerId, pulse)
+      this.#peers.set(peerId, peer)
     }
-    const watched = pulse
+    const watched = peer
     const { waits, silentSinceMs } = watched
     const wait = { sinceMs: nowMs, onSilent }
     if (silentSinceMs === null) waits.add(wait)
     else onSilent()
-    this.#look()
+    this.#scheduleCheck()
     return (hasAnswered) => {
       waits.delete(wait)
-      if (hasAnswered) watched.heardMs = this.#parts.clock.nowMs()
+      if (hasAnswered) watched.heardMs = this.#deps.clock.nowMs()
     }
   }
 
   /** Schedules the next check. All queries share one timer, because most end before it fires. */
-  #look(): void {
-    if (this.#isLooking) return
-    this.#isLooking = true
-    this.#parts.clock.setTimer(LOOK_EVERY_MS, () => {
-      this.#isLooking = false
+  #scheduleCheck(): void {
+    if (this.#isCheckScheduled) return
+    this.#isCheckScheduled = true
+    this.#deps.clock.setTimer(CHECK_INTERVAL_MS, () => {
+      this.#isCheckScheduled = false
       let isNeeded = false
-      for (const [peerId, pulse] of this.#pulses) isNeeded = this.#lookAt(peerId, pulse) || isNeeded
-      if (isNeeded) this.#look()
+      for (const [peerId, pulse] of this.#peers) isNeeded = this.#check(peerId, pulse) || isNeeded
+      if (isNeeded) this.#scheduleCheck()
     })
   }
 
   /** Pings the peer if that is due. Returns false if it needs no further check. */
-  #lookAt(peerId: string, pulse: Pulse): boolean {
-    const { waits, heardMs, silentSinceMs, isPinged } = pulse
-    const nowMs = this.#parts.clock.nowMs()
+  #check(peerId: string, peer: PeerState): boolean {
+    const { waits, heardMs, silentSinceMs, isPinged } = peer
+    const nowMs = this.#deps.clock.nowMs()
     const [oldest] = waits
     if (isPinged) return true
     const isUnused = oldest === undefined
     if ((isUnused || silentSinceMs !== null) && nowMs - (silentSinceMs ?? heardMs) >= FORGET_MS) {
-      this.#pulses.delete(peerId)
+      this.#peers.delete(peerId)
       return false
     }
     if (isUnused && silentSinceMs === null) return false
     if (nowMs - Math.max(heardMs, oldest?.sinceMs ?? -Infinity) >= PING_AFTER_MS)
-      void this.#ping(peerId, pulse)
+      void this.#ping(peerId, peer)
     return true
   }
 
-  async #ping(peerId: string, pulse: Pulse): Promise<void> {
-    const { clock, ping, latencyTo, answerMs = ANSWER_MS } = this.#parts
+  async #ping(peerId: string, peer: PeerState): Promise<void> {
+    const { clock, ping, latencyTo, answerMs = ANSWER_MS } = this.#deps
     const sentMs = clock.nowMs()
     const limitMs = Math.max(
       answerMs + ROUND_TRIPS * (latencyTo(peerId) ?? 0),
-      Math.min(PATIENCE_MS_MAX, PATIENCE * pulse.slowestMs),
+      Math.min(SLOW_PING_MS_MAX, SLOW_PING_FACTOR * peer.slowestMs),
     )
     let timer: Timer | null = null
     const wait = (dueMs: number): void => {
       timer = clock.setTimer(dueMs - clock.nowMs(), () => {
         // A late timer means that this process was too busy to read the response: wait longer.
-        if (clock.nowMs() - dueMs > LOOK_EVERY_MS) wait(clock.nowMs() + LOOK_EVERY_MS)
-        else if (pulse.heardMs > sentMs && pulse.heardMs + limitMs > clock.nowMs())
-          wait(pulse.heardMs + limitMs)
-        else this.#handleSilence(pulse, sentMs)
+        if (clock.nowMs() - dueMs > CHECK_INTERVAL_MS) wait(clock.nowMs() + CHECK_INTERVAL_MS)
+        else if (peer.heardMs > sentMs && peer.heardMs + limitMs > clock.nowMs())
+          wait(peer.heardMs + limitMs)
+        else this.#handleSilence(peer, sentMs)
       })
     }
     wait(sentMs + limitMs)
-    pulse.isPinged = true
+    peer.isPinged = true
     try {
       await ping(peerId)
-      pulse.silentSinceMs = null
+      peer.silentSinceMs = null
     } catch {
-      this.#handleSilence(pulse, sentMs)
+      this.#handleSilence(peer, sentMs)
     }
     ;(timer as Timer | null)?.cancel()
-    pulse.isPinged = false
-    pulse.heardMs = clock.nowMs()
-    pulse.slowestMs = Math.max(pulse.heardMs - sentMs, FORGETTING * pulse.slowestMs)
+    peer.isPinged = false
+    peer.heardMs = clock.nowMs()
+    peer.slowestMs = Math.max(peer.heardMs - sentMs, SLOW_PING_DECAY * peer.slowestMs)
   }
 
-  #handleSilence(pulse: Pulse, sinceMs: number): void {
-    pulse.silentSinceMs ??= sinceMs
-    const waits = [...pulse.waits]
-    pulse.waits.clear()
+  #handleSilence(peer: PeerState, sinceMs: number): void {
+    peer.silentSinceMs ??= sinceMs
+    const waits = [...peer.waits]
+    peer.waits.clear()
     for (const { onSilent } of waits) onSilent()
   }
 }

@@ -21,11 +21,11 @@ export function encodeArrowBatch(
   rows: number,
 ): Uint8Array {
   const nodes: number[] = []
-  const places: number[] = []
+  const bufferRanges: number[] = []
   const parts: Uint8Array[] = []
   let bodyBytes = 0
-  const place = (part: Uint8Array): void => {
-    places.push(bodyBytes, part.length)
+  const addBuffer = (part: Uint8Array): void => {
+    bufferRanges.push(bodyBytes, part.length)
     parts.push(part)
     bodyBytes += (part.length + 7) & ~7
   }
@@ -37,20 +37,22 @@ export function encodeArrowBatch(
       layout.kind === 'null' ? length : layout.kind === 'union' ? 0 : column.nullCount,
     )
     if (layout.kind !== 'null' && layout.kind !== 'union')
-      place(column.validity === null ? NO_BYTES : column.validity.subarray(0, (length + 7) >> 3))
+      addBuffer(
+        column.validity === null ? NO_BYTES : column.validity.subarray(0, (length + 7) >> 3),
+      )
     if (hasOffsets(layout)) {
       const offsets = column.offsets as Int32Array
-      place(new Uint8Array(offsets.buffer, offsets.byteOffset, (length + 1) * 4))
+      addBuffer(new Uint8Array(offsets.buffer, offsets.byteOffset, (length + 1) * 4))
     }
     const dataBytes = dataLength(field, column)
-    if (dataBytes !== null) place((column.data as Uint8Array).subarray(0, dataBytes))
+    if (dataBytes !== null) addBuffer((column.data as Uint8Array).subarray(0, dataBytes))
     for (let i = 0; i < field.children.length; i++)
       visit(field.children[i] as ColumnField, column.children[i] as ColumnData)
   }
   for (let i = 0; i < fields.length; i++) visit(fields[i] as ColumnField, columns[i] as ColumnData)
 
   const builder = new FlatBuilder()
-  const buffers = builder.int64PairVector(places)
+  const buffers = builder.int64PairVector(bufferRanges)
   const nodeVector = builder.int64PairVector(nodes)
   builder.startTable(5)
   builder.putInt64(0, rows)
@@ -60,7 +62,7 @@ export function encodeArrowBatch(
   const message = encapsulate(metadata, bodyBytes)
   const body = message.length - bodyBytes
   for (let i = 0; i < parts.length; i++)
-    message.set(parts[i] as Uint8Array, body + (places[i * 2] as number))
+    message.set(parts[i] as Uint8Array, body + (bufferRanges[i * 2] as number))
   return message
 }
 
@@ -88,7 +90,7 @@ export function decodeArrowBatch(
     const rows = header.size(0)
     if (fields.length === 0 && rows > 0) throw garbled('it has rows without columns')
     const nodes = header.sizePairs(1)
-    const places = header.sizePairs(2)
+    const bufferRanges = header.sizePairs(2)
     // Typed arrays need aligned positions, which bytes from a stream seldom have. A Buffer's
     // slice() would not copy.
     const aligned =
@@ -96,11 +98,11 @@ export function decodeArrowBatch(
         ? bytes.subarray(bodyStart)
         : new Uint8Array(bytes.subarray(bodyStart))
     let nodeIndex = 0
-    let placeIndex = 0
+    let rangeIndex = 0
     const take = (bytesMin: number): Uint8Array => {
-      const start = places[placeIndex]
-      const length = places[placeIndex + 1]
-      placeIndex += 2
+      const start = bufferRanges[rangeIndex]
+      const length = bufferRanges[rangeIndex + 1]
+      rangeIndex += 2
       if (start === undefined || length === undefined) throw garbled('a column has too few buffers')
       if (start % 8 !== 0 || start + length > bodyBytes || length < bytesMin)
         throw garbled('a buffer is too short or lies outside')
@@ -138,7 +140,7 @@ export function decodeArrowBatch(
       return { length, nullCount, validity, offsets, data, children }
     }
     const columns = fields.map((field) => read(field, rows))
-    if (nodeIndex !== nodes.length || placeIndex !== places.length)
+    if (nodeIndex !== nodes.length || rangeIndex !== bufferRanges.length)
       throw garbled('it has more columns than its header')
     return { rows, columns }
   })

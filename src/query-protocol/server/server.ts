@@ -134,7 +134,7 @@ export class QueryServer {
    * Serves a stream until it closes. Never throws, whatever the other side sends. With
    * `hasReservedSlot` the stream does not count against `localClientsMax`.
    */
-  accept(stream: ByteStream, hasOwnPlace = stream.remote.kind !== 'local-client'): void {
+  accept(stream: ByteStream, hasReservedSlot = stream.remote.kind !== 'local-client'): void {
     const { clock, counters, log } = this.#context
     counters.streamsAccepted++
     let handler: StreamHandler | null = null
@@ -153,7 +153,7 @@ export class QueryServer {
     const isAllowed = (frame: Frame, frameBytes: number): boolean => {
       if (handler !== null) return handler.onFrame(frame, frameBytes)
       timer.cancel()
-      handler = this.#open(stream, writer, frame, hasOwnPlace)
+      handler = this.#open(stream, writer, frame, hasReservedSlot)
       return handler !== null
     }
     const reader = new FrameReader((bytes) => {
@@ -255,10 +255,10 @@ export class QueryServer {
     stream: ByteStream,
     writer: FrameWriter,
     frame: Frame,
-    hasOwnPlace: boolean,
+    hasReservedSlot: boolean,
   ): StreamHandler | null {
     if (frame.hello !== undefined)
-      return this.#openSession(stream, writer, frame.hello.wireVersion, hasOwnPlace)
+      return this.#openSession(stream, writer, frame.hello.wireVersion, hasReservedSlot)
     if (frame.attach !== undefined) return this.#openBulk(stream, writer, frame.attach)
     return null
   }
@@ -267,7 +267,7 @@ export class QueryServer {
     stream: ByteStream,
     writer: FrameWriter,
     wireVersion: number,
-    hasOwnPlace: boolean,
+    hasReservedSlot: boolean,
   ): StreamHandler {
     const { log, counters, inFlightPerStreamMax: inFlightMax } = this.#context
     if (this.#closed) {
@@ -295,9 +295,9 @@ export class QueryServer {
       })
       return closedStream
     }
-    if (!hasOwnPlace && this.#localClients >= this.#localClientsMax)
+    if (!hasReservedSlot && this.#localClients >= this.#localClientsMax)
       return refuseSession(this.#context, stream, writer, tooManyClients(this.#localClients))
-    if (!hasOwnPlace) this.#localClients++
+    if (!hasReservedSlot) this.#localClients++
     writer.sendBytes = SESSION_SEND_BYTES
     const session = new ServerSession(this.#context, stream, writer)
     const key = token.toString('hex')
@@ -306,7 +306,7 @@ export class QueryServer {
       onFrame: (next, frameBytes) => session.handleFrame(next, frameBytes),
       onClosed: () => {
         this.#sessions.delete(key)
-        if (!hasOwnPlace) this.#localClients--
+        if (!hasReservedSlot) this.#localClients--
         session.handleClosed()
       },
       onUnblocked: () => session.handleUnblocked(),

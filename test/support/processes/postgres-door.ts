@@ -36,7 +36,7 @@ export async function openDoor(url: string): Promise<Door> {
   } as unknown as PostgresInspection
   const source: LinkSource = {
     isSplit: () => engine.role !== 'primary',
-    take: ({ access, receiver, signal }) => engine.lend(receiver, signal, access),
+    take: ({ access, receiver, signal }) => engine.borrow(receiver, signal, access),
     statements: new StatementAccess((sql) => engine.classify(sql)),
   }
   const sockets = new Set<Socket>()

@@ -19,9 +19,9 @@ import type { EngineThreads } from './engine-threads.ts'
 import { interruptible } from './interruptible.ts'
 
 /** Grace period for a batch that is being computed when its reader abandons the result. */
-const LEAVE_GRACE_MS = 1_000
+const ABANDON_GRACE_MS = 1_000
 
-export interface DuckDbTransactionOptions {
+export interface DuckDbTransactionDeps {
   readonly connection: EngineConnection
   readonly access: Access
   readonly signal: AbortSignal
@@ -35,7 +35,7 @@ export interface DuckDbTransactionOptions {
 }
 
 export class DuckDbTransaction implements EngineTransaction {
-  readonly #options: DuckDbTransactionOptions
+  readonly #deps: DuckDbTransactionDeps
   readonly #onAbort = (): void => {
     void this.rollback()
   }
@@ -44,13 +44,13 @@ export class DuckDbTransaction implements EngineTransaction {
   #leavesState = false
   #ending: Promise<void> | null = null
 
-  private constructor(options: DuckDbTransactionOptions) {
-    this.#options = options
+  private constructor(deps: DuckDbTransactionDeps) {
+    this.#deps = deps
   }
 
   /** @throws MeshError; the connection is released then */
-  static async begin(options: DuckDbTransactionOptions): Promise<DuckDbTransaction> {
-    const { connection, access, signal, threads, release, translate } = options
+  static async begin(deps: DuckDbTransactionDeps): Promise<DuckDbTransaction> {
+    const { connection, access, signal, threads, release, translate } = deps
     try {
       await threads.run(signal, async () => {
         await connection.frame(access === 'read' ? 'begin' : 'beginWrite')
@@ -60,7 +60,7 @@ export class DuckDbTransaction implements EngineTransaction {
       release('dirty')
       throw translate(error)
     }
-    const transaction = new DuckDbTransaction(options)
+    const transaction = new DuckDbTransaction(deps)
     if (signal.aborted) {
       await transaction.rollback()
       throw cancelledError({ started: 'no' })
@@ -70,10 +70,10 @@ export class DuckDbTransaction implements EngineTransaction {
   }
 
   async execute(request: EngineRequest): Promise<EngineResult> {
-    if (this.#statement?.isLeft === true) await this.#statement.ended
-    this.#checkRoom()
+    if (this.#statement?.isAbandoned === true) await this.#statement.ended
+    this.#checkIdle()
     const statement = new TransactionStatement({
-      ...this.#options,
+      ...this.#deps,
       signal: request.signal,
       onEnded: (leavesState) => {
         this.#leavesState ||= leavesState
@@ -85,7 +85,7 @@ export class DuckDbTransaction implements EngineTransaction {
     })
     this.#statement = statement
     try {
-      return await this.#options.start(statement, request)
+      return await this.#deps.start(statement, request)
     } catch (error) {
       this.#isBroken = true
       await statement.end()
@@ -94,16 +94,16 @@ export class DuckDbTransaction implements EngineTransaction {
   }
 
   /** Throws unless a statement may start. The caller must start it in the same event loop turn. */
-  #checkRoom(): void {
+  #checkIdle(): void {
     if (this.#ending !== null) throw transactionEndedError()
     if (this.#isBroken) throw abortedError()
     if (this.#statement !== null) throw transactionBusyError()
   }
 
   async commit(): Promise<void> {
-    if (this.#statement?.isLeft === true) await this.#statement.ended
+    if (this.#statement?.isAbandoned === true) await this.#statement.ended
     try {
-      this.#checkRoom()
+      this.#checkIdle()
     } catch (error) {
       if (this.#isBroken) await this.rollback()
       throw error
@@ -114,7 +114,7 @@ export class DuckDbTransaction implements EngineTransaction {
   }
 
   async #commit(): Promise<void> {
-    const { connection, signal, threads, release, translate } = this.#options
+    const { connection, signal, threads, release, translate } = this.#deps
     signal.removeEventListener('abort', this.#onAbort)
     try {
       await threads.run(new AbortController().signal, () => connection.frame('commit'))
@@ -131,7 +131,7 @@ export class DuckDbTransaction implements EngineTransaction {
   }
 
   async #rollBack(): Promise<void> {
-    const { connection, signal, threads, release, log } = this.#options
+    const { connection, signal, threads, release, log } = this.#deps
     signal.removeEventListener('abort', this.#onAbort)
     const statement = this.#statement
     statement?.interrupt()
@@ -151,10 +151,7 @@ export class DuckDbTransaction implements EngineTransaction {
   }
 }
 
-interface StatementOptions extends Pick<
-  DuckDbTransactionOptions,
-  'connection' | 'threads' | 'signal'
-> {
+interface StatementDeps extends Pick<DuckDbTransactionDeps, 'connection' | 'threads' | 'signal'> {
   readonly onEnded: (leavesState: boolean) => void
   readonly onBroken: () => void
 }
@@ -163,45 +160,45 @@ interface StatementOptions extends Pick<
 export class TransactionStatement {
   /** Resolves when the statement has stopped running. */
   readonly ended: Promise<void>
-  readonly #options: StatementOptions
+  readonly #deps: StatementDeps
   readonly #resolveEnded: () => void
   /**
    * Interrupts the running call. Once rows are streaming, it aborts only after the grace period.
    */
   readonly #stop = new AbortController()
   readonly #onAbort = (): void => {
-    this.#leave()
+    this.#abandon()
   }
   #grace: NodeJS.Timeout | undefined
   #result: OpenResult | null = null
   #leavesState = false
   #isStreaming = false
-  #isLeft = false
+  #isAbandoned = false
   #isOver = false
   #calls = 0
 
-  constructor(options: StatementOptions) {
-    this.#options = options
+  constructor(deps: StatementDeps) {
+    this.#deps = deps
     const { promise, resolve } = Promise.withResolvers<void>()
     this.ended = promise
     this.#resolveEnded = resolve
-    options.signal.addEventListener('abort', this.#onAbort, { once: true })
-    if (options.signal.aborted) this.#leave()
+    deps.signal.addEventListener('abort', this.#onAbort, { once: true })
+    if (deps.signal.aborted) this.#abandon()
   }
 
   get signal(): AbortSignal {
-    return this.#options.signal
+    return this.#deps.signal
   }
 
   /** Whether the reader has abandoned the result. */
-  get isLeft(): boolean {
-    return this.#isLeft
+  get isAbandoned(): boolean {
+    return this.#isAbandoned
   }
 
   /** @throws MeshError ERR_QUERY_CANCELLED; the engine's own error */
   async call<T>(work: (connection: duckdb.Connection) => Promise<T>): Promise<T> {
-    const { connection, threads, onBroken } = this.#options
-    if (this.#isLeft || this.#isOver) throw cancelledError()
+    const { connection, threads, onBroken } = this.#deps
+    if (this.#isAbandoned || this.#isOver) throw cancelledError()
     this.#calls++
     try {
       return await threads.run(this.#stop.signal, () =>
@@ -212,7 +209,7 @@ export class TransactionStatement {
       throw error
     } finally {
       this.#calls--
-      if (this.#isLeft) void this.end()
+      if (this.#isAbandoned) void this.end()
     }
   }
 
@@ -222,7 +219,7 @@ export class TransactionStatement {
   }
 
   /** Marks the first rows as delivered: from now on, abandoning the result is harmless. */
-  streams(): void {
+  markStreaming(): void {
     this.#isStreaming = true
   }
 
@@ -243,42 +240,42 @@ export class TransactionStatement {
 
   /** Stops the statement at once, even if that breaks the transaction. */
   interrupt(): void {
-    this.#isLeft = true
+    this.#isAbandoned = true
     this.#stop.abort()
     if (this.#calls === 0) void this.end()
   }
 
   /** Breaks the transaction because the result cannot be delivered, unless it was abandoned. */
   fail(): void {
-    if (!this.#isLeft) this.#options.onBroken()
+    if (!this.#isAbandoned) this.#deps.onBroken()
   }
 
   /** Ends the statement. Idempotent. The connection's next statement closes any open stream. */
   end(): Promise<void> {
-    if (this.#calls > 0) this.#leave()
+    if (this.#calls > 0) this.#abandon()
     else if (!this.#isOver) {
       this.#isOver = true
       clearTimeout(this.#grace)
-      this.#options.signal.removeEventListener('abort', this.#onAbort)
+      this.#deps.signal.removeEventListener('abort', this.#onAbort)
       this.#result?.leave()
       this.#result = null
-      this.#options.onEnded(this.#leavesState)
+      this.#deps.onEnded(this.#leavesState)
       this.#resolveEnded()
     }
     return this.ended
   }
 
-  #leave(): void {
-    if (this.#isLeft || this.#isOver) return
-    this.#isLeft = true
+  #abandon(): void {
+    if (this.#isAbandoned || this.#isOver) return
+    this.#isAbandoned = true
     if (!this.#isStreaming) {
       // Break the transaction now: the next statement may arrive before this one has failed.
-      this.#options.onBroken()
+      this.#deps.onBroken()
       this.#stop.abort()
     } else if (this.#calls > 0)
       this.#grace = setTimeout(() => {
         this.#stop.abort()
-      }, LEAVE_GRACE_MS)
+      }, ABANDON_GRACE_MS)
     if (this.#calls === 0) void this.end()
   }
 }

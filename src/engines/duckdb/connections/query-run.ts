@@ -14,7 +14,7 @@ import type { EngineConnection } from './engine-connection.ts'
 import type { EngineThreads } from './engine-threads.ts'
 import { interruptible } from './interruptible.ts'
 
-export interface QueryRunOptions {
+export interface QueryRunDeps {
   readonly connection: EngineConnection
   readonly signal: AbortSignal
   readonly threads: EngineThreads
@@ -23,7 +23,7 @@ export interface QueryRunOptions {
 }
 
 export class QueryRun {
-  readonly #options: QueryRunOptions
+  readonly #deps: QueryRunDeps
   readonly #onAbort: () => void
   #result: OpenResult | null = null
   #inTransaction = false
@@ -35,24 +35,24 @@ export class QueryRun {
   #leaving: AbortController | null = null
   #callSignal: AbortSignal
 
-  constructor(options: QueryRunOptions) {
-    this.#options = options
-    this.#callSignal = options.signal
+  constructor(deps: QueryRunDeps) {
+    this.#deps = deps
+    this.#callSignal = deps.signal
     // Between two pulls only this listener sees the abort. During a call, the call fails and its
     // caller ends the run.
     this.#onAbort = () => {
       if (this.#calls === 0) void this.end()
     }
-    options.signal.addEventListener('abort', this.#onAbort, { once: true })
+    deps.signal.addEventListener('abort', this.#onAbort, { once: true })
   }
 
   get signal(): AbortSignal {
-    return this.#options.signal
+    return this.#deps.signal
   }
 
   /** @throws MeshError ERR_QUERY_CANCELLED; the engine's own error */
   async call<T>(work: (connection: duckdb.Connection) => Promise<T>): Promise<T> {
-    const { connection, threads } = this.#options
+    const { connection, threads } = this.#deps
     const signal = this.#callSignal
     if (signal.aborted || this.#ending !== null) throw cancelledError()
     this.#calls++
@@ -70,7 +70,7 @@ export class QueryRun {
    */
   async begin(): Promise<void> {
     this.#inTransaction = true
-    await this.call(() => this.#options.connection.frame('begin'))
+    await this.call(() => this.#deps.connection.frame('begin'))
   }
 
   opened(result: OpenResult, leavesState: boolean): void {
@@ -93,15 +93,15 @@ export class QueryRun {
     if (this.#ahead !== null || this.#ending !== null) return
     if (this.#leaving === null) {
       this.#leaving = new AbortController()
-      this.#callSignal = AbortSignal.any([this.#options.signal, this.#leaving.signal])
+      this.#callSignal = AbortSignal.any([this.#deps.signal, this.#leaving.signal])
     }
     this.#ahead = this.#fetch()
     // The next `fetch` reports a failure. After a cancellation no `fetch` may follow, and the
     // interrupt may have come too late, so end the run here.
-    const endIfLeft = (): void => {
-      if (this.#options.signal.aborted) void this.end()
+    const endIfAborted = (): void => {
+      if (this.#deps.signal.aborted) void this.end()
     }
-    this.#ahead.then(endIfLeft, endIfLeft)
+    this.#ahead.then(endIfAborted, endIfAborted)
   }
 
   handleChunk(bytes: number): void {
@@ -118,7 +118,7 @@ export class QueryRun {
   }
 
   async #end(): Promise<void> {
-    const { signal, release } = this.#options
+    const { signal, release } = this.#deps
     signal.removeEventListener('abort', this.#onAbort)
     const ahead = this.#ahead
     this.#ahead = null
@@ -139,7 +139,7 @@ export class QueryRun {
 
   /** Closes the connection's open stream by running a new statement. Returns whether it worked. */
   async #finish(step: 'rollback' | 'closeStream'): Promise<boolean> {
-    const { connection, threads, log } = this.#options
+    const { connection, threads, log } = this.#deps
     try {
       connection.interrupt()
       await threads.run(new AbortController().signal, () => connection.frame(step))

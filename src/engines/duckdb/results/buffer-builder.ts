@@ -38,7 +38,7 @@ export abstract class BufferBuilder implements ColumnBuilder {
 }
 
 /** Larger offset buffers are not reused. Only lists with many items need them. */
-const OFFSETS_KEPT_MAX = 1 << 18
+const REUSED_OFFSETS_MAX = 1 << 18
 
 export abstract class PositionedBuilder extends BufferBuilder {
   #offsets = new Int32Array(64)
@@ -60,7 +60,7 @@ export abstract class PositionedBuilder extends BufferBuilder {
 
   override take(): ColumnData {
     const offsets = this.#offsets.subarray(0, this.written + 1)
-    if (this.#offsets.length > OFFSETS_KEPT_MAX) this.#offsets = new Int32Array(64)
+    if (this.#offsets.length > REUSED_OFFSETS_MAX) this.#offsets = new Int32Array(64)
     this.written = 0
     return { ...this.validity.take(), offsets, data: this.data.take(), children: [] }
   }

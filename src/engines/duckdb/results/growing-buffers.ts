@@ -21,7 +21,7 @@ export function rowsEnd(rows: Rows): number {
 }
 
 /** A buffer that has grown beyond this size is not reused for the next batch. */
-const keptBytesMax = 1 << 20
+const REUSED_BYTES_MAX = 1 << 20
 
 export class ByteBuffer {
   bytes: Uint8Array = new Uint8Array(64)
@@ -38,7 +38,7 @@ export class ByteBuffer {
 
   take(): Uint8Array {
     const taken = this.bytes.subarray(0, this.length)
-    if (this.bytes.length > keptBytesMax) this.bytes = new Uint8Array(64)
+    if (this.bytes.length > REUSED_BYTES_MAX) this.bytes = new Uint8Array(64)
     this.length = 0
     return taken
   }

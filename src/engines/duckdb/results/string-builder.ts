@@ -30,7 +30,7 @@ export class StringBuilder extends PositionedBuilder {
     const { data } = this
     const { indices, start, count } = rows
     let at = data.length
-    let view = this.#room((count + 1) * INLINE_BYTES_MAX)
+    let view = this.#reserve((count + 1) * INLINE_BYTES_MAX)
     let heap: HeapStrings | null = null
     for (let i = 0; i < count; i++) {
       const row = indices === null ? start + i : (indices[i] as number)
@@ -39,7 +39,7 @@ export class StringBuilder extends PositionedBuilder {
         if (length <= INLINE_BYTES_MAX) {
           if (at + INLINE_BYTES_MAX > view.byteLength) {
             data.length = at
-            view = this.#room((count - i + 1) * INLINE_BYTES_MAX)
+            view = this.#reserve((count - i + 1) * INLINE_BYTES_MAX)
           }
           // Copy whole words; the next string overwrites the surplus. DuckDB runs only on
           // little-endian machines.
@@ -51,7 +51,7 @@ export class StringBuilder extends PositionedBuilder {
         } else {
           if (at + length > view.byteLength) {
             data.length = at
-            view = this.#room(length + (count - i) * INLINE_BYTES_MAX)
+            view = this.#reserve(length + (count - i) * INLINE_BYTES_MAX)
           }
           heap ??= new HeapStrings(source, words, rows, validity)
           data.bytes.set(heap.bytesOf(i, row, length), at)
@@ -89,7 +89,7 @@ export class StringBuilder extends PositionedBuilder {
       : duckdb.vector_get_data(vector, end * 16)
   }
 
-  #room(bytes: number): DataView {
+  #reserve(bytes: number): DataView {
     this.data.reserve(bytes)
     return new DataView(
       this.data.bytes.buffer,

@@ -6,7 +6,7 @@ export interface TableReferences {
   /** The names that a WITH clause defines somewhere in the statement. */
   readonly defined: ReadonlySet<string>
   /** Whether the statement asks which tables there are, or what their columns are. */
-  readonly readsCatalogue: boolean
+  readonly readsCatalog: boolean
   /** A name that DuckDB would take for the path of a file; null when there is none. */
   readonly file: string | null
   /** Whether the name of a table is computed while the statement runs. */
@@ -15,16 +15,16 @@ export interface TableReferences {
 
 type Node = Readonly<Record<string, unknown>>
 
-const CATALOGUE_FUNCTION =
+const CATALOG_FUNCTION =
   /^(duckdb_(tables|views|columns|constraints|indexes|dependencies)|pragma_.*)$/
-const CATALOGUE_TABLE =
+const CATALOG_TABLE =
   /^(duckdb_(tables|views|columns|constraints|indexes)|sqlite_.*|pg_(class|tables|views|attribute|attrdef|description|index|indexes|constraint|depend))$/
 const FILE_ENDING = /^(csv|tsv|json|jsonl|ndjson|parquet|xlsx|gz|zst)$/i
 
 export class ReferenceReader {
   readonly #names = new Set<string>()
   readonly #defined = new Set<string>()
-  #readsCatalogue = false
+  #readsCatalog = false
   #file: string | null = null
   #computesName = false
 
@@ -36,7 +36,7 @@ export class ReferenceReader {
         this.#defined.add(textOf(expression['key']).toLowerCase())
     if (node['type'] === 'BASE_TABLE') this.#handleTable(node)
     else if (node['type'] === 'SHOW_REF')
-      this.#readsCatalogue ||= /tables/.test(textOf(node['table_name']))
+      this.#readsCatalog ||= /tables/.test(textOf(node['table_name']))
     else if (node['class'] === 'FUNCTION') this.#handleFunction(node)
   }
 
@@ -44,7 +44,7 @@ export class ReferenceReader {
     return {
       names: [...this.#names],
       defined: this.#defined,
-      readsCatalogue: this.#readsCatalogue,
+      readsCatalog: this.#readsCatalog,
       file: this.#file,
       computesName: this.#computesName,
     }
@@ -55,8 +55,8 @@ export class ReferenceReader {
       textOf(node[key]),
     ) as [string, string, string]
     this.#add(name)
-    this.#readsCatalogue ||=
-      schema.toLowerCase() === 'information_schema' || CATALOGUE_TABLE.test(name.toLowerCase())
+    this.#readsCatalog ||=
+      schema.toLowerCase() === 'information_schema' || CATALOG_TABLE.test(name.toLowerCase())
     // DuckDB joins the parts of a qualified name, so that orders.csv is a file as well.
     if (/[./\\]/.test(catalog + schema) || (schema !== 'main' && schema !== '' && isEnding(name)))
       this.#file ??= [catalog, schema, name].filter((part) => part !== '').join('.')
@@ -69,7 +69,7 @@ export class ReferenceReader {
 
   #handleFunction(node: Node): void {
     const name = textOf(node['function_name']).toLowerCase()
-    if (CATALOGUE_FUNCTION.test(name)) this.#readsCatalogue = true
+    if (CATALOG_FUNCTION.test(name)) this.#readsCatalog = true
     if (name !== 'query_table') return
     const [names] = childrenOf(node)
     if (names === undefined) return

@@ -87,10 +87,10 @@ export class LiveTables {
    * @throws MeshError ERR_SQL, ERR_TABLE_FILE, ERR_QUERY_CANCELLED, ERR_DATABASE_PATH
    */
   async hold(references: TableReferences, signal: AbortSignal): Promise<() => void> {
-    const { names, readsCatalogue } = references
+    const { names, readsCatalog } = references
     const release = await this.#hold(() => {
       const named = names.flatMap((name) => this.#tables.get(name) ?? [])
-      const listed = readsCatalogue ? this.#all().filter((table) => !named.includes(table)) : []
+      const listed = readsCatalog ? this.#all().filter((table) => !named.includes(table)) : []
       return [...withNeed(named, 'rows'), ...withNeed(listed, 'columns')]
     }, signal)
     try {

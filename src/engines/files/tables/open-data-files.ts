@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { basename, dirname, join } from 'node:path'
 import duckdb from '@duckdb/node-bindings'
 import { type DuckDbOptions, Engine } from '../../duckdb/duckdb-engine.ts'
-import { closeDoors, configuration, spillFolder } from '../../duckdb/instance.ts'
+import { applySandbox, configuration, spillFolder } from '../../duckdb/instance.ts'
 import { openDatabase } from '../../duckdb/raw-database.ts'
 import { StatementClassifier } from '../../duckdb/statements/classifier.ts'
 import { NO_MACROS } from '../../duckdb/statements/function-lookup.ts'
@@ -41,7 +41,7 @@ export async function openDataFiles(
   const cache = await openCache(options, realPath, spillDir, scratchDir)
   try {
     const connection = await duckdb.connect(cache.instance)
-    await closeDoors(connection, kind === 'file' ? [realPath] : [], [
+    await applySandbox(connection, kind === 'file' ? [realPath] : [], [
       ...(kind === 'folder' ? [realPath] : []),
       scratchDir,
     ])

@@ -7,7 +7,7 @@ import { ServerSession } from '../wire/server-session.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
 import { clientClass, clientConfig, MeshClient } from './mesh-client.ts'
 import { cut, type RunClient } from './query-run.ts'
-import { ServerRoom } from './server-room.ts'
+import { FullServerRetry } from './server-room.ts'
 import { cancelledError, closedError } from '../../engine-errors.ts'
 import { connectionSlots } from './connection-slots.ts'
 import type { Release, Semaphore } from '../../../base/semaphore.ts'
@@ -34,7 +34,7 @@ export interface PooledConnection extends RunClient {
   /** Settings that the server has reported, as they are now. */
   readonly reported: Map<string, string>
   /** State that client sessions have left; null if none has used it since the last reset. */
-  lent: LinkState | null
+  linkState: LinkState | null
 }
 
 interface Connection extends PooledConnection {
@@ -46,9 +46,9 @@ interface Connection extends PooledConnection {
 
 /** Connections that need no reset for a use. */
 const FITS: Readonly<Record<PoolUse, (connection: Connection) => boolean>> = {
-  read: ({ lent }) => lent === null,
-  any: ({ lent, session }) => lent === null && !session.isSetForReads,
-  link: ({ lent, session }) => lent !== null || !session.isUsed,
+  read: ({ linkState }) => linkState === null,
+  any: ({ linkState, session }) => linkState === null && !session.isSetForReads,
+  link: ({ linkState, session }) => linkState !== null || !session.isUsed,
 }
 
 export class ClientPool {
@@ -58,7 +58,7 @@ export class ClientPool {
   readonly #createClient: () => pg.Client
   readonly #log: Log
   readonly #slots: Semaphore
-  readonly #room = new ServerRoom()
+  readonly #retry = new FullServerRetry()
   /** Idle connections as a stack: the most recently used is taken first. */
   readonly #idle: Connection[] = []
   readonly #open = new Set<Connection>()
@@ -95,7 +95,7 @@ export class ClientPool {
     try {
       connection =
         this.#takeIdle(use) ??
-        (await this.#room.connect(
+        (await this.#retry.connect(
           signal,
           async () => this.#takeIdle(use) ?? (await this.#connect(signal)),
         ))
@@ -164,7 +164,7 @@ export class ClientPool {
       isDirect,
       interrupt: null,
       reported,
-      lent: null,
+      linkState: null,
       idleSinceMs: 0,
       isClosed: false,
       releaseSlot: null,
@@ -181,13 +181,13 @@ export class ClientPool {
 
   /** Resets session state that the next user must not see. */
   async #prepare(connection: Connection, use: PoolUse, signal: AbortSignal): Promise<void> {
-    const { client, session, lent } = connection
-    if (use === 'link' ? lent === null && session.isUsed : lent !== null) {
+    const { client, session, linkState } = connection
+    if (use === 'link' ? linkState === null && session.isUsed : linkState !== null) {
       await this.ask(client, 'DISCARD ALL', signal)
       if (client instanceof MeshClient && client.isPooled)
         await this.ask(client, `SET DateStyle = '${client.dateStyle}'`, signal)
       session.handleDiscarded()
-      connection.lent = null
+      connection.linkState = null
     } else if (use === 'any' && session.isSetForReads) await this.#reset(connection, signal)
   }
 
@@ -244,7 +244,7 @@ export class ClientPool {
         this.#endIdle(({ idleSinceMs }) => idleSinceMs <= sinceMs)
       }, IDLE_TIMEOUT_MS / 2).unref()
     }
-    this.#room.handleFree()
+    this.#retry.handleFree()
     connection.releaseSlot?.()
   }
 

@@ -5,7 +5,7 @@
 import { MeshError } from '../../../base/errors.ts'
 import { type ConnectionParameters, parseConnectionUri } from '../target/connection-uri.ts'
 import { CHOICES, IGNORED, PARAMETERS } from '../target/parameter-names.ts'
-import type { ServerPlace } from '../target/server-addresses.ts'
+import type { ServerEndpoint } from '../target/server-addresses.ts'
 
 export interface ConnectionTarget {
   /** For messages and logs: `user@host:port/database`. */
@@ -23,7 +23,7 @@ export interface ConnectionTarget {
 }
 
 export interface FoundServer {
-  readonly place: ServerPlace
+  readonly endpoint: ServerEndpoint
   /** How the server reads a date such as 01/02/2024: MDY, DMY or YMD. Null: unknown. */
   readonly dateOrder: string | null
   /** A pooler in front of the server refuses startup options. */
@@ -130,6 +130,6 @@ function shownOf({ user, host = '', port = '', dbname, service }: ConnectionPara
       return own === '' || name.startsWith('/') ? name : `${name}:${own}`
     })
     .join(',')
-  const place = `${hosts}${dbname === undefined ? '' : `/${dbname}`}`
-  return `${user === undefined ? '' : `${user}@`}${place === '' ? `service ${service ?? ''}` : place}`
+  const endpoint = `${hosts}${dbname === undefined ? '' : `/${dbname}`}`
+  return `${user === undefined ? '' : `${user}@`}${endpoint === '' ? `service ${service ?? ''}` : endpoint}`
 }

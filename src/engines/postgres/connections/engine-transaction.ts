@@ -16,7 +16,7 @@ import { Savepoints, type StatementTraits } from '../statements/statement-traits
 import { TransactionStatement } from './transaction-statement.ts'
 import { cancelledError, transactionBusyError } from '../../engine-errors.ts'
 
-export interface PostgresTransactionOptions {
+export interface PostgresTransactionDeps {
   readonly on: RunClient
   readonly access: Access
   readonly signal: AbortSignal
@@ -46,7 +46,7 @@ const COMMIT_TIMEOUT_MS = 30_000
 const SERVER_IDLE_FACTOR = 2
 
 export class PostgresTransaction implements EngineTransaction {
-  readonly #options: PostgresTransactionOptions
+  readonly #deps: PostgresTransactionDeps
   readonly #onAbort = (): void => {
     void this.rollback()
   }
@@ -63,8 +63,8 @@ export class PostgresTransaction implements EngineTransaction {
   #ending: Promise<void> | null = null
   #position: string | null = null
 
-  private constructor(options: PostgresTransactionOptions) {
-    this.#options = options
+  private constructor(deps: PostgresTransactionDeps) {
+    this.#deps = deps
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#lost = promise
     this.#onLost = () => {
@@ -72,19 +72,19 @@ export class PostgresTransaction implements EngineTransaction {
       resolve()
       // A commit or rollback in progress reports its own outcome.
       if (this.#ending === null && this.#hasBegun)
-        options.onLost?.(
+        deps.onLost?.(
           new MeshError('ERR_TRANSACTION_LOST', 'the connection to the database server broke', {
             details: { reason: 'connection' },
           }),
         )
     }
-    options.on.client.on('end', this.#onLost)
+    deps.on.client.on('end', this.#onLost)
   }
 
   /** @throws the server's error; the connection is released then */
-  static async begin(options: PostgresTransactionOptions): Promise<PostgresTransaction> {
-    const { access, signal, idleTimeoutMs, timeoutMs } = options
-    const transaction = new PostgresTransaction(options)
+  static async begin(deps: PostgresTransactionDeps): Promise<PostgresTransaction> {
+    const { access, signal, idleTimeoutMs, timeoutMs } = deps
+    const transaction = new PostgresTransaction(deps)
     const idle =
       idleTimeoutMs === null
         ? ''
@@ -93,7 +93,7 @@ export class PostgresTransaction implements EngineTransaction {
       timeoutMs === null ? '' : `; SET LOCAL statement_timeout = ${limitOf(timeoutMs)}`
     try {
       await transaction.#within(
-        options.on.client.query(
+        deps.on.client.query(
           `BEGIN ${access === 'read' ? 'READ ONLY' : 'READ WRITE'}${idle}${statement}`,
         ),
         {
@@ -109,7 +109,7 @@ export class PostgresTransaction implements EngineTransaction {
         },
       )
     } catch (error) {
-      transaction.#leave('broken')
+      transaction.#release('broken')
       throw signal.aborted ? cancelledError() : error
     }
     transaction.#hasBegun = true
@@ -122,11 +122,11 @@ export class PostgresTransaction implements EngineTransaction {
   }
 
   async execute(request: EngineRequest): Promise<EngineResult> {
-    const { on, cancel, start, traitsOf } = this.#options
+    const { on, cancel, start, traitsOf } = this.#deps
     const traits = await traitsOf(request.sql)
-    if (this.#statement?.isLeft === true) await this.#statement.ended
+    if (this.#statement?.isAbandoned === true) await this.#statement.ended
     const savepoint = traits?.savepoint ?? null
-    this.#checkRoom(savepoint?.step === 'return')
+    this.#checkIdle(savepoint?.step === 'return')
     if (request.signal.aborted) {
       this.#isBroken = true
       throw cancelledError()
@@ -175,7 +175,7 @@ export class PostgresTransaction implements EngineTransaction {
   }
 
   /** Throws unless a statement may start. The caller must start it in the same event loop turn. */
-  #checkRoom(isReturnToSavepoint = false): void {
+  #checkIdle(isReturnToSavepoint = false): void {
     if (this.#ending !== null || this.#isLost)
       throw new MeshError(
         'ERR_TRANSACTION_LOST',
@@ -187,9 +187,9 @@ export class PostgresTransaction implements EngineTransaction {
   }
 
   async commit(): Promise<void> {
-    if (this.#statement?.isLeft === true) await this.#statement.ended
+    if (this.#statement?.isAbandoned === true) await this.#statement.ended
     try {
-      this.#checkRoom()
+      this.#checkIdle()
     } catch (error) {
       if (this.#isBroken || this.#isLost) await this.rollback()
       throw error
@@ -200,7 +200,7 @@ export class PostgresTransaction implements EngineTransaction {
   }
 
   async #commit(): Promise<void> {
-    const { on, signal, closing, access, positionIn } = this.#options
+    const { on, signal, closing, access, positionIn } = this.#deps
     signal.removeEventListener('abort', this.#onAbort)
     let command = ''
     try {
@@ -218,7 +218,7 @@ export class PostgresTransaction implements EngineTransaction {
       command = answer.command
       this.#position = answer.position
     } catch (error) {
-      this.#leave('broken')
+      this.#release('broken')
       if (isConnectionLost(error))
         throw new MeshError(
           'ERR_QUERY_AMBIGUOUS',
@@ -233,7 +233,7 @@ export class PostgresTransaction implements EngineTransaction {
         isPrimary: true,
       })
     }
-    await this.#giveBack()
+    await this.#clearAndRelease()
     // The server responds with ROLLBACK to the commit of an aborted transaction.
     if (command === 'ROLLBACK') throw abortedError()
   }
@@ -250,7 +250,7 @@ export class PostgresTransaction implements EngineTransaction {
     const {
       on: { client },
       signal,
-    } = this.#options
+    } = this.#deps
     signal.removeEventListener('abort', this.#onAbort)
     const statement = this.#statement
     const isDone =
@@ -262,16 +262,16 @@ export class PostgresTransaction implements EngineTransaction {
         }
         await client.query('ROLLBACK')
       }))
-    if (isDone) await this.#giveBack()
-    else this.#leave('broken')
+    if (isDone) await this.#clearAndRelease()
+    else this.#release('broken')
   }
 
   /** Returns the connection to the pool, cleared of everything that its next user could see. */
-  async #giveBack(): Promise<void> {
+  async #clearAndRelease(): Promise<void> {
     const {
       on: { client },
       access,
-    } = this.#options
+    } = this.#deps
     // A cancel request may still be in flight, and would hit the connection's next user.
     const isClean =
       !this.#wasInterrupted &&
@@ -280,7 +280,7 @@ export class PostgresTransaction implements EngineTransaction {
       (await this.#inGrace(async () => {
         if (access === 'write') await clearSession(client)
       }))
-    this.#leave(isClean ? 'clean' : 'broken')
+    this.#release(isClean ? 'clean' : 'broken')
   }
 
   /**
@@ -301,7 +301,7 @@ export class PostgresTransaction implements EngineTransaction {
       readonly unanswered: () => MeshError
     },
   ): Promise<T> {
-    const { client } = this.#options.on
+    const { client } = this.#deps.on
     const { promise: silence, reject } = Promise.withResolvers<never>()
     const giveUp = (): void => {
       cut(client)
@@ -322,9 +322,9 @@ export class PostgresTransaction implements EngineTransaction {
     }
   }
 
-  #leave(state: 'clean' | 'broken'): void {
-    this.#options.on.client.removeListener('end', this.#onLost)
-    this.#options.release(this.#isLost ? 'broken' : state)
+  #release(state: 'clean' | 'broken'): void {
+    this.#deps.on.client.removeListener('end', this.#onLost)
+    this.#deps.release(this.#isLost ? 'broken' : state)
   }
 
   /**

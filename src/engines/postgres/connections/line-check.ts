@@ -6,15 +6,15 @@
 import type { Access, PrimaryState } from '../../engine.ts'
 import type { PostgresFailover } from '../failover.ts'
 import { replicaError } from '../server-error.ts'
-import { LINE_QUERY } from '../server-reading.ts'
+import { TIMELINE_QUERY } from '../server-reading.ts'
 import type { ClientPool, PooledConnection, PoolUse } from './client-pool.ts'
 
-type Line = NonNullable<PrimaryState['inUse']>
+type Lineage = NonNullable<PrimaryState['inUse']>
 
-export class LineCheck {
+export class TimelineCheck {
   readonly #database: string
   readonly #failover: Pick<PostgresFailover, 'inUse'>
-  readonly #lines = new WeakMap<PooledConnection, Line>()
+  readonly #lineages = new WeakMap<PooledConnection, Lineage>()
 
   constructor(database: string, failover: Pick<PostgresFailover, 'inUse'>) {
     this.#database = database
@@ -31,14 +31,14 @@ export class LineCheck {
     const on = await pool.acquire(signal, use)
     // The newest timeline that this node knows.
     const { inUse } = this.#failover
-    if (access === 'read' || inUse === null || isCurrent(this.#lines.get(on), inUse)) return on
+    if (access === 'read' || inUse === null || isCurrent(this.#lineages.get(on), inUse)) return on
     try {
-      const [row] = await pool.ask<[string, string]>(on.client, LINE_QUERY, signal)
+      const [row] = await pool.ask<[string, string]>(on.client, TIMELINE_QUERY, signal)
       // The simple query has removed the session's unnamed statement.
-      on.lent?.prepared.delete('')
-      const line = { system: String(row?.[0]), timeline: Number(row?.[1]) }
-      if (!isCurrent(line, inUse)) throw replicaError(this.#database)
-      this.#lines.set(on, line)
+      on.linkState?.prepared.delete('')
+      const lineage = { system: String(row?.[0]), timeline: Number(row?.[1]) }
+      if (!isCurrent(lineage, inUse)) throw replicaError(this.#database)
+      this.#lineages.set(on, lineage)
       return on
     } catch (error) {
       pool.release(on, 'broken')
@@ -47,6 +47,6 @@ export class LineCheck {
   }
 }
 
-function isCurrent(line: Line | undefined, inUse: Line): boolean {
-  return line?.system === inUse.system && line.timeline >= inUse.timeline
+function isCurrent(lineage: Lineage | undefined, inUse: Lineage): boolean {
+  return lineage?.system === inUse.system && lineage.timeline >= inUse.timeline
 }

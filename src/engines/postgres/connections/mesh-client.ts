@@ -9,7 +9,7 @@ import pg from 'pg'
 import type { ConnectionParameters } from '../target/connection-uri.ts'
 import { directSocket } from '../../../base/streams/direct-socket.ts'
 import { PARAMETERS } from '../target/parameter-names.ts'
-import { addressOf, placesOf, type ServerPlace } from '../target/server-addresses.ts'
+import { addressOf, endpointsOf, type ServerEndpoint } from '../target/server-addresses.ts'
 import { readService } from '../target/service-file.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
 import { readPassFile } from './pass-file.ts'
@@ -65,7 +65,8 @@ export function clientConfig(
   found: FoundServer | null = target.choice.found,
 ): MeshClientConfig {
   const parameters = parametersOf(target)
-  const { host, address, port, tls } = found?.place ?? (placesOf(parameters)[0] as ServerPlace)
+  const { host, address, port, tls } =
+    found?.endpoint ?? (endpointsOf(parameters)[0] as ServerEndpoint)
   const user = parameters['user'] ?? userInfo().username
   const database = parameters['dbname'] ?? user
   const settings = [
@@ -95,7 +96,7 @@ export function clientConfig(
     ...(binding === 'require' || binding === 'prefer' ? { enableChannelBinding: true } : {}),
     needsChannelBinding: binding === 'require',
     found: found ?? {
-      place: { host, address, port, tls },
+      endpoint: { host, address, port, tls },
       dateOrder: null,
       refusesOptions: false,
     },
@@ -169,7 +170,7 @@ export class MeshClient extends pg.Client {
 
   /** Whether it is connected to the server that the watch has found last. */
   leadsTo(found: FoundServer | null): boolean {
-    return found === null || addressOf(found.place) === addressOf(this.#config.found.place)
+    return found === null || addressOf(found.endpoint) === addressOf(this.#config.found.endpoint)
   }
 
   get dateStyle(): string {

@@ -20,7 +20,7 @@ export interface RunClient {
   readonly backendPid: number
 }
 
-export interface QueryRunOptions {
+export interface QueryRunDeps {
   readonly on: RunClient
   readonly access: Access
   readonly signal: AbortSignal
@@ -53,47 +53,47 @@ export type StatementRun = Pick<
 >
 
 export class QueryRun {
-  readonly #options: QueryRunOptions
+  readonly #deps: QueryRunDeps
   #cursor: Cursor<TextRow> | null = null
   #position: string | null = null
   #inTransaction = false
   #isBroken = false
   #pending: Promise<unknown> | null = null
   #ending: Promise<void> | null = null
-  #mayBeKept = false
+  #mayBeCommitted = false
   /** Resolves when the connection closes; its cursor would otherwise wait for ever. */
   readonly #lost: Promise<void>
   readonly #onLost: () => void
   /** The write is done and will be committed; only its rows are still being read. */
-  #isKept = false
+  #commitsOnEnd = false
   readonly #onAbort = (): void => {
-    if (this.#pending === null || this.#isKept) void this.end()
+    if (this.#pending === null || this.#commitsOnEnd) void this.end()
     else void this.#interrupt()
   }
 
-  constructor(options: QueryRunOptions) {
-    this.#options = options
+  constructor(deps: QueryRunDeps) {
+    this.#deps = deps
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#lost = promise
     this.#onLost = () => {
       this.#isBroken = true
       resolve()
     }
-    options.on.client.on('end', this.#onLost)
-    options.signal.addEventListener('abort', this.#onAbort, { once: true })
+    deps.on.client.on('end', this.#onLost)
+    deps.signal.addEventListener('abort', this.#onAbort, { once: true })
   }
 
   get signal(): AbortSignal {
-    return this.#options.signal
+    return this.#deps.signal
   }
 
   get access(): Access {
-    return this.#options.access
+    return this.#deps.access
   }
 
   /** Whether the server may have committed the write. */
-  get mayBeKept(): boolean {
-    return this.#mayBeKept || this.#isKept
+  get mayBeCommitted(): boolean {
+    return this.#mayBeCommitted || this.#commitsOnEnd
   }
 
   /** Position of the write after its commit; null if it is unknown or unwanted. */
@@ -102,7 +102,7 @@ export class QueryRun {
   }
 
   async #call<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#options.signal.aborted || this.#ending !== null) throw cancelledError()
+    if (this.#deps.signal.aborted || this.#ending !== null) throw cancelledError()
     const pending = Promise.race([work(), this.#untilLost()])
     this.#pending = pending
     try {
@@ -127,7 +127,7 @@ export class QueryRun {
       access,
       timeoutMs,
       on: { client },
-    } = this.#options
+    } = this.#deps
     const limits =
       timeoutMs === null
         ? ''
@@ -139,13 +139,13 @@ export class QueryRun {
   }
 
   /** From now on the write is committed, whether or not its reader takes all rows. */
-  keep(): void {
-    this.#isKept = true
+  commitOnEnd(): void {
+    this.#commitsOnEnd = true
   }
 
   /** Ends the run and rolls back its write. */
-  async undo(): Promise<void> {
-    this.#isKept = false
+  async rollback(): Promise<void> {
+    this.#commitsOnEnd = false
     await this.end()
   }
 
@@ -166,7 +166,7 @@ export class QueryRun {
     const {
       timeoutMs,
       on: { client, isDirect },
-    } = this.#options
+    } = this.#deps
     // Behind a pooler the setting would affect other clients; the node enforces the deadline.
     if (timeoutMs !== null && isDirect !== false)
       await this.#call(() => client.query(`SET statement_timeout = ${limitOf(timeoutMs)}`))
@@ -179,7 +179,7 @@ export class QueryRun {
       queryMode: 'extended',
     }
     await this.#call(() => {
-      this.#mayBeKept = true
+      this.#mayBeCommitted = true
       return client.query(query)
     })
   }
@@ -193,10 +193,10 @@ export class QueryRun {
       access,
       positionIn,
       on: { client },
-    } = this.#options
+    } = this.#deps
     if (access === 'read') return
     if (this.#inTransaction) {
-      this.#mayBeKept = true
+      this.#mayBeCommitted = true
       this.#position = (await this.#call(() => commitOn(client, positionIn))).position
       this.#inTransaction = false
     } else if (positionIn !== undefined)
@@ -212,7 +212,7 @@ export class QueryRun {
     this.#isBroken = true
     const pending = this.#pending
     await this.#inGrace(async () => {
-      if (!(await this.#options.cancel(this.#options.on.backendPid))) cut(this.#options.on.client)
+      if (!(await this.#deps.cancel(this.#deps.on.backendPid))) cut(this.#deps.on.client)
       await pending
     })
   }
@@ -223,7 +223,7 @@ export class QueryRun {
   async #inGrace(work: () => Promise<void>): Promise<boolean> {
     const { promise: tooLate, resolve } = Promise.withResolvers<boolean>()
     const timer = setTimeout(() => {
-      cut(this.#options.on.client)
+      cut(this.#deps.on.client)
       resolve(false)
     }, GRACE_MS)
     // A failed query rejects for its own caller; here it only matters that it has ended.
@@ -253,16 +253,16 @@ export class QueryRun {
       release,
       access,
       on: { client },
-    } = this.#options
+    } = this.#deps
     signal.removeEventListener('abort', this.#onAbort)
-    const isKept = this.#isKept
-    if (this.#pending !== null && !isKept) await this.#interrupt()
+    const commitsOnEnd = this.#commitsOnEnd
+    if (this.#pending !== null && !commitsOnEnd) await this.#interrupt()
     const isClean =
       !this.#isBroken &&
       (await this.#inGrace(async () => {
         await this.#pending?.catch(() => undefined)
         await this.#cursor?.close()
-        if (this.#inTransaction) await client.query(isKept ? 'COMMIT' : 'ROLLBACK')
+        if (this.#inTransaction) await client.query(commitsOnEnd ? 'COMMIT' : 'ROLLBACK')
         // A function may have left settings, locks or temporary tables.
         if (access === 'write') await clearSession(client)
       }))

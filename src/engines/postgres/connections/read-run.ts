@@ -10,7 +10,7 @@ import { cut, GRACE_MS } from './query-run.ts'
 import type { PooledConnection } from './client-pool.ts'
 import { cancelledError } from '../../engine-errors.ts'
 
-export interface ReadRunOptions {
+export interface ReadRunDeps {
   readonly on: PooledConnection
   readonly statement: ServerStatement
   readonly signal: AbortSignal
@@ -27,16 +27,16 @@ export interface ServerRows {
 
 const QUEUED_BYTES_MAX = 512 << 10
 /** Grace period before an abandoned read is cancelled: its rest is often in flight already. */
-const LEAVE_GRACE_MS = 20
+const ABANDON_GRACE_MS = 20
 
 export class ReadRun implements RowReceiver {
-  readonly #options: ReadRunOptions
+  readonly #deps: ReadRunDeps
   #description: ResultDescription | null = null
   #queue: Buffer[] = []
   #queuedBytes = 0
   #queuedRows = 0
   #hasEnded = false
-  #isLeft = false
+  #isAbandoned = false
   #error: Error | null = null
   #wake: (() => void) | null = null
   #timer: NodeJS.Timeout | undefined
@@ -46,9 +46,9 @@ export class ReadRun implements RowReceiver {
     this.#leave(0)
   }
 
-  constructor(options: ReadRunOptions) {
-    this.#options = options
-    const { on, statement, signal } = options
+  constructor(deps: ReadRunDeps) {
+    this.#deps = deps
+    const { on, statement, signal } = deps
     signal.addEventListener('abort', this.#onAbort, { once: true })
     on.interrupt = this.#onAbort
     on.session.start(statement, this)
@@ -95,22 +95,22 @@ export class ReadRun implements RowReceiver {
     this.#queuedBytes = 0
     this.#queuedRows = 0
     // After the end, the connection may belong to another run.
-    if (!this.#hasEnded) this.#options.on.session.resume()
+    if (!this.#hasEnded) this.#deps.on.session.resume()
     return taken
   }
 
   /** Abandons the result. Idempotent. */
   leave(): void {
     this.#error ??= cancelledError()
-    this.#leave(LEAVE_GRACE_MS)
+    this.#leave(ABANDON_GRACE_MS)
   }
 
   #leave(graceMs: number): void {
-    const { on } = this.#options
+    const { on } = this.#deps
     this.#queue = []
     this.#wake?.()
-    if (this.#hasEnded || this.#isLeft) return
-    this.#isLeft = true
+    if (this.#hasEnded || this.#isAbandoned) return
+    this.#isAbandoned = true
     this.#timer = setTimeout(() => {
       void this.#cancel()
     }, graceMs)
@@ -118,7 +118,7 @@ export class ReadRun implements RowReceiver {
   }
 
   async #cancel(): Promise<void> {
-    const { on, cancel } = this.#options
+    const { on, cancel } = this.#deps
     this.#wasCancelled = true
     this.#timer = setTimeout(() => {
       cut(on.client)
@@ -131,16 +131,16 @@ export class ReadRun implements RowReceiver {
   }
 
   handleRows(messages: Buffer, rows: number): void {
-    if (this.#isLeft) return
+    if (this.#isAbandoned) return
     this.#queue.push(messages)
     this.#queuedBytes += messages.length
     this.#queuedRows += rows
-    if (this.#queuedBytes > QUEUED_BYTES_MAX) this.#options.on.session.pause()
+    if (this.#queuedBytes > QUEUED_BYTES_MAX) this.#deps.on.session.pause()
     this.#wake?.()
   }
 
   handleEnd(error: Error | null): void {
-    const { on, signal, release } = this.#options
+    const { on, signal, release } = this.#deps
     on.interrupt = null
     clearTimeout(this.#timer)
     signal.removeEventListener('abort', this.#onAbort)

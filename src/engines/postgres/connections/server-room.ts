@@ -10,7 +10,7 @@ const FULL = '53300'
 const WAIT_MS = 10_000
 const RETRY_MS = 100
 
-export class ServerRoom {
+export class FullServerRetry {
   /** Waiting callers, oldest first. */
   readonly #waiting = new Set<() => void>()
 

@@ -5,7 +5,7 @@
  */
 import type pg from 'pg'
 import type { SessionAttributes } from '../target/parameter-names.ts'
-import { addressOf, placesOf, type ServerPlace } from '../target/server-addresses.ts'
+import { addressOf, endpointsOf, type ServerEndpoint } from '../target/server-addresses.ts'
 import { textOf } from '../server-error.ts'
 import { codeOf } from '../error-fields.ts'
 import type { WatchClient } from '../server-watch.ts'
@@ -19,7 +19,7 @@ const SESSION_QUERY = `SELECT pg_catalog.pg_is_in_recovery(), pg_catalog.current
 const OPTIONS_REFUSED = /unsupported startup parameter.*options/
 const NO_TLS = /does not support SSL/
 
-export interface ServerSearchOptions {
+export interface ServerSearchDeps {
   readonly target: ConnectionTarget
   /** Timeout for each query on the connection. */
   readonly answerTimeoutMs: number
@@ -28,12 +28,12 @@ export interface ServerSearchOptions {
 
 /** One connection of the watch. */
 export class ServerSearch implements WatchClient {
-  readonly #options: ServerSearchOptions
+  readonly #deps: ServerSearchDeps
   readonly #listeners: Array<readonly ['error' | 'end', Listener]> = []
   #client: pg.Client | null = null
 
-  constructor(options: ServerSearchOptions) {
-    this.#options = options
+  constructor(deps: ServerSearchDeps) {
+    this.#deps = deps
   }
 
   on(event: 'error' | 'end', listener: Listener): this {
@@ -43,20 +43,23 @@ export class ServerSearch implements WatchClient {
 
   /** @throws the server's or the network's error; ERR_DATABASE_PATH */
   async connect(): Promise<void> {
-    const { target, random } = this.#options
+    const { target, random } = this.#deps
     const parameters = parametersOf(target)
     const wanted = (parameters['target_session_attrs'] ?? 'any') as SessionAttributes
-    const named = placesOf(parameters)
-    const places = parameters['load_balance_hosts'] === 'random' ? shuffled(named, random) : named
+    const named = endpointsOf(parameters)
+    const endpoints =
+      parameters['load_balance_hosts'] === 'random' ? shuffled(named, random) : named
     // A standby is preferred, and any server is better than none.
     const rounds: SessionAttributes[] = wanted === 'prefer-standby' ? ['standby', 'any'] : [wanted]
-    const failures: FailedPlace[] = []
+    const failures: FailedEndpoint[] = []
     for (const round of rounds) {
-      for (const place of places) {
-        const refused = failures.find((failure) => addressOf(failure.place) === addressOf(place))
+      for (const endpoint of endpoints) {
+        const refused = failures.find(
+          (failure) => addressOf(failure.endpoint) === addressOf(endpoint),
+        )
         // Try a failed host again only if it refused the connection's TLS mode.
         if (refused !== undefined && !refused.mayDifferByTls) continue
-        const failure = await this.#try(place, round)
+        const failure = await this.#try(endpoint, round)
         if (failure === null) return
         failures.push(failure)
         if (failure.endsSearch) throw failure.error
@@ -66,9 +69,9 @@ export class ServerSearch implements WatchClient {
     throw summaryOf(failures)
   }
 
-  async #try(place: ServerPlace, wanted: SessionAttributes): Promise<FailedPlace | null> {
-    const { target } = this.#options
-    let found: FoundServer = { place, dateOrder: null, refusesOptions: false }
+  async #try(endpoint: ServerEndpoint, wanted: SessionAttributes): Promise<FailedEndpoint | null> {
+    const { target } = this.#deps
+    let found: FoundServer = { endpoint, dateOrder: null, refusesOptions: false }
     try {
       let client: pg.Client
       try {
@@ -86,19 +89,19 @@ export class ServerSearch implements WatchClient {
       const [isStandby, isReadOnly, dateStyle] = rows[0] as [string, string, string]
       if (!fits(wanted, isStandby === 't', isReadOnly === 'on')) {
         await client.end()
-        return failed(place, new Error(`the server is not ${wanted}`))
+        return failed(endpoint, new Error(`the server is not ${wanted}`))
       }
       target.choice.found = { ...found, dateOrder: /(?:MDY|DMY|YMD)/.exec(dateStyle)?.[0] ?? null }
       this.#client = client
       for (const [event, listener] of this.#listeners) client.on(event, listener)
       return null
     } catch (error) {
-      return failed(place, error)
+      return failed(endpoint, error)
     }
   }
 
   async #open(found: FoundServer): Promise<pg.Client> {
-    const { target, answerTimeoutMs } = this.#options
+    const { target, answerTimeoutMs } = this.#deps
     const client = new MeshClient({
       ...clientConfig(target, found),
       query_timeout: answerTimeoutMs,
@@ -126,18 +129,18 @@ export class ServerSearch implements WatchClient {
   }
 }
 
-interface FailedPlace {
-  readonly place: ServerPlace
+interface FailedEndpoint {
+  readonly endpoint: ServerEndpoint
   readonly error: unknown
   readonly mayDifferByTls: boolean
   /** The server refused the password, so no other host is tried. */
   readonly endsSearch: boolean
 }
 
-function failed(place: ServerPlace, error: unknown): FailedPlace {
+function failed(endpoint: ServerEndpoint, error: unknown): FailedEndpoint {
   const code = codeOf(error)
   const mayDifferByTls = code === '28000' || NO_TLS.test(textOf(error))
-  return { place, error, mayDifferByTls, endsSearch: code === '28P01' }
+  return { endpoint, error, mayDifferByTls, endsSearch: code === '28P01' }
 }
 
 function fits(wanted: SessionAttributes, isStandby: boolean, isReadOnly: boolean): boolean {
@@ -156,20 +159,20 @@ function fits(wanted: SessionAttributes, isStandby: boolean, isReadOnly: boolean
 }
 
 /** Returns the last error. With several hosts, its message lists the error of each. */
-function summaryOf(failures: readonly FailedPlace[]): unknown {
-  const told = failures.filter(({ error }) => !NO_TLS.test(textOf(error)))
-  const shown = told.length === 0 ? failures : told
+function summaryOf(failures: readonly FailedEndpoint[]): unknown {
+  const relevant = failures.filter(({ error }) => !NO_TLS.test(textOf(error)))
+  const shown = relevant.length === 0 ? failures : relevant
   const last = shown.at(-1)?.error
-  if (new Set(shown.map(({ place }) => addressOf(place))).size < 2) return last
+  if (new Set(shown.map(({ endpoint }) => addressOf(endpoint))).size < 2) return last
   const message = shown
-    .map(({ place, error }) => `${addressOf(place)}: ${textOf(error)}`)
+    .map(({ endpoint, error }) => `${addressOf(endpoint)}: ${textOf(error)}`)
     .join('; ')
   return Object.assign(new Error(message, { cause: last }), { code: codeOf(last) })
 }
 
 /** Shuffles the hosts; the endpoints of one host stay together. */
-function shuffled(places: readonly ServerPlace[], random: () => number): ServerPlace[] {
-  const turns = new Map(places.map((place) => [addressOf(place), random()]))
-  const turnOf = (place: ServerPlace): number => turns.get(addressOf(place)) ?? 0
-  return places.toSorted((one, other) => turnOf(one) - turnOf(other))
+function shuffled(endpoints: readonly ServerEndpoint[], random: () => number): ServerEndpoint[] {
+  const turns = new Map(endpoints.map((endpoint) => [addressOf(endpoint), random()]))
+  const turnOf = (endpoint: ServerEndpoint): number => turns.get(addressOf(endpoint)) ?? 0
+  return endpoints.toSorted((one, other) => turnOf(one) - turnOf(other))
 }

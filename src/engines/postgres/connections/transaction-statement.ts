@@ -7,9 +7,9 @@ import { typedCursor } from './typed-cursor.ts'
 import { cancelledError } from '../../engine-errors.ts'
 
 /** Grace period for rows that are being computed when their reader abandons the result. */
-const LEAVE_GRACE_MS = 1_000
+const ABANDON_GRACE_MS = 1_000
 
-interface StatementOptions {
+interface StatementDeps {
   readonly client: pg.ClientBase
   readonly signal: AbortSignal
   readonly lost: Promise<void>
@@ -22,41 +22,41 @@ interface StatementOptions {
 export class TransactionStatement {
   /** Resolves when the statement has stopped running. */
   readonly ended: Promise<void>
-  readonly #options: StatementOptions
+  readonly #deps: StatementDeps
   readonly #resolveEnded: () => void
   readonly #onAbort = (): void => {
-    this.#leave()
+    this.#abandon()
   }
   #cursor: Cursor<TextRow> | null = null
   #isPending = false
   #isStreaming = false
-  #isLeft = false
+  #isAbandoned = false
   #ending: Promise<void> | null = null
   #grace: NodeJS.Timeout | undefined
 
-  constructor(options: StatementOptions) {
-    this.#options = options
+  constructor(deps: StatementDeps) {
+    this.#deps = deps
     const { promise, resolve } = Promise.withResolvers<void>()
     this.ended = promise
     this.#resolveEnded = resolve
-    options.signal.addEventListener('abort', this.#onAbort, { once: true })
-    if (options.signal.aborted) this.#leave()
+    deps.signal.addEventListener('abort', this.#onAbort, { once: true })
+    if (deps.signal.aborted) this.#abandon()
   }
 
   get signal(): AbortSignal {
-    return this.#options.signal
+    return this.#deps.signal
   }
 
   /** Whether the reader has abandoned the result. */
-  get isLeft(): boolean {
-    return this.#isLeft
+  get isAbandoned(): boolean {
+    return this.#isAbandoned
   }
 
   /** Opens a cursor for `read`. */
   async open(sql: string, values: unknown[], types: readonly number[]): Promise<void> {
-    if (this.#isLeft) throw cancelledError()
+    if (this.#isAbandoned) throw cancelledError()
     this.#cursor = typedCursor<TextRow>(sql, values, types)
-    this.#options.client.query(this.#cursor)
+    this.#deps.client.query(this.#cursor)
   }
 
   /** Reads up to `rowsMax` more rows. */
@@ -78,35 +78,35 @@ export class TransactionStatement {
       types: asText,
       queryMode: 'extended',
     }
-    await this.#call(() => this.#options.client.query(query))
+    await this.#call(() => this.#deps.client.query(query))
   }
 
   /** Marks the first rows as delivered: from now on, abandoning the result is harmless. */
-  streams(): void {
+  markStreaming(): void {
     this.#isStreaming = true
   }
 
   /** Breaks the transaction because the result cannot be delivered, unless it was abandoned. */
   fail(): void {
-    if (!this.#isLeft) this.#options.onBroken()
+    if (!this.#isAbandoned) this.#deps.onBroken()
   }
 
   /** Stops the statement at once, even if that breaks the transaction. */
   interrupt(): void {
-    this.#isLeft = true
+    this.#isAbandoned = true
     if (this.#isPending) this.#stop()
     else void this.end()
   }
 
   /** Resolves when the cursor is closed. Idempotent; never rejects. */
   end(): Promise<void> {
-    if (this.#isPending) this.#leave()
+    if (this.#isPending) this.#abandon()
     else this.#ending ??= this.#end()
     return this.ended
   }
 
   async #end(): Promise<void> {
-    const { signal, lost, onEnded, onBroken } = this.#options
+    const { signal, lost, onEnded, onBroken } = this.#deps
     clearTimeout(this.#grace)
     signal.removeEventListener('abort', this.#onAbort)
     const cursor = this.#cursor
@@ -117,27 +117,27 @@ export class TransactionStatement {
   }
 
   async #call<T>(work: () => Promise<T>): Promise<T> {
-    if (this.#isLeft || this.#ending !== null) throw cancelledError()
+    if (this.#isAbandoned || this.#ending !== null) throw cancelledError()
     this.#isPending = true
     try {
       return await work()
     } catch (error) {
-      this.#options.onBroken()
+      this.#deps.onBroken()
       throw error
     } finally {
       this.#isPending = false
-      if (this.#isLeft) void this.end()
+      if (this.#isAbandoned) void this.end()
     }
   }
 
-  #leave(): void {
-    if (this.#isLeft || this.#ending !== null) return
-    this.#isLeft = true
+  #abandon(): void {
+    if (this.#isAbandoned || this.#ending !== null) return
+    this.#isAbandoned = true
     if (!this.#isPending) void this.end()
     else if (this.#isStreaming)
       this.#grace = setTimeout(() => {
         this.#stop()
-      }, LEAVE_GRACE_MS)
+      }, ABANDON_GRACE_MS)
     else this.#stop()
   }
 
@@ -145,11 +145,11 @@ export class TransactionStatement {
   #stop(): void {
     clearTimeout(this.#grace)
     const cutOff = (): void => {
-      cut(this.#options.client)
+      cut(this.#deps.client)
     }
     this.#grace = setTimeout(cutOff, GRACE_MS)
-    this.#options.interrupt().then((isTold) => {
-      if (!isTold) cutOff()
+    this.#deps.interrupt().then((isSent) => {
+      if (!isSent) cutOff()
     }, cutOff)
   }
 }

@@ -8,7 +8,7 @@ import type { Position } from '../../../query-protocol/core/position.ts'
 export interface CopyHistory {
   readonly isPrimary: boolean
   /** Null if the copy does not report it, or if another copy has replaced it as the primary. */
-  readonly line: Pick<Position, 'system' | 'timeline'> | null
+  readonly lineage: Pick<Position, 'system' | 'timeline'> | null
   /** The newest timeline that the copy knows of. It may not follow that timeline yet. */
   readonly newestTimeline: number
   /** The copy has everything up to here, on its own timeline. Ignored for a primary. */
@@ -29,14 +29,14 @@ export type Coverage = 'has' | 'behind' | 'unable' | 'lost'
 
 export function coverageOf(
   { system, timeline, lsn }: Position,
-  { isPrimary, line, newestTimeline, replayed, ends, endsBy }: CopyHistory,
+  { isPrimary, lineage, newestTimeline, replayed, ends, endsBy }: CopyHistory,
 ): Coverage {
   // No copy is more current than a primary, so it serves the read when nothing can be compared.
   const unknown = isPrimary ? 'has' : 'unable'
-  if (line === null || line.system !== system) return unknown
-  if (line.timeline < timeline) return 'unable'
+  if (lineage === null || lineage.system !== system) return unknown
+  if (lineage.timeline < timeline) return 'unable'
   const hasReplayed = isPrimary || replayed >= lsn
-  if (Math.max(line.timeline, newestTimeline) === timeline) return hasReplayed ? 'has' : 'behind'
+  if (Math.max(lineage.timeline, newestTimeline) === timeline) return hasReplayed ? 'has' : 'behind'
   const end = ends.get(timeline)
   if (end === undefined) return endsBy !== null && lsn > endsBy ? 'lost' : unknown
   if (lsn > end) return 'lost'

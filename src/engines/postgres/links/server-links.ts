@@ -13,19 +13,19 @@ import { closedError } from '../../engine-errors.ts'
 /** Share of the connections reserved for the mesh; also the share that sessions may pin. */
 const RESERVED_RATIO = 0.25
 const WAITING_MAX = 10_000
-const LOOK_INTERVAL_MS = 1_000
+const IDLE_CHECK_MS = 1_000
 /** Longest idle time while others wait: inside a transaction, and on a pinned connection. */
 const IDLE_IN_TRANSACTION_MS = 60_000
 const IDLE_PINNED_MS = 600_000
 
-export interface ServerLinksParts {
+export interface ServerLinksDeps {
   readonly pool: ClientPool
   readonly connectionsMax: number
   readonly cancel: (on: PooledConnection) => Promise<boolean>
 }
 
 export class ServerLinks {
-  readonly #parts: ServerLinksParts
+  readonly #deps: ServerLinksDeps
   readonly #slots: Semaphore
   /** Each open link, with the release of its slot. */
   readonly #open = new Map<Link, Release>()
@@ -35,10 +35,10 @@ export class ServerLinks {
   #pinned = 0
   #timer: NodeJS.Timeout | null = null
 
-  constructor(parts: ServerLinksParts) {
-    const { connectionsMax, pool } = parts
+  constructor(deps: ServerLinksDeps) {
+    const { connectionsMax, pool } = deps
     const reserved = Math.ceil(RESERVED_RATIO * connectionsMax)
-    this.#parts = parts
+    this.#deps = deps
     this.#pinnedMax = Math.min(reserved, connectionsMax - 1)
     const reclaim = (): void => this.#reclaim()
     pool.reclaim = reclaim
@@ -53,7 +53,7 @@ export class ServerLinks {
    * Borrows the connection that `acquire` takes from the pool.
    * @throws MeshError of `acquire`
    */
-  async lend(
+  async borrow(
     receiver: LinkReceiver,
     signal: AbortSignal,
     acquire: () => Promise<PooledConnection>,
@@ -66,7 +66,7 @@ export class ServerLinks {
       releaseSlot()
       throw error
     }
-    on.lent ??= freshState(on.reported)
+    on.linkState ??= freshState(on.reported)
     const link = new Link(this, on, receiver)
     this.#open.set(link, releaseSlot)
     // Callers that already wait have not asked for this connection yet.
@@ -76,7 +76,7 @@ export class ServerLinks {
 
   /** Whether somebody waits for a connection. */
   get isWanted(): boolean {
-    return this.#slots.waiting > 0 || this.#parts.pool.waiting > 0
+    return this.#slots.waiting > 0 || this.#deps.pool.waiting > 0
   }
 
   #reclaim(): void {
@@ -86,7 +86,7 @@ export class ServerLinks {
       return
     }
     for (const link of this.#open.keys()) if (link.askBack()) break
-    this.#timer ??= setInterval(() => this.#endIdle(), LOOK_INTERVAL_MS).unref()
+    this.#timer ??= setInterval(() => this.#endIdle(), IDLE_CHECK_MS).unref()
   }
 
   /** Closes idle links while other callers wait. */
@@ -119,7 +119,7 @@ export class ServerLinks {
   }
 
   async cancel(on: PooledConnection): Promise<void> {
-    await this.#parts.cancel(on)
+    await this.#deps.cancel(on)
   }
 
   unpin(): void {
@@ -131,7 +131,7 @@ export class ServerLinks {
     const releaseSlot = this.#open.get(link)
     this.#open.delete(link)
     if (state === 'broken') cut(on.client)
-    this.#parts.pool.release(on, state === 'clean' ? 'clean' : 'broken')
+    this.#deps.pool.release(on, state === 'clean' ? 'clean' : 'broken')
     releaseSlot?.()
   }
 
@@ -165,8 +165,8 @@ class Link implements ServerLink {
     this.#links = links
     this.#on = on
     this.#receiver = receiver
-    this.state = on.lent as ServerLink['state']
-    this.#socket = on.session.lend((chunk) => this.#receive(chunk))
+    this.state = on.linkState as ServerLink['state']
+    this.#socket = on.session.handOver((chunk) => this.#receive(chunk))
     this.#socket.on('drain', this.#onDrain)
     this.#socket.on('close', this.#onClose)
   }
@@ -250,7 +250,7 @@ class Link implements ServerLink {
     this.unpin()
     this.#socket.off('drain', this.#onDrain)
     this.#socket.off('close', this.#onClose)
-    this.#on.session.lend(null)
+    this.#on.session.handOver(null)
     const isCancelled = state === 'clean' && this.#cancelling > 0
     this.#links.handleEnd(this, this.#on, isCancelled ? 'dirty' : state)
   }

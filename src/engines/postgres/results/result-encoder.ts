@@ -30,7 +30,7 @@ const GROWTH_MAX = 8
 /** Bytes counted for each value beside its text. */
 const VALUE_BYTES = 4
 
-export interface EncoderParts {
+export interface EncoderDeps {
   readonly read: (rowsMax: number) => Promise<RowsRead>
   readonly typesOf: (columns: readonly DescribedColumn[]) => Promise<readonly PostgresType[]>
 }
@@ -45,7 +45,7 @@ export interface EncodedStart {
 }
 
 export class ResultEncoder {
-  readonly #parts: EncoderParts
+  readonly #deps: EncoderDeps
   #types: readonly PostgresType[] = []
   #fields: readonly ColumnField[] = []
   /** Rows that are read but not yet in a batch. */
@@ -54,8 +54,8 @@ export class ResultEncoder {
   #rowsNext = ROWS_FIRST
   #ended = false
 
-  constructor(parts: EncoderParts) {
-    this.#parts = parts
+  constructor(deps: EncoderDeps) {
+    this.#deps = deps
   }
 
   /** The number of columns, known after `start`. */
@@ -74,7 +74,7 @@ export class ResultEncoder {
       return encodeNothing()
     }
     while (!this.#ended && this.#bytes <= SMALL_RESULT_BYTES_MAX) await this.#read()
-    this.#types = await this.#parts.typesOf(columns)
+    this.#types = await this.#deps.typesOf(columns)
     this.#fields = columns.map((column, index) =>
       fieldOf(column, this.#types[index] as PostgresType, this.#dimensions(index)),
     )
@@ -112,7 +112,7 @@ export class ResultEncoder {
   }
 
   async #read(): Promise<RowsRead> {
-    const read = await this.#parts.read(this.#rowsNext)
+    const read = await this.#deps.read(this.#rowsNext)
     let bytes = 0
     for (const row of read.rows) {
       let rowBytes = 0

@@ -1,7 +1,7 @@
 import type { EngineBatch } from '../../../query-protocol/results/encoded-result.ts'
 import type { EncodedStart, ResultEncoder } from './result-encoder.ts'
 
-export interface ResultStreamParts {
+export interface ResultStreamDeps {
   readonly start: EncodedStart
   /** Encodes the batches after the first. */
   readonly encoder: Pick<ResultEncoder, 'next'>
@@ -18,15 +18,15 @@ export interface ResultStreamParts {
  * before the first pull would not release the connection.
  */
 export class ResultStream implements AsyncIterableIterator<EngineBatch> {
-  readonly #parts: ResultStreamParts
+  readonly #deps: ResultStreamDeps
   #first: EngineBatch | null
   #isOpen: boolean
   #last: Promise<unknown> = Promise.resolve()
 
-  constructor(parts: ResultStreamParts) {
-    this.#parts = parts
-    this.#first = parts.start.first
-    this.#isOpen = !parts.start.complete
+  constructor(deps: ResultStreamDeps) {
+    this.#deps = deps
+    this.#first = deps.start.first
+    this.#isOpen = !deps.start.complete
   }
 
   [Symbol.asyncIterator](): this {
@@ -45,21 +45,21 @@ export class ResultStream implements AsyncIterableIterator<EngineBatch> {
     if (first !== null) return { done: false, value: first }
     if (!this.#isOpen) return { done: true, value: undefined }
     try {
-      const value = await this.#parts.encoder.next()
+      const value = await this.#deps.encoder.next()
       if (value !== null) return { done: false, value }
       this.#isOpen = false
-      await this.#parts.finish()
+      await this.#deps.finish()
       return { done: true, value: undefined }
     } catch (error) {
       this.#isOpen = false
-      throw await this.#parts.fail(error)
+      throw await this.#deps.fail(error)
     }
   }
 
   async return(): Promise<IteratorResult<EngineBatch, undefined>> {
     this.#first = null
     this.#isOpen = false
-    await this.#parts.leave()
+    await this.#deps.leave()
     return { done: true, value: undefined }
   }
 }

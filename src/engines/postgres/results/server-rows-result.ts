@@ -56,11 +56,11 @@ export class ServerRowsHeaders {
  */
 export function hasLateTimes({ columns }: ResultDescription, messages: Buffer): boolean {
   if (!columns.some(isTimestamp)) return false
-  const { bytes, places, rowCount } = locateRows(columns.length, messages)
+  const { bytes, offsets, rowCount } = locateRows(columns.length, messages)
   for (const [index, column] of columns.entries()) {
     if (!isTimestamp(column)) continue
     for (let row = 0; row < rowCount; row++) {
-      const start = places[2 * (row * columns.length + index)] as number
+      const start = offsets[2 * (row * columns.length + index)] as number
       const fifth = start < 0 ? 0 : (bytes[start + 4] as number)
       if (fifth >= DIGIT_0 && fifth <= DIGIT_9) return true
     }

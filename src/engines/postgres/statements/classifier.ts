@@ -13,7 +13,7 @@ import { type StatementTraits, traitsOf } from './statement-traits.ts'
 
 const CACHE_ENTRIES_MAX = 1024
 /** Longer statements are cached by their hash. */
-const KEPT_CHARACTERS_MAX = 8192
+const KEY_CHARACTERS_MAX = 8192
 const MISJUDGED_MAX = 256
 
 export interface Inspection {
@@ -69,7 +69,7 @@ export class StatementClassifier {
   }
 
   #keyOf(sql: string): string {
-    if (sql.length <= KEPT_CHARACTERS_MAX) return sql
+    if (sql.length <= KEY_CHARACTERS_MAX) return sql
     // Remember the last hash: the same statement is looked up several times in a row.
     if (this.#long?.sql !== sql) this.#long = { sql, key: hash('sha256', sql) }
     return this.#long.key

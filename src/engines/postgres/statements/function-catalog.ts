@@ -28,8 +28,8 @@ export class FunctionCatalog {
   }
 
   /**
-   * Whether all these functions only read. A name that the catalogue does not know passes: the
-   * server refuses it, or it is no function. While the catalogue cannot be asked, only the usual
+   * Whether all these functions only read. A name that the catalog does not know passes: the
+   * server refuses it, or it is no function. While the catalog cannot be asked, only the usual
    * built-in functions pass.
    */
   async areReads(names: readonly string[]): Promise<boolean> {

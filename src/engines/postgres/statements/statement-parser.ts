@@ -5,7 +5,7 @@
  */
 import { Worker } from 'node:worker_threads'
 import { MeshError } from '../../../base/errors.ts'
-import { placeAt } from '../error-fields.ts'
+import { locationAt } from '../error-fields.ts'
 import type { ParserAnswer, ParserReply, ParserRequest } from './parser-worker.ts'
 import type { StatementFacts } from './statement-facts.ts'
 import { closedError } from '../../engine-errors.ts'
@@ -146,7 +146,7 @@ function refusal(sql: string, answer: ParserAnswer): MeshError {
     details: {
       kind: '42601',
       started: 'no',
-      ...(answer.position === null ? {} : placeAt(sql, answer.position)),
+      ...(answer.position === null ? {} : locationAt(sql, answer.position)),
     },
     ...(sql.includes('?')
       ? {

@@ -11,7 +11,7 @@ const IN_TRANSACTION =
 const COPY = 'Load data with INSERT, and take results from the client.'
 
 /** Statements whose effect lasts for a session; a transaction has one to itself. */
-const OF_SESSION: Readonly<Record<string, string>> = {
+const SESSION_STATEMENTS: Readonly<Record<string, string>> = {
   VariableSetStmt: 'SET',
   ConstraintsSetStmt: 'SET CONSTRAINTS',
   DiscardStmt: 'DISCARD',
@@ -83,7 +83,7 @@ function refusal(message: string, nextStep: string | undefined): MeshError {
 export function partOfSession({ kind, isTemporary, functions }: StatementFacts): string | null {
   if (isTemporary) return 'a temporary table'
   const lock = functions.find((name) => SESSION_LOCK.test(name))
-  return lock ?? OF_SESSION[kind] ?? null
+  return lock ?? SESSION_STATEMENTS[kind] ?? null
 }
 
 /** Statements whose effect ends with the transaction. */

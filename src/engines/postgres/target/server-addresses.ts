@@ -11,7 +11,7 @@ import { MeshError } from '../../../base/errors.ts'
 import type { ConnectionParameters } from './connection-uri.ts'
 import type { SslMode } from './parameter-names.ts'
 
-export interface ServerPlace {
+export interface ServerEndpoint {
   /** A name, an address, or the folder of a Unix socket. */
   readonly host: string
   /** The address to connect to (`hostaddr`); null to resolve `host`. */
@@ -21,7 +21,7 @@ export interface ServerPlace {
 }
 
 /** Host and port, which tell one server from another. */
-export function addressOf({ host, address, port }: ServerPlace): string {
+export function addressOf({ host, address, port }: ServerEndpoint): string {
   return `${address ?? host}:${port}`
 }
 
@@ -38,7 +38,7 @@ const ORDER: Readonly<Record<SslMode, ReadonlyArray<'tls' | null>>> = {
 }
 
 /** @throws MeshError ERR_OPTION_INVALID, ERR_DATABASE_PATH */
-export function placesOf(parameters: ConnectionParameters): ServerPlace[] {
+export function endpointsOf(parameters: ConnectionParameters): ServerEndpoint[] {
   const hosts = (parameters['host'] ?? '').split(',')
   const addresses = (parameters['hostaddr'] ?? '').split(',')
   const ports = (parameters['port'] ?? '').split(',')
@@ -58,16 +58,16 @@ export function placesOf(parameters: ConnectionParameters): ServerPlace[] {
   return Array.from({ length: count }, (_, index) => {
     const address = addresses[index] ?? ''
     const host = hosts[index] ?? ''
-    const place = {
+    const endpoint = {
       host: host === '' ? (address === '' ? 'localhost' : address) : host,
       address: address === '' ? null : address,
       port: Number((ports.length === 1 ? ports[0] : ports[index]) ?? '') || PORT,
     }
     // A Unix socket has no TLS.
-    if (place.host.startsWith('/')) return [{ ...place, tls: null }]
+    if (endpoint.host.startsWith('/')) return [{ ...endpoint, tls: null }]
     return ORDER[mode].map((kind) => ({
-      ...place,
-      tls: kind === null ? null : tlsOptions(parameters, mode, place),
+      ...endpoint,
+      tls: kind === null ? null : tlsOptions(parameters, mode, endpoint),
     }))
   }).flat()
 }
@@ -75,7 +75,7 @@ export function placesOf(parameters: ConnectionParameters): ServerPlace[] {
 function tlsOptions(
   parameters: ConnectionParameters,
   mode: SslMode,
-  { host, address }: Pick<ServerPlace, 'host' | 'address'>,
+  { host, address }: Pick<ServerEndpoint, 'host' | 'address'>,
 ): ConnectionOptions {
   const root = fileOf(parameters, 'sslrootcert', 'root.crt')
   const hasRoots = root !== null || parameters['sslrootcert'] === 'system'

@@ -5,7 +5,7 @@
 
 const FIRST_BYTES = 1_024
 /** A buffer that has grown beyond this size is not reused. */
-const KEPT_BYTES_MAX = 256 << 10
+const REUSED_BYTES_MAX = 256 << 10
 
 export class MessageBuffer {
   #buffer = Buffer.allocUnsafe(FIRST_BYTES)
@@ -19,7 +19,7 @@ export class MessageBuffer {
   take(): Buffer {
     const written = this.#buffer.subarray(0, this.#length)
     this.#length = 0
-    if (this.#buffer.length <= KEPT_BYTES_MAX) return Buffer.from(written)
+    if (this.#buffer.length <= REUSED_BYTES_MAX) return Buffer.from(written)
     this.#buffer = Buffer.allocUnsafe(FIRST_BYTES)
     return written
   }
@@ -38,28 +38,28 @@ export class MessageBuffer {
   }
 
   protected int8(value: number): void {
-    this.#room(1)
+    this.#reserve(1)
     this.#buffer[this.#length++] = value
   }
 
   protected int16(value: number): void {
-    this.#room(2)
+    this.#reserve(2)
     this.#length = this.#buffer.writeUInt16BE(value & 0xffff, this.#length)
   }
 
   protected int32(value: number): void {
-    this.#room(4)
+    this.#reserve(4)
     this.#length = this.#buffer.writeInt32BE(value | 0, this.#length)
   }
 
   protected bytes(bytes: Buffer): void {
-    this.#room(bytes.length)
+    this.#reserve(bytes.length)
     this.#length += bytes.copy(this.#buffer, this.#length)
   }
 
   /** Writes a string that ends in a zero byte. */
   protected text(text: string): void {
-    this.#room(3 * text.length + 1)
+    this.#reserve(3 * text.length + 1)
     this.#length += this.#buffer.write(text, this.#length)
     this.#buffer[this.#length++] = 0
   }
@@ -73,13 +73,13 @@ export class MessageBuffer {
     const start = this.#length
     this.int32(0)
     if (typeof value === 'string') {
-      this.#room(3 * value.length)
+      this.#reserve(3 * value.length)
       this.#length += this.#buffer.write(value, this.#length)
     } else this.bytes(value)
     this.#buffer.writeInt32BE(this.#length - start - 4, start)
   }
 
-  #room(bytes: number): void {
+  #reserve(bytes: number): void {
     const needed = this.#length + bytes
     if (needed <= this.#buffer.length) return
     const grown = Buffer.allocUnsafe(Math.max(needed, 2 * this.#buffer.length))

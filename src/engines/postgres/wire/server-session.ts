@@ -65,7 +65,7 @@ export class ServerSession implements MessageHandler {
   readonly #isOwn: boolean
   #run: Run | null = null
   /** Receives all data from the server while a link has borrowed the connection. */
-  #lentTo: ((chunk: Buffer) => void) | null = null
+  #borrower: ((chunk: Buffer) => void) | null = null
   #isReadOnly = false
   /** The session's `statement_timeout`; null: the server's default. */
   #timeoutMs: number | null = null
@@ -81,11 +81,11 @@ export class ServerSession implements MessageHandler {
     this.#socket = (
       client as pg.ClientBase & { readonly connection: { stream: Socket } }
     ).connection.stream
-    const ofClient = this.#socket.listeners('data') as Array<(chunk: Buffer) => void>
+    const clientListeners = this.#socket.listeners('data') as Array<(chunk: Buffer) => void>
     this.#socket.removeAllListeners('data')
     this.#socket.on('data', (chunk: Buffer) => {
-      if (this.#lentTo !== null) this.#lentTo(chunk)
-      else if (this.#run === null) for (const listener of ofClient) listener(chunk)
+      if (this.#borrower !== null) this.#borrower(chunk)
+      else if (this.#run === null) for (const listener of clientListeners) listener(chunk)
       else this.#receive(chunk)
     })
     this.#socket.on('close', this.#onClosed)
@@ -114,8 +114,8 @@ export class ServerSession implements MessageHandler {
   }
 
   /** Hands the socket to a borrower that speaks the protocol itself; null takes it back. */
-  lend(receive: ((chunk: Buffer) => void) | null): Socket {
-    this.#lentTo = receive
+  handOver(receive: ((chunk: Buffer) => void) | null): Socket {
+    this.#borrower = receive
     return this.#socket
   }
 
@@ -152,7 +152,7 @@ export class ServerSession implements MessageHandler {
     const { timeoutMs } = run.statement
     for (const name of this.#prepared.takeForgotten()) writer.closeStatement(name)
     if (this.#isReadOnly) {
-      if (!this.#isKept(timeoutMs)) {
+      if (!this.#timeoutFits(timeoutMs)) {
         run.timeoutMs = timeoutMs === null ? null : limitOf(timeoutMs * TIMEOUT_FACTOR)
         this.#command(`SET statement_timeout = ${run.timeoutMs ?? 'DEFAULT'}`)
       }
@@ -192,10 +192,10 @@ export class ServerSession implements MessageHandler {
     writer.bind(prepared?.name ?? '', values).execute()
   }
 
-  #isKept(timeoutMs: number | null): boolean {
-    const kept = this.#timeoutMs
-    if (timeoutMs === null || kept === null) return timeoutMs === kept
-    return kept >= timeoutMs && kept <= limitOf(timeoutMs * TIMEOUT_SLACK)
+  #timeoutFits(timeoutMs: number | null): boolean {
+    const current = this.#timeoutMs
+    if (timeoutMs === null || current === null) return timeoutMs === current
+    return current >= timeoutMs && current <= limitOf(timeoutMs * TIMEOUT_SLACK)
   }
 
   #receive(chunk: Buffer): void {

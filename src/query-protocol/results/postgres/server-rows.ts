@@ -27,7 +27,7 @@ export interface ServerRows {
   readonly rowCount: number
   readonly columnCount: number
   /** Start and end of each value, row by row; both -1 for null. */
-  readonly places: Int32Array
+  readonly offsets: Int32Array
 }
 
 /** @throws MeshError ERR_PROTOCOL */
@@ -40,8 +40,8 @@ export function locateRows(columnCount: number, batch: Uint8Array): ServerRows {
     if (length < HEAD_BYTES - 1) throw garbled('a row is too short')
     at += 1 + length
   }
-  const places = new Int32Array(2 * rowCount * columnCount)
-  let place = 0
+  const offsets = new Int32Array(2 * rowCount * columnCount)
+  let index = 0
   let at = 0
   for (let row = 0; row < rowCount; row++) {
     const end = at + 1 + readInt32(bytes, at + 1)
@@ -56,17 +56,17 @@ export function locateRows(columnCount: number, batch: Uint8Array): ServerRows {
       const length = readInt32(bytes, at)
       at += 4
       if (length < 0) {
-        places[place++] = -1
-        places[place++] = -1
+        offsets[index++] = -1
+        offsets[index++] = -1
         continue
       }
-      places[place++] = at
+      offsets[index++] = at
       at += length
-      places[place++] = at
+      offsets[index++] = at
     }
     if (at !== end) throw garbled('a value lies outside its row')
   }
-  return { bytes, rowCount, columnCount, places }
+  return { bytes, rowCount, columnCount, offsets }
 }
 
 function readInt32(bytes: Uint8Array, at: number): number {
@@ -80,11 +80,11 @@ function readInt32(bytes: Uint8Array, at: number): number {
 
 /** The texts of one column; null for a null. */
 export function textsOf(rows: ServerRows, column: number): Array<string | null> {
-  const { bytes, rowCount, columnCount, places } = rows
+  const { bytes, rowCount, columnCount, offsets } = rows
   const texts = new Array<string | null>(rowCount)
-  for (let row = 0, place = 2 * column; row < rowCount; row++, place += 2 * columnCount) {
-    const start = places[place] as number
-    texts[row] = start < 0 ? null : bytes.toString('utf8', start, places[place + 1])
+  for (let row = 0, index = 2 * column; row < rowCount; row++, index += 2 * columnCount) {
+    const start = offsets[index] as number
+    texts[row] = start < 0 ? null : bytes.toString('utf8', start, offsets[index + 1])
   }
   return texts
 }

@@ -14,18 +14,18 @@ type TextReader = (bytes: Buffer, start: number, end: number) => ResultValue
 /** Creates the reader of a column. For `decimals`, see `createValueReader`. */
 export function createTextReader(
   field: ColumnField,
-  { bytes, places, columnCount }: ServerRows,
+  { bytes, offsets, columnCount }: ServerRows,
   column: number,
   decimals: DecimalForm | null,
 ): ValueReader {
   const ofText = textReaderOf(field)
-  const placeOf = (row: number): number => 2 * (row * columnCount + column)
+  const indexOf = (row: number): number => 2 * (row * columnCount + column)
   const present: ValueReader = (row) => {
-    const place = placeOf(row)
-    return ofText(bytes, places[place] as number, places[place + 1] as number)
+    const index = indexOf(row)
+    return ofText(bytes, offsets[index] as number, offsets[index + 1] as number)
   }
   const read = decimals === null ? present : createPrintedReader(field, present, decimals)
-  return (row) => ((places[placeOf(row)] as number) < 0 ? null : read(row))
+  return (row) => ((offsets[indexOf(row)] as number) < 0 ? null : read(row))
 }
 
 function textReaderOf(field: ColumnField): TextReader {

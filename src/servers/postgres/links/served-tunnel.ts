@@ -158,7 +158,7 @@ export class ServedTunnel implements TunnelHandler {
     try {
       const engine = this.#parts.engineFor(take)
       this.#isWanted = false
-      const link = await engine.lend(this.#receiver, this.#closed.signal, take.access)
+      const link = await engine.borrow(this.#receiver, this.#closed.signal, take.access)
       this.#link = link
       if (!isFresh(link.state)) await this.#discard(link)
       this.#closed.signal.throwIfAborted()

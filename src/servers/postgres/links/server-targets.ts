@@ -81,7 +81,7 @@ export class ServerTargets {
         hints,
         signal,
         timeoutMs: TAKE_TIMEOUT_MS,
-        connectHere: () => this.#engine(database).lend(receiver, signal, access),
+        connectHere: () => this.#engine(database).borrow(receiver, signal, access),
         connectAt: (peerId, attempt) => this.#takeAt(peerId, asked, attempt),
       })
       return { link, route }

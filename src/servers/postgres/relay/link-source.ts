@@ -28,7 +28,7 @@ export function localLinks(engine: PostgresEngine): LinkSource {
   if (known !== undefined) return known
   const source: LinkSource = {
     isSplit: () => engine.role !== 'primary',
-    take: ({ access, receiver, signal }) => engine.lend(receiver, signal, access),
+    take: ({ access, receiver, signal }) => engine.borrow(receiver, signal, access),
     statements: new StatementAccess((sql) => engine.classify(sql)),
   }
   sources.set(engine, source)

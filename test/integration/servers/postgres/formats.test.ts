@@ -138,7 +138,7 @@ describe.skipIf(postgresBin === null)('values as PostgreSQL writes them', () => 
     for await (const { bytes } of response.batches) {
       const rows = locateRows(encoder.columns.length, encoder.encode(bytes).messages)
       return encoder.columns.map(({ typeId }, column) => {
-        const [start, end] = [rows.places[2 * column] as number, rows.places[2 * column + 1]]
+        const [start, end] = [rows.offsets[2 * column] as number, rows.offsets[2 * column + 1]]
         const value =
           isBinary && start >= 0 ? rows.bytes.toString('hex', start, end) : textsOf(rows, column)[0]
         return { typeId, value }

@@ -83,7 +83,7 @@ describe('queries that wait for data files', () => {
     const references: TableReferences = {
       names,
       defined: new Set(),
-      readsCatalogue: false,
+      readsCatalog: false,
       file: null,
       computesName: false,
     }

@@ -7,7 +7,7 @@ function copy(changes: Partial<CopyHistory> & { readonly timeline?: number } = {
   const { timeline = 2, ...others } = changes
   return {
     isPrimary: false,
-    line: { system: '7', timeline },
+    lineage: { system: '7', timeline },
     newestTimeline: timeline,
     replayed: 100n,
     ends: new Map(),
@@ -61,7 +61,7 @@ describe('a copy after a failover', () => {
 
 describe('a copy that cannot compare', () => {
   it('passes the read on, unless it is the primary', () => {
-    for (const other of [{ line: null }, { line: { system: '8', timeline: 1 } }]) {
+    for (const other of [{ lineage: null }, { lineage: { system: '8', timeline: 1 } }]) {
       expect(coverageOf(wrote(1, 1n), copy(other))).toBe('unable')
       expect(coverageOf(wrote(1, 1n), copy({ ...other, ...primary }))).toBe('has')
     }

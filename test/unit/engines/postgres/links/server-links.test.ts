@@ -23,27 +23,27 @@ function open(connectionsMax: number) {
     connectionsMax,
     cancel: () => Promise.resolve(true),
   })
-  const lend = <Receiver extends HeldReceiver>(receiver: Receiver) =>
-    links.lend(receiver, new AbortController().signal, () =>
+  const borrow = <Receiver extends HeldReceiver>(receiver: Receiver) =>
+    links.borrow(receiver, new AbortController().signal, () =>
       Promise.resolve({
         client: {},
-        session: { lend: () => new EventEmitter() },
+        session: { handOver: () => new EventEmitter() },
         reported: new Map(),
-        lent: null,
+        linkState: null,
       } as unknown as PooledConnection),
     )
-  return { links, lend }
+  return { links, borrow }
 }
 
 describe('connections for more sessions than there are', () => {
   it('come back from sessions at other nodes, one for each that waits', async () => {
-    const { links, lend } = open(3)
+    const { links, borrow } = open(3)
     const [one, two, three] = [new FarReceiver(), new FarReceiver(), new FarReceiver()]
-    const first = await lend(one)
-    await lend(two)
-    const third = lend(three)
+    const first = await borrow(one)
+    await borrow(two)
+    const third = borrow(three)
     expect([one.wanted, two.wanted]).toEqual([1, 0])
-    const fourth = lend(new HeldReceiver())
+    const fourth = borrow(new HeldReceiver())
     expect([one.wanted, two.wanted]).toEqual([1, 1])
     first.release('clean')
     const last = await third
@@ -55,12 +55,12 @@ describe('connections for more sessions than there are', () => {
   })
 
   it('come from parked sessions first', async () => {
-    const { links, lend } = open(3)
+    const { links, borrow } = open(3)
     const [far, near] = [new FarReceiver(), new HeldReceiver()]
-    await lend(far)
-    const parked = await lend(near)
+    await borrow(far)
+    const parked = await borrow(near)
     parked.park()
-    await lend(new HeldReceiver())
+    await borrow(new HeldReceiver())
     expect([far.wanted, near.losses]).toEqual([0, ['taken']])
     links.close()
   })

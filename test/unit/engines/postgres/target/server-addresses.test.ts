@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import { placesOf } from '../../../../../src/engines/postgres/target/server-addresses.ts'
+import { endpointsOf } from '../../../../../src/engines/postgres/target/server-addresses.ts'
 import { serviceIn } from '../../../../../src/engines/postgres/target/service-file.ts'
 
 describe('the places of a PostgreSQL server', () => {
   const ways = (parameters: Record<string, string>): unknown[] =>
-    placesOf(parameters).map(({ host, port, tls }) => [host, port, tls !== null])
+    endpointsOf(parameters).map(({ host, port, tls }) => [host, port, tls !== null])
 
   it('are tried with TLS and without it as sslmode says', () => {
     expect(ways({ host: 'a,b', port: '1,2' })).toEqual([
@@ -24,13 +24,13 @@ describe('the places of a PostgreSQL server', () => {
     expect(ways({ host: '/run/postgresql', sslmode: 'verify-full' })).toEqual([
       ['/run/postgresql', 5432, false],
     ])
-    expect(() => placesOf({ host: 'a,b,c', port: '1,2' })).toThrow('2 ports for 3 hosts')
-    expect(() => placesOf({ host: 'a', sslmode: 'on' })).toThrow('sslmode is "on"')
+    expect(() => endpointsOf({ host: 'a,b,c', port: '1,2' })).toThrow('2 ports for 3 hosts')
+    expect(() => endpointsOf({ host: 'a', sslmode: 'on' })).toThrow('sslmode is "on"')
   })
 
   it('prove themselves as sslmode says', () => {
     const tls = (parameters: Record<string, string>): object =>
-      placesOf({ host: 'db', ...parameters })[0]?.tls ?? {}
+      endpointsOf({ host: 'db', ...parameters })[0]?.tls ?? {}
     expect(tls({ sslmode: 'require' })).toMatchObject({ rejectUnauthorized: false })
     expect(tls({ sslmode: 'verify-ca' })).toMatchObject({
       rejectUnauthorized: true,

@@ -107,9 +107,9 @@ describe('a session with the PostgreSQL server of a peer', () => {
 
   it('finds nothing of local sessions', async () => {
     const { take, engine } = open()
-    const lend = engine.lend.bind(engine)
-    engine.lend = async (...args) => {
-      const link = await lend(...args)
+    const borrow = engine.borrow.bind(engine)
+    engine.borrow = async (...args) => {
+      const link = await borrow(...args)
       link.state.settings = 'SET x = 1'
       return link
     }
@@ -150,11 +150,11 @@ describe('a session with the PostgreSQL server of a peer', () => {
     const { take, engine, streams } = open()
     const one = await take()
     one.link.state.prepared.set('a', null)
-    const lend = engine.lend.bind(engine)
+    const borrow = engine.borrow.bind(engine)
     const free = Promise.withResolvers<void>()
-    engine.lend = async (...args) => {
+    engine.borrow = async (...args) => {
       await free.promise
-      return await lend(...args)
+      return await borrow(...args)
     }
     const second = take()
     await settle()
@@ -176,12 +176,12 @@ describe('a session with the PostgreSQL server of a peer', () => {
   it('lets others at the peer have their turn', async () => {
     const { take, engine, clock } = open()
     const one = await take()
-    const lend = engine.lend.bind(engine)
-    engine.lend = async (...args) => {
+    const borrow = engine.borrow.bind(engine)
+    engine.borrow = async (...args) => {
       await new Promise<void>((resolve) => {
         one.server.release = () => resolve()
       })
-      return await lend(...args)
+      return await borrow(...args)
     }
     const second = take()
     await settle()
