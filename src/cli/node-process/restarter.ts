@@ -89,7 +89,7 @@ async function reportFailure(
   const code = error instanceof MeshError ? ` (${error.code})` : ''
   const problem = `${errorMessage(error)}${code}`
   await writeRestartNote(dataDir, { ...note, problem })
-  const { notifyNodes } = await import('../../client/tell-nodes.ts')
+  const { notifyNodes } = await import('../../client/notify-nodes.ts')
   await notifyNodes(
     note.members,
     {

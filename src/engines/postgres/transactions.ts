@@ -7,7 +7,7 @@ import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import type { ClientPool, PooledConnection } from './connections/client-pool.ts'
 import { PostgresTransaction } from './connections/engine-transaction.ts'
-import type { TimelineCheck } from './connections/line-check.ts'
+import type { TimelineCheck } from './connections/timeline-check.ts'
 import type { StatementRun } from './connections/query-run.ts'
 import type { TransactionStatement } from './connections/transaction-statement.ts'
 import { ResultStream } from './results/result-stream.ts'
