@@ -29,23 +29,41 @@ interface Subject {
   readonly sources: readonly string[]
 }
 
-/** The first one whose sources fit has it. */
+/** An export belongs to the first subject whose sources fit. */
 const subjects: readonly Subject[] = [
-  { page: 'messages.md', title: 'Messages between programs', sources: ['client/message-types'] },
-  { page: 'client.md', title: 'Asking a node', sources: ['client/', 'query/', 'core/values/'] },
-  { page: 'errors.md', title: 'Errors', sources: ['error'] },
+  { page: 'messages.md', title: 'Messages between programs', sources: ['mesh/messages/'] },
+  {
+    page: 'client.md',
+    title: 'Asking a node',
+    sources: ['client/', 'query-protocol/core/query-value'],
+  },
+  { page: 'errors.md', title: 'Errors', sources: ['base/error'] },
   {
     page: 'engines.md',
     title: 'Engines and results',
-    sources: ['node/plugins', 'ports/query-engine', 'wire/results/'],
+    sources: ['node/plugins', 'engines/engine', 'query-protocol/results/'],
+  },
+  {
+    page: 'views.md',
+    title: 'The mesh as a node sees it',
+    sources: [
+      'mesh/',
+      'monitoring/events/',
+      'node/status-view',
+      'queries/routing/views',
+      'query-protocol/wire/',
+    ],
+  },
+  {
+    page: 'strategies.md',
+    title: 'Strategies',
+    sources: ['queries/routing/', 'query-protocol/core/', 'base/core/'],
   },
   {
     page: 'node.md',
     title: 'A node in a program',
-    sources: ['operations/', 'node/', 'ports/', 'core/coordination/'],
+    sources: ['node/', 'coordination/', 'engines/', 'monitoring/', 'base/'],
   },
-  { page: 'strategies.md', title: 'Strategies', sources: ['core/routing/', 'core/time/'] },
-  { page: 'views.md', title: 'The mesh as a node sees it', sources: ['wire/', 'core/membership/'] },
 ]
 
 function subjectOf(reflection: DeclarationReflection): Subject {

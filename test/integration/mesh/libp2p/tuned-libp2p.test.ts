@@ -4,7 +4,7 @@
  */
 import { Socket } from 'node:net'
 import { noise } from '@chainsafe/libp2p-noise'
-import type { Libp2p, MessageStream, Stream, StreamMuxer } from '@libp2p/interface'
+import type { Libp2p, Stream, StreamMuxer } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
@@ -139,7 +139,9 @@ describe('a connection whose multiplexer ends alone', () => {
 it('aborts a stream whose connection ends before the stream is announced', async () => {
   const [tuned, stock] = await Promise.all([start(true), start(false)])
   const connection = await tuned.dial(stock.getMultiaddrs())
-  const { muxer } = connection as unknown as { muxer: StreamMuxer & { maConn: MessageStream } }
+  const { muxer } = connection as unknown as {
+    muxer: StreamMuxer & { maConn: { writeStatus: string } }
+  }
   // The connection takes no more bytes, and has not notified its multiplexer yet.
   muxer.maConn.writeStatus = 'closed'
   const stream = await muxer.createStream()

@@ -19,7 +19,7 @@ export function closeWithMuxer(factory: () => StreamMuxerFactory): () => StreamM
 /** Muxers emit no event at their end. yamux calls `onTransportClosed` for an orderly GoAway. */
 function follow(
   muxer: StreamMuxer & { onTransportClosed?(): void },
-  connection: MessageStream,
+  connection: MessageStream & { readonly writeStatus?: string },
 ): StreamMuxer {
   // Wait for the next turn: usually the connection is being closed already.
   const closeSoon = (): void =>
