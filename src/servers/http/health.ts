@@ -20,9 +20,9 @@ export interface HealthReason {
 }
 
 export interface HealthVerdict {
-  /** Worst status of the reasons; `pass` without any. */
+  /** Worst status among the reasons; `pass` if there are none. */
   readonly status: HealthStatus
-  /** Failures first. */
+  /** Failures come before warnings. */
   readonly reasons: readonly HealthReason[]
 }
 
@@ -35,7 +35,7 @@ export interface HealthFacts {
   readonly databases: readonly DatabaseView[]
   readonly alerts: readonly AlertView[]
   readonly recordingProblem: ReturnType<RecordingState['problem']>
-  /** All members with the local node; called only for an overloaded node. */
+  /** Returns all members, including the local node. Called only when the node is overloaded. */
   readonly members: () => readonly MemberView[]
 }
 
@@ -52,7 +52,7 @@ export function overallHealth(facts: HealthFacts): HealthVerdict {
 }
 
 /**
- * Tells whether clients should send queries here: for one database, or for any if `database` is
+ * Decides whether clients should send queries here: for one database, or for any if `database` is
  * null. Queries that the node forwards to a peer count as served.
  */
 export function readiness(

@@ -25,20 +25,20 @@ import { addRoutes } from './routes/http-routes.ts'
 import { KnownMethods } from './routes/known-methods.ts'
 import { parseBody } from './routes/query-request.ts'
 
-/** Time for a whole request, so that clients cannot hold a connection with a byte now and then. */
+/** Timeout for a whole request, so that a trickle of bytes cannot hold a connection open. */
 const requestTimeoutMs = 30_000
-/** Time for the TLS handshake, and for the headers. */
+/** Timeout for the TLS handshake, and for the headers. */
 const headersTimeoutMs = 5_000
 const timeoutsCheckMs = 5_000
 const keepAliveMs = 30_000
 /** Limit for all bodies except queries: a token fits, however JSON escapes it. */
 const otherBodyBytesMax = 32 << 10
-/** Connections beyond those that run a query or an event stream. */
+/** Connections allowed in addition to those that run a query or an event stream. */
 const otherConnectionsMax = 256
 
 export interface HttpApp {
   readonly app: FastifyInstance
-  /** Uses other tokens and, if it serves HTTPS, another certificate. */
+  /** Replaces the tokens and, if the server speaks HTTPS, the certificate. */
   protect(protection: Protection): void
   /** Waits up to `boundMs` for the responses that clients are still reading. */
   drain(boundMs: number): Promise<void>
@@ -75,7 +75,7 @@ export async function createHttpApp(deps: HttpDeps, protection: Protection): Pro
     watch(request, reply)
     responses.add(reply.raw)
     void reply.headers(SECURITY_HEADERS)
-    // Clients send their next request elsewhere, instead of on a connection that is about to close.
+    // Make clients send their next request elsewhere: this connection is about to close.
     if (inspection.isDraining()) void reply.header('connection', 'close')
     if (closing.signal.aborted) throw new MeshError('ERR_NODE_STOPPED', 'the node is stopping')
     if (connections.isExcess(request.raw))
@@ -128,7 +128,7 @@ function createServer(
   const server = {
     headersTimeout: headersTimeoutMs,
     connectionsCheckingInterval: timeoutsCheckMs,
-    // checkRequest() answers with a problem instead.
+    // checkRequest() refuses a missing Host header instead, with problem details.
     requireHostHeader: false,
   }
   // Routes check their input themselves. Fastify's schema compilers would take a third of the time
@@ -149,7 +149,7 @@ function createServer(
     schemaController: {
       compilersFactory: { buildValidator: noSchemas, buildSerializer: noSchemas },
     },
-    // Errors in a URL, which Fastify finds before it runs hooks.
+    // Fastify reports errors in a URL here, before it runs any hook.
     frameworkErrors: (error, request, reply) => {
       watch(request, reply)
       errors.send(error, request, reply)
@@ -165,8 +165,8 @@ function createServer(
     errors.refuseExpectation(request, response),
   )
   app.setErrorHandler((error: MeshError, request, reply) => errors.send(error, request, reply))
-  // Forms of other sites send other types than JSON, and browsers ask before they send JSON to
-  // another site.
+  // Accept only JSON. Forms of other sites cannot send it, and browsers make a preflight request
+  // before a script sends JSON to another site.
   app.removeAllContentTypeParsers()
   app.addContentTypeParser('application/json', { parseAs: 'string' }, (_request, body, done) => {
     try {

@@ -8,7 +8,8 @@ import { ProtectionReload, RELOADED_PROTECTION } from './protection/protection-r
 const DEFAULT_PLACE = { host: '127.0.0.1', port: 7480 }
 
 /**
- * Returns a function that tells the protection in use, which a reload changes.
+ * Starts the server. Returns a getter for the current protection, which a reload can change.
+ *
  * @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE
  */
 export async function startHttp(deps: HttpDeps, protection: Protection): Promise<() => Protection> {

@@ -1,4 +1,4 @@
-/** What the HTTP server needs from the running node. */
+/** The view of the running node that the HTTP server needs. */
 import type { Configured } from '../../base/options/reload.ts'
 import type { TrafficSummary } from '../../mesh/latency/core/traffic.ts'
 import type { Distances } from '../../mesh/latency/distances.ts'
@@ -37,9 +37,9 @@ export interface HttpInspection
   nodes(database: string): NodesView
   /** @throws MeshError ERR_DATABASE_UNKNOWN */
   latency(database: string, hours: number): LatencyView
-  /** Traffic of the last seconds; null when there was none. */
+  /** Returns the traffic with a peer in the last seconds; null when there was none. */
   traffic(peerId: string): TrafficSummary | null
-  /** The last reading; null until the first succeeds. */
+  /** Returns the last load reading; null until the first one succeeds. */
   reading(): LoadReading | null
   /** @throws MeshError ERR_SQL, ERR_READ_ONLY, ERR_OPTION_INVALID */
   explain(request: ExplainRequest, signal: AbortSignal): Promise<ExplainView>

@@ -6,7 +6,7 @@ import type { Clock } from '../../base/clock.ts'
 
 export const WRONG_GUESSES_MAX = 10
 export const GUESS_WINDOW_MS = 60_000
-/** Addresses remembered; a new one replaces the oldest. */
+/** Limit for tracked addresses; a new one replaces the oldest. */
 export const GUESS_ADDRESSES_MAX = 1_024
 
 export class Guesses {

@@ -8,12 +8,12 @@ export interface ListenNeeds {
   /** Name of the server in errors and the log, such as `HTTP`. */
   readonly what: string
   readonly flag: string
-  /** `auto`: the default place, or a free port there if that is taken. */
+  /** `auto` means the default address, or a free port on its host if the port is taken. */
   readonly listen: HostPort | 'auto'
   readonly defaultPlace: HostPort
   readonly log: Log
   open(place: HostPort): Promise<unknown>
-  /** What `address()` of the open server returns. */
+  /** Returns the result of `address()` of the open server. */
   address(): AddressInfo | string | null
 }
 

@@ -2,10 +2,10 @@
 
 /** A client may read nothing for this long; results on the local socket have the same limit. */
 export const STALL_MS = 30_000
-/** The limit grows with each such piece that is buffered, so 8.5 kB/s are enough. */
+/** The timeout grows by STALL_MS per this many buffered bytes, so reading 8.5 kB/s is enough. */
 const STALL_BYTES = 256 << 10
 
-/** The part of a socket, TLS or not, that tells what its client has read. */
+/** The part of a socket, TLS or not, that shows how much its client has read. */
 export interface ReadSocket {
   /** All bytes written so far, those still buffered included. */
   readonly bytesWritten: number
@@ -25,7 +25,7 @@ export class ReadProgress {
     return nowMs - this.#progressMs
   }
 
-  /** Call it every few seconds. Returns whether the client has stopped reading. */
+  /** Returns whether the client has stopped reading. Must be called every few seconds. */
   check({ bytesWritten, writableLength }: ReadSocket, nowMs: number): boolean {
     const readBytes = bytesWritten - writableLength
     if (writableLength === 0 || readBytes !== this.#readBytes) {

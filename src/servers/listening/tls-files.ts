@@ -110,7 +110,7 @@ function readKey(key: Buffer, option: string, path: string): KeyObject {
   try {
     return createPrivateKey(key)
   } catch (error) {
-    // PEM says so in its first lines, in both of its forms.
+    // Both PEM formats of an encrypted key have this word in their first lines.
     const isEncrypted = key.includes('ENCRYPTED')
     throw new MeshError(
       'ERR_OPTION_INVALID',
@@ -129,8 +129,8 @@ function readKey(key: Buffer, option: string, path: string): KeyObject {
 }
 
 /**
- * Says why clients refuse the certificate at this time; null if they accept it. The node serves it
- * all the same: it must not stay down for a date.
+ * Returns why clients refuse the certificate at this time; null if they accept it. The node still
+ * serves such a certificate, because an expiry date must not keep it from starting.
  */
 export function periodProblem(cert: Buffer, wallMs: number): string | null {
   const { validFrom, validTo } = new X509Certificate(cert)

@@ -1,6 +1,6 @@
 /**
- * `http-tokens.json`: the tokens of HTTP clients, by name, with their rights. It holds digests: a
- * token is 32 random bytes, so nobody can find it by its digest.
+ * `http-tokens.json` lists the named tokens of HTTP clients with their rights. It holds only
+ * digests: a token is 32 random bytes, so it cannot be recovered from its digest.
  */
 import { join } from 'node:path'
 import type { Allowed } from '../../../base/core/allowed.ts'

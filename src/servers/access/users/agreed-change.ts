@@ -1,7 +1,7 @@
 /**
- * Lets nodes with a coordination group change users one after the other. The group remembers the
+ * Serializes changes of users across nodes that have a coordination group. The group stores the
  * last change of any user. A node must know that change before the group accepts its own as the
- * next one. So of two simultaneous changes of a user, the second fails.
+ * next one. So the second of two simultaneous changes of a user fails.
  */
 import { applyUserCommand, type UserCommand } from './core/commands.ts'
 import { isLater, type UserRecord, type Users, type UserVersion } from './core/users.ts'
@@ -20,8 +20,8 @@ export interface AgreedChangeParts {
   /** Stores an agreed record. */
   readonly store: (record: UserRecord) => Promise<void>
   /**
-   * Fetches the users that the member knows. Must not reject. The member answers only after it has
-   * stored the change that it is agreeing on.
+   * Fetches the users that a member knows. Must not reject. A member with a change in progress
+   * responds only after it has stored that change.
    */
   readonly learnFrom: (peerId: string) => Promise<void>
   /** Receives a promise for each agreement, which settles once the record is stored. */
@@ -47,7 +47,8 @@ export async function agreeOnChange(command: UserCommand, parts: AgreedChangePar
     const last = found === undefined ? null : readLast(found.value)
     if (last !== null && !knows(users(), last)) {
       await learnFrom(last.peerId)
-      // If the node that made the change does not have it, it failed before storing it.
+      // Conflict only if the record has now arrived. If it has not, the node that made the change
+      // failed before storing it.
       if (last.name === name && knows(users(), last)) throw conflict(name)
     }
     const record = applyUserCommand(users(), command, moment()).get(name)

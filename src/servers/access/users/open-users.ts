@@ -1,4 +1,4 @@
-/** The plane that knows the users of database protocols, the same at every node. */
+/** The plane that replicates the users of database protocols to every node. */
 import { createHash } from 'node:crypto'
 import type { PrivateKey } from '@libp2p/interface'
 import { loadKeyring } from '../../../mesh/membership/keys/keyring-file.ts'
@@ -22,7 +22,7 @@ interface UsersDeps extends PlaneDeps {
 export interface UsersPlane extends Stoppable {
   readonly service: UserService
   readonly directory: UserDirectory
-  /** Begins to answer peers and to learn from them. */
+  /** Starts to exchange users with peers. */
   start(agreement: Agreement): Promise<void>
 }
 

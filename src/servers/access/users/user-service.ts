@@ -36,7 +36,7 @@ import {
 import { agreeOnChange } from './agreed-change.ts'
 import type { UserStore } from './user-store.ts'
 
-/** Repairs what the comparison at the start of a connection missed. */
+/** Interval of the comparisons that repair what the one at the start of a connection missed. */
 const COMPARE_INTERVAL_MS = 30_000
 const NO_DIFFERENCE: UserDifference = { lackedThere: [], lackedHere: [] }
 
@@ -77,9 +77,7 @@ export class UserService {
     this.#parts = parts
   }
 
-  /**
-   * @param agreement lets the nodes agree on each change first, once there is a coordination group
-   */
+  /** @param agreement orders changes across nodes, once there is a coordination group */
   async start(agreement: UserAgreement | null = null): Promise<void> {
     const { mesh, self } = this.#parts
     this.#agreement = agreement
@@ -87,7 +85,7 @@ export class UserService {
       this.#answer(from, bytes),
     )
     mesh.onConnection(({ peerId, kind }) => {
-      // One of the two asks, and tells the other what it lacks.
+      // Only the node with the lower id starts the comparison, which updates both.
       if (kind === 'opened' && self.peerId < peerId) void this.#compare(peerId)
     })
     this.#armComparison()
@@ -163,7 +161,7 @@ export class UserService {
     })
   }
 
-  /** Returns why a record was not kept, or null. */
+  /** Merges a peer's records. Returns why one was refused, or null. */
   async #accept(from: string, records: readonly UserRecord[]): Promise<UsersAnswerRefusal | null> {
     const { store, clock, log, mayChange } = this.#parts
     let refused: UsersAnswerRefusal | null = null
@@ -210,7 +208,11 @@ export class UserService {
     }
   }
 
-  /** Exchanges records until both know the same users. @throws MeshError */
+  /**
+   * Exchanges records until the local node and the peer know the same users.
+   *
+   * @throws MeshError
+   */
   async #reconcile(peerId: string, signal: AbortSignal): Promise<void> {
     const { store, mesh } = this.#parts
     await mesh.renew(peerId, signal)

@@ -1,4 +1,4 @@
-/** The users in force and their file. A change is stored first, then in force. */
+/** Holds the current users and their file. A change takes effect only after it is stored. */
 import { loadUsers, saveUsers } from './users-file.ts'
 import { presentUsers, type UserAccess, type Users } from './core/users.ts'
 import { MeshError } from '../../../base/errors.ts'
@@ -9,7 +9,7 @@ import { Listeners } from '../../../base/listeners.ts'
 const WAITING_CHANGES_MAX = 64
 
 export interface UserListener {
-  /** The user is removed, or may do other things than before. */
+  /** Reports that the user was removed, or that the user's rights changed. */
   handleRightsChanged(name: string): void
 }
 
@@ -46,7 +46,7 @@ export class UserStore {
     return presentUsers(this.#users).length === 0
   }
 
-  /** Equal at members that know the same users. */
+  /** Members that know the same users have the same digest. */
   get digest(): string {
     return this.#digest
   }

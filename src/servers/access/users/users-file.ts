@@ -6,7 +6,7 @@ import { parseJsonFile, writeJsonFile } from '../../../base/files/json-file.ts'
 import { readPrivateFile } from '../../../base/files/private-file.ts'
 
 export const USERS_FILE = 'users.json'
-/** More than the longest records need. */
+/** Size limit of the file, more than the longest records need. */
 const bytesMax = 8 << 20
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE when the file is damaged or readable by others */

@@ -1,8 +1,8 @@
 /** The outcome of a change of users, as operators see it. */
 
-/** Nodes at which a change of a user has arrived. */
+/** Shows which members have received a change of a user. */
 export interface UserChangeView {
-  /** The other members, by name. */
+  /** The other members, sorted by name. */
   readonly members: readonly UsersMemberView[]
 }
 
@@ -12,6 +12,6 @@ export interface UsersMemberView {
   readonly isUp: boolean
   /** Whether the member knows the same users as this node. */
   readonly agrees: boolean
-  /** Why it does not; null when it does. */
+  /** Why the member does not agree; null when it does. */
   readonly problem: string | null
 }

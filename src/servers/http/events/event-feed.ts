@@ -8,7 +8,7 @@ import type { HttpInspection } from '../inspection.ts'
 import type { AlertsSource } from '../../../monitoring/alerts/alerts.ts'
 
 export const FEED_KEPT = 1_000
-/** Further queries of the same second are only counted. */
+/** Query events per second; further queries in that second are only counted. */
 export const FEED_QUERIES_PER_SECOND = 100
 
 export interface FeedItem {

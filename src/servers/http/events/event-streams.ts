@@ -7,9 +7,9 @@ import type { EventFeed, FeedItem } from './event-feed.ts'
 
 const stateIntervalMs = 1_000
 const heartbeatIntervalMs = 15_000
-/** Queries of this time go out together: a busy node ends hundreds a second. */
+/** Query events are sent in batches at this interval: a busy node ends hundreds a second. */
 const queriesIntervalMs = 250
-/** Most bytes queued for a client here; its connection may buffer as many again. */
+/** Limit for the bytes queued for one client; its connection may buffer as many again. */
 export const EVENT_BYTES_MAX = 4 << 20
 
 export interface EventStreamsParts {
@@ -156,7 +156,7 @@ export class EventBody extends Readable {
     this.#push(textOf(name, json, id))
   }
 
-  /** Sends the event with the next one, or with `flush`. */
+  /** Buffers the event until the next `send` or `flush`. */
   hold(name: string, json: string, id: string): void {
     this.#held += textOf(name, json, id)
   }

@@ -22,7 +22,7 @@ const nearestShown = 4
 const stateAgeMs = 900
 const distancesAgeMs = 5_000
 const historyStepMs = 10_000
-/** 15 minutes. */
+/** Covers 15 minutes at one point per step. */
 const historyPointsMax = 90
 
 export type LiveInspection = Pick<
@@ -70,7 +70,7 @@ export class LiveState {
     if (nowMs < this.#nextPointMs) return
     this.#nextPointMs = nowMs + historyStepMs
     const { clock, status } = this.#inspection
-    // The reported load, which includes that of a drill.
+    // Use the reported load, which includes the load of a drill.
     const { cpuPercent, memoryPercent } = status().load
     this.#history.push({
       atWallMs: Math.round(clock.wallMs()),
@@ -202,7 +202,7 @@ export class QueryRates {
     }: Pick<QueryRecord, 'sentBy' | 'database' | 'decision' | 'outcome'>,
     queries = 1,
   ): void {
-    // Queries about the mesh itself are no load of its users.
+    // Queries about the mesh itself do not count as user traffic.
     if (sentBy !== null || database === MESH_DATABASE) return
     const second = Math.floor(nowMs / 1_000)
     const index = second % rateSeconds

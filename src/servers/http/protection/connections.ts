@@ -1,7 +1,7 @@
 /**
- * Limits open connections. When there is no room for a new one, the connection that has been idle
- * for longest is closed, so a flood closes its own connections first, and a fresh health probe
- * last. A connection with a response under way stays open while its client reads.
+ * Limits open connections. When there is no room for a new one, the longest idle connection is
+ * closed. So a flood closes its own connections first, and a fresh health probe last. A connection
+ * with a response in progress stays open while its client reads.
  */
 import type { EventEmitter } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
@@ -33,14 +33,14 @@ interface Connection {
   readonly key: string
   readonly source: string
   socket: ClientSocket
-  /** Requests under way, by their responses. */
+  /** Requests in progress, keyed by their responses. */
   readonly requests: Map<ServerResponse, IncomingMessage>
   readonly progress: ReadProgress
 }
 
 export interface ConnectionsParts {
   readonly max: number
-  /** Most connections from one address; loopback is exempt, since a proxy may share it. */
+  /** Limit for connections from one address; loopback is exempt, since a proxy may share it. */
   readonly addressMax: number
   readonly clock: Pick<Clock, 'nowMs' | 'setTimer'>
   readonly log: Pick<Log, 'warn'>
@@ -51,7 +51,7 @@ export class Connections {
   readonly #parts: ConnectionsParts
   /** Keyed by remote address and port, which the two sockets of a TLS connection share. */
   readonly #open = new Map<string, Connection>()
-  /** Longest idle first. */
+  /** Idle connections, the longest idle first. */
   readonly #idle = new Set<Connection>()
   readonly #bySource = new Map<string, number>()
   readonly #excess = new WeakSet<IncomingMessage>()
@@ -74,7 +74,7 @@ export class Connections {
     return this.#open.size
   }
 
-  /** Listens before the server's own listeners, which rely on what is recorded here. */
+  /** Tracks the server's connections. Runs before its other listeners, which need the records. */
   follow(server: EventEmitter): void {
     server.prependListener('connection', (socket: ClientSocket) => this.#handleOpened(socket))
     server.prependListener('secureConnection', (socket: ClientSocket) => {
@@ -146,7 +146,7 @@ export class Connections {
     })
   }
 
-  /** Closes a connection if the limit of all, or of this address, is reached. */
+  /** Closes a connection if the total limit or the limit for this address is reached. */
   #makeRoom(source: string): boolean {
     const { max, addressMax } = this.#parts
     const isCrowd = !isLoopback(source) && (this.#bySource.get(source) ?? 0) >= addressMax
@@ -184,7 +184,7 @@ export class Connections {
     })
   }
 
-  /** Frees the connection's place at once, before its `close` event. */
+  /** Frees the connection's slot at once, before its `close` event. */
   #end(connection: Connection, reason: ConnectionEnd): void {
     this.#forget(connection)
     this.#report(reason)

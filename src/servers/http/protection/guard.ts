@@ -15,7 +15,7 @@ import type { Protection } from './protection.ts'
 export const SESSION_COOKIE = 'reedbase_session'
 export const SESSION_MS = 12 * 3_600_000
 
-/** Sent with every response, errors included. */
+/** Headers sent with every response, errors included. */
 export const SECURITY_HEADERS = {
   'content-security-policy':
     "default-src 'self'; connect-src 'self'; base-uri 'none'; form-action 'self'; frame-ancestors 'none'; object-src 'none'",
@@ -38,7 +38,7 @@ export class Guard {
     this.use(protection)
   }
 
-  /** Replaces the tokens. Sessions of tokens that are gone end. */
+  /** Replaces the tokens, which ends the sessions of removed tokens. */
   use({ token, tokens = [], tls }: Protection): void {
     this.#tokens = [...(token === null ? [] : [fileToken(token)]), ...tokens.map(namedToken)]
     this.#isSecure = tls !== null
@@ -49,8 +49,9 @@ export class Guard {
   }
 
   /**
-   * Checks the Host header of a server without a token. With one, the name may be a proxy's, and a
-   * page of another site has neither token nor cookie.
+   * Checks the Host header of a server without a token. A server with a token accepts any name: it
+   * may be a proxy's, and a page of another site has neither token nor cookie.
+   *
    * @throws MeshError ERR_CROSS_SITE
    */
   checkHost({ host }: IncomingHttpHeaders): void {
@@ -82,8 +83,9 @@ export class Guard {
   }
 
   /**
-   * Returns the rights of the client, or null if the server asks for no token. A token that nobody
-   * knows is refused even then: its client was once given rights, which have ended.
+   * Returns the rights of the client, or null if the server requires no token. An unknown token is
+   * refused even then, because it may be a revoked one.
+   *
    * @throws MeshError ERR_TOKEN
    */
   checkToken({ authorization, cookie }: IncomingHttpHeaders): ClientRights | null {

@@ -9,7 +9,7 @@ export interface KnownToken {
   readonly rights: ClientRights
 }
 
-/** The token of `http.tokenFile` may do everything. No other token can have this name. */
+/** The token of `http.tokenFile` has all rights. No named token can be called `token file`. */
 export function fileToken(token: string): KnownToken {
   return {
     digest: digestOf(token),

@@ -1,4 +1,4 @@
-/** Replaces the tokens and certificate of the running server. Open connections go on. */
+/** Replaces the tokens and certificate of the running server. Connections stay open. */
 import { isDeepStrictEqual } from 'node:util'
 import { HTTP_TOKENS_FILE } from '../../access/tokens/tokens-file.ts'
 import type { HttpOptions } from '../options.ts'
@@ -23,8 +23,9 @@ export class ProtectionReload {
   }
 
   /**
-   * Reads and checks the files of the options.
-   * @throws MeshError as `loadProtection`
+   * Reads and checks the files that the options name.
+   *
+   * @throws MeshError ERR_HTTP_UNPROTECTED, ERR_OPTION_INVALID
    */
   async prepare(options: HttpOptions): Promise<PreparedReload> {
     const inUse = this.#inUse

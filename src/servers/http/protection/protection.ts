@@ -13,7 +13,7 @@ const tokenCharactersMax = 4_096
 export interface Protection {
   /** Token of `http.tokenFile`; null without one. */
   readonly token: string | null
-  /** Further tokens, with their rights. The server asks for a token if there is any. */
+  /** Named tokens with their rights. The server requires a token as soon as one exists. */
   readonly tokens?: readonly HttpToken[]
   readonly tls: LoadedTls | null
 }

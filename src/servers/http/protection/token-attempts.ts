@@ -1,8 +1,8 @@
 /**
  * Limits guesses of the token. After ten wrong tokens within a minute, the node refuses every token
  * from that address for the rest of the minute, even the right one: accepting it would confirm a
- * guess. Loopback is the exception, since a proxy there may stand for all clients, and one guesser
- * would lock out the others. Sessions go on, because their signatures cannot be guessed.
+ * guess. Loopback is exempt, since a proxy there may stand for all clients, and one guesser would
+ * lock out the others. Sessions stay valid, because their signatures cannot be guessed.
  */
 import { MeshError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/clock.ts'

@@ -1,6 +1,6 @@
 /**
- * Compresses answers with gzip for clients that accept it. Results stay as they are on loopback,
- * where compression costs more time than it saves.
+ * Compresses responses with gzip for clients that accept it. Results are not compressed on
+ * loopback, where compression costs more time than it saves.
  */
 import { type Readable, pipeline } from 'node:stream'
 import { promisify } from 'node:util'
@@ -8,9 +8,9 @@ import { constants, createGzip, gzip } from 'node:zlib'
 import type { FastifyInstance } from 'fastify'
 import { isLoopback } from '../../listening/client-address.ts'
 
-/** Shorter answers fit into a packet or two. */
+/** Shorter responses fit into a few packets and are not compressed. */
 const BYTES_MIN = 4 << 10
-/** The fastest level: it has most of the effect on text. */
+/** The fastest level already gives most of the savings on text. */
 const level = 1
 const compress = promisify(gzip)
 
@@ -27,9 +27,9 @@ export function compressAnswers(app: FastifyInstance): void {
       .headers({ 'content-encoding': 'gzip', vary: 'accept-encoding' })
       .removeHeader('content-length')
     if (!isStream) return await compress(payload as string, { level })
-    // Every piece goes out at once, so that clients can follow a slow query.
+    // Flush every chunk, so that clients can follow a slow query.
     const zip = createGzip({ level, flush: constants.Z_SYNC_FLUSH })
-    // A failure of either stream ends the other, and Fastify breaks the response off.
+    // A failure of either stream destroys the other, and Fastify aborts the response.
     return pipeline(payload as Readable, zip, () => undefined)
   })
 }

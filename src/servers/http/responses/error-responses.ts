@@ -68,7 +68,7 @@ export class ErrorResponses {
   }
 }
 
-/** Returns null for a broken connection, and for bytes that are no HTTP at all. */
+/** Returns null for a broken connection, and for errors that are not the HTTP parser's. */
 function parserProblem({ code = '', message }: NodeJS.ErrnoException): Problem | null {
   switch (code) {
     case 'ERR_HTTP_REQUEST_TIMEOUT':
@@ -97,7 +97,7 @@ function invalid(detail: string, status = 400): Problem {
   return { ...problemOf(new MeshError('ERR_REQUEST_INVALID', detail)), status }
 }
 
-/** Removes headers that the failed route set and that cannot be sent: they may be its error. */
+/** Removes invalid headers that the failed route set: one of them may have caused the error. */
 function dropInvalidHeaders(reply: FastifyReply): void {
   for (const [name, value] of Object.entries(reply.getHeaders())) {
     try {

@@ -1,10 +1,10 @@
 import { ClientQueryResult } from '../../../client/query-result.ts'
 import type { ResultBatch, ResultValue } from '../../../query-protocol/results/types.ts'
 
-/** Most characters of text in the first rows, so that a page can hold them whatever is in them. */
+/** Limit for the text in the first rows, so that a web page can hold them whatever they are. */
 export const FIRST_ROWS_CHARACTERS_MAX = 4 << 20
 
-/** A result of which only the first rows are read. After them, the query ends in its engine. */
+/** A result that is read only up to a number of rows. The query is then cancelled. */
 export class FirstRows extends ClientQueryResult {
   readonly #max: number
   #rows = 0
@@ -15,12 +15,11 @@ export class FirstRows extends ClientQueryResult {
     this.#max = max
   }
 
-  /** Rows that were read. */
   get rowsRead(): number {
     return this.#rows
   }
 
-  /** True once a row beyond the first ones was found. */
+  /** True once a row beyond the limit was found. */
   get hasMore(): boolean {
     return this.#hasMore
   }

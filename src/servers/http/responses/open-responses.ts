@@ -1,4 +1,4 @@
-/** Knows the responses under way, so that a stopping node lets its clients read them to the end. */
+/** Tracks responses in progress, so that a stopping node lets clients read them to the end. */
 import type { ServerResponse } from 'node:http'
 import type { Clock } from '../../../base/clock.ts'
 
@@ -16,7 +16,7 @@ export class OpenResponses {
     })
   }
 
-  /** Responses that end by themselves: event streams do not. */
+  /** Number of open responses that end by themselves, which excludes event streams. */
   get finite(): number {
     return [...this.#open].filter((response) => !isEventStream(response)).length
   }

@@ -1,9 +1,7 @@
 /** Errors as RFC 9457 problem details, with a status for each error code. */
 import { type ErrorCode, ERRORS, MeshError, toMeshError } from '../../../base/errors.ts'
 
-/**
- * 503 stands only for errors after which a retry is safe: load balancers and clients retry on it.
- */
+/** Only errors that are safe to retry get 503, because load balancers and clients retry on it. */
 export const STATUS_OF: Readonly<Record<ErrorCode, number>> = {
   ERR_OPTION_UNKNOWN: 400,
   ERR_OPTION_INVALID: 400,

@@ -19,7 +19,7 @@ type ResultWriter = (
 
 interface ResultFormat {
   readonly contentType: string
-  /** Throws when a query fails midway and the format cannot express that: break the connection. */
+  /** Throws if the query fails midway and the format cannot say so; the connection then breaks. */
   readonly write: ResultWriter
 }
 
@@ -126,10 +126,10 @@ export function rowsOf(result: ClientQueryResult): number | null {
     : (result.trailer()?.rows ?? null)
 }
 
-/** Null for an incomplete result. */
+/** Returns the statistics that end a response; null for an incomplete result. */
 function statsOf(result: ClientQueryResult, elapsedMs: () => number): object | null {
   const trailer = result.trailer()
-  // The engine was stopped, so that its time is unknown.
+  // The query was cancelled, so its engine time is unknown.
   if (result instanceof FirstRows && result.hasMore)
     return { rows: result.rowsRead, engineMs: null, totalMs: elapsedMs(), hasMore: true }
   if (trailer === null) return null
@@ -139,7 +139,7 @@ function statsOf(result: ClientQueryResult, elapsedMs: () => number): object | n
 
 /** Largest write to a client: progress shows only when the client has read a whole write. */
 export const PIECE_BYTES = 64 << 10
-/** Time that one response may take before other work of the node gets its turn. */
+/** Time that one response may occupy the event loop before it yields to other work. */
 export const SLICE_MS = 10
 
 /** Splits a response, so that neither many nor large rows block the node's other work. */

@@ -45,8 +45,8 @@ export function addHealthRoutes(
       return sendProbe(reply, status !== 'fail', { status })
     },
   })
-  // Always passes: supervisors restart a node that fails here, which cures none of the other
-  // problems.
+  // Liveness always passes: supervisors restart a node that fails it, and a restart cures none of
+  // the problems that the other checks report.
   app.get('/health/live', (_request, reply) =>
     sendHealth(reply, true, { status: 'pass', name, peerId }),
   )

@@ -7,10 +7,10 @@ import type { HttpContext } from '../http-context.ts'
 import { readParameters } from './request-input.ts'
 
 const HOUR_MS = 3_600_000
-/** Ten years, the longest time for which the history can be kept. */
+/** Ten years, the longest retention of the history. */
 const RANGE_MS_MAX = 87_600 * HOUR_MS
 
-/** ISO 8601, or milliseconds since 1970. */
+/** A time in ISO 8601, or in milliseconds since 1970. */
 const time = z
   .string()
   .transform((text) => (/^\d{1,15}$/.test(text) ? Number(text) : Date.parse(text)))
@@ -47,7 +47,11 @@ export function addHistoryRoutes(
   })
 }
 
-/** The last hour, unless the request names other ends. @throws MeshError ERR_REQUEST_INVALID */
+/**
+ * Returns the requested time range; the default is the last hour.
+ *
+ * @throws MeshError ERR_REQUEST_INVALID
+ */
 function readRange(
   { from, to }: { readonly from?: number | undefined; readonly to?: number | undefined },
   nowWallMs: number,

@@ -1,11 +1,11 @@
 import type { FastifyInstance } from 'fastify'
 
-/** Remembers the methods of every path, for the header Allow of status 405. */
+/** Records the methods of every path, for the Allow header of status 405. */
 export class KnownMethods {
   /** Methods by the pattern of their path. */
   readonly #paths = new Map<string, { readonly form: RegExp; readonly methods: Set<string> }>()
 
-  /** Call it before the routes are added. */
+  /** Records the routes of `app`. Must be called before they are added. */
   follow(app: Pick<FastifyInstance, 'addHook'>): void {
     app.addHook('onRoute', ({ url, method }) => {
       const known = this.#paths.get(url) ?? { form: formOf(url), methods: new Set<string>() }
@@ -22,7 +22,7 @@ export class KnownMethods {
   }
 }
 
-/** A parameter, such as `:database`, is one segment; `*` is the rest of the path. */
+/** Compiles a route: a parameter such as `:database` is one segment, `*` is the rest. */
 function formOf(url: string): RegExp {
   const pattern = url
     .split('/')

@@ -14,10 +14,10 @@ import type { QueryRequest } from '../../../query-protocol/wire/types.ts'
 import { type DecimalForm, decimalForms } from '../../../query-protocol/results/types.ts'
 import { readInput } from './request-input.ts'
 
-/** Larger results are streamed whole. */
+/** Limit for `firstRows`. Clients that want more rows stream the whole result. */
 const FIRST_ROWS_MAX = 10_000
 const timeoutMsDefault = 30_000
-/** Most nested arrays and objects in a parameter. */
+/** Limit for the nesting of arrays and objects in a parameter. */
 const depthMax = 64
 /**
  * Key of an object that stands for a number which JavaScript cannot hold. Random, so that no
@@ -73,18 +73,19 @@ export function readQuery(
   return createRequest({ ...fields, timeoutMs })
 }
 
-/** How to write DECIMAL in the response to a body that `readQuery` accepts. */
+/** Returns the requested form of DECIMAL values. `readQuery` must have accepted the body. */
 export function readDecimals(body: unknown): DecimalForm {
   return (body as { readonly decimals?: DecimalForm }).decimals ?? 'text'
 }
 
-/** Whether CSV for a body that `readQuery` accepts goes to a spreadsheet. */
+/** Returns whether CSV must be safe for spreadsheets. `readQuery` must have accepted the body. */
 export function escapesFormulas(body: unknown): boolean {
   return (body as { readonly escapeFormulas?: boolean }).escapeFormulas === true
 }
 
 /**
- * How many rows the client wants of the result of a body that `readQuery` accepts; null for all.
+ * Returns how many rows the client wants, or null for all. `readQuery` must have accepted the body.
+ *
  * @throws MeshError ERR_REQUEST_INVALID
  */
 export function readFirstRows(body: unknown, mediaType: string): number | null {
@@ -148,7 +149,7 @@ function isExact(token: string): boolean {
   return Number.isSafeInteger(value) || String(value) === token
 }
 
-/** Returns the text of a number that `parseBody` kept, or null for any other value. */
+/** Returns the text of a number that `parseBody` preserved, or null for any other value. */
 function exactNumber(value: unknown): string | null {
   return typeof value === 'object' && value !== null && Object.hasOwn(value, exactKey)
     ? ((value as Readonly<Record<string, string>>)[exactKey] ?? null)

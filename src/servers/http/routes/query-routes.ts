@@ -36,7 +36,7 @@ export function addQueryRoutes(
     bodyLimit: http.bodyBytesMax,
     // Take the slot before reading the body, so that the slots limit bodies in memory, too.
     onRequest: async (request, reply) => signals.set(request, slots.hold('query', reply)),
-    // After the body has arrived, because the node may begin to stop meanwhile.
+    // Check after the body has arrived, because the node may begin to stop meanwhile.
     preHandler: async () => {
       if (inspection.isDraining())
         throw notStarted('ERR_DRAINING', 'the node is shutting down and takes no new query')
@@ -70,7 +70,7 @@ export function addQueryRoutes(
         }),
         () => clock.nowMs(),
       ),
-      // Bytes, so that the stream limits its buffer by size.
+      // Stream bytes, not objects, so that the buffer is limited by size.
       { objectMode: false },
     )
     signal.addEventListener('abort', () => body.destroy())
@@ -81,7 +81,7 @@ export function addQueryRoutes(
     const hasTrailers = request.raw.httpVersion !== '1.0'
     if (hasTrailers && isPositioned)
       reply.trailer('X-Reedbase-Position', () => Promise.resolve(result.trailer()?.position ?? ''))
-    // Tells clients that the response is complete.
+    // This trailer shows clients that the response is complete.
     if (hasTrailers && type !== 'application/vnd.apache.arrow.stream')
       reply.trailer('X-Reedbase-Rows', () =>
         Promise.resolve(String(rowsOf(result) ?? 'incomplete')),
@@ -97,7 +97,7 @@ export function addQueryRoutes(
   })
 }
 
-/** Clients of version 0.2 do not expect a position in the answer. */
+/** Removes the position from the trailer: clients of version 0.2 do not expect it. */
 function withoutPosition(response: QueryResponse): QueryResponse {
   return {
     ...response,

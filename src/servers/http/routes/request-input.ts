@@ -2,7 +2,7 @@
 import type * as z from 'zod'
 import { MeshError } from '../../../base/errors.ts'
 
-/** Most characters of an error that lists the problems of a request; it can have thousands. */
+/** Length limit for the error that lists a request's problems; there can be thousands. */
 const problemCharactersMax = 1_000
 const rangesMax = 32
 
@@ -29,7 +29,9 @@ export function readParameters<T>(schema: z.ZodType<T>, query: unknown): T {
 }
 
 /**
- * Chooses a response type by the Accept header (RFC 9110 §12.5.1); of equals, the first offered.
+ * Chooses a response type by the Accept header (RFC 9110 §12.5.1). The first offered type wins a
+ * tie.
+ *
  * @throws MeshError ERR_NOT_ACCEPTABLE
  */
 export function preferredType<T extends string>(

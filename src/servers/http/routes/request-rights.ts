@@ -1,6 +1,7 @@
 /**
- * Remembers what the client of a request may do. Most routes tell about every database, so a client
- * that is limited to some gets only those that declare `isForAnyClient` and filter their answer.
+ * Records the rights of each request's client. Most routes reveal every database. A client that is
+ * limited to some databases may use only the routes that declare `isForAnyClient` and filter their
+ * response.
  */
 import type { FastifyInstance, FastifyRequest } from 'fastify'
 import { isAllowed } from '../../../base/core/allowed.ts'
@@ -19,7 +20,7 @@ export const FOR_ANY_CLIENT = { config: { isForAnyClient: true } } as const
 
 const known = new WeakMap<FastifyRequest, ClientRights>()
 
-/** Null if the server asks for no token. */
+/** Returns the rights of the request's client; null if the server requires no token. */
 export function rightsOf(request: FastifyRequest): ClientRights | null {
   return known.get(request) ?? null
 }
@@ -30,7 +31,7 @@ export function sees(request: FastifyRequest, database: string): boolean {
   return rights === null || isAllowed(rights.databases, database)
 }
 
-/** Has every route of `app` ask for a token and check its rights. */
+/** Makes every route of `app` require a token and check its rights. */
 export function guardRoutes(app: FastifyInstance, context: HttpContext): void {
   app.addHook('onRequest', async (request) => {
     context.guard.checkOrigin(request.headers)

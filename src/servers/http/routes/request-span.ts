@@ -3,7 +3,7 @@ import type { Tracing } from '../../../base/tracing.ts'
 import { readTraceparent } from '../../../query-protocol/wire/traceparent.ts'
 
 /**
- * Starts a server span that ends with the response, after OpenTelemetry's conventions for HTTP.
+ * Starts a server span that ends with the response, following OpenTelemetry's HTTP conventions.
  * Returns the traceparent for the query: the span's, or the client's if this node traces nothing.
  */
 export function startRequestSpan(

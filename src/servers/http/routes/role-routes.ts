@@ -55,18 +55,18 @@ interface RoleVerdict {
     readonly role: string
     readonly ready: boolean
     readonly lagMs: number | null
-    /** Null if this copy fits. */
+    /** Why this copy fails the check; null if it passes. */
     readonly problem: string | null
   }>
-  /** Problem of the whole node. */
+  /** Why the whole node fails the check; null if it has no such problem. */
   readonly problem: string | null
 }
 
 interface RoleQuestion {
   readonly role: 'primary' | 'replica'
-  /** Null for all databases of the local node. */
+  /** The database to check; null for all databases of the local node. */
   readonly database: string | null
-  /** Most that a replica may lag behind; null for any lag. */
+  /** Largest lag that a replica may have; null for any lag. */
   readonly lagMsMax: number | null
 }
 

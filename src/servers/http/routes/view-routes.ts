@@ -24,7 +24,7 @@ export function addViewRoutes(
   app: FastifyInstance,
   { inspection, alerts, live }: HttpContext,
 ): void {
-  /** `sees` tells which databases the client may see. */
+  /** Adds a JSON route. `sees` returns whether the client may see a database. */
   const addView = <T>(
     path: string,
     schema: z.ZodType<T>,

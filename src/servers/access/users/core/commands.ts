@@ -14,7 +14,7 @@ export type UserCommand =
   | { readonly action: 'password'; readonly name: string; readonly verifier: string }
   | { readonly action: 'remove'; readonly name: string }
 
-/** @throws MeshError ERR_OPTION_INVALID when the user exists already, or does not exist */
+/** @throws MeshError ERR_OPTION_INVALID when adding an existing user or changing an unknown one */
 export function applyUserCommand(users: Users, command: UserCommand, moment: ChangeMoment): Users {
   const { name } = command
   const access = users.get(name)?.access ?? null

@@ -1,19 +1,19 @@
 /**
- * Finds out which records of users two members lack. A member sends the digest of its versions; if
- * the other's differs, that one answers with all its versions, and both send what the other lacks,
- * the latest first, in as many rounds as it takes.
+ * Finds the user records that two members lack. A member sends the digest of its versions. If the
+ * peer's digest differs, the peer responds with all its versions. Each then sends what the other
+ * lacks, latest first, in as many rounds as it takes.
  */
 import { isLater, type UserRecord, type Users, type UserVersion } from './users.ts'
 
-/** Records in one message, and names that one may ask for. */
+/** Limit for the records in one message, and for the names that it may request. */
 export const USER_RECORDS_MAX = 32
-/** Rounds of one exchange: enough for two members that have nothing in common. */
+/** Limit for the rounds of one exchange: enough for two members that have nothing in common. */
 export const USER_ROUNDS_MAX = 64
 
 export interface UserDifference {
-  /** Records that the other lacks, or has in an older version. */
+  /** Records that the peer lacks, or has in an older version. */
   readonly lackedThere: readonly UserRecord[]
-  /** Names whose record here is missing or older. */
+  /** Names whose local record is missing or older. */
   readonly lackedHere: readonly string[]
 }
 
@@ -33,7 +33,7 @@ export function compareUsers(users: Users, theirs: readonly UserVersion[]): User
   }
 }
 
-/** The records with these names that exist here, as many as a message holds. */
+/** Returns the local records with these names, as many as a message holds. */
 export function recordsOf(users: Users, names: readonly string[]): UserRecord[] {
   return names
     .slice(0, USER_RECORDS_MAX)

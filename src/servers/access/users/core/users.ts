@@ -1,20 +1,20 @@
 /**
  * Users of database protocols, which every node of the mesh knows. Any node may change a user;
  * members that meet exchange the records that one of them lacks (exchange.ts). The latest record of
- * a name wins, so the order in which members hear of changes does not matter. A removal is a record
- * too: a node that slept through it cannot bring the user back.
+ * a name wins, so the order in which changes arrive does not matter. A removal is a record too, so
+ * that a node that missed it cannot bring the user back.
  */
 import type { Allowed } from '../../../../base/core/allowed.ts'
 
-/** Users of a mesh. */
+/** Limit for the users of a mesh. */
 export const USERS_MAX = 1_000
-/** Removed users whose names are remembered, those removed last. */
+/** Limit for records of removed users; the oldest removals are dropped first. */
 export const REMOVED_USERS_MAX = 1_000
-/** Databases in the list of one user. */
+/** Limit for the databases in the list of one user. */
 export const USER_DATABASES_MAX = 64
 /**
- * Lead of a record's version over the clock of the node that accepts it. A higher one comes from a
- * wrong clock, and later changes could not win against the highest.
+ * How far a record's version may be ahead of the accepting node's clock. A higher version comes
+ * from a wrong clock, and the highest possible one could never be superseded.
  */
 export const USER_VERSION_LEAD_MS_MAX = 86_400_000
 
@@ -22,11 +22,11 @@ export interface UserAccess {
   /** SCRAM-SHA-256 verifier of the password, as PostgreSQL writes it. */
   readonly verifier: string
   readonly databases: Allowed
-  /** False: only statements that read. */
+  /** False allows only statements that read. */
   readonly writes: boolean
 }
 
-/** Names one state of a user. */
+/** Identifies one version of a user's record. */
 export interface UserVersion {
   readonly name: string
   /** Wall time of the change in milliseconds, or one more than the version before it. */
@@ -36,7 +36,7 @@ export interface UserVersion {
 }
 
 export interface UserRecord extends UserVersion {
-  /** Null: the user is removed. */
+  /** Null for a removed user. */
   readonly access: UserAccess | null
 }
 
@@ -45,13 +45,13 @@ export type Users = ReadonlyMap<string, UserRecord>
 
 export const NO_USER_RECORDS: Users = new Map()
 
-/** Chance and time of a change. */
+/** Wall time and random tag of a change. */
 export interface ChangeMoment {
   readonly nowWallMs: number
   readonly tag: string
 }
 
-/** `full`: there are too many users; `ahead`: the clocks of both nodes are a day apart. */
+/** `full`: there are too many users; `ahead`: the sender's clock is over a day ahead. */
 export type UsersRefusal = 'full' | 'ahead'
 
 export interface UsersMerge {
@@ -62,14 +62,14 @@ export interface UsersMerge {
   readonly refused: UsersRefusal | null
 }
 
-/** Sorted by name, without removed ones. */
+/** Returns the users that are not removed, sorted by name. */
 export function presentUsers(users: Users): Array<UserRecord & { readonly access: UserAccess }> {
   return [...users.values()]
     .filter(isPresent)
     .sort((one, other) => (one.name < other.name ? -1 : 1))
 }
 
-/** Gives a user this access, or removes it with null. The result wins everywhere. */
+/** Sets a user's access; null removes the user. The new record supersedes all known versions. */
 export function changeUser(
   users: Users,
   name: string,

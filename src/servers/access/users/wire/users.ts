@@ -29,7 +29,7 @@ import { databaseNameForm, labelForm } from '../../../../base/name-forms.ts'
 import { type Decoded, isCount, refuse } from '../../../../mesh/membership/wire/decoding.ts'
 
 export const USERS_PROTOCOL = '/reedbase/users/1.0'
-/** Size of a question or answer about users. */
+/** Size limit of a question or answer about users. */
 export const USERS_MESSAGE_BYTES_MAX = 512 << 10
 /** A password's verifier, as in `pg_authid`: iterations, salt, stored key, server key. */
 export const scramVerifierForm =
@@ -41,14 +41,14 @@ export interface UsersQuestion {
   readonly wanted: readonly string[]
 }
 
-/** Same refusals as those of the keys protocol. */
+/** Reasons to refuse records; the keys protocol uses the same ones. */
 export type UsersAnswerRefusal = UsersRefusal | 'stranger' | 'failed' | 'busy' | 'forbidden'
 
 export interface UsersAnswer {
   readonly digest: string
   readonly versions: readonly UserVersion[] | null
   readonly users: readonly UserRecord[]
-  /** Why the receiver did not keep every record of the question; null when it did. */
+  /** Why the receiver did not accept every record of the question; null when it did. */
   readonly refused: UsersAnswerRefusal | null
 }
 
@@ -70,7 +70,7 @@ export function encodeUsersAnswer({ versions, ...answer }: UsersAnswer): Uint8Ar
   return Buffer.from(JSON.stringify({ ...answer, versions: compact }))
 }
 
-/** Never throws. */
+/** Decodes a peer's question. Never throws. */
 export function decodeUsersQuestion(bytes: Uint8Array): Decoded<UsersQuestion> {
   const { digest, users, wanted } = parse(bytes)
   const records = readUserRecords(users, USER_RECORDS_MAX)
@@ -81,7 +81,7 @@ export function decodeUsersQuestion(bytes: Uint8Array): Decoded<UsersQuestion> {
     : refuse('without a list of wanted names')
 }
 
-/** Never throws. */
+/** Decodes a peer's answer. Never throws. */
 export function decodeUsersAnswer(bytes: Uint8Array): Decoded<UsersAnswer> {
   const { digest, versions, users, refused } = parse(bytes)
   const records = readUserRecords(users, USER_RECORDS_MAX)
@@ -179,7 +179,7 @@ function parse(bytes: Uint8Array): Fields {
   try {
     return fieldsOf(JSON.parse(Buffer.from(bytes).toString('utf8')))
   } catch {
-    // Without its fields, the message is refused.
+    // The caller refuses a message without fields.
     return {}
   }
 }
