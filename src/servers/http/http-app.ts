@@ -155,7 +155,7 @@ function createServer(
       errors.send(error, request, reply)
     },
     clientErrorHandler: (error, socket) => {
-      if (connections.isAnswered(socket)) socket.destroy()
+      if (connections.hasResponded(socket)) socket.destroy()
       else errors.refuseUnparsed(error, socket)
     },
   }

@@ -11,7 +11,7 @@ export type SlotKind = 'query' | 'event-stream'
  * Why the node closed a connection: `stalled` when the client read nothing for too long, `full`
  * when it made room for a new connection, `refused` when the new one found no room.
  */
-export type ConnectionEnd = 'stalled' | 'full' | 'refused'
+export type CloseReason = 'stalled' | 'full' | 'refused'
 
 export interface EndedRequest {
   /** Pattern of the route, such as `/primary/:database`; null if no route matched. */
@@ -27,7 +27,7 @@ export interface HttpObserver {
   handleRefusal(code: ErrorCode): void
   handleActive(kind: SlotKind, count: number): void
   handleToken(outcome: 'wrong' | 'throttled'): void
-  handleConnectionEnd(reason: ConnectionEnd): void
+  handleConnectionClosed(reason: CloseReason): void
 }
 
 /** Reports the request when its response closes, complete or not. */

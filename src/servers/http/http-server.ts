@@ -5,11 +5,10 @@ import type { HttpDeps } from './http-context.ts'
 import type { Protection } from './protection/protection.ts'
 import { ProtectionReload, RELOADED_PROTECTION } from './protection/protection-reload.ts'
 
-const DEFAULT_PLACE = { host: '127.0.0.1', port: 7480 }
+const DEFAULT_ADDRESS = { host: '127.0.0.1', port: 7480 }
 
 /**
  * Starts the server. Returns a getter for the current protection, which a reload can change.
- *
  * @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE
  */
 export async function startHttp(deps: HttpDeps, protection: Protection): Promise<() => Protection> {
@@ -24,15 +23,15 @@ export async function startHttp(deps: HttpDeps, protection: Protection): Promise
   )
   const { listen } = options.http
   const { host, port } = await listenForClients({
-    what: 'HTTP',
+    serverName: 'HTTP',
     flag: '--http-listen',
     listen: listen === 'off' ? 'auto' : listen,
-    defaultPlace: {
-      ...DEFAULT_PLACE,
-      port: inspection.formerPorts.http ?? DEFAULT_PLACE.port,
+    defaultAddress: {
+      ...DEFAULT_ADDRESS,
+      port: inspection.formerPorts.http ?? DEFAULT_ADDRESS.port,
     },
     log,
-    open: (place) => app.listen(place),
+    open: (address) => app.listen(address),
     address: () => app.server.address(),
   })
   const urlHost = host.includes(':') ? `[${host}]` : host

@@ -1,7 +1,7 @@
 /** Metrics of HTTP requests. */
 import { Gauge, Registry } from 'prom-client'
 import type { ErrorCode } from '../../base/errors.ts'
-import type { ConnectionEnd, EndedRequest, HttpObserver, SlotKind } from './http-observer.ts'
+import type { CloseReason, EndedRequest, HttpObserver, SlotKind } from './http-observer.ts'
 import {
   type Metrics,
   tallied,
@@ -42,7 +42,7 @@ const definitions = {
     'Wrong tokens in HTTP requests. outcome: wrong or throttled (not checked, after too many wrong ones from that address).',
     ['wrong', 'throttled'],
   ),
-  connectionEnds: tallied(
+  closedConnections: tallied(
     'http_connections_closed',
     ['reason'],
     'HTTP connections closed by this node. reason: stalled (the client stopped reading), full (idle, closed to make room) or refused (new, but no room).',
@@ -60,7 +60,7 @@ export class HttpMetrics implements HttpObserver {
   readonly #requests = new Tally(definitions.requests, this.registry)
   readonly #refusals = new Tally(definitions.refusals, this.registry)
   readonly #tokens = new Tally(definitions.tokens, this.registry)
-  readonly #connectionEnds = new Tally(definitions.connectionEnds, this.registry)
+  readonly #closedConnections = new Tally(definitions.closedConnections, this.registry)
   readonly #durations = createHistogram(definitions.durations, this.registry)
   readonly #active = new Gauge({
     name: definitions.active.name,
@@ -86,7 +86,7 @@ export class HttpMetrics implements HttpObserver {
     this.#tokens.add(1, outcome)
   }
 
-  handleConnectionEnd(reason: ConnectionEnd): void {
-    this.#connectionEnds.add(1, reason)
+  handleConnectionClosed(reason: CloseReason): void {
+    this.#closedConnections.add(1, reason)
   }
 }

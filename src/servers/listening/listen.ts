@@ -4,31 +4,31 @@ import { MeshError } from '../../base/errors.ts'
 import type { HostPort } from '../../base/options/values.ts'
 import type { Log } from '../../base/log.ts'
 
-export interface ListenNeeds {
+export interface ListenDeps {
   /** Name of the server in errors and the log, such as `HTTP`. */
-  readonly what: string
+  readonly serverName: string
   readonly flag: string
   /** `auto` means the default address, or a free port on its host if the port is taken. */
   readonly listen: HostPort | 'auto'
-  readonly defaultPlace: HostPort
+  readonly defaultAddress: HostPort
   readonly log: Log
-  open(place: HostPort): Promise<unknown>
+  open(address: HostPort): Promise<unknown>
   /** Returns the result of `address()` of the open server. */
   address(): AddressInfo | string | null
 }
 
 /** @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE */
-export async function listenForClients(needs: ListenNeeds): Promise<HostPort> {
-  const { what, listen, defaultPlace, log, open, address } = needs
-  const { host, port } = listen === 'auto' ? defaultPlace : listen
+export async function listenForClients(deps: ListenDeps): Promise<HostPort> {
+  const { serverName, listen, defaultAddress, log, open, address } = deps
+  const { host, port } = listen === 'auto' ? defaultAddress : listen
   try {
     await open({ host, port })
   } catch (error) {
     const isTaken = (error as NodeJS.ErrnoException).code === 'EADDRINUSE'
-    if (listen !== 'auto') throw explain(error as Error, isTaken, needs, listen)
+    if (listen !== 'auto') throw explain(error as Error, isTaken, deps, listen)
     if (!isTaken) throw error
     await open({ host, port: 0 })
-    log.info({ port }, `Port ${port} is in use, so ${what} listens on a free port`)
+    log.info({ port }, `Port ${port} is in use, so ${serverName} listens on a free port`)
   }
   const bound = address()
   return { host, port: typeof bound === 'object' && bound !== null ? bound.port : port }
@@ -37,18 +37,22 @@ export async function listenForClients(needs: ListenNeeds): Promise<HostPort> {
 function explain(
   cause: Error,
   isTaken: boolean,
-  { what, flag }: ListenNeeds,
+  { serverName, flag }: ListenDeps,
   { host, port }: HostPort,
 ): MeshError {
   const init = { details: { host, port }, cause }
   return isTaken
-    ? new MeshError('ERR_PORT_BUSY', `${what} cannot listen on ${host}:${port}: port in use`, {
-        ...init,
-        nextStep: `Stop the program that uses the port, or choose another with ${flag}; port 0 picks a free one, off disables ${what}.`,
-      })
+    ? new MeshError(
+        'ERR_PORT_BUSY',
+        `${serverName} cannot listen on ${host}:${port}: port in use`,
+        {
+          ...init,
+          nextStep: `Stop the program that uses the port, or choose another with ${flag}; port 0 picks a free one, off disables ${serverName}.`,
+        },
+      )
     : new MeshError(
         'ERR_ADDRESS_UNAVAILABLE',
-        `${what} cannot listen on ${host}:${port}: ${cause.message}`,
+        `${serverName} cannot listen on ${host}:${port}: ${cause.message}`,
         init,
       )
 }

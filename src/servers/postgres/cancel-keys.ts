@@ -1,10 +1,10 @@
 /**
- * Finds the session that another connection asks to cancel. The keys are secrets: whoever has one
- * can stop the queries of its session.
+ * Finds the session that a cancel request names. The keys are secrets: a key is enough to cancel
+ * the queries of its session.
  */
 import { createHash, randomBytes, randomInt, timingSafeEqual } from 'node:crypto'
 
-/** Clients of protocol 3.0 expect exactly 4 bytes; later ones take up to 256. */
+/** Clients of protocol 3.0 expect exactly 4 bytes; later versions accept up to 256. */
 const SHORT_KEY_BYTES = 4
 const LONG_KEY_BYTES = 32
 const PROCESS_ID_MAX = 0x7fff_ffff
@@ -18,7 +18,7 @@ export class CancelKeys {
   readonly #sessions = new Map<number, { readonly key: Buffer; readonly cancel: () => void }>()
   #lastId = randomInt(PROCESS_ID_MAX)
 
-  /** `minor`: version of the protocol that the client speaks. */
+  /** Registers a session. `minor` is the minor version of the client's protocol. */
   add(minor: number, cancel: () => void): CancelKey {
     do this.#lastId = (this.#lastId % PROCESS_ID_MAX) + 1
     while (this.#sessions.has(this.#lastId))
@@ -31,7 +31,7 @@ export class CancelKeys {
     this.#sessions.delete(processId)
   }
 
-  /** Returns whether the key is right. Takes the same time for every wrong one. */
+  /** Cancels if the key is right, and returns whether it is. All wrong keys take equally long. */
   cancel({ processId, key }: CancelKey): boolean {
     const session = this.#sessions.get(processId)
     const isRight = timingSafeEqual(digest(key), digest(session?.key ?? Buffer.alloc(0)))
@@ -41,7 +41,7 @@ export class CancelKeys {
   }
 }
 
-/** Keys of any length become comparable. */
+/** Hashes a key, so that keys of any length can be compared in constant time. */
 function digest(key: Buffer): Buffer {
   return createHash('sha256').update(key).digest()
 }

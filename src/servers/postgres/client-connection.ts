@@ -1,4 +1,4 @@
-/** One client: its socket from the first packet to the end, and the session behind it. */
+/** The connection of one client: its socket, its login, and the session behind it. */
 import type { Socket } from 'node:net'
 import { ClientMessages, ProtocolViolation } from './wire/client-messages.ts'
 import { type ReportFields, ServerMessages } from './wire/server-messages.ts'
@@ -11,16 +11,16 @@ import { type LoginEffect, LoginMachine, type LoginRules } from './login/login-m
 import type { ClientOutput, ClientSession, Login, SessionNeeds } from './session.ts'
 import { MESSAGE_HEAD_BYTES } from '../../engines/postgres/wire/message-splitter.ts'
 
-/** Before the login, when anybody can send. */
+/** Size limit of a message before the login, when the sender is not authenticated. */
 const LOGIN_MESSAGE_BYTES_MAX = 10_000
 const MESSAGE_BYTES_MAX = 64 << 20
 const NO_BYTES = Buffer.alloc(0)
-/** The first byte of TLS, when the client does not ask for it first. */
+/** First byte of a TLS handshake that the client begins without an SSLRequest. */
 const TLS_HANDSHAKE = 0x16
 /** Time for a client to read its last message and to close the connection. */
 const CLOSE_MS = 5_000
 
-/** The severity comes first in each report. */
+/** Severity fields of a fatal error. They must come first in the message. */
 const FATAL: ReportFields = { S: 'FATAL', V: 'FATAL' }
 const STOPPING: ReportFields = {
   C: '57P01',
@@ -30,7 +30,7 @@ const STOPPING: ReportFields = {
 
 export interface SecuredSocket {
   readonly socket: Socket
-  /** For channel binding; null if the certificate allows none. */
+  /** Certificate hash for channel binding; null if the certificate allows none. */
   readonly certificateHash: Buffer | null
 }
 
@@ -38,10 +38,10 @@ export interface ConnectionParts {
   readonly rules: LoginRules
   readonly cancelKeys: CancelKeys
   readonly memory: MessageMemory
-  /** Returns why there is no place for the session; null if there is one. */
+  /** Returns why the session is refused; null if it is admitted. */
   admit(connection: ClientConnection, login: Login): ReportFields | null
   openSession(needs: Pick<SessionNeeds, 'login' | 'output' | 'processId'>): ClientSession
-  /** Takes the socket over. `isDirect`: the client has not asked for TLS in PostgreSQL's way. */
+  /** Upgrades the socket to TLS. `isDirect` means that the client sent no SSLRequest. */
   secure(socket: Socket, isDirect: boolean): Promise<SecuredSocket>
   handleEnd(reason: CloseReason, text: string): void
   handleWrongPassword(): void
@@ -52,7 +52,7 @@ export class ClientConnection implements ClientOutput, Guest, MessageHolder {
   readonly #parts: ConnectionParts
   readonly #messages = new ClientMessages(LOGIN_MESSAGE_BYTES_MAX)
   #socket: Socket
-  /** Null after the login. */
+  /** Runs the login; null once the login has ended. */
   #machine: LoginMachine | null
   #login: Login | null = null
   #session: ClientSession | null = null
@@ -136,7 +136,7 @@ export class ClientConnection implements ClientOutput, Guest, MessageHolder {
   #follow(socket: Socket): void {
     socket.on('data', this.#handleData)
     socket.on('drain', () => this.#session?.handleDrained())
-    // `close` follows.
+    // Ignore socket errors: a `close` event follows and cleans up.
     socket.on('error', () => undefined)
   }
 
@@ -178,7 +178,7 @@ export class ClientConnection implements ClientOutput, Guest, MessageHolder {
         this.write(effect.bytes)
         break
       case 'secure':
-        // Bytes that came before the encryption could be somebody else's.
+        // Bytes that arrived before the encryption may have been injected by a third party.
         if (this.#messages.heldBytes > 0)
           throw new ProtocolViolation('received unencrypted data after SSL request')
         this.write(Buffer.from('S'))
@@ -204,7 +204,7 @@ export class ClientConnection implements ClientOutput, Guest, MessageHolder {
     }
   }
 
-  /** `begun`: the first bytes of TLS, if the client has not asked for it before. */
+  /** Starts TLS. `begun` holds the first bytes of a handshake that came without an SSLRequest. */
   async #secure(begun: Buffer | null): Promise<void> {
     const plain = this.#socket
     plain.off('data', this.#handleData)

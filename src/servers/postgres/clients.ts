@@ -1,4 +1,4 @@
-/** The connected PostgreSQL clients of a node. Loaded when the first one comes. */
+/** The connected PostgreSQL clients of a node. This module loads at the first connection. */
 import { createHmac, randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
@@ -57,7 +57,7 @@ export class Clients {
     users.observe?.({ handleRightsChanged: (user) => this.#endSessionsOf(user) })
   }
 
-  /** Offers the certificate to further connections; null: none. */
+  /** Sets the certificate for new connections; null turns TLS off. */
   useTls(files: TlsFiles | null): void {
     this.#tls = files === null ? null : new TlsUpgrade(files)
   }
@@ -88,7 +88,7 @@ export class Clients {
     this.#places.add(connection)
   }
 
-  /** Waits up to `boundMs` for the transactions under way, then ends the sessions. */
+  /** Waits up to `boundMs` for open transactions, then ends the sessions. */
   async drain(boundMs: number): Promise<void> {
     this.#isDraining = true
     const signal = AbortSignal.timeout(boundMs)
@@ -134,7 +134,7 @@ export class Clients {
     this.#warnings.handleEvent()
   }
 
-  /** Names the client in the query log also where everybody may do everything. */
+  /** Returns the client's rights. Even unlimited rights name the client, for the query log. */
   #rightsOf(login: Login): ClientRights {
     const { user } = login
     const application = applicationOf(login)
@@ -150,7 +150,7 @@ export class Clients {
         connection.stop({ C: '57P01', M: `the rights of user "${user}" have changed` })
   }
 
-  /** Once there are users, everybody needs a password, also on this host. */
+  /** Returns the login rules. Once there are users, local clients need a password too. */
   #rulesFor(source: string): LoginRules {
     const { users } = this.#needs
     const isLocal = isLoopback(source)
@@ -158,7 +158,8 @@ export class Clients {
       offersTls: this.#tls !== null,
       needsTls: !isLocal,
       verifierOf: isLocal && users.isEmpty ? null : (user) => users.verifierOf(user),
-      // A proxy there may stand for all clients, and one guesser would lock out the others.
+      // Loopback is not throttled: a proxy there may stand for all clients, and one guesser would
+      // lock out the others.
       waitMs: () => (isLocal ? null : this.#guesses.waitMs(source)),
       createNonce: () => randomBytes(NONCE_BYTES).toString('base64'),
       decoySaltOf: (user) => createHmac('sha256', this.#decoySecret).update(user).digest(),

@@ -1,9 +1,13 @@
-/** Reports of the PostgreSQL server to its metrics. */
+/** Events that the PostgreSQL server reports for its metrics. */
 
 /**
- * Why a connection ended other than by its client: `refused` without a slot, `unauthenticated` by
- * a wrong password or none in time, `junk` for what is not the protocol, `stalled` when the client
- * stopped reading, `memory` when it held back the rest of large messages, `stopped` with the node.
+ * Why the node closed a connection:
+ * - `refused`: there was no free slot, or the session could not begin;
+ * - `unauthenticated`: the password was wrong, or the login timed out;
+ * - `junk`: the client did not speak the protocol;
+ * - `stalled`: the client stopped reading;
+ * - `memory`: the client left large messages unfinished;
+ * - `stopped`: the node stopped, or the user's rights changed.
  */
 export const CLOSE_REASONS = [
   'refused',

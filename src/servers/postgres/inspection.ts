@@ -1,4 +1,4 @@
-/** What the PostgreSQL server and its sessions need from the running node. */
+/** The view of the running node that the PostgreSQL server and its sessions need. */
 import type { Configured } from '../../base/options/reload.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import type { FollowedSession, RelayedSession } from '../../queries/log/relayed-queries.ts'
@@ -9,7 +9,7 @@ import type { ServerTargets } from './links/server-targets.ts'
 import type { TlsOptions } from './protection.ts'
 
 interface Options extends TlsOptions {
-  /** Only their presence is read: a node that joins others may get its users from them. */
+  /** The server only checks whether seeds or `join` are set: peers may then supply the users. */
   readonly seeds: readonly unknown[]
   readonly join: unknown
 }
@@ -18,11 +18,11 @@ export interface PostgresInspection
   extends ServerInspection, Configured<Options>, Pick<NodeInspection, 'engineProcesses'> {
   /** Connections to PostgreSQL servers of the mesh, for sessions that speak the protocol. */
   readonly postgresServers: ServerTargets
-  /** The local engine of a database. */
+  /** Returns the local engine of a database. */
   engineOf(database: string): QueryEngine | undefined
-  /** Adds the statements of a PostgreSQL client's session to the queries. */
+  /** Records the statements of a relayed session as queries of this node. */
   followRelayed(session: RelayedSession): FollowedSession
-  /** Logs the event and tells everybody who follows the events of this node. */
+  /** Logs the event and reports it to the node's subscribers. */
   publish(event: EventView): void
   /** Adds the address for PostgreSQL clients to the status and to the runtime file. */
   announcePostgres(address: string): Promise<void>

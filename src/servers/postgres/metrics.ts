@@ -11,7 +11,7 @@ import {
 } from '../../base/metrics/definition.ts'
 import { Tally } from '../../base/metrics/observing.ts'
 
-/** Clients choose the names, so only so many get a series of their own. */
+/** Limit for application names with a series of their own, since clients choose the names. */
 const APPLICATIONS_MAX = 50
 const OTHERS = 'others'
 
@@ -85,7 +85,7 @@ export class PostgresMetrics implements ConnectionMetrics {
   }
 }
 
-/** Returns those with most sessions, and how many sessions the rest have. */
+/** Returns the applications with the most sessions, and the session count of the rest. */
 function split(
   sessions: Array<[application: string, count: number]>,
 ): [named: Array<[string, number]>, others: number] {

@@ -17,7 +17,7 @@ export interface TlsOptions {
 }
 
 /**
- * Returns null without a certificate: clients of this host need none.
+ * Returns null without a certificate, which clients on loopback do not need.
  * @throws MeshError ERR_POSTGRES_UNPROTECTED beyond loopback without one; ERR_OPTION_INVALID for an
  * unusable file
  */
@@ -36,7 +36,7 @@ export async function loadPostgresTls(options: TlsOptions, log: Log): Promise<Tl
   return tls
 }
 
-/** @throws MeshError as `loadPostgresTls` */
+/** @throws MeshError ERR_POSTGRES_UNPROTECTED, ERR_OPTION_INVALID */
 export async function prepareTls(
   next: TlsOptions,
   inUse: TlsFiles | null,
@@ -53,7 +53,7 @@ export async function prepareTls(
   }
 }
 
-/** Those of HTTP, unless there are others for PostgreSQL clients. */
+/** Returns the TLS files set for PostgreSQL clients, or else those of HTTP. */
 function namedFiles({ http, postgres }: TlsOptions): [group: 'http' | 'postgres', files: TlsPaths] {
   const hasOwn = postgres.tlsCert !== null || postgres.tlsKey !== null
   return hasOwn ? ['postgres', postgres] : ['http', http]

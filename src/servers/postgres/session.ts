@@ -1,7 +1,7 @@
 /**
  * Interfaces between a client's connection and the session behind it. A connection logs the client
- * in and passes on whole messages; a session answers them. There are two kinds: one relays the
- * messages to PostgreSQL servers, the other asks any engine of the mesh.
+ * in and passes on whole messages; a session answers them. One kind of session relays the messages
+ * to PostgreSQL servers, the other runs queries on any engine of the mesh.
  */
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
 import type { PostgresInspection } from './inspection.ts'
@@ -13,7 +13,7 @@ export interface ClientOutput {
   write(messages: Buffer): boolean
   /** Sends the last messages and closes the connection. */
   end(messages?: Buffer): void
-  /** Pauses or resumes what the client sends. */
+  /** Pauses or resumes reading from the client. */
   setReading(isReading: boolean): void
 }
 
@@ -26,7 +26,7 @@ export interface Login {
 
 export interface SessionNeeds {
   readonly login: Login
-  /** What the user may do; null without limits. */
+  /** Rights of the user; null if they are unlimited. */
   readonly rights: ClientRights | null
   /** Identifies the session to its client, as `pg_backend_pid()` does. */
   readonly processId: number
@@ -36,22 +36,22 @@ export interface SessionNeeds {
 
 export interface ClientSession {
   /**
-   * Begins the session, and returns the settings that the client is told (`ParameterStatus`). The
+   * Begins the session, and returns the settings to report to the client (`ParameterStatus`). The
    * client sends nothing until then.
    * @throws MeshError which ends the connection
    */
   begin(): Promise<Readonly<Record<string, string>>>
   /**
-   * Handles whole messages, as `ClientMessages.push` returns them. The bytes stay valid until the
-   * next call of the event loop only; copy what is kept.
+   * Handles whole messages, as `ClientMessages.push` returns them. The bytes are valid only in this
+   * turn of the event loop; copy any that are needed later.
    */
   receive(messages: Buffer): void
-  /** The client has read what was waiting for it. */
+  /** Resumes output after the client has read the buffered messages. */
   handleDrained(): void
-  /** Cancels the running statement, as another connection with this one's key asks. */
+  /** Cancels the running statement, for a cancel request with this session's key. */
   cancel(): void
   /** Waits for the end of the current transaction, at most until the signal aborts. */
   drain(signal: AbortSignal): Promise<void>
-  /** The connection is closed. Rolls back what is open. */
+  /** Ends the session after its connection has closed, and rolls back an open transaction. */
   close(): void
 }

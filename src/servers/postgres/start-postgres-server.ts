@@ -15,15 +15,15 @@ import type { ConnectionMetrics } from './connection-metrics.ts'
 import type { PostgresUsers } from './login/users.ts'
 import { prepareTls, RELOADED_TLS } from './protection.ts'
 
-/** Not 5432: a PostgreSQL server that starts later on this host could not listen there. */
-const DEFAULT_PLACE = { host: '127.0.0.1', port: 7432 }
+/** The port is not 5432, so that a PostgreSQL server can still start on this host. */
+const DEFAULT_ADDRESS = { host: '127.0.0.1', port: 7432 }
 
-/** Hosts that disappeared are noticed a few minutes later. */
+/** TCP keep-alive detects vanished client hosts within a few minutes. */
 const KEEP_ALIVE_MS = 60_000
 
 export interface PostgresServerDeps {
   readonly inspection: PostgresInspection
-  /** Null: connections are not encrypted. */
+  /** Certificate and key; null if connections are not encrypted. */
   readonly tls: TlsFiles | null
   readonly users: PostgresUsers
   readonly observer: ConnectionMetrics
@@ -67,13 +67,13 @@ export async function startPostgresServer({
       },
     }),
   )
-  const place = await listenForClients({
-    what: 'PostgreSQL protocol',
+  const bound = await listenForClients({
+    serverName: 'PostgreSQL protocol',
     flag: '--postgres-listen',
     listen: listen === 'off' ? 'auto' : listen,
-    defaultPlace: {
-      ...DEFAULT_PLACE,
-      port: inspection.formerPorts.postgres ?? DEFAULT_PLACE.port,
+    defaultAddress: {
+      ...DEFAULT_ADDRESS,
+      port: inspection.formerPorts.postgres ?? DEFAULT_ADDRESS.port,
     },
     log,
     open: (wanted) => open(server, wanted),
@@ -84,12 +84,12 @@ export async function startPostgresServer({
     clients?.close()
     await closed
   })
-  const address = writeHostPort(place)
+  const address = writeHostPort(bound)
   await inspection.announcePostgres(address)
   log.info({ address }, `Serving PostgreSQL clients on ${address}`)
 }
 
-/** A node that joins others may get its users from them. */
+/** Refuses to listen beyond loopback without users, unless peers may supply them. */
 function checkUsers({ options }: PostgresInspection, { isEmpty }: PostgresUsers): void {
   const { postgres, seeds, join } = options
   const isAlone = seeds.length === 0 && join === null
@@ -106,10 +106,10 @@ function checkUsers({ options }: PostgresInspection, { isEmpty }: PostgresUsers)
   )
 }
 
-async function open(server: Server, place: HostPort): Promise<void> {
+async function open(server: Server, address: HostPort): Promise<void> {
   const { promise, resolve, reject } = Promise.withResolvers<void>()
   server.once('error', reject)
-  server.listen(place, resolve)
+  server.listen(address, resolve)
   try {
     await promise
   } finally {

@@ -11,7 +11,7 @@ const ALPN = 'postgresql'
 export class TlsUpgrade {
   readonly #server: Server
   readonly #certificateHash: Buffer | null
-  /** Handshakes under way, by the client's address, which both sockets of a connection have. */
+  /** Handshakes in progress, keyed by the client's address, which the two sockets share. */
   readonly #waiting = new Map<string, (secured: TLSSocket) => void>()
 
   constructor(files: TlsFiles) {
@@ -23,11 +23,11 @@ export class TlsUpgrade {
       handshakeTimeout: HANDSHAKE_MS,
     })
     this.#server.on('secureConnection', (secured) => this.#waiting.get(keyOf(secured))?.(secured))
-    // The socket is closed, which `secure` waits for.
+    // Closing the socket makes `secure` fail.
     this.#server.on('tlsClientError', (_error, secured) => secured.destroy())
   }
 
-  /** `isDirect`: the client has to name the protocol, so that no other can be meant. */
+  /** Runs the handshake. Direct TLS must use ALPN, so that no other protocol can be meant. */
   async secure(socket: Socket, isDirect: boolean): Promise<SecuredSocket> {
     const key = keyOf(socket)
     const { promise, resolve, reject } = Promise.withResolvers<TLSSocket>()

@@ -13,7 +13,7 @@ const KEY = 'users'
 const ATTEMPTS_MAX = 4
 const TIMEOUT_MS = 5_000
 
-export interface AgreedChangeParts {
+export interface AgreedChangeDeps {
   readonly agreement: Pick<Coordination, 'values' | 'change'>
   readonly selfPeerId: string
   readonly users: () => Users
@@ -38,8 +38,8 @@ interface LastChange extends UserVersion {
  * @throws MeshError ERR_VALUE_CHANGED when the user was changed at another node at the same time;
  * ERR_OPTION_INVALID, ERR_NO_COORDINATION, ERR_DATA_DIR_UNUSABLE
  */
-export async function agreeOnChange(command: UserCommand, parts: AgreedChangeParts): Promise<void> {
-  const { agreement, selfPeerId, users, learnFrom, handleCommitting, moment } = parts
+export async function agreeOnChange(command: UserCommand, deps: AgreedChangeDeps): Promise<void> {
+  const { agreement, selfPeerId, users, learnFrom, handleCommitting, moment } = deps
   const { name } = command
   for (let attempt = 1; ; attempt++) {
     const signal = AbortSignal.timeout(TIMEOUT_MS)
@@ -57,7 +57,7 @@ export async function agreeOnChange(command: UserCommand, parts: AgreedChangePar
     const value = JSON.stringify({ name, version, tag, peerId: selfPeerId })
     try {
       const change = { key: KEY, value, ifVersion: found?.version ?? 0 }
-      const committing = agreement.change(change, signal).then(() => parts.store(record))
+      const committing = agreement.change(change, signal).then(() => deps.store(record))
       handleCommitting(committing)
       return await committing
     } catch (error) {

@@ -46,7 +46,7 @@ interface UserMember {
   readonly isUp: boolean
 }
 
-export interface UserServiceParts {
+export interface UserServiceDeps {
   readonly self: { readonly peerId: string }
   readonly store: UserStore
   readonly mesh: Pick<
@@ -66,20 +66,20 @@ type UserAgreement = Pick<Coordination, 'values' | 'change'> & { readonly isOpen
 
 export class UserService {
   readonly counters = { comparisons: 0, comparisonFailures: 0, malformed: 0, changes: 0 }
-  readonly #parts: UserServiceParts
+  readonly #deps: UserServiceDeps
   #agreement: UserAgreement | null = null
   /** Settles when every change that the nodes may have agreed on is stored. */
   #committing: Promise<unknown> = Promise.resolve()
   #timer: Timer | null = null
   #isStopped = false
 
-  constructor(parts: UserServiceParts) {
-    this.#parts = parts
+  constructor(deps: UserServiceDeps) {
+    this.#deps = deps
   }
 
   /** @param agreement orders changes across nodes, once there is a coordination group */
   async start(agreement: UserAgreement | null = null): Promise<void> {
-    const { mesh, self } = this.#parts
+    const { mesh, self } = this.#deps
     this.#agreement = agreement
     await mesh.onRequest(USERS_PROTOCOL, USERS_MESSAGE_BYTES_MAX, (from, bytes) =>
       this.#answer(from, bytes),
@@ -102,7 +102,7 @@ export class UserService {
    * ERR_VALUE_CHANGED, ERR_NO_COORDINATION
    */
   async change(command: UserCommand): Promise<UserChangeView> {
-    const { store, clock, log, self } = this.#parts
+    const { store, clock, log, self } = this.#deps
     const moment = () => ({ nowWallMs: clock.wallMs(), tag: randomBytes(4).toString('hex') })
     if (this.#agreement?.isOpen === true) {
       await agreeOnChange(command, {
@@ -120,13 +120,13 @@ export class UserService {
     } else await store.change((users) => applyUserCommand(users, command, moment()))
     this.counters.changes++
     log.info({ user: command.name, action: command.action }, 'a user was changed')
-    const members = await askMembers(this.#parts.members(), (member, signal) =>
-      this.#tell(member, signal),
+    const members = await askMembers(this.#deps.members(), (member, signal) =>
+      this.#propagate(member, signal),
     )
     return { members: members.sort((one, other) => (one.name < other.name ? -1 : 1)) }
   }
 
-  async #tell(member: UserMember, signal: AbortSignal): Promise<UsersMemberView> {
+  async #propagate(member: UserMember, signal: AbortSignal): Promise<UsersMemberView> {
     if (!member.isUp) return { ...member, agrees: false, problem: 'down' }
     try {
       await this.#reconcile(member.peerId, signal)
@@ -137,7 +137,7 @@ export class UserService {
   }
 
   async #answer(from: string, bytes: Uint8Array): Promise<Uint8Array> {
-    const { store, mesh } = this.#parts
+    const { store, mesh } = this.#deps
     const question = decodeUsersQuestion(bytes)
     if (!question.ok) {
       this.counters.malformed++
@@ -163,7 +163,7 @@ export class UserService {
 
   /** Merges a peer's records. Returns why one was refused, or null. */
   async #accept(from: string, records: readonly UserRecord[]): Promise<UsersAnswerRefusal | null> {
-    const { store, clock, log, mayChange } = this.#parts
+    const { store, clock, log, mayChange } = this.#deps
     let refused: UsersAnswerRefusal | null = null
     if (records.length === 0) return refused
     try {
@@ -187,7 +187,7 @@ export class UserService {
   }
 
   #armComparison(): void {
-    const { clock, random, mesh } = this.#parts
+    const { clock, random, mesh } = this.#deps
     this.#timer = clock.setTimer(COMPARE_INTERVAL_MS * (0.75 + 0.5 * random()), () => {
       const peers = mesh.connectedPeers()
       const chosen = peers[randomInteger(random, peers.length)]
@@ -204,17 +204,16 @@ export class UserService {
     } catch (error) {
       // Members of an earlier version do not know the protocol.
       this.counters.comparisonFailures++
-      this.#parts.log.debug({ peerId, err: error }, 'comparing users failed')
+      this.#deps.log.debug({ peerId, err: error }, 'comparing users failed')
     }
   }
 
   /**
    * Exchanges records until the local node and the peer know the same users.
-   *
    * @throws MeshError
    */
   async #reconcile(peerId: string, signal: AbortSignal): Promise<void> {
-    const { store, mesh } = this.#parts
+    const { store, mesh } = this.#deps
     await mesh.renew(peerId, signal)
     let difference = NO_DIFFERENCE
     for (let round = 0; round < USER_ROUNDS_MAX; round++) {
@@ -235,7 +234,7 @@ export class UserService {
     { lackedThere, lackedHere }: UserDifference,
     signal: AbortSignal,
   ): Promise<UsersAnswer> {
-    const { store, mesh } = this.#parts
+    const { store, mesh } = this.#deps
     if (lackedThere.length > 0 && !mesh.hasCurrentKey(peerId))
       throw refusal(peerId, 'stranger', false)
     const question: UsersQuestion = { digest: store.digest, users: lackedThere, wanted: lackedHere }

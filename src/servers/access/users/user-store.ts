@@ -13,29 +13,29 @@ export interface UserListener {
   handleRightsChanged(name: string): void
 }
 
-interface UserStoreParts {
+interface UserStoreDeps {
   readonly folderPath: string
   readonly log: Log
 }
 
 export class UserStore {
   readonly listeners: Listeners<UserListener>
-  readonly #parts: UserStoreParts
+  readonly #deps: UserStoreDeps
   #users: Users
   #digest: string
   #changing: Promise<void> = Promise.resolve()
   #waiting = 0
 
-  private constructor(users: Users, parts: UserStoreParts) {
+  private constructor(users: Users, deps: UserStoreDeps) {
     this.#users = users
     this.#digest = usersDigest(users)
-    this.#parts = parts
-    this.listeners = new Listeners(parts.log)
+    this.#deps = deps
+    this.listeners = new Listeners(deps.log)
   }
 
   /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
-  static async open(parts: UserStoreParts): Promise<UserStore> {
-    return new UserStore(await loadUsers(parts.folderPath), parts)
+  static async open(deps: UserStoreDeps): Promise<UserStore> {
+    return new UserStore(await loadUsers(deps.folderPath), deps)
   }
 
   get users(): Users {
@@ -70,7 +70,7 @@ export class UserStore {
   async #apply(users: Users): Promise<void> {
     const before = this.#users
     if (users === before) return
-    await saveUsers(this.#parts.folderPath, users)
+    await saveUsers(this.#deps.folderPath, users)
     this.#users = users
     this.#digest = usersDigest(users)
     for (const [name, { access }] of users) {

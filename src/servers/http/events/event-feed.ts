@@ -7,7 +7,7 @@ import { Ring } from '../../../base/core/ring.ts'
 import type { HttpInspection } from '../inspection.ts'
 import type { AlertsSource } from '../../../monitoring/alerts/alerts.ts'
 
-export const FEED_KEPT = 1_000
+export const FEED_ITEMS_MAX = 1_000
 /** Query events per second; further queries in that second are only counted. */
 export const FEED_QUERIES_PER_SECOND = 100
 
@@ -20,7 +20,7 @@ export interface FeedItem {
 
 export class EventFeed {
   readonly #epoch: string
-  readonly #kept = new Ring<FeedItem>(FEED_KEPT)
+  readonly #recent = new Ring<FeedItem>(FEED_ITEMS_MAX)
   readonly #readers = new Set<(item: FeedItem) => void>()
   readonly #nowMs: () => number
   #sequence = 0
@@ -54,13 +54,13 @@ export class EventFeed {
     const [epoch, number = ''] = lastId.split('-')
     const sequence = epoch === this.#epoch && /^\d{1,15}$/.test(number) ? Number(number) : -1
     if (sequence < 0 || sequence > this.#sequence) return { items: [], isBroken: true }
-    const items = this.#kept.list().filter((item) => item.sequence > sequence)
+    const items = this.#recent.list().filter((item) => item.sequence > sequence)
     return { items, isBroken: items.length < this.#sequence - sequence }
   }
 
   /** Returns the newest items, oldest first. */
   last(count: number): readonly FeedItem[] {
-    return count === 0 ? [] : this.#kept.list().slice(-count)
+    return count === 0 ? [] : this.#recent.list().slice(-count)
   }
 
   #countQueries(queries: number): void {
@@ -77,7 +77,7 @@ export class EventFeed {
   #add(kind: FeedItem['kind'], data: unknown): void {
     const sequence = ++this.#sequence
     const item: FeedItem = { sequence, id: `${this.#epoch}-${sequence}`, kind, data }
-    this.#kept.push(item)
+    this.#recent.push(item)
     for (const reader of this.#readers) reader(item)
   }
 }

@@ -12,7 +12,7 @@ const queriesIntervalMs = 250
 /** Limit for the bytes queued for one client; its connection may buffer as many again. */
 export const EVENT_BYTES_MAX = 4 << 20
 
-export interface EventStreamsParts {
+export interface EventStreamsDeps {
   readonly feed: EventFeed
   readonly live: { view(): LiveStateView }
   readonly clock: Clock
@@ -35,7 +35,7 @@ interface Stream {
 }
 
 export class EventStreams {
-  readonly #parts: EventStreamsParts
+  readonly #deps: EventStreamsDeps
   readonly #streams = new Set<Stream>()
   #timer: Timer | null = null
   #queriesTimer: Timer | null = null
@@ -44,16 +44,16 @@ export class EventStreams {
   #lastItem: FeedItem | null = null
   #lastJson = ''
 
-  constructor(parts: EventStreamsParts) {
-    this.#parts = parts
-    parts.feed.subscribe((item) => {
+  constructor(deps: EventStreamsDeps) {
+    this.#deps = deps
+    deps.feed.subscribe((item) => {
       for (const { body } of this.#streams) this.#sendItem(body, item)
       if (this.#streams.size > 0 && item.kind === 'query') this.#sendQueriesSoon()
     })
   }
 
   open({ withState, lastId, recent }: Subscription): EventBody {
-    const { feed, log, clock } = this.#parts
+    const { feed, log, clock } = this.#deps
     const body = new EventBody(() =>
       log.warn({}, 'Closed an event stream: its client reads too slowly'),
     )
@@ -97,7 +97,7 @@ export class EventStreams {
   }
 
   #sendQueriesSoon(): void {
-    this.#queriesTimer ??= this.#parts.clock.setTimer(queriesIntervalMs, () => {
+    this.#queriesTimer ??= this.#deps.clock.setTimer(queriesIntervalMs, () => {
       this.#queriesTimer = null
       for (const { body } of this.#streams) body.flush()
     })
@@ -105,7 +105,7 @@ export class EventStreams {
 
   /** Sends the live state to the streams for which more than its time has changed. */
   #sendState(streams: readonly Stream[]): void {
-    const { atWallMs, ...rest } = this.#parts.live.view()
+    const { atWallMs, ...rest } = this.#deps.live.view()
     const state = JSON.stringify(rest)
     const json = `{"atWallMs":${atWallMs},${state.slice(1)}`
     for (const stream of streams) {
@@ -116,14 +116,14 @@ export class EventStreams {
   }
 
   #startTimer(): void {
-    this.#timer = this.#parts.clock.setTimer(stateIntervalMs, () => {
+    this.#timer = this.#deps.clock.setTimer(stateIntervalMs, () => {
       this.#startTimer()
       this.#handleSecond()
     })
   }
 
   #handleSecond(): void {
-    const nowMs = this.#parts.clock.nowMs()
+    const nowMs = this.#deps.clock.nowMs()
     if (nowMs >= this.#heartbeatAtMs) {
       this.#heartbeatAtMs = nowMs + heartbeatIntervalMs
       for (const { body } of this.#streams) body.comment('')

@@ -7,7 +7,7 @@ import type { EventEmitter } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { Clock, Timer } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
-import type { ConnectionEnd, HttpObserver } from '../http-observer.ts'
+import type { CloseReason, HttpObserver } from '../http-observer.ts'
 import { isLoopback, sourceOf } from '../../listening/client-address.ts'
 import { ReadProgress, type ReadSocket } from '../../listening/read-progress.ts'
 import { WarningDigest } from '../../listening/warning-digest.ts'
@@ -38,17 +38,17 @@ interface Connection {
   readonly progress: ReadProgress
 }
 
-export interface ConnectionsParts {
+export interface ConnectionsDeps {
   readonly max: number
   /** Limit for connections from one address; loopback is exempt, since a proxy may share it. */
   readonly addressMax: number
   readonly clock: Pick<Clock, 'nowMs' | 'setTimer'>
   readonly log: Pick<Log, 'warn'>
-  readonly observer: Pick<HttpObserver, 'handleConnectionEnd'>
+  readonly observer: Pick<HttpObserver, 'handleConnectionClosed'>
 }
 
 export class Connections {
-  readonly #parts: ConnectionsParts
+  readonly #deps: ConnectionsDeps
   /** Keyed by remote address and port, which the two sockets of a TLS connection share. */
   readonly #open = new Map<string, Connection>()
   /** Idle connections, the longest idle first. */
@@ -59,10 +59,10 @@ export class Connections {
   #unlogged = { stalled: 0, full: 0, refused: 0 }
   #timer: Timer | null = null
 
-  constructor(parts: ConnectionsParts) {
-    this.#parts = parts
-    this.#warnings = new WarningDigest(parts.clock, () => {
-      parts.log.warn(
+  constructor(deps: ConnectionsDeps) {
+    this.#deps = deps
+    this.#warnings = new WarningDigest(deps.clock, () => {
+      deps.log.warn(
         { ...this.#unlogged, open: this.#open.size },
         'Closed HTTP connections: stalled = the client read nothing for too long, full = idle and closed to make room, refused = new and without room',
       )
@@ -87,7 +87,7 @@ export class Connections {
   }
 
   /** True when a response has begun, or the connection is closed: no error can be sent then. */
-  isAnswered(socket: ClientSocket): boolean {
+  hasResponded(socket: ClientSocket): boolean {
     const connection = this.#open.get(keyOf(socket))
     return (
       connection === undefined ||
@@ -124,7 +124,7 @@ export class Connections {
       source,
       socket,
       requests: new Map(),
-      progress: new ReadProgress(this.#parts.clock.nowMs()),
+      progress: new ReadProgress(this.#deps.clock.nowMs()),
     }
     this.#open.set(connection.key, connection)
     this.#idle.add(connection)
@@ -148,10 +148,10 @@ export class Connections {
 
   /** Closes a connection if the total limit or the limit for this address is reached. */
   #makeRoom(source: string): boolean {
-    const { max, addressMax } = this.#parts
-    const isCrowd = !isLoopback(source) && (this.#bySource.get(source) ?? 0) >= addressMax
-    if (!isCrowd && this.#open.size < max) return true
-    const victim = this.#victim(isCrowd ? source : null)
+    const { max, addressMax } = this.#deps
+    const isAddressFull = !isLoopback(source) && (this.#bySource.get(source) ?? 0) >= addressMax
+    if (!isAddressFull && this.#open.size < max) return true
+    const victim = this.#victim(isAddressFull ? source : null)
     if (victim !== null) this.#end(victim, 'full')
     return victim !== null
   }
@@ -161,7 +161,7 @@ export class Connections {
     const isCandidate = (connection: Connection): boolean =>
       source === null || connection.source === source
     for (const connection of this.#idle) if (isCandidate(connection)) return connection
-    const nowMs = this.#parts.clock.nowMs()
+    const nowMs = this.#deps.clock.nowMs()
     for (const connection of this.#open.values()) {
       const isSlow =
         connection.progress.silentMs(nowMs) >= slowMs ||
@@ -172,20 +172,20 @@ export class Connections {
   }
 
   #closeStalled(): void {
-    const nowMs = this.#parts.clock.nowMs()
+    const nowMs = this.#deps.clock.nowMs()
     for (const connection of [...this.#open.values()])
       if (connection.progress.check(connection.socket, nowMs)) this.#end(connection, 'stalled')
   }
 
   #startTimer(): Timer {
-    return this.#parts.clock.setTimer(checkIntervalMs, () => {
+    return this.#deps.clock.setTimer(checkIntervalMs, () => {
       this.#closeStalled()
       this.#timer = this.#open.size === 0 ? null : this.#startTimer()
     })
   }
 
   /** Frees the connection's slot at once, before its `close` event. */
-  #end(connection: Connection, reason: ConnectionEnd): void {
+  #end(connection: Connection, reason: CloseReason): void {
     this.#forget(connection)
     this.#report(reason)
     connection.socket.destroy()
@@ -205,8 +205,8 @@ export class Connections {
     else this.#bySource.set(source, others)
   }
 
-  #report(reason: ConnectionEnd): void {
-    this.#parts.observer.handleConnectionEnd(reason)
+  #report(reason: CloseReason): void {
+    this.#deps.observer.handleConnectionClosed(reason)
     this.#unlogged[reason]++
     this.#warnings.handleEvent()
   }

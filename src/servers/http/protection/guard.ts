@@ -44,19 +44,18 @@ export class Guard {
     this.#isSecure = tls !== null
   }
 
-  get asksForToken(): boolean {
+  get requiresToken(): boolean {
     return this.#tokens.length > 0
   }
 
   /**
    * Checks the Host header of a server without a token. A server with a token accepts any name: it
    * may be a proxy's, and a page of another site has neither token nor cookie.
-   *
    * @throws MeshError ERR_CROSS_SITE
    */
   checkHost({ host }: IncomingHttpHeaders): void {
     // HTTP/1.0 needs no Host header, and browsers don't use it.
-    if (this.asksForToken || host === undefined) return
+    if (this.requiresToken || host === undefined) return
     if (!isLoopbackName(host))
       throw new MeshError(
         'ERR_CROSS_SITE',
@@ -85,11 +84,10 @@ export class Guard {
   /**
    * Returns the rights of the client, or null if the server requires no token. An unknown token is
    * refused even then, because it may be a revoked one.
-   *
    * @throws MeshError ERR_TOKEN
    */
   checkToken({ authorization, cookie }: IncomingHttpHeaders): ClientRights | null {
-    if (!this.asksForToken) {
+    if (!this.requiresToken) {
       if (!/^Bearer\b/i.test(authorization ?? '')) return null
       throw new MeshError('ERR_TOKEN', 'this node does not know the token', {
         nextStep:
@@ -98,7 +96,7 @@ export class Guard {
     }
     const known =
       authorization === undefined
-        ? this.#ofSession(cookieOf(cookie, SESSION_COOKIE))
+        ? this.#tokenOfSession(cookieOf(cookie, SESSION_COOKIE))
         : this.find(/^Bearer +(\S+)$/i.exec(authorization)?.[1] ?? '')
     if (known !== null) return known.rights
     throw new MeshError(
@@ -132,13 +130,13 @@ export class Guard {
     return createHmac('sha256', this.#secret).update(endMs).update(digest).digest('hex')
   }
 
-  #ofSession(value: string | null): KnownToken | null {
+  #tokenOfSession(value: string | null): KnownToken | null {
     const [, endMs, signature] = /^(\d{1,16})\.([0-9a-f]{64})$/.exec(value ?? '') ?? []
     if (endMs === undefined || signature === undefined || Number(endMs) <= this.#wallMs())
       return null
-    const isOf = (token: KnownToken): boolean =>
+    const isSigner = (token: KnownToken): boolean =>
       timingSafeEqual(Buffer.from(signature), Buffer.from(this.#sign(endMs, token)))
-    return this.#tokens.find(isOf) ?? null
+    return this.#tokens.find(isSigner) ?? null
   }
 }
 

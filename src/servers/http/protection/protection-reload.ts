@@ -3,18 +3,18 @@ import { isDeepStrictEqual } from 'node:util'
 import { HTTP_TOKENS_FILE } from '../../access/tokens/tokens-file.ts'
 import type { HttpOptions } from '../options.ts'
 import type { PreparedReload } from '../../../base/options/reload.ts'
-import { loadProtection, type Protection, type ProtectionNeeds } from './protection.ts'
+import { loadProtection, type Protection, type ProtectionDeps } from './protection.ts'
 
 export const RELOADED_PROTECTION = ['http.tokenFile', 'http.tlsCert', 'http.tlsKey'] as const
 
 export class ProtectionReload {
   #inUse: Protection
-  readonly #needs: ProtectionNeeds
+  readonly #deps: ProtectionDeps
   readonly #apply: (next: Protection) => void
 
-  constructor(inUse: Protection, needs: ProtectionNeeds, apply: (next: Protection) => void) {
+  constructor(inUse: Protection, deps: ProtectionDeps, apply: (next: Protection) => void) {
     this.#inUse = inUse
-    this.#needs = needs
+    this.#deps = deps
     this.#apply = apply
   }
 
@@ -24,12 +24,11 @@ export class ProtectionReload {
 
   /**
    * Reads and checks the files that the options name.
-   *
    * @throws MeshError ERR_HTTP_UNPROTECTED, ERR_OPTION_INVALID
    */
   async prepare(options: HttpOptions): Promise<PreparedReload> {
     const inUse = this.#inUse
-    const loaded = await loadProtection(options, this.#needs)
+    const loaded = await loadProtection(options, this.#deps)
     // A port speaks either HTTP or HTTPS until the node restarts.
     const isSwitched = (loaded.tls === null) !== (inUse.tls === null)
     const next = isSwitched ? { ...loaded, tls: inUse.tls } : loaded

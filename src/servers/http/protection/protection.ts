@@ -18,7 +18,7 @@ export interface Protection {
   readonly tls: LoadedTls | null
 }
 
-export interface ProtectionNeeds {
+export interface ProtectionDeps {
   readonly dataDir: string
   readonly log: Log
 }
@@ -30,7 +30,7 @@ export interface ProtectionNeeds {
  */
 export async function loadProtection(
   { listen, tokenFile, tlsCert, tlsKey }: HttpOptions,
-  { dataDir, log }: ProtectionNeeds,
+  { dataDir, log }: ProtectionDeps,
 ): Promise<Protection> {
   const tokens = await loadHttpTokens(dataDir)
   if (typeof listen === 'object' && !isLoopback(listen.host)) {

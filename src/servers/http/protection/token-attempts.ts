@@ -12,24 +12,24 @@ import { isLoopback, sourceOf } from '../../listening/client-address.ts'
 import { Guesses, WRONG_GUESSES_MAX } from '../../listening/guesses.ts'
 import { WarningDigest } from '../../listening/warning-digest.ts'
 
-export interface TokenAttemptsParts {
+export interface TokenAttemptsDeps {
   readonly clock: Pick<Clock, 'nowMs' | 'setTimer'>
   readonly log: Pick<Log, 'warn'>
   readonly observer: Pick<HttpObserver, 'handleToken'>
 }
 
 export class TokenAttempts {
-  readonly #parts: TokenAttemptsParts
+  readonly #deps: TokenAttemptsDeps
   readonly #guesses: Guesses
   readonly #warnings: WarningDigest
   #unlogged = 0
   #lastAddress = ''
 
-  constructor(parts: TokenAttemptsParts) {
-    this.#parts = parts
-    this.#guesses = new Guesses(parts.clock)
-    this.#warnings = new WarningDigest(parts.clock, () => {
-      parts.log.warn(
+  constructor(deps: TokenAttemptsDeps) {
+    this.#deps = deps
+    this.#guesses = new Guesses(deps.clock)
+    this.#warnings = new WarningDigest(deps.clock, () => {
+      deps.log.warn(
         { remoteAddress: this.#lastAddress, wrongTokens: this.#unlogged },
         'HTTP requests had wrong tokens; remoteAddress sent the last one',
       )
@@ -65,7 +65,7 @@ export class TokenAttempts {
   }
 
   #throttle(waitMs: number): MeshError {
-    this.#parts.observer.handleToken('throttled')
+    this.#deps.observer.handleToken('throttled')
     return new MeshError(
       'ERR_TOKEN_THROTTLED',
       `${WRONG_GUESSES_MAX} wrong tokens came from this address within a minute`,
@@ -74,7 +74,7 @@ export class TokenAttempts {
   }
 
   #handleWrong(source: string): void {
-    this.#parts.observer.handleToken('wrong')
+    this.#deps.observer.handleToken('wrong')
     this.#guesses.handleWrong(source)
     this.#unlogged++
     this.#lastAddress = source

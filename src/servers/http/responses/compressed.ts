@@ -14,7 +14,7 @@ const BYTES_MIN = 4 << 10
 const level = 1
 const compress = promisify(gzip)
 
-export function compressAnswers(app: FastifyInstance): void {
+export function compressResponses(app: FastifyInstance): void {
   app.addHook('onSend', async (request, reply, payload) => {
     const type = String(reply.getHeader('content-type'))
     if (type.startsWith('text/event-stream')) return payload

@@ -1,12 +1,12 @@
 import type { FastifyInstance } from 'fastify'
 import * as z from 'zod'
-import { FEED_KEPT } from '../events/event-feed.ts'
+import { FEED_ITEMS_MAX } from '../events/event-feed.ts'
 import type { HttpContext } from '../http-context.ts'
 import { preferredType, readParameters } from './request-input.ts'
 
 const parameters = z.strictObject({
   state: z.enum(['0', '1']).default('0'),
-  recent: z.coerce.number().int().min(0).max(FEED_KEPT).default(0),
+  recent: z.coerce.number().int().min(0).max(FEED_ITEMS_MAX).default(0),
 })
 
 export function addEventRoutes(

@@ -91,8 +91,8 @@ export function addHealthRoutes(
   })
 }
 
-export function sendProbe(reply: FastifyReply, isFit: boolean, body: object): FastifyReply {
-  return sendHealth(reply.header('allow', 'GET, HEAD, OPTIONS'), isFit, body)
+export function sendProbe(reply: FastifyReply, isPassing: boolean, body: object): FastifyReply {
+  return sendHealth(reply.header('allow', 'GET, HEAD, OPTIONS'), isPassing, body)
 }
 
 function sendVerdict(
@@ -103,7 +103,7 @@ function sendVerdict(
   return sendHealth(reply, verdict.status !== 'fail', { ...verdict, ...details })
 }
 
-function sendHealth(reply: FastifyReply, isFit: boolean, body: object): FastifyReply {
-  if (!isFit) void reply.status(503).header('retry-after', '1')
+function sendHealth(reply: FastifyReply, isPassing: boolean, body: object): FastifyReply {
+  if (!isPassing) void reply.status(503).header('retry-after', '1')
   return reply.header('cache-control', 'no-store').send(body)
 }

@@ -49,7 +49,6 @@ export function addHistoryRoutes(
 
 /**
  * Returns the requested time range; the default is the last hour.
- *
  * @throws MeshError ERR_REQUEST_INVALID
  */
 function readRange(

@@ -1,7 +1,7 @@
 /** All HTTP routes; docs/openapi.yaml describes them. */
 import type { FastifyInstance } from 'fastify'
 import type { HttpContext } from '../http-context.ts'
-import { compressAnswers } from '../responses/compressed.ts'
+import { compressResponses } from '../responses/compressed.ts'
 import { addEventRoutes } from './event-routes.ts'
 import { addFileRoutes } from './file-routes.ts'
 import { addHealthRoutes } from './health-routes.ts'
@@ -21,7 +21,7 @@ export async function addRoutes(app: FastifyInstance, context: HttpContext): Pro
   await app.register(async (open) => addSessionRoutes(open, context))
   await app.register(async (guarded) => {
     guardRoutes(guarded, context)
-    compressAnswers(guarded)
+    compressResponses(guarded)
     addQueryRoutes(guarded, context)
     addViewRoutes(guarded, context)
     addHistoryRoutes(guarded, context)

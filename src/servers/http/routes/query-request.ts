@@ -85,7 +85,6 @@ export function escapesFormulas(body: unknown): boolean {
 
 /**
  * Returns how many rows the client wants, or null for all. `readQuery` must have accepted the body.
- *
  * @throws MeshError ERR_REQUEST_INVALID
  */
 export function readFirstRows(body: unknown, mediaType: string): number | null {

@@ -31,7 +31,6 @@ export function readParameters<T>(schema: z.ZodType<T>, query: unknown): T {
 /**
  * Chooses a response type by the Accept header (RFC 9110 §12.5.1). The first offered type wins a
  * tie.
- *
  * @throws MeshError ERR_NOT_ACCEPTABLE
  */
 export function preferredType<T extends string>(

@@ -21,7 +21,7 @@ export function addRoleRoutes(app: FastifyInstance, { inspection }: HttpContext)
         url,
         handler: (request, reply) => {
           const { database = null } = readParameters(databaseParameter, request.query)
-          const { isFit, problem, databases } = roleVerdict(
+          const { isPassing, problem, databases } = roleVerdict(
             inspection.status(),
             inspection.isDraining(),
             {
@@ -30,8 +30,8 @@ export function addRoleRoutes(app: FastifyInstance, { inspection }: HttpContext)
               lagMsMax: role === 'primary' ? null : readLag(request.query),
             },
           )
-          const status = isFit ? 'pass' : 'fail'
-          return sendProbe(reply, isFit, { status, role, problem, databases })
+          const status = isPassing ? 'pass' : 'fail'
+          return sendProbe(reply, isPassing, { status, role, problem, databases })
         },
       })
 }
@@ -49,7 +49,7 @@ function readLag(query: unknown): number | null {
 }
 
 interface RoleVerdict {
-  readonly isFit: boolean
+  readonly isPassing: boolean
   readonly databases: ReadonlyArray<{
     readonly name: string
     readonly role: string
@@ -95,7 +95,7 @@ export function roleVerdict(
         ? null
         : `the node serves ${database === null ? 'no database' : `no copy of ${database}`}`
   return {
-    isFit: problem === null && copies.every((copy) => copy.problem === null),
+    isPassing: problem === null && copies.every((copy) => copy.problem === null),
     databases: copies,
     problem,
   }

@@ -37,13 +37,13 @@ export function addSessionRoutes(app: FastifyInstance, context: HttpContext): vo
   })
 
   app.get('/api/v1/session', (request, reply) =>
-    reply.send({ tokenRequired: guard.asksForToken, open: isOpen(request) }),
+    reply.send({ tokenRequired: guard.requiresToken, open: isOpen(request) }),
   )
   app.post('/api/v1/session', (request, reply) => {
     const outcome = credentials.safeParse(request.body)
     if (!outcome.success)
       throw new MeshError('ERR_REQUEST_INVALID', 'the body must be {"token": "…"}')
-    const tokenRequired = guard.asksForToken
+    const tokenRequired = guard.requiresToken
     if (tokenRequired) {
       const token = attempts.judge(request.ip, () => {
         const found = guard.find(outcome.data.token)
@@ -61,6 +61,6 @@ export function addSessionRoutes(app: FastifyInstance, context: HttpContext): vo
   app.delete('/api/v1/session', (_request, reply) =>
     reply
       .header('set-cookie', guard.endedCookie())
-      .send({ tokenRequired: guard.asksForToken, open: !guard.asksForToken }),
+      .send({ tokenRequired: guard.requiresToken, open: !guard.requiresToken }),
   )
 }

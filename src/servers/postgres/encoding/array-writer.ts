@@ -7,7 +7,7 @@ import { TYPE_IDS, type TypeName } from './types.ts'
 export interface ArrayItems {
   readonly field: ColumnField
   readonly column: ColumnData
-  /** Row of the first item of a list; that of the next list is its end. */
+  /** Returns the row of a list's first item. The list ends where the next one starts. */
   start(row: number): number
 }
 
@@ -21,7 +21,7 @@ export function arrayItems({ layout, children }: ColumnField, column: ColumnData
   }
 }
 
-/** Dimensions, a flag for nulls, the type of the items, length and first index, then the items. */
+/** Writes dimensions, a flag for nulls, the item type, length and first index, then the items. */
 export function binaryArray(
   items: ArrayItems,
   item: RowWriter,
@@ -55,7 +55,7 @@ export function textArray(items: ArrayItems, item: RowWriter, out: ByteWriter): 
       if (index > start) out.byte(COMMA)
       const at = out.at
       item(index)
-      // The item is written behind its length, and then again where it belongs.
+      // `item` wrote a length and a value. Overwrite both with the item's text in the array.
       const isNull = out.bytes.readInt32BE(at) < 0
       const text = isNull ? 'NULL' : quoted(out.bytes.toString('utf8', at + 4, out.at))
       out.at = at

@@ -92,7 +92,10 @@ function bitsOf(bytes: Buffer): string {
 
 const DIMENSIONS_MAX = 6
 
-/** The items of an array, nested for each dimension. @throws RangeError */
+/**
+ * Reads the items of an array, nested for each dimension.
+ * @throws RangeError
+ */
 export function binaryItems(name: TypeName, bytes: Buffer): PlainValue[] {
   const dimensions = bytes.readInt32BE()
   if (dimensions === 0) return []
@@ -112,7 +115,7 @@ export function binaryItems(name: TypeName, bytes: Buffer): PlainValue[] {
   }
   const readLevel = (level: number): PlainValue[] => {
     const count = lengths[level] as number
-    // Each item has its length in front of it.
+    // Each item takes at least the four bytes of its length.
     if (count < 0 || 4 * count > bytes.length) throw new RangeError('an array has too few items')
     return Array.from({ length: count }, () =>
       level === lengths.length - 1 ? readItem() : readLevel(level + 1),

@@ -129,7 +129,7 @@ function binaryMicros(
   }
 }
 
-/** Types that engines have as text. */
+/** Encoders for the types that engines deliver as text. */
 const FROM_TEXT: Readonly<Partial<Record<TypeName, (text: string) => Buffer>>> = {
   numeric: writeNumeric,
   uuid: (text) => Buffer.from(text.replaceAll('-', ''), 'hex'),
@@ -151,7 +151,7 @@ const FROM_TEXT: Readonly<Partial<Record<TypeName, (text: string) => Buffer>>> =
   },
 }
 
-/** `10:00:00.5+02:30`; the offset is stored as seconds west of Greenwich. */
+/** Encodes a time such as `10:00:00.5+02:30`. The offset is stored as seconds west of UTC. */
 function timeWithZone(text: string): Buffer {
   const [, hours, minutes, seconds, fraction = '', sign, ...zone] =
     /^(\d\d):(\d\d):(\d\d)(?:\.(\d{1,6}))?([+-])(\d\d)(?::(\d\d))?(?::(\d\d))?$/.exec(text) ?? []

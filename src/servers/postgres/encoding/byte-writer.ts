@@ -1,7 +1,7 @@
-/** Writes values one behind the other into a buffer that grows, without a string for each. */
+/** Appends values to a growing buffer, without creating a string for each. */
 
 const FIRST_BYTES = 16 << 10
-/** A buffer that large values have grown beyond this is not kept. */
+/** A buffer that has grown beyond this size is not reused. */
 const KEPT_BYTES_MAX = 4 << 20
 const ZERO = 0x30
 const MINUS = 0x2d
@@ -11,7 +11,7 @@ export class ByteWriter {
   bytes = Buffer.allocUnsafe(FIRST_BYTES)
   at = 0
 
-  /** Call it before writing to `bytes`. */
+  /** Makes room for this many more bytes. Must be called before writing to `bytes` directly. */
   room(bytes: number): void {
     const needed = this.at + bytes
     if (needed <= this.bytes.length) return
@@ -32,7 +32,7 @@ export class ByteWriter {
     this.at += 4
   }
 
-  /** Overwrites what is there. */
+  /** Overwrites the four bytes at `at`. */
   putInt32(value: number, at: number): void {
     const { bytes } = this
     bytes[at] = value >> 24
@@ -68,13 +68,13 @@ export class ByteWriter {
     this.room(length)
     const { bytes } = this
     let { at } = this
-    // A call costs more than the bytes of a short text.
+    // A loop is faster than `set` for short texts.
     if (length > 48) bytes.set(source.subarray(start, end), at)
     else for (let from = start; from < end; from++) bytes[at++] = source[from] as number
     this.at += length
   }
 
-  /** A safe integer in decimal digits. */
+  /** Writes a safe integer in decimal digits. */
   integer(value: number): void {
     this.room(17)
     let rest = value
@@ -91,7 +91,7 @@ export class ByteWriter {
     this.digits(rest - billions * BILLION, 9)
   }
 
-  /** Below 2^31, with leading zeros. The room must be there. */
+  /** Writes a value below 2^31 with leading zeros. The caller must have reserved the room. */
   digits(value: number, count: number): void {
     const { bytes } = this
     let rest = value | 0
@@ -103,7 +103,7 @@ export class ByteWriter {
     this.at += count
   }
 
-  /** What was written since the last call, in memory of its own. */
+  /** Returns a copy of the bytes written since the last call. */
   take(): Buffer {
     const taken = Buffer.from(this.bytes.subarray(0, this.at))
     this.at = 0

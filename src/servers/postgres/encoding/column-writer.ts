@@ -1,4 +1,4 @@
-/** Writes the values of a column, each behind its length, as rows and arrays have them. */
+/** Writes the values of a column, each prefixed with its length, for rows and arrays. */
 import type { ColumnData, ColumnField } from '../../../query-protocol/results/column-field.ts'
 import { createValueReader } from '../../../query-protocol/results/column-values.ts'
 import type { ResultValue } from '../../../query-protocol/results/types.ts'
@@ -33,7 +33,7 @@ export function createColumnWriter(
   }
 }
 
-/** Null for values that are written as JSON. */
+/** Returns null for values that are written as JSON. */
 function valueWriter(field: ColumnField, column: ColumnData, needs: WriterNeeds): RowWriter | null {
   const type = typeOfField(field)
   if (type.isArray) {

@@ -1,4 +1,4 @@
-/** Intervals: months, days and microseconds, as both DuckDB and PostgreSQL keep them. */
+/** Intervals of months, days and microseconds, as both DuckDB and PostgreSQL store them. */
 export interface Interval {
   readonly months: number
   readonly days: number
@@ -19,7 +19,10 @@ const UNIT =
   /([+-]?\d+) (year|month|mon|week|day|hour|minute|min|second|sec|millisecond|microsecond)s?\b/g
 const CLOCK = /(?:^|\s)([+-]?)(\d+):(\d\d)(?::(\d\d)(?:\.(\d{1,6})\d*)?)?$/
 
-/** `1 year -2 mons 3 days -04:05:06.5`, by whatever names of units. @throws RangeError */
+/**
+ * Parses a text such as `1 year -2 mons 3 days -04:05:06.5`.
+ * @throws RangeError
+ */
 export function parseInterval(text: string): Interval {
   const clock = CLOCK.exec(text)
   const units = clock === null ? text : text.slice(0, clock.index)
@@ -40,7 +43,7 @@ export function parseInterval(text: string): Interval {
   return { months, days, micros: micros + (sign === '-' ? -ofDay : ofDay) }
 }
 
-/** As PostgreSQL writes it with `IntervalStyle = postgres`. */
+/** Formats an interval as PostgreSQL does with `IntervalStyle = postgres`. */
 export function intervalText({ months, days, micros }: Interval): string {
   const parts: string[] = []
   let isAfterNegative = false

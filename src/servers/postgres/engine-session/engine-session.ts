@@ -1,6 +1,6 @@
 /**
- * A session on databases without a PostgreSQL server: the mesh answers each statement by whichever
- * copy is nearest and healthy. `SessionMachine` decides, this drives it.
+ * A session on a database without a PostgreSQL server: each statement runs on the nearest healthy
+ * copy. This class drives the pure `SessionMachine`.
  */
 import type { ClientSession, SessionNeeds } from '../session.ts'
 import { SessionSettings } from '../settings/session-settings.ts'
@@ -8,7 +8,7 @@ import { MeshWork } from './mesh/mesh-work.ts'
 import { type SessionEffect, SessionMachine } from './machine/session-machine.ts'
 import type { Work } from './machine/work.ts'
 
-/** The client is not read any further while so many bytes of its messages wait. */
+/** Reading from the client pauses while more than this many bytes of its messages are queued. */
 const QUEUED_BYTES_MAX = 1 << 20
 
 export class EngineSession implements ClientSession {
@@ -16,7 +16,7 @@ export class EngineSession implements ClientSession {
   readonly #settings: SessionSettings
   readonly #machine: SessionMachine
   readonly #work: MeshWork
-  /** Resolves when the client has read what was waiting for it; null while it keeps up. */
+  /** Resolves when the client has read the buffered output; null while it keeps up. */
   #drained: PromiseWithResolvers<void> | null = null
   #isPaused = false
   #isClosed = false
@@ -87,7 +87,7 @@ export class EngineSession implements ClientSession {
   }
 
   async #run(work: Work): Promise<void> {
-    // A client that reads slowly slows down what is made for it.
+    // Backpressure: start no work while the client is behind with reading.
     if (this.#drained !== null) await this.#drained.promise
     let next: () => SessionEffect[]
     try {
@@ -99,7 +99,7 @@ export class EngineSession implements ClientSession {
     if (!this.#isClosed) this.#perform(next())
   }
 
-  /** Reads the client while it reads its answers and its messages do not pile up. */
+  /** Pauses reading while the client is behind with its responses or its messages pile up. */
   #pace(): void {
     const mustPause = this.#drained !== null || this.#machine.queuedBytes > QUEUED_BYTES_MAX
     if (mustPause === this.#isPaused || this.#isClosed) return

@@ -2,7 +2,7 @@
 export interface SessionErrorFields {
   readonly detail?: string
   readonly hint?: string
-  /** Characters from the start of the statement. */
+  /** Offset in characters from the start of the statement. */
   readonly position?: number
 }
 

@@ -8,7 +8,7 @@ import type { ReportFields } from '../wire/server-messages.ts'
 import { SettingError } from '../settings/setting-error.ts'
 import { SessionError } from './session-error.ts'
 
-/** Codes of the mesh that say enough by themselves. */
+/** SQLSTATEs for the error codes that map to exactly one. */
 const MESH_STATES: Readonly<Partial<Record<ErrorCode, string>>> = {
   ERR_DATABASE_UNKNOWN: '3D000',
   ERR_DRAINING: '57P01',
@@ -38,7 +38,7 @@ const MESH_STATES: Readonly<Partial<Record<ErrorCode, string>>> = {
   ERR_WRITE_LOST: '40001',
 }
 
-/** Clients know these by PostgreSQL's own words. */
+/** PostgreSQL's own wording for errors that clients recognize by their message. */
 const KNOWN_MESSAGES: Readonly<Partial<Record<ErrorCode, string>>> = {
   ERR_QUERY_CANCELLED: 'canceling statement due to user request',
   ERR_QUERY_TIMEOUT: 'canceling statement due to statement timeout',
@@ -99,7 +99,7 @@ const KINDS: Readonly<Record<string, ReadonlyArray<readonly [RegExp, string]>>> 
   Settings: [[/ /, '42704']],
 }
 
-/** `offset`: characters of the client's text in front of the statement. */
+/** Builds an ErrorResponse. `offset` is the statement's offset in the client's text. */
 export function reportError(error: unknown, offset: number): ReportFields {
   const { code, message, detail, hint, position } = describeError(error)
   return {
@@ -113,7 +113,7 @@ export function reportError(error: unknown, offset: number): ReportFields {
   }
 }
 
-/** Whether the error is one of the program itself, which belongs into its log. */
+/** Whether the error is a bug in this program, which must be logged. */
 export function isBug(error: unknown): boolean {
   return !(
     error instanceof SessionError ||

@@ -1,26 +1,26 @@
 /**
- * Limits the connected clients. Those that are still logging in have few places, where the longest
- * waiting makes room for a new one, so a flood of them closes its own connections first. A session
- * is never closed for another: when there is no place, the new one is refused.
+ * Limits the connected clients. Clients that are still logging in have their own slots. When these
+ * are full, the oldest login is closed, so a flood closes its own connections first. A session is
+ * never closed for another: without a free slot, the new session is refused.
  */
 import type { Clock, Timer } from '../../../base/clock.ts'
 import { ReadProgress, type ReadSocket } from '../../listening/read-progress.ts'
 
 const LOGINS_MAX = 1_000
-/** Long enough for TLS and a password over a slow line; people type theirs before they connect. */
+/** Login timeout: enough for TLS and a password on a slow network; people type theirs earlier. */
 const LOGIN_MS = 10_000
 const CHECK_INTERVAL_MS = 2_500
 
 export interface Guest {
   readonly socket: ReadSocket
-  /** Closes the connection without a word. */
+  /** Closes the connection without sending an error. */
   drop(reason: 'refused' | 'unauthenticated' | 'stalled'): void
 }
 
 interface Place {
   readonly sinceMs: number
   readonly progress: ReadProgress
-  /** Null before the login. */
+  /** The client's group (see `admit`); null until it has logged in. */
   crowd: string | null
 }
 
@@ -32,7 +32,7 @@ export interface PlacesOptions {
 export class Places {
   readonly #options: PlacesOptions
   readonly #sessions = new Map<Guest, Place>()
-  /** Longest waiting first. */
+  /** Clients that are logging in, oldest first. */
   readonly #logins = new Map<Guest, Place>()
   readonly #crowds = new Map<string, number>()
   #timer: Timer | null = null
@@ -55,8 +55,8 @@ export class Places {
 
   /**
    * Returns whether the client may begin a session.
-   * @param crowd clients that belong together and may have half of the places, so that a program
-   * which forgets its connections leaves room for others
+   * @param group names clients that belong together. A group may use half of the slots, so that a
+   * program that leaks connections leaves room for others.
    */
   admit(guest: Guest, crowd: string): boolean {
     const place = this.#logins.get(guest)
@@ -96,7 +96,7 @@ export class Places {
       if (progress.check(guest.socket, nowMs)) this.#drop(guest, 'stalled')
   }
 
-  /** Frees the place at once, before the connection's `close` event. */
+  /** Frees the slot at once, before the connection's `close` event. */
   #drop(guest: Guest, reason: Parameters<Guest['drop']>[0]): void {
     this.delete(guest)
     guest.drop(reason)

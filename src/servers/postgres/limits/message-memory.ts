@@ -1,7 +1,7 @@
 /**
- * Bounds the memory of messages that are not complete. A client announces the length of a message
- * first, and may then send it as slowly as it likes. When all clients together hold too much, the
- * one that holds most has to go.
+ * Bounds the memory of incomplete messages. A client announces the length of a message first, and
+ * may then send it as slowly as it likes. When all clients together hold too much, the client that
+ * holds the most is disconnected.
  */
 
 export const MESSAGE_MEMORY_BYTES = 256 << 20
@@ -25,7 +25,7 @@ export class MessageMemory {
     return this.#bytes
   }
 
-  /** The holder now has so many bytes of an unfinished message. */
+  /** Records how many bytes of an incomplete message the holder now has. */
   hold(holder: MessageHolder, bytes: number): void {
     const before = this.#holders.get(holder) ?? 0
     const counted = bytes < COUNTED_BYTES ? 0 : bytes

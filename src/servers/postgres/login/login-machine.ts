@@ -16,29 +16,29 @@ export type LoginEffect =
   /** Sends the byte that accepts TLS, then secures the connection. */
   | { readonly kind: 'secure' }
   | { readonly kind: 'cancel'; readonly processId: number; readonly key: Buffer }
-  /** Open a session, and send its parameters. */
+  /** Opens a session, and sends its parameters. */
   | { readonly kind: 'logged-in'; readonly login: Login; readonly minor: number }
   | { readonly kind: 'wrong-password' }
   | {
       readonly kind: 'end'
       readonly bytes: Buffer
       readonly reason: string
-      /** The client does not speak the protocol, or none that this server does. */
+      /** The client speaks no protocol version that this server supports. */
       readonly isJunk: boolean
     }
 
 export interface LoginRules {
   /** Whether the server has a certificate. */
   readonly offersTls: boolean
-  /** Other hosts may only enter encrypted. */
+  /** True for clients on other hosts, which must use TLS. */
   readonly needsTls: boolean
-  /** Null: everyone who reaches the port may enter, which holds for loopback only. */
+  /** Looks up a user's verifier. Null if no password is needed, which holds only on loopback. */
   readonly verifierOf: ((user: string) => ScramVerifier | null) | null
   /** Time until the client's address may try a password again; null if it may now. */
   readonly waitMs: () => number | null
-  /** Secret of this node, for the salts of unknown users. */
+  /** Returns the fake salt of an unknown user, derived from a secret. */
   readonly decoySaltOf: (user: string) => Buffer
-  /** Random text of printable ASCII characters without commas. */
+  /** Returns random printable ASCII characters without commas. */
   readonly createNonce: () => string
 }
 
@@ -56,12 +56,12 @@ export class LoginMachine {
     this.#rules = rules
   }
 
-  /** The startup packet is over: the client sends typed messages. */
+  /** True after the startup packet, when the client sends typed messages. */
   get isAuthenticating(): boolean {
     return this.#request !== null
   }
 
-  /** The connection is encrypted. `certificateHash`: for channel binding. */
+  /** Records that the connection is encrypted. `certificateHash` serves for channel binding. */
   handleSecured(certificateHash: Buffer | null): void {
     this.#isSecure = true
     this.#certificateHash = certificateHash
@@ -159,7 +159,7 @@ export class LoginMachine {
       certificateHash: this.#certificateHash,
       nonce: createNonce(),
     })
-    // After the length of the text, which reaches to the end of the message.
+    // Skip the length field: the text runs to the end of the message.
     const answer = scram.first(body.toString('utf8', end + 4))
     this.#scram = scram
     const sent = new ServerMessages().authentication(
@@ -170,7 +170,7 @@ export class LoginMachine {
   }
 }
 
-/** Offers an older version to a client that knows a newer one, or options that nobody here does. */
+/** Builds NegotiateProtocolVersion if the client wants a newer version or unknown options. */
 function negotiate({ minor, parameters }: StartupRequest): Buffer {
   const options = [...parameters.keys()].filter((name) => name.startsWith('_pq_.'))
   return minor <= MINOR_MAX && options.length === 0
@@ -192,12 +192,12 @@ function loggedIn({ minor, parameters }: StartupRequest): LoginEffect {
   }
 }
 
-/** TLS or GSSAPI encryption is not available here. */
+/** Declines a request for TLS or GSSAPI encryption. */
 function decline(): LoginEffect {
   return { kind: 'send', bytes: Buffer.from('N') }
 }
 
-/** `reason`: for the node's log, where the client must not learn it. */
+/** Ends the login with an error. `reason` goes only to the node's log, not to the client. */
 function refuse(
   sqlState: string,
   message: string,

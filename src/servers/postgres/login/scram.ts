@@ -1,7 +1,7 @@
 /**
  * The server's side of SCRAM-SHA-256 (RFC 5802, RFC 7677), with channel binding to the server's
- * certificate (RFC 5929, tls-server-end-point). The server keeps a verifier, from which neither the
- * password nor a login can be made.
+ * certificate (RFC 5929, tls-server-end-point). The server stores a verifier, which neither reveals
+ * the password nor suffices to log in.
  */
 import { createHash, createHmac, pbkdf2Sync, randomBytes, timingSafeEqual } from 'node:crypto'
 import { scramVerifierForm } from '../../access/users/wire/users.ts'
@@ -19,10 +19,10 @@ export interface ScramVerifier {
   readonly serverKey: Buffer
 }
 
-/** Fails a login. The client learns no more than that. */
+/** Fails a login. The message is for the log; the client never sees it. */
 export class ScramError extends Error {}
 
-/** `password` is prepared by SASLprep. */
+/** Creates a verifier. `password` must already be normalized by SASLprep. */
 export function createVerifier(
   password: string,
   salt: Buffer = randomBytes(SALT_BYTES),
@@ -36,7 +36,7 @@ export function createVerifier(
   }
 }
 
-/** Writes a verifier as PostgreSQL keeps it in `pg_authid`, so that it can move in either way. */
+/** Writes a verifier in the form of `pg_authid`, so that it can be copied in both directions. */
 export function writeVerifier({ iterations, salt, storedKey, serverKey }: ScramVerifier): string {
   const [saltText, stored, server] = [salt, storedKey, serverKey].map((key) =>
     key.toString('base64'),
@@ -52,18 +52,18 @@ export function readVerifier(text: string): ScramVerifier | null {
 }
 
 export interface ScramOptions {
-  /** Null for a user that does not exist: the exchange takes its usual course, and fails. */
+  /** Null for an unknown user, who goes through the same steps so that names cannot be probed. */
   readonly verifier: ScramVerifier | null
-  /** Makes the salt of an unknown user the same each time, as that of a real one is. */
+  /** Salt for an unknown user. It is the same at each login, like a real user's. */
   readonly decoySalt: Buffer
   readonly mechanism: string
-  /** SHA-256 of the server's certificate; null without TLS. */
+  /** Hash of the server's certificate; null if channel binding is not possible. */
   readonly certificateHash: Buffer | null
-  /** The server's part: random text of printable ASCII characters without commas. */
+  /** The server's part of the nonce: random printable ASCII characters without commas. */
   readonly nonce: string
 }
 
-/** One login: `first`, then `final`. */
+/** Runs one login: call `first`, then `final`. */
 export class ScramServer {
   readonly #options: ScramOptions
   readonly #verifier: ScramVerifier
@@ -94,7 +94,10 @@ export class ScramServer {
     return answer
   }
 
-  /** Checks the proof, and returns that of the server. @throws ScramError */
+  /**
+   * Checks the client's proof, and returns the server's.
+   * @throws ScramError
+   */
   final(message: string): string {
     const [, start = '', binding = '', nonce, proof = ''] =
       /^(c=([^,]+),r=([^,]+)),p=([^,]+)$/.exec(message) ?? []
@@ -122,7 +125,7 @@ export class ScramServer {
       throw new ScramError('channel binding and mechanism do not fit')
     if (isPlus && binding !== 'p=tls-server-end-point')
       throw new ScramError('the type of channel binding is unknown')
-    // The client could bind, and was told that the server cannot: somebody stands in between.
+    // The client supports binding but believes that the server does not: a downgrade attack.
     if (binding === 'y' && certificateHash !== null)
       throw new ScramError('the client was not offered channel binding')
   }

@@ -7,16 +7,16 @@ import type { Login } from '../session.ts'
 import { readVerifier, type ScramVerifier } from './scram.ts'
 
 export interface PostgresUsers {
-  /** Without users, everybody on this host may enter, and nobody else. */
+  /** True without users: every client on this host may then log in, and no other. */
   readonly isEmpty: boolean
   verifierOf(user: string): ScramVerifier | null
-  /** Null: the user may do everything. */
+  /** Returns the user's rights; null if they are unlimited. */
   rightsOf(user: string): ClientRights | null
-  /** For the made-up salts of unknown users. Absent: they change with each start. */
+  /** Seeds the fake salts of unknown users. Without it, they change at each start. */
   readonly decoySecret?: Uint8Array
   /**
-   * Calls the listener when a user is removed or may do other things than before, so that open
-   * sessions end. Returns a function that unsubscribes it.
+   * Calls the listener when a user is removed or the user's rights change, so that open sessions
+   * end. Returns a function that unsubscribes it.
    */
   observe?(listener: { handleRightsChanged(user: string): void }): () => void
 }
@@ -27,7 +27,7 @@ export const NO_USERS: PostgresUsers = {
   rightsOf: () => null,
 }
 
-/** Null if the user may use the database that the session is for. */
+/** Returns the error for a user who may not use the session's database, or null. */
 export function databaseRefusal(users: PostgresUsers, login: Login): ReportFields | null {
   const rights = users.rightsOf(login.user)
   try {
@@ -39,7 +39,7 @@ export function databaseRefusal(users: PostgresUsers, login: Login): ReportField
   }
 }
 
-/** The users that the whole mesh knows. */
+/** Adapts the users of the mesh for the login. */
 export function usersOfMesh(directory: UserDirectory): PostgresUsers {
   return {
     get isEmpty() {
@@ -53,7 +53,7 @@ export function usersOfMesh(directory: UserDirectory): PostgresUsers {
       const access = directory.accessOf(user)
       if (access !== null)
         return { client: user, databases: access.databases, writes: access.writes }
-      // A user who was removed during the login gets nothing.
+      // A user who was removed during the login gets no rights.
       return directory.isEmpty ? null : { client: user, databases: 'none', writes: false }
     },
     decoySecret: directory.decoySecret,

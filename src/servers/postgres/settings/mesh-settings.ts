@@ -1,6 +1,6 @@
 /**
- * The settings `reedbase.…` of a session: where its queries may run, and where they ran. A comment
- * in a statement wins over them.
+ * The `reedbase.…` settings of a session: where its queries may run, and where they ran. A hint
+ * comment in a statement overrides them.
  */
 import { readDuration } from '../../../base/options/core/quantity.ts'
 import { MeshError } from '../../../base/errors.ts'
@@ -84,7 +84,7 @@ export class MeshSettings {
     return this.#lastRoute === null ? '' : describeRoute(this.#lastRoute)
   }
 
-  /** The same object as long as the settings are the same. */
+  /** Returns the route hints. The object stays the same until the settings change. */
   hints(wanted: string, maxStaleness: string): Partial<RouteHints> {
     const { route: knownRoute, staleness: knownStaleness } = this.#texts
     if (wanted !== knownRoute || maxStaleness !== knownStaleness) {
@@ -108,7 +108,7 @@ export function withComments(hints: Partial<RouteHints>, sql: string): Partial<R
   return all
 }
 
-/** One line: `db2 (0.4 ms away): Local CPU 95% exceeds threshold 80%`. */
+/** Describes a route in one line: `db2 (0.4 ms away): Local CPU 95% exceeds threshold 80%`. */
 export function describeRoute({
   decision,
   executedBy,

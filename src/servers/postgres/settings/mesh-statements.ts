@@ -1,7 +1,8 @@
 /**
- * Handles the statements about `reedbase.…` in the messages of a client whose server does not know
- * these settings. SHOW becomes a SELECT of the value, and a mistake becomes the server's error, so
- * that all answers come in their order. SET stays as it is: servers keep any name with a dot.
+ * Rewrites statements about `reedbase.…` in a client's messages, because its PostgreSQL server does
+ * not know these settings. SHOW becomes a SELECT of the value, and a mistake becomes a statement
+ * that raises the error, so that all responses stay in order. SET is unchanged: servers accept any
+ * name with a dot.
  */
 import { splitAtSemicolons, withoutComments } from '../../../sql/statements.ts'
 import { quote } from '../relay/session-state.ts'
@@ -56,7 +57,7 @@ export function boundNames(messages: Buffer): string[] {
   return names
 }
 
-/** Applies the statements of a text about the mesh's settings, and returns it for the server. */
+/** Applies the text's statements about `reedbase.…`, and returns the text for the server. */
 export function applyMeshSettings(sql: string, settings: SessionSettings): string {
   return splitAtSemicolons(sql, 'postgres')
     .map((statement) => {
@@ -86,7 +87,7 @@ export function raise({ message, sqlState, hint = '' }: SettingError): string {
   return `DO $reedbase$BEGIN RAISE EXCEPTION USING ${fields}; END$reedbase$`
 }
 
-/** Whether a text may have something for this file. */
+/** Whether the messages may mention a `reedbase.…` setting. */
 export function namesMeshSetting(messages: Buffer): boolean {
   return messages.includes(MESH_MARK)
 }

@@ -1,6 +1,6 @@
 /**
- * PostgreSQL's parameters as far as clients read or set them, with the values of a server that is
- * not configured. Engines of the mesh heed few of them; the others are kept for the client.
+ * The PostgreSQL parameters that clients read or set, with the defaults of an unconfigured server.
+ * Engines use few of them; the others are only stored for the client.
  */
 import {
   anyText,
@@ -18,7 +18,7 @@ import {
 } from './value-forms.ts'
 
 export interface Parameter {
-  /** As SHOW prints it. */
+  /** The name as SHOW prints it. */
   readonly name: string
   readonly value: string
   readonly form: ValueForm
@@ -30,7 +30,7 @@ type Row = readonly [name: string, value: string, form: ValueForm, description: 
 const ISOLATION = oneOf('read uncommitted', 'read committed', 'repeatable read', 'serializable')
 const INT_MAX = 2 ** 31 - 1
 
-/** DateStyle and the settings of the start are in session-settings.ts. */
+/** Default values. session-settings.ts overrides those that depend on the login or the node. */
 const ROWS: readonly Row[] = [
   ['application_name', '', applicationName, 'Name of the program, for logs and statistics.'],
   ['array_nulls', 'on', flag, 'Reads NULL in arrays as a null.'],
@@ -97,7 +97,7 @@ const ROWS: readonly Row[] = [
   ['join_collapse_limit', '8', wholeNumber(1, INT_MAX), 'Size of flattened lists of joins.'],
 ]
 
-/** By name in lower case. */
+/** Parameters by their name in lower case. */
 export const PARAMETERS: ReadonlyMap<string, Parameter> = new Map(
   ROWS.map(([name, value, form, description]) => [
     name.toLowerCase(),
@@ -105,7 +105,7 @@ export const PARAMETERS: ReadonlyMap<string, Parameter> = new Map(
   ]),
 )
 
-/** Settings of PostgreSQL's planner: kept, and without effect. */
+/** Matches settings of PostgreSQL's planner, which are stored but have no effect. */
 const PLANNER = /^enable_[a-z_]+$/
 
 /** Returns null for a name that PostgreSQL does not know. */
@@ -115,11 +115,11 @@ export function parameterOf(name: string): Parameter | null {
   if (known !== undefined) return known
   if (PLANNER.test(key))
     return { name: key, value: 'on', form: flag, description: 'Allows a kind of plan.' }
-  // Programs keep values of their own under names with a dot.
+  // Programs store their own values under names with a dot.
   return key.includes('.') ? { name, value: '', form: anyText, description: '' } : null
 }
 
-/** Reported to the client at the login and after each change (`ParameterStatus`). */
+/** Settings reported to the client at login and after each change (`ParameterStatus`). */
 export const REPORTED: readonly string[] = [
   'application_name',
   'client_encoding',

@@ -1,6 +1,6 @@
 /**
- * A session on PostgreSQL servers of the mesh. Handles what concerns the mesh, `reedbase.…` and
- * hints in comments; the relay does the rest.
+ * A session on PostgreSQL servers of the mesh. It handles the `reedbase.…` settings and hints in
+ * comments; the relay does the rest.
  */
 import type { RouteHints } from '../../../sql/hints.ts'
 import type { RelayedSession } from '../../../queries/log/relayed-queries.ts'
@@ -34,7 +34,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
   readonly #relay: RelaySession
   /** Hints in the comments of the latest statement; null without any. */
   #commented: Partial<RouteHints> | null = null
-  /** Hints of prepared statements by name, which count when they run. */
+  /** Hints of prepared statements by name. They apply when the statement runs. */
   readonly #hinted = new Map<string, Partial<RouteHints>>()
   #isInTransaction = false
   #route: RouteReport | null = null
@@ -43,7 +43,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
   constructor(needs: SessionNeeds) {
     const { login, inspection, rights } = needs
     this.#needs = needs
-    // The other settings are the server's.
+    // Take only the `reedbase.…` settings; the server handles the others.
     const own = [...startSettings(login.settings)].filter(([name]) => name.startsWith(MESH_PREFIX))
     this.#settings = new SessionSettings({
       login: { ...login, settings: new Map(own) },
@@ -73,7 +73,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
     return this.#relay.application
   }
 
-  /** Where the present transaction runs. */
+  /** The route of the current transaction. */
   get route(): RouteReport | null {
     return this.#route
   }
@@ -81,8 +81,8 @@ export class RoutedSession implements ClientSession, RelayedSession {
   async begin(): Promise<Readonly<Record<string, string>>> {
     const { inspection, login } = this.#needs
     const reported = await this.#relay.begin()
-    // The first connection may lead to another node, but clients choose this one by its own copy.
-    // At a node without one they can write by way of the mesh.
+    // Report the role of the local copy, even if the first connection leads to a peer: clients
+    // choose a node by it. A node without a copy forwards writes, so it is no standby.
     const isStandby = inspection.engineOf(login.database)?.role === 'replica'
     return { ...reported, in_hot_standby: isStandby ? 'on' : 'off' }
   }
@@ -111,7 +111,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
     this.#relay.close()
   }
 
-  /** Once the session has settings of the mesh, RESET ALL and DISCARD ALL concern them, too. */
+  /** Whether to inspect the messages. Once a setting has changed, any may hold a RESET ALL. */
   #concernsMesh(messages: Buffer): boolean {
     return this.#settings.hasChanged || namesMeshSetting(messages)
   }
@@ -125,7 +125,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
     return null
   }
 
-  /** `name`: of the prepared statement; null for a simple query. */
+  /** Rewrites one SQL text. `name` names its prepared statement, or is null for a simple query. */
   #replace(sql: string, name: string | null): string {
     try {
       if (name !== null) this.#hinted.delete(name)
@@ -164,7 +164,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
     if (notice !== null) this.#needs.output.write(new ServerMessages().notice(notice).take())
   }
 
-  /** Follows whether a transaction is open. */
+  /** Wraps the output to track whether a transaction is open. */
   #output(output: ClientOutput): ClientOutput {
     return {
       write: (messages) => {

@@ -1,6 +1,6 @@
 /**
- * The settings of one session: PostgreSQL's parameters and `reedbase.…`. Follows transactions,
- * since a rollback takes back what they have set.
+ * The settings of one session: PostgreSQL's parameters and `reedbase.…`. Tracks transactions, since
+ * a rollback reverts what they have set.
  */
 import type { RouteHints } from '../../../sql/hints.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
@@ -20,7 +20,7 @@ import { readSettingStatement, type SettingCall } from './setting-statement.ts'
 import { startSettings } from './start-settings.ts'
 import { dateStyle, readMs } from './value-forms.ts'
 
-/** Returns what the local copy of the database allows, whenever the client asks. */
+/** The access that a session currently has at the local copy of its database. */
 export interface Standing {
   /** The local copy follows a primary. */
   readonly isStandby: boolean
@@ -38,7 +38,7 @@ export interface SessionSettingsParts {
 /** Answer to a statement about settings. All values are text. */
 export interface SettingAnswer {
   readonly tag: string
-  /** Empty if there are no rows. */
+  /** Column names; empty if the statement returns no rows. */
   readonly columns: readonly string[]
   readonly rows: ReadonlyArray<ReadonlyArray<string | null>>
 }
@@ -58,18 +58,18 @@ const OF_TRANSACTION: ReadonlySet<string> = new Set([
   'transaction_isolation',
   'transaction_read_only',
 ])
-/** Programs may keep values of their own. */
+/** Limit for the settings of a session, since programs can add their own. */
 const VALUES_MAX = 1_000
 
 export class SessionSettings {
   readonly #parts: SessionSettingsParts
   readonly #mesh: MeshSettings
-  /** Those of the startup packet, to which RESET returns. */
+  /** Values from the startup packet, which RESET restores. */
   #start: Values = NONE
   #session: Values = NONE
-  /** Set for the current transaction only. */
+  /** Values set for the current transaction only. */
   #local: Values = NONE
-  /** States to return to: that before the transaction, then those of its savepoints. */
+  /** States that a rollback restores: the one before the transaction, then its savepoints. */
   #savepoints: Savepoint[] = []
   readonly #told = new Map<string, string>()
 
@@ -87,13 +87,13 @@ export class SessionSettings {
     return this.#ofNode(key) ?? this.#valueOf(key) ?? this.#parameter(name).value
   }
 
-  /** Milliseconds; null: no limit. */
+  /** The statement timeout; null for none. */
   get statementTimeoutMs(): number | null {
     const value = this.#valueOf('statement_timeout')
     return value === undefined || value === '0' ? null : readMs(value)
   }
 
-  /** Whether any setting differs from those of the start. */
+  /** Whether any setting has been changed since the startup packet. */
   get hasChanged(): boolean {
     return this.#session !== this.#start
   }
@@ -130,7 +130,7 @@ export class SessionSettings {
   }
 
   /**
-   * Answers a statement about settings; null for any other, which an engine is to answer.
+   * Answers a statement about settings. Returns null for any other, which goes to an engine.
    * @throws SettingError
    */
   handle(sql: string): SettingAnswer | null {
@@ -169,7 +169,7 @@ export class SessionSettings {
       key === 'datestyle' ? dateStyle(this.get(shown))(value, shown) : form(value, shown)
     if (this.#session.size >= VALUES_MAX && !this.#session.has(key))
       throw new SettingError('53400', `a session keeps at most ${VALUES_MAX} settings`)
-    // A modified copy, because savepoints keep the earlier map.
+    // Copy the maps instead of changing them, because savepoints hold the earlier ones.
     if (isLocal || OF_TRANSACTION.has(key)) {
       // PostgreSQL only warns of SET LOCAL outside of a transaction.
       if (this.#savepoints.length > 0) this.#local = new Map(this.#local).set(key, checked)
@@ -179,13 +179,13 @@ export class SessionSettings {
     this.#local = without(this.#local, key)
   }
 
-  /** RESET ALL, and part of DISCARD ALL. */
+  /** Runs RESET ALL, which is also part of DISCARD ALL. */
   resetAll(): void {
     this.#session = this.#start
     this.#local = NONE
   }
 
-  /** `isReadOnly`: null for the session's default. */
+  /** Begins a transaction. Modes that are not given keep the session's defaults. */
   handleBegin({ isReadOnly, isolation }: TransactionModes = {}): void {
     this.#savepoints = [{ name: '', session: this.#session, local: NONE }]
     const local = new Map<string, string>()
@@ -201,13 +201,13 @@ export class SessionSettings {
     }
     const at = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name)
     const found = this.#savepoints[at]
-    // Zero is the transaction itself.
+    // Index 0 is the transaction itself, not a savepoint.
     if (at < 1 || found === undefined) return
     this.#savepoints.length = step === 'release' ? at : at + 1
     if (step === 'rollback') this.#restore(found)
   }
 
-  /** The transaction has ended. `isKept`: by a commit. */
+  /** Ends the transaction, and reverts its settings unless it was committed. */
   handleEnd(isKept: boolean): void {
     const [before] = this.#savepoints
     if (before !== undefined && !isKept) this.#restore(before)
@@ -224,7 +224,7 @@ export class SessionSettings {
     return this.#local.get(key) ?? this.#session.get(key)
   }
 
-  /** Values that do not depend on what the client has set. */
+  /** Returns a value that the node computes; null for a setting that is only stored. */
   #ofNode(key: string): string | null {
     const { standing, login } = this.#parts
     switch (key) {
@@ -244,7 +244,7 @@ export class SessionSettings {
     }
   }
 
-  /** In a transaction its own mode counts; outside, what PostgreSQL would say at this copy. */
+  /** Computes `transaction_read_only`. Outside of transactions a standby is read-only too. */
   #isReadOnly(): boolean {
     const { isStandby, isReadOnly } = this.#parts.standing()
     if (isReadOnly) return true
@@ -273,14 +273,14 @@ export class SessionSettings {
     }
   }
 
-  /** Returns null for an unknown name, which DuckDB takes for that of a table. */
+  /** Returns null for an unknown name, which DuckDB treats as a table name. */
   #show(name: string): SettingAnswer | null {
     const isMesh = name.toLowerCase().startsWith(MESH_PREFIX)
     if (!isMesh && (parameterOf(name) === null || this.#isMissing(name))) return null
     return { tag: 'SHOW', columns: [this.#parameter(name).name], rows: [[this.get(name)]] }
   }
 
-  /** Programs' own parameters exist once they are set. */
+  /** Whether the name is a program's own parameter that has not been set yet. */
   #isMissing(name: string): boolean {
     const key = name.toLowerCase()
     return key.includes('.') && !key.startsWith(MESH_PREFIX) && this.#valueOf(key) === undefined

@@ -1,4 +1,4 @@
-/** An error that a client gets with its SQLSTATE. The session goes on. */
+/** An error that the client receives with its SQLSTATE. The session stays open. */
 export class SettingError extends Error {
   override readonly name = 'SettingError'
   readonly sqlState: string

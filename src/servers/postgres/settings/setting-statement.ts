@@ -10,14 +10,14 @@ export type SettingStatement =
   | {
       readonly kind: 'set'
       readonly name: string
-      /** Null: the default. */
+      /** The new value; null for the default. */
       readonly value: string | null
       readonly isLocal: boolean
     }
-  /** Without a name: all. */
+  /** A null name means all settings. */
   | { readonly kind: 'reset'; readonly name: string | null }
   | { readonly kind: 'show'; readonly name: string | null }
-  /** SET SESSION CHARACTERISTICS and SET TRANSACTION, by the settings that they stand for. */
+  /** SET SESSION CHARACTERISTICS or SET TRANSACTION, as the settings that it changes. */
   | {
       readonly kind: 'characteristics'
       readonly isLocal: boolean
@@ -28,10 +28,10 @@ export type SettingStatement =
 export interface SettingCall {
   readonly column: string
   readonly name: string
-  /** Undefined: only read. */
+  /** The value to set; undefined if the call only reads. */
   readonly value?: string | undefined
   readonly isLocal: boolean
-  /** An unknown name gives a null. */
+  /** Whether an unknown name returns null instead of an error. */
   readonly mayMiss: boolean
 }
 
@@ -40,16 +40,16 @@ interface Token {
   readonly text: string
 }
 
-/** A longer one is no setting of a driver, and is left to the engine. */
+/** Longer statements go to the engine unread: drivers send no such settings. */
 const CHARACTERS_MAX = 10_000
-/** Part of every such statement. Most others are passed over without the lexer. */
+/** Every settings statement matches this, so most other statements skip the lexer. */
 const MAY_MATTER = /set|show/i
 const FIRST_WORDS: ReadonlySet<string> = new Set(['set', 'reset', 'show', 'select'])
 const CALL = /\b(?:set_config|current_setting)\s*\(/i
 
 /**
- * Returns null for any other statement, and for a SHOW of DuckDB's own.
- * @throws SettingError on a mistake in a statement that can be nothing else
+ * Returns null for any other statement, and for a SHOW that only DuckDB knows.
+ * @throws SettingError on a syntax error in SET or RESET
  */
 export function readSettingStatement(sql: string): SettingStatement | null {
   if (sql.length > CHARACTERS_MAX || !MAY_MATTER.test(sql)) return null
@@ -85,7 +85,7 @@ function readSet(reader: Reader): SettingStatement {
   return { kind: 'set', name, value: readValue(reader), isLocal }
 }
 
-/** `more`: another word for the default. */
+/** Reads a value, or null for DEFAULT. `more` is another keyword that means the default. */
 function readValue(reader: Reader, more = 'default'): string | null {
   if (reader.takeWord('default') || reader.takeWord(more)) {
     if (reader.isAtEnd) return null
@@ -111,7 +111,7 @@ const SPELLED: ReadonlyArray<readonly [words: readonly string[], name: string]> 
   [['session', 'authorization'], 'session_authorization'],
 ]
 
-/** Names with dots are those of programs and extensions. */
+/** Reads a setting's name. Names of programs and extensions contain dots. */
 function readName(reader: Reader): string {
   for (const [words, name] of SPELLED) if (reader.takeWords(...words)) return name
   const parts: string[] = []
@@ -143,7 +143,7 @@ function readLevel(reader: Reader): string {
   throw reader.mistake()
 }
 
-/** Returns null unless the statement does nothing else. */
+/** Returns null unless the SELECT consists only of calls that read or change settings. */
 function readSelect(reader: Reader): SettingStatement | null {
   const calls: SettingCall[] = []
   do {
@@ -151,7 +151,7 @@ function readSelect(reader: Reader): SettingStatement | null {
     if (call === null) return null
     calls.push(call)
   } while (reader.takeMark(','))
-  // Some drivers set a parameter only where it exists, and name it for that a second time.
+  // Some drivers set a parameter only if it exists, by selecting its row of pg_settings.
   if (reader.takeWord('from')) {
     if (reader.takeWord('pg_catalog')) reader.takeMark('.')
     if (!reader.takeWords('pg_settings', 'where', 'name') || !reader.takeMark('=')) return null
@@ -199,7 +199,7 @@ function remainingTokens(lexer: SqlLexer): Token[] {
   return tokens
 }
 
-/** Whatever is no name and no value is a mark. */
+/** Converts the lexer's token. Anything that is neither a name nor a value becomes a mark. */
 function tokenAt({ kind, text, isClosed }: SqlLexer): Token {
   if (kind === 'word' || kind === 'number') return { kind, text }
   if (kind === 'name' && isClosed && text.startsWith('"') && text !== '""')
@@ -224,7 +224,7 @@ class Reader {
     return this.#tokens[this.#at++]
   }
 
-  /** `ahead`: tokens to look past. */
+  /** Whether the token `ahead` positions after the next one is this word. */
   isWord(ahead: number, word: string): boolean {
     const token = this.#tokens[this.#at + ahead]
     return token?.kind === 'word' && token.text.toLowerCase() === word

@@ -1,6 +1,6 @@
 /**
- * Reads the settings of a startup packet. Its parameter `options` has more of them, as a server's
- * command line would: `-c name=value` or `--name=value`, with a backslash before a space.
+ * Reads the settings of a startup packet. Its parameter `options` holds further settings in
+ * command-line form: `-c name=value` or `--name=value`, with a backslash before a space.
  */
 import { SettingError } from './setting-error.ts'
 

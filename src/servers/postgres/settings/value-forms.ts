@@ -7,7 +7,7 @@ export type ValueForm = (value: string, name: string) => string
 const YES = ['on', 'true', 'yes', '1']
 const NO = ['off', 'false', 'no', '0']
 
-/** Takes beginnings of the words as well, except for `o`. */
+/** Checks a Boolean. Accepts prefixes of the words too, except the ambiguous `o`. */
 export const flag: ValueForm = (value, name) => {
   const word = value.trim().toLowerCase()
   const begins = (whole: string): boolean => word !== '' && word !== 'o' && whole.startsWith(word)
@@ -26,7 +26,7 @@ export function oneOf(...words: readonly string[]): ValueForm {
   }
 }
 
-/** For a setting that engines of the mesh know in one way only. */
+/** Checks a setting for which engines support only one value. */
 export function only(wanted: string): ValueForm {
   return (value, name) => {
     if (value.trim().toLowerCase() === wanted.toLowerCase()) return wanted
@@ -68,7 +68,7 @@ export const duration: ValueForm = (value, name) => {
   return `${ms / unitMs}${unit}`
 }
 
-/** Returns null for what is no duration. */
+/** Parses a duration; returns null for any other text. */
 export function readMs(value: string): number | null {
   const found = /^\s*([+-]?\d{1,15}(?:\.\d+)?)\s*(us|ms|s|min|h|d)?\s*$/.exec(value)
   if (found === null) return null
@@ -107,7 +107,7 @@ const ORDERS: Readonly<Record<string, string>> = {
   ymd: 'YMD',
 }
 
-/** Dates are written as ISO does; the order only says how a client would have them read. */
+/** Checks DateStyle. Output is always ISO; the field order is only stored for the client. */
 export function dateStyle(current: string): ValueForm {
   return (value, name) => {
     let order = current.slice(current.indexOf(',') + 2)

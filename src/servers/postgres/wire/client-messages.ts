@@ -6,16 +6,16 @@ import { MessageSplitter } from '../../../engines/postgres/wire/message-splitter
 
 export const STARTUP_BYTES_MAX = 10_000
 
-/** Ends the connection: nothing that follows can be read. */
+/** An error that ends the connection, because the following bytes cannot be parsed. */
 export class ProtocolViolation extends Error {}
 
-/** Collects the bytes of one client until whole messages are there. */
+/** Buffers the bytes of one client until messages are complete. */
 export class ClientMessages {
   readonly #splitter = new MessageSplitter({
     lengthError: (length) => new ProtocolViolation(`invalid message length ${length}`),
   })
 
-  /** `bytesMax`: size of the largest message. */
+  /** `bytesMax` is the size limit of a message. */
   constructor(bytesMax: number) {
     this.allow(bytesMax)
   }
@@ -35,7 +35,10 @@ export class ClientMessages {
     return this.#takeFirst(bytes, startupEnd(bytes))
   }
 
-  /** Returns one message, or null, and keeps those behind it. @throws ProtocolViolation */
+  /**
+   * Returns the first message, or null, and buffers the rest.
+   * @throws ProtocolViolation
+   */
   pushOne(chunk: Buffer): Buffer | null {
     const bytes = this.#splitter.join(chunk)
     return this.#takeFirst(bytes, this.#splitter.endOf(bytes, 0))
@@ -98,7 +101,7 @@ export function readStartupPacket(packet: Buffer): StartupPacket {
   }
   const [major, minor] = [code >>> 16, code & 0xffff]
   const parameters = new Map<string, string>()
-  // Other versions have other packets.
+  // Other major versions have another packet layout.
   if (major !== 3) return { kind: 'startup', major, minor, parameters }
   for (let at = 8; packet[at] !== 0;) {
     const name = readText(packet, at)

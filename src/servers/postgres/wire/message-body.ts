@@ -24,7 +24,10 @@ export class MessageBody {
     return String.fromCharCode(this.#bytes[this.#take(1)] as number)
   }
 
-  /** A text that ends in a zero byte. @throws ProtocolViolation */
+  /**
+   * Reads a string that ends in a zero byte.
+   * @throws ProtocolViolation
+   */
   text(): string {
     const zero = this.#bytes.indexOf(0, this.#at)
     if (zero < 0) throw new ProtocolViolation('invalid string in message')
@@ -33,7 +36,10 @@ export class MessageBody {
     return this.#bytes.toString('utf8', start, zero)
   }
 
-  /** Bytes behind their length; null for a length of -1. @throws ProtocolViolation */
+  /**
+   * Reads length-prefixed bytes; null for a length of -1.
+   * @throws ProtocolViolation
+   */
   value(): Buffer | null {
     const length = this.int32()
     if (length === -1) return null

@@ -44,7 +44,7 @@ export class ServerMessages extends MessageBuffer {
     return this.end(start)
   }
 
-  /** `I` idle, `T` in a transaction, `E` in a failed one. */
+  /** Reports the status: `I` idle, `T` in a transaction, `E` in a failed transaction. */
   readyForQuery(transaction: 'I' | 'T' | 'E'): this {
     const start = this.begin('Z')
     this.int8(transaction.charCodeAt(0))
@@ -56,7 +56,7 @@ export class ServerMessages extends MessageBuffer {
     this.int16(columns.length)
     for (const { name, typeId, typeBytes, typeModifier, isBinary } of columns) {
       this.text(name)
-      // Table and column that it comes from: unknown.
+      // The source table and column are unknown.
       this.int32(0)
       this.int16(0)
       this.int32(typeId)
@@ -67,7 +67,7 @@ export class ServerMessages extends MessageBuffer {
     return this.end(start)
   }
 
-  /** Values as the client wants them: text or binary. */
+  /** Writes a row. The values are already in the client's format, text or binary. */
   dataRow(values: ReadonlyArray<Buffer | string | null>): this {
     const start = this.begin('D')
     this.int16(values.length)
@@ -104,7 +104,7 @@ export class ServerMessages extends MessageBuffer {
     return this.end(start)
   }
 
-  /** `G`: the server takes data, `H`: it sends some. */
+  /** Writes CopyInResponse (`G`) or CopyOutResponse (`H`). */
   copyResponse(direction: 'G' | 'H', isBinary: boolean, columns: number): this {
     const start = this.begin(direction)
     this.bytes(Buffer.of(isBinary ? 1 : 0))
@@ -136,7 +136,7 @@ export class ServerMessages extends MessageBuffer {
     return this.end(start)
   }
 
-  /** A zero byte within would end the text early, so it is left out. */
+  /** Drops zero bytes from the text, because they would end it early. */
   protected override text(text: string): void {
     super.text(text.includes('\0') ? text.replaceAll('\0', '') : text)
   }

@@ -1,7 +1,8 @@
 /**
- * `/reedbase/postgres/1.0`: lends a connection of a PostgreSQL server to a session at another node.
- * A frame has a kind in one byte, its length in four (big-endian), and a body. Most of them carry
- * PostgreSQL's own messages, which may be cut anywhere. An unknown kind is skipped.
+ * `/reedbase/postgres/1.0` lets a session on one node borrow a connection to another node's
+ * PostgreSQL server. A frame has a kind in one byte, its length in four (big-endian), and a body.
+ * Most frames carry PostgreSQL's own messages, which may be split anywhere. Unknown kinds are
+ * skipped.
  */
 import { MeshError } from '../../../base/errors.ts'
 import type { Access } from '../../../engines/engine.ts'
@@ -12,26 +13,26 @@ import { decodeFrame } from '../../../query-protocol/wire/messages.ts'
 export const TUNNEL_PROTOCOL = '/reedbase/postgres/1.0'
 
 export const TunnelKind = {
-  /** Either side: messages of PostgreSQL's protocol. */
+  /** Both sides send PostgreSQL's messages in these frames. */
   data: 1,
-  /** Session: wants a connection. */
+  /** The session requests a connection. */
   take: 2,
-  /** Server: has one. */
+  /** The server grants a connection. */
   taken: 3,
-  /** Server: has none, or has lost it. */
+  /** The server has no connection, or has lost it. */
   failure: 4,
-  /** Session: stop what runs. */
+  /** The session cancels the running statement. */
   cancel: 5,
-  /** Session: needs the connection no more. */
+  /** The session returns the connection. */
   release: 6,
-  /** Server: others wait for the connection. */
+  /** The server reports that other sessions wait for the connection. */
   wanted: 7,
-  /** Session: keeps the connection for longer, or does not any more. */
+  /** The session pins the connection, or unpins it. */
   pin: 8,
 } as const
 
 export interface TakeBody {
-  /** Numbers the sessions of a stream. Answers name it, as they may cross the next request. */
+  /** Numbers the sessions of a stream. Responses carry it, as they may cross the next request. */
   readonly id: number
   readonly database: string
   readonly access: Access
@@ -58,7 +59,7 @@ export function takeFrame(body: TakeBody): Buffer {
   return tunnelFrame(TunnelKind.take, Buffer.from(JSON.stringify(body)))
 }
 
-/** Returns null for what is no request. */
+/** Returns null for a malformed request. */
 export function readTake(body: Buffer): TakeBody | null {
   const { id, database, access } = readObject(body)
   const isValid =
@@ -85,7 +86,7 @@ export function readTaken(body: Buffer): TakenBody {
   }
 }
 
-/** `isStarted`: something may have been executed. */
+/** Encodes a failure. `isStarted` means that a statement may have been executed. */
 export function failureFrame(id: number, error: MeshError, isStarted: boolean): Buffer {
   return tunnelFrame(TunnelKind.failure, encodeFailure(id, error, isStarted))
 }
@@ -107,7 +108,7 @@ function readObject(body: Buffer): Readonly<Record<string, unknown>> {
 }
 
 export interface TunnelHandler {
-  /** Part of PostgreSQL's messages. */
+  /** Receives a chunk of PostgreSQL's messages. */
   handleData(bytes: Buffer): void
   handleControl(kind: number, body: Buffer): void
 }

@@ -254,7 +254,7 @@ export const unobserved: HttpObserver = {
   handleRefusal: () => undefined,
   handleActive: () => undefined,
   handleToken: () => undefined,
-  handleConnectionEnd: () => undefined,
+  handleConnectionClosed: () => undefined,
 }
 
 /** Sources of a node without alerts, history, traces and files. */

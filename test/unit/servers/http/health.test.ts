@@ -265,7 +265,7 @@ describe('the role check', () => {
       { databases, quorum: policy === undefined ? quorum : minority(policy) },
       isDraining,
       { role: 'primary', database: null, lagMsMax: null, ...question },
-    ).isFit
+    ).isPassing
 
   it('accepts only copies of the role', () => {
     expect([

@@ -118,7 +118,8 @@ describe('requests over HTTP', () => {
 describe('connections that the node closes', () => {
   it('are counted by reason', async () => {
     const observer = new HttpMetrics()
-    for (const reason of ['stalled', 'full', 'full'] as const) observer.handleConnectionEnd(reason)
+    for (const reason of ['stalled', 'full', 'full'] as const)
+      observer.handleConnectionClosed(reason)
     expect(
       linesOf(await observer.registry.metrics(), 'reedbase_http_connections_closed_total'),
     ).toEqual(

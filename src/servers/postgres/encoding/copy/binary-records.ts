@@ -3,13 +3,13 @@ import { SessionError } from '../../engine-session/session-error.ts'
 import { type CopyRecord, RECORD_BYTES_MAX, type RecordReader } from './record-reader.ts'
 
 const SIGNATURE = Buffer.from('PGCOPY\n\xff\r\n\0', 'latin1')
-/** With the flags and the length of the extension. */
+/** Size of the signature, the flags and the length of the extension. */
 const HEADER_BYTES = SIGNATURE.length + 8
 
 export class BinaryRecords implements RecordReader<Buffer> {
   #parts: Buffer[] = []
   #bytes = 0
-  /** Nothing can be read before there are so many. */
+  /** Bytes that must be buffered before parsing can continue. */
   #needed = HEADER_BYTES
   #hasBegun = false
   #isOver = false
@@ -41,7 +41,7 @@ export class BinaryRecords implements RecordReader<Buffer> {
     return []
   }
 
-  /** Returns where the first row begins, or 0 if that is not known yet. */
+  /** Reads the header. Returns the offset of the first row, or 0 if the header is incomplete. */
   #begin(all: Buffer): number {
     if (!all.subarray(0, SIGNATURE.length).equals(SIGNATURE))
       throw new SessionError('22P04', 'COPY file signature not recognized')
@@ -51,7 +51,7 @@ export class BinaryRecords implements RecordReader<Buffer> {
     return this.#hasBegun ? start : 0
   }
 
-  /** The row at this place; null if it is not there as a whole. */
+  /** Reads the row at offset `start`; returns null if it is incomplete. */
   #read(
     all: Buffer,
     start: number,

@@ -4,21 +4,21 @@ import { SessionError } from '../../engine-session/session-error.ts'
 export interface CopyFormat {
   readonly kind: 'text' | 'csv' | 'binary'
   readonly delimiter: string
-  /** Stands for null. */
+  /** The text that stands for null. */
   readonly nullText: string
-  /** `match`: the first line must have the names of the columns. */
+  /** `match` requires the first line to hold the column names. */
   readonly header: boolean | 'match'
   readonly quote: string
   readonly escape: string
   /** Names of columns whose values are always in quotes; `*` for all. */
   readonly forceQuote: readonly string[] | '*'
-  /** Columns in which the text for null is a text. */
+  /** Columns in which `nullText` is read as text, never as null. */
   readonly forceNotNull: readonly string[]
-  /** Columns in which the text for null is null also in quotes. */
+  /** Columns in which `nullText` is read as null even in quotes. */
   readonly forceNull: readonly string[]
 }
 
-/** Absent for an option without a value, as HEADER. */
+/** Undefined for an option without a value, such as HEADER. */
 export type OptionValue = string | readonly string[] | undefined
 
 const SWITCHES: Readonly<Record<string, boolean>> = {
@@ -30,7 +30,7 @@ const SWITCHES: Readonly<Record<string, boolean>> = {
   '0': false,
 }
 
-/** Checks the options as PostgreSQL does. `options` by their names in lower case. */
+/** Checks the options as PostgreSQL does. The keys of `options` are in lower case. */
 export function copyFormat(
   options: ReadonlyMap<string, OptionValue>,
   direction: 'in' | 'out',
@@ -72,7 +72,7 @@ function readKind(value: OptionValue): CopyFormat['kind'] {
   throw invalid(`COPY format "${name}" not recognized`)
 }
 
-/** Options that only some formats have, or one direction. */
+/** Options that only the CSV format has. */
 const CSV_ONLY: ReadonlySet<string> = new Set([
   'quote',
   'escape',

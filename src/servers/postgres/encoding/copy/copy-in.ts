@@ -23,7 +23,10 @@ interface Column {
   values: PlainValue[]
 }
 
-/** The session has a transaction open, and commits it after `end`. @throws MeshError */
+/**
+ * Starts COPY FROM STDIN. The caller holds a transaction, and commits it after `end`.
+ * @throws MeshError
+ */
 export async function openCopyIn(
   { source, format }: CopyStatement,
   run: RunQuery,
@@ -48,12 +51,12 @@ async function readToEnd(batches: AsyncIterable<unknown>): Promise<void> {
   while ((await iterator.next()).done !== true);
 }
 
-/** Dates beyond the years 0 to 9999, which the engine reads in no text. */
+/** Matches dates outside the years 0 to 9999, which the engine cannot parse from text. */
 const EXPANDED_YEAR = /^[+-]\d{6}-/
 
 /**
- * Takes the values that wait. Texts in JSON, which the engine casts to the type of the column, are
- * four times as fast as a list of typed values.
+ * Takes a column's buffered values as one parameter. Strings in JSON, which the engine casts to the
+ * column's type, are four times as fast as a list of typed values.
  */
 function takeList(column: Column): QueryValue {
   const { values, type } = column
@@ -69,7 +72,7 @@ function takeList(column: Column): QueryValue {
   return JSON.stringify(texts)
 }
 
-/** Without quotes where PostgreSQL needs none. */
+/** Removes the quotes that PostgreSQL would not show in a table's name. */
 function shownName(table: string): string {
   return table.replaceAll(/"([a-z_][a-z0-9_]*)"/g, '$1')
 }
@@ -107,7 +110,10 @@ export class CopyIn {
     this.#mustReadHeader = format.header !== false
   }
 
-  /** Takes the next data, cut anywhere. @throws SessionError, MeshError */
+  /**
+   * Accepts the next chunk of data, which may be split anywhere.
+   * @throws SessionError, MeshError
+   */
   async push(data: Buffer): Promise<void> {
     await this.#take(this.#records.push(data))
     this.#waitingBytes += data.length

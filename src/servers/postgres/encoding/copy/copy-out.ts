@@ -27,15 +27,15 @@ export interface CopyPortion extends EncodedRows {
   readonly isAtEnd: boolean
 }
 
-/** Times that a batch lies in memory until the client's socket has it. */
+/** Number of copies of a batch that are made on its way to the client's socket. */
 const COPIES = 4
 
 /** Writes CopyData messages around the rows of a result. */
 interface CopyWriter {
-  /** Sent first, or null. */
+  /** Returns the message before the first row, or null. */
   header(): Buffer | null
   encode(batch: Uint8Array): EncodedRows
-  /** Sent after the last row, or null. */
+  /** Returns the message after the last row, or null. */
   trailer(): Buffer | null
 }
 
@@ -76,7 +76,10 @@ export class CopyOut {
     this.#writer = writer
   }
 
-  /** The next rows, as whole CopyData messages. @throws MeshError */
+  /**
+   * Returns the next rows, as whole CopyData messages.
+   * @throws MeshError
+   */
   async fetch(): Promise<CopyPortion> {
     const header = this.#hasBegun ? null : this.#writer.header()
     this.#hasBegun = true
@@ -98,12 +101,12 @@ function tableQuery({
   return `SELECT ${columns.length === 0 ? '*' : columns.map(quoteName).join(', ')} FROM ${name}`
 }
 
-/** Whether the query can stand in the FROM of another one. In doubt, it runs as it is. */
+/** Whether the query can be used as a subquery. In doubt it runs unchanged. */
 function isSelect(sql: string): boolean {
   return ['SELECT', 'FROM', 'VALUES', 'TABLE'].includes(firstWord(sql, 'duckdb'))
 }
 
-/** Asks for no rows: older nodes cannot describe a query either. */
+/** Finds a query's columns with LIMIT 0, because older nodes cannot describe a query. */
 async function fieldsOf(sql: string, run: RunQuery): Promise<ColumnField[]> {
   const { format, header, batches } = await run(`SELECT * FROM (${sql}\n) LIMIT 0`, [])
   const fields = decodeFields(format, header)
@@ -113,7 +116,7 @@ async function fieldsOf(sql: string, run: RunQuery): Promise<ColumnField[]> {
   return fields
 }
 
-/** The engine has written the lines, with room for the head of a message before each. */
+/** Passes on lines that the engine wrote, each with room for a message header before it. */
 function engineLines(
   { format: encoding, header }: QueryResponse,
   fields: readonly ColumnField[],
@@ -129,9 +132,9 @@ function engineLines(
     encode(batch) {
       const { rows, columns } = decodeColumns(encoding, [line as ColumnField], batch)
       const { offsets, data } = columns[0] as { offsets: Int32Array; data: Uint8Array }
-      // A copy: other readers may share the batch.
+      // Copy the bytes, because other readers may share the batch.
       const messages = Buffer.from(data.subarray(0, offsets[rows]))
-      // With those of the batch.
+      // Count the batch's buffer as well as the copy.
       buffersMade(2 * messages.length)
       for (let row = 0; row < rows; row++) {
         const start = (offsets[row] as number) + 1
@@ -163,6 +166,6 @@ function nodeLines(encoder: RowEncoder, names: readonly string[], format: CopyFo
 function headerLine(names: readonly string[], format: CopyFormat): Buffer | null {
   if (format.header === false) return null
   const row = new ServerMessages().dataRow(names).take()
-  // Names are in quotes only where they need them.
+  // Column names are quoted only where they need it.
   return new LineWriter(names, { ...format, forceQuote: [] }).lines(row)
 }

@@ -7,14 +7,17 @@ import { type CopyFormat, copyFormat, type OptionValue } from './copy-format.ts'
 
 export interface CopyStatement {
   readonly direction: 'in' | 'out'
-  /** The query whose rows are sent, or the table that gets rows, with its schema and quoted. */
+  /** The query whose rows are sent, or a table. The table's name is qualified and quoted. */
   readonly source:
     | { readonly kind: 'query'; readonly sql: string; readonly offset: number }
     | { readonly kind: 'table'; readonly name: string; readonly columns: readonly string[] }
   readonly format: CopyFormat
 }
 
-/** `tokens` of one statement that begins with COPY. @throws SessionError */
+/**
+ * Reads the tokens of one statement that begins with COPY.
+ * @throws SessionError
+ */
 export function readCopyStatement(sql: string, tokens: readonly SqlToken[]): CopyStatement {
   return new CopyReader(sql, tokens).read()
 }
@@ -74,7 +77,7 @@ class CopyReader {
     return { kind: 'table', name: parts.map(quoteName).join('.'), columns }
   }
 
-  /** `(FORMAT csv, HEADER, FORCE_QUOTE (a, b))`; the parenthesis is open. */
+  /** Reads `(FORMAT csv, HEADER, FORCE_QUOTE (a, b))`, after its opening parenthesis. */
   #options(options: Map<string, OptionValue>): void {
     do {
       const name = this.#name()
@@ -85,7 +88,7 @@ class CopyReader {
     if (!this.#take(')')) throw this.#syntaxError()
   }
 
-  /** `CSV HEADER DELIMITER AS ';' FORCE QUOTE a, b` */
+  /** Reads options in the old syntax: `CSV HEADER DELIMITER AS ';' FORCE QUOTE a, b`. */
   #oldOptions(options: Map<string, OptionValue>, isWith: boolean): void {
     const first = this.#at
     for (;;) {
@@ -110,7 +113,7 @@ class CopyReader {
     return isNot ? 'force_not_null' : 'force_null'
   }
 
-  /** A text, a number, a word or `*`. */
+  /** Reads a string, a number, a word or `*`. */
   #value(): string {
     if (this.#tokens[this.#at]?.kind !== 'value') return this.#take('*') ? '*' : this.#name()
     const lexer = new SqlLexer(this.#sql.slice(this.#start), 'duckdb')
@@ -132,7 +135,7 @@ class CopyReader {
     return names
   }
 
-  /** Names without quotes in lower case. */
+  /** Reads a name, and converts it to lower case unless it is quoted. */
   #name(): string {
     const token = this.#tokens[this.#at]
     if (token?.kind !== 'name' && token?.kind !== 'word') throw this.#syntaxError()
@@ -143,7 +146,7 @@ class CopyReader {
   get #text(): string {
     const token = this.#tokens[this.#at]
     if (token?.kind === 'name') return ''
-    // NULL is a value among the tokens' words.
+    // Return the text of values too, because the keyword NULL is a value token.
     return token?.text ?? ''
   }
 

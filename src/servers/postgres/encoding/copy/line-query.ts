@@ -5,10 +5,10 @@
 import type { ColumnField } from '../../../../query-protocol/results/column-field.ts'
 import type { CopyFormat } from './copy-format.ts'
 
-/** Stands in front of each line; the node puts the length of the message there. */
+/** Placeholder before each line, where the node writes the length of the message. */
 export const MESSAGE_HEAD = 'd0000'
 
-/** The query for the lines of `sql`, or null where the engine writes a type in another way. */
+/** Returns the query for the lines of `sql`; null if the engine cannot format a column's type. */
 export function lineQuery(
   sql: string,
   fields: readonly ColumnField[],
@@ -30,7 +30,7 @@ export function lineQuery(
   }
   const line = parts.join(`, ${literal(format.delimiter)}, `)
   const names = fields.map((_, index) => `c${index}`).join(', ')
-  // A comment may end the query.
+  // The newline after `sql` ends a trailing comment.
   return `SELECT concat('${MESSAGE_HEAD}', ${line}, chr(10)) FROM (${sql}\n) AS t(${names})`
 }
 
@@ -38,7 +38,7 @@ export function lineQuery(
 const SAME_TEXT = /^(?:VARCHAR|JSON|UUID|U?HUGEINT|ENUM\b.*)$/s
 const FIRST_DAY = "'0001-01-01'"
 
-/** The value of a column as PostgreSQL writes it; null if that takes more than an expression. */
+/** Returns an expression that formats a column as PostgreSQL does; null if there is none. */
 function textOf({ layout, sqlType }: ColumnField, column: string): string | null {
   switch (layout.kind) {
     case 'int':
@@ -63,15 +63,15 @@ function textOf({ layout, sqlType }: ColumnField, column: string): string | null
   }
 }
 
-/** DuckDB writes the era behind the day, PostgreSQL at the end. */
+/** Moves the era: DuckDB writes it after the day, PostgreSQL at the end. */
 function yearsBeforeChrist(value: string, isBefore: string): string {
   const moved = String.raw`regexp_replace(${value}::VARCHAR, '^(.*) \(BC\)(.*)$', '\1\2 BC')`
   return `CASE WHEN ${isBefore} THEN ${moved} ELSE ${value}::VARCHAR END`
 }
 
 /**
- * DuckDB writes whole numbers with `.0`, and an exponent from 1e16 on; PostgreSQL has one from
- * `exponentFrom` on.
+ * Formats a float as PostgreSQL does, with an exponent from `exponentFrom` on. DuckDB writes whole
+ * numbers with `.0`, and an exponent only from 1e16 on.
  */
 function floatText(value: string, exponentFrom: string): string {
   const size = `abs(${value})::VARCHAR`
@@ -90,7 +90,7 @@ function floatText(value: string, exponentFrom: string): string {
   ].join(' ')
 }
 
-/** Numbers and dates need no look at each value unless the options use their characters. */
+/** Numbers and dates need no quotes unless the options use one of their characters. */
 function mayNeedQuotes({ layout, sqlType }: ColumnField, format: CopyFormat): boolean {
   if (layout.kind === 'utf8' && !/^(?:UUID|U?HUGEINT)$/.test(sqlType)) return true
   const { delimiter, quote, nullText } = format
@@ -110,7 +110,7 @@ function quoted(
   if (isForced) return `CASE WHEN ${text} IS NOT NULL THEN ${inQuotes} END`
   const reasons = [delimiter, quote, '\n', '\r'].map((mark) => contains(text, mark))
   reasons.push(`${text} = ${literal(nullText)}`)
-  // Alone on its line it would end the data.
+  // Quote `\.`, which would end the data if it stood alone on a line.
   if (isSingle) reasons.push(`${text} = '\\.'`)
   return `CASE WHEN ${reasons.join(' OR ')} THEN ${inQuotes} ELSE ${text} END`
 }

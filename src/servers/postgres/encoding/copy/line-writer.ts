@@ -14,7 +14,7 @@ export class LineWriter {
   readonly #delimiter: number
   readonly #quote: number
   readonly #escape: number
-  /** By byte: the letter behind the backslash in text, 1 for what needs quotes in CSV, else 0. */
+  /** Maps a byte to its escape letter (text format), to 1 if it needs quotes (CSV), or to 0. */
   readonly #marks = new Uint8Array(256)
   #bytes = Buffer.allocUnsafe(64 << 10)
   #length = 0
@@ -36,7 +36,7 @@ export class LineWriter {
     }
   }
 
-  /** `rows`: DataRow messages with all values as text. */
+  /** Converts DataRow messages, whose values must all be text, to CopyData messages. */
   lines(rows: Buffer): Buffer {
     for (let at = 0; at < rows.length;) {
       const columns = rows.readUInt16BE(at + ROW_HEAD_BYTES - 2)
@@ -97,7 +97,7 @@ export class LineWriter {
     const length = end - start
     return (
       (length === this.#nullText.length && this.#nullText.equals(source.subarray(start, end))) ||
-      // Alone on its line it would end the data.
+      // Quote `\.`, which would end the data if it stood alone on a line.
       (isSingle && length === 2 && source.toString('latin1', start, end) === '\\.')
     )
   }

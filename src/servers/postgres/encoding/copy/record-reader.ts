@@ -1,12 +1,11 @@
-/** Cuts what a client copies in into records of fields. The data may be cut anywhere. */
+/** Splits the data of COPY FROM STDIN into records. Chunks may end anywhere. */
 
-/** A record may not be larger, so that a client cannot fill the memory. */
+/** Size limit of a record, so that a client cannot fill the memory. */
 export const RECORD_BYTES_MAX = 64 << 20
 
 export interface CopyRecord<Field> {
-  /** Null for null. */
   readonly fields: ReadonlyArray<Field | null>
-  /** From 1. */
+  /** Line number, counted from 1. */
   readonly line: number
 }
 

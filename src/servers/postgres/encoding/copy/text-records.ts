@@ -6,7 +6,7 @@ import { type CopyRecord, RECORD_BYTES_MAX, type RecordReader } from './record-r
 
 export interface TextField {
   readonly text: string
-  /** In CSV, a text in quotes is not null. */
+  /** Whether the field was quoted. In CSV, a quoted field is not null. */
   readonly isQuoted: boolean
 }
 
@@ -21,7 +21,7 @@ export class TextRecords implements RecordReader<TextField> {
   #bytes = 0
   #isQuoted = false
   #isInQuotes = false
-  /** After a character that may escape the next one. */
+  /** True after a character that may escape the next one. */
   #isEscaped = false
   #isAfterReturn = false
   #isOver = false
@@ -97,11 +97,11 @@ export class TextRecords implements RecordReader<TextField> {
     return false
   }
 
-  /** Returns whether it used up the character. */
+  /** Handles the character after an escape. Returns whether it was consumed. */
   #unescape(char: string): boolean {
     const { quote, escape } = this.#format
     if (!this.#isCsv) {
-      // Null is known by its text before its escapes are read.
+      // Keep the backslash: null is recognized by its text before escapes are decoded.
       this.#add(`\\${char}`)
       return true
     }
@@ -109,7 +109,7 @@ export class TextRecords implements RecordReader<TextField> {
       this.#add(char)
       return true
     }
-    // The character was an ordinary one, or the end of the quotes.
+    // The previous character escaped nothing: it was the closing quote, or a literal.
     if (escape === quote) this.#isInQuotes = false
     else this.#text += escape
     return false
@@ -146,7 +146,7 @@ const LETTERS: Readonly<Record<string, string>> = {
 }
 const ESCAPE = /\\(?:x([\da-fA-F]{1,2})|([0-7]{1,3})|([^]))/g
 
-/** Reads the escapes of the text format. Numbers are bytes, several of which may be a character. */
+/** Decodes the text format's escapes. Numbers are bytes; several may form one character. */
 export function unescapeText(text: string): string {
   if (!text.includes('\\')) return text
   const bytes = Buffer.from(text).toString('latin1')

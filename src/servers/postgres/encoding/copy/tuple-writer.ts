@@ -6,7 +6,7 @@ import {
   messageEnd,
 } from '../../../../engines/postgres/wire/message-splitter.ts'
 
-/** Signature, no flags, no extension. */
+/** The file header: signature, no flags, no extension. */
 const HEADER = Buffer.from('PGCOPY\n\xff\r\n\0\0\0\0\0\0\0\0\0', 'latin1')
 const TRAILER = Buffer.of(0xff, 0xff)
 
@@ -18,7 +18,7 @@ export class TupleWriter {
     this.#encoder = encoder
   }
 
-  /** Sent in the message of the first row, where clients expect it. */
+  /** Returns null: clients expect the header in the message of the first row. */
   header(): null {
     return null
   }

@@ -1,4 +1,4 @@
-/** COPY TO STDOUT and COPY FROM STDIN. The work knows the formats. */
+/** COPY TO STDOUT and COPY FROM STDIN. The formats are in encoding/copy. */
 import type { CopyStatement } from '../../encoding/copy/copy-statement.ts'
 import { MessageBody } from '../../wire/message-body.ts'
 import { SessionError } from '../session-error.ts'
@@ -32,7 +32,7 @@ function* copyOut(state: SessionState, statement: CopyStatement): Steps<number> 
 }
 
 function* copyIn(state: SessionState, statement: CopyStatement): Steps<number> {
-  // All rows or none.
+  // Use a transaction, so that either all rows are copied or none.
   const isOwn = state.block.isNone
   if (isOwn) {
     state.block.beginImplicit()

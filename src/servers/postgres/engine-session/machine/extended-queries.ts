@@ -49,7 +49,7 @@ export function* bind(state: SessionState, body: MessageBody): Steps<void> {
   const isBinary = (index: number): boolean =>
     (formats.length > 1 ? formats[index] : formats[0]) === 1
   if (values.some((_, index) => isBinary(index) && typeOf(prepared, index) === 0)) {
-    // Bytes mean nothing without their type.
+    // Binary values cannot be read without their types, so describe the statement first.
     values = values.map((value) => (value === null ? null : Buffer.from(value)))
     yield* describe(state, prepared)
   }
@@ -65,7 +65,7 @@ export function* bind(state: SessionState, body: MessageBody): Steps<void> {
   state.out.signal('2')
 }
 
-/** The client's own type, or else the engine's if the client was told. */
+/** Returns a parameter's type: the client's, or else the one from the statement's description. */
 function typeOf({ typeIds, description }: PreparedStatement, index: number): number {
   const own = typeIds[index] ?? 0
   return own === 0 ? (description?.parameters[index] ?? 0) : own
@@ -112,13 +112,16 @@ export function* execute(state: SessionState, body: MessageBody): Steps<void> {
   body.end()
   const { block } = state
   const command = portal.statement?.command
-  // Writes up to the next Sync succeed or fail together. Most often there is one.
+  // Writes up to the next Sync succeed or fail together. A single write needs no transaction.
   if (command?.kind === 'query' && command.mayWrite && block.isNone)
     if ((yield* peekMessageType()) !== 'S') block.beginImplicit()
   yield* runPortal(state, portal, rowsMax <= 0 ? Infinity : rowsMax)
 }
 
-/** Closing what does not exist is no error. @throws SessionError, ProtocolViolation */
+/**
+ * Handles Close. An unknown name is not an error.
+ * @throws SessionError, ProtocolViolation
+ */
 export function* closeNamed(state: SessionState, body: MessageBody): Steps<void> {
   const kind = body.character()
   const name = body.text()

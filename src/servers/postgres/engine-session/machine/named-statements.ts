@@ -27,8 +27,9 @@ export function deallocate(state: SessionState, { name }: CommandOf<'deallocate'
 }
 
 /**
- * The portal of a prepared statement with the values of EXECUTE. They are expressions, so they take
- * the places of the parameters in its text. @throws SessionError
+ * Returns the portal for EXECUTE of a prepared statement. The values are expressions, so they
+ * replace the parameters in the statement's text.
+ * @throws SessionError
  */
 export function executedPortal(
   state: SessionState,
@@ -54,7 +55,7 @@ export function executedPortal(
   return portal.executed
 }
 
-/** The items of a list, whose parentheses are taken off. */
+/** Splits a comma-separated list, given without its outer parentheses. */
 function splitList(text: string): string[] {
   const items: string[] = []
   let depth = 0

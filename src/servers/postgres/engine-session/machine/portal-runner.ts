@@ -14,7 +14,7 @@ import type { Steps } from './work.ts'
 
 type QueryCommand = Extract<Command, { readonly kind: 'query' }>
 
-/** DuckDB has statements that begin like those about settings: SHOW TABLES. */
+/** Stands for a SHOW that the engine answers, such as DuckDB's SHOW TABLES. */
 const SHOW_QUERY: QueryCommand = {
   kind: 'query',
   tag: 'SHOW',
@@ -22,7 +22,10 @@ const SHOW_QUERY: QueryCommand = {
   mayWrite: false,
 }
 
-/** Null for a statement without rows. @throws SessionError, MeshError */
+/**
+ * Returns the portal's columns; null for a statement without rows.
+ * @throws SessionError, MeshError
+ */
 export function* describePortal(
   state: SessionState,
   portal: Portal,

@@ -11,9 +11,9 @@ export interface PreparedStatement {
   readonly statement: Statement | null
   /** Types that the client gave its parameters; 0 leaves one to the server. */
   readonly typeIds: readonly number[]
-  /** The same as SQL, of a statement that PREPARE has made. */
+  /** Parameter types as SQL names, for a statement created by PREPARE. */
   readonly typeNames?: readonly string[]
-  /** Known once it was needed. */
+  /** Cached description; null until it is first needed. */
   description: Description | null
 }
 
@@ -27,18 +27,18 @@ export interface Rows {
 export class Portal {
   readonly prepared: PreparedStatement
   readonly parameters: readonly QueryValue[]
-  /** As in Bind: none for text, one for all columns, or one for each. */
+  /** Result formats as in Bind: none for text, one for all columns, or one for each. */
   readonly formats: readonly number[]
   /** Indexes of the parameters whose types the client has left open. */
   untyped: readonly number[] = []
   /** Null until the statement runs. */
   rows: Rows | null = null
   isDone = false
-  /** What a statement about settings has given; null for other statements. */
+  /** Result of a settings statement; null for other statements, undefined until checked. */
   answer: SettingAnswer | null | undefined
   /** The statement that EXECUTE runs. */
   executed: Portal | null = null
-  /** Outlives its transaction. */
+  /** Whether the portal outlives its transaction (WITH HOLD). */
   isHeld = false
 
   constructor(

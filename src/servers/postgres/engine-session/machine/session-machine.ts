@@ -1,6 +1,6 @@
 /**
- * A session in PostgreSQL's protocol (manual, "Message Flow"), pure: messages and the results of
- * work go in, bytes and the next piece of work come out. One piece of work is under way at a time.
+ * A pure session in PostgreSQL's protocol (manual, "Message Flow"). Messages and the results of
+ * work go in; bytes and the next piece of work come out. One piece of work runs at a time.
  */
 import { ProtocolViolation } from '../../wire/client-messages.ts'
 import { MessageBody } from '../../wire/message-body.ts'
@@ -20,20 +20,20 @@ export type SessionEffect =
   | { readonly kind: 'send'; readonly bytes: Buffer }
   | { readonly kind: 'work'; readonly work: Work }
   | { readonly kind: 'log-bug'; readonly error: unknown }
-  /** The client has said goodbye. */
+  /** The client sent Terminate. */
   | { readonly kind: 'end' }
 
-/** Answers are collected up to this size, unless the client waits for them. */
+/** Responses are buffered up to this size, unless the client waits for them. */
 const COLLECTED_BYTES = 16 << 10
 
 export class SessionMachine {
   readonly #state: SessionState
   readonly #steps: Steps<void>
-  /** Messages that wait for their turn, from `#at` on in the first piece. */
+  /** Queued messages. The next one starts at offset `#at` of the first buffer. */
   readonly #queue: Buffer[] = []
   #at = 0
   #queuedBytes = 0
-  /** The wish for a message that has yet to come; null while work is under way, and at the end. */
+  /** The step that waits for the client's next message; null while work runs, and at the end. */
   #awaited: IteratorResult<Wish, void> | null
   /** An error of the extended protocol makes the server skip to the next Sync. */
   #isSkipping = false
@@ -45,12 +45,11 @@ export class SessionMachine {
     this.#awaited = this.#steps.next()
   }
 
-  /** Bytes of the messages that wait. */
   get queuedBytes(): number {
     return this.#queuedBytes
   }
 
-  /** Nothing runs, and no transaction is open. */
+  /** True when nothing runs and no transaction is open. */
   get isIdle(): boolean {
     return this.#awaited !== null && this.#queuedBytes === 0 && this.#state.block.isNone
   }
@@ -85,7 +84,7 @@ export class SessionMachine {
     this.#queuedBytes += messages.length
   }
 
-  /** Fulfils wishes until one takes the client or the mesh. */
+  /** Runs steps until one has to wait for the client or for the mesh. */
   #proceed(first: IteratorResult<Wish, void>): SessionEffect[] {
     let step = first
     while (step.done !== true) {
@@ -129,7 +128,7 @@ export class SessionMachine {
     return out.length === 0 ? bugs : [...bugs, { kind: 'send', bytes: out.take() }]
   }
 
-  /** Serves the client until it says goodbye. */
+  /** Serves the client until it sends Terminate. */
   *#serve(): Steps<void> {
     for (;;) {
       const { type, body } = yield* nextMessage()
@@ -166,7 +165,7 @@ export class SessionMachine {
       case 'S':
         return yield* this.#sync()
       case 'H':
-        // Whatever is there is sent before the next message is awaited.
+        // Flush needs no action: buffered output is always sent before waiting for a message.
         return
       case 'F':
         throw new SessionError('0A000', 'function calls are not supported', {
@@ -175,7 +174,7 @@ export class SessionMachine {
       case 'd':
       case 'c':
       case 'f':
-        // The rest of a COPY that has failed.
+        // Ignore the remaining messages of a failed COPY.
         return
       default:
         throw new ProtocolViolation(`invalid frontend message type ${type.charCodeAt(0)}`)
@@ -191,7 +190,7 @@ export class SessionMachine {
     this.#state.ready()
   }
 
-  /** Ends what the messages since the last Sync have begun. */
+  /** Handles Sync: ends the implicit transaction, and reports that the session is ready. */
   *#sync(): Steps<void> {
     const { block } = this.#state
     this.#isSkipping = false

@@ -18,7 +18,7 @@ export class SessionState {
   readonly block: TransactionBlock
   /** Descriptions by the text of their statement. */
   readonly descriptions = new LruMap<Description>(DESCRIPTIONS_MAX)
-  /** Characters of the client's text in front of the current statement, for positions in errors. */
+  /** Offset of the current statement in the client's text, for positions in errors. */
   textOffset = 0
   readonly #statements = new Map<string, PreparedStatement>()
   readonly #portals = new Map<string, Portal>()
@@ -29,7 +29,7 @@ export class SessionState {
     this.block = new TransactionBlock(settings)
   }
 
-  /** Tells the client that the session takes the next command. */
+  /** Reports changed settings, then sends ReadyForQuery. */
   ready(): void {
     for (const [name, value] of this.settings.takeReports()) this.out.parameterStatus(name, value)
     this.out.readyForQuery(this.block.status)
@@ -60,7 +60,7 @@ export class SessionState {
     this.#statements.set(name, statement)
   }
 
-  /** Null for all. Returns whether there was one. */
+  /** Drops a prepared statement, or all if `name` is null. Returns false for an unknown name. */
   dropStatement(name: string | null): boolean {
     if (name !== null) return this.#statements.delete(name)
     this.#statements.clear()
@@ -84,7 +84,7 @@ export class SessionState {
     this.#portals.set(name, portal)
   }
 
-  /** Returns whether there was one. */
+  /** Returns whether the portal existed. */
   *closePortal(name: string): Steps<boolean> {
     const portal = this.#portals.get(name)
     this.#portals.delete(name)
@@ -93,7 +93,7 @@ export class SessionState {
     return portal !== undefined
   }
 
-  /** `withHeld`: also those that outlive their transaction. */
+  /** Closes the portals; `withHeld` includes those that outlive their transaction. */
   *closePortals(withHeld = false): Steps<void> {
     for (const [name, { isHeld }] of [...this.#portals])
       if (withHeld || !isHeld) yield* this.closePortal(name)

@@ -14,7 +14,7 @@ export function* describe(state: SessionState, prepared: PreparedStatement): Ste
   if (prepared.description !== null) return prepared.description
   const { command, sql, parameters } = prepared.statement as Statement
   const { returnsRows } = command as QueryCommand
-  // Nothing that the engine could tell.
+  // A statement without rows and parameters has nothing to describe.
   if (!returnsRows && parameters === 0) return { parameters: [], columns: null }
   const { descriptions } = state
   const described = descriptions.get(sql) ?? (yield* ask(state, prepared.statement as Statement))
@@ -34,14 +34,14 @@ function* ask(state: SessionState, statement: Statement): Steps<Description> {
   }
 }
 
-/** Nodes of older versions refuse the question, and engines of other makers do not know it. */
+/** Whether describing is unsupported: older nodes refuse it, and third-party engines lack it. */
 function isUnknownQuestion(error: unknown): boolean {
   if (!(error instanceof MeshError) || error.code !== 'ERR_SQL') return false
   const { kind } = error.details
   return kind === undefined || (kind === 'Permission' && error.message.includes('PREPARE'))
 }
 
-/** Starts a read for its columns, with nulls for its parameters. */
+/** Finds the columns of a read by starting it with nulls for its parameters. */
 function* columnsByRunning(
   state: SessionState,
   { sql, parameters: count }: Statement,

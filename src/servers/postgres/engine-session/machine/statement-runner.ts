@@ -1,4 +1,4 @@
-/** Runs queries, whichever way they came: as a simple query, by a portal, or by a cursor. */
+/** Runs the queries of simple Query messages, portals and cursors. */
 import type { RowColumn } from '../../wire/server-messages.ts'
 import { MeshError } from '../../../../base/errors.ts'
 import { TYPE_IDS } from '../../encoding/types.ts'
@@ -33,7 +33,7 @@ class QueryRows implements Rows {
   }
 }
 
-/** The columns that the portal will return; null for none. A read starts for that. */
+/** Returns the portal's columns, or null. A read is started to find them. */
 export function* columnsOf(
   state: SessionState,
   portal: Portal,
@@ -46,7 +46,7 @@ export function* columnsOf(
   return columns === null ? null : withFormats(columns, portal.formats)
 }
 
-/** Sends up to `rowsMax` rows, and what follows them. */
+/** Sends up to `rowsMax` rows, then CommandComplete or PortalSuspended. */
 export function* runQuery(
   state: SessionState,
   portal: Portal,
@@ -64,7 +64,7 @@ export function* runQuery(
     const fetched = yield* rows.fetch(Infinity, [])
     portal.isDone = true
     yield* rows.close()
-    // It may have changed the columns of a table.
+    // The statement may have changed the columns of a table.
     if (!CHANGES.has(command.tag)) state.descriptions.clear()
     out.commandComplete(tagOf(command, countOf(fetched) ?? 0))
     return
@@ -80,7 +80,7 @@ export function cannotRunAgain(): SessionError {
 
 interface SendOptions {
   readonly formats?: readonly number[]
-  /** Only counts the rows. */
+  /** Counts the rows without sending them. */
   readonly isSilent?: boolean
 }
 
@@ -96,7 +96,7 @@ export function* sendRows(
     const fetched = yield* rows.fetch(rowsMax - sent, formats)
     if (!isSilent) out.raw(fetched.messages)
     sent += fetched.rows
-    // As PostgreSQL, which does not look whether a further row would come.
+    // Stop without checking for a further row, as PostgreSQL does.
     if (sent >= rowsMax) return sent
     if (!fetched.isAtEnd) continue
     portal.isDone = true
@@ -117,12 +117,12 @@ export function* open(state: SessionState, portal: Portal): Steps<Rows> {
   return portal.rows
 }
 
-/** The engine finds a function only by the types of its arguments. */
+/** Matches errors of an engine that needs argument types to find a function. */
 const NEEDS_TYPES = /no function matches|best candidate|explicit type cast|unnest/i
 
 /**
- * Clients may leave the types of their values to the server. The text alone does for most
- * statements; for the others the engine is asked first.
+ * Starts a query whose client may have left parameter types open. Most statements accept such
+ * values as text; for the others the engine is asked for the types first.
  */
 function* openTyped(state: SessionState, portal: Portal, cursor: number): Steps<Opened> {
   const { parameters, untyped, prepared } = portal
@@ -140,7 +140,7 @@ function* openTyped(state: SessionState, portal: Portal, cursor: number): Steps<
   const { parameters: typeIds } = yield* describe(state, prepared)
   const typed = parameters.map((value, index) => {
     if (typeof value !== 'string' || !untyped.includes(index)) return value
-    // Where any number fits, the engine says that it takes a whole one.
+    // The engine reports int8 wherever any number fits, so read a fraction as float8.
     const isWhole = !mayTry || typeIds[index] !== TYPE_IDS.int8 || /^\s*[-+]?\d+\s*$/.test(value)
     return readParameter(
       isWhole ? (typeIds[index] ?? 0) : TYPE_IDS.float8,

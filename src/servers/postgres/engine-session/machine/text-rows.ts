@@ -1,4 +1,4 @@
-/** Rows that the session makes itself: settings, above all. */
+/** Rows that the session produces itself, mostly the values of settings. */
 import { type RowColumn, ServerMessages } from '../../wire/server-messages.ts'
 import { valueType } from '../../encoding/types.ts'
 import type { Rows } from './portal.ts'
@@ -15,7 +15,7 @@ export class TextRows implements Rows {
     this.#rows = rows
   }
 
-  /** A text is the same in both formats. */
+  /** Ignores the formats, since text is the same in both. */
   *fetch(rowsMax: number): Steps<Fetched> {
     const taken = this.#rows.slice(this.#at, this.#at + rowsMax)
     this.#at += taken.length
@@ -29,6 +29,6 @@ export class TextRows implements Rows {
   }
 
   *close(): Steps<void> {
-    // Nothing is held.
+    // There is nothing to release.
   }
 }

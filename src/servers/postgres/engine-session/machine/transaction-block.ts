@@ -1,9 +1,9 @@
 /**
- * The transaction of a session, as its client sees it. Engines get one only when a statement needs
- * it: many drivers begin a transaction before every statement, and one that only reads must work on
- * replicas and data files too. Until the first write each read runs by itself, as READ COMMITTED
- * allows. A read that locks rows begins one as a write does: engines lock nothing, but refuse to
- * change a row that somebody else has changed since their transaction began.
+ * The transaction of a session, as its client sees it. The engine's transaction begins only when a
+ * statement needs it: many drivers send BEGIN before every statement, and a transaction that only
+ * reads must work on replicas and data files too. Until the first write each read runs by itself,
+ * as READ COMMITTED allows. A read that locks rows counts as a write here: engines lock nothing,
+ * but refuse to change a row that changed after their transaction began.
  */
 import { MeshError } from '../../../../base/errors.ts'
 import type { SessionSettings, TransactionModes } from '../../settings/session-settings.ts'
@@ -13,7 +13,7 @@ import { perform, type Steps } from './work.ts'
 
 interface Savepoint {
   readonly name: string
-  /** Writes in the engine's transaction by then; null if there was none. */
+  /** Writes in the engine's transaction at the savepoint; null if none was open. */
   readonly engineWrites: number | null
 }
 
@@ -22,7 +22,7 @@ const SAVEPOINTS_MAX = 1_000
 const SNAPSHOT_LEVELS: ReadonlySet<string> = new Set(['repeatable read', 'serializable'])
 
 export class TransactionBlock {
-  /** `implicit`: several statements without BEGIN, which succeed or fail together. */
+  /** An `implicit` block is several statements without BEGIN that succeed or fail together. */
   #kind: 'none' | 'implicit' | 'explicit' = 'none'
   #isFailed = false
   readonly #settings: SessionSettings
@@ -34,7 +34,7 @@ export class TransactionBlock {
     this.#settings = settings
   }
 
-  /** As ReadyForQuery reports it. */
+  /** The transaction status for ReadyForQuery. */
   get status(): 'I' | 'T' | 'E' {
     if (this.#kind !== 'explicit') return 'I'
     return this.#isFailed ? 'E' : 'T'
@@ -51,7 +51,7 @@ export class TransactionBlock {
     return this.#kind === 'explicit'
   }
 
-  /** A transaction of the engine is open. */
+  /** Whether the engine has an open transaction. */
   get isInEngine(): boolean {
     return this.#engineWrites !== null
   }
@@ -71,7 +71,7 @@ export class TransactionBlock {
     )
   }
 
-  /** The following statements succeed or fail together, until `endImplicit`. */
+  /** Makes the following statements succeed or fail together, until `endImplicit`. */
   beginImplicit(): void {
     if (this.#kind === 'none') this.#kind = 'implicit'
   }
@@ -80,7 +80,7 @@ export class TransactionBlock {
     if (this.#kind === 'implicit') yield* this.end(true)
   }
 
-  /** Returns whether there was none yet. */
+  /** Begins an explicit transaction. Returns false if one was already open. */
   begin(modes: TransactionModes): boolean {
     const isNew = this.#kind !== 'explicit'
     this.#kind = 'explicit'
@@ -102,7 +102,7 @@ export class TransactionBlock {
       throw new SessionError('25006', `cannot execute ${tag} in a read-only transaction`)
     if (this.#kind === 'none') return
     const needsSnapshot = isExplicit && SNAPSHOT_LEVELS.has(isolation)
-    // No write can follow a lock in a transaction that only reads.
+    // A read-only transaction needs no lock, because no write can follow.
     const needsLock = locksRows && !mode
     if (this.#engineWrites === null && (mayWrite || needsLock || needsSnapshot)) {
       const isRequired = isExplicit && (mayWrite || needsSnapshot)
@@ -111,13 +111,14 @@ export class TransactionBlock {
     if (this.#engineWrites !== null && mayWrite) this.#engineWrites++
   }
 
-  /** `isRequired`: fails at an engine without transactions. */
+  /** Begins the engine's transaction. With `isRequired`, an engine without them is an error. */
   *#beginAtEngine(mayComeToWrite: boolean, mayWrite: boolean, isRequired: boolean): Steps<void> {
     try {
       yield* perform({ kind: 'begin', access: mayComeToWrite ? 'write' : 'read' })
     } catch (error) {
       if (!(error instanceof MeshError)) throw error
-      // One statement by itself is a transaction anyway, and no write can follow a lock there.
+      // Go on without one: a single statement is atomic anyway, and no write can follow a lock on
+      // such an engine.
       if (error.code === 'ERR_TRANSACTION_UNSUPPORTED' && !isRequired) return
       const isReadOnly = error.code === 'ERR_READ_ONLY' || error.code === 'ERR_NO_PRIMARY'
       if (mayWrite || !mayComeToWrite || !isReadOnly) throw error
@@ -126,19 +127,22 @@ export class TransactionBlock {
     this.#engineWrites = 0
   }
 
-  /** A statement failed. Engines keep nothing of a transaction after that. */
+  /** Handles a failed statement, after which engines discard the whole transaction. */
   *fail(): Steps<void> {
     if (this.#kind === 'none') return
     if (this.#kind === 'explicit') this.#isFailed = true
     else this.#kind = 'none'
     if (this.#engineWrites === null) return
     this.#engineWrites = null
-    // Nothing that came before the transaction of the engine is lost.
+    // Savepoints from before the engine's transaction stay valid.
     this.#savepoints = this.#savepoints.filter(({ engineWrites }) => engineWrites === null)
     yield* perform({ kind: 'rollback' })
   }
 
-  /** Returns whether the changes were kept. @throws MeshError */
+  /**
+   * Returns whether the transaction was committed.
+   * @throws MeshError
+   */
   *end(isCommit: boolean): Steps<boolean> {
     const isKept = isCommit && !this.#isFailed
     const isOpen = this.#engineWrites !== null

@@ -16,7 +16,7 @@ export interface Description {
 
 export interface Opened {
   readonly columns: readonly RowColumn[]
-  /** Tells the client where its query runs, if it wants to know. */
+  /** Notice of where the query runs; null unless the client asked for it. */
   readonly notice: ReportFields | null
 }
 
@@ -27,7 +27,7 @@ export interface Fetched {
   readonly isAtEnd: boolean
 }
 
-/** `cursor` numbers the results of a session. */
+/** A piece of work. `cursor` numbers the results of a session. */
 export type Work =
   | { readonly kind: 'describe'; readonly sql: string }
   | {
@@ -36,7 +36,7 @@ export type Work =
       readonly sql: string
       readonly parameters: readonly QueryValue[]
     }
-  /** Ends early when there are enough bytes for one write. `formats` as in Bind. */
+  /** Fetches rows, and stops early once they fill one write. `formats` are as in Bind. */
   | {
       readonly kind: 'fetch'
       readonly cursor: number
@@ -49,7 +49,7 @@ export type Work =
   | { readonly kind: 'copy-in'; readonly statement: CopyStatement }
   | { readonly kind: 'copy-push'; readonly data: Buffer }
   | { readonly kind: 'copy-end' }
-  /** From here to `commit` or `rollback` all queries are part of one transaction of the engine. */
+  /** Begins an engine transaction, which holds all queries until `commit` or `rollback`. */
   | { readonly kind: 'begin'; readonly access: 'read' | 'write' }
   | { readonly kind: 'commit' }
   | { readonly kind: 'rollback' }
@@ -78,14 +78,14 @@ export interface WorkResults {
 
 export interface ClientMessage {
   readonly type: string
-  /** Valid until the next piece of work; copy what is kept. */
+  /** The body is valid until the next piece of work; copy any bytes that are needed later. */
   readonly body: Buffer
 }
 
-/** `message` takes the client's next message, `peek` looks at its type. */
+/** A request of the machine: work, the client's next `message`, or a `peek` at its type. */
 export type Wish = Work | { readonly kind: 'message' } | { readonly kind: 'peek' }
 
-/** A part of a session that returns T once its wishes are fulfilled. */
+/** A part of a session that returns T once its requests are served. */
 export type Steps<T> = Generator<Wish, T, unknown>
 
 /** @throws MeshError */

@@ -11,7 +11,7 @@ export type SendRequest = (request: QueryRequest, signal: AbortSignal) => Promis
 export class MeshTransaction {
   readonly #id: string
   readonly #send: SendRequest
-  /** Ends with the transaction. Giving it up rolls the transaction back. */
+  /** Stream that lasts as long as the transaction. Closing it rolls the transaction back. */
   readonly #lease: AsyncIterator<EngineBatch>
   /** Why the transaction was lost; null while it is open. */
   #loss: unknown = null
@@ -25,7 +25,10 @@ export class MeshTransaction {
     })
   }
 
-  /** `request` has the access of the transaction. @throws MeshError */
+  /**
+   * Begins a transaction with the access of `request`.
+   * @throws MeshError
+   */
   static async begin(
     send: SendRequest,
     request: QueryRequest,
@@ -57,7 +60,7 @@ export class MeshTransaction {
       const ending = batches[Symbol.asyncIterator]()
       while ((await ending.next()).done !== true);
     } catch (error) {
-      // The node rolls back by itself once the lease is given up.
+      // A failed rollback is harmless: the node rolls back once the lease is closed.
       if (step === 'commit') throw transactionLoss(error, step)
     } finally {
       await this.#lease.return?.()

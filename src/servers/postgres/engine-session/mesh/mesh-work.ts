@@ -30,7 +30,7 @@ const KEEP_ALIVE_MS = 10_000
 interface Cursor {
   fetch(rowsMax: number, formats: readonly number[]): Promise<Fetched>
   close(): Promise<void>
-  /** Reads what is left, so that the transaction can run another statement. */
+  /** Buffers the remaining rows, so that the transaction can run another statement. */
   hold?(): Promise<void>
   keepAlive?(): void
 }
@@ -97,12 +97,12 @@ export class MeshWork {
     }
   }
 
-  /** Ends the statement that runs. */
+  /** Cancels the running statement. */
   cancel(): void {
     this.#running.abort()
   }
 
-  /** Ends everything, and rolls back what is open. */
+  /** Cancels all queries, and rolls back an open transaction. */
   close(): void {
     this.#closed.abort()
     this.#keeping?.cancel()
@@ -151,7 +151,7 @@ export class MeshWork {
     if (this.#cursors.size === 0) this.#keeping?.cancel()
   }
 
-  /** Keeps results open whose client pauses. */
+  /** Keeps results open while their client pauses. */
   #keepAlive(): void {
     this.#keeping?.cancel()
     this.#keeping = this.#needs.inspection.clock.setTimer(KEEP_ALIVE_MS, () => {
@@ -172,7 +172,7 @@ export class MeshWork {
     await transaction?.end(step, this.#request(step.toUpperCase(), []))
   }
 
-  /** `ask` turns the statement into a question about it. */
+  /** Runs a statement. `ask` can wrap it, for example to describe it instead. */
   async #run(
     sql: string,
     values: readonly QueryValue[],
@@ -195,7 +195,7 @@ export class MeshWork {
     }
   }
 
-  /** A transaction runs one statement at a time. */
+  /** Buffers all open results, because a transaction runs one statement at a time. */
   async #holdCursors(): Promise<void> {
     if (this.#transaction === null) return
     for (const cursor of this.#cursors.values()) await cursor.hold?.()
@@ -212,16 +212,19 @@ export class MeshWork {
   }
 }
 
-/** Null for UTC, and for offsets that no zone has. `<+02>-02` is two hours ahead of UTC. */
+/**
+ * Returns the engine's name for a time zone; null for UTC, and for offsets that no zone has.
+ * `<+02>-02` is two hours ahead of UTC.
+ */
 function engineZone(timeZone: string): string | null {
   if (/^(?:Etc\/)?UTC$/i.test(timeZone)) return null
   const [, sign, hours] = /^<([+-])(\d\d)(?::00)?>/.exec(timeZone) ?? []
-  // The signs of these names are the other way round.
+  // The `Etc/GMT` names have inverted signs.
   if (hours !== undefined) return `Etc/GMT${sign === '+' ? '-' : '+'}${Number(hours)}`
   return /^[A-Za-z][\w+/-]*$/.test(timeZone) ? timeZone : null
 }
 
-/** Clients send arrays as texts, which PostgreSQL writes otherwise than the engine. */
+/** Converts array parameters from PostgreSQL's text form to the engine's. */
 function withLists(values: readonly QueryValue[], { lists }: StatementPlan): readonly QueryValue[] {
   if (lists === undefined) return values
   return values.map((value, index) =>

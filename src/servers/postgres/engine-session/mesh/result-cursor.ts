@@ -56,12 +56,15 @@ export class ResultCursor {
     return { messages, rows, isAtEnd: this.#rest === null && this.#batches.isAtEnd }
   }
 
-  /** Reads what is left into memory. @throws SessionError if that is too much; MeshError */
+  /**
+   * Buffers the remaining rows.
+   * @throws SessionError if they are too large; MeshError
+   */
   hold(): Promise<void> {
     return this.#batches.hold()
   }
 
-  /** Called every few seconds while the client may be busy with the rows that it has. */
+  /** Keeps the query alive while the client pauses. Must be called every few seconds. */
   keepAlive(): void {
     this.#batches.keepAlive()
   }
@@ -92,7 +95,7 @@ export class ResultCursor {
     return { batch, messages, rowsTaken: 0 }
   }
 
-  /** Cuts whole messages off the portion, and keeps the others. */
+  /** Takes up to `rowsMax` rows from the portion, and saves the rest for the next fetch. */
   #take(portion: Portion, rowsMax: number): { readonly messages: Buffer; readonly rows: number } {
     const { messages, rowsTaken } = portion
     const left = portion.batch.rows - rowsTaken
@@ -109,9 +112,9 @@ export class ResultCursor {
   }
 }
 
-/** Reads the count that engines answer a change with. */
+/** Reads the row count that engines return for a write. */
 export function countOf({ messages, rows }: Fetched): number | null {
-  // One row with one value in text format: its columns, its length, its digits.
+  // Expect one row with one text value: column count, length, digits.
   if (rows !== 1 || messages.readInt16BE(MESSAGE_HEAD_BYTES) !== 1) return null
   const count = Number(messages.toString('latin1', MESSAGE_HEAD_BYTES + 6))
   return Number.isSafeInteger(count) ? count : null

@@ -1,4 +1,4 @@
-/** Follows which node answers a session, and reports when it moves because that node is gone. */
+/** Tracks which node serves a session, and reports when it moves because that node failed. */
 import type { PostgresInspection } from '../../inspection.ts'
 import type { RouteReport } from '../../../../query-protocol/wire/types.ts'
 
@@ -19,7 +19,7 @@ export class SessionCopy {
     this.#last = executedBy
     if (last === null || last.peerId === executedBy.peerId) return
     const hasFailed = failedAttempts.some(({ peerId }) => peerId === last.peerId)
-    // Most moves follow the load.
+    // Moves that only follow the load are not reported.
     if (!hasFailed && this.#isReachable(last.peerId)) return
     this.#inspection.publish({
       type: 'session-moved',

@@ -2,7 +2,7 @@
 import type { EngineBatch } from '../../../../query-protocol/results/encoded-result.ts'
 import { SessionError } from '../session-error.ts'
 
-/** Memory that one result may keep for its client. */
+/** Limit for the bytes that one result buffers for its client. */
 const HELD_BYTES_MAX = 64 << 20
 
 export class WaitingBatches {
@@ -10,7 +10,7 @@ export class WaitingBatches {
   #held: EngineBatch[] = []
   #heldBytes = 0
   #isComplete = false
-  /** Reads of the source, one after the other. */
+  /** Serializes reads of the source. */
   #reading: Promise<void> = Promise.resolve()
   #wasAsked = false
 
@@ -18,12 +18,14 @@ export class WaitingBatches {
     this.#source = batches[Symbol.asyncIterator]()
   }
 
-  /** Nothing more will come. */
   get isAtEnd(): boolean {
     return this.#isComplete && this.#held.length === 0
   }
 
-  /** Null at the end. @throws MeshError */
+  /**
+   * Returns the next batch; null at the end.
+   * @throws MeshError
+   */
   async next(): Promise<EngineBatch | null> {
     this.#wasAsked = true
     await this.#reading
@@ -33,7 +35,10 @@ export class WaitingBatches {
     return batch
   }
 
-  /** Reads what is left, so that the engine is free. @throws MeshError, SessionError */
+  /**
+   * Buffers the remaining batches, so that the engine is free.
+   * @throws MeshError, SessionError
+   */
   async hold(): Promise<void> {
     while (!this.#isComplete) {
       if (this.#heldBytes > HELD_BYTES_MAX) throw tooLarge()

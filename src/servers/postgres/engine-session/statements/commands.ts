@@ -10,12 +10,12 @@ import { SessionError } from '../session-error.ts'
 export type Command =
   | {
       readonly kind: 'query'
-      /** `SELECT`, `INSERT`, `CREATE TABLE`, … */
+      /** The command tag, such as `SELECT`, `INSERT` or `CREATE TABLE`. */
       readonly tag: string
       readonly returnsRows: boolean
-      /** Judged by its first word. Only the engine knows for certain. */
+      /** A guess from the statement's keywords. Only the engine knows for certain. */
       readonly mayWrite: boolean
-      /** `SELECT … FOR UPDATE` and its like. */
+      /** True for `SELECT … FOR UPDATE` and other locking clauses. */
       readonly locksRows?: boolean
     }
   | { readonly kind: 'begin'; readonly tag: string; readonly options: TransactionModes }
@@ -28,7 +28,7 @@ export type Command =
       readonly sql: string
     }
   | { readonly kind: 'execute'; readonly name: string; readonly values: string }
-  /** Without a name: all. */
+  /** A null name means all prepared statements. */
   | { readonly kind: 'deallocate'; readonly name: string | null }
   | {
       readonly kind: 'declare'
@@ -36,7 +36,7 @@ export type Command =
       readonly isHeld: boolean
       readonly isBinary: boolean
       readonly sql: string
-      /** Characters in front of `sql`. */
+      /** Offset of `sql` in the DECLARE statement. */
       readonly offset: number
     }
   | {
@@ -54,7 +54,10 @@ export type Command =
 
 export type SavepointStep = 'set' | 'release' | 'rollback'
 
-/** `tokens` of one statement, at least one. @throws SessionError */
+/**
+ * Reads a command from the tokens of one non-empty statement.
+ * @throws SessionError
+ */
 export function readCommand(sql: string, tokens: readonly SqlToken[]): Command {
   const reader = new CommandReader(sql, tokens)
   const first = tokens[0]?.kind === 'word' ? tokens[0].text : ''
@@ -65,7 +68,7 @@ export function readCommand(sql: string, tokens: readonly SqlToken[]): Command {
 class CommandReader {
   readonly sql: string
   readonly tokens: readonly SqlToken[]
-  /** After the first word. */
+  /** Index of the next token. Reading starts after the first word. */
   at = 1
 
   constructor(sql: string, tokens: readonly SqlToken[]) {
@@ -84,7 +87,7 @@ class CommandReader {
     return true
   }
 
-  /** The SQL from here on. */
+  /** The SQL from the next token to the end. */
   get rest(): string {
     return this.sql.slice(this.start)
   }
@@ -101,7 +104,7 @@ class CommandReader {
     throw this.syntaxError()
   }
 
-  /** A whole number with its sign, or null. */
+  /** Reads a signed integer; returns null if there is none. */
   count(): number | null {
     const found = /^([+-]?)\s*(\d{1,15})\b/.exec(this.rest)
     if (found === null) return null
@@ -109,7 +112,7 @@ class CommandReader {
     return Number(`${found[1]}${found[2]}`)
   }
 
-  /** The text within the parentheses that open here, or none. */
+  /** Reads the text within the parentheses that open here; returns '' if none do. */
   parenthesized(): string {
     if (!this.take('(')) return ''
     const { start } = this
@@ -265,7 +268,7 @@ function readFetch(reader: CommandReader, isMove: boolean): Command {
     const isRelative = !isForward && reader.take('RELATIVE')
     if (!isRelative) reader.take('NEXT')
     if (['PRIOR', 'BACKWARD', 'FIRST', 'LAST', 'ABSOLUTE'].includes(reader.text)) {
-      // They may be names of cursors.
+      // A last word is the name of a cursor, not a direction.
       if (reader.at + 1 < reader.tokens.length) throw cannotScroll()
     } else rowsMax = reader.count() ?? 1
   }
@@ -328,13 +331,13 @@ function readQuery(tokens: readonly SqlToken[]): Command {
   return { ...query, tag: verb === 'TRUNCATE' ? 'TRUNCATE TABLE' : verb }
 }
 
-/** A query around the locking one may stand in parentheses, too. */
+/** Looks for a locking clause at any depth, since it may stand in parentheses. */
 function locksRows(tokens: readonly SqlToken[]): boolean {
   const words = tokens.map(({ kind, text }) => (kind === 'word' ? text : ','))
   return / FOR (?:(?:NO KEY )?UPDATE|(?:KEY )?SHARE)\b/.test(words.join(' '))
 }
 
-/** Words outside of parentheses, in upper case. */
+/** Returns the words outside of parentheses, in upper case. */
 function outerWords(tokens: readonly SqlToken[]): string[] {
   const words: string[] = []
   let depth = 0

@@ -4,9 +4,9 @@ import { splitAtSemicolons } from '../../../../sql/statements.ts'
 import { type Command, readCommand } from './commands.ts'
 
 export interface Statement {
-  /** With the comments in front of it, which may hold hints. */
+  /** The statement with its leading comments, which may hold hints. */
   readonly sql: string
-  /** Characters of the query's text in front of `sql`, for positions in errors. */
+  /** Offset of `sql` in the query's text, for positions in errors. */
   readonly offset: number
   readonly command: Command
   /** The highest number of a parameter: `$3` makes three. */

@@ -8,7 +8,7 @@ import {
 } from '../../../../../src/servers/http/events/event-streams.ts'
 import {
   EventFeed,
-  FEED_KEPT,
+  FEED_ITEMS_MAX,
   FEED_QUERIES_PER_SECOND,
 } from '../../../../../src/servers/http/events/event-feed.ts'
 import { QueryRates } from '../../../../../src/servers/http/events/live-state.ts'
@@ -77,7 +77,7 @@ interface SetUp {
 function setUp(): SetUp {
   const node = fakeNode()
   const feed = new EventFeed(node.inspection)
-  const parts: SetUp = {
+  const fixture: SetUp = {
     node,
     feed,
     live: state,
@@ -85,12 +85,12 @@ function setUp(): SetUp {
       feed,
       clock: node.clock,
       log: node.log,
-      live: { view: () => parts.live },
+      live: { view: () => fixture.live },
     }),
     open: (given: Partial<Subscription> = {}) =>
-      parts.streams.open({ withState: false, lastId: null, recent: 0, ...given }),
+      fixture.streams.open({ withState: false, lastId: null, recent: 0, ...given }),
   }
-  return parts
+  return fixture
 }
 
 describe('an event stream', () => {
@@ -124,10 +124,11 @@ describe('an event stream', () => {
     const { node, open } = setUp()
     node.tell.handleEvent(event('first'))
     const [first] = parse(read(open({ recent: 1 })))
-    for (let index = 0; index <= FEED_KEPT; index++) node.tell.handleEvent(event(String(index)))
+    for (let index = 0; index <= FEED_ITEMS_MAX; index++)
+      node.tell.handleEvent(event(String(index)))
     const resumed = parse(read(open({ lastId: first?.id ?? '' })))
     expect(resumed[0]).toEqual({ event: 'lost', id: undefined, data: {} })
-    expect(resumed).toHaveLength(1 + FEED_KEPT)
+    expect(resumed).toHaveLength(1 + FEED_ITEMS_MAX)
     for (const lastId of [
       'elsewhere-5',
       '',
@@ -147,15 +148,15 @@ describe('an event stream', () => {
   })
 
   it('sends the live state at once, then in each second in which it changed', () => {
-    const parts = setUp()
-    const body = parts.open({ withState: true })
-    const without = parts.open()
+    const fixture = setUp()
+    const body = fixture.open({ withState: true })
+    const without = fixture.open()
     expect(parse(read(body))).toEqual([{ event: 'state', id: undefined, data: state }])
-    parts.live = { ...state, atWallMs: 2 }
-    parts.node.clock.advance(1_000)
+    fixture.live = { ...state, atWallMs: 2 }
+    fixture.node.clock.advance(1_000)
     expect(parse(read(body))).toEqual([])
-    parts.live = { ...state, atWallMs: 3, hasQuorum: false }
-    parts.node.clock.advance(1_000)
+    fixture.live = { ...state, atWallMs: 3, hasQuorum: false }
+    fixture.node.clock.advance(1_000)
     expect(parse(read(body))).toEqual([
       { event: 'state', id: undefined, data: { ...state, atWallMs: 3, hasQuorum: false } },
     ])
@@ -215,7 +216,7 @@ describe('the event feed', () => {
     const { node, feed } = setUp()
     for (let index = 0; index < FEED_QUERIES_PER_SECOND + 23; index++)
       node.tell.handleQuery(queryRecord(index))
-    expect(feed.last(FEED_KEPT)).toHaveLength(FEED_QUERIES_PER_SECOND)
+    expect(feed.last(FEED_ITEMS_MAX)).toHaveLength(FEED_QUERIES_PER_SECOND)
     node.clock.advance(1_000)
     node.tell.handleQuery(queryRecord(500))
     expect(feed.last(2).map(({ kind, data }) => [kind, kind === 'skipped' ? data : null])).toEqual([

@@ -2,10 +2,10 @@ import { EventEmitter } from 'node:events'
 import { describe, expect, it } from 'vitest'
 import {
   Connections,
-  type ConnectionsParts,
+  type ConnectionsDeps,
 } from '../../../../../src/servers/http/protection/connections.ts'
 import { STALL_MS } from '../../../../../src/servers/listening/read-progress.ts'
-import type { ConnectionEnd } from '../../../../../src/servers/http/http-observer.ts'
+import type { CloseReason } from '../../../../../src/servers/http/http-observer.ts'
 import { VirtualClock } from '../../../../support/clock.ts'
 import { createRecordingLog } from '../../../../support/log.ts'
 import { unobserved } from '../fake-node.ts'
@@ -33,10 +33,10 @@ class FakeResponse extends EventEmitter {
   headersSent = false
 }
 
-function setUp(bounds: Partial<ConnectionsParts> = {}) {
+function setUp(bounds: Partial<ConnectionsDeps> = {}) {
   const clock = new VirtualClock()
   const log = createRecordingLog()
-  const ends: ConnectionEnd[] = []
+  const ends: CloseReason[] = []
   const connections = new Connections({
     max: 3,
     addressMax: 2,
@@ -44,7 +44,7 @@ function setUp(bounds: Partial<ConnectionsParts> = {}) {
     log,
     observer: {
       ...unobserved,
-      handleConnectionEnd: (reason) => {
+      handleConnectionClosed: (reason) => {
         ends.push(reason)
       },
     },
@@ -200,9 +200,9 @@ describe('connections', () => {
     const tls = new FakeSocket(raw.remoteAddress, raw.remotePort)
     server.emit('secureConnection', tls)
     const response = ask(tls)
-    expect([connections.size, connections.isAnswered(tls)]).toEqual([1, false])
+    expect([connections.size, connections.hasResponded(tls)]).toEqual([1, false])
     response.headersSent = true
-    expect(connections.isAnswered(tls)).toBe(true)
+    expect(connections.hasResponded(tls)).toBe(true)
     Object.assign(tls, { bytesWritten: 1, writableLength: 1 })
     clock.advance(2 * STALL_MS)
     expect(tls.isDestroyed).toBe(true)

@@ -27,14 +27,14 @@ afterEach(async () => {
 })
 
 it('tells which files have changed, and applies them', async () => {
-  const needs = { dataDir, log: createRecordingLog() }
+  const deps = { dataDir, log: createRecordingLog() }
   const write = async (name: string, text: string): Promise<void> => {
     await writeFile(join(dataDir, name), text, { mode: 0o600 })
   }
   await write('token', 'sixteen-letters!')
   const plain = parseNodeOptions({ http: { tokenFile: 'token' } }, dataDir).http
   const applied: Protection[] = []
-  const reload = new ProtectionReload(await loadProtection(plain, needs), needs, (next) => {
+  const reload = new ProtectionReload(await loadProtection(plain, deps), deps, (next) => {
     applied.push(next)
   })
   expect(await reload.prepare(plain)).toMatchObject({ changed: [], needsRestart: [] })
@@ -58,7 +58,7 @@ it('tells which files have changed, and applies them', async () => {
 })
 
 it('keeps the path of the certificate in use with it', async () => {
-  const needs = { dataDir, log: createRecordingLog() }
+  const deps = { dataDir, log: createRecordingLog() }
   for (const [name, text] of Object.entries({
     old: CERTIFICATE,
     renewed: CERTIFICATE,
@@ -68,8 +68,8 @@ it('keeps the path of the certificate in use with it', async () => {
   const optionsOf = (cert: string) =>
     parseNodeOptions({ http: { tlsCert: cert, tlsKey: 'key' } }, dataDir).http
   const reload = new ProtectionReload(
-    await loadProtection(optionsOf('old'), needs),
-    needs,
+    await loadProtection(optionsOf('old'), deps),
+    deps,
     () => undefined,
   )
   const prepared = await reload.prepare(optionsOf('renewed'))
