@@ -17,7 +17,7 @@ import type { MetricSample, MetricsSource } from '../../../base/metrics/exporter
 import { NODES_FILE, TABLE_FILES, type TableName } from './columns.ts'
 import { DayFile } from './day-file.ts'
 import { DiskHealth, type RecordingState } from './disk-health.ts'
-import { HistoryKeeper } from './history-keeper.ts'
+import { HistoryKeeper } from './history-pruner.ts'
 import type { HistoryPacker } from './history-packer.ts'
 import { nodesTable } from './nodes-table.ts'
 import {

@@ -14,7 +14,7 @@ import {
   setText,
 } from './elements.ts'
 import { formatCount, formatMs, formatPercent, formatPlace, UNKNOWN } from './format.ts'
-import { makeOneStop } from './one-stop.ts'
+import { makeOneStop } from './tab-stop.ts'
 
 interface TextColumn {
   readonly column: Column

@@ -8,7 +8,7 @@ import { byId, element, factList, setAttribute, setText } from './elements.ts'
 import { signOf, timeOf } from './feed-entry.ts'
 import { countText, FeedList } from './feed-list.ts'
 import { formatCount, formatMs } from './format.ts'
-import { makeOneStop } from './one-stop.ts'
+import { makeOneStop } from './tab-stop.ts'
 import { routePhrase, statementTitle } from './summaries.ts'
 
 /** Draws queries at most four times a second: nobody reads them faster. */

@@ -1,7 +1,7 @@
 /** The list of earlier statements under the query form. */
 import type { Statement, StatementHistory } from '../state/statement-history.ts'
 import { byId, element, setAttribute } from './elements.ts'
-import { makeOneStop } from './one-stop.ts'
+import { makeOneStop } from './tab-stop.ts'
 import { statementTitle } from './summaries.ts'
 
 export class StatementMenu {
