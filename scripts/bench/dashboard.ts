@@ -98,7 +98,7 @@ async function watchCost(browser: Browser, files: ServedFiles): Promise<Figure[]
   const clock = setInterval(() => server.tick(), 1000)
   // As a node does: it sends the queries of a quarter of a second together.
   const queries = setInterval(() => {
-    server.tell('query', ...Array.from({ length: 13 }, () => mesh.query(Date.now())))
+    server.send('query', ...Array.from({ length: 13 }, () => mesh.query(Date.now())))
   }, 250)
   try {
     await page.goto(await server.start())

@@ -277,7 +277,7 @@ async function take(
     if (nodes > 0 && hash === '') await page.waitForSelector('.canvas canvas')
     if (nodes < 0) await page.waitForSelector('dialog[open]')
     for (let query = 0; query < (nodes > 1 ? 6 : 0); query++)
-      server.tell('query', mesh.query(Date.now()))
+      server.send('query', mesh.query(Date.now()))
     await prepare?.(page, server)
     await page.evaluate('scrollTo(0, 0)')
     // Lists are drawn four times a second.
@@ -385,7 +385,7 @@ async function drill(page: Page, server: DashboardServer): Promise<void> {
   const { mesh } = server
   mesh.change('lyon-1', { cpuPercent: 97, overloaded: true, isDrill: true, status: 'degraded' })
   mesh.alerts = [alertOf({ rule: 'cpu', node: 'lyon-1', isDrill: true, summary: cpuSummary })]
-  server.tellState()
+  server.sendState()
   await page.getByText('Drill', { exact: true }).first().waitFor()
 }
 
@@ -396,6 +396,6 @@ async function part(page: Page, server: DashboardServer): Promise<void> {
     mesh.change(name, { state: 'failed', status: 'unhealthy', stateSinceWallMs })
   mesh.partition = { reachable: 2, away: 3, sinceWallMs: stateSinceWallMs }
   mesh.hasQuorum = false
-  server.tellState()
+  server.sendState()
   await page.getByText('No quorum, partition').waitFor()
 }

@@ -22,8 +22,8 @@ export const monitoringMethods = {
 }
 
 /**
- * The known members as events. Their first reporter is unknown; suspected and failed members name
- * their accusers.
+ * Describes the known members as events. Their first reporter is unknown; events of suspected and
+ * failed members name the accusers.
  */
 function memberEvents(members: readonly MemberView[]): MemberEventView[] {
   return members

@@ -61,7 +61,7 @@ export interface NodeInspection extends Configured<
    * Negative when it is behind.
    */
   clockOffsets(): ReadonlyArray<{ readonly peerId: string; readonly aheadMs: number }>
-  /** May change while the node runs. */
+  /** The interval may change while the node runs. */
   pingIntervalMs(): number
   /** Adds round trips from an earlier run to `latency`. */
   restoreLatency(minutes: readonly EarlierMinute[]): void
@@ -88,6 +88,6 @@ export interface NodeInspection extends Configured<
    * Calls `close` when the node stops: after its queries, before the rest, the last added first.
    */
   onClose(what: string, close: () => Promise<void> | void): void
-  /** Tells the members to which receivers this node posts alerts, by their marks. */
+  /** Announces to the members, by their marks, the receivers to which this node posts alerts. */
   announceAlertReceivers(marks: readonly number[]): void
 }

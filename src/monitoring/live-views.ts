@@ -1,7 +1,4 @@
-/**
- * Queries, alerts, databases and live figures of a node, as the HTTP API, the SQL tables and the
- * control protocol show them.
- */
+/** Live state and recent figures of a node, as the HTTP API sends them to the dashboard. */
 import type { AlertView } from './alerts/views.ts'
 
 /** The state of the mesh for live views, sent each second. */

@@ -1,6 +1,6 @@
 /**
- * The plane that tells people and programs what happens in the node: its events, its log lines and
- * its measurements. It opens first, so that every other plane can publish here.
+ * The plane that reports what happens in the node: its events, its log lines and its measurements.
+ * It opens first, so that every other plane can publish here.
  */
 import { Ring } from '../base/core/ring.ts'
 import type { Clock } from '../base/clock.ts'
@@ -30,7 +30,9 @@ export interface Observation extends Stoppable {
       Name in 'Rtt' | 'Lost' | 'Reading' | 'Query' | 'QuerySum' | 'SlowQuery' as `on${Name}`
     ]: NonNullable<NodeListener[`handle${Name}`]>
   }
-  /** Logs the event and tells everybody. `partition`: the network partition that it belongs to. */
+  /**
+   * Logs the event and notifies all subscribers. `partition` names its network partition, if any.
+   */
   publish(event: EventView, partition?: string | null): void
 }
 

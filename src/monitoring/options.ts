@@ -30,7 +30,7 @@ export const MONITORING_OPTION_SPECS = {
     field: 'tables.bytesMax',
     form: inRange({ unit: 'bytes', min: 1_000_000, max: 1e12 }),
     default: '1GB',
-    help: 'Maximum disk space of these tables; the oldest rows go first. Raise it in large meshes.',
+    help: 'Maximum disk space of the history; the oldest rows go first. Raise it in large meshes.',
   },
   'tables.metricsInterval': {
     field: 'tables.metricsIntervalMs',
@@ -64,7 +64,7 @@ export const MONITORING_OPTION_SPECS = {
     default: null,
     flag: 'alert-receiver',
     listMax: ALERT_RECEIVERS_MAX,
-    help: 'Post alerts in the format of Slack, Alertmanager or PagerDuty; repeat it for each receiver. Set it on several nodes, so that one can tell of the failure of another.',
+    help: 'Post alerts in the format of Slack, Alertmanager or PagerDuty; repeat it for each receiver. Set it on several nodes, so that one can report the failure of another.',
   },
   'alerts.rules': {
     form: alertRule,

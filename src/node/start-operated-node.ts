@@ -141,7 +141,7 @@ async function operate(
   }
   const alerts = new Alerts({ inspection, recording, certificates })
   if (recording !== null && inspection.options.queryLog !== 'off')
-    void (await import('../monitoring/history/recording/slow-query-file.ts')).keepSlowQueries({
+    void (await import('../monitoring/history/recording/slow-query-file.ts')).recordSlowQueries({
       inspection,
     })
   inspection.announceAlerts(() => alerts.list())

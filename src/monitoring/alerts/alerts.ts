@@ -29,7 +29,7 @@ export class Alerts implements AlertsSource {
   #timer: Timer | null = null
   #dueMs = 0
 
-  /** Starts at once. */
+  /** Starts evaluating at once. */
   constructor(sources: SignalSources) {
     const { inspection } = sources
     this.#inspection = inspection
@@ -37,7 +37,7 @@ export class Alerts implements AlertsSource {
     this.#signals = new AlertSignals(sources)
     this.#pager = new Pager(inspection)
     this.#unobserve = inspection.observe(this.#signals)
-    // Judge the news of the mesh at once, not with the next evaluation.
+    // Evaluate events of the mesh at once, without waiting for the next interval.
     this.#unlisten = inspection.observe({
       handleEvent: ({ type }) => {
         if (type.startsWith('quorum-') || type.startsWith('partition-')) this.#evaluate()
@@ -92,7 +92,7 @@ export class Alerts implements AlertsSource {
   }
 
   #evaluate(): void {
-    // A node that leaves loses sight of the others.
+    // A draining node loses contact with its peers, which must not raise alerts.
     if (this.#inspection.isDraining()) return
     const nowMs = this.#inspection.clock.nowMs()
     const changes = this.#book

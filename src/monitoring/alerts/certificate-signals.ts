@@ -10,7 +10,7 @@ export interface ServedCertificate {
 }
 
 const warnMsMax = 14 * 86_400_000
-/** Certificates that live for days are renewed days before their end. */
+/** Short-lived certificates warn only within this share of their lifetime before they expire. */
 const warnLifetimeRatio = 0.15
 
 export function certificateSignals(

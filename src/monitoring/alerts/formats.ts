@@ -1,7 +1,7 @@
 /**
- * Requests that tell a receiver of alerts. Names and details are users' text: JSON quotes them, and
- * Slack's markup is escaped. Keys and labels are the same from every node, so that receivers merge
- * what two of them tell.
+ * Builds the HTTP requests that report alerts to a receiver. Names and details are users' text:
+ * JSON quotes them, and Slack's markup is escaped. Keys and labels are the same from every node, so
+ * that receivers merge the reports of several nodes.
  */
 import { createHash } from 'node:crypto'
 import { ALERT_RULES, type AlertRuleName } from './core/rules.ts'
@@ -9,7 +9,7 @@ import type { AlertReceiver } from './receiver-option.ts'
 import type { AlertView } from './views.ts'
 
 export interface Notice {
-  /** The same in each repetition. */
+  /** Identifies the notice; retries reuse it. */
   readonly id: string
   /** At least one; only one for receivers that do not take several. */
   readonly alerts: readonly AlertView[]
@@ -25,15 +25,19 @@ export interface AlertRequest {
   readonly body: string
 }
 
-/** Alertmanager ends an alert that was not repeated for so long. */
-export const ALERTMANAGER_LIFE_MS = 240_000
+/** Alertmanager ends an alert that is not repeated within this time. */
+const ALERTMANAGER_LIFE_MS = 240_000
 
-/** PagerDuty refuses longer ones. */
+/** Maximum lengths that PagerDuty accepts. */
 const pagerDutyMax = { key: 255, summary: 1_024 }
 const slackCharactersMax = 4_000
 
 export function takesSeveral({ format }: Pick<AlertReceiver, 'format'>): boolean {
   return format === 'slack' || format === 'alertmanager'
+}
+
+export function isOfMesh({ rule }: AlertView): boolean {
+  return ALERT_RULES[rule as AlertRuleName].scope === 'mesh'
 }
 
 export function requestOf({ format, url }: AlertReceiver, notice: Notice): AlertRequest {
@@ -123,19 +127,19 @@ function alertmanagerAlert(alert: AlertView, { node, cluster, atWallMs }: Notice
 }
 
 /**
- * Stays the same from the start of an alert to its end. Names the reporting node only where each
- * one judges itself.
+ * Returns the labels that identify an alert from its start to its end. They name the reporting node
+ * only for rules that each node checks for itself.
  */
 function identityOf(
-  { rule, subject }: AlertView,
+  alert: AlertView,
   { node, cluster }: Pick<Notice, 'node' | 'cluster'>,
 ): Record<string, string> {
-  const isOfMesh = ALERT_RULES[rule as AlertRuleName].scope === 'mesh'
+  const { rule, subject } = alert
   const identity = {
     cluster,
     rule,
     subject,
-    instance: isOfMesh ? '' : node.name,
+    instance: isOfMesh(alert) ? '' : node.name,
   }
   return Object.fromEntries(
     Object.entries(identity)

@@ -19,7 +19,7 @@ export interface MeshFacts {
   readonly monotonicOf: (wallMs: number) => number
 }
 
-/** Names of members or databases in one sentence. */
+/** Maximum number of names that one sentence lists. */
 const namesMax = 5
 
 export function meshSignals(facts: MeshFacts): Signal[] {
@@ -43,7 +43,7 @@ function groupSignals(members: readonly MemberView[]): Signal[] {
 
 function outageSignals(facts: MeshFacts): Signal[] {
   const failed = facts.members.filter(({ state, denied }) => state === 'failed' && !denied)
-  // The alert about a partition stands for those of its members.
+  // The partition alert covers the members that the partition cut off.
   const cutOff = new Set(membersAway(facts))
   const alone = failed.filter((member) => !cutOff.has(member))
   const names = new Set([
@@ -56,7 +56,7 @@ function outageSignals(facts: MeshFacts): Signal[] {
   ]
 }
 
-/** Failed members that belong to the open partition. A later failure stands for itself. */
+/** Returns the failed members that the current partition cut off, without later failures. */
 export function membersAway({
   members,
   partition,
@@ -83,7 +83,7 @@ function failureSignal(
   { events, monotonicOf }: MeshFacts,
 ): Signal {
   const event = events.findLast(
-    (told) => told.type === 'member-failed' && told.record.peerId === record.peerId,
+    (candidate) => candidate.type === 'member-failed' && candidate.record.peerId === record.peerId,
   )
   return {
     rule: 'memberFailed',
@@ -95,7 +95,7 @@ function failureSignal(
   }
 }
 
-/** The worst that holds for the database; null if all is well. */
+/** Returns the worst condition of the database; null if it has none. */
 function databaseSignal(
   database: string,
   {

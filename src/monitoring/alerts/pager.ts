@@ -1,25 +1,26 @@
 /**
- * Chooses which alerts this node posts to which receivers. All members see the same failure, so one
- * of those that post to a receiver tells it of the mesh: the one that runs longest. When that one
- * is gone, the next takes over and repeats what may have been lost. Fire drills page nobody.
+ * Chooses which alerts this node posts to which receivers. All members see the same failure, so
+ * only one posts the mesh-wide alerts to each receiver: the longest-running member that has this
+ * receiver. When it is gone, the next takes over and repeats alerts that may have been lost. Fire
+ * drills page nobody.
  */
-import { ALERT_RULES, type AlertRuleName } from './core/rules.ts'
+import { isOfMesh } from './formats.ts'
 import { type AlertReceiver, receiverMark } from './receiver-option.ts'
 import type { NodeInspection } from '../inspection.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { AlertView } from './views.ts'
 import { Webhook } from './webhook.ts'
 
-/** Alertmanager ends alerts that are not repeated. */
+/** Interval for repeating firing alerts to Alertmanager, which would otherwise end them. */
 const repeatMs = 60_000
-/** An alert that fired so shortly before a takeover may not have been posted. */
+/** An alert that fired within this time before a takeover may not have been posted. */
 const handoverMs = 120_000
 
-interface Line {
+interface Channel {
   readonly format: AlertReceiver['format']
   readonly mark: number
   readonly webhook: Webhook
-  /** Whether this node tells the receiver of the mesh; null before the first evaluation. */
+  /** Whether this node posts the mesh-wide alerts; null before the first evaluation. */
   speaksForMesh: boolean | null
   postedAtMs: number
 }
@@ -27,7 +28,7 @@ interface Line {
 export class Pager {
   readonly #inspection: NodeInspection
   readonly #post: typeof fetch | undefined
-  #lines: readonly Line[] = []
+  #channels: readonly Channel[] = []
 
   constructor(inspection: NodeInspection, post?: typeof fetch) {
     this.#inspection = inspection
@@ -37,14 +38,15 @@ export class Pager {
 
   /** Receivers that stay keep their waiting requests. */
   changeReceivers(receivers: readonly AlertReceiver[]): void {
-    const known = new Map(this.#lines.map((line) => [line.mark, line]))
-    this.#lines = receivers.map(
-      (receiver) => known.get(receiverMark(receiver)) ?? this.#lineTo(receiver),
+    const known = new Map(this.#channels.map((channel) => [channel.mark, channel]))
+    this.#channels = receivers.map(
+      (receiver) => known.get(receiverMark(receiver)) ?? this.#channelTo(receiver),
     )
-    for (const line of known.values()) if (!this.#lines.includes(line)) line.webhook.stop()
+    for (const channel of known.values())
+      if (!this.#channels.includes(channel)) channel.webhook.stop()
   }
 
-  #lineTo(receiver: AlertReceiver): Line {
+  #channelTo(receiver: AlertReceiver): Channel {
     const { peerId, name, clock, log, options } = this.#inspection
     const post = this.#post
     return {
@@ -63,19 +65,19 @@ export class Pager {
     }
   }
 
-  /** Call it after each evaluation. `changes`: alerts that have fired or were resolved. */
+  /** Posts the outcome of one evaluation. `changes` are the alerts that fired or were resolved. */
   handle(changes: readonly AlertView[], firing: readonly AlertView[]): void {
-    if (this.#lines.length === 0) return
+    if (this.#channels.length === 0) return
     const members = this.#inspection.members()
-    for (const line of this.#lines) this.#handleLine(line, { members, changes, firing })
+    for (const channel of this.#channels) this.#handleChannel(channel, { members, changes, firing })
   }
 
   stop(): void {
-    for (const { webhook } of this.#lines) webhook.stop()
+    for (const { webhook } of this.#channels) webhook.stop()
   }
 
-  #handleLine(
-    line: Line,
+  #handleChannel(
+    channel: Channel,
     {
       members,
       changes,
@@ -88,12 +90,12 @@ export class Pager {
   ): void {
     const { clock } = this.#inspection
     const nowMs = clock.nowMs()
-    const speaksForMesh = isSpeaker(members, line.mark)
-    const hasTakenOver = speaksForMesh && line.speaksForMesh === false
-    line.speaksForMesh = speaksForMesh
+    const speaksForMesh = isSpeaker(members, channel.mark)
+    const hasTakenOver = speaksForMesh && channel.speaksForMesh === false
+    channel.speaksForMesh = speaksForMesh
     const isOwn = (alert: AlertView): boolean =>
       !alert.isDrill && (speaksForMesh || !isOfMesh(alert))
-    const isRepeatDue = line.format === 'alertmanager' && nowMs - line.postedAtMs >= repeatMs
+    const isRepeatDue = channel.format === 'alertmanager' && nowMs - channel.postedAtMs >= repeatMs
     const repeated = firing.filter(
       (alert) =>
         isRepeatDue ||
@@ -101,18 +103,18 @@ export class Pager {
           isOfMesh(alert) &&
           clock.wallMs() - (alert.firedAtWallMs ?? 0) <= handoverMs),
     )
-    const told = [...new Map([...repeated, ...changes].map((alert) => [keyOf(alert), alert]))]
+    const due = [...new Map([...repeated, ...changes].map((alert) => [keyOf(alert), alert]))]
       .map(([, alert]) => alert)
       .filter(isOwn)
     // Repetitions alone do not queue up behind a receiver that does not answer.
-    if (told.length === 0 || (isRepeatDue && changes.length === 0 && line.webhook.waiting > 0))
+    if (due.length === 0 || (isRepeatDue && changes.length === 0 && channel.webhook.waiting > 0))
       return
-    line.postedAtMs = nowMs
-    line.webhook.send(told)
+    channel.postedAtMs = nowMs
+    channel.webhook.send(due)
   }
 }
 
-/** Whether the local node runs longest of the members that post to the receiver. */
+/** Whether the local node is the longest-running member that posts to the receiver. */
 function isSpeaker(members: readonly MemberView[], mark: number): boolean {
   const local = members.find((member) => member.local)
   if (local === undefined) return true
@@ -131,10 +133,6 @@ function isOlder(one: MemberView['record'], other: MemberView['record']): boolea
   return one.incarnation === other.incarnation
     ? one.peerId < other.peerId
     : one.incarnation < other.incarnation
-}
-
-function isOfMesh({ rule }: AlertView): boolean {
-  return ALERT_RULES[rule as AlertRuleName].scope === 'mesh'
 }
 
 function keyOf({ rule, subject, isDrill }: AlertView): string {

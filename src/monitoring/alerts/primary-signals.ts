@@ -5,7 +5,7 @@ import type { MonitoredStatus } from '../status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import { listOfNames } from './mesh-signals.ts'
 
-/** One for each database, whether the further primary gets writes or is refused. */
+/** Returns one signal per database, whether its second primary takes writes or is refused. */
 export function primarySignals(
   members: readonly MemberView[],
   { refusedPrimaries = [] }: Pick<MonitoredStatus, 'refusedPrimaries'>,

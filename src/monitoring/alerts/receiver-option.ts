@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import type { Form } from '../../base/options/forms.ts'
 
-export const ALERT_FORMATS = ['json', 'slack', 'alertmanager', 'pagerduty'] as const
+const ALERT_FORMATS = ['json', 'slack', 'alertmanager', 'pagerduty'] as const
 export type AlertFormat = (typeof ALERT_FORMATS)[number]
 
 export interface AlertReceiver {
@@ -26,8 +26,8 @@ export const alertReceiver: Form<AlertReceiver> = {
 }
 
 /**
- * Identifies a receiver among the members without telling its URL, which may hold a secret. Members
- * that post to the same one choose who posts the alerts of the mesh.
+ * Identifies a receiver among the members without revealing its URL, which may hold a secret.
+ * Members that post to the same one choose who posts the alerts of the mesh.
  */
 export function receiverMark({ format, url }: AlertReceiver): number {
   return createHash('sha256').update(`${format} ${url}`).digest().readUInt32BE(0)

@@ -18,11 +18,11 @@ import { primarySignals } from './primary-signals.ts'
 const readingsWindowMs = 10_000
 /** Window for queries, decisions and measurements. */
 const windowMs = 60_000
-/** Items needed for a share or percentile. */
+/** Minimum number of items for a share or percentile. */
 const countMin = 20
 /** Maximum number of items per window, the latest ones. */
-const keptMax = 4_096
-/** One a second. */
+const windowItemsMax = 4_096
+/** The load is read once a second. */
 const readingsMax = 10
 
 interface Timed {
@@ -31,7 +31,7 @@ interface Timed {
 
 export interface SignalSources {
   readonly inspection: NodeInspection
-  /** Null if the node writes none. */
+  /** Null if the node records no history. */
   readonly recording: Pick<RecordingState, 'problem'> | null
   readonly certificates: () => readonly ServedCertificate[]
 }
@@ -48,9 +48,9 @@ export class AlertSignals implements NodeListener {
       readonly isDrill: boolean
       readonly decisionUs: number | null
     }
-  >(keptMax)
+  >(windowItemsMax)
   readonly #measurements = new Ring<Timed & { readonly peerId: string; readonly isLost: boolean }>(
-    keptMax,
+    windowItemsMax,
   )
   /** Databases with a copy on this node, as of the last `read`. */
   #served: ReadonlySet<string>
@@ -82,7 +82,7 @@ export class AlertSignals implements NodeListener {
     decision,
     decisionUs,
   }: Parameters<NonNullable<NodeListener['handleQuery']>>[0]): void {
-    // Only queries for which this node had a choice: from its clients, and with a local copy.
+    // Count only queries that this node could place: those of its own clients, on a local copy.
     if (sentBy === null && this.#served.has(database))
       this.#queries.push({
         atMs: this.#inspection.clock.nowMs(),
@@ -111,7 +111,7 @@ export class AlertSignals implements NodeListener {
     ]
   }
 
-  /** Measured values, and beside them those that a fire drill reports. */
+  /** Returns the measured load and, during a fire drill, the simulated load as well. */
   #loadSignals(): Signal[] {
     const { clock, name: node } = this.#inspection
     const load = this.#inspection.load()
@@ -161,7 +161,7 @@ export class AlertSignals implements NodeListener {
     ]
   }
 
-  /** Without members that have failed or left: no answer is expected of them. */
+  /** Ignores members that have failed or left, because no answer is expected from them. */
   #measurementSignal(views: readonly MemberView[]): Signal {
     const { clock, name } = this.#inspection
     const members = new Map(views.map((member) => [member.record.peerId, member]))
@@ -226,7 +226,7 @@ export class AlertSignals implements NodeListener {
     })
   }
 
-  /** One for each database with copies that differ. */
+  /** Returns one signal for each database whose copies differ. */
   #copySignals(): Signal[] {
     const differences = this.#inspection.differences()
     return [...Map.groupBy(differences, ({ database }) => database)].map(([subject, found]) => {
@@ -243,7 +243,7 @@ export class AlertSignals implements NodeListener {
     })
   }
 
-  /** The median difference, so that one peer with a wrong clock raises no alert. */
+  /** Uses the median offset, so that one peer with a wrong clock raises no alert. */
   #clockSignal(): Signal {
     const aheadMs = this.#inspection
       .clockOffsets()
@@ -308,7 +308,7 @@ function mean(figures: readonly number[]): number | null {
     : figures.reduce((sum, figure) => sum + figure, 0) / figures.length
 }
 
-/** 0 without items; null with too few. */
+/** Returns 0 without items, and null with too few. */
 function sharePercent<T>(items: readonly T[], is: (item: T) => boolean): number | null {
   if (items.length === 0) return 0
   return items.length < countMin ? null : (100 * items.filter(is).length) / items.length

@@ -1,6 +1,5 @@
 /** Alerts, as operators see them. */
-
-export type AlertSeverity = 'warning' | 'critical'
+import type { AlertSeverity } from './core/rules.ts'
 
 export interface AlertView {
   /** Name of the rule in the configuration. */

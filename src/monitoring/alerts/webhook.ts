@@ -15,7 +15,7 @@ const pauseMsMin = 1_000
 const pauseMsMax = 300_000
 /** Alerts older than this are dropped. */
 const staleAfterMs = 3_600_000
-/** The part of an answer that is read and logged. */
+/** Maximum length of an error response that is read and logged. */
 const reasonCharactersMax = 300
 
 export interface WebhookDeps extends Pick<Notice, 'node' | 'cluster'> {
@@ -36,7 +36,7 @@ class RefusedError extends Error {}
 
 export class Webhook {
   readonly #deps: WebhookDeps
-  /** For logs, without the path and the credentials, which may be secret. */
+  /** Name of the receiver in logs, without the path and the credentials, which may be secret. */
   readonly #name: string
   readonly #waiting: Delivery[] = []
   readonly #stopped = new AbortController()
@@ -133,7 +133,7 @@ export class Webhook {
       this.counters.delivered++
       this.#failures = 0
       this.#lastRefusal = ''
-      this.#take(delivery)
+      this.#dequeue(delivery)
     } else {
       this.counters.failures++
       if (error instanceof RefusedError) this.#giveUp(delivery, error)
@@ -144,10 +144,10 @@ export class Webhook {
 
   /** A later alert may be accepted, so the queue goes on without a pause. */
   #giveUp(delivery: Delivery, { message }: RefusedError): void {
-    this.#take(delivery)
+    this.#dequeue(delivery)
     this.counters.dropped++
     this.#failures = 0
-    // Alertmanager gets firing alerts again and again.
+    // Firing alerts are repeated to Alertmanager each minute, so log the same refusal only once.
     if (message === this.#lastRefusal && this.#deps.receiver.format === 'alertmanager') return
     this.#lastRefusal = message
     this.#deps.log.error(
@@ -162,7 +162,7 @@ export class Webhook {
     const fields = { receiver: this.#name, rules: rulesOf(delivery) }
     const reason = reasonOf(error)
     if (clock.nowMs() - delivery.sinceMs >= staleAfterMs) {
-      this.#take(delivery)
+      this.#dequeue(delivery)
       this.counters.dropped++
       log.warn(fields, `dropped an alert that ${this.#name} did not accept for an hour: ${reason}`)
     } else if (this.#failures === 1)
@@ -177,7 +177,7 @@ export class Webhook {
   }
 
   /** Removes the delivery, unless a full queue already dropped it. */
-  #take(delivery: Delivery): void {
+  #dequeue(delivery: Delivery): void {
     if (this.#waiting[0] === delivery) this.#waiting.shift()
   }
 }
@@ -201,7 +201,7 @@ async function readStart(response: Response): Promise<string> {
       if (text.length >= reasonCharactersMax) break
     }
   } catch {
-    // The status tells enough.
+    // The HTTP status alone serves as the reason.
   }
   return text
     .replaceAll(/[\p{Cc}\p{Cf}\s]+/gu, ' ')

@@ -61,7 +61,7 @@ export class EventStream<T> {
     for (const subscriber of this.#subscribers)
       if (subscriber.items.length < queuedEventsMax) subscriber.push(event)
       else {
-        // The reader finds out when it has read the rest.
+        // The subscriber gets its error after it has read the queued events.
         this.#subscribers.delete(subscriber)
         subscriber.wake()
       }

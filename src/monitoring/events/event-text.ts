@@ -23,7 +23,7 @@ export function logEvent(log: Log, event: EventView, partition: string | null = 
   log[level]({ event, ...(partition === null ? {} : { partition }) }, eventText(event))
 }
 
-/** Returns one sentence. Events other than those of members bring theirs as `reason`. */
+/** Returns one sentence. Events other than those of members carry it as `reason`. */
 export function eventText(event: EventView): string {
   return isMemberEvent(event) ? memberEventText(event) : event.reason
 }

@@ -6,6 +6,7 @@
  * Each monitor has a bounded queue. A slow one loses the newest lines and reads how many in their
  * place; it never holds the node back.
  */
+import { errorMessage } from '../../base/errors.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { EventView, LogLineLevel, MonitorLine } from './views.ts'
@@ -88,7 +89,7 @@ export class LogStream {
     return this.#read(monitor, signal)
   }
 
-  /** Tells every monitor that the node stops. Waits until they have read it, or for `timeoutMs`. */
+  /** Reports the shutdown to every monitor. Waits until they have read it, or for `timeoutMs`. */
   async end(reason: string, timeoutMs: number): Promise<void> {
     this.#isEnded = true
     const gone = Promise.all([...this.#monitors].map((monitor) => monitor.gone.promise))
@@ -104,7 +105,7 @@ export class LogStream {
   }
 
   #handleLine(level: LogLineLevel, fields: object, message: string): void {
-    // `handleEvent` sends events.
+    // Skip the log lines of events: `handleEvent` has sent the events themselves.
     if ('event' in fields) return
     const line: MonitorLine = {
       kind: 'log',
@@ -138,7 +139,7 @@ export class LogStream {
   }
 }
 
-/** Fields as JSON has them, with the code and message of errors. */
+/** Converts fields to plain JSON values; errors keep their code and message. */
 function plainFields(fields: object): Readonly<Record<string, unknown>> {
   let json: string
   try {
@@ -148,7 +149,7 @@ function plainFields(fields: object): Readonly<Record<string, unknown>> {
       return typeof value === 'bigint' ? String(value) : value
     })
   } catch (error) {
-    return { fieldsUnprintable: error instanceof Error ? error.message : String(error) }
+    return { fieldsUnprintable: errorMessage(error) }
   }
   const bytes = Buffer.byteLength(json)
   return bytes <= MONITOR_FIELDS_BYTES_MAX

@@ -13,13 +13,13 @@ import type { HistoryEventView } from './views.ts'
 import { HISTORY_FOLDER } from './recording/columns.ts'
 import type { AlertsSource } from '../alerts/alerts.ts'
 
-/** Events in memory, and at least as many in the file and its predecessor. */
+/** Maximum number of events in memory. The file and its predecessor hold at least as many. */
 export const JOURNAL_EVENTS_MAX = 2_000
 /** Size at which the file replaces its predecessor. */
 const FILE_BYTES_MAX = 512 << 10
 const FLUSH_DELAY_MS = 2_000
 const DRILL_CHECK_MS = 10_000
-/** A node learns of all members at its start: they did not join then. */
+/** Joins within this time after the start are ignored: the node only learns of its peers then. */
 const START_MS = 30_000
 
 const COLUMNS = ['timestamp', 'kind', 'title'] as const
@@ -56,7 +56,7 @@ export class EventJournal {
   #isDrill = false
   #drillCheckMs = 0
 
-  /** Starts at once. */
+  /** Starts recording at once. */
   constructor(deps: EventJournalDeps) {
     const { inspection, alerts } = deps
     const { clock, log, name, dataDir } = inspection
@@ -172,7 +172,7 @@ function pushBounded(events: HistoryEventView[], event: HistoryEventView): void 
   if (events.length > JOURNAL_EVENTS_MAX) events.shift()
 }
 
-/** Skips lines that are no events, such as the header. */
+/** Skips lines that are not events, such as the header. */
 async function readEvents(path: string): Promise<HistoryEventView[]> {
   const text = await readFile(path, 'utf8').catch((error: unknown) => {
     ignoreMissing(error)

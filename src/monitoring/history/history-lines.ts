@@ -28,8 +28,8 @@ export interface Series {
   readonly peaks: Array<number | null>
 }
 
-/** Most members with a line each; for more, the lines show their median and tail. */
-export const MEMBER_LINES_MAX = 5
+/** Up to this many members get a line each; for more, the lines show their median and tail. */
+const MEMBER_LINES_MAX = 5
 
 /**
  * `members`: those that have not left. `selected`: PeerId of a member that gets a line in any case.
@@ -83,7 +83,7 @@ function seriesByName(rows: readonly HistoryRow[], steps: TimeSteps): Map<string
   return byName
 }
 
-/** Loads of this node and of its peers, whose metrics have the name and not the PeerId. */
+/** Returns the load of each member. The metrics of peers carry their name, not their PeerId. */
 function loadByPeerId(
   rows: readonly HistoryRow[],
   { steps, members }: { readonly steps: TimeSteps; readonly members: readonly KnownMember[] },

@@ -1,6 +1,6 @@
 /**
- * Reads the history files for charts. Pages that show the same range share one read, and its
- * answer for a while, because a long range changes slowly.
+ * Reads the history files for charts. Pages that show the same range share one read, and its result
+ * is cached for a while, because a long range changes slowly.
  */
 import { ClientQueryResult } from '../../client/query-result.ts'
 import { RecentMap } from '../../base/core/recent-map.ts'
@@ -11,7 +11,7 @@ import type { HistoryMetric, HistoryView } from './views.ts'
 import { historyLines, type HistoryRow } from './history-lines.ts'
 import { historyStatement } from './history-statements.ts'
 
-export interface HistoryQuestion {
+export interface HistoryRequest {
   readonly metric: HistoryMetric
   readonly fromWallMs: number
   readonly toWallMs: number
@@ -29,24 +29,24 @@ export interface HistoryReaderDeps {
 }
 
 const UNITS = { latency: 'ms', cpu: 'percent', queries: 'per second' } as const
-const NO_TABLES =
-  'This node keeps no tables on disk (tables.write is off), so only the last 15 minutes are known.'
+const NOT_RECORDED =
+  'This node records no history (tables.write is off), so only the last 15 minutes are known.'
 
-/** Each answer has at most 8 lines, and about 100 kB. */
-const ANSWERS_MAX = 32
+/** Maximum number of cached results. Each has at most 8 lines and about 100 kB. */
+const CACHED_RESULTS_MAX = 32
 const TIMEOUT_MS = 30_000
-/** The history gets a row each minute. */
-const KEPT_MS_MIN = 10_000
-const KEPT_MS_MAX = 300_000
+/** Bounds for how long a result is cached; the history gets a new row only once a minute. */
+const CACHE_MS_MIN = 10_000
+const CACHE_MS_MAX = 300_000
 
-interface Answer {
+interface CachedResult {
   readonly view: Promise<HistoryView>
   readonly untilMs: number
 }
 
 export class HistoryReader {
   readonly #deps: HistoryReaderDeps
-  readonly #answers = new RecentMap<string, Answer>(ANSWERS_MAX)
+  readonly #cache = new RecentMap<string, CachedResult>(CACHED_RESULTS_MAX)
 
   constructor(deps: HistoryReaderDeps) {
     this.#deps = deps
@@ -59,18 +59,18 @@ export class HistoryReader {
     toWallMs,
     pointsMax,
     selected,
-  }: HistoryQuestion): Promise<HistoryView> {
+  }: HistoryRequest): Promise<HistoryView> {
     const steps = timeSteps({ fromWallMs, toWallMs }, pointsMax)
     const { clock } = this.#deps.inspection
     const key = JSON.stringify([metric, steps, selected])
-    const known = this.#answers.get(key)
+    const known = this.#cache.get(key)
     if (known !== undefined && clock.nowMs() < known.untilMs) return known.view
     const view = this.#read(metric, steps, selected)
-    const keptMs = Math.min(KEPT_MS_MAX, Math.max(KEPT_MS_MIN, steps.stepMs / 4))
-    this.#answers.set(key, { view, untilMs: clock.nowMs() + keptMs })
+    const cacheMs = Math.min(CACHE_MS_MAX, Math.max(CACHE_MS_MIN, steps.stepMs / 4))
+    this.#cache.set(key, { view, untilMs: clock.nowMs() + cacheMs })
     // The next request tries again after a failure.
     view.catch(() => {
-      if (this.#answers.get(key)?.view === view) this.#answers.delete(key)
+      if (this.#cache.get(key)?.view === view) this.#cache.delete(key)
     })
     return view
   }
@@ -83,7 +83,7 @@ export class HistoryReader {
     const { inspection, isRecorded } = this.#deps
     const { fromWallMs, stepMs } = steps
     const view = { metric, unit: UNITS[metric], fromWallMs, stepMs }
-    if (!isRecorded) return { ...view, lines: [], problem: NO_TABLES }
+    if (!isRecorded) return { ...view, lines: [], problem: NOT_RECORDED }
     const rows = await this.#rows(historyStatement(metric, steps))
     const members = inspection
       .members()

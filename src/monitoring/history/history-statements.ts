@@ -1,7 +1,7 @@
 /**
  * Statements that read the history files through the mesh database, one row for each step and
- * series. They contain only numbers and names of this file, so that DuckDB opens no other files
- * than those of the asked days: it does not skip any for a bound parameter.
+ * series. They use literals (numbers, and constants of this file) instead of parameters, because
+ * only then does DuckDB skip the files of other days.
  */
 import { DAY_MS } from './core/retention.ts'
 import type { TimeSteps } from '../../base/core/time-steps.ts'
@@ -15,7 +15,8 @@ export const PEER_CPU = 'reedbase_peer_cpu_ratio'
 export const PEER_UP = 'reedbase_peer_up'
 
 /**
- * `succeeded` includes cancelled queries; `served` are those of peers, which the others include.
+ * `succeeded` includes cancelled queries. `served` counts the queries run for peers, which
+ * `succeeded` and `failed` include.
  */
 export type QuerySeries = 'succeeded' | 'failed' | 'forwarded' | 'served'
 

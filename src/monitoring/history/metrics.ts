@@ -7,19 +7,19 @@ export type CountedRecording = Omit<Recording, 'flush'>
 export const historyMetrics: Metrics<{ readonly recording: CountedRecording | null }> = [
   gauge(
     'tables_size_bytes',
-    'Size of the tables in the data folder; absent if none are written.',
+    'Size of the history in the data folder; absent if none is recorded.',
     ({ recording }) => recording?.bytes ?? null,
   ),
   gauge(
     'tables_writable',
-    '0 while the tables in the data folder cannot be written; absent if none are.',
+    '0 while the history in the data folder cannot be written; absent if none is recorded.',
     ({ recording }) => (recording === null ? null : recording.problem() === null),
     'state',
   ),
   counterBy(
     'tables_rows',
     ['outcome'],
-    'Rows for the tables in the data folder. outcome: written or dropped (limit reached, or disk error).',
+    'Rows for the history in the data folder. outcome: written or dropped (limit reached, or disk error).',
     ({ recording }) =>
       recording === null
         ? []

@@ -1,6 +1,4 @@
-/**
- * Opens what charts show of earlier hours and days: figures from the history files, and events.
- */
+/** Opens the history for charts: figures from the history files, and past events. */
 import { EventJournal, type EventJournalDeps } from './event-journal.ts'
 import { HistoryReader, type HistoryReaderDeps } from './history-reader.ts'
 

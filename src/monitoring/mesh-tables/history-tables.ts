@@ -19,12 +19,12 @@ import {
   type TableName,
   text,
   timestamp,
+  csvSource,
 } from '../history/recording/columns.ts'
-import { csvSource } from '../history/recording/csv-source.ts'
 import { dayText, readHistoryName } from '../history/recording/history-names.ts'
 import { unpackedColumn } from '../history/recording/history-packer.ts'
 
-export interface FileTable {
+export interface HistoryTable {
   readonly name: string
   readonly file: TableName
   readonly columns: readonly FileColumn[]
@@ -43,14 +43,17 @@ export interface TableFile {
   readonly path: string
 }
 
-/** Queries should name a resolution and may name days: both show the same time. */
+/**
+ * Columns of every history table. Queries should choose a resolution, because both cover the same
+ * time, and may choose days.
+ */
 const common: readonly FileColumn[] = [
   text('resolution'),
   { name: 'day', type: 'DATE' },
   count('count'),
 ]
 
-export const FILE_TABLES: readonly FileTable[] = [
+export const HISTORY_TABLES: readonly HistoryTable[] = [
   {
     name: 'latency',
     file: 'latency',
@@ -150,7 +153,11 @@ export async function findTableFiles(dataDir: string): Promise<TableFile[]> {
 }
 
 /** `CREATE OR REPLACE VIEW …` over the existing files. `node`: name of this node. */
-export function fileTableView(table: FileTable, files: readonly TableFile[], node: string): string {
+export function historyTableView(
+  table: HistoryTable,
+  files: readonly TableFile[],
+  node: string,
+): string {
   const { name, file, columns } = table
   const own = files.filter((one) => one.table === file)
   const parts = [
@@ -168,7 +175,7 @@ export function fileTableView(table: FileTable, files: readonly TableFile[], nod
   return `CREATE OR REPLACE VIEW ${sqlIdentifier(name)} AS ${parts.length === 0 ? none : parts.join(' UNION ALL ')}`
 }
 
-function csvPart(table: FileTable, { resolution, day, path }: TableFile, node: string): string {
+function csvPart(table: HistoryTable, { resolution, day, path }: TableFile, node: string): string {
   const inFile = columnsOf(table, resolution)
   const dayValue =
     day === null ? "CAST(timestamp AT TIME ZONE 'UTC' AS DATE)" : `DATE ${sqlString(dayText(day))}`
@@ -176,11 +183,11 @@ function csvPart(table: FileTable, { resolution, day, path }: TableFile, node: s
 }
 
 /**
- * All packed files together, because DuckDB opens each file of a separate part before every query.
- * A condition on `day` leaves files unopened here, too.
+ * Reads all packed files in one part, because DuckDB opens the file of each separate part before
+ * every query. A condition on `day` still skips files.
  */
 function packedPart(
-  table: FileTable,
+  table: HistoryTable,
   resolution: TableResolution,
   files: readonly TableFile[],
   node: string,
@@ -197,7 +204,7 @@ function isPacked({ path }: TableFile): boolean {
   return path.endsWith('.parquet')
 }
 
-function columnsOf({ file }: FileTable, resolution: TableResolution): readonly FileColumn[] {
+function columnsOf({ file }: HistoryTable, resolution: TableResolution): readonly FileColumn[] {
   return TABLE_FILES[file][resolution === 'raw' ? 'raw' : 'aggregates']
 }
 
@@ -207,7 +214,7 @@ interface Constants {
   readonly node: string
 }
 
-function selection(table: FileTable, resolution: TableResolution, constants: Constants): string {
+function selection(table: HistoryTable, resolution: TableResolution, constants: Constants): string {
   return table.columns
     .map(
       (column) =>
@@ -217,7 +224,7 @@ function selection(table: FileTable, resolution: TableResolution, constants: Con
 }
 
 function sourceOf(
-  table: FileTable,
+  table: HistoryTable,
   resolution: TableResolution,
   { name, type }: FileColumn,
   { day, node }: Constants,

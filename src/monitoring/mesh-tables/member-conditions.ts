@@ -63,11 +63,11 @@ function askedIn({ from_table: from, where_clause: where }: Tree, scope: Scope):
         table,
         at: Number(reference['query_location']),
         alias,
-        // Others compare the node with another table: then all members are asked.
+        // A condition that compares `node` with another table cannot select members.
         members: onNode
           .filter((one) => isOnly(one.columns, ['node']))
           .flatMap(({ condition }) => movable(condition, scope.parameters, 'name')),
-        // Rows of an outer join may be asked for because nothing matches them.
+        // An outer join may look for rows without a match, so its conditions are not pushed down.
         rows: described
           .filter((one) => isInner && isOnly(one.columns, columns))
           .filter(({ condition }) => !JSON.stringify(condition).includes('"SUBQUERY"'))
@@ -105,8 +105,9 @@ function columnsOf(value: unknown): string[][] {
 }
 
 /**
- * A condition that stands alone: without table names and parameters. Empty if it cannot be moved.
- * `column` replaces the names of columns outside of subqueries; null keeps them.
+ * Rewrites a condition without table names and parameters, so that it can be pushed down; returns
+ * none if it cannot be. `column` replaces the names of columns outside of subqueries; null keeps
+ * them.
  */
 function movable(condition: Tree, parameters: readonly unknown[], column: string | null): Tree[] {
   let isMovable = true
@@ -143,7 +144,7 @@ function constant(value: string): Tree {
   }
 }
 
-/** Its tree is the form of every selection. */
+/** The statement whose syntax tree is the template for `selection`. */
 export const SELECTION_FORM = 'SELECT * FROM form WHERE true AND true'
 
 /** The tree of `SELECT * FROM table WHERE …`, made of that of `SELECTION_FORM`. */
@@ -156,7 +157,7 @@ export function selection(form: Tree, table: string, conditions: readonly Tree[]
     statements: [
       {
         ...statement,
-        node: withoutPlaces({
+        node: withoutPositions({
           ...node,
           from_table: { ...(node['from_table'] as Tree), table_name: table },
           where_clause: { ...where, children: [...where.children, ...conditions] },
@@ -167,11 +168,13 @@ export function selection(form: Tree, table: string, conditions: readonly Tree[]
 }
 
 /** Drops positions in the text, which JavaScript rounds. */
-function withoutPlaces(value: unknown): unknown {
-  if (Array.isArray(value)) return value.map(withoutPlaces)
+function withoutPositions(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withoutPositions)
   if (!isTree(value)) return value
   const { query_location: _, ...rest } = value
-  return Object.fromEntries(Object.entries(rest).map(([key, inner]) => [key, withoutPlaces(inner)]))
+  return Object.fromEntries(
+    Object.entries(rest).map(([key, inner]) => [key, withoutPositions(inner)]),
+  )
 }
 
 function namesOfWith(value: unknown): string[] {

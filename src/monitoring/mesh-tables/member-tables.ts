@@ -4,13 +4,13 @@
  * conditions of the query themselves, so that only the rows that it needs travel.
  */
 import { ClientQueryResult } from '../../client/query-result.ts'
-import { MeshError, notStarted } from '../../base/errors.ts'
+import { errorMessage, MeshError, notStarted } from '../../base/errors.ts'
 import type { OwnStatement } from '../../engines/duckdb/memory-content.ts'
 import { sqlIdentifier, sqlString } from '../../sql/quoting.ts'
 import type { NodeInspection } from '../inspection.ts'
 import type { EngineRequest, QueryEngine } from '../../engines/engine.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
-import { FILE_TABLES } from './history-tables.ts'
+import { HISTORY_TABLES } from './history-tables.ts'
 import {
   type AskedTable,
   askedTables,
@@ -34,16 +34,15 @@ export interface AskedStatement {
 
 /** Columns that every version has. */
 const COLUMNS = new Map(
-  FILE_TABLES.filter(({ columns }) => columns.some(({ name }) => name === 'node')).map((table) => [
-    table.name,
-    table.columns.filter(({ name }) => name !== 'node'),
-  ]),
+  HISTORY_TABLES.filter(({ columns }) => columns.some(({ name }) => name === 'node')).map(
+    (table) => [table.name, table.columns.filter(({ name }) => name !== 'node')],
+  ),
 )
 const ASKED_AT_ONCE = 8
 const ANSWER_TIMEOUT_MS = 10_000
-/** For all members together. */
-export const MEMBER_ROWS_MAX = 100_000
-/** Queries that hold rows of members at the same time. */
+/** Maximum number of rows from all members together. */
+const MEMBER_ROWS_MAX = 100_000
+/** Maximum number of queries that hold rows of members at the same time. */
 const QUERIES_MAX = 4
 const NAME = /^(?:"(?:[^"]|"")*"|[^\s.,();"]+)(?:\s*\.\s*(?:"(?:[^"]|"")*"|[^\s.,();"]+))*/
 
@@ -59,7 +58,7 @@ export class MemberTables {
   }
 
   /**
-   * Null if the statement asks for no other member.
+   * Fetches the rows and rewrites the statement; null if it asks for no other member.
    * @throws MeshError ERR_MEMBER_UNKNOWN, ERR_PEER_UNREACHABLE, ERR_OVERLOADED, ERR_SQL
    */
   async ask({ sql, parameters, signal }: EngineRequest): Promise<AskedStatement | null> {
@@ -149,7 +148,7 @@ export class MemberTables {
           const found = await this.#askMember(record.peerId, sql, signal)
           rows.push(...found.map((cells) => [...cells, name]))
         } catch (error) {
-          silent.push({ name, reason: error instanceof Error ? error.message : String(error) })
+          silent.push({ name, reason: errorMessage(error) })
         }
         if (rows.length > MEMBER_ROWS_MAX) throw tooManyRows()
       }

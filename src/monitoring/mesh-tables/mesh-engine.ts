@@ -15,11 +15,11 @@ import { MESH_DATABASE } from '../../base/name-forms.ts'
 import type { LiveSources } from './live-tables.ts'
 import { type AskedStatement, MemberTables } from './member-tables.ts'
 import {
-  currentFileStatements,
+  currentHistoryStatements,
   explainError,
   liveStatements,
   openingContent,
-  touchesFiles,
+  readsHistory,
 } from './mesh-tables.ts'
 
 /** Sources of the tables; available once the node runs. */
@@ -106,12 +106,12 @@ export class MeshEngine implements QueryEngine {
       await engine.classify(request.sql, request.signal)
       const tables = engine.tablesOf(request.sql)
       await this.#refresh(tables, request.signal)
-      const asked = touchesFiles(tables) ? await this.#askMembers(request) : null
+      const asked = readsHistory(tables) ? await this.#askMembers(request) : null
       if (asked !== null) return await this.#executeAsked(request, asked)
       try {
         return await engine.execute(request)
       } catch (error) {
-        if (!isMissingFile(error) || !touchesFiles(tables)) throw error
+        if (!isMissingFile(error) || !readsHistory(tables)) throw error
         await this.#refresh(tables, request.signal)
         return await engine.execute(request)
       }
@@ -122,7 +122,7 @@ export class MeshEngine implements QueryEngine {
 
   /** The condition on `node` may name any column of the table `nodes`. */
   async #askMembers(request: EngineRequest): Promise<AskedStatement | null> {
-    // Spares most queries the look at their syntax tree.
+    // Most queries never mention `node` and need not be parsed.
     if (!/\bnode\b/i.test(request.sql)) return null
     const { engine, sources } = this.#open()
     this.#members ??= new MemberTables({ engine, inspection: sources.inspection })
@@ -162,9 +162,9 @@ export class MeshEngine implements QueryEngine {
     const { engine, sources } = this.#open()
     const leases = tables.includes('leases') ? await sources.inspection.leases() : []
     const statements = liveStatements(tables, { ...sources, leases })
-    if (touchesFiles(tables)) {
+    if (readsHistory(tables)) {
       await this.#flushed(sources)
-      statements.push(...(await currentFileStatements(sources.dataDir, this.#nodeName(sources))))
+      statements.push(...(await currentHistoryStatements(sources.dataDir, this.#nodeName(sources))))
     }
     if (statements.length > 0) await engine.define(statements, signal)
   }

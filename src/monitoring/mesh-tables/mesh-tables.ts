@@ -3,8 +3,8 @@ import type { MemoryContent, OwnStatement } from '../../engines/duckdb/memory-co
 import { sqlIdentifier, sqlString } from '../../sql/quoting.ts'
 import { MeshError } from '../../base/errors.ts'
 import {
-  FILE_TABLES,
-  fileTableView,
+  HISTORY_TABLES,
+  historyTableView,
   findTableFiles,
   type TableFile,
   tableFolders,
@@ -12,8 +12,8 @@ import {
 } from './history-tables.ts'
 import { type LiveSources, LIVE_TABLES, type LiveTable, type LiveType } from './live-tables.ts'
 
-const tableNames: readonly string[] = [...LIVE_TABLES, ...FILE_TABLES].map(({ name }) => name)
-const fileTableNames: ReadonlySet<string> = new Set(FILE_TABLES.map(({ name }) => name))
+const tableNames: readonly string[] = [...LIVE_TABLES, ...HISTORY_TABLES].map(({ name }) => name)
+const historyTableNames: ReadonlySet<string> = new Set(HISTORY_TABLES.map(({ name }) => name))
 
 /** Types in the JSON that carries the rows; times are Unix milliseconds there. */
 const JSON_TYPES: Readonly<Record<LiveType, string | readonly string[]>> = {
@@ -26,17 +26,17 @@ const JSON_TYPES: Readonly<Record<LiveType, string | readonly string[]>> = {
   'MAP(VARCHAR, VARCHAR)': 'MAP(VARCHAR, VARCHAR)',
 }
 
-/** The tables when the database opens. Those over files are empty until a query reads them. */
+/** The tables when the database opens. The history tables are empty until a query reads them. */
 export function openingContent(sources: LiveSources & { readonly dataDir: string }): MemoryContent {
   const { dataDir } = sources
   return {
-    statements: [...liveStatements(tableNames, sources), ...fileStatements([], '')],
+    statements: [...liveStatements(tableNames, sources), ...historyStatements([], '')],
     files: tablePaths(dataDir),
     folders: tableFolders(dataDir),
   }
 }
 
-/** Makes those of the named tables anew that show the running node. */
+/** Returns statements that refresh the live tables among `names`. */
 export function liveStatements(names: readonly string[], sources: LiveSources): OwnStatement[] {
   return LIVE_TABLES.filter(({ name }) => names.includes(name)).map((table) => ({
     sql: tableOfJson(table),
@@ -52,15 +52,15 @@ export function liveStatements(names: readonly string[], sources: LiveSources): 
   }))
 }
 
-export function fileStatements(files: readonly TableFile[], node: string): OwnStatement[] {
-  return FILE_TABLES.map((table) => ({ sql: fileTableView(table, files, node) }))
+function historyStatements(files: readonly TableFile[], node: string): OwnStatement[] {
+  return HISTORY_TABLES.map((table) => ({ sql: historyTableView(table, files, node) }))
 }
 
-export async function currentFileStatements(
+export async function currentHistoryStatements(
   dataDir: string,
   node: string,
 ): Promise<OwnStatement[]> {
-  return fileStatements(await findTableFiles(dataDir), node)
+  return historyStatements(await findTableFiles(dataDir), node)
 }
 
 function tableOfJson({ name, columns }: LiveTable): string {
@@ -76,8 +76,8 @@ function tableOfJson({ name, columns }: LiveTable): string {
   return `CREATE OR REPLACE TABLE ${sqlIdentifier(name)} AS SELECT ${selected.join(', ')} FROM (${entries})`
 }
 
-export function touchesFiles(tables: readonly string[]): boolean {
-  return tables.some((name) => fileTableNames.has(name))
+export function readsHistory(tables: readonly string[]): boolean {
+  return tables.some((name) => historyTableNames.has(name))
 }
 
 /** Adds the available tables to errors about unknown names. */

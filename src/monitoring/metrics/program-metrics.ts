@@ -3,11 +3,11 @@ import { Counter, Gauge, Histogram, Registry } from 'prom-client'
 import { MeshError } from '../../base/errors.ts'
 import { counterBy, type Metrics } from '../../base/metrics/definition.ts'
 
-export const APPLICATION_METRICS_MAX = 200
-export const APPLICATION_LABELS_MAX = 8
-/** Series of one metric. */
-export const APPLICATION_SERIES_MAX = 1_000
-export const APPLICATION_BUCKETS_MAX = 50
+const APPLICATION_METRICS_MAX = 200
+const APPLICATION_LABELS_MAX = 8
+/** Maximum number of series of one metric. */
+const APPLICATION_SERIES_MAX = 1_000
+const APPLICATION_BUCKETS_MAX = 50
 const helpCharsMax = 500
 const labelCharsMax = 200
 
@@ -195,7 +195,7 @@ function refuse(name: string, reason: string): never {
     'ERR_OPTION_INVALID',
     `the metric ${JSON.stringify(name)} cannot be registered: ${reason}`,
     {
-      nextStep: 'See "Metrics of the program" in docs/guides/library.md.',
+      nextStep: 'See "Metrics of your program" in docs/guides/library.md.',
       details: { metric: name },
     },
   )

@@ -5,7 +5,7 @@
 import { messageCounters } from '../../mesh/transport/metrics.ts'
 import { decisionCounters } from '../../queries/routing/metrics.ts'
 
-export const RATE_WINDOW_MS = 60_000
+const RATE_WINDOW_MS = 60_000
 /** Minimum time between stored readings, so that frequent readers do not shorten the window. */
 const spacingMs = 5_000
 

@@ -13,7 +13,7 @@ import {
   TraceFlags,
   type Tracer,
 } from '@opentelemetry/api'
-import { MeshError } from '../../base/errors.ts'
+import { errorMessage, MeshError } from '../../base/errors.ts'
 import { softwareVersion } from '../../base/version.ts'
 import type { SpanAttributes, SpanKind, SpanStart, TraceSpan, Tracing } from '../../base/tracing.ts'
 import { readTraceparent, writeTraceparent } from '../../query-protocol/wire/traceparent.ts'
@@ -162,7 +162,7 @@ class OtelSpan implements TraceSpan {
       this.#span.setAttributes({ 'error.type': code, 'db.response.status_code': code })
       this.#span.setStatus({
         code: SpanStatusCode.ERROR,
-        message: error instanceof Error ? error.message.slice(0, 500) : String(error),
+        message: errorMessage(error).slice(0, 500),
       })
     }
     this.#span.end()

@@ -60,7 +60,7 @@ function webhookOf(receiver: AlertReceiver, name = 'n1') {
 }
 
 describe.skipIf(!isInstalled)('Alertmanager', () => {
-  it('merges what two nodes tell, and ends the alert', async () => {
+  it('merges the reports of two nodes, and ends the alert', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'reedbase-alertmanager-'))
     closers.push(() => rm(folder, { recursive: true, force: true }))
     const config = join(folder, 'config.yml')

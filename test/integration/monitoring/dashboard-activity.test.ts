@@ -33,25 +33,25 @@ describe.skipIf(chromiumPath === null)('the activity on the dashboard', () => {
     expect(problems).toEqual([])
   })
 
-  it('keeps an opened query in its place, and counts what comes', async () => {
+  it('keeps an opened query in position, and counts new ones', async () => {
     const { page, server } = await dashboard.open(3)
     let startedWallMs = Date.now()
-    const tell = (sql: string, changes: object = {}): void => {
+    const send = (sql: string, changes: object = {}): void => {
       const query = { ...server.mesh.query(startedWallMs), startedWallMs: ++startedWallMs }
-      server.tell('query', { ...query, durationMs: 1, outcome: 'ok', sql, ...changes })
+      server.send('query', { ...query, durationMs: 1, outcome: 'ok', sql, ...changes })
     }
-    tell('SELECT 1')
+    send('SELECT 1')
     await page.locator('#queries summary').first().click()
     const place = () => page.locator('#queries details[open]').boundingBox()
     const before = await place()
-    for (let id = 10; id < 30; id++) tell(`SELECT ${id}`)
+    for (let id = 10; id < 30; id++) send(`SELECT ${id}`)
     await page.getByRole('button', { name: 'Show 20 newer' }).waitFor()
     expect(await place()).toEqual(before)
     await page.getByRole('button', { name: 'Show 20 newer' }).click()
     expect(await page.locator('#queries code').first().textContent()).toBe('SELECT 29')
 
     await page.getByRole('button', { name: 'Pause' }).click()
-    tell('SELECT nothing', { outcome: 'error', code: 'ERR_SQL' })
+    send('SELECT nothing', { outcome: 'error', code: 'ERR_SQL' })
     await page.getByRole('button', { name: 'Show 1 newer' }).waitFor()
     await page.getByRole('button', { name: 'Resume' }).click()
     await page.getByRole('radio', { name: 'Failed' }).check()

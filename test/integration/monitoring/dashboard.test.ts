@@ -27,7 +27,7 @@ describe.skipIf(chromiumPath === null)('the dashboard', () => {
 
     server.mesh.change(peer?.name ?? '', { state: 'failed', status: 'unhealthy' })
     server.mesh.hasQuorum = false
-    server.tellState()
+    server.sendState()
     await page
       .locator('.nodes tr', { hasText: peer?.name ?? '' })
       .getByText('Failed')
@@ -38,7 +38,7 @@ describe.skipIf(chromiumPath === null)('the dashboard', () => {
       /3 nodes: 1 healthy, 2 failed/,
     )
 
-    server.tell(
+    server.send(
       'mesh',
       server.mesh.event(Date.now(), peer?.name ?? '', 'member-failed', 'nobody <b>refuted</b> it'),
     )
@@ -51,7 +51,7 @@ describe.skipIf(chromiumPath === null)('the dashboard', () => {
     )
     // The event alone changes the table, before the next live state.
     const [, , third] = server.mesh.members
-    server.tell(
+    server.send(
       'mesh',
       server.mesh.event(Date.now() - 1, third?.name ?? '', 'member-suspected', 'no ack'),
     )
@@ -60,7 +60,7 @@ describe.skipIf(chromiumPath === null)('the dashboard', () => {
       .getByText('Suspect')
       .waitFor()
 
-    server.tell('query', {
+    server.send('query', {
       ...server.mesh.query(Date.now()),
       sql: 'SELECT <i>1</i>',
       decision: 'forward',
@@ -72,10 +72,10 @@ describe.skipIf(chromiumPath === null)('the dashboard', () => {
     await page.locator('#queries').getByText('shop to milan-2 (7.00 ms away)').waitFor()
     await page.locator('#queries summary').first().click()
     expect(await page.locator('#queries .facts dd').first().textContent()).toBe('SELECT <i>1</i>')
-    server.tellState()
+    server.sendState()
     await page.locator(`.routes .is-used`).waitFor({ state: 'attached' })
 
-    server.tell('alert', {
+    server.send('alert', {
       rule: 'memory',
       severity: 'critical',
       subject: '',
@@ -233,7 +233,7 @@ describe.skipIf(chromiumPath === null)('the dashboard', () => {
     // Names are text, also in links.
     const name = '<b>x</b>/50%?#'
     server.mesh.change('milan-2', { name })
-    server.tellState()
+    server.sendState()
     await page.locator('.nodes a', { hasText: name }).click()
     await title.getByText(name).waitFor()
     await page.evaluate("location.hash = '#/node/nobody'")
@@ -286,7 +286,7 @@ describe.skipIf(chromiumPath === null)('the dashboard', () => {
     expect(new Set(before).size).toBe(100)
     for (let second = 0; second < 5; second++) server.tick()
     server.mesh.change('lyon-1', { inFlight: 77 })
-    server.tellState()
+    server.sendState()
     await page.locator('.nodes').getByText('77', { exact: true }).waitFor()
     expect(await places()).toEqual(before)
   })

@@ -1,4 +1,4 @@
-/** Reads tables as a node writes them, through the views of the mesh database in DuckDB. */
+/** Reads the history as a node writes it, through the views of the mesh database in DuckDB. */
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -6,7 +6,7 @@ import { DuckDBInstance } from '@duckdb/node-api'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { QueryEngine } from '../../../src/engines/engine.ts'
 import { HistoryReader } from '../../../src/monitoring/history/history-reader.ts'
-import { currentFileStatements } from '../../../src/monitoring/mesh-tables/mesh-tables.ts'
+import { currentHistoryStatements } from '../../../src/monitoring/mesh-tables/mesh-tables.ts'
 import { TABLE_FILES, type TableName } from '../../../src/monitoring/history/recording/columns.ts'
 import {
   createRowsResult,
@@ -55,7 +55,7 @@ beforeAll(async () => {
   ])
   instance = await DuckDBInstance.create(':memory:')
   const connection = await instance.connect()
-  for (const { sql } of await currentFileStatements(folder, 'a')) await connection.run(sql)
+  for (const { sql } of await currentHistoryStatements(folder, 'a')) await connection.run(sql)
   engine = {
     execute: async ({ sql }) => {
       reads++
@@ -95,7 +95,7 @@ type HistoryReaderMembers = ConstructorParameters<typeof HistoryReader>[0]['insp
 
 const range = { fromWallMs: noon, toWallMs: noon + 5 * MINUTE_MS, pointsMax: 360, selected: null }
 
-it('reads lines with gaps from the tables', async () => {
+it('reads lines with gaps from the history', async () => {
   const reader = open()
   const valuesOf = async (metric: 'latency' | 'cpu' | 'queries') => {
     const { lines, stepMs, fromWallMs } = await reader.read({ metric, ...range })
@@ -125,7 +125,7 @@ it('reads once for all pages that show the same range', async () => {
   expect(reads - before).toBe(2)
 })
 
-it('says why a node without tables has no history', async () => {
+it('says why a node that records nothing has no history', async () => {
   const { lines, problem } = await open(false).read({ metric: 'cpu', ...range })
   expect(lines).toEqual([])
   expect(problem).toMatch(/tables\.write is off.*last 15 minutes/)

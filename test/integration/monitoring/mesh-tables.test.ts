@@ -12,7 +12,7 @@ import { callControlOnce } from '../../../src/base/control/control-client.ts'
 import { connect, createNode, type MeshNode, type QueryOptions } from '../../../src/index.ts'
 import { EngineProcesses } from '../../../src/engines/processes/engine-processes.ts'
 import { RemoteEngine } from '../../../src/engines/processes/remote-engine.ts'
-import { FILE_TABLES } from '../../../src/monitoring/mesh-tables/history-tables.ts'
+import { HISTORY_TABLES } from '../../../src/monitoring/mesh-tables/history-tables.ts'
 import { LIVE_TABLES } from '../../../src/monitoring/mesh-tables/live-tables.ts'
 import { MeshEngine, type MeshSources } from '../../../src/monitoring/mesh-tables/mesh-engine.ts'
 import { TABLE_FILES, columnNames } from '../../../src/monitoring/history/recording/columns.ts'
@@ -120,9 +120,9 @@ describe('the database reedbase', () => {
 
   it('has all tables and columns as documented', async () => {
     expect((await rowsOf(near, 'SHOW TABLES')).map(({ name }) => name)).toEqual(
-      [...LIVE_TABLES, ...FILE_TABLES].map(({ name }) => name).sort(),
+      [...LIVE_TABLES, ...HISTORY_TABLES].map(({ name }) => name).sort(),
     )
-    for (const { name, columns } of [...LIVE_TABLES, ...FILE_TABLES]) {
+    for (const { name, columns } of [...LIVE_TABLES, ...HISTORY_TABLES]) {
       const described = await rowsOf(near, `DESCRIBE main.${name}`)
       const expected = columns.map((column) => [
         column.name,

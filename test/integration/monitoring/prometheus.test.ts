@@ -46,7 +46,7 @@ const rules = (
 ).groups.flatMap((group) => group.rules)
 
 describe('the Grafana dashboard', () => {
-  it('has panels with their own place, number and targets', () => {
+  it('has panels with their own position, number and targets', () => {
     const places = dashboard.panels.flatMap(({ gridPos: { x, y, w, h } }) =>
       Array.from({ length: w * h }, (_, at) => `${x + (at % w)},${y + Math.floor(at / w)}`),
     )

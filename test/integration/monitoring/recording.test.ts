@@ -1,5 +1,5 @@
 /**
- * Tables on disk against real file systems and a real crash: a small one in memory that fills up or
+ * The history on real file systems and a real crash: a small one in memory that fills up or
  * turns read-only, and a node that is killed.
  */
 import { execFileSync } from 'node:child_process'
@@ -40,7 +40,7 @@ if (!canMount)
     '\nSKIPPED: full and read-only disks are not tested, since this user cannot mount a tmpfs (run as root)\n\n',
   )
 
-/** All that is left, to the last byte. */
+/** Fills the disk to the last byte. */
 async function fill(path: string): Promise<void> {
   for (const chunk of [65_536, 4_096]) {
     for (;;) {
@@ -132,11 +132,11 @@ describe.skipIf(!canMount)('a disk', () => {
     const rows = async (sql: string): Promise<unknown[]> =>
       await collect((await node.query(sql, { database: 'reedbase' })).rows())
     await fill(join(dataDir, 'other'))
-    // Each query of the table has what is waiting written first; a page of its file may still have
+    // Each query of the table flushes the pending rows first; a page of its file may still have
     // room, but not for the first metrics.
-    await until('the disk to be told full', async () => {
+    await until('the full disk to be reported', async () => {
       await rows('SELECT 1 FROM load')
-      return log.lines.some((line) => line.startsWith('warn The tables cannot be written: ENOSPC'))
+      return log.lines.some((line) => line.startsWith('warn The history cannot be written: ENOSPC'))
     })
     expect(await rows('SELECT name FROM nodes')).toEqual([{ name: 'near' }])
     expect(node.status().state).toBe('alive')
@@ -145,14 +145,14 @@ describe.skipIf(!canMount)('a disk', () => {
 })
 
 describe('a node that is killed', () => {
-  it('leaves tables that the next start repairs and continues', async () => {
+  it('leaves a history that the next start repairs and continues', async () => {
     const mesh = await TestMesh.create()
     try {
       const first = await mesh.start('near', { databaseArgs: [] })
       await first.ready()
       const path = join(first.dataDir, 'load.csv')
       const client = await connect({ dataDir: first.dataDir })
-      // Each query has what is waiting written first.
+      // Each query flushes the pending rows first.
       await until(
         'rows of load',
         async () =>

@@ -92,7 +92,7 @@ it('traces a query from the entry node through the forward to the engine', async
   expect(await collect((await entry.query('SELECT 1', { database: 'users' })).rows())).toEqual([
     { sql: 'SELECT 1' },
   ])
-  // What waits to be sent goes out when a node stops.
+  // A stopping node sends its queued spans.
   await Promise.all([entry.stop('done'), server.stop('done')])
 
   const [asked] = spans.filter(({ name, node }) => node === 'entry' && name === 'SELECT users')

@@ -1,9 +1,9 @@
-/** The system's Chromium, for what is tested and measured in a browser. */
+/** Finds and launches the system's Chromium for browser tests and benches. */
 import { access, constants } from 'node:fs/promises'
 import { delimiter, join } from 'node:path'
 import { type Browser, chromium } from 'playwright-core'
 
-/** Null where none is installed. */
+/** Returns the path of Chromium; null if none is installed. */
 export async function findChromium(): Promise<string | null> {
   for (const folder of (process.env['PATH'] ?? '').split(delimiter)) {
     for (const name of ['chromium', 'chromium-browser', 'google-chrome']) {

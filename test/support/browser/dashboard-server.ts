@@ -1,6 +1,6 @@
 /**
- * A node's HTTP server as the dashboard sees it, before a simulated mesh: for states that a real
- * node cannot be put in.
+ * A fake of a node's HTTP server, backed by a simulated mesh. It shows the dashboard states that a
+ * real node cannot be put in.
  */
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
@@ -19,16 +19,16 @@ export type ServedFiles = ReadonlyMap<
 export interface DashboardServerOptions {
   readonly files: ServedFiles
   readonly mesh: SimulatedMesh
-  /** States of so many seconds before are told to who connects. */
+  /** Seconds of earlier states that a new event stream starts with. */
   readonly pastSeconds?: number
-  /** What the node tells of the time before, when it is asked. */
+  /** Minutes of past load and latency that the server returns. */
   readonly rememberedMinutes?: number
   readonly events?: readonly EventView[]
   readonly queries?: readonly QueryRecord[]
   /** Marks on the charts. */
   readonly marks?: readonly HistoryEventView[]
   readonly settings?: MeshSettingsView
-  /** Null: nobody is asked for one. */
+  /** Token that clients must present; null to require none. */
   readonly token?: string | null
 }
 
@@ -40,11 +40,11 @@ const headers = {
 
 export class DashboardServer {
   readonly mesh: SimulatedMesh
-  /** Queries whose answer was left by who asked. */
+  /** Number of queries whose client disconnected before the response. */
   cancelled = 0
-  /** New connections to the stream are broken off. */
+  /** While true, new connections to the event stream are reset. */
   isDown = false
-  /** With it the stream is answered, and nothing comes. */
+  /** While true, the event stream opens but sends no first state. */
   isSilent = false
   readonly #options: DashboardServerOptions
   readonly #streams = new Set<ServerResponse>()
@@ -73,22 +73,22 @@ export class DashboardServer {
     return this.#streams.size
   }
 
-  /** One second of the mesh. */
+  /** Advances the mesh by one second and sends its state. */
   tick(): void {
     this.mesh.advance()
-    this.tellState()
+    this.sendState()
   }
 
-  tellState(): void {
-    this.tell('state', this.mesh.state(Date.now()))
+  sendState(): void {
+    this.send('state', this.mesh.state(Date.now()))
   }
 
-  tell(kind: 'state' | 'mesh' | 'query' | 'alert', ...items: readonly unknown[]): void {
+  send(kind: 'state' | 'mesh' | 'query' | 'alert', ...items: readonly unknown[]): void {
     const text = items.map((data) => this.#text(kind, data)).join('')
     for (const stream of this.#streams) stream.write(text)
   }
 
-  /** As a node that is gone. */
+  /** Resets all event streams, as a crashed node would. */
   breakStreams(): void {
     for (const stream of this.#streams) stream.destroy()
   }
@@ -135,10 +135,6 @@ export class DashboardServer {
       case '/api/v1/slow-queries':
         return json(response, {
           queries: this.mesh.slowQueries(Date.now(), searchParams.get('database') ?? ''),
-        })
-      case '/api/v1/slow-queries':
-        return json(response, {
-          queries: (this.#options.queries ?? []).filter(({ isSlow }) => isSlow),
         })
       case '/api/v1/settings':
         return json(

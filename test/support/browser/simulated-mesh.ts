@@ -1,6 +1,6 @@
 /**
- * What a node would tell of a mesh of any size, second by second: from a seed, so that the same
- * mesh comes again.
+ * Simulates what a node reports about a mesh of any size, second by second. The same seed gives the
+ * same mesh.
  */
 import { createRandom, type Random } from '../../../src/base/core/random.ts'
 import { timeSteps } from '../../../src/base/core/time-steps.ts'
@@ -59,7 +59,7 @@ interface SimulatedMember {
 export interface SimulatedMeshOptions {
   readonly nodes: number
   readonly seed?: number
-  /** All of them healthy and idle enough. */
+  /** True to make no member fail or be overloaded. */
   readonly isCalm?: boolean
 }
 
@@ -87,14 +87,14 @@ export class SimulatedMesh {
     member.view = { ...member.view, ...change }
   }
 
-  /** From now on; what it tells of its queries is then of that. */
+  /** Overloads a member from now on; routes and queries reflect it. */
   overload(name: string, cpuPercent: number): void {
     const member = this.#members.find(({ view }) => view.name === name)
     if (member !== undefined) member.baseCpu = cpuPercent
     this.change(name, { cpuPercent, overloaded: true, status: 'degraded' })
   }
 
-  /** One second later. */
+  /** Advances the mesh by one second. */
   advance(): void {
     for (const member of this.#members) {
       const { view, baseMs, baseCpu } = member
@@ -136,7 +136,7 @@ export class SimulatedMesh {
     }
   }
 
-  /** As the node remembers itself. */
+  /** Returns the local node's recent load and rates. */
   history(atWallMs: number, minutes: number): LiveHistoryView {
     const cpuPercent = this.#members[0]?.baseCpu ?? 0
     return {
@@ -153,7 +153,7 @@ export class SimulatedMesh {
     }
   }
 
-  /** What the tables of the node have of a time: a line for each of a few members, with a gap. */
+  /** Returns the recorded history of a range: a line for each of a few members, with a gap. */
   recorded(
     metric: HistoryMetric,
     range: { readonly fromWallMs: number; readonly toWallMs: number },
@@ -290,7 +290,7 @@ export class SimulatedMesh {
     }
   }
 
-  /** What becomes of a read of the database, in the words of a node. */
+  /** Routes a read of the database, with the reason that a node would give. */
   route(database: string): {
     readonly decision: 'local' | 'forward'
     readonly to: LiveMemberView | null
@@ -330,7 +330,7 @@ export class SimulatedMesh {
     const hasPeers = this.members.some(({ isLocal, state }) => !isLocal && state === 'alive')
     const database = hasPeers && this.#random() < 0.4 ? 'crm' : 'shop'
     const { decision, to, reason } = this.route(database)
-    // Not always the nearest.
+    // Forward to other peers than the nearest, too.
     const peers = this.members.filter(({ isLocal, state }) => !isLocal && state === 'alive')
     const target =
       decision === 'forward' ? (peers[Math.floor(this.#random() ** 2 * peers.length)] ?? to) : to
@@ -384,7 +384,7 @@ export class SimulatedMesh {
       confirmedBy: [],
       probeMs: null,
       suspicionMs: null,
-      // The page reads no more of it.
+      // The page reads no other fields of the record.
       record: { peerId, name } as Extract<EventView, { record: unknown }>['record'],
     }
   }
@@ -452,7 +452,7 @@ export class SimulatedMesh {
     if (left !== undefined) left.view = { ...left.view, state: 'left', latencyMs: null }
   }
 
-  /** From the first to all, and of each to those of its site. */
+  /** Returns distances from the local node to all members, and between members of one site. */
   #distances(): LiveDistanceView[] {
     const [first, ...others] = this.#members
     if (first === undefined) return []

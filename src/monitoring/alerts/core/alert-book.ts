@@ -23,7 +23,7 @@ export interface Alert {
   readonly isDrill: boolean
   readonly severity: AlertSeverity
   readonly state: 'pending' | 'firing' | 'resolved'
-  /** Latest value; of a resolved alert, the last one. */
+  /** Latest value; a resolved alert keeps its last one. */
   readonly value: number
   readonly threshold: number
   /** Additional information; may be empty. */
@@ -36,16 +36,16 @@ export interface Alert {
 /** Measurement of one rule for one watched object. */
 export interface Signal {
   readonly rule: AlertRuleName
-  /** In the rule's unit, 1 or 0 for a state; null if unknown. */
+  /** Value in the rule's unit, or 1 or 0 for a state; null if unknown. */
   readonly value: number | null
-  /** Empty when omitted. */
+  /** The watched object; empty by default. */
   readonly subject?: string
   readonly detail?: string
-  /** Null when omitted. */
+  /** Name of the member to look at first; null by default. */
   readonly node?: string | null
   /** Conditions of a drill are kept apart, so that a drill never hides a real one. */
   readonly isDrill?: boolean
-  /** Start of the condition, where it is older than the first signal. */
+  /** Start of the condition, if it began before the first signal. */
   readonly sinceMs?: number
 }
 
@@ -53,7 +53,7 @@ export type AlertEffect = { readonly kind: 'fired' | 'resolved'; readonly alert:
 
 /** Maximum number of conditions over all rules; not reached in a healthy mesh. */
 const openMax = 1_000
-/** Resolved alerts kept, the latest ones. */
+/** Maximum number of resolved alerts; the oldest are dropped. */
 const resolvedMax = 100
 const resolvedForMs = 3_600_000
 const resolveDelayMsMax = 60_000
@@ -78,7 +78,7 @@ export class AlertBook {
     this.#rules = rules
   }
 
-  /** Applies to open conditions, too. Those of a rule that is off end with the next signals. */
+  /** Changes open conditions, too. Conditions of a disabled rule end at the next evaluation. */
   changeRules(rules: Readonly<Record<AlertRuleName, AlertRuleSettings>>): void {
     this.#rules = rules
     for (const open of this.#open.values()) {
@@ -94,7 +94,7 @@ export class AlertBook {
     return [...open, ...this.#resolved].sort((one, other) => changedAtMs(other) - changedAtMs(one))
   }
 
-  /** When the next pending alert fires, unless its condition ends; null if none is pending. */
+  /** Returns when the next pending alert is due to fire; null if none is pending. */
   nextDeadlineMs(): number | null {
     const dueMs = [...this.#open.values()]
       .filter(({ firedAtMs }) => firedAtMs === null)

@@ -1,11 +1,11 @@
-/** Sentences about alerts, for people who read nothing else. */
+/** Summaries of alerts. Each must make sense alone, because a receiver may show nothing else. */
 import type { Alert } from './alert-book.ts'
 import { ALERT_RULES } from './rules.ts'
 
-/** Tells what is wrong, on which node, and what to do; of a resolved alert, what has ended. */
+/** Says what is wrong, on which node, and what to do; for a resolved alert, what has ended. */
 export function summaryOf(alert: Alert): string {
-  const told = alert.state === 'resolved' ? describeEnd(alert) : describe(alert)
-  return alert.isDrill ? `Fire drill: ${told}` : told
+  const text = alert.state === 'resolved' ? describeEnd(alert) : describe(alert)
+  return alert.isDrill ? `Fire drill: ${text}` : text
 }
 
 function describe({ rule, subject, node, value, threshold, detail }: Alert): string {

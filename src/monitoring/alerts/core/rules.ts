@@ -5,8 +5,8 @@ export type AlertSeverity = 'warning' | 'critical'
 
 interface RuleSpec {
   /**
-   * `node`: a node judges itself and its own paths. `mesh`: every member sees the same, so one of
-   * them pages for all.
+   * `node`: each node checks itself and its own network paths. `mesh`: every member sees the same,
+   * so one of them pages for all.
    */
   readonly scope: 'node' | 'mesh'
   readonly severity: AlertSeverity
@@ -19,7 +19,9 @@ interface RuleSpec {
   /** Minimum duration before the alert fires. */
   readonly forMs: number
   readonly title: string
-  /** Sentences without the full stop, where the title does not make a good one. */
+  /**
+   * Custom summaries without the full stop, for rules whose title does not make a good sentence.
+   */
   readonly fired?: (subject: string) => string
   readonly resolved?: (subject: string) => string
   readonly remedy: string
@@ -27,7 +29,7 @@ interface RuleSpec {
 
 const minuteMs = 60_000
 
-/** A state of the whole mesh that somebody must end. */
+/** Defaults for outages that concern the whole mesh and need an operator. */
 const OUTAGE = {
   scope: 'mesh',
   severity: 'critical',
@@ -134,7 +136,7 @@ const SPECS = {
     forMs: 0,
     title: 'Disk',
     remedy:
-      'The tables in the data folder cannot be written. Free disk space or make the folder writable; the node keeps running without them.',
+      'The history in the data folder cannot be written. Free disk space or make the folder writable; the node keeps running without it.',
   },
   clock: {
     scope: 'node',
@@ -234,7 +236,7 @@ export const ALERT_RULE_NAMES = Object.keys(SPECS) as AlertRuleName[]
 /** Settings of a rule that users can change. */
 export interface AlertRuleSettings {
   readonly enabled: boolean
-  /** In the rule's unit; 0 for a `state`. */
+  /** Threshold in the rule's unit; 0 for a `state`. */
   readonly above: number
   readonly forMs: number
   readonly severity: AlertSeverity

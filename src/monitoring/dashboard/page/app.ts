@@ -10,7 +10,7 @@ import {
   databasesCame,
   eventsCame,
   liveStateCame,
-  membersToldOf,
+  memberStatesReported,
   pastCame,
   QUERIES_MAX,
   queriesCame,
@@ -32,7 +32,7 @@ import { createLayoutView } from './views/layout-view.ts'
 import { createMapView } from './views/map-view.ts'
 import { createNodesView } from './views/nodes-view.ts'
 import { createNoticesView } from './views/notices-view.ts'
-import { createPlaceView } from './views/pages/page-view.ts'
+import { createPageView } from './views/pages/page-view.ts'
 import { createQueriesView } from './views/queries-view.ts'
 import { createQueryView } from './views/query-view.ts'
 import { createSignIn } from './views/sign-in.ts'
@@ -47,7 +47,7 @@ const openNode = (name: string): void => {
 }
 const store = new Store([
   createLayoutView(),
-  createPlaceView(),
+  createPageView(),
   createTabView(),
   createHeaderView(),
   createNoticesView({ retryNow }),
@@ -73,22 +73,22 @@ const stream = new LiveStream({
   events: ({ state, mesh, query, alert }) => {
     if (mesh.length > 0) {
       store.change(eventsCame(mesh))
-      store.change(membersToldOf(mesh))
+      store.change(memberStatesReported(mesh))
     }
     if (query.length > 0) queries.add(query)
     if (alert.length > 0) store.change(alertsCame(alert))
     for (const live of state) history.add(live)
     const latest = state.at(-1)
     if (latest === undefined) return
-    // Both in one frame: painting is what a page full of figures costs most.
-    queries.handOn()
+    // Draw queries and state in one frame, because painting is this page's largest cost.
+    queries.flush()
     store.change(liveStateCame(latest))
   },
   connection: (connection) => store.change(connectionChanged(connection)),
   connected: () => void loadPast(),
 })
 
-/** Loads what happened before the stream began. The page works without any part that fails. */
+/** Loads what happened before the stream began. The page still works if a request fails. */
 async function loadPast(): Promise<void> {
   await Promise.allSettled([
     getList<QueryRecord>('/api/v1/routes?limit=50', 'queries').then((queries) =>

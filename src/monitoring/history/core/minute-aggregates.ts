@@ -6,7 +6,7 @@
 
 const MINUTE_MS = 60_000
 /** Samples per minute for percentiles; count, mean and extremes use all samples. */
-const SAMPLES_KEPT_MAX = 1_024
+const PERCENTILE_SAMPLES_MAX = 1_024
 
 export interface MinuteAggregate {
   readonly key: string
@@ -30,7 +30,7 @@ export interface AggregateFigures {
 }
 
 interface Samples {
-  readonly kept: number[]
+  readonly values: number[]
   count: number
   lost: number
   sum: number
@@ -68,7 +68,7 @@ export class MinuteAggregates {
     samples.sum += value
     samples.min = Math.min(samples.min, value)
     samples.max = Math.max(samples.max, value)
-    if (samples.kept.length < SAMPLES_KEPT_MAX) samples.kept.push(value)
+    if (samples.values.length < PERCENTILE_SAMPLES_MAX) samples.values.push(value)
     return ended
   }
 
@@ -96,15 +96,15 @@ export class MinuteAggregates {
       this.#refused++
       return null
     }
-    const samples = { kept: [], count: 0, lost: 0, sum: 0, min: Infinity, max: -Infinity }
+    const samples = { values: [], count: 0, lost: 0, sum: 0, min: Infinity, max: -Infinity }
     this.#samples.set(key, samples)
     return samples
   }
 }
 
-function figuresOf({ kept, count, sum, min, max }: Samples): AggregateFigures | null {
+function figuresOf({ values, count, sum, min, max }: Samples): AggregateFigures | null {
   if (count === 0) return null
-  kept.sort((a, b) => a - b)
-  const rank = (ratio: number): number => kept[Math.ceil(ratio * kept.length) - 1] as number
+  values.sort((a, b) => a - b)
+  const rank = (ratio: number): number => values[Math.ceil(ratio * values.length) - 1] as number
   return { min, mean: sum / count, max, p50: rank(0.5), p99: rank(0.99) }
 }

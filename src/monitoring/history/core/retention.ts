@@ -10,7 +10,7 @@ export const DAY_MS = 86_400_000
 /** Share of `bytesMax` at which an open file is closed, so that it can never take all the room. */
 const PART_SHARE = 1 / 8
 const PART_BYTES_MIN = 64 * 1024
-/** Most that the engine sorts in memory when it packs a part. */
+/** Maximum size of a part, which the engine sorts in memory to pack it. */
 const PART_BYTES_MAX = 64 * 1024 * 1024
 /** Maximum number of days deleted at once for their age. */
 const EXPIRED_DAYS_MAX = 2
@@ -30,7 +30,7 @@ export interface HistoryFile {
 export interface RetentionLimits {
   readonly rawRetentionMs: number
   readonly aggregateRetentionMs: number
-  /** Maximum size of all tables together. */
+  /** Maximum size of the whole history. */
   readonly bytesMax: number
 }
 
@@ -45,7 +45,10 @@ export function isPartFull(
   return bytes >= Math.min(PART_BYTES_MAX, Math.max(PART_BYTES_MIN, bytesMax * PART_SHARE))
 }
 
-/** `bytesElsewhere`: size of tables outside the history. `isClockTrusted`: see WallClockTrust. */
+/**
+ * `bytesElsewhere`: size of the recorded files that are not in `files`. `isClockTrusted`: see
+ * WallClockTrust.
+ */
 export function filesToDrop(
   wallMs: number,
   files: readonly HistoryFile[],

@@ -11,13 +11,13 @@ import { DAY_MS, dayOf } from './retention.ts'
 
 export const CLOCK_STEP_MS = 3_600_000
 export const CLOCK_DOUBT_MS = DAY_MS
-/** Maximum gap between the newest file of an earlier process and today without doubt. */
+/** The clock is doubted if the newest file of an earlier run is more days old than this. */
 const DAYS_AWAY_MAX = 2
 
 export type ClockEffect = { readonly kind: 'clock-doubted'; readonly stepMs: number }
 
 export class WallClockTrust {
-  /** Wall less monotonic time since the last step, so that many small steps add up. */
+  /** Wall time minus monotonic time at the last step, so that many small steps add up. */
   #offsetMs: number | null = null
   #doubtedUntilMs = -Infinity
 
@@ -33,7 +33,7 @@ export class WallClockTrust {
     return this.#doubt(nowMs, wallMs - nowMs - before)
   }
 
-  /** Files of an earlier process. After a long gap the clock may have been set meanwhile. */
+  /** Checks the files of earlier runs: a long gap may mean that the clock was set meanwhile. */
   handleFilesFound(
     nowMs: number,
     { wallMs, days }: { readonly wallMs: number; readonly days: readonly number[] },

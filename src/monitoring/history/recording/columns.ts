@@ -1,4 +1,6 @@
-/** The CSV tables in the data folder: their files and columns. The SQL tables use the same list. */
+import { sqlString } from '../../../sql/quoting.ts'
+
+/** The files and columns of the history in the data folder. The mesh tables use the same list. */
 export type TableName = 'latency' | 'load' | 'p2p'
 
 /** `type` is the name of a DuckDB type. */
@@ -14,7 +16,7 @@ export interface TableFiles {
   readonly aggregates: readonly FileColumn[]
 }
 
-/** Relative to the data folder. */
+/** Paths relative to the data folder. */
 export const HISTORY_FOLDER = 'history'
 export const NODES_FILE = 'nodes.csv'
 
@@ -71,4 +73,12 @@ export const NODES_COLUMNS = [
 
 export function columnNames(columns: readonly FileColumn[]): string[] {
   return columns.map(({ name }) => name)
+}
+
+/**
+ * Reads a CSV table in DuckDB, in the format in which it is written. Incomplete lines of a
+ * concurrent write are skipped.
+ */
+export function csvSource(path: string, columns: readonly FileColumn[]): string {
+  return `read_csv(${sqlString(path)}, auto_detect = false, delim = ',', quote = '"', escape = '"', new_line = '\\n', header = true, ignore_errors = true, columns = {${columns.map(({ name, type }) => `${sqlString(name)}: ${sqlString(type)}`).join(', ')}})`
 }

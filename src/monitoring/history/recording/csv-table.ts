@@ -117,7 +117,7 @@ export class CsvTable {
     }
   }
 
-  /** Null when nothing needed a repair. */
+  /** Repairs the file; returns null if it was intact. */
   async #heal(): Promise<HealedTable | null> {
     const bytesCut = await this.#cutTornLine()
     const header = await this.#mendHeader()
@@ -187,14 +187,14 @@ export class CsvTable {
   }
 }
 
-/** Null when the text is not CSV. */
+/** Parses the first two rows; returns null if the text is not CSV. */
 async function firstLines(text: string): Promise<string[][] | null> {
-  // Needed for existing files only.
+  // Load the parser lazily: only existing files need it.
   const { parse } = await import('csv-parse/sync')
   try {
     return parse(text, { to: 2, relax_column_count: true })
   } catch {
-    return null // Whatever it is, it is none of ours.
+    return null // A node did not write this file.
   }
 }
 

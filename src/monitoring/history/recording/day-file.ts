@@ -63,7 +63,7 @@ export class DayFile {
     if (this.#day === null) return
     const isOver = day > this.#day
     if (!isOver && !isPartFull(this.#bytes, this.#deps)) return
-    if (this.#deps.resolution === 'raw' || !isOver) await this.#moveOn(this.#day)
+    if (this.#deps.resolution === 'raw' || !isOver) await this.#rotate(this.#day)
     this.#day = null
     this.#bytes = 0
     this.#ended++
@@ -80,7 +80,7 @@ export class DayFile {
     const { bytes, healed } = await this.#file.append(lines)
     this.#day ??= day
     this.#bytes = bytes
-    this.#note(healed)
+    this.#logRepair(healed)
   }
 
   async #open(today: number): Promise<void> {
@@ -94,7 +94,7 @@ export class DayFile {
     const day = Math.max(...days)
     const file = this.#fileOf(day)
     const { row, bytes, healed } = await file.firstRow()
-    this.#note(healed)
+    this.#logRepair(healed)
     if (row === null) return
     const wallMs = Date.parse(row[this.#columns.indexOf('timestamp')] ?? '')
     this.#file = file
@@ -102,7 +102,7 @@ export class DayFile {
     this.#day = this.#deps.resolution === '1m' || Number.isNaN(wallMs) ? day : dayOf(wallMs)
   }
 
-  async #moveOn(day: number): Promise<void> {
+  async #rotate(day: number): Promise<void> {
     const { table, resolution, dataDir, files } = this.#deps
     const parts = (await this.#history()).filter((name) => name.day === day).map(({ part }) => part)
     // The current file of aggregates has the name of part 1.
@@ -135,7 +135,7 @@ export class DayFile {
     return new CsvTable(join(dataDir, path), this.#columns, files)
   }
 
-  #note(healed: HealedTable | null): void {
+  #logRepair(healed: HealedTable | null): void {
     if (healed === null) return
     const { table, resolution, log } = this.#deps
     const header = {
@@ -145,7 +145,7 @@ export class DayFile {
     }[healed.header]
     log.warn(
       { table, resolution, ...healed },
-      `repaired the table ${table}: removed ${healed.bytesCut} bytes of an incomplete last line.${header}`,
+      `repaired the history of ${table}: removed ${healed.bytesCut} bytes of an incomplete last line.${header}`,
     )
   }
 }

@@ -1,5 +1,5 @@
 /** Tracks whether the history can be written, and when to try again after an error. */
-import { MeshError } from '../../../base/errors.ts'
+import { MeshError, toError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 
 export interface Problem {
@@ -50,14 +50,14 @@ export class DiskHealth {
     const [first] = failures
     if (first === undefined) {
       if (this.#problem !== null)
-        this.#log.info({ problem: this.#problem }, 'the tables can be written again')
+        this.#log.info({ problem: this.#problem }, 'the history can be written again')
       this.#problem = null
       return
     }
     this.#retryAtMs = nowMs + RETRY_MS
-    const { code: errno = '', message: text } = ofTheFileSystem(first)
+    const { code: errno = '', message: text } = fileSystemError(first)
     const code = CODES[errno] ?? 'unwritable'
-    const message = `The tables cannot be written: ${text}. The node keeps running and retries each minute.`
+    const message = `The history cannot be written: ${text}. The node keeps running and retries each minute.`
     if (this.#problem?.code === code) return
     this.#problem = { code, message, sinceWallMs: wallMs }
     this.#log.warn({ err: first, code }, message)
@@ -65,7 +65,7 @@ export class DiskHealth {
 }
 
 /** The original error behind a MeshError. */
-function ofTheFileSystem(error: unknown): NodeJS.ErrnoException {
+function fileSystemError(error: unknown): NodeJS.ErrnoException {
   if (error instanceof MeshError && error.cause instanceof Error) return error.cause
-  return error instanceof Error ? error : new Error(String(error))
+  return toError(error)
 }

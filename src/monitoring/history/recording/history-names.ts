@@ -11,7 +11,7 @@ export interface HistoryName {
   readonly day: number
   /** Counts from 1. */
   readonly part: number
-  /** Parquet. Absent for CSV. */
+  /** True for a Parquet file; absent for CSV. */
   readonly isPacked?: true
 }
 
@@ -23,7 +23,7 @@ export function historyName({ table, resolution, day, part, isPacked }: HistoryN
   return `${table}-${resolution === '1m' ? '1m-' : ''}${dayText(day)}${part === 1 ? '' : `.${part}`}.${isPacked ? 'parquet' : 'csv'}`
 }
 
-/** Null for the name of any other file. */
+/** Returns null unless the name is that of a history file. */
 export function readHistoryName(name: string): HistoryName | null {
   const [, table, aggregate, date, part = '1', format] = form.exec(name) ?? []
   if (table === undefined || date === undefined) return null

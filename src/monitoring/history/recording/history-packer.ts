@@ -10,8 +10,7 @@ import { dayOf } from '../core/retention.ts'
 import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
 import type { Clock } from '../../../base/clock.ts'
 import type { Log } from '../../../base/log.ts'
-import { figures, HISTORY_FOLDER, TABLE_FILES } from './columns.ts'
-import { csvSource } from './csv-source.ts'
+import { figures, HISTORY_FOLDER, TABLE_FILES, csvSource } from './columns.ts'
 import { type HistoryName, historyName, readHistoryName } from './history-names.ts'
 
 export interface HistoryPackerDeps {
@@ -23,7 +22,9 @@ export interface HistoryPackerDeps {
   readonly files?: TableFileSystem
 }
 
-/** Days whose minutes of latency a starting node reads, which it does from CSV only. */
+/**
+ * Days of latency aggregates that stay CSV, because a starting node restores them from CSV only.
+ */
 const LATENCY_DAYS = 2
 const SORTED_BY = {
   latency: ['peer_id', 'timestamp'],
@@ -73,12 +74,12 @@ export class HistoryPacker {
       ignoreMissing(error)
       return []
     })
-    const firstKept = dayOf(clock.wallMs()) - LATENCY_DAYS + 1
+    const firstUnpacked = dayOf(clock.wallMs()) - LATENCY_DAYS + 1
     return names
       .flatMap((name) => {
         const read = readHistoryName(name)
         const isNeeded =
-          read?.table === 'latency' && read.resolution === '1m' && read.day >= firstKept
+          read?.table === 'latency' && read.resolution === '1m' && read.day >= firstUnpacked
         return read === null || read.isPacked || isNeeded || openNames.has(name)
           ? []
           : [{ name, day: read.day }]
@@ -150,11 +151,7 @@ export class HistoryPacker {
   }
 }
 
-export function packingStatement(
-  { table, resolution }: HistoryName,
-  from: string,
-  to: string,
-): string {
+function packingStatement({ table, resolution }: HistoryName, from: string, to: string): string {
   const columns = TABLE_FILES[table][resolution === 'raw' ? 'raw' : 'aggregates']
   const isShortened = table === 'p2p' && resolution === '1m'
   const selected = columns.map(({ name }) =>

@@ -8,30 +8,30 @@ import type { Log } from '../../../base/log.ts'
 import { HISTORY_FOLDER } from './columns.ts'
 import { readHistoryName } from './history-names.ts'
 
-export interface HistoryKeeperDeps {
+export interface HistoryPrunerDeps {
   readonly dataDir: string
   readonly limits: RetentionLimits
   readonly files: TableFileSystem
   readonly log: Log
 }
 
-export class HistoryKeeper {
-  readonly #deps: HistoryKeeperDeps
+export class HistoryPruner {
+  readonly #deps: HistoryPrunerDeps
   readonly #trust = new WallClockTrust()
   #isFirst = true
   #closedBytes = 0
 
-  constructor(deps: HistoryKeeperDeps) {
+  constructor(deps: HistoryPrunerDeps) {
     this.#deps = deps
   }
 
-  /** Size of the finished history files, as of the last `keep`. */
+  /** Size of the finished history files, as of the last `prune`. */
   get closedBytes(): number {
     return this.#closedBytes
   }
 
   /** @throws the error of the file system */
-  async keep(
+  async prune(
     { nowMs, wallMs }: { readonly nowMs: number; readonly wallMs: number },
     {
       openNames,
@@ -67,7 +67,7 @@ export class HistoryKeeper {
     if (dropped.length > 0)
       log.info(
         { files: dropped.map(({ name }) => name) },
-        `deleted ${dropped.length} history files that were too old or exceeded the size limit of the tables`,
+        `deleted ${dropped.length} history files that were too old or exceeded tables.sizeMax`,
       )
   }
 

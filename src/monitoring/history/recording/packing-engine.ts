@@ -5,7 +5,7 @@ import type { NodeInspection } from '../../inspection.ts'
 import { HISTORY_FOLDER } from './columns.ts'
 import { HistoryPacker } from './history-packer.ts'
 
-/** Not a valid name of a user's database. */
+/** Users cannot give a database this name, so it never conflicts. */
 const DATABASE = 'reedbase history'
 /** Enough to sort the largest file of the history. */
 const MEMORY_BYTES_MAX = 512 * 2 ** 20
@@ -25,7 +25,7 @@ export function createHistoryPacker({
       database: DATABASE,
       role: 'replica',
       isReadOnly: true,
-      // Gets a process of its own.
+      // An infinite size gives the engine a process of its own.
       bytes: Infinity,
       options: () => ({
         database: DATABASE,

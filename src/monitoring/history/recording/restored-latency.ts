@@ -14,8 +14,8 @@ import type { EarlierMinute } from '../../../mesh/latency/latency-service.ts'
 import { columnNames, HISTORY_FOLDER, TABLE_FILES } from './columns.ts'
 import { readHistoryName } from './history-names.ts'
 
-/** One day of 250 peers. If there is more, the latest rows are read. */
-export const RESTORED_BYTES_MAX = 32 << 20
+/** Read limit, enough for one day of 250 peers. Beyond it, only the latest rows are read. */
+const RESTORED_BYTES_MAX = 32 << 20
 const BLOCK_BYTES = 64 << 10
 /** Longer lines are skipped. */
 const LINE_BYTES_MAX = 1 << 10
@@ -39,7 +39,7 @@ export interface RestoredLatencyDeps {
   readonly bytesMax?: number
 }
 
-interface KeptFile {
+interface LatencyFile {
   readonly path: string
   /** Size at the start of the node; later rows belong to this run. */
   readonly bytes: number
@@ -55,7 +55,7 @@ export async function restoreLatency({
   onClose('latency of earlier runs', () => stop.abort())
   let bytesLeft = bytesMax
   try {
-    for (const { path, bytes } of await keptFiles(join(dataDir, HISTORY_FOLDER), {
+    for (const { path, bytes } of await latencyFiles(join(dataDir, HISTORY_FOLDER), {
       firstDay: dayOf(clock.wallMs() - HISTORY_MS_MAX),
       files,
     })) {
@@ -82,11 +82,11 @@ export async function restoreLatency({
   }
 }
 
-/** Latest file first. */
-async function keptFiles(
+/** Lists the CSV files of latency aggregates from `firstDay` on, latest first. */
+async function latencyFiles(
   folder: string,
   { firstDay, files }: { readonly firstDay: number; readonly files: TableFileSystem },
-): Promise<KeptFile[]> {
+): Promise<LatencyFile[]> {
   let names: string[]
   try {
     names = await files.readdir(folder)
@@ -111,7 +111,7 @@ async function keptFiles(
   )
 }
 
-/** 0 for a file that was deleted meanwhile. */
+/** Returns 0 for a file that was deleted meanwhile. */
 async function sizeOf(path: string, files: TableFileSystem): Promise<number> {
   try {
     return (await files.stat(path)).size
@@ -160,7 +160,7 @@ async function* wholeLines(
   }
 }
 
-/** Skips lines that are no rows, such as the header. */
+/** Skips lines that are not rows, such as the header. */
 async function minutesOf(text: string): Promise<EarlierMinute[]> {
   const { parse } = await import('csv-parse/sync')
   const rows: string[][] = parse(text, {

@@ -1,6 +1,6 @@
 /**
- * Keeps slow queries over restarts: a line of JSON for each, in a file that becomes the earlier one
- * when it is full. Slow queries are few, and a disk that fails costs only them.
+ * Records slow queries across restarts, one line of JSON each, in a file that is rotated when it is
+ * full. Slow queries are few, and a failing disk loses only their records.
  */
 import { join } from 'node:path'
 import { type TableFileSystem, tableFileSystem } from './csv-table.ts'
@@ -9,9 +9,9 @@ import type { NodeInspection } from '../../inspection.ts'
 import { SLOW_QUERIES_MAX } from '../../../queries/log/slow-queries.ts'
 import type { SlowQueryView } from '../../../queries/log/views.ts'
 
-/** Relative to the data folder. */
+/** Paths relative to the data folder. */
 export const SLOW_QUERIES_FILE = 'slow-queries.jsonl'
-export const EARLIER_SLOW_QUERIES_FILE = 'slow-queries.1.jsonl'
+const EARLIER_SLOW_QUERIES_FILE = 'slow-queries.1.jsonl'
 /** Both files together hold at least the queries that a node shows. */
 export const FILE_BYTES_MAX = 8 << 20
 /** Lines that wait for a slow disk; further ones are dropped. */
@@ -27,7 +27,7 @@ export interface SlowQueryFileDeps {
 }
 
 /** Restores the queries of earlier runs and appends those of this one. Never rejects. */
-export async function keepSlowQueries({
+export async function recordSlowQueries({
   inspection: { dataDir, log, observe, onClose, restoreSlowQueries },
   files = tableFileSystem,
   bytesMax = FILE_BYTES_MAX,

@@ -17,7 +17,7 @@ import type { MetricSample, MetricsSource } from '../../../base/metrics/exporter
 import { NODES_FILE, TABLE_FILES, type TableName } from './columns.ts'
 import { DayFile } from './day-file.ts'
 import { DiskHealth, type RecordingState } from './disk-health.ts'
-import { HistoryKeeper } from './history-pruner.ts'
+import { HistoryPruner } from './history-pruner.ts'
 import type { HistoryPacker } from './history-packer.ts'
 import { nodesTable } from './nodes-table.ts'
 import {
@@ -59,10 +59,10 @@ export interface RecordingDeps {
   readonly packer?: Pick<HistoryPacker, 'pack'>
 }
 
-/** A SIGKILL loses the samples of this time. A shorter one costs idle nodes more CPU. */
-export const FLUSH_INTERVAL_MS = 15_000
+/** A SIGKILL loses the samples of one interval. A shorter interval costs idle nodes more CPU. */
+const FLUSH_INTERVAL_MS = 15_000
 /** Time between two checks of the file sizes; in between they are estimated. */
-const KEEP_INTERVAL_MS = 600_000
+const PRUNE_INTERVAL_MS = 600_000
 /** Maximum time for the last write when the node stops. */
 const CLOSE_TIMEOUT_MS = 2_000
 const HUNG_AFTER_MS = 30_000
@@ -83,7 +83,7 @@ type AnyWriter = Pick<TableWriter<TableRow>, 'file' | 'written' | 'dropped' | 'w
 class Recorder implements Recording {
   readonly #deps: RecordingDeps
   readonly #health: DiskHealth
-  readonly #keeper: HistoryKeeper
+  readonly #pruner: HistoryPruner
   readonly #thinning = new LatencyThinning()
   readonly #changes = new MetricChanges({ seriesMax: SERIES_MAX })
   readonly #aggregates: Readonly<Record<TableName, MinuteAggregates>> = {
@@ -102,8 +102,8 @@ class Recorder implements Recording {
   #waiting: Promise<void> | null = null
   #writeStartedMs: number | null = null
   #writeStartedWallMs = 0
-  #nextKeepMs = 0
-  #keptAfterEnded = 0
+  #nextPruneMs = 0
+  #endedAtLastPrune = 0
   #nodesAtMs = -Infinity
   #nodesBytes = 0
   #isFirst = true
@@ -122,7 +122,7 @@ class Recorder implements Recording {
       files = tableFileSystem,
     } = deps
     this.#health = new DiskHealth(log)
-    this.#keeper = new HistoryKeeper({ dataDir, limits, files, log })
+    this.#pruner = new HistoryPruner({ dataDir, limits, files, log })
     const writer = <Row extends TableRow>(
       table: TableName,
       resolution: TableResolution,
@@ -146,7 +146,7 @@ class Recorder implements Recording {
   }
 
   get bytes(): number {
-    return this.#keeper.closedBytes + this.#openBytes()
+    return this.#pruner.closedBytes + this.#openBytes()
   }
 
   get counters(): RecordingCounters {
@@ -171,7 +171,7 @@ class Recorder implements Recording {
       return this.#health.problem
     return {
       code: 'unwritable',
-      message: `A write to the tables has taken more than ${HUNG_AFTER_MS / 1000} s. The node keeps running.`,
+      message: `A write to the history has taken more than ${HUNG_AFTER_MS / 1000} s. The node keeps running.`,
       sinceWallMs: this.#writeStartedWallMs,
     }
   }
@@ -197,7 +197,7 @@ class Recorder implements Recording {
     this.#every('flush', FLUSH_INTERVAL_MS, () => this.flush())
     if (metrics !== undefined)
       this.#every('metrics', options.tables.metricsIntervalMs, () => this.#sample(metrics))
-    onClose('tables', async () => {
+    onClose('history', async () => {
       stopObserving()
       this.#isEnded = true
       for (const timer of this.#timers.values()) timer.cancel()
@@ -292,7 +292,7 @@ class Recorder implements Recording {
       this.#push(table, this.#aggregates[table].takeEnded(clock.wallMs()))
     if (this.#latency.pending > 0 || this.#areNodesDue()) await attempt(() => this.#readMembers())
     for (const writer of this.#writers) await attempt(() => writer.write(clock.wallMs()))
-    if (this.#isCleanupDue()) await attempt(() => this.#keep())
+    if (this.#isPruneDue()) await attempt(() => this.#prune())
     this.#writeStartedMs = null
     this.#health.handleAttempt(failures, { nowMs: clock.nowMs(), wallMs: clock.wallMs() })
   }
@@ -316,12 +316,12 @@ class Recorder implements Recording {
   }
 
   /** True at intervals, if the history is too large, and after a file moved into the history. */
-  #isCleanupDue(): boolean {
+  #isPruneDue(): boolean {
     const { clock, options } = this.#deps.inspection
     return (
-      clock.nowMs() >= this.#nextKeepMs ||
+      clock.nowMs() >= this.#nextPruneMs ||
       this.bytes > options.tables.bytesMax ||
-      this.#endedFiles() !== this.#keptAfterEnded
+      this.#endedFiles() !== this.#endedAtLastPrune
     )
   }
 
@@ -329,22 +329,22 @@ class Recorder implements Recording {
     return this.#writers.reduce((sum, { file }) => sum + file.ended, 0)
   }
 
-  async #keep(): Promise<void> {
+  async #prune(): Promise<void> {
     const { clock, dataDir } = this.#deps.inspection
-    this.#nextKeepMs = clock.nowMs() + KEEP_INTERVAL_MS
-    this.#keptAfterEnded = this.#endedFiles()
+    this.#nextPruneMs = clock.nowMs() + PRUNE_INTERVAL_MS
+    this.#endedAtLastPrune = this.#endedFiles()
     const openNames = new Set(
       this.#writers.flatMap(({ file: { historyName } }) =>
         historyName === null ? [] : [historyName],
       ),
     )
-    await this.#keeper.keep(
+    await this.#pruner.prune(
       { nowMs: clock.nowMs(), wallMs: clock.wallMs() },
       { openNames, openBytes: this.#openBytes() },
     )
     // Runs in the background. Packed files have other sizes, so look at them with the next write.
     void this.#deps.packer?.pack(openNames).then((packed) => {
-      if (packed > 0) this.#nextKeepMs = 0
+      if (packed > 0) this.#nextPruneMs = 0
     })
     if (!this.#isFirst) return
     this.#isFirst = false

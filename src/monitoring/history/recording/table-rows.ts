@@ -1,4 +1,4 @@
-/** The rows of the tables and their conversion to cells. */
+/** The rows of the history and their conversion to cells. */
 import type { AggregateFigures, MinuteAggregate } from '../core/minute-aggregates.ts'
 import { percent, roundedMs, timestampText } from './nodes-table.ts'
 import type { Cell, TableRow } from './table-writer.ts'

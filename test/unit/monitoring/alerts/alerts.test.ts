@@ -62,7 +62,7 @@ describe('Alerts', () => {
   it('report two DuckDB primaries at once, until one is gone', async () => {
     const { inspection, figures, listeners, clock } = inspected()
     const alerts = new Alerts({ inspection, ...plain })
-    const tell = (type: 'member-joined' | 'member-failed'): void => {
+    const publish = (type: 'member-joined' | 'member-failed'): void => {
       listeners.tell((listener) => listener.handleEvent?.({ type } as never))
       clock.advance(1_000)
     }
@@ -73,10 +73,10 @@ describe('Alerts', () => {
       databases: [{ name: 'w', role: 'primary', engine: 'duckdb' }],
     })
     figures.peers = [primary('w1')]
-    tell('member-joined')
+    publish('member-joined')
     expect(alerts.list()).toEqual([])
     figures.peers = [primary('w2'), primary('w1')]
-    tell('member-joined')
+    publish('member-joined')
     expect(alerts.list()).toMatchObject([
       {
         rule: 'primaries',
@@ -89,7 +89,7 @@ describe('Alerts', () => {
       },
     ])
     figures.peers = [primary('w1'), primary('w2', 'failed')]
-    tell('member-failed')
+    publish('member-failed')
     expect(alerts.list().find(({ rule }) => rule === 'primaries')?.state).toBe('resolved')
     await alerts.stop()
   })
@@ -184,7 +184,7 @@ describe('Alerts', () => {
     await alerts.stop()
   })
 
-  it('tell of a member that fails after the time for a restart, with what it was needed for', async () => {
+  it('report a member that stays failed beyond a restart, and the databases that it served', async () => {
     const { inspection, figures, listeners, clock } = inspected()
     const alerts = new Alerts({ inspection, ...plain })
     clock.advance(3_000)

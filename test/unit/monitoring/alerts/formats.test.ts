@@ -82,7 +82,7 @@ describe('requestOf', () => {
     expect(requestOf(receiver, notice([alert, resolved], 'n3')).body).toBe(request.body)
   })
 
-  it('tells apart nodes that judge themselves', () => {
+  it('labels alerts about a single node with its name', () => {
     const receiver = { format: 'alertmanager', url: 'http://am.test' } as const
     const cpu = { ...alert, rule: 'cpu', subject: '', node: 'n1' }
     expect(bodyOf(requestOf(receiver, notice([cpu])))).toMatchObject([

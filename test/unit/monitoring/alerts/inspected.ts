@@ -1,4 +1,4 @@
-/** As much of a node's inspection as alerts look at, with figures that a test sets. */
+/** The part of a node's inspection that alerts read, with figures that a test sets. */
 import { Listeners } from '../../../../src/base/listeners.ts'
 import type { NodeInspection, NodeListener } from '../../../../src/monitoring/inspection.ts'
 import { parseNodeOptions } from '../../../../src/node/config/options.ts'
@@ -24,7 +24,7 @@ export interface Peer {
   }>
 }
 
-/** Parts of a node that has neither history nor certificates. */
+/** Signal sources of a node that has neither history nor certificates. */
 export const plain = { recording: null, certificates: () => [] } as const
 
 export function inspected(settings: object = {}) {

@@ -41,7 +41,7 @@ function database(...copies: readonly string[]): DatabaseView {
   }
 }
 
-function told(
+function reported(
   members: readonly MemberView[],
   databases: readonly DatabaseView[],
   partition: MeshFacts['partition'] = null,
@@ -58,63 +58,63 @@ const usedFrom = (name: string) =>
   }) as never
 
 describe('meshSignals', () => {
-  it('tells which nodes agree through different groups', () => {
+  it('reports which nodes agree through different groups', () => {
     const agreeing = (name: string, coordination?: string, state: MemberView['state'] = 'alive') =>
       member(name, state, [], { record: { databases: [], coordination } as never })
     const one = [agreeing('a', 'b957b2ab'), agreeing('b', 'b957b2ab'), agreeing('c')]
-    expect(told(one, [])).toEqual([])
-    expect(told([...one, agreeing('d', 'etcd', 'left')], [])).toEqual([])
-    expect(told([...one, agreeing('d', 'etcd')], [])).toEqual([
+    expect(reported(one, [])).toEqual([])
+    expect(reported([...one, agreeing('d', 'etcd', 'left')], [])).toEqual([])
+    expect(reported([...one, agreeing('d', 'etcd')], [])).toEqual([
       'coordinationGroups  () b957b2ab on a and b; etcd on d',
     ])
   })
 
   it('names a failed member, and a database that only it served', () => {
-    expect(told([member('a', 'alive'), member('b', 'failed')], [])).toEqual([
+    expect(reported([member('a', 'alive'), member('b', 'failed')], [])).toEqual([
       'memberFailed b (b)',
       'noReadyCopy users (b) b has failed',
     ])
   })
 
-  it('tells nothing of members that left or were removed', () => {
+  it('ignores members that left or were removed', () => {
     const gone = [
       member('b', 'left'),
       member('c', 'left', [{ role: 'primary' }], { removedBy: 'a' }),
     ]
-    expect(told([member('a', 'alive'), ...gone], [database('a')])).toEqual([])
+    expect(reported([member('a', 'alive'), ...gone], [database('a')])).toEqual([])
   })
 
-  it('tells when one copy is left of several', () => {
-    expect(told([member('a', 'alive')], [database('a')])).toEqual([])
-    expect(told([member('b', 'failed')], [database('a', 'c')])).toEqual(['memberFailed b (b)'])
-    expect(told([], [database('a', 'b!')])).toEqual([
+  it('reports the last of several copies', () => {
+    expect(reported([member('a', 'alive')], [database('a')])).toEqual([])
+    expect(reported([member('b', 'failed')], [database('a', 'c')])).toEqual(['memberFailed b (b)'])
+    expect(reported([], [database('a', 'b!')])).toEqual([
       'lastCopy users (b) on a; the copy on b is not ready',
     ])
-    expect(told([member('b', 'failed')], [database('a')])).toContain(
+    expect(reported([member('b', 'failed')], [database('a')])).toContain(
       'lastCopy users (b) on a; b has failed',
     )
   })
 
-  it('misses a primary only where there was one', () => {
+  it('reports a missing primary only if there was one', () => {
     const replicas = [member('a', 'alive'), member('b', 'alive')]
-    expect(told(replicas, [database('a', 'b')])).toEqual([])
+    expect(reported(replicas, [database('a', 'b')])).toEqual([])
     expect(
-      told([...replicas, member('c', 'failed', [{ role: 'primary' }])], [database('a', 'b')]),
+      reported([...replicas, member('c', 'failed', [{ role: 'primary' }])], [database('a', 'b')]),
     ).toEqual(['memberFailed c (c)', 'noPrimary users (c) c has failed'])
-    expect(told([member('c', 'failed', [{ role: 'primary' }])], [database('a*', 'b')])).toEqual([
-      'memberFailed c (c)',
-    ])
+    expect(reported([member('c', 'failed', [{ role: 'primary' }])], [database('a*', 'b')])).toEqual(
+      ['memberFailed c (c)'],
+    )
   })
 
-  it('misses the primary that replicas remember, until its node leaves on purpose', () => {
+  it('reports the primary that replicas remember as missing, until its node leaves on purpose', () => {
     const replicas = ['a', 'b'].map((name) => member(name, 'alive', [usedFrom('c')]))
     const databases = [database('a', 'b')]
-    expect(told([...replicas, member('c', 'alive', [{}])], databases)).toEqual([
+    expect(reported([...replicas, member('c', 'alive', [{}])], databases)).toEqual([
       'noPrimary users (c) the server of c takes no writes',
     ])
-    expect(told([...replicas, member('c', 'left')], databases)).toEqual([])
+    expect(reported([...replicas, member('c', 'left')], databases)).toEqual([])
     const removed = member('c', 'left', [], { removedBy: 'a' })
-    expect(told([...replicas, removed], databases)).toEqual([
+    expect(reported([...replicas, removed], databases)).toEqual([
       'noPrimary users (c) c, its last one, was removed',
     ])
   })
@@ -123,6 +123,6 @@ describe('meshSignals', () => {
     const lost = ['b', 'c'].map((name) => member(name, 'failed', [], { stateSinceWallMs: 1_000 }))
     const later = member('d', 'failed', [], { stateSinceWallMs: 90_000 })
     const partition = { partition: 'p', sinceWallMs: 900, reachable: 3, away: 2, lost: 2 }
-    expect(told([...lost, later], [], partition)).toEqual(['memberFailed d (d)'])
+    expect(reported([...lost, later], [], partition)).toEqual(['memberFailed d (d)'])
   })
 })

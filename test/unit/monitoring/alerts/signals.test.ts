@@ -124,9 +124,9 @@ describe('AlertSignals', () => {
       { name: 'b', p99Ms: null },
       { name: 'c', p99Ms: 900, state: 'failed' },
     ]
-    const told = read()
-    expect(told).toMatchObject({ 'peerLatency a': 250, 'peerLatency b': null })
-    expect(told).not.toHaveProperty('peerLatency c')
+    const values = read()
+    expect(values).toMatchObject({ 'peerLatency a': 250, 'peerLatency b': null })
+    expect(values).not.toHaveProperty('peerLatency c')
   })
 
   it('compares the clock with the majority of peers', () => {

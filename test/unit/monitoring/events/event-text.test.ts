@@ -90,7 +90,7 @@ describe('an event in words', () => {
       }),
       'db3 failed: its port refuses connections; suspected by db1, confirmed by db2, db4 and db5, declared by db2 12ms later',
     ],
-    // A verdict that is passed on without its story.
+    // A verdict relayed by a peer carries no evidence.
     [
       event('member-failed', 'it does not answer', {
         from: 'db2',

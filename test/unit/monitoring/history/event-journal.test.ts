@@ -54,7 +54,7 @@ async function stop(): Promise<void> {
   listeners = []
 }
 
-function tell(type: string, name: string): void {
+function publish(type: string, name: string): void {
   const event = { type, name, atWallMs: node.clock.wallMs(), reason: '', record: {} }
   for (const { handleEvent } of listeners) handleEvent?.(event as never)
 }
@@ -66,11 +66,11 @@ async function titles(journal: EventJournal): Promise<string[]> {
 describe('the event journal', () => {
   it('keeps events for the next run, but not the members found at the start', async () => {
     const first = open()
-    tell('member-joined', 'far')
+    publish('member-joined', 'far')
     node.clock.advance(60_000)
-    tell('member-joined', 'late, "quoted"')
-    tell('member-suspected', 'far')
-    tell('member-failed', 'far')
+    publish('member-joined', 'late, "quoted"')
+    publish('member-suspected', 'far')
+    publish('member-failed', 'far')
     isDrill = true
     for (const { handleReading } of listeners) handleReading?.({} as never)
     const expected = ['near started', 'late, "quoted" joined', 'far failed', 'Drill started']
@@ -94,7 +94,8 @@ describe('the event journal', () => {
     const journal = open()
     await journal.between(0, 1)
     for (let round = 0; round < 7; round++) {
-      for (let event = 0; event < 2_000; event++) tell('member-failed', `member-${round}-${event}`)
+      for (let event = 0; event < 2_000; event++)
+        publish('member-failed', `member-${round}-${event}`)
       await stop()
       open()
     }
@@ -105,7 +106,7 @@ describe('the event journal', () => {
     expect((await size('events.csv.1')) + (await size('events.csv'))).toBeLessThan(1_500_000)
   })
 
-  it('skips lines that are no events', async () => {
+  it('skips lines that are not events', async () => {
     await open().between(0, 1)
     await stop()
     await writeFile(

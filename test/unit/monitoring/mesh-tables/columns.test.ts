@@ -1,10 +1,10 @@
 import { readMarkdown } from '../../../support/markdown-page.ts'
 import { describe, expect, it } from 'vitest'
-import { FILE_TABLES } from '../../../../src/monitoring/mesh-tables/history-tables.ts'
+import { HISTORY_TABLES } from '../../../../src/monitoring/mesh-tables/history-tables.ts'
 import { LIVE_TABLES } from '../../../../src/monitoring/mesh-tables/live-tables.ts'
 import { TABLE_FILES } from '../../../../src/monitoring/history/recording/columns.ts'
 
-const tables = [...LIVE_TABLES, ...FILE_TABLES]
+const tables = [...LIVE_TABLES, ...HISTORY_TABLES]
 const page = new URL('../../../../docs/guides/sql.md', import.meta.url)
 
 describe("columns of the mesh's own database", () => {
@@ -23,7 +23,7 @@ describe("columns of the mesh's own database", () => {
     expect(text.match(/^### `\w+`: /gm)).toHaveLength(tables.length)
   })
 
-  it.each(FILE_TABLES)('of $name have every column of its files', ({ file, columns, from }) => {
+  it.each(HISTORY_TABLES)('of $name have every column of its files', ({ file, columns, from }) => {
     for (const [resolution, inFile] of [
       ['raw', TABLE_FILES[file].raw],
       ['1m', TABLE_FILES[file].aggregates],

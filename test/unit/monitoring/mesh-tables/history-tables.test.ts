@@ -3,15 +3,17 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { describe, expect, it } from 'vitest'
 import {
-  FILE_TABLES,
-  fileTableView,
+  HISTORY_TABLES,
+  historyTableView,
   findTableFiles,
 } from '../../../../src/monitoring/mesh-tables/history-tables.ts'
 
-const latency = FILE_TABLES.find(({ name }) => name === 'latency') as (typeof FILE_TABLES)[number]
+const latency = HISTORY_TABLES.find(
+  ({ name }) => name === 'latency',
+) as (typeof HISTORY_TABLES)[number]
 const day = Date.parse('2026-11-20') / 86_400_000
 
-describe('files behind tables', () => {
+describe('files behind the history tables', () => {
   it('are found by name and sorted by day', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'reedbase-file-tables-'))
     try {
@@ -49,7 +51,7 @@ describe('files behind tables', () => {
   })
 
   it('are combined in one view with their resolution and day', () => {
-    const sql = fileTableView(
+    const sql = historyTableView(
       latency,
       [
         { table: 'load', resolution: 'raw', day, path: '/d/history/load-2026-11-20.csv' },
@@ -72,7 +74,7 @@ describe('files behind tables', () => {
   })
 
   it('are an empty view when there are none', () => {
-    expect(fileTableView(latency, [], 'a')).toMatch(
+    expect(historyTableView(latency, [], 'a')).toMatch(
       /^CREATE OR REPLACE VIEW "latency" AS SELECT NULL::VARCHAR AS "peer_id", .* WHERE false$/,
     )
   })

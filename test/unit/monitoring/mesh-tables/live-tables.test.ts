@@ -66,7 +66,7 @@ describe('tables of the running node', () => {
     ])
   })
 
-  it('nodes: what is measured of each', () => {
+  it('nodes: the measurements of each member', () => {
     const far = memberView('far', { status: 'degraded' })
     const [near, measured] = rowsOf('nodes', {
       members: () => [
@@ -188,7 +188,7 @@ describe('tables of the running node', () => {
     expect(JSON.parse(rows[2]?.['details'] as string)).toEqual(events[2])
   })
 
-  it('queries, and what they come to as routes', () => {
+  it('queries, and their summary as routes', () => {
     const recentQueries = (): ReturnType<typeof queryRecord>[] => [
       queryRecord(),
       queryRecord({

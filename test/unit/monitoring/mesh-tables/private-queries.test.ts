@@ -23,7 +23,7 @@ const fullGate = {
 } as unknown as Parameters<typeof executeGated>[0]['gate']
 
 describe('the private database of a node', () => {
-  it('is queried without the gate', async () => {
+  it('is queried without admission', async () => {
     const execute = (): Promise<ReturnType<typeof createRowsResult>> =>
       Promise.resolve(createRowsResult([{ name: 'n', type: 'double' }], [[1]]))
     await expect(

@@ -120,14 +120,14 @@ describe('spans of a query', () => {
   })
 
   it('are continued by the next node', async () => {
-    let told: string | undefined
+    let traceparent: string | undefined
     const { ask, spans } = traced(async (asked, context) => {
-      told = asked.traceparent
+      traceparent = asked.traceparent
       return await answering(asked, context)
     })
     await ask()
     const { traceId, spanId } = spans().at(-1)!.spanContext()
-    expect(told).toBe(`00-${traceId}-${spanId}-01`)
+    expect(traceparent).toBe(`00-${traceId}-${spanId}-01`)
   })
 
   it('end with the code of an error', async () => {

@@ -1,6 +1,6 @@
 /**
- * The reasons why the mesh needs a person, each once. A failed node raises several alerts, and so
- * does a lost network: each is one cause.
+ * Groups alerts by their cause. A failed node or a lost network raises several alerts, but is shown
+ * as one cause.
  */
 import type { LiveMemberView } from '../../../live-views.ts'
 import type { AlertView } from '../../../alerts/views.ts'

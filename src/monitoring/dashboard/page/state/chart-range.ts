@@ -2,7 +2,7 @@
 
 const HOUR_MS = 3_600_000
 
-/** By their name in the URL. */
+/** The ranges by their name in the URL. */
 export const CHART_RANGES = {
   '15m': { words: '15 min', ms: HOUR_MS / 4 },
   '1h': { words: '1 h', ms: HOUR_MS },

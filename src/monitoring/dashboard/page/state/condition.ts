@@ -4,7 +4,7 @@ import type { LiveMemberView } from '../../../live-views.ts'
 export type Condition =
   'healthy' | 'degraded' | 'unhealthy' | 'suspect' | 'failed' | 'joining' | 'left'
 
-/** In the order of the table: those that need attention first. */
+/** Labels of the conditions in the table's sort order: those that need attention come first. */
 export const CONDITION_WORDS: Readonly<Record<Condition, string>> = {
   failed: 'Failed',
   unhealthy: 'Unhealthy',
@@ -23,7 +23,7 @@ export function conditionOf({
   return state === 'alive' ? status : state
 }
 
-/** Overload replaces the condition, which only follows from it; so does a drill. */
+/** Returns "Drill" or "Overloaded" in place of the condition that results from them. */
 export function conditionWord(
   member: Pick<LiveMemberView, 'state' | 'status' | 'overloaded' | 'isDrill'>,
 ): string {

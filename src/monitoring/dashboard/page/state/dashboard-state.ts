@@ -1,6 +1,6 @@
 /**
  * The state of the page, and how messages of the node change it. All lists are bounded. Unchanged
- * parts keep their identity, by which views know what to redraw.
+ * parts keep their identity, so that views can skip redrawing them.
  */
 import type { MemberView } from '../../../../mesh/membership/views.ts'
 import type { EventView } from '../../../events/views.ts'
@@ -58,7 +58,7 @@ export interface DashboardState {
   readonly route: Route
   /** PeerId of the member whose page is open. */
   readonly selected: string | null
-  /** Null until they are loaded, and on the overview. */
+  /** Null while the details load, and on the overview. */
   readonly details: Details | null
   /** Counts the additions of past values to the charts, which must redraw then. */
   readonly pasts: number
@@ -66,7 +66,7 @@ export interface DashboardState {
 
 export const EVENTS_MAX = 200
 export const QUERIES_MAX = 100
-export const ALERTS_MAX = 100
+const ALERTS_MAX = 100
 
 export const INITIAL_STATE: DashboardState = {
   connection: { phase: 'connecting', attempt: 0 },
@@ -120,7 +120,7 @@ const memberStates: Partial<Record<EventView['type'], LiveMemberView['state']>> 
 }
 
 /** Shows the new state of a member with its event, up to a second before the live state. */
-export function membersToldOf(events: readonly EventView[]): Change {
+export function memberStatesReported(events: readonly EventView[]): Change {
   return (state) => {
     const { live } = state
     if (live === null) return state
@@ -235,15 +235,15 @@ function selectedBy(route: Route, live: LiveStateView | null): string | null {
 }
 
 /** Whether the live state is current, from before the connection broke, or still missing. */
-export type Standing =
+export type Freshness =
   | { readonly kind: 'now' }
   | { readonly kind: 'old'; readonly atWallMs: number }
   | { readonly kind: 'unknown' }
 
-export function standingOf({
+export function freshnessOf({
   connection,
   live,
-}: Pick<DashboardState, 'connection' | 'live'>): Standing {
+}: Pick<DashboardState, 'connection' | 'live'>): Freshness {
   if (live === null) return { kind: 'unknown' }
   return connection.phase === 'live' ? { kind: 'now' } : { kind: 'old', atWallMs: live.atWallMs }
 }

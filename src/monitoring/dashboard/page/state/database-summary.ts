@@ -3,7 +3,7 @@ import type { LiveMemberView, LiveStateView } from '../../../live-views.ts'
 import { isUp } from './condition.ts'
 import { endedWallMs, QUERIES_MAX, type ShownQuery } from './dashboard-state.ts'
 
-/** The rates of the node cover the same time. */
+/** Window of the query rate, the same as that of the node's own rates. */
 const rateMs = 10_000
 
 export interface DatabaseSummary {

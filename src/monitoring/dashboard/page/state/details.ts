@@ -6,7 +6,7 @@ import type { Change, Details } from './dashboard-state.ts'
 import { getList, getSettings } from './node-requests.ts'
 import type { Route } from './route.ts'
 
-/** The live state comes each second; these change rarely. */
+/** Details change rarely, so they are loaded less often than the live state. */
 const refreshMs = 5_000
 /** The node asks every member for its state of the settings. */
 const settingsRefreshMs = 15_000
@@ -68,7 +68,7 @@ async function slowestOf(database: string): Promise<readonly SlowQueryView[]> {
   return await listOf(`/api/v1/slow-queries?${query}`, 'queries')
 }
 
-/** A part that fails stays empty: the live state shows the rest. */
+/** Returns an empty list if the request fails; the page still shows the live state. */
 async function listOf<T>(path: string, name: string): Promise<readonly T[]> {
   return await getList<T>(path, name).catch(() => [])
 }

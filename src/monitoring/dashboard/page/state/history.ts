@@ -7,9 +7,9 @@ import { isUp } from './condition.ts'
 import type { Past, PastRoundTrip } from './past.ts'
 
 export const HISTORY_SECONDS = 900
-/** The page's own readings replace recorded ones this near. */
+/** Recorded values within this time of one of the page's own readings are dropped. */
 const nearSeconds = 10
-/** Most members with a line each; for more, the charts show their median and tail. */
+/** Up to this many members get a line each; for more, the charts show their median and tail. */
 const linesMax = 5
 
 const rateLines = [
@@ -63,7 +63,7 @@ export class History {
   readonly #rates = rateLines.map((line) => ({ ...line, seen: emptySlots() }))
   #own: readonly LivePointView[] = []
   #roundTrips: ReadonlyMap<string, readonly PastRoundTrip[]> = new Map()
-  /** Computed once for each reading, because sorting for each drawing took most of the time. */
+  /** Spreads are computed once per reading, because sorting for each drawing is too slow. */
   readonly #spreads = {
     latencyMs: { median: emptySlots(), tail: emptySlots(), highest: emptySlots() },
     cpuPercent: { median: emptySlots(), tail: emptySlots(), highest: emptySlots() },
@@ -73,23 +73,25 @@ export class History {
   add({ atWallMs, members, rates }: LiveStateView): void {
     const slot = this.#addTime(atWallMs / 1000)
     const present = new Set(members.map(({ peerId }) => peerId))
-    for (const [peerId, kept] of this.#members)
-      if (present.has(peerId)) kept.latencyMs[slot] = kept.cpuPercent[slot] = Number.NaN
+    for (const [peerId, series] of this.#members)
+      if (present.has(peerId)) series.latencyMs[slot] = series.cpuPercent[slot] = Number.NaN
       else this.#members.delete(peerId)
     for (const { peerId, name, isLocal, state, latencyMs, cpuPercent } of members) {
-      let kept = this.#members.get(peerId)
-      if (kept === undefined) {
-        kept = { name, isLocal, latencyMs: emptySlots(), cpuPercent: emptySlots() }
-        this.#members.set(peerId, kept)
+      let series = this.#members.get(peerId)
+      if (series === undefined) {
+        series = { name, isLocal, latencyMs: emptySlots(), cpuPercent: emptySlots() }
+        this.#members.set(peerId, series)
       }
-      Object.assign(kept, { name, isLocal })
-      // The last values of a failed member are no readings.
+      Object.assign(series, { name, isLocal })
+      // The last values of a failed member are stale.
       if (!isUp({ state })) continue
-      kept.latencyMs[slot] = latencyMs ?? Number.NaN
-      kept.cpuPercent[slot] = cpuPercent ?? Number.NaN
+      series.latencyMs[slot] = latencyMs ?? Number.NaN
+      series.cpuPercent[slot] = cpuPercent ?? Number.NaN
     }
     for (const reading of ['latencyMs', 'cpuPercent'] as const) {
-      const values = this.#drawnMembers(reading).map(([, kept]) => kept[reading][slot] as number)
+      const values = this.#drawnMembers(reading).map(
+        ([, series]) => series[reading][slot] as number,
+      )
       const spread = spreadOf(values.filter((value) => !Number.isNaN(value)))
       for (const name of ['median', 'tail', 'highest'] as const)
         this.#spreads[reading][name][slot] = spread[name] ?? Number.NaN
@@ -134,10 +136,10 @@ export class History {
         ? this.#recordedLoad()
         : this.#recordedRoundTrips(drawn.map(([peerId]) => peerId))
     const linesOf = (members: typeof drawn): Line[] =>
-      members.map(([peerId, kept]) => ({
-        label: kept.name,
-        seen: kept[reading],
-        before: valuesOf(peerId, kept.isLocal),
+      members.map(([peerId, series]) => ({
+        label: series.name,
+        seen: series[reading],
+        before: valuesOf(peerId, series.isLocal),
       }))
     if (drawn.length <= linesMax) return this.#lines(times, linesOf(drawn))
     const { median, tail, highest } = this.#spreads[reading]

@@ -1,6 +1,6 @@
 /**
  * Reads the node's event stream, and reconnects. The browser's EventSource would hide why a
- * connection was refused, and always wait equally long.
+ * connection was refused, and cannot back off.
  */
 import { createParser } from 'eventsource-parser'
 import type { EventView } from '../../../events/views.ts'

@@ -31,7 +31,7 @@ interface Placed extends SimulationNodeDatum {
 
 /** Smaller changes of a distance, as part of the map's radius, move nothing. */
 const movedMin = 0.05
-/** Updates for which a narrower scale must suffice before the map uses it. */
+/** Number of updates that must fit a narrower scale before the map uses it. */
 const updatesBeforeNarrower = 60
 /** Half the width of the strip above the middle, which holds the labels of the rings. */
 const axisHalfWidth = 0.13

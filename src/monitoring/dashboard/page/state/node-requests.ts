@@ -13,7 +13,7 @@ export interface Problem {
   readonly code: string
   readonly message: string
   readonly nextStep: string
-  /** Where in the statement the engine found the error, in characters from 0. */
+  /** Offset of the error in the statement, in characters from 0. */
   readonly position?: number
 }
 

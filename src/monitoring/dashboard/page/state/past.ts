@@ -37,7 +37,10 @@ export function databasesToAsk(databases: readonly DatabaseView[]): string[] {
   return chosen
 }
 
-/** Joins what the node recorded. The latencies may contain a peer several times, always alike. */
+/**
+ * Joins what the node recorded. The latencies may contain a peer several times, with the same
+ * values.
+ */
 export function pastOf(history: LiveHistoryView | null, latencies: readonly LatencyView[]): Past {
   const roundTrips = latencies.flatMap(({ pointMs, nodes }) =>
     nodes.map(({ peerId, points }) => {

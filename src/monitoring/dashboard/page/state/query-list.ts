@@ -1,6 +1,6 @@
 /**
  * The list of queries that the reader sees. While it is paused, or while a query in it is open, it
- * stands still and counts what comes meanwhile.
+ * is frozen and counts the queries that arrive.
  */
 import { endedWallMs, QUERIES_MAX, type ShownQuery } from './dashboard-state.ts'
 
@@ -25,12 +25,12 @@ function passes({ query }: ShownQuery, filter: QueryFilter): boolean {
 }
 
 export class QueryList {
-  /** The latest that pass each filter, so that rare ones are not displaced by others. */
+  /** The latest queries for each filter, so that rare ones are not displaced by others. */
   readonly #latest = new Map<QueryFilter, readonly ShownQuery[]>()
   readonly #open = new Set<string>()
   #filter: QueryFilter = 'all'
   #isPaused = false
-  /** Queries in a list that stands still; null while it moves. */
+  /** The queries of a frozen list; null while the list is live. */
   #held: readonly ShownQuery[] | null = null
   #newer = 0
 
@@ -47,7 +47,7 @@ export class QueryList {
     return this.#held ?? this.#passing()
   }
 
-  /** Queries that came since the list stands still. */
+  /** Number of queries that arrived since the list was frozen. */
   get newer(): number {
     return this.#newer
   }

@@ -1,7 +1,7 @@
 /** Reads the response of a query for display, without trusting its form. */
 import { type Problem, problemOf } from './node-requests.ts'
 
-/** The node ends a query after so many rows. */
+/** The node ends a query after this many rows. */
 export const ROWS_SHOWN_MAX = 200
 
 export interface ShownResult {
@@ -43,7 +43,7 @@ export function readResult(body: unknown): ShownResult {
 }
 
 /** Returns "Line 2, column 8: FORM users". */
-export function placeText(sql: string, position: number): string {
+export function positionText(sql: string, position: number): string {
   const before = sql.slice(0, position).split('\n')
   const rest = (sql.slice(position).split('\n', 1)[0] ?? '').slice(0, 40)
   const lineAndColumn = `Line ${before.length}, column ${(before.at(-1) ?? '').length + 1}`

@@ -1,8 +1,8 @@
-/** Lines of a chart from the tables on disk, with the current values at their end. */
+/** Lines of a chart from the recorded history, with the current values at their end. */
 import type { HistoryEventView, HistoryView } from '../../../history/views.ts'
 import type { Lines } from './history.ts'
 
-/** Each step is a point in its middle. `live`: lines of the page, whose last values are current. */
+/** Draws each step as a point at its middle, and appends the last values of the `live` lines. */
 export function recordedLines({ fromWallMs, stepMs, lines }: HistoryView, live: Lines): Lines {
   const nowSeconds = live.times.at(-1) ?? Number.POSITIVE_INFINITY
   const count = Math.max(0, ...lines.map(({ values }) => values.length))

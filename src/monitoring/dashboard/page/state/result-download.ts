@@ -20,7 +20,7 @@ export type DownloadFormat = keyof typeof DOWNLOAD_FORMATS
 
 const folderName = 'downloads'
 /** Time for the browser to copy a file, after which the private one is deleted. */
-const keptMs = 600_000
+const deleteAfterMs = 600_000
 
 /**
  * @param onBytes receives the size so far
@@ -58,7 +58,7 @@ export async function downloadResult(
     await folder.removeEntry(privateName).catch(() => undefined)
     throw error instanceof RequestProblem || signal.aborted ? error : broken
   }
-  setTimeout(() => void folder.removeEntry(privateName).catch(() => undefined), keptMs)
+  setTimeout(() => void folder.removeEntry(privateName).catch(() => undefined), deleteAfterMs)
 }
 
 const broken = new RequestProblem(200, {
@@ -75,7 +75,7 @@ export async function forgetDownloads(): Promise<void> {
 }
 
 async function openFolder(): Promise<FileSystemDirectoryHandle> {
-  // Browsers have it on https and on localhost only.
+  // Browsers offer private storage only on https and on localhost.
   if (!isSecureContext || navigator.storage?.getDirectory === undefined)
     throw new RequestProblem(0, {
       code: '',
@@ -98,5 +98,5 @@ function save(file: File, name: string): void {
   link.href = URL.createObjectURL(file)
   link.download = name
   link.click()
-  setTimeout(() => URL.revokeObjectURL(link.href), keptMs)
+  setTimeout(() => URL.revokeObjectURL(link.href), deleteAfterMs)
 }

@@ -64,7 +64,7 @@ export class StatementHistory {
   }
 }
 
-/** Other versions of the page, or people, may have written anything. */
+/** Validates the stored text, which users or other versions of the page may have written. */
 function readStatements(text: string | null): Statement[] {
   let stored: unknown
   try {

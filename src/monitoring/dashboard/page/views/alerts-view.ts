@@ -1,6 +1,6 @@
 /** The list of alerts. */
 import type { AlertView } from '../../../alerts/views.ts'
-import { alertKey, changedWallMs, standingOf } from '../state/dashboard-state.ts'
+import { alertKey, changedWallMs, freshnessOf } from '../state/dashboard-state.ts'
 import type { View } from '../state/store.ts'
 import { byId, element, setText } from './elements.ts'
 import { entryItem } from './feed-entry.ts'
@@ -20,14 +20,14 @@ export function createAlertsView(): View {
         })),
       )
     }
-    const standing = standingOf(state)
+    const freshness = freshnessOf(state)
     if (
       before === null ||
       state.alerts !== before.alerts ||
-      standing.kind !== standingOf(before).kind
+      freshness.kind !== freshnessOf(before).kind
     ) {
-      alerts.setEmptyText(noAlerts(standing))
-      setText(byId('alerts-count'), alertCount(standing, state.alerts))
+      alerts.setEmptyText(noAlerts(freshness))
+      setText(byId('alerts-count'), alertCount(freshness, state.alerts))
     }
   }
 }

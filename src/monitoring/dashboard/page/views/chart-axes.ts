@@ -8,7 +8,7 @@ const daySeconds = 86_400
 export function timeAxis(style: uPlot.Axis): uPlot.Axis {
   return {
     ...style,
-    // Clears the lowest label of the other axis.
+    // Keeps the labels clear of the lowest label of the value axis.
     gap: 8,
     size: 26,
     space: 70,

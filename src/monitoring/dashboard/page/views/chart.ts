@@ -38,7 +38,7 @@ export class Chart {
   readonly #legend = element('ul', { class: 'chart-legend' })
   readonly #span = element('span', { class: 'hint' }, 'waiting for data')
   #plot: uPlot | null = null
-  /** What the plot was created for: its lines, and whether gaps stay. */
+  /** Span and line labels of the plot, which is created again when they change. */
   #plotted = ''
   #content: ChartContent = {
     lines: { times: [], lines: [], seenSince: null },
@@ -85,7 +85,7 @@ export class Chart {
     this.#render()
   }
 
-  /** Moves the cursor by so many points, for readers without a pointer. */
+  /** Moves the cursor by a number of points, for readers without a pointer. */
   moveCursor(points: number): void {
     const plot = this.#plot
     const { times } = this.#content.lines
@@ -174,7 +174,7 @@ export class Chart {
     this.#onCursor(atSeconds)
   }
 
-  /** The same on all charts, whatever the times of their points are. */
+  /** Returns the time under the cursor, which is the same on all charts. */
   #cursorSeconds(): number | null {
     const plot = this.#plot
     const left = plot?.cursor.left ?? -1
@@ -205,8 +205,8 @@ export class Chart {
   }
 
   /**
-   * Shows the values under the cursor in the legend, each with the highest of its step. Null for
-   * the latest, with the highest of all.
+   * Shows the values at index `at` in the legend, each with the peak of its step. For null, shows
+   * the latest values with the overall peak.
    */
   #showValues(at: number | null): void {
     for (const [index, { values, peaks }] of this.#content.lines.lines.entries()) {

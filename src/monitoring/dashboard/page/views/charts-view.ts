@@ -59,7 +59,7 @@ const kinds: readonly ChartKind[] = [
 
 /** Shortest time between drawings; a wide span waits until its lines move by a pixel. */
 const redrawMs = 1000
-/** The tables get a row each minute. */
+/** The history gets a row each minute. */
 const reloadMsMin = 30_000
 const reloadMsMax = 300_000
 
@@ -106,7 +106,7 @@ class ChartsView {
     const isOther = range !== this.#range || state.selected !== this.#selected
     this.#selected = state.selected
     if (isOther || before === null) this.#choose(range)
-    // Marks come with what happens, and with a new connection.
+    // New events and a new connection can bring new marks.
     else if (state.pasts !== before.pasts || state.events !== before.events) this.#loadSoon(2000)
     if (state.live === null || (state.live === this.#drawn && !isOther)) return
     this.#drawn = state.live
@@ -177,7 +177,7 @@ class ChartsView {
     const live = kind.lines(this.#history, this.#selected)
     const recorded = this.#recorded.get(kind.metric)
     const events = this.#events
-    // A node without tables has only the live part.
+    // A node that records no history has only the live lines.
     if (recorded === undefined || recorded.problem !== null) {
       const isLoading = this.#range !== LIVE_RANGE && recorded === undefined
       const span =

@@ -76,14 +76,6 @@ export function conditionMark(condition: Condition): SVGSVGElement {
   )
 }
 
-export function nodeLink(name: string): HTMLAnchorElement {
-  return pageLink({ page: 'node', name })
-}
-
-export function databaseLink(name: string): HTMLAnchorElement {
-  return pageLink({ page: 'database', name })
-}
-
 /** Links to the page of a node or database. */
 export function pageLink({
   page,

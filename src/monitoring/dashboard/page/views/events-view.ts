@@ -1,5 +1,6 @@
 /** The list of events. */
-import { EVENTS_MAX, type ShownEvent } from '../state/dashboard-state.ts'
+import type { EventView } from '../../../events/views.ts'
+import { EVENTS_MAX } from '../state/dashboard-state.ts'
 import type { View } from '../state/store.ts'
 import { byId, element, setText } from './elements.ts'
 import { entryItem } from './feed-entry.ts'
@@ -14,13 +15,13 @@ export function createEventsView(): View {
   return (state, before) => {
     if (state.events === before?.events) return
     events.draw(
-      state.events.map((shown) => ({ key: String(shown.key), create: () => eventItem(shown) })),
+      state.events.map(({ key, event }) => ({ key: String(key), create: () => eventItem(event) })),
     )
     setText(byId('events-count'), countText(state.events.length, EVENTS_MAX))
   }
 }
 
-function eventItem({ event }: ShownEvent): HTMLElement {
+export function eventItem(event: EventView): HTMLElement {
   const { atWallMs, reason } = event
   const details = reason === '' ? [] : [element('p', { class: 'entry-detail' }, reason)]
   return entryItem({ ...describeEvent(event), atWallMs, details })

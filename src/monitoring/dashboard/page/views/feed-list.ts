@@ -14,7 +14,7 @@ interface EmptyText {
 
 /** A list with the latest entries first. Reuses its elements, which keeps the scroll position. */
 export class FeedList {
-  /** Its children are the entries. */
+  /** The list element, whose children are the entries. */
   readonly element = element('ol', { class: 'feed' })
   readonly #region: HTMLElement
   readonly #items = new Map<string, HTMLElement>()

@@ -3,8 +3,8 @@ import {
   type Connection,
   type DashboardState,
   localMember,
-  type Standing,
-  standingOf,
+  type Freshness,
+  freshnessOf,
 } from '../state/dashboard-state.ts'
 import type { View } from '../state/store.ts'
 import { byId, element, setAttribute, setText } from './elements.ts'
@@ -33,14 +33,14 @@ export function createHeaderView(): View {
   const drawFigures = createFigures(byId('overview'))
   return (state, before) => {
     const { connection, live, alerts } = state
-    const standing = standingOf(state)
-    const isNew = live !== before?.live || standing.kind !== standingOf(before).kind
+    const freshness = freshnessOf(state)
+    const isNew = live !== before?.live || freshness.kind !== freshnessOf(before).kind
     if (isNew) {
-      setAttribute(document.body, 'data-standing', standing.kind)
+      setAttribute(document.body, 'data-freshness', freshness.kind)
       drawNode(state)
-      drawFigures(figuresOf(state), standing)
+      drawFigures(figuresOf(state), freshness)
     }
-    if (isNew || alerts !== before.alerts) drawPills(state, standing)
+    if (isNew || alerts !== before.alerts) drawPills(state, freshness)
     if (connection !== before?.connection) {
       setAttribute(document.body, 'data-connection', connection.phase)
       drawPill('pill-connection', ...connectionPill(connection))
@@ -127,7 +127,7 @@ function figuresOf(state: DashboardState): Figure[] {
 }
 
 /** Figures of a lost connection show their time instead of details, and no warnings. */
-function createFigures(overview: HTMLElement): (figures: Figure[], standing: Standing) => void {
+function createFigures(overview: HTMLElement): (figures: Figure[], freshness: Freshness) => void {
   const cells = new Map<string, readonly [cell: HTMLElement, ...texts: HTMLElement[]]>()
   const addCell = (label: string): readonly [HTMLElement, HTMLElement, HTMLElement] => {
     const value = element('dd', { class: 'figure-value' })
@@ -137,12 +137,12 @@ function createFigures(overview: HTMLElement): (figures: Figure[], standing: Sta
     cells.set(label, [cell, value, detail])
     return [cell, value, detail]
   }
-  return (figures, standing) => {
-    const isOld = standing.kind === 'old'
+  return (figures, freshness) => {
+    const isOld = freshness.kind === 'old'
     for (const { label, value, detail, weight = 'plain' } of figures) {
       const [cell, ...texts] = cells.get(label) ?? addCell(label)
       setAttribute(cell, 'data-weight', isOld ? 'plain' : weight)
-      const shown = [value, isOld ? `at ${formatClock(standing.atWallMs)}` : detail]
+      const shown = [value, isOld ? `at ${formatClock(freshness.atWallMs)}` : detail]
       for (const [index, text] of texts.entries()) setText(text, shown[index] ?? '')
     }
   }
@@ -156,10 +156,10 @@ function drawPill(id: string, weight: Weight, text: string | null): void {
   setAttribute(target, 'data-weight', weight)
 }
 
-function drawPills({ live, alerts }: DashboardState, standing: Standing): void {
+function drawPills({ live, alerts }: DashboardState, freshness: Freshness): void {
   if (live === null) return
-  const isOld = standing.kind === 'old'
-  const quorum = quorumPill(live, standing)
+  const isOld = freshness.kind === 'old'
+  const quorum = quorumPill(live, freshness)
   const firing = alerts.filter((alert) => alert.state === 'firing' && !alert.isDrill)
   const isCritical = firing.some(({ severity }) => severity === 'critical')
   drawPill('pill-quorum', quorum.weight, quorum.text)

@@ -9,7 +9,7 @@ export interface Label {
   readonly radius: number
 }
 
-export interface LabelPlace {
+export interface LabelPosition {
   readonly key: string
   readonly text: string
   readonly x: number
@@ -38,7 +38,7 @@ export function placeLabels(
   labels: readonly Label[],
   half: { readonly width: number; readonly height: number },
   obstacles: readonly Box[] = [],
-): LabelPlace[] {
+): LabelPosition[] {
   const taken: Array<Box & { readonly key?: string }> = [
     ...obstacles,
     ...labels.map(({ key, x, y, radius }) => ({

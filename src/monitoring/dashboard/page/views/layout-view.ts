@@ -1,4 +1,4 @@
-/** Tells the style sheet how much there is to show, so that no part stays empty. */
+/** Sets attributes by which the style sheet fits the layout to the amount of content. */
 import type { View } from '../state/store.ts'
 import { byId, setAttribute } from './elements.ts'
 

@@ -1,4 +1,4 @@
-/** Draws the mesh as an SVG map. The table of nodes tells the same as text. */
+/** Draws the mesh as an SVG map. The table of nodes shows the same as text. */
 import type { LiveMemberView, LiveStateView } from '../../../live-views.ts'
 import { CONDITION_WORDS, type Condition, conditionOf } from '../state/condition.ts'
 import { endedWallMs, type ShownQuery } from '../state/dashboard-state.ts'
@@ -20,7 +20,7 @@ import { formatMs } from './format.ts'
 import { placeLabels } from './label-positions.ts'
 import { meshSentence } from './summaries.ts'
 
-/** Routes of queries that ended this long ago are shown; query rates cover the same time. */
+/** Routes are shown for queries that ended within this time, the window of the query rates. */
 const routesMs = 10_000
 /** A larger mesh shows only the distances of the selected member. */
 const linkedMembersMax = 40
@@ -107,7 +107,7 @@ class MeshMap {
       const { width, height } = entry.contentRect
       this.#size = { width, height }
       this.#svg.setAttribute('viewBox', `${-width / 2} ${-height / 2} ${width} ${height}`)
-      if (this.#drawn !== null) this.#place(this.#drawn)
+      if (this.#drawn !== null) this.#arrange(this.#drawn)
     }).observe(region)
     this.#svg.addEventListener('click', ({ target }) => {
       const mark = target instanceof Element ? target.closest<SVGElement>('[data-peer]') : null
@@ -125,7 +125,7 @@ class MeshMap {
     if (peerId === this.#selected || this.#drawn === null) return
     this.#selected = peerId
     this.#drawMarks(this.#drawn.members)
-    this.#place(this.#drawn)
+    this.#arrange(this.#drawn)
   }
 
   draw(live: LiveStateView): void {
@@ -135,7 +135,7 @@ class MeshMap {
     this.#waiting.hidden = true
     this.#svg.classList.remove('is-empty')
     const names = live.members.map((member) => `${member.name}${conditionOf(member)}`).join()
-    if (hasMoved || names !== this.#names) this.#place(live)
+    if (hasMoved || names !== this.#names) this.#arrange(live)
     this.#names = names
     this.#drawn = live
     setAttribute(
@@ -229,7 +229,7 @@ class MeshMap {
     return mark
   }
 
-  #place(live: LiveStateView): void {
+  #arrange(live: LiveStateView): void {
     if (this.#size.width === 0) return
     this.#rings.replaceChildren(
       ...this.#shownRings().flatMap(({ rttMs, radius }) => [

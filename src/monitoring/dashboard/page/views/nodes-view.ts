@@ -14,7 +14,7 @@ import {
   setText,
 } from './elements.ts'
 import { formatCount, formatMs, formatPercent, formatPlace, UNKNOWN } from './format.ts'
-import { makeOneStop } from './tab-stop.ts'
+import { makeSingleTabStop } from './tab-stop.ts'
 
 interface TextColumn {
   readonly column: Column
@@ -115,8 +115,8 @@ class NodesTable {
     this.#region.append(emptyNote('Waiting for the node', 'Its members will appear here.'))
     this.#filter.addEventListener('input', () => this.#draw(true))
     for (const { head } of this.#heads) this.#headRow.append(head)
-    makeOneStop(this.#headRow, 'button')
-    makeOneStop(this.#body, 'a')
+    makeSingleTabStop(this.#headRow, 'button')
+    makeSingleTabStop(this.#body, 'a')
   }
 
   update(members: readonly LiveMemberView[]): void {

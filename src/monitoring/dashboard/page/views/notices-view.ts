@@ -1,11 +1,11 @@
 /** One bar for each cause of trouble, and one for a lost connection to the node. */
 import { type Cause, causesOf } from '../state/causes.ts'
-import { type Connection, type DashboardState, standingOf } from '../state/dashboard-state.ts'
+import { type Connection, type DashboardState, freshnessOf } from '../state/dashboard-state.ts'
 import type { View } from '../state/store.ts'
 import { byId, element, pageLink, setText } from './elements.ts'
 import { formatClock, formatSince } from './format.ts'
 
-/** More would push the mesh off the screen. */
+/** More bars would push the mesh off the screen. */
 const barsMax = 5
 
 interface Bar {
@@ -24,7 +24,7 @@ export function createNoticesView({ retryNow }: { readonly retryNow: () => void 
       live !== before?.live ||
       alerts !== before?.alerts ||
       events !== before?.events ||
-      standingOf(state).kind !== standingOf(before).kind
+      freshnessOf(state).kind !== freshnessOf(before).kind
     )
       drawCauses(causesOf(state), state)
   }

@@ -8,12 +8,12 @@ import { byId, element, factList, setAttribute, setText } from './elements.ts'
 import { signOf, timeOf } from './feed-entry.ts'
 import { countText, FeedList } from './feed-list.ts'
 import { formatCount, formatMs } from './format.ts'
-import { makeOneStop } from './tab-stop.ts'
+import { makeSingleTabStop } from './tab-stop.ts'
 import { routePhrase, statementTitle } from './summaries.ts'
 
 /** Draws queries at most four times a second: nobody reads them faster. */
 const redrawMs = 250
-/** The queries that a node remembers, among which a filter may find more than the page has. */
+/** Number of queries that a node remembers. A filter searches these as well as the page's own. */
 const rememberedMax = 1000
 
 const emptyTexts: Readonly<Record<QueryFilter, string>> = {
@@ -51,13 +51,13 @@ class QueriesView {
       this.#draw()
     })
     this.#newer.addEventListener('click', () => this.#showNewer())
-    makeOneStop(this.#list.element, 'summary')
+    makeSingleTabStop(this.#list.element, 'summary')
   }
 
   add(queries: readonly ShownQuery[]): void {
     this.#queries.add(queries)
     const waitMs = this.#drawnMs + redrawMs - performance.now()
-    // Without a wait it is drawn in the frame of the other views, which a browser paints at once.
+    // Drawing now shares the frame of the other views, so that the browser paints only once.
     if (waitMs <= 0) this.#draw()
     else this.#due ??= setTimeout(() => this.#draw(), waitMs)
   }
@@ -90,7 +90,7 @@ class QueriesView {
     this.#queries.showNewer()
     this.#closeAll()
     this.#region.scrollTop = 0
-    // The button disappears, and the focus must not.
+    // The button disappears, so move the focus into the list.
     this.#region.querySelector('summary')?.focus()
   }
 
@@ -163,7 +163,7 @@ function queryItem(query: QueryRecord, onToggle: (isOpen: boolean) => void): HTM
   )
   const details = element('details', {}, element('summary', {}, signOf(sign), body))
   details.addEventListener('toggle', () => {
-    // Created when opened, since few of the many entries are.
+    // Create the details on demand, because few entries are ever opened.
     if (details.open && details.childElementCount === 1) details.append(factList(factsOf(query)))
     onToggle(details.open)
   })

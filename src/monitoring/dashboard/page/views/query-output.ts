@@ -1,7 +1,7 @@
 /** Output of the query form: rows, routes, explanations and errors. */
 import type { ExplainView } from '../../../../queries/routing/views.ts'
 import type { Problem } from '../state/node-requests.ts'
-import { placeText, type ShownResult, type ShownRoute } from '../state/query-result.ts'
+import { positionText, type ShownResult, type ShownRoute } from '../state/query-result.ts'
 import { classNames, element } from './elements.ts'
 import { formatCount, formatMs, formatPercent, formatValue, UNKNOWN } from './format.ts'
 
@@ -24,7 +24,7 @@ export function problemBox(
       ' ',
       element('span', { class: 'problem-message' }, message),
     ),
-    position === undefined || sql === null ? null : quietLine(placeText(sql, position)),
+    position === undefined || sql === null ? null : quietLine(positionText(sql, position)),
     nextStep === '' ? null : quietLine(nextStep),
   )
 }

@@ -15,7 +15,7 @@ import { formatBytes, formatCount, formatMs } from './format.ts'
 import { explanationContent, problemBox, resultContent } from './query-output.ts'
 import { StatementMenu } from './statement-menu.ts'
 
-/** Same as in src/query-protocol, from which the page can import only types. */
+/** Repeats MESH_DATABASE, because the page can import only types from the rest of src. */
 const meshDatabase = 'reedbase'
 const writeProblem: Problem = {
   code: '',
@@ -31,7 +31,7 @@ const unreachable: Problem = {
 export function createQueryView({ signIn }: { readonly signIn: () => void }): View {
   const form = new QueryForm(signIn)
   return (state, before) => {
-    // The latest query tells whether the node keeps texts.
+    // The latest query shows whether the node records SQL text.
     const [latest] = state.queries
     if (latest !== undefined) form.statements.setPrivate(latest.query.sql === '')
     if (state.databases !== before?.databases || state.live?.members !== before?.live?.members)
@@ -135,7 +135,7 @@ class QueryForm {
     )
   }
 
-  /** Runs the statement again, so only if it reads. */
+  /** Saving runs the statement again, so it is refused unless the statement is a read. */
   async #save(
     request: Statement & { readonly timeoutMs: number },
     format: DownloadFormat,
@@ -226,7 +226,7 @@ function databaseNames(state: DashboardState): string[] {
   return [...names].sort((one, other) => rank(one) - rank(other) || one.localeCompare(other))
 }
 
-/** Null where the browser's settings forbid it. */
+/** Returns null if the browser's settings forbid local storage. */
 function browserStorage(): Storage | null {
   try {
     return localStorage

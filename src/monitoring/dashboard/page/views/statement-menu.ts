@@ -1,7 +1,7 @@
 /** The list of earlier statements under the query form. */
 import type { Statement, StatementHistory } from '../state/statement-history.ts'
 import { byId, element, setAttribute } from './elements.ts'
-import { makeOneStop } from './tab-stop.ts'
+import { makeSingleTabStop } from './tab-stop.ts'
 import { statementTitle } from './summaries.ts'
 
 export class StatementMenu {
@@ -44,7 +44,7 @@ export class StatementMenu {
         return element('li', {}, button)
       }),
     )
-    makeOneStop(list, 'button')
+    makeSingleTabStop(list, 'button')
     const clear = element('button', { type: 'button', class: 'small' }, 'Clear')
     clear.disabled = statements.length === 0
     clear.addEventListener('click', () => {

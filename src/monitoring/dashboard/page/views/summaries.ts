@@ -7,8 +7,8 @@ import { CONDITION_WORDS, CONDITIONS, conditionOf, isUp } from '../state/conditi
 import {
   type DashboardState,
   localMember,
-  type Standing,
-  standingOf,
+  type Freshness,
+  freshnessOf,
 } from '../state/dashboard-state.ts'
 import { formatClock, formatCount, formatMs } from './format.ts'
 
@@ -144,22 +144,25 @@ function targetPhrase({
 }
 
 /** Returns the text of an empty alert list, which gives no all-clear while disconnected. */
-export function noAlerts(standing: Standing): { readonly title: string; readonly detail: string } {
-  switch (standing.kind) {
+export function noAlerts(freshness: Freshness): {
+  readonly title: string
+  readonly detail: string
+} {
+  switch (freshness.kind) {
     case 'now':
       return { title: 'No alerts', detail: 'No alert rule is violated.' }
     case 'old':
       return {
         title: 'Not known',
-        detail: `There were no alerts at ${formatClock(standing.atWallMs)}, when the node last answered.`,
+        detail: `There were no alerts at ${formatClock(freshness.atWallMs)}, when the node last answered.`,
       }
     case 'unknown':
       return { title: 'Not known yet', detail: 'Alerts will appear when the node answers.' }
   }
 }
 
-export function alertCount(standing: Standing, alerts: readonly AlertView[]): string {
-  if (standing.kind === 'old') return `as of ${formatClock(standing.atWallMs)}`
+export function alertCount(freshness: Freshness, alerts: readonly AlertView[]): string {
+  if (freshness.kind === 'old') return `as of ${formatClock(freshness.atWallMs)}`
   const firing = alerts.filter(({ state, isDrill }) => state === 'firing' && !isDrill).length
   return alerts.length === 0 ? '' : `${firing} firing`
 }
@@ -167,11 +170,11 @@ export function alertCount(standing: Standing, alerts: readonly AlertView[]): st
 /** Shows an old state in grey, with its time. */
 export function quorumPill(
   { hasQuorum }: LiveStateView,
-  standing: Standing,
+  freshness: Freshness,
 ): { readonly text: string; readonly weight: Weight } {
   const text = hasQuorum ? 'Quorum' : 'No quorum'
-  return standing.kind === 'old'
-    ? { text: `${text} at ${formatClock(standing.atWallMs)}`, weight: 'plain' }
+  return freshness.kind === 'old'
+    ? { text: `${text} at ${formatClock(freshness.atWallMs)}`, weight: 'plain' }
     : { text, weight: hasQuorum ? 'good' : 'bad' }
 }
 
@@ -188,7 +191,7 @@ export function tabTitle(
   const { route } = state
   const local = localMember(state)?.name ?? ''
   const mark =
-    standingOf(state).kind === 'old' ? '(not connected) ' : causes === 0 ? '' : `(${causes}) `
+    freshnessOf(state).kind === 'old' ? '(not connected) ' : causes === 0 ? '' : `(${causes}) `
   const node = `${mark}${local === '' ? 'ReedBase Mesh' : local}`
   const page = 'name' in route ? route.name : route.page === 'overview' ? local : route.page
   return page === local ? node : `${node}: ${page}`

@@ -3,7 +3,7 @@
  * @param list element whose direct children come and go
  * @param selector the focusable elements in it
  */
-export function makeOneStop(list: HTMLElement, selector: string): void {
+export function makeSingleTabStop(list: HTMLElement, selector: string): void {
   let stop: HTMLElement | null = null
   const items = (): HTMLElement[] => [...list.querySelectorAll<HTMLElement>(selector)]
   const moveTo = (item: HTMLElement): void => {
@@ -33,7 +33,7 @@ export function makeOneStop(list: HTMLElement, selector: string): void {
 }
 
 /** Returns null for keys that do not move. */
-export function nextIndex(key: string, index: number, length: number): number | null {
+function nextIndex(key: string, index: number, length: number): number | null {
   switch (key) {
     case 'ArrowDown':
     case 'ArrowRight':

@@ -1,4 +1,4 @@
-/** The tab's title and icon, which tell of trouble while another page is in front. */
+/** The tab's title and icon, which signal trouble while another page is in front. */
 import { causesOf, countCauses } from '../state/causes.ts'
 import type { View } from '../state/store.ts'
 import { byId, setAttribute } from './elements.ts'

@@ -5,7 +5,7 @@ import { ALERT_RULE_NAMES, alertRulesOf } from '../../../../../src/monitoring/al
 const secondMs = 1_000
 const minuteMs = 60_000
 
-/** Tells the same value every 10 s. */
+/** Reports the same value every 10 s. */
 function hold(
   book: AlertBook,
   {

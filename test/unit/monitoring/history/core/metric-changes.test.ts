@@ -15,19 +15,19 @@ describe('which figures become rows', () => {
     expect(changes.handleFigures(2, [figure('a', 1), figure('b', 3)])).toHaveLength(2)
   })
 
-  it('does not take up a day again', () => {
+  it('does not start a day twice', () => {
     const changes = new MetricChanges({ seriesMax: 10 })
     changes.handleFigures(2, [figure('a', 1)])
     expect(changes.handleFigures(1, [figure('a', 1)])).toEqual([])
   })
 
-  it('holds what is no number for unchanged', () => {
+  it('treats a repeated NaN as unchanged', () => {
     const changes = new MetricChanges({ seriesMax: 10 })
     expect(changes.handleFigures(1, [figure('a', Number.NaN)])).toHaveLength(1)
     expect(changes.handleFigures(1, [figure('a', Number.NaN)])).toEqual([])
   })
 
-  it('leaves out series beyond its bound, and says how often', () => {
+  it('leaves out series beyond its bound, and counts them', () => {
     const changes = new MetricChanges({ seriesMax: 1 })
     expect(changes.handleFigures(1, [figure('a', 1), figure('b', 1)])).toEqual([figure('a', 1)])
     expect(changes.handleFigures(1, [figure('a', 2), figure('b', 1)])).toEqual([figure('a', 2)])

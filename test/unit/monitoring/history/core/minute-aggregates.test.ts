@@ -3,8 +3,8 @@ import { MinuteAggregates } from '../../../../../src/monitoring/history/core/min
 
 const MINUTE = 60_000
 
-describe('what a minute comes to', () => {
-  it('is handed out once, by the first sample of a later minute', () => {
+describe('the aggregate of a minute', () => {
+  it('is returned once, by the first sample of a later minute', () => {
     const aggregates = new MinuteAggregates({ keysMax: 10 })
     for (const value of [4, 1, 3, 2])
       expect(aggregates.handleSample(5 * MINUTE + value, 'a', value)).toEqual([])
@@ -30,7 +30,7 @@ describe('what a minute comes to', () => {
     ])
   })
 
-  it('is handed out to whoever asks after its end, and not before', () => {
+  it('is returned on request after the minute ends, and not before', () => {
     const aggregates = new MinuteAggregates({ keysMax: 10 })
     aggregates.handleSample(10, 'a', 1)
     expect(aggregates.takeEnded(MINUTE - 1)).toEqual([])
@@ -79,7 +79,7 @@ describe('what a minute comes to', () => {
     expect(aggregates.takeAll()).toMatchObject([{ minuteWallMs: 7 * MINUTE, count: 2 }])
   })
 
-  it('leaves out keys beyond its bound, and says how often', () => {
+  it('leaves out keys beyond its bound, and counts them', () => {
     const aggregates = new MinuteAggregates({ keysMax: 2 })
     for (const key of ['a', 'b', 'c', 'c']) aggregates.handleSample(0, key, 1)
     expect(aggregates.refused).toBe(2)

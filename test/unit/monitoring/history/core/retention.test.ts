@@ -38,7 +38,7 @@ function dropped(
 }
 
 describe('which files of the history go', () => {
-  it('keeps each sample as long as it was promised, and drops its file when the youngest of them is past it', () => {
+  it('keeps each sample for the retention time, and drops a file when its youngest sample has expired', () => {
     const files = [file('old', { day: today - 8 }), file('young', { day: today - 7 })]
     expect(dropped(files)).toEqual(['old'])
     expect(dropped(files, { wallMs: today * DAY_MS - 1 })).toEqual([])
@@ -65,7 +65,7 @@ describe('which files of the history go', () => {
     expect(dropped(files, { bytesMax: 1_300 })).toEqual([])
   })
 
-  it('counts what has gone for its age before it takes more', () => {
+  it('subtracts expired files before it drops more for size', () => {
     expect(
       dropped([
         file('expired', { day: today - 20, bytes: 900 }),

@@ -9,7 +9,7 @@ import {
 const startWallMs = 20_000 * DAY_MS
 
 describe('the wall clock', () => {
-  it('is believed while it goes as the monotonic one does, with what a time server corrects', () => {
+  it('is trusted while it follows the monotonic clock, apart from small corrections', () => {
     const trust = new WallClockTrust()
     for (let hour = 0; hour < 24 * 30; hour++)
       expect(
@@ -37,7 +37,7 @@ describe('the wall clock', () => {
     },
   )
 
-  it('is not after small steps that amount to a large one, and the day begins anew with each step', () => {
+  it('is doubted after small steps that add up, for a day from the last step', () => {
     const trust = new WallClockTrust()
     const steps = [0, 1, 2, 3].map(
       (times) => trust.handleWallTime(times, startWallMs + times * 0.4 * CLOCK_STEP_MS).length,
@@ -47,7 +47,7 @@ describe('the wall clock', () => {
     expect([trust.isTrusted(DAY_MS * 1.4), trust.isTrusted(DAY_MS * 1.5)]).toEqual([false, true])
   })
 
-  it('is not at a start long after the newest file; files of days that are yet to come say nothing', () => {
+  it('is doubted at a start long after the newest file, ignoring files of future days', () => {
     const found = (days: readonly number[]): [number, boolean] => {
       const trust = new WallClockTrust()
       return [trust.handleFilesFound(0, { wallMs: startWallMs, days }).length, trust.isTrusted(0)]

@@ -23,7 +23,7 @@ const columns = ['a', 'b']
 const open = (files?: TableFileSystem): CsvTable => new CsvTable(path, columns, files)
 const content = (): Promise<string> => fs.readFile(path, 'utf8')
 
-/** Takes so many bytes, and then is full. */
+/** A file system that is full after a number of bytes. */
 function fullAfter(bytesFree: number, code = 'ENOSPC'): TableFileSystem {
   let left = bytesFree
   return {

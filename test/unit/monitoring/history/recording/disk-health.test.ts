@@ -9,7 +9,7 @@ const at = (nowMs: number): { nowMs: number; wallMs: number } => ({
 })
 const full = Object.assign(new Error('ENOSPC: no space left on device, write'), { code: 'ENOSPC' })
 
-describe('the health of the disk for tables', () => {
+describe('the health of the disk for the history', () => {
   it('finds the system error behind a MeshError', () => {
     const health = new DiskHealth(createRecordingLog())
     health.handleAttempt(

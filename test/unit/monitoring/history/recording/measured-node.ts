@@ -1,4 +1,4 @@
-/** A node that measures what a test says, as the tables see it, with a data folder of its own. */
+/** A fake node for the recorder, with its own data folder and measurements that a test sets. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -32,12 +32,12 @@ export interface MeasuredNode {
   readonly clock: DatedClock
   readonly log: RecordingLog
   readonly inspection: RecordingDeps['inspection']
-  readonly tell: Required<Pick<NodeListener, 'handleRtt' | 'handleLost' | 'handleReading'>>
+  readonly listener: Required<Pick<NodeListener, 'handleRtt' | 'handleLost' | 'handleReading'>>
   members: MemberView[]
   pingIntervalMs: number
   samples: () => Promise<MetricSample[]>
   load(cpuPercent: number, memoryPercent: number): void
-  /** As a node does when it stops. */
+  /** Runs the close callbacks, as a stopping node does. */
   close(): Promise<void>
   remove(): Promise<void>
 }
@@ -73,19 +73,19 @@ export async function measuredNode(at: string, options: object = {}): Promise<Me
         }
       },
     },
-    tell: {
-      handleRtt: (...told) => {
-        for (const observer of observers) observer.handleRtt?.(...told)
+    listener: {
+      handleRtt: (...args) => {
+        for (const observer of observers) observer.handleRtt?.(...args)
       },
-      handleLost: (...told) => {
-        for (const observer of observers) observer.handleLost?.(...told)
+      handleLost: (...args) => {
+        for (const observer of observers) observer.handleLost?.(...args)
       },
       handleReading: (reading) => {
         for (const observer of observers) observer.handleReading?.(reading)
       },
     },
     load: (cpuPercent, memoryPercent) => {
-      node.tell.handleReading({
+      node.listener.handleReading({
         cpuPercent,
         memoryPercent,
         memoryBytes: 1,

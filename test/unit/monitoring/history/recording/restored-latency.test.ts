@@ -20,19 +20,19 @@ afterEach(async () => {
 
 async function restored(
   kept: Readonly<Record<string, string>>,
-  parts: Partial<RestoredLatencyDeps> = {},
+  deps: Partial<RestoredLatencyDeps> = {},
 ): Promise<{ readonly minutes: readonly EarlierMinute[]; readonly node: MeasuredNode }> {
   const node = await measuredNode('2026-11-20T12:00:00.000Z')
   nodes.push(node)
   await fs.mkdir(join(node.dataDir, 'history'))
   for (const [name, content] of Object.entries(kept))
     await fs.writeFile(join(node.dataDir, 'history', name), content)
-  return { minutes: await restoredOf(node, parts), node }
+  return { minutes: await restoredOf(node, deps), node }
 }
 
 async function restoredOf(
   node: MeasuredNode,
-  parts: Partial<RestoredLatencyDeps> = {},
+  deps: Partial<RestoredLatencyDeps> = {},
 ): Promise<EarlierMinute[]> {
   const minutes: EarlierMinute[] = []
   await restoreLatency({
@@ -42,7 +42,7 @@ async function restoredOf(
         minutes.push(...some)
       },
     },
-    ...parts,
+    ...deps,
   })
   return minutes
 }
@@ -51,12 +51,12 @@ const peers = (minutes: readonly EarlierMinute[]): string[] =>
   minutes.filter(({ samples }) => samples > 0).map(({ peerId }) => peerId)
 
 describe('latency of earlier runs', () => {
-  it('is read from the saved tables', async () => {
+  it('is read from the recorded history', async () => {
     const node = await measuredNode('2026-11-20T12:00:30.000Z')
     nodes.push(node)
     startRecording({ inspection: node.inspection })
-    node.tell.handleRtt('peer-far', 1.5, 'ping')
-    node.tell.handleRtt('peer-far', 2.5, 'ping')
+    node.listener.handleRtt('peer-far', 1.5, 'ping')
+    node.listener.handleRtt('peer-far', 2.5, 'ping')
     await node.close()
     const figures = (await restoredOf(node)).filter(({ samples }) => samples > 0)
     expect(figures).toEqual([

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { NodeListener } from '../../../../../src/monitoring/inspection.ts'
 import {
-  keepSlowQueries,
+  recordSlowQueries,
   SLOW_QUERIES_FILE,
 } from '../../../../../src/monitoring/history/recording/slow-query-file.ts'
 import type { SlowQueryView } from '../../../../../src/queries/log/views.ts'
@@ -25,7 +25,7 @@ async function run(ids: readonly number[], bytesMax?: number) {
   const restored: SlowQueryView[] = []
   let listener: NodeListener = {}
   let close: () => unknown = () => undefined
-  await keepSlowQueries({
+  await recordSlowQueries({
     inspection: {
       dataDir,
       log,

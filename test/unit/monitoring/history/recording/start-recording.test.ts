@@ -29,7 +29,7 @@ async function start(
   {
     options = {},
     before,
-    ...parts
+    ...deps
   }: {
     readonly options?: object
     readonly before?: (node: MeasuredNode) => Promise<void>
@@ -45,7 +45,7 @@ async function start(
   const recording = startRecording({
     inspection: node.inspection,
     metrics: { samples: () => node.samples() },
-    ...parts,
+    ...deps,
   })
   await recording.flush()
   return {
@@ -81,14 +81,14 @@ const failing = (
   },
 })
 
-describe('tables on disk', () => {
+describe('history files', () => {
   it('contain each sample with the status of its peer', async () => {
     const { node, recording, read } = await start('2026-11-20T12:00:00.000Z')
     node.members = [memberView('near', { local: true }), memberView('far', { status: 'degraded' })]
-    node.tell.handleRtt('peer-far', 1.23456, 'ping')
+    node.listener.handleRtt('peer-far', 1.23456, 'ping')
     node.clock.advance(1_500)
-    node.tell.handleLost('peer-far', 'ping')
-    node.tell.handleRtt('peer-gone', 2, 'ping')
+    node.listener.handleLost('peer-far', 'ping')
+    node.listener.handleRtt('peer-gone', 2, 'ping')
     node.load(12.345, 50)
     await recording.flush()
     expect(await read('latency.csv')).toEqual([
@@ -108,7 +108,7 @@ describe('tables on disk', () => {
   it('contain at most one ack of a peer every ten seconds', async () => {
     const { node, recording, read } = await start('2026-11-20T12:00:00.000Z')
     for (let second = 0; second < 25; second++) {
-      node.tell.handleRtt('peer-far', 1, 'datagram')
+      node.listener.handleRtt('peer-far', 1, 'datagram')
       node.clock.advance(1_000)
     }
     await recording.flush()
@@ -146,11 +146,11 @@ describe('tables on disk', () => {
   it('contain aggregates of each minute', async () => {
     const { node, recording, read } = await start('2026-11-20T12:00:30.000Z')
     for (let second = 0; second < 30; second++) {
-      node.tell.handleRtt('peer-far', second, 'ping')
+      node.listener.handleRtt('peer-far', second, 'ping')
       node.load(second, 50)
       node.clock.advance(1_000)
     }
-    node.tell.handleLost('peer-far', 'ping')
+    node.listener.handleLost('peer-far', 'ping')
     await recording.flush()
     expect(await read('history/latency-1m-2026-11-20.csv')).toEqual([
       'peer_id,timestamp,count,lost,min_ms,mean_ms,max_ms,p50_ms,p99_ms',
@@ -179,7 +179,7 @@ describe('tables on disk', () => {
     )
     node.members = [memberView('near', { local: true })]
     node.clock.advance(29_000)
-    node.tell.handleRtt('peer-far', 1, 'ping')
+    node.listener.handleRtt('peer-far', 1, 'ping')
     await recording.flush()
     expect(await read('nodes.csv')).toHaveLength(3)
     node.clock.advance(1_000)
@@ -285,7 +285,7 @@ describe('days', () => {
     })
     expect(await read('history/latency-1m-2026-11-20.csv')).toHaveLength(2)
     node.load(2, 2)
-    node.tell.handleRtt('peer-far', 1, 'ping')
+    node.listener.handleRtt('peer-far', 1, 'ping')
     await recording.flush()
     await node.close()
     expect(await read('load.csv')).toHaveLength(3)
@@ -303,7 +303,7 @@ describe('a start', () => {
     )(node)
     startRecording({ inspection: node.inspection })
     await vi.waitFor(() => {
-      expect(node.log.lines).toContainEqual(expect.stringContaining('repaired the table load'))
+      expect(node.log.lines).toContainEqual(expect.stringContaining('repaired the history of load'))
     })
     await node.close()
   })
@@ -361,7 +361,7 @@ describe('the history', () => {
     node.clock.setWallForward(-10 * 86_400_000)
     expect(await run(1)).toEqual(names)
     expect(await run(25)).toEqual(names)
-    // 23 November: nothing is past its time; then days are, one after another, as without all this.
+    // 23 November: nothing has expired; later days expire in turn, as with a correct clock.
     expect(await run(24)).toEqual(names.slice(1))
   })
 
@@ -493,7 +493,7 @@ describe('a disk that cannot be written', () => {
     })
     expect(recording.problem()?.code).toBe('unwritable')
     node.load(1, 1)
-    node.tell.handleRtt('peer-far', 1, 'ping')
+    node.listener.handleRtt('peer-far', 1, 'ping')
     node.clock.advance(60_000)
     await recording.flush()
     expect(await read('load.csv')).toHaveLength(2)

@@ -1,6 +1,6 @@
 /** The page of a node: why and since when it is in its state, where it runs, and its databases. */
 import { versionText } from '../../../../../base/core/version-text.ts'
-import type { MemberView } from '../../../../../mesh/membership/views.ts'
+import type { MemberView, MemberRecordView } from '../../../../../mesh/membership/views.ts'
 import type { EventView } from '../../../../events/views.ts'
 import type { LiveMemberView, LiveStateView } from '../../../../live-views.ts'
 import { conditionOf, conditionWord } from '../../state/condition.ts'
@@ -8,7 +8,7 @@ import type { DashboardState } from '../../state/dashboard-state.ts'
 import { hrefOf } from '../../state/route.ts'
 import { FactSheet, TextTable } from './changing-parts.ts'
 import { conditionMark, element, emptyNote, setText } from '../elements.ts'
-import { entryItem } from '../feed-entry.ts'
+import { eventItem } from '../events-view.ts'
 import { FeedList } from '../feed-list.ts'
 import {
   formatMoment,
@@ -19,8 +19,7 @@ import {
   formatSpan,
   UNKNOWN,
 } from '../format.ts'
-import { labelsText, whyText } from './node-texts.ts'
-import { describeEvent } from '../summaries.ts'
+import { asSentence } from '../../state/sentence.ts'
 
 const nearestShown = 4
 const eventsShown = 20
@@ -84,13 +83,7 @@ export class NodePage {
     this.#events.draw(
       own.slice(0, eventsShown).map(({ key, event }) => ({
         key: String(key),
-        create: () =>
-          entryItem({
-            ...describeEvent(event),
-            atWallMs: event.atWallMs,
-            details:
-              event.reason === '' ? [] : [element('p', { class: 'entry-detail' }, event.reason)],
-          }),
+        create: () => eventItem(event),
       })),
     )
     return true
@@ -198,5 +191,47 @@ function nearestTo(peerId: string, { members, distances }: LiveStateView): strin
       const name = names.get(from === peerId ? to : from) ?? ''
       return `${name} ${isMeasured ? '' : '≈ '}${formatMs(rttMs)}`
     })
+    .join(', ')
+}
+
+/** Returns why the node is in its state; empty if it is healthy or nothing is known. */
+function whyText(
+  { state, status, overloaded }: Pick<LiveMemberView, 'state' | 'status' | 'overloaded'>,
+  {
+    events,
+    statusReason,
+    suspectedBy,
+  }: {
+    /** Events of this node, latest first. */
+    readonly events: readonly EventView[]
+    readonly statusReason: string | null
+    readonly suspectedBy: readonly string[]
+  },
+): string {
+  if (state === 'alive')
+    return status === 'healthy' && !overloaded ? '' : asSentence(statusReason ?? '')
+  const types = {
+    failed: 'member-failed',
+    suspect: 'member-suspected',
+    left: 'member-left',
+    joining: 'member-joined',
+  } as const
+  const event = events.find(({ type }) => type === types[state])
+  const accusers =
+    event !== undefined && 'suspectedBy' in event && event.suspectedBy !== null
+      ? [event.suspectedBy, ...event.confirmedBy]
+      : suspectedBy
+  return [
+    asSentence(event?.reason ?? ''),
+    accusers.length === 0 ? '' : `Reported by ${accusers.join(', ')}.`,
+  ]
+    .filter((text) => text !== '')
+    .join(' ')
+}
+
+/** Returns "disk=ssd, gpu"; empty without labels. */
+function labelsText({ labels = {} }: Pick<MemberRecordView, 'labels'>): string {
+  return Object.entries(labels)
+    .map(([key, value]) => (value === '' ? key : `${key}=${value}`))
     .join(', ')
 }

@@ -1,5 +1,5 @@
 /** Shows the page that the URL names: the overview, a node, a database or the settings. */
-import { type DashboardState, standingOf } from '../../state/dashboard-state.ts'
+import { type DashboardState, freshnessOf } from '../../state/dashboard-state.ts'
 import { hrefOf, type Route } from '../../state/route.ts'
 import type { View } from '../../state/store.ts'
 import { DatabasePage } from './database-page.ts'
@@ -7,7 +7,7 @@ import { byId, emptyNote } from '../elements.ts'
 import { NodePage } from './node-page.ts'
 import { SettingsPage } from './settings-page.ts'
 
-export function createPlaceView(): View {
+export function createPageView(): View {
   const region = byId('details')
   const node = new NodePage()
   const database = new DatabasePage()
@@ -15,7 +15,7 @@ export function createPlaceView(): View {
   const waiting = emptyNote('Waiting for the node', 'The page appears with its first data.')
   const contentOf = (state: DashboardState): HTMLElement => {
     const { route } = state
-    if (standingOf(state).kind === 'unknown') return waiting
+    if (freshnessOf(state).kind === 'unknown') return waiting
     if (route.page === 'database')
       return database.draw(state, route.name) ? database.element : database.unknown
     if (route.page === 'settings') return settings.draw(state) ? settings.element : settings.unknown
@@ -23,7 +23,7 @@ export function createPlaceView(): View {
   }
   return (state, before) => {
     const { route, live, details, events, databases } = state
-    const isNewPage = before === null || placeOf(route) !== placeOf(before.route)
+    const isNewPage = before === null || addressOf(route) !== addressOf(before.route)
     if (isNewPage && before !== null) scrollTo(0, 0)
     if (
       route.page === 'overview' ||
@@ -43,6 +43,6 @@ export function createPlaceView(): View {
   }
 }
 
-function placeOf(route: Route): string {
+function addressOf(route: Route): string {
   return hrefOf({ ...route, query: '' })
 }

@@ -1,4 +1,4 @@
-/** The page of the settings that hold for the whole mesh, and of the nodes where they do not. */
+/** The page of the mesh-wide settings, with the nodes on which they do not apply. */
 import type { MeshSettingsView } from '../../../../../node/mesh-settings/views.ts'
 import type { DashboardState } from '../../state/dashboard-state.ts'
 import { type RowOfTexts, TextTable } from './changing-parts.ts'

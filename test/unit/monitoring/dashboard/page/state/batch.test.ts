@@ -9,7 +9,7 @@ describe('a batch', () => {
     vi.useRealTimers()
   })
 
-  it('hands on the first item at once, and later ones together', () => {
+  it('delivers the first item at once, and later ones together', () => {
     const taken: Array<readonly number[]> = []
     const batch = new Batch<number>({ waitMs: 500, max: 3 }, (items) => taken.push(items))
     const add = (items: readonly number[]) => batch.add(items)
@@ -25,12 +25,12 @@ describe('a batch', () => {
     expect(taken.at(-1)).toEqual([6])
   })
 
-  it('hands on early when its owner draws anyway', () => {
+  it('delivers early when its owner draws anyway', () => {
     const taken: Array<readonly number[]> = []
     const batch = new Batch<number>({ waitMs: 500, max: 3 }, (items) => taken.push(items))
     batch.add([1])
     batch.add([2])
-    batch.handOn()
+    batch.flush()
     expect(taken).toEqual([[1], [2]])
     vi.advanceTimersByTime(500)
     expect(taken).toHaveLength(2)

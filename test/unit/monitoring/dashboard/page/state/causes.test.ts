@@ -72,7 +72,7 @@ describe('the causes of trouble', () => {
     ])
   })
 
-  it('tell why a node failed, from its event', () => {
+  it('say why a node failed, from its event', () => {
     mesh.change('milan-2', failed)
     const event = mesh.event(atWallMs, 'milan-2', 'member-failed', 'no ack within 500 ms')
     const state = eventsCame([event])(liveStateCame(mesh.state(atWallMs))(INITIAL_STATE))

@@ -8,7 +8,7 @@ import {
   eventsCame,
   INITIAL_STATE,
   liveStateCame,
-  membersToldOf,
+  memberStatesReported,
   QUERIES_MAX,
   queriesCame,
   routeChanged,
@@ -56,18 +56,22 @@ describe('the state of the page', () => {
   it('applies an event to its member before the next live state', () => {
     const state = after(liveStateCame(mesh.state(0)))
     const [, peer] = mesh.members
-    const told = (type: Parameters<SimulatedMesh['event']>[2], from = state): unknown[] =>
-      membersToldOf([mesh.event(1, peer?.name ?? '', type, '')])(from).live?.members.map(
+    const reported = (type: Parameters<SimulatedMesh['event']>[2], from = state): unknown[] =>
+      memberStatesReported([mesh.event(1, peer?.name ?? '', type, '')])(from).live?.members.map(
         (member) => member.state,
       ) ?? []
-    expect(told('member-failed')).toEqual(['alive', 'failed', 'alive'])
-    expect(membersToldOf([mesh.event(1, peer?.name ?? '', 'member-joined', '')])(state)).toBe(state)
-    const failed = membersToldOf([mesh.event(1, peer?.name ?? '', 'member-failed', '')])(state)
-    expect(told('member-refuted', failed)).toEqual(['alive', 'failed', 'alive'])
+    expect(reported('member-failed')).toEqual(['alive', 'failed', 'alive'])
     expect(
-      told(
+      memberStatesReported([mesh.event(1, peer?.name ?? '', 'member-joined', '')])(state),
+    ).toBe(state)
+    const failed = memberStatesReported([mesh.event(1, peer?.name ?? '', 'member-failed', '')])(
+      state,
+    )
+    expect(reported('member-refuted', failed)).toEqual(['alive', 'failed', 'alive'])
+    expect(
+      reported(
         'member-refuted',
-        membersToldOf([mesh.event(1, peer?.name ?? '', 'member-suspected', '')])(state),
+        memberStatesReported([mesh.event(1, peer?.name ?? '', 'member-suspected', '')])(state),
       ),
     ).toEqual(['alive', 'alive', 'alive'])
   })

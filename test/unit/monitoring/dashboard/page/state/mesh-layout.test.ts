@@ -36,7 +36,7 @@ describe('the layout of the map', () => {
   it('is the same for the same mesh', () => {
     const [one, other] = [1, 2].map(() => {
       const mesh = new SimulatedMesh({ nodes: 40, seed: 3 })
-      // Half of them say nothing of their place.
+      // Half of the members have no datacenter or rack.
       for (const { name } of mesh.members.slice(20)) mesh.change(name, { place: '' })
       const state = mesh.state(0)
       const layout = new MeshLayout()
@@ -74,7 +74,7 @@ describe('the layout of the map', () => {
     expect(layout.position(far?.peerId ?? '')).toBeUndefined()
   })
 
-  it('keeps the place of a failed member, and puts unmeasured ones outside', () => {
+  it('keeps the position of a failed member, and puts unmeasured ones outside', () => {
     const mesh = new SimulatedMesh({ nodes: 5, seed: 3, isCalm: true })
     const layout = new MeshLayout()
     const first = mesh.state(0)

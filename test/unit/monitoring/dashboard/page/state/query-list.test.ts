@@ -26,7 +26,7 @@ describe('the list of queries', () => {
     expect(list.newer).toBe(0)
   })
 
-  it('stands still while a query is open, and counts what comes', () => {
+  it('is frozen while a query is open, and counts new ones', () => {
     const list = new QueryList()
     list.add([shown(1), shown(2)])
     list.open('1', true)

@@ -3,7 +3,7 @@ import {
   StatementHistory,
   STATEMENTS_MAX,
 } from '../../../../../../src/monitoring/dashboard/page/state/statement-history.ts'
-import { placeText } from '../../../../../../src/monitoring/dashboard/page/state/query-result.ts'
+import { positionText } from '../../../../../../src/monitoring/dashboard/page/state/query-result.ts'
 
 function storageOf(text: string | null = null) {
   const storage = {
@@ -61,7 +61,7 @@ describe('earlier statements', () => {
   })
 })
 
-it('the place of an error has its line, column and text', () => {
-  expect(placeText('SELECT id\nFORM users u', 15)).toBe('Line 2, column 6: users u')
-  expect(placeText('SELECT', 6)).toBe('Line 1, column 7.')
+it('the position of an error has its line, column and text', () => {
+  expect(positionText('SELECT id\nFORM users u', 15)).toBe('Line 2, column 6: users u')
+  expect(positionText('SELECT', 6)).toBe('Line 1, column 7.')
 })

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { standingOf } from '../../../../../../src/monitoring/dashboard/page/state/dashboard-state.ts'
+import { freshnessOf } from '../../../../../../src/monitoring/dashboard/page/state/dashboard-state.ts'
 import {
   formatClock,
   formatDatabases,
@@ -158,8 +158,8 @@ describe('summaries', () => {
 
   it('give no all-clear while disconnected', () => {
     const live = mesh.state(Date.UTC(2026, 1, 3, 4, 5, 6))
-    const now = standingOf({ connection: { phase: 'live' }, live })
-    const old = standingOf({
+    const now = freshnessOf({ connection: { phase: 'live' }, live })
+    const old = freshnessOf({
       connection: { phase: 'waiting', attempt: 1, retryAtMs: 0, problem: '' },
       live,
     })
@@ -167,9 +167,9 @@ describe('summaries', () => {
     expect([
       now.kind,
       old.kind,
-      standingOf({ connection: { phase: 'live' }, live: null }).kind,
+      freshnessOf({ connection: { phase: 'live' }, live: null }).kind,
     ]).toEqual(['now', 'old', 'unknown'])
-    expect([now, old].map((standing) => quorumPill(live, standing))).toEqual([
+    expect([now, old].map((freshness) => quorumPill(live, freshness))).toEqual([
       { text: 'Quorum', weight: 'good' },
       { text: `Quorum at ${clock}`, weight: 'plain' },
     ])
@@ -178,9 +178,9 @@ describe('summaries', () => {
       weight: 'bad',
     })
     expect(
-      [now, old, { kind: 'unknown' } as const].map((standing) => noAlerts(standing).title),
+      [now, old, { kind: 'unknown' } as const].map((freshness) => noAlerts(freshness).title),
     ).toEqual(['No alerts', 'Not known', 'Not known yet'])
-    expect([now, old].map((standing) => alertCount(standing, []))).toEqual(['', `as of ${clock}`])
+    expect([now, old].map((freshness) => alertCount(freshness, []))).toEqual(['', `as of ${clock}`])
   })
 })
 
