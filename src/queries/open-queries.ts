@@ -314,14 +314,15 @@ function peerDeps({ membership, latency, routing, clock }: QueriesDeps) {
         if (error instanceof MeshError && error.code === 'ERR_FORBIDDEN') {
           const to = request.finalPeerId === '' ? peerId : request.finalPeerId
           // The peer forbids it to the relay, not to this node: take another way.
-          if (to !== peerId && error.details['peerId'] === peerId) twoHop.handleWayDown(to, peerId)
+          if (to !== peerId && error.details['peerId'] === peerId)
+            twoHop.handleRouteDown(to, peerId)
           else if (request.visited.length === 1) refusals.handleRefusal(to, error)
         }
         if (error instanceof MeshError && error.code === 'ERR_PEER_UNREACHABLE') {
           // Behind a relay only the route is known to be down, not the relay itself.
           if (request.finalPeerId === '' || request.finalPeerId === peerId)
             twoHop.handlePathDown(peerId)
-          else twoHop.handleWayDown(request.finalPeerId, peerId)
+          else twoHop.handleRouteDown(request.finalPeerId, peerId)
         }
         throw error
       }

@@ -12,7 +12,7 @@ import {
 import { fuzz, mutate } from './mutate.ts'
 
 const outbox = new Outbox<null>()
-const draft = { peerId: 'b', line: 8, type: 'job', form: 1, answers: null, failure: null }
+const draft = { peerId: 'b', queue: 8, type: 'job', form: 1, answers: null, failure: null }
 const body = new Uint8Array(100).fill(7)
 const sent = Array.from({ length: 4 }, (_, i) =>
   outbox.add(0, { ...draft, kind: i % 2 ? 'send' : 'request', body, lifeMs: 9_000, owner: null }),
@@ -22,10 +22,10 @@ const genuine = [
   ...sent.map((message) => encodeMessage(5, message, { offset: 0, end: 100 })),
   ...sent.map((message) => encodeMessage(5, message, { offset: 0, end: 60 })),
   ...sent.map((message) => encodeMessage(5, message, { offset: 60, end: 100 })),
-  encodeQuestion(5, { line: 8, sequence: 3, from: 1 }),
+  encodeQuestion(5, { queue: 8, sequence: 3, from: 1 }),
   ...encodeConfirmation(5, {
     run: 5,
-    line: 8,
+    queue: 8,
     upTo: 2,
     failures: [{ sequence: 1, failure }],
     hasAll: true,

@@ -87,7 +87,7 @@ describe('two-hop routes', () => {
               everDown.add(input.peerId)
               break
             case 'way-down':
-              routes.handleWayDown(nowMs, input.peerId, input.via)
+              routes.handleRouteDown(nowMs, input.peerId, input.via)
               expect(routes.routeTo(input.peerId)?.via).not.toBe(input.via)
               break
             case 'up':

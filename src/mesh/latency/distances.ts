@@ -8,7 +8,7 @@ import { MeshError } from '../../base/errors.ts'
 import type { RttView } from './views.ts'
 import { findMember, type NamedMember } from '../membership/member-lookup.ts'
 
-export interface DistancesParts {
+export interface DistancesDeps {
   readonly selfPeerId: string
   /** Members that have not left, this node first. */
   readonly members: () => readonly NamedMember[]
@@ -35,16 +35,16 @@ function insertNearest(near: Neighbour[], entry: Neighbour, count: number): void
 }
 
 export class Distances {
-  readonly #parts: DistancesParts
+  readonly #deps: DistancesDeps
 
-  constructor(parts: DistancesParts) {
-    this.#parts = parts
+  constructor(deps: DistancesDeps) {
+    this.#deps = deps
   }
 
-  /** From this node to every other member, by name. */
+  /** Returns the round trips from this node to every other member, sorted by name. */
   all(): RttView[] {
-    const members = this.#parts.members()
-    const self = members.find(({ peerId }) => peerId === this.#parts.selfPeerId)
+    const members = this.#deps.members()
+    const self = members.find(({ peerId }) => peerId === this.#deps.selfPeerId)
     if (self === undefined) return []
     const views = members
       .filter((member) => member !== self)
@@ -53,28 +53,28 @@ export class Distances {
   }
 
   /**
-   * From each member to its `count` nearest by coordinates, each pair once. Quadratic, so it covers
-   * only the first 300 members, which takes 10 ms.
+   * Returns the round trips from each member to its `count` nearest by coordinates, each pair once.
+   * Quadratic, so it covers only the first 300 members, which takes 10 ms.
    */
   nearest(count: number): RttView[] {
-    const placed = this.#parts
+    const located = this.#deps
       .members()
       .slice(0, nearestMembersMax)
       .flatMap((member) => {
-        const coordinate = this.#parts.coordinateOf(member.peerId)
+        const coordinate = this.#deps.coordinateOf(member.peerId)
         return coordinate === null ? [] : [{ member, coordinate, near: new Array<Neighbour>() }]
       })
-    for (const [index, one] of placed.entries()) {
-      for (let at = index + 1; at < placed.length; at++) {
-        const other = placed[at] as (typeof placed)[number]
+    for (const [index, one] of located.entries()) {
+      for (let at = index + 1; at < located.length; at++) {
+        const other = located[at] as (typeof located)[number]
         const rttMs = estimateRttMs(one.coordinate, other.coordinate)
         insertNearest(one.near, { at, rttMs }, count)
         insertNearest(other.near, { at: index, rttMs }, count)
       }
     }
-    return placed.flatMap(({ member, near }, index) =>
+    return located.flatMap(({ member, near }, index) =>
       near.flatMap(({ at }) => {
-        const other = placed[at] as (typeof placed)[number]
+        const other = located[at] as (typeof located)[number]
         // The first end lists the pair, unless only the second end has it among its nearest.
         return index > at && other.near.some((entry) => entry.at === index)
           ? []
@@ -84,13 +84,13 @@ export class Distances {
   }
 
   /**
-   * `to`: null for this node.
+   * Returns the round trip between two members. A `to` of null means this node.
    * @throws MeshError ERR_MEMBER_UNKNOWN, ERR_OPTION_INVALID when both are the same
    */
   between(from: string, to: string | null): RttView {
-    const members = this.#parts.members()
+    const members = this.#deps.members()
     const one = findMember(from, members)
-    const other = findMember(to ?? this.#parts.selfPeerId, members)
+    const other = findMember(to ?? this.#deps.selfPeerId, members)
     if (one === other)
       throw new MeshError('ERR_OPTION_INVALID', `both ends are ${one.name}`, {
         nextStep: 'Name another member: rdb members lists them.',
@@ -99,7 +99,7 @@ export class Distances {
   }
 
   #view(from: NamedMember, to: NamedMember): RttView {
-    const { selfPeerId, latencyTo, coordinateOf } = this.#parts
+    const { selfPeerId, latencyTo, coordinateOf } = this.#deps
     const far = from.peerId === selfPeerId ? to : to.peerId === selfPeerId ? from : null
     const latency = far === null ? null : latencyTo(far.peerId)
     const [one, other] = [coordinateOf(from.peerId), coordinateOf(to.peerId)]

@@ -8,12 +8,12 @@ import { MachineTimer } from '../../base/machine-timer.ts'
 /** Time within which the mesh dials a new member (redial.ts). */
 const connectionWaitMs = 3_000
 
-export interface LatencyDriverParts {
+export interface LatencyDriverDeps {
   readonly latencies: PeerLatencies
   readonly isConnected: (peerId: string) => boolean
   /** Returns the round trip; rejects when no answer came in time. */
   readonly ping: (peerId: string) => Promise<number>
-  /** Called after `latencies` has the outcome, for peers that are measured or not. */
+  /** Called after `latencies` has recorded the outcome, also for peers that it does not measure. */
   readonly onRtt: (peerId: string, rttMs: number, source: LatencySource) => void
   readonly onLost: (peerId: string, source: LatencySource) => void
   readonly clock: Clock
@@ -21,14 +21,14 @@ export interface LatencyDriverParts {
 }
 
 export class LatencyDriver {
-  readonly #parts: LatencyDriverParts
+  readonly #deps: LatencyDriverDeps
   readonly #timer: MachineTimer
   #isStopped = false
 
-  constructor(parts: LatencyDriverParts) {
-    this.#parts = parts
-    this.#timer = new MachineTimer(parts.clock, parts.latencies, (nowMs) => {
-      this.#perform(parts.latencies.handleTimeout(nowMs))
+  constructor(deps: LatencyDriverDeps) {
+    this.#deps = deps
+    this.#timer = new MachineTimer(deps.clock, deps.latencies, (nowMs) => {
+      this.#perform(deps.latencies.handleTimeout(nowMs))
     })
   }
 
@@ -37,28 +37,28 @@ export class LatencyDriver {
    * moment, so the first one waits for the connection that the mesh is about to open.
    */
   addPeer(peerId: string): void {
-    const { latencies, clock, isConnected } = this.#parts
+    const { latencies, clock, isConnected } = this.#deps
     const waitMs = isConnected(peerId) ? 0 : connectionWaitMs
     this.#perform(latencies.addPeer(clock.nowMs(), peerId, waitMs))
   }
 
   removePeer(peerId: string): void {
-    this.#perform(this.#parts.latencies.removePeer(this.#parts.clock.nowMs(), peerId))
+    this.#perform(this.#deps.latencies.removePeer(this.#deps.clock.nowMs(), peerId))
   }
 
   /** @throws MeshError ERR_OPTION_INVALID */
   setPingInterval(pingIntervalMs: number): void {
-    this.#perform(this.#parts.latencies.setPingInterval(this.#parts.clock.nowMs(), pingIntervalMs))
+    this.#perform(this.#deps.latencies.setPingInterval(this.#deps.clock.nowMs(), pingIntervalMs))
   }
 
   handleRtt(peerId: string, rttMs: number, source: LatencySource = 'datagram'): void {
-    this.#perform(this.#parts.latencies.handleRtt(this.#parts.clock.nowMs(), peerId, rttMs, source))
-    this.#parts.onRtt(peerId, rttMs, source)
+    this.#perform(this.#deps.latencies.handleRtt(this.#deps.clock.nowMs(), peerId, rttMs, source))
+    this.#deps.onRtt(peerId, rttMs, source)
   }
 
   handleLost(peerId: string, source: LatencySource = 'datagram'): void {
-    this.#perform(this.#parts.latencies.handleLost(this.#parts.clock.nowMs(), peerId, source))
-    this.#parts.onLost(peerId, source)
+    this.#perform(this.#deps.latencies.handleLost(this.#deps.clock.nowMs(), peerId, source))
+    this.#deps.onLost(peerId, source)
   }
 
   stop(): void {
@@ -73,11 +73,11 @@ export class LatencyDriver {
 
   async #ping(peerId: string): Promise<void> {
     try {
-      const rttMs = await this.#parts.ping(peerId)
+      const rttMs = await this.#deps.ping(peerId)
       if (!this.#isStopped) this.handleRtt(peerId, rttMs, 'ping')
     } catch (error) {
       if (this.#isStopped) return
-      this.#parts.log.debug({ peerId, err: error }, 'ping failed')
+      this.#deps.log.debug({ peerId, err: error }, 'ping failed')
       this.handleLost(peerId, 'ping')
     }
   }

@@ -1,5 +1,5 @@
 /**
- * Keeps what was measured on the way to each peer: traffic of the last seconds, and a day of
+ * Stores the measurements of the path to each peer: traffic of the last seconds, and a day of
  * history for `rdb db:latency`. It sends nothing itself.
  */
 import { LatencyHistory, type LatencyKind, type LatencyMinute } from './core/history.ts'
@@ -9,10 +9,10 @@ import { type Clock, wallOf } from '../../base/clock.ts'
 import type { LatencyNodeView, LatencyPointView, LatencySpanView, LatencyView } from './views.ts'
 
 const hourMs = 3_600_000
-/** Points that a chart on a screen can show. */
+/** Maximum points that a chart on a screen can show. */
 const pointsMax = 240
 /**
- * Points of all nodes of a view together, about 100 bytes each: the view must fit into one line of
+ * Maximum points of all nodes in a view, about 100 bytes each: the view must fit into one line of
  * the control protocol.
  */
 const pointsOfViewMax = 6_000
@@ -32,7 +32,7 @@ export interface EarlierMinute extends Omit<LatencyMinute, 'atMs'> {
   readonly wallMs: number
 }
 
-export interface LatencyServiceParts {
+export interface LatencyServiceDeps {
   readonly clock: Clock
   /** Latency at which a path loses half of its quality. */
   readonly thresholdMs: number
@@ -46,26 +46,26 @@ interface Span {
 }
 
 export class LatencyService {
-  readonly #parts: LatencyServiceParts
+  readonly #deps: LatencyServiceDeps
   readonly #traffic: TrafficMeter
   readonly #history = new LatencyHistory()
   /** Beginning of the history: this run's start, or what an earlier run stored. */
   #sinceMs: number
 
-  constructor(parts: LatencyServiceParts) {
-    this.#parts = parts
-    this.#sinceMs = parts.clock.nowMs()
-    this.#traffic = new TrafficMeter({ thresholdMs: parts.thresholdMs })
+  constructor(deps: LatencyServiceDeps) {
+    this.#deps = deps
+    this.#sinceMs = deps.clock.nowMs()
+    this.#traffic = new TrafficMeter({ thresholdMs: deps.thresholdMs })
   }
 
   readonly handleRtt = (peerId: string, rttMs: number, source: LatencySource): void => {
-    const nowMs = this.#parts.clock.nowMs()
+    const nowMs = this.#deps.clock.nowMs()
     this.#traffic.handleRtt(nowMs, peerId, rttMs, source)
     this.#history.handleSample(nowMs, peerId, 'round-trip', rttMs)
   }
 
   readonly handleLost = (peerId: string, source: LatencySource): void => {
-    this.#traffic.handleLost(this.#parts.clock.nowMs(), peerId, source)
+    this.#traffic.handleLost(this.#deps.clock.nowMs(), peerId, source)
   }
 
   /** Call it when the answer to a forwarded query has ended. */
@@ -74,9 +74,9 @@ export class LatencyService {
     this.#history.handleSample(nowMs, peerId, 'first-byte', query.roundTripMs)
   }
 
-  /** Drops minutes older than a day and those that make no sense. */
+  /** Restores stored minutes, except damaged ones and those older than a day. */
   restore(minutes: readonly EarlierMinute[]): void {
-    const { clock } = this.#parts
+    const { clock } = this.#deps
     const [nowMs, nowWallMs] = [clock.nowMs(), clock.wallMs()]
     for (const { peerId, wallMs, ...figures } of minutes) {
       const atMs = nowMs - (nowWallMs - wallMs)
@@ -92,7 +92,7 @@ export class LatencyService {
 
   /** Null when there was no traffic for 15 s. */
   traffic(peerId: string): TrafficSummary | null {
-    return this.#traffic.summary(this.#parts.clock.nowMs(), peerId)
+    return this.#traffic.summary(this.#deps.clock.nowMs(), peerId)
   }
 
   /** Latencies to the other nodes among `nodes`, over the last `hours` (at most 24). */
@@ -100,7 +100,7 @@ export class LatencyService {
     { database, nodes }: { readonly database: string; readonly nodes: readonly ServingNode[] },
     hours: number,
   ): LatencyView {
-    const { clock, thresholdMs } = this.#parts
+    const { clock, thresholdMs } = this.#deps
     const spanMs = hours * hourMs
     const remote = nodes.filter(({ type }) => type === 'remote')
     const points = Math.min(pointsMax, Math.floor(pointsOfViewMax / Math.max(1, remote.length)))
@@ -130,17 +130,17 @@ export class LatencyService {
       statusReason,
       role,
       currentMs: last?.ms ?? null,
-      currentAtWallMs: last === null ? null : wallOf(this.#parts.clock, last.atMs),
+      currentAtWallMs: last === null ? null : wallOf(this.#deps.clock, last.atMs),
       roundTrips: this.#span(peerId, 'round-trip', span),
       firstBytes: this.#span(peerId, 'first-byte', span),
       points: this.#points(peerId, span),
       traffic,
-      quality: traffic?.quality ?? this.#parts.latencyTo(peerId)?.quality ?? null,
+      quality: traffic?.quality ?? this.#deps.latencyTo(peerId)?.quality ?? null,
     }
   }
 
   #points(peerId: string, span: Span): LatencyPointView[] {
-    const { clock } = this.#parts
+    const { clock } = this.#deps
     return this.#history
       .points(clock.nowMs(), peerId, 'round-trip', span)
       .map(({ atMs, samples, meanMs, minMs, maxMs }) => ({
@@ -153,7 +153,7 @@ export class LatencyService {
   }
 
   #span(peerId: string, kind: LatencyKind, { spanMs }: Span): LatencySpanView | null {
-    const { clock } = this.#parts
+    const { clock } = this.#deps
     const span = this.#history.span(clock.nowMs(), peerId, kind, spanMs)
     if (span === null) return null
     const { minAtMs, maxAtMs, samples, meanMs, minMs, maxMs } = span

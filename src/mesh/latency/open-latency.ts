@@ -10,13 +10,13 @@ import { PeerLatencies } from './core/peer-latencies.ts'
 import { TwoHopRoutes } from './core/two-hop.ts'
 import type { TwoHopOptions } from './core/two-hop-options.ts'
 import { Distances } from './distances.ts'
-import { LatencyDriver, type LatencyDriverParts } from './latency-driver.ts'
+import { LatencyDriver, type LatencyDriverDeps } from './latency-driver.ts'
 import { LatencyService } from './latency-service.ts'
 import type { PingOptions } from './options.ts'
 import { PeerHealth } from './peer-health.ts'
 import { TwoHopDriver } from './two-hop.ts'
 
-export interface LatencyDeps extends PlaneDeps, Pick<LatencyDriverParts, 'onRtt' | 'onLost'> {
+export interface LatencyDeps extends PlaneDeps, Pick<LatencyDriverDeps, 'onRtt' | 'onLost'> {
   readonly options: PingOptions & {
     readonly loadIntervalMs: number
     readonly routing: { readonly twoHop: TwoHopOptions }

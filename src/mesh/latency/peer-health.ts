@@ -12,7 +12,7 @@ export interface PeerHealthDeps {
   readonly monitor: Pick<LoadMonitor, 'options' | 'thresholdsFor'>
   readonly loads: Pick<PeerLoads, 'get'>
   readonly isAllowed: (peerId: string) => boolean
-  /** The thresholds of load come from `monitor`, since they may change while the node runs. */
+  /** Load thresholds come from `monitor`, since they may change while the node runs. */
   readonly thresholds: Pick<StatusThresholds, 'latencyMs' | 'failures'>
 }
 
@@ -44,8 +44,8 @@ export class PeerHealth {
   }
 
   /**
-   * `route`: the way that queries take; a broken direct path then says nothing about the peer.
-   * `database`: judges the member for queries on that database.
+   * Judges a member, for queries on `database` if one is given. With a `route`, queries go through
+   * a relay, so a broken direct path does not count against the member.
    */
   assess(
     { state, signed }: Pick<Member, 'state' | 'signed'>,

@@ -18,7 +18,7 @@ import type { Log } from '../../base/log.ts'
 import { MachineTimer } from '../../base/machine-timer.ts'
 import type { MembershipPlane } from '../membership/open-membership.ts'
 
-export interface TwoHopDriverParts {
+export interface TwoHopDriverDeps {
   readonly routes: TwoHopRoutes
   readonly membership: Pick<MembershipPlane, 'members' | 'mesh' | 'access' | 'nameOf'>
   readonly latencies: Pick<PeerLatencies, 'summary'>
@@ -34,18 +34,18 @@ export interface TwoHopDriverParts {
 }
 
 export class TwoHopDriver {
-  readonly #parts: TwoHopDriverParts
+  readonly #deps: TwoHopDriverDeps
   readonly #routes: TwoHopRoutes
   readonly #timer: MachineTimer
   #isStopped = false
   #sentAtMs = -Infinity
   readonly #counters = { looks: 0, routesTaken: 0, routesLeft: 0 }
 
-  constructor(parts: TwoHopDriverParts) {
-    this.#parts = parts
-    this.#routes = parts.routes
-    this.#timer = new MachineTimer(parts.clock, parts.routes, (nowMs) => {
-      this.#perform(parts.routes.handleTimeout(nowMs))
+  constructor(deps: TwoHopDriverDeps) {
+    this.#deps = deps
+    this.#routes = deps.routes
+    this.#timer = new MachineTimer(deps.clock, deps.routes, (nowMs) => {
+      this.#perform(deps.routes.handleTimeout(nowMs))
     })
   }
 
@@ -55,7 +55,7 @@ export class TwoHopDriver {
   }
 
   get #nowMs(): number {
-    return this.#parts.clock.nowMs()
+    return this.#deps.clock.nowMs()
   }
 
   start(): void {
@@ -67,17 +67,17 @@ export class TwoHopDriver {
     return this.#routes.routeTo(peerId)
   }
 
-  /** Whether a query can go there directly, as far as is known now. */
+  /** Returns whether a query can reach the peer directly, as far as is known now. */
   isReachable(peerId: string): boolean {
     return this.reachable([peerId]).length > 0
   }
 
-  /** Returns those of the peers to which a query can go directly. */
+  /** Returns the given peers that a query can reach directly. */
   reachable(peerIds: readonly string[]): string[] {
     const unheard = this.#unheard()
     return peerIds.filter((peerId) => {
-      const member = this.#parts.membership.members.member(peerId)
-      return member !== undefined && this.#isOpen(member) && !this.#isBroken(peerId, unheard)
+      const member = this.#deps.membership.members.member(peerId)
+      return member !== undefined && this.#isUsable(member) && !this.#isBroken(peerId, unheard)
     })
   }
 
@@ -86,14 +86,14 @@ export class TwoHopDriver {
    * times the size of the rest.
    */
   vector(): PathLatency[] {
-    if (this.#nowMs - this.#sentAtMs < this.#parts.vectorIntervalMs) return []
+    if (this.#nowMs - this.#sentAtMs < this.#deps.vectorIntervalMs) return []
     const paths = this.#ownPaths()
     const vector = vectorOf(paths, paths.length + 1)
     if (vector.length > 0) this.#sentAtMs = this.#nowMs
     return vector
   }
 
-  /** An empty vector leaves the earlier one in place. */
+  /** Records the vector of a peer. An empty vector does not replace the earlier one. */
   handleVector(peerId: string, paths: readonly PathLatency[]): void {
     if (paths.length > 0) this.#perform(this.#routes.handleVector(this.#nowMs, peerId, paths))
   }
@@ -104,13 +104,13 @@ export class TwoHopDriver {
   }
 
   /** A query did not reach `peerId` through the relay `via`. */
-  handleWayDown(peerId: string, via: string): void {
-    this.#perform(this.#routes.handleWayDown(this.#nowMs, peerId, via))
+  handleRouteDown(peerId: string, via: string): void {
+    this.#perform(this.#routes.handleRouteDown(this.#nowMs, peerId, via))
   }
 
-  /** A ping or datagram was lost. Acts at once on the one that makes the path broken. */
+  /** Recomputes the routes at once if this lost ping or datagram makes the path broken. */
   handleLost(peerId: string): void {
-    const { latencies, failuresMax } = this.#parts
+    const { latencies, failuresMax } = this.#deps
     if (latencies.summary(peerId)?.consecutiveFailures === failuresMax) this.handlePathChange()
   }
 
@@ -144,7 +144,7 @@ export class TwoHopDriver {
   }
 
   #report(peerId: string, route: TwoHopRoute | null): void {
-    const { log, membership } = this.#parts
+    const { log, membership } = this.#deps
     const name = membership.nameOf(peerId)
     if (route === null) {
       this.#counters.routesLeft++
@@ -161,11 +161,11 @@ export class TwoHopDriver {
   }
 
   #ownPaths(): OwnPath[] {
-    const { membership, latencies, loads } = this.#parts
+    const { membership, latencies, loads } = this.#deps
     const unheard = this.#unheard()
     return membership.members
       .members()
-      .filter((member) => this.#isOpen(member))
+      .filter((member) => this.#isUsable(member))
       .map(({ state, signed: { record } }) => {
         const { peerId } = record
         const latency = latencies.summary(peerId)
@@ -181,27 +181,27 @@ export class TwoHopDriver {
       })
   }
 
-  /** Other members may still reach a suspect, and then a detour helps most. */
-  #isOpen({ state, signed }: Pick<Member, 'state' | 'signed'>): boolean {
+  /** Suspects count too: other members may still reach them, and then a detour helps most. */
+  #isUsable({ state, signed }: Pick<Member, 'state' | 'signed'>): boolean {
     return (
       (state === 'alive' || state === 'suspect') &&
-      this.#parts.membership.access.isAllowed(signed.record.peerId)
+      this.#deps.membership.access.isAllowed(signed.record.peerId)
     )
   }
 
   /**
-   * Pings go where queries go, so their failures decide. Lost datagrams decide only without a
-   * connection, since they harm no query while there is one.
+   * Failed pings break a path, because they use the same connections as queries. Lost datagrams
+   * break it only while there is no connection.
    */
   #isBroken(peerId: string, unheard: ReadonlySet<string>): boolean {
-    const { latencies, failuresMax } = this.#parts
+    const { latencies, failuresMax } = this.#deps
     const failures = latencies.summary(peerId)?.consecutiveFailures ?? 0
     return failures >= failuresMax || unheard.has(peerId)
   }
 
   /** Peers without a connection that answer no datagram directly. */
   #unheard(): Set<string> {
-    const { members, mesh } = this.#parts.membership
+    const { members, mesh } = this.#deps.membership
     const connected = new Set(mesh.connectedPeers())
     const unheard = members
       .paths()

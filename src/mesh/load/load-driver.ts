@@ -9,7 +9,7 @@ import { MachineTimer } from '../../base/machine-timer.ts'
 
 const readingIntervalMs = 1_000
 
-export interface LoadDriverParts {
+export interface LoadDriverDeps {
   readonly monitor: LoadMonitor
   readonly probe: LoadProbe
   readonly clock: Clock
@@ -17,9 +17,9 @@ export interface LoadDriverParts {
   readonly publish: (snapshot: LoadSnapshot) => void
   /** Called with the load that datagrams carry from now on. */
   readonly onDigest: (digest: LoadDigest) => void
-  /** How long a new query takes, by database. */
+  /** Returns the expected time of a new query, by database. */
   readonly serviceTimesMs?: () => Readonly<Record<string, number>>
-  /** Says for the log what an overload means for the queries of a database, or of all. */
+  /** Describes for the log how an overload affects the queries of a database, or of all. */
   readonly overloadConsequence?: (database: string | null) => string | null
   /** Whether the mesh has no other node, so that nobody can take queries of this one. */
   readonly isAlone?: () => boolean
@@ -28,17 +28,17 @@ export interface LoadDriverParts {
 }
 
 export class LoadDriver {
-  readonly #parts: LoadDriverParts
+  readonly #deps: LoadDriverDeps
   readonly #timer: MachineTimer
   #readingTimer: Timer | null = null
   #isStopped = false
   #last: { readonly reading: LoadReading; readonly atWallMs: number } | null = null
   readonly counters = { readings: 0, readingFailures: 0 }
 
-  constructor(parts: LoadDriverParts) {
-    this.#parts = parts
-    this.#timer = new MachineTimer(parts.clock, parts.monitor, (nowMs) => {
-      this.#perform(parts.monitor.handleTimeout(nowMs))
+  constructor(deps: LoadDriverDeps) {
+    this.#deps = deps
+    this.#timer = new MachineTimer(deps.clock, deps.monitor, (nowMs) => {
+      this.#perform(deps.monitor.handleTimeout(nowMs))
     })
   }
 
@@ -58,22 +58,22 @@ export class LoadDriver {
   }
 
   startDrill(drill: Parameters<LoadMonitor['startDrill']>[1]): void {
-    this.#perform(this.#parts.monitor.startDrill(this.#parts.clock.nowMs(), drill))
+    this.#perform(this.#deps.monitor.startDrill(this.#deps.clock.nowMs(), drill))
   }
 
   endDrill(): void {
-    this.#perform(this.#parts.monitor.endDrill(this.#parts.clock.nowMs()))
+    this.#perform(this.#deps.monitor.endDrill(this.#deps.clock.nowMs()))
   }
 
   /** @throws MeshError ERR_OPTION_INVALID */
   setThresholds(database: string, thresholds: Readonly<Partial<LoadThresholds>> | null): void {
-    const { monitor, clock } = this.#parts
+    const { monitor, clock } = this.#deps
     this.#perform(monitor.setThresholds(clock.nowMs(), { database, thresholds }))
   }
 
   /** @throws MeshError ERR_OPTION_INVALID */
   setNodeThresholds(thresholds: LoadThresholds): void {
-    const { monitor, clock } = this.#parts
+    const { monitor, clock } = this.#deps
     this.#perform(monitor.setNodeThresholds(clock.nowMs(), thresholds))
   }
 
@@ -81,11 +81,11 @@ export class LoadDriver {
     this.#isStopped = true
     this.#timer.stop()
     this.#readingTimer?.cancel()
-    this.#parts.probe.close()
+    this.#deps.probe.close()
   }
 
   async #read(): Promise<void> {
-    const { probe, monitor, clock, log, onReading, serviceTimesMs } = this.#parts
+    const { probe, monitor, clock, log, onReading, serviceTimesMs } = this.#deps
     try {
       const reading = await probe.read()
       if (this.#isStopped) return
@@ -109,14 +109,14 @@ export class LoadDriver {
 
   #armReading(): void {
     if (this.#isStopped) return
-    this.#readingTimer = this.#parts.clock.setTimer(
+    this.#readingTimer = this.#deps.clock.setTimer(
       readingIntervalMs,
       () => void this.#read().then(() => this.#armReading()),
     )
   }
 
   #perform(effects: readonly LoadEffect[]): void {
-    const { monitor, clock, log, publish, onDigest, overloadConsequence, isAlone } = this.#parts
+    const { monitor, clock, log, publish, onDigest, overloadConsequence, isAlone } = this.#deps
     for (const effect of effects) {
       if (effect.kind === 'publish') {
         publish(monitor.snapshot(clock.nowMs(), clock.wallMs()))

@@ -35,21 +35,21 @@ export interface LoadDeps extends PlaneDeps {
 export interface LoadListener {
   /** Called once a second. */
   handleReading?(reading: LoadReading): void
-  /** The load of this host was judged again. */
+  /** Called after the load of this host was judged again. */
   handleJudged?(): void
   /** A peer's report arrived. `isLatest` is false if a later one has overtaken it. */
   handleReport?(report: LoadReport, isLatest: boolean): void
 }
 
-/** What later planes add to the load reports of this node, and to its log of overloads. */
+/** Data that later planes add to the load reports of this node, and to its log of overloads. */
 export interface ReportSources {
   /** The peers, among the given ones, whose direct path works. */
   reachable(peerIds: readonly string[]): readonly string[]
   paths(): LoadReport['paths']
   copies(): readonly CopyReport[]
-  /** How long a new query takes, by database. */
+  /** Returns the expected time of a new query, by database. */
   serviceTimesMs(): Readonly<Record<string, number>>
-  /** What an overload means for the queries of a database, or of all. */
+  /** Describes how an overload affects the queries of a database, or of all. */
   overloadConsequence(database: string | null): string | null
 }
 

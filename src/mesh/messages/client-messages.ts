@@ -38,8 +38,8 @@ interface Call {
 }
 
 /** Shortest pause between two attempts to register handlers with a restarted node. */
-const RETURN_MS_MIN = 100
-const RETURN_MS_MAX = 2_000
+const REREGISTER_MS_MIN = 100
+const REREGISTER_MS_MAX = 2_000
 /** Maximum characters of a handler's error that are sent to the node. */
 const ERROR_CHARACTERS_MAX = 4_096
 
@@ -181,9 +181,9 @@ export class LocalMessages implements ClientMessages {
   /** Registers the handlers again when the node is back. */
   async #handleAgain(): Promise<void> {
     for (
-      let waitMs = RETURN_MS_MIN;
+      let waitMs = REREGISTER_MS_MIN;
       !this.#isClosed && this.#missing.size > 0;
-      waitMs = Math.min(2 * waitMs, RETURN_MS_MAX)
+      waitMs = Math.min(2 * waitMs, REREGISTER_MS_MAX)
     ) {
       await delay(waitMs)
       for (const type of [...this.#missing]) await this.#registerAgain(type)

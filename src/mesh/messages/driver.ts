@@ -6,10 +6,10 @@ import { randomInteger, type Random } from '../../base/core/random.ts'
 import { Inbox, type Incoming } from './core/inbox.ts'
 import { Outbox, type Draft, type OutboxEffect } from './core/outbox.ts'
 import { SEND_LIFE_MS } from './core/options.ts'
-import { RunBook } from './core/runs.ts'
+import { PeerRuns } from './core/runs.ts'
 import {
   type Confirmation,
-  lineOf,
+  queueOf,
   type MessageFailure,
   type Outcome,
   type Outgoing,
@@ -42,7 +42,7 @@ export interface Answer {
 export type Settle = (outcome: Outcome, isSent: boolean) => void
 export type OutgoingDraft = Omit<Draft<Settle>, 'answers' | 'failure'>
 
-export interface MessageDriverParts {
+export interface MessageDriverDeps {
   readonly selfPeerId: string
   readonly streams: PeerStreams
   readonly clock: Clock
@@ -57,10 +57,10 @@ const RUN_BOUND = 2 ** 48
 const QUEUED_BYTES_MAX = 8 << 20
 
 export class MessageDriver {
-  readonly #parts: MessageDriverParts
+  readonly #deps: MessageDriverDeps
   readonly #channels: PeerChannels
   readonly #run: number
-  readonly #runs = new RunBook()
+  readonly #runs = new PeerRuns()
   readonly #outbox = new Outbox<Settle>()
   readonly #inbox: Inbox
   readonly #timer: MachineTimer
@@ -68,9 +68,9 @@ export class MessageDriver {
   #isConfirming = false
   #isStopped = false
 
-  constructor(parts: MessageDriverParts) {
-    const { streams, clock, random, log } = parts
-    this.#parts = parts
+  constructor(deps: MessageDriverDeps) {
+    const { streams, clock, random, log } = deps
+    this.#deps = deps
     this.#run = 1 + randomInteger(random, RUN_BOUND - 1)
     this.#inbox = new Inbox(this.#run)
     this.#timer = new MachineTimer(clock, this.#outbox, (nowMs) =>
@@ -146,7 +146,7 @@ export class MessageDriver {
   }
 
   #add(draft: Draft<Settle>): Outgoing<Settle> | null {
-    const message = this.#outbox.add(this.#parts.clock.nowMs(), draft)
+    const message = this.#outbox.add(this.#deps.clock.nowMs(), draft)
     if (message === null) return null
     this.#timer.rearm()
     this.#pump(draft.peerId)
@@ -155,7 +155,7 @@ export class MessageDriver {
 
   /** Sends waiting messages to the peer while the transport has room. */
   #pump(peerId: string): void {
-    const isSelf = peerId === this.#parts.selfPeerId
+    const isSelf = peerId === this.#deps.selfPeerId
     while (isSelf || this.#channels.hasRoom(peerId)) {
       const part = this.#outbox.next(peerId)
       if (part === null) return
@@ -165,7 +165,7 @@ export class MessageDriver {
   }
 
   #transmit(peerId: string, frame: Uint8Array): void {
-    if (peerId !== this.#parts.selfPeerId) this.#channels.send(peerId, frame)
+    if (peerId !== this.#deps.selfPeerId) this.#channels.send(peerId, frame)
     else queueMicrotask(() => this.#receive(peerId, frame))
   }
 
@@ -217,16 +217,16 @@ export class MessageDriver {
     }
   }
 
-  /** Calls the handlers of a line, up to the first one that returns a promise. */
+  /** Calls the handlers of a queue, up to the first one that returns a promise. */
   #begin(first: Incoming | null): void {
-    for (let message = first; message !== null; message = this.#inbox.next(message.at)) {
+    for (let message = first; message !== null; message = this.#inbox.next(message.incomingQueue)) {
       if (message.kind === 'reply') {
         this.#handleReply(message)
         continue
       }
       const answer =
         message.refusal === null
-          ? this.#parts.handle(message)
+          ? this.#deps.handle(message)
           : { form: 0, body: NO_BYTES, failure: message.refusal }
       if (answer === null) this.#inbox.hold(message)
       else if (answer instanceof Promise) void this.#finishLater(message, answer)
@@ -236,22 +236,22 @@ export class MessageDriver {
 
   async #finishLater(message: Incoming, answer: Promise<Answer>): Promise<void> {
     this.#finish(message, await answer)
-    this.#begin(this.#inbox.next(message.at))
+    this.#begin(this.#inbox.next(message.incomingQueue))
     this.#confirmSoon()
   }
 
   #finish(message: Incoming, { form, body, failure }: Answer): void {
     this.#inbox.finish(message, failure)
     if (message.kind !== 'request' || this.#isStopped) return
-    const { peerId, run, line, sequence } = message
+    const { peerId, run, queue, sequence } = message
     const reply = {
       peerId,
       kind: 'reply',
-      line: lineOf(priorityOf(line), 'reply'),
+      queue: queueOf(priorityOf(queue), 'reply'),
       type: '',
       form,
       body,
-      answers: { run, line, sequence },
+      answers: { run, queue, sequence },
       failure,
       lifeMs: SEND_LIFE_MS,
       owner: ignore,

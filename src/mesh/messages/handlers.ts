@@ -15,7 +15,7 @@ import { Received } from './received.ts'
 export const HANDLER_GRACE_MS = 3_000
 export const PRODUCT_PREFIX = 'reedbase.'
 
-interface HandlersParts {
+interface HandlersDeps {
   readonly clock: Clock
   readonly selfPeerId: string
   readonly nameOf: (peerId: string) => string
@@ -27,7 +27,7 @@ const NOTHING = encodeBody(undefined)
 const DONE: Answer = Object.freeze({ ...NOTHING, failure: null })
 
 export class Handlers {
-  readonly #parts: HandlersParts
+  readonly #deps: HandlersDeps
   readonly #handlers = new Map<string, MessageHandler>()
   /** Signals for messages that wait for their handler, by type. Null after `HANDLER_GRACE_MS`. */
   #awaited: Map<string, PromiseWithResolvers<void>> | null = new Map()
@@ -36,8 +36,8 @@ export class Handlers {
   /** Messages whose handlers have returned a promise that is still pending. */
   readonly #running = new Set<Incoming>()
 
-  constructor(parts: HandlersParts) {
-    this.#parts = parts
+  constructor(deps: HandlersDeps) {
+    this.#deps = deps
   }
 
   /** True while a sender waits for a handler. */
@@ -61,9 +61,9 @@ export class Handlers {
     }
   }
 
-  /** Starts the time for late handlers: the program can register them from now on. */
+  /** Starts the grace period in which the program can still register handlers. */
   handleStarted(): void {
-    this.#grace = this.#parts.clock.setTimer(HANDLER_GRACE_MS, () => {
+    this.#grace = this.#deps.clock.setTimer(HANDLER_GRACE_MS, () => {
       const awaited = this.#awaited
       this.#awaited = null
       for (const { resolve } of awaited?.values() ?? []) resolve()
@@ -86,8 +86,8 @@ export class Handlers {
   readonly handle = (message: Incoming): Answer | Promise<Answer> | null => {
     const { type, peerId, kind } = message
     const isProduct = type.startsWith(PRODUCT_PREFIX)
-    if (!isProduct && peerId !== this.#parts.selfPeerId) {
-      const refusal = this.#parts.refusalOf(peerId, type)
+    if (!isProduct && peerId !== this.#deps.selfPeerId) {
+      const refusal = this.#deps.refusalOf(peerId, type)
       if (refusal !== null) return refuse({ ...failureOf(refusal), isHandled: false })
     }
     if (!isProduct && this.#isDraining)
@@ -115,7 +115,7 @@ export class Handlers {
 
   #call(handler: MessageHandler, message: Incoming): Answer | Promise<Answer> {
     try {
-      const returned = handler(new Received(message, this.#parts.nameOf))
+      const returned = handler(new Received(message, this.#deps.nameOf))
       if (isPromise(returned)) return this.#settle(message, returned)
       return message.kind === 'send' ? DONE : { ...encodeBody(returned), failure: null }
     } catch (error) {
@@ -137,7 +137,7 @@ export class Handlers {
   }
 
   get #selfName(): string {
-    return this.#parts.nameOf(this.#parts.selfPeerId)
+    return this.#deps.nameOf(this.#deps.selfPeerId)
   }
 
   #missing(type: string): Answer {

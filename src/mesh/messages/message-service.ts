@@ -2,7 +2,7 @@
 import type { BroadcastResult, MessageHandler, MessageOptions, RequestOptions } from './types.ts'
 import { PRIORITIES } from '../../base/core/priority.ts'
 import { SEND_LIFE_MS } from './core/options.ts'
-import { lineOf, type MessageContent, type MessageGroup } from './core/types.ts'
+import { queueOf, type MessageContent, type MessageGroup } from './core/types.ts'
 import { MeshError } from '../../base/errors.ts'
 import { decodeBody, encodeBody, type MessageBody } from './wire/bodies.ts'
 import type { MessageDriver } from './driver.ts'
@@ -14,7 +14,7 @@ export interface Receiver {
   readonly name: string
 }
 
-interface MessageServiceParts {
+interface MessageServiceDeps {
   /** Returns whether the member has failed or left. */
   readonly isGone: (peerId: string) => boolean
   readonly driver: Pick<MessageDriver, 'post' | 'cancel'>
@@ -27,10 +27,10 @@ const REQUEST_MS_MAX = 24 * 3_600_000
 const typeForm = /^[A-Za-z0-9][\w.:/-]{0,127}$/
 
 export class MessageService {
-  readonly #parts: MessageServiceParts
+  readonly #deps: MessageServiceDeps
 
-  constructor(parts: MessageServiceParts) {
-    this.#parts = parts
+  constructor(deps: MessageServiceDeps) {
+    this.#deps = deps
   }
 
   async send(to: Receiver, type: string, body?: unknown, options?: MessageOptions): Promise<void> {
@@ -79,7 +79,7 @@ export class MessageService {
   /** @throws MeshError ERR_OPTION_INVALID */
   handle(type: string, handler: MessageHandler<never>): () => void {
     this.#check(type)
-    return this.#parts.handlers.add(type, handler)
+    return this.#deps.handlers.add(type, handler)
   }
 
   #check(type: string): void {
@@ -93,7 +93,7 @@ export class MessageService {
         },
       )
     const isProduct = type.startsWith(PRODUCT_PREFIX)
-    if (isProduct !== (this.#parts.group === 'product'))
+    if (isProduct !== (this.#deps.group === 'product'))
       throw new MeshError(
         'ERR_OPTION_INVALID',
         `the type ${type} is not free: ${PRODUCT_PREFIX}* are messages of ReedBase Mesh itself`,
@@ -109,7 +109,7 @@ export class MessageService {
     { priority = 'normal', signal }: MessageOptions,
     lifeMs: number,
   ): Promise<MessageContent | null> {
-    const { driver, group } = this.#parts
+    const { driver, group } = this.#deps
     if (!PRIORITIES.includes(priority))
       return Promise.reject(
         new MeshError(
@@ -125,14 +125,14 @@ export class MessageService {
       }
       // A request to a failed node fails at once. A send is tried, since the node may be
       // restarting.
-      if (kind === 'request' && this.#parts.isGone(peerId)) {
+      if (kind === 'request' && this.#deps.isGone(peerId)) {
         reject(outcomeError({ kind: 'lost' }, { kind, type, name, lifeMs, isSent: false }))
         return
       }
       const message = driver.post({
         peerId,
         kind,
-        line: lineOf(priority, group),
+        queue: queueOf(priority, group),
         type,
         form,
         body,

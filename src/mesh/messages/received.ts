@@ -32,7 +32,7 @@ export class Received implements ReceivedMessage {
   }
 
   get priority(): Priority {
-    return priorityOf(this.#message.line)
+    return priorityOf(this.#message.queue)
   }
 
   get isRequest(): boolean {

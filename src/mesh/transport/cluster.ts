@@ -1,8 +1,8 @@
 /**
- * What two nodes must share before they can talk: the wire version, the cluster label and, unless
- * the cluster is open, a cluster key. All three go into the prologue of every handshake and into
- * the keys of every datagram. So two clusters with the same key never mix, and nobody between two
- * nodes can talk them down to an older version.
+ * Two nodes must share three things before they can talk: the wire version, the cluster label and,
+ * unless the cluster is open, a cluster key. All three go into the prologue of every handshake and
+ * into the keys of every datagram. So two clusters with the same key never mix, and a man in the
+ * middle cannot downgrade two nodes to an older version.
  */
 import { createHash } from 'node:crypto'
 

@@ -46,7 +46,7 @@ class PrometheusComponent implements Metrics {
 
   trackMultiaddrConnection(connection: MultiaddrConnection): void {
     const bytes = this.#bytes
-    // Not a listener: libp2p delivers buffered data to the first one, which must not be this.
+    // Wrap `dispatchEvent` instead of listening: libp2p gives buffered data to the first listener.
     const dispatch = connection.dispatchEvent.bind(connection)
     connection.dispatchEvent = (event) => {
       if (event.type === 'message' && 'data' in event)

@@ -26,7 +26,7 @@ const FAILURES_MAX = 1_024
 /** Maximum streams from one peer: it may open another one before this node sees the old one end. */
 const INBOUND_STREAMS_MAX = 4
 
-export interface PeerChannelsParts {
+export interface PeerChannelsDeps {
   readonly protocol: string
   readonly streams: PeerStreams
   readonly clock: Clock
@@ -65,19 +65,19 @@ interface Failure {
 
 export class PeerChannels {
   readonly counters = { sent: 0, received: 0, dropped: 0, opened: 0, broken: 0 }
-  readonly #parts: PeerChannelsParts
+  readonly #deps: PeerChannelsDeps
   readonly #outbound = new Map<string, Outbound>()
   readonly #inbound = new Set<ByteStream>()
   readonly #failures = new LruMap<Failure>(FAILURES_MAX)
   #isStopped = false
 
-  constructor(parts: PeerChannelsParts) {
-    this.#parts = parts
+  constructor(deps: PeerChannelsDeps) {
+    this.#deps = deps
   }
 
   /** Starts to accept streams. */
   async start(): Promise<void> {
-    const { protocol, streams } = this.#parts
+    const { protocol, streams } = this.#deps
     await streams.handle(protocol, (stream) => this.#receive(stream), {
       inboundStreamsMax: INBOUND_STREAMS_MAX,
       isDirect: true,
@@ -89,7 +89,7 @@ export class PeerChannels {
     const outbound = this.#outbound.get(peerId) ?? this.#open(peerId)
     if (outbound === null) return this.#drop()
     const queuedBytes = outbound.writer?.queuedBytes ?? outbound.waitingBytes
-    if (queuedBytes + frame.length > this.#parts.queuedBytesMax) return this.#drop()
+    if (queuedBytes + frame.length > this.#deps.queuedBytesMax) return this.#drop()
     this.counters.sent++
     if (outbound.writer === null) {
       outbound.waiting.push(frame)
@@ -127,7 +127,7 @@ export class PeerChannels {
   }
 
   #open(peerId: string): Outbound | null {
-    const { clock } = this.#parts
+    const { clock } = this.#deps
     if (this.#isStopped || clock.nowMs() < (this.#failures.get(peerId)?.untilMs ?? 0)) return null
     const outbound: Outbound = {
       opening: new AbortController(),
@@ -142,7 +142,7 @@ export class PeerChannels {
   }
 
   async #connect(peerId: string, outbound: Outbound): Promise<void> {
-    const { protocol, streams, clock } = this.#parts
+    const { protocol, streams, clock } = this.#deps
     const { signal } = outbound.opening
     const timer = clock.setTimer(OPEN_MS_MAX, () =>
       outbound.opening.abort(new Error('it took too long')),
@@ -164,7 +164,7 @@ export class PeerChannels {
     this.counters.opened++
     this.#failures.delete(peerId)
     outbound.stream = stream
-    const writer = new FrameWriter(stream, () => this.#parts.onRoom?.(peerId))
+    const writer = new FrameWriter(stream, () => this.#deps.onRoom?.(peerId))
     writer.sendBytes = SEND_BYTES
     outbound.writer = writer
     closeWithFarSide(stream)
@@ -172,17 +172,17 @@ export class PeerChannels {
     stream.onClose((error) =>
       this.#end(peerId, outbound, error ?? new Error('the peer closed the stream')),
     )
-    const { greeting } = this.#parts
+    const { greeting } = this.#deps
     if (greeting !== undefined) writer.push(greeting())
     for (const frame of outbound.waiting) writer.push(frame)
     outbound.waiting = []
-    this.#parts.onOpened?.(peerId)
+    this.#deps.onOpened?.(peerId)
   }
 
   /** @param error null when this node ends the stream */
   #end(peerId: string, outbound: Outbound, error: Error | null): void {
     if (this.#outbound.get(peerId) !== outbound) return
-    const { clock, log, onBroken, protocol } = this.#parts
+    const { clock, log, onBroken, protocol } = this.#deps
     this.#outbound.delete(peerId)
     this.counters.dropped += outbound.waiting.length
     outbound.opening.abort(error ?? new Error('the stream is not needed any more'))
@@ -200,7 +200,7 @@ export class PeerChannels {
   }
 
   #receive(stream: ByteStream): void {
-    const { frameBytesMax, onFrame, onBroken, log, protocol } = this.#parts
+    const { frameBytesMax, onFrame, onBroken, log, protocol } = this.#deps
     if (stream.remote.kind !== 'peer') {
       stream.abort(new Error('only peers may send here'))
       return
@@ -220,10 +220,7 @@ export class PeerChannels {
       try {
         reader.push(bytes)
       } catch (error) {
-        log.warn(
-          { peerId, protocol, error: String(error) },
-          'a peer sent what this node cannot read',
-        )
+        log.warn({ peerId, protocol, error: String(error) }, 'a peer sent an unreadable frame')
         stream.abort(error as Error)
       }
     })

@@ -2,8 +2,8 @@
  * Opens the sockets of a node: one port number for both TCP (libp2p) and UDP (datagrams), so that
  * one address names the node and a firewall needs one rule. UDP is bound first, because it shows at
  * once whether the number is free. With port 0 the system picks a free UDP port whose number may be
- * taken for TCP: then another one is tried. So it is with the default port, unless the user named
- * it.
+ * taken for TCP: then another one is tried. A taken default port is replaced too, unless the user
+ * named it.
  */
 import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'

@@ -1,5 +1,5 @@
 /**
- * A place in the space of round-trip times (Vivaldi, SIGCOMM 2004; the variant that Serf runs), and
+ * A point in the space of round-trip times (Vivaldi, SIGCOMM 2004; the variant that Serf runs), and
  * its arithmetic: how far two nodes are apart, and how a force moves one. All lengths are
  * milliseconds.
  *
@@ -30,10 +30,10 @@ export const ERROR_MAX = 1.5
 export const HEIGHT_MIN_MS = 0.01
 /** Round trips above 10 s are refused, so a coordinate beyond this is a fault of its sender. */
 export const COMPONENT_MS_MAX = 60_000
-/** Coordinates closer than 1 µs are in the same place. */
-const SAME_PLACE_MS = 0.001
+/** Coordinates closer than 1 µs are at the same position. */
+const SAME_POSITION_MS = 0.001
 
-/** The start of every node: the origin, without any confidence. */
+/** Returns the initial coordinate of every node: the origin, with the largest error. */
 export function originCoordinate(dimensions: number = COORDINATE_DIMENSIONS): Coordinate {
   return {
     vectorMs: new Array<number>(dimensions).fill(0),
@@ -74,12 +74,12 @@ export function rawDistanceMs(a: Coordinate, b: Coordinate): number {
 
 /**
  * Moves a coordinate `forceMs` away from another (towards it when negative), its height in
- * proportion. From the very same place it moves in a random direction and keeps its height.
+ * proportion. If both have the same position, it moves in a random direction and keeps its height.
  *
  * Extension: the height moves by its share of the whole distance (Vivaldi §5.4), where Serf divides
- * by the vectors' distance alone. Nodes of one site share almost one place, so that would change
- * heights by many times the force. Over 60 seeds the mean error of the LAN/WAN split falls from
- * 0.045 % to 0.015 %, and that of random round trips from 5.1 % to 4.8 %.
+ * by the vectors' distance alone. Nodes of one site have almost the same position, so that would
+ * change heights by many times the force. Over 60 seeds the mean error of the LAN/WAN split falls
+ * from 0.045 % to 0.015 %, and that of random round trips from 5.1 % to 4.8 %.
  */
 export function push(
   coordinate: Coordinate,
@@ -92,14 +92,14 @@ export function push(
   const { vectorMs, heightMs } = coordinate
   const apart = difference(vectorMs, from.vectorMs)
   const apartMs = lengthOf(apart)
-  const isSamePlace = apartMs <= SAME_PLACE_MS
-  const direction = isSamePlace ? randomDirection(random, apart.length) : apart
-  const scale = isSamePlace ? forceMs : forceMs / apartMs
+  const isSamePosition = apartMs <= SAME_POSITION_MS
+  const direction = isSamePosition ? randomDirection(random, apart.length) : apart
+  const scale = isSamePosition ? forceMs : forceMs / apartMs
   const heightsMs = heightMs + from.heightMs
   return {
     ...coordinate,
     vectorMs: vectorMs.map((componentMs, i) => componentMs + scale * (direction[i] as number)),
-    heightMs: isSamePlace
+    heightMs: isSamePosition
       ? heightMs
       : Math.max(HEIGHT_MIN_MS, heightMs + (forceMs * heightsMs) / (apartMs + heightsMs)),
   }
@@ -118,7 +118,7 @@ function lengthOf(vector: readonly number[]): number {
 function randomDirection(random: Random, dimensions: number): number[] {
   const drawn = Array.from({ length: dimensions }, () => random() - 0.5)
   const length = lengthOf(drawn)
-  // A draw of almost nothing has no direction, so any will do.
+  // A vector of almost zero length has no direction, so use the first axis.
   return length > 1e-6
     ? drawn.map((component) => component / length)
     : drawn.map((_, i) => (i === 0 ? 1 : 0))

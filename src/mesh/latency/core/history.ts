@@ -1,7 +1,7 @@
 /**
- * How far each peer was, minute by minute, for a day: count, sum, and the extremes with their
- * times, but no single samples. A peer costs 24 bytes a minute whatever the traffic, allocated by
- * the hour when something is measured in it.
+ * Keeps a day of latencies for each peer, by minute: count, sum, and the extremes with their times,
+ * but no single samples. A peer costs 24 bytes a minute whatever the traffic, allocated by the hour
+ * when something is measured in it.
  *
  * Round trips (pings and datagram acks) and the first bytes of queries are two histories, because
  * the second includes the engine's time: one slow query would be the longest distance of the day.
@@ -34,7 +34,10 @@ export interface LatencyPoint {
 export type LatencyMinute = LatencyPoint
 
 export const HISTORY_MS_MAX = 24 * 3_600_000
-/** Peers with a history, those heard last: 43 kB each after a day, twice that with queries. */
+/**
+ * Maximum peers with a history; the least recently measured is dropped. Each takes 43 kB after a
+ * day, twice that with queries.
+ */
 export const HISTORY_PEERS_MAX = 1_000
 
 const minuteMs = 60_000
@@ -128,7 +131,7 @@ export class LatencyHistory {
     return Math.floor((nowMs - Math.min(spanMs, HISTORY_MS_MAX)) / minuteMs) * minuteMs
   }
 
-  /** Null when nothing was measured in the span. O(minutes). */
+  /** Summarises a span; null when it has no measurements. O(minutes). */
   span(nowMs: number, peerId: string, kind: LatencyKind, spanMs: number): LatencySpan | null {
     const startMs = this.spanStartMs(nowMs, spanMs)
     return this.#total(peerId, kind, startMs, Math.max(nowMs, startMs) + 1)
@@ -158,7 +161,7 @@ export class LatencyHistory {
     return points
   }
 
-  /** Ignores values that are no time. */
+  /** Records a sample. Ignores negative and non-finite values. */
   handleSample(nowMs: number, peerId: string, kind: LatencyKind, ms: number): void {
     if (!(ms >= 0 && ms < Infinity) || !(nowMs >= 0)) return
     const peer = this.#peers.get(peerId) ?? newPeer()
@@ -168,13 +171,13 @@ export class LatencyHistory {
   }
 
   /**
-   * Takes back a minute that an earlier run measured. It may start below time zero, and its
-   * extremes count as measured at its start. Returns false when the minute is damaged or older than
-   * a day, or when it would push out another peer.
+   * Restores a minute that an earlier run measured. It may start below time zero, and its extremes
+   * count as measured at its start. Returns false when the minute is damaged or older than a day,
+   * or when it would push out another peer.
    */
   restore(nowMs: number, peerId: string, kind: LatencyKind, minute: LatencyMinute): boolean {
     const { atMs, samples, meanMs, minMs, maxMs } = minute
-    const isSound =
+    const isValid =
       Number.isInteger(samples) &&
       samples > 0 &&
       samples <= samplesPerMinuteMax &&
@@ -182,7 +185,7 @@ export class LatencyHistory {
       minMs <= meanMs &&
       meanMs <= maxMs &&
       maxMs < Infinity
-    if (!isSound || !(atMs >= this.spanStartMs(nowMs, HISTORY_MS_MAX)) || atMs > nowMs) return false
+    if (!isValid || !(atMs >= this.spanStartMs(nowMs, HISTORY_MS_MAX)) || atMs > nowMs) return false
     let peer = this.#peers.get(peerId)
     if (peer === undefined) {
       if (this.#peers.size >= this.#peersMax) return false
@@ -197,13 +200,13 @@ export class LatencyHistory {
     this.#peers.delete(peerId)
   }
 
-  /** Everything measured from one time, the start of a minute, up to another. */
+  /** Summarises the samples from `fromMs`, the start of a minute, up to `toMs`. */
   #total(peerId: string, kind: LatencyKind, fromMs: number, toMs: number): LatencySpan | null {
     const hours = this.#peers.get(peerId)?.hours[kind]
     if (hours === undefined) return null
     let [samples, sumMs, minMs, minAtMs, maxMs, maxAtMs] = [0, 0, Infinity, 0, -Infinity, 0]
     for (let startMs = fromMs; startMs < toMs; startMs += minuteMs) {
-      const { hour, minute } = placeOf(startMs)
+      const { hour, minute } = hourAndMinuteOf(startMs)
       const figures = hours.get(hour)?.minute(minute, startMs)
       if (figures === undefined || figures.samples === 0) continue
       samples += figures.samples
@@ -224,7 +227,7 @@ function newPeer(): Peer {
 }
 
 /** The hour of a time, and the minute in that hour. */
-function placeOf(atMs: number): { readonly hour: number; readonly minute: number } {
+function hourAndMinuteOf(atMs: number): { readonly hour: number; readonly minute: number } {
   const minutes = Math.floor(atMs / minuteMs)
   const hour = Math.floor(minutes / minutesPerHour)
   return { hour, minute: minutes - hour * minutesPerHour }
@@ -232,7 +235,7 @@ function placeOf(atMs: number): { readonly hour: number; readonly minute: number
 
 function add(hours: Map<number, Hour>, figures: LatencyMinute): void {
   const { atMs } = figures
-  const { hour, minute } = placeOf(atMs)
+  const { hour, minute } = hourAndMinuteOf(atMs)
   let minutes = hours.get(hour)
   if (minutes === undefined) {
     minutes = new Hour()

@@ -10,7 +10,7 @@
 
 export type LatencySource = 'ping' | 'datagram'
 
-/** While `samples` is 0 nothing has answered yet, and every time is Infinity. */
+/** Statistics of a window. Every duration is Infinity while `samples` is 0. */
 export interface LatencySummary {
   /** The last sample. */
   readonly currentMs: number
@@ -46,7 +46,7 @@ export class LatencyWindow {
   readonly #outcomes = new Float64Array(latencyWindowSize)
   #count = 0
   #next = 0
-  /** Answers since the peer is known. */
+  /** Number of answers since the peer was added. */
   #answers = 0
   #currentMs = Infinity
   #smoothedMs = Infinity
@@ -55,7 +55,7 @@ export class LatencyWindow {
   #hasPingEnded = false
   #summary: LatencySummary | null = null
 
-  /** Failures in a row of one source. */
+  /** Returns the consecutive failures of one source. */
   failures(source: LatencySource): number {
     return this.#failures[source]
   }
@@ -123,9 +123,9 @@ export class LatencyWindow {
 }
 
 /**
- * 0–1. Extension: near × steady × lossless, where near = 1 / (1 + mean / 200 ms), steady = 1 / (1 +
- * (p99 − mean) / 200 ms) and lossless = (1 − loss)². The spread is compared with 200 ms and not
- * with the mean: on a path of 0.2 ms a p99 of 1 ms harms nobody.
+ * Returns the quality of a path, 0–1. Extension: near × steady × lossless, where near = 1 / (1 +
+ * mean / 200 ms), steady = 1 / (1 + (p99 − mean) / 200 ms) and lossless = (1 − loss)². The spread
+ * is compared with 200 ms and not with the mean: on a path of 0.2 ms a p99 of 1 ms harms nobody.
  */
 export function latencyQuality({
   meanMs,

@@ -1,5 +1,5 @@
 /**
- * This node's place in the space of round-trip times, which gives the round trip between any two
+ * This node's point in the space of round-trip times, which gives the round trip between any two
  * members without a ping between them. Vivaldi (Dabek, Cox, Kaashoek, Morris, SIGCOMM 2004) in the
  * variant that Serf runs: each measured round trip is a spring between two coordinates. Each ack
  * moves this node a little along the spring, further the less sure it is of itself and the surer
@@ -9,10 +9,10 @@
  *                delayed in a queue moves nothing (Ledlie, Gardner, Seltzer, NSDI 2007, §4.1)
  *   weight     = error / (error + other's error)                               (Vivaldi §3.4)
  *   error      ← ce·weight·|estimate − rtt|/rtt + (1 − ce·weight)·error, at most 1.5
- *   place      ← pushed by cc·weight·(rtt − estimate) away from the other
+ *   position   ← pushed by cc·weight·(rtt − estimate) away from the other
  *   adjustment ← half the mean of what the raw distance missed in the last ADJUSTMENT_WINDOW
  *                samples (Lee et al., IEEE/ACM ToN 18(1), 2010, §VI)
- *   place      ← pulled to the origin by gravity, so that the whole mesh does not drift
+ *   position   ← pulled to the origin by gravity, so that the whole mesh does not drift
  *                (Ledlie et al., §4.3)
  *
  * Only the order of the samples counts, not their times. Simulated with 25 nodes and 1,000 cycles,
@@ -36,14 +36,16 @@ import {
 export const ERROR_GAIN = 0.25
 /** cc: the share of a spring's displacement that one sample moves. */
 export const FORCE_GAIN = 0.25
-/** Few, because a large mesh seldom measures the same peer. */
+/**
+ * Samples of the median filter. They are few, because a large mesh seldom measures the same peer.
+ */
 export const FILTER_SAMPLES = 3
 export const ADJUSTMENT_WINDOW = 20
 /** ρ of the gravity (distance/ρ)², in seconds: at 100 ms from the origin 0.4 µs a sample. */
 export const GRAVITY_RHO_S = 150
 /** A longer round trip is a fault, not a distance. */
 export const RTT_MS_MAX = 10_000
-/** Peers remembered, those heard last. */
+/** Maximum peers whose coordinates are stored; the least recently measured is dropped. */
 export const PEERS_MAX = 10_000
 /** Shorter round trips count as 1 µs: some clocks are coarse enough to measure 0. */
 const RTT_MS_MIN = 0.001
@@ -114,7 +116,7 @@ export class NetworkCoordinates {
     return { ...this.#counters }
   }
 
-  /** A measured round trip and the coordinate in its answer. Returns false if either is refused. */
+  /** Applies a round trip and the peer's coordinate. Returns false if either is refused. */
   handleSample(peerId: string, rttMs: number, coordinate: Coordinate): boolean {
     const dimensions = this.#origin.vectorMs.length
     if (!(rttMs >= 0 && rttMs <= RTT_MS_MAX)) {

@@ -5,7 +5,7 @@
  * answered a few times, then once per interval. A failed ping is repeated after 1 s, 2 s, 4 s … up
  * to the interval, so that three failures take seconds, not three intervals. A lost datagram brings
  * the next ping forward: it is the cheapest first sign of trouble. At most `concurrentPingsMax`
- * pings run at once; the others wait in line.
+ * pings run at once; the others wait in a queue.
  *
  * The driver bounds each ping and reports its end. If a report is missing, the machine counts a
  * loss itself one second after the timeout, too late to compete with the report.
@@ -22,7 +22,7 @@ const intervalJitter = 0.1
 
 interface Peer {
   readonly window: LatencyWindow
-  phase: 'resting' | 'in-line' | 'pinging'
+  phase: 'resting' | 'queued' | 'pinging'
   lastPingAtMs: number
 }
 
@@ -33,7 +33,7 @@ export class PeerLatencies {
   /** The next ping of a resting peer, or the missing report of a pinged one. */
   readonly #deadlines = new Deadlines<string>()
   /** Peers whose ping is due, first come first served. */
-  readonly #line = new Set<string>()
+  readonly #queue = new Set<string>()
   #pinging = 0
 
   /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
@@ -56,14 +56,14 @@ export class PeerLatencies {
     return this.#pinging
   }
 
-  /** Null for a peer that is not measured, or not yet. Cached between samples. */
+  /** Returns the statistics of a peer; null without any. Cached between samples. */
   summary(peerId: string): LatencySummary | null {
     return this.#peers.get(peerId)?.window.summary() ?? null
   }
 
   // --- inputs
 
-  /** Ignores unknown peers and values that are no time. */
+  /** Records a round trip. Ignores unknown peers, and negative and non-finite values. */
   handleRtt(nowMs: number, peerId: string, rttMs: number, source: LatencySource): LatencyEffect[] {
     const peer = this.#peers.get(peerId)
     if (peer === undefined || !(rttMs >= 0 && rttMs < Infinity)) return []
@@ -106,7 +106,7 @@ export class PeerLatencies {
     const peer = this.#peers.get(peerId)
     if (peer === undefined) return []
     if (peer.phase === 'pinging') this.#pinging--
-    this.#line.delete(peerId)
+    this.#queue.delete(peerId)
     this.#deadlines.delete(peerId)
     this.#peers.delete(peerId)
     return this.#startDue(nowMs)
@@ -121,7 +121,7 @@ export class PeerLatencies {
   setPingInterval(nowMs: number, pingIntervalMs: number): LatencyEffect[] {
     this.#options = parseLatencyOptions({ ...this.#options, pingIntervalMs })
     for (const [peerId, peer] of this.#peers) {
-      if (peer.phase !== 'resting' || this.#isSoon(peer)) continue
+      if (peer.phase !== 'resting' || this.#isNewOrFailing(peer)) continue
       const atMs = peer.lastPingAtMs + this.#jittered(pingIntervalMs)
       this.#deadlines.set(peerId, Math.max(nowMs, atMs))
     }
@@ -150,13 +150,13 @@ export class PeerLatencies {
     this.#pinging--
     peer.phase = 'resting'
     const { pingIntervalMs, retryPingMs } = this.#options
-    const pauseMs = this.#isSoon(peer)
+    const pauseMs = this.#isNewOrFailing(peer)
       ? Math.min(pingIntervalMs, retryPingMs * 2 ** Math.max(0, peer.window.failures('ping') - 1))
       : pingIntervalMs
     this.#deadlines.set(peerId, nowMs + this.#jittered(pauseMs))
   }
 
-  #isSoon({ window }: Peer): boolean {
+  #isNewOrFailing({ window }: Peer): boolean {
     return window.failures('ping') > 0 || window.answers < this.#options.firstAnswers
   }
 
@@ -172,14 +172,14 @@ export class PeerLatencies {
         peer.window.handleLost(nowMs, 'ping')
         this.#rest(nowMs, due, peer)
       } else {
-        peer.phase = 'in-line'
-        this.#line.add(due)
+        peer.phase = 'queued'
+        this.#queue.add(due)
       }
     }
     const effects: LatencyEffect[] = []
-    for (const peerId of this.#line) {
+    for (const peerId of this.#queue) {
       if (this.#pinging >= this.#options.concurrentPingsMax) break
-      this.#line.delete(peerId)
+      this.#queue.delete(peerId)
       const peer = this.#peers.get(peerId) as Peer
       peer.phase = 'pinging'
       peer.lastPingAtMs = nowMs

@@ -15,7 +15,7 @@ export interface StatusThresholds {
 
 export interface PeerStatusInput {
   readonly state: MemberState
-  /** Null while unmeasured; that alone is no fault. */
+  /** Null while unmeasured, which does not make the peer unhealthy. */
   readonly latency: LatencySummary | null
   /** Null while unknown. */
   readonly load: {
@@ -33,10 +33,10 @@ export interface PeerStatusVerdict {
 }
 
 /**
- * The first finding wins: gone, silent, suspect, slow, loaded. Latency is judged by the smoothed
- * round trip, because the mean of 100 samples would call a path fast for minutes after it became
- * slow. A peer is loaded when it says so, or when its figures reach the thresholds of the local
- * node.
+ * Returns the first finding that applies, in this order: gone, silent, suspect, slow, loaded.
+ * Latency is judged by the smoothed round trip, because the mean of 100 samples would call a path
+ * fast for minutes after it became slow. A peer is loaded when it says so, or when its figures
+ * reach the thresholds of the local node.
  */
 export function peerStatus({
   state,

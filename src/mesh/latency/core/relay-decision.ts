@@ -1,11 +1,12 @@
 /**
- * What a node does with a query that may be on a two-hop route. Such a route has three nodes at
- * most: the entry node, first in `visited`; the relay, which passes the query on exactly once and
- * directly, whatever two-hop routes it has itself; and the final node, which runs or refuses it.
- * The request names the final node and `visited` is checked against it, so no query can circle.
+ * Decides whether a node runs, relays or refuses a query that may be on a two-hop route. Such a
+ * route has three nodes at most: the entry node, first in `visited`; the relay, which passes the
+ * query on exactly once and directly, whatever two-hop routes it has itself; and the final node,
+ * which runs or refuses it. The request names the final node and `visited` is checked against it,
+ * so no query can circle.
  */
 
-/** Nodes that a query may have passed before the one that runs it. */
+/** Maximum nodes that a query passes before the one that runs it. */
 export const HOPS_MAX = 2
 
 export interface RelayedRequest {

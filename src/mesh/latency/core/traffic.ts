@@ -1,8 +1,8 @@
 /**
- * What the traffic of the last seconds says about the path to a peer, without a packet sent for it:
- * round trips of pings and datagram acks, probes that went unanswered, and the answers of queries
- * (extension). LatencyWindow keeps the last 100 outcomes however old they are; here a figure is of
- * the last 10 s (packet loss: 15 s), or null.
+ * Measures the path to a peer passively, from the traffic of the last seconds: round trips of pings
+ * and datagram acks, probes that went unanswered, and the answers of queries (extension).
+ * LatencyWindow keeps the last 100 outcomes however old they are; here a figure covers the last 10
+ * s (packet loss: 15 s), or null.
  *
  * Time is cut into slices of a second, and a window is the current slice with the whole ones before
  * it. Each slice keeps counts, sums and a histogram whose buckets grow by 9 % (eight an octave), so
@@ -13,9 +13,9 @@ import type { LatencySource } from './latency-window.ts'
 
 export const TRAFFIC_WINDOW_MS = 10_000
 export const PACKET_LOSS_WINDOW_MS = 15_000
-/** Peers measured, those with the latest traffic; at most 18 kB each. */
+/** Maximum peers that are measured; the longest idle one is dropped. Each takes up to 18 kB. */
 export const TRAFFIC_PEERS_MAX = 1_000
-/** A smaller result says more about the round trip than about the bandwidth. */
+/** Smallest result that counts for bandwidth: a smaller one mostly measures the round trip. */
 export const BANDWIDTH_BYTES_MIN = 64 << 10
 
 const sliceMs = 1_000
@@ -45,7 +45,7 @@ export interface TrafficSummary {
   readonly lossRatio: number | null
   /** Lost share of datagrams over 15 s, 0–1; null when none ended. */
   readonly packetLossRatio: number | null
-  /** From a query's dispatch to the first byte of its answer, execution included. */
+  /** Time from a query's dispatch to the first byte of its answer, execution included. */
   readonly firstBytes: TrafficLatency
   /** Bytes of results from the peer. */
   readonly bytesPerSecond: number
@@ -56,11 +56,11 @@ export interface TrafficSummary {
 }
 
 export interface QueryTraffic {
-  /** From dispatch to the first byte of the answer. */
+  /** Time from dispatch to the first byte of the answer. */
   readonly roundTripMs: number
   /** Size of the answer. */
   readonly bytes: number
-  /** From dispatch to the last byte of the answer. */
+  /** Time from dispatch to the last byte of the answer. */
   readonly durationMs: number
 }
 
@@ -167,7 +167,7 @@ export class TrafficMeter {
     }
   }
 
-  /** Ignores values that are no time. */
+  /** Records a round trip. Ignores negative and non-finite values. */
   handleRtt(nowMs: number, peerId: string, rttMs: number, source: LatencySource): void {
     if (!isAmount(rttMs)) return
     const { peer, slice } = this.#now(nowMs, peerId)
@@ -220,9 +220,9 @@ export class TrafficMeter {
 }
 
 /**
- * 0–1. Extension: near × steady × lossless, where near = 1 / (1 + mean / threshold), steady = 1 /
- * (1 + jitter / threshold) and lossless = (1 − loss)², since a round trip takes two packets. At the
- * threshold a steady, lossless path has 0.5.
+ * Returns the quality of a path, 0–1. Extension: near × steady × lossless, where near = 1 / (1 +
+ * mean / threshold), steady = 1 / (1 + jitter / threshold) and lossless = (1 − loss)², since a
+ * round trip takes two packets. At the threshold a steady, lossless path has 0.5.
  */
 export function pathQuality({
   meanMs,

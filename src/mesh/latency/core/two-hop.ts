@@ -1,20 +1,20 @@
 /**
  * Finds the peers that are better reached through a third node, as in a resilient overlay network
- * (RON, Andersen et al., SOSP'01). Nodes tell one another how far their peers are from them (a
- * vector), so a node that knows its own legs and theirs knows the length of every route with one
- * relay. One relay is enough: RON found that it overcomes most faults and gets most of the gain,
- * and it can form no loop.
+ * (RON, Andersen et al., SOSP'01). Each node reports its latencies to its peers (a vector), so a
+ * node that knows its own legs and theirs knows the length of every route with one relay. One relay
+ * is enough: RON found that it overcomes most faults and gets most of the gain, and it can form no
+ * loop.
  *
  * A relay is taken where the direct path is broken, or where it saves more than `enterGainRatio` of
  * the round trip and at least `gainMsMin`. It is kept while it saves `leaveGainRatio`, and gives
  * way to another only if that is better by more than that, so that figures around a threshold
  * change nothing. A broken path is acted on at once; a restored or a faster one at the next regular
- * look.
+ * recomputation.
  *
  * Extensions. A length counts its losses: rtt / (1 − loss), the mean time with repetitions (RON
- * chooses by latency or by loss). Of a leg that both its ends report, the worse figure counts, and
- * a leg that only the relay reports counts around a broken path alone: a node that calls itself
- * near to everybody attracts nothing that has a path of its own.
+ * chooses by latency or by loss). If both ends of a leg report it, the worse figure counts. A leg
+ * that only the relay reports is used only around a broken path, so a node cannot attract queries
+ * by claiming to be near to everybody.
  */
 import { Deadlines } from '../../../base/core/deadlines.ts'
 import { parseTwoHopOptions, type TwoHopOptions } from './two-hop-options.ts'
@@ -33,7 +33,7 @@ export interface OwnPath {
   /** Null while unmeasured. */
   readonly rttMs: number | null
   readonly lossRatio: number
-  /** Queries do not get through. */
+  /** True if queries cannot reach the peer directly. */
   readonly isBroken: boolean
   /** `if-needed`: the peer is loaded, so it relays only queries without another way. */
   readonly relays: 'yes' | 'if-needed' | 'no'
@@ -41,26 +41,26 @@ export interface OwnPath {
 
 export interface TwoHopRoute {
   readonly via: string
-  /** Both legs with their losses, and the relay's part. */
+  /** Time for both legs, losses included, plus the relay's delay. */
   readonly totalMs: number
   /** Null while the direct path is broken or not measured. */
   readonly directMs: number | null
 }
 
 export type TwoHopEffect =
-  /** The owner answers with `handlePaths`. */
+  /** The driver answers with `handlePaths`. */
   | { readonly kind: 'measure' }
   /** The new route to a peer; null for the direct path. */
   | { readonly kind: 'route'; readonly peerId: string; readonly route: TwoHopRoute | null }
 
-/** Paths in a vector: as many as a load snapshot has room for. */
+/** Maximum paths in a vector: as many as fit into a load snapshot. */
 export const VECTOR_PATHS_MAX = 100
 export const VECTOR_PATHS_MIN = 16
 /**
  * Paths that all members together report, so that vectors do not grow with the square of the mesh.
  */
 const vectorPathsOfMesh = 3_200
-/** A burst of failures, as in a partition, causes one look. */
+/** Minimum time between recomputations, so that a burst of failures causes only one. */
 const failureGapMs = 100
 
 interface Vector {
@@ -68,8 +68,8 @@ interface Vector {
   readonly receivedAtMs: number
 }
 
-interface Held extends TwoHopRoute {
-  /** Chosen because the direct path was broken. It is compared anew when that path returns. */
+interface ChosenRoute extends TwoHopRoute {
+  /** True if the route replaces a broken direct path. It is compared again when that returns. */
   readonly isDetour: boolean
 }
 
@@ -84,13 +84,13 @@ export class TwoHopRoutes {
   readonly #selfPeerId: string
   readonly #own = new Map<string, OwnPath>()
   readonly #vectors = new Map<string, Vector>()
-  readonly #routes = new Map<string, Held>()
-  /** Until when a failed path counts as broken, whatever its pings say. */
+  readonly #routes = new Map<string, ChosenRoute>()
+  /** Time until which a failed path counts as broken, even if it answers pings. */
   readonly #downUntilMs = new Map<string, number>()
-  /** The same for ways through a relay, by `wayOf`. */
-  readonly #wayDownUntilMs = new Map<string, number>()
-  readonly #deadlines = new Deadlines<'look'>()
-  #lookedAtMs = -Infinity
+  /** Time until which a failed route through a relay is avoided, by `routeKey`. */
+  readonly #routeDownUntilMs = new Map<string, number>()
+  readonly #deadlines = new Deadlines<'recompute'>()
+  #recomputedAtMs = -Infinity
 
   /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
   constructor({
@@ -108,13 +108,13 @@ export class TwoHopRoutes {
 
   /** Null for the direct path. O(1). */
   routeTo(peerId: string): TwoHopRoute | null {
-    const held = this.#routes.get(peerId)
-    return held === undefined ? null : withoutReason(held)
+    const chosen = this.#routes.get(peerId)
+    return chosen === undefined ? null : toRoute(chosen)
   }
 
   /** The routes by final peer. */
   routes(): ReadonlyMap<string, TwoHopRoute> {
-    return new Map(Array.from(this.#routes, ([peerId, held]) => [peerId, withoutReason(held)]))
+    return new Map(Array.from(this.#routes, ([peerId, chosen]) => [peerId, toRoute(chosen)]))
   }
 
   get vectors(): number {
@@ -141,18 +141,19 @@ export class TwoHopRoutes {
   }
 
   /**
-   * The answer to `measure`: all of this node's paths. Other members are neither reached nor used.
+   * Recomputes all routes from this node's paths, in answer to `measure`. Members without a path
+   * are neither targets nor relays.
    */
   handlePaths(nowMs: number, paths: readonly OwnPath[]): TwoHopEffect[] {
     this.#own.clear()
     for (const path of paths) if (path.peerId !== this.#selfPeerId) this.#own.set(path.peerId, path)
     for (const [peerId, untilMs] of this.#downUntilMs)
       if (untilMs <= nowMs || !this.#own.has(peerId)) this.#downUntilMs.delete(peerId)
-    for (const [way, untilMs] of this.#wayDownUntilMs)
-      if (untilMs <= nowMs) this.#wayDownUntilMs.delete(way)
+    for (const [key, untilMs] of this.#routeDownUntilMs)
+      if (untilMs <= nowMs) this.#routeDownUntilMs.delete(key)
     for (const [peerId, { receivedAtMs }] of this.#vectors)
       if (nowMs - receivedAtMs > this.options.vectorAgeMsMax) this.#vectors.delete(peerId)
-    this.#lookedAtMs = nowMs
+    this.#recomputedAtMs = nowMs
     const best = this.#bestRelays()
     const effects: TwoHopEffect[] = []
     for (const target of this.#routes.keys())
@@ -169,26 +170,26 @@ export class TwoHopRoutes {
     const { vectorsMax, recomputeIntervalMs } = this.options
     if (!hasRoomFor(this.#downUntilMs, peerId, vectorsMax)) return []
     this.#downUntilMs.set(peerId, nowMs + recomputeIntervalMs)
-    this.#lookSoon(nowMs)
+    this.#recomputeSoon(nowMs)
     return this.#drop(nowMs, (_, via) => via === peerId)
   }
 
-  /** A query did not get through by way of `via`. The relay and the target may both be well. */
-  handleWayDown(nowMs: number, peerId: string, via: string): TwoHopEffect[] {
+  /** Avoids a route on which a query failed. The relay and the target may both be healthy. */
+  handleRouteDown(nowMs: number, peerId: string, via: string): TwoHopEffect[] {
     const { vectorsMax, recomputeIntervalMs } = this.options
-    const way = wayOf(via, peerId)
-    if (!hasRoomFor(this.#wayDownUntilMs, way, vectorsMax)) return []
-    this.#wayDownUntilMs.set(way, nowMs + recomputeIntervalMs)
+    const key = routeKey(via, peerId)
+    if (!hasRoomFor(this.#routeDownUntilMs, key, vectorsMax)) return []
+    this.#routeDownUntilMs.set(key, nowMs + recomputeIntervalMs)
     return this.#drop(nowMs, (target, relay) => target === peerId && relay === via)
   }
 
   /** Membership found a path broken or restored; the next `measure` shows which. */
   handlePathChange(nowMs: number): TwoHopEffect[] {
-    this.#lookSoon(nowMs)
+    this.#recomputeSoon(nowMs)
     return []
   }
 
-  /** The direct path works again; the next look may use it. */
+  /** Marks the direct path as working, so that the next recomputation may use it. */
   handlePathUp(_nowMs: number, peerId: string): TwoHopEffect[] {
     this.#downUntilMs.delete(peerId)
     return []
@@ -197,7 +198,7 @@ export class TwoHopRoutes {
   // --- commands
 
   start(nowMs: number): TwoHopEffect[] {
-    this.#deadlines.set('look', nowMs + this.options.recomputeIntervalMs)
+    this.#deadlines.set('recompute', nowMs + this.options.recomputeIntervalMs)
     return []
   }
 
@@ -217,32 +218,35 @@ export class TwoHopRoutes {
 
   handleTimeout(nowMs: number): TwoHopEffect[] {
     if (this.#deadlines.takeDue(nowMs) === null) return []
-    this.#deadlines.set('look', nowMs + this.options.recomputeIntervalMs)
+    this.#deadlines.set('recompute', nowMs + this.options.recomputeIntervalMs)
     return [{ kind: 'measure' }]
   }
 
-  #lookSoon(nowMs: number): void {
-    const atMs = Math.max(nowMs, this.#lookedAtMs + failureGapMs)
-    this.#deadlines.set('look', Math.min(atMs, this.#deadlines.atMs('look') ?? Infinity))
+  #recomputeSoon(nowMs: number): void {
+    const atMs = Math.max(nowMs, this.#recomputedAtMs + failureGapMs)
+    this.#deadlines.set('recompute', Math.min(atMs, this.#deadlines.atMs('recompute') ?? Infinity))
   }
 
-  /** Drops routes that no longer work; the look that follows finds others. */
+  /** Drops routes that no longer work, and schedules a recomputation to find others. */
   #drop(nowMs: number, isLost: (target: string, via: string) => boolean): TwoHopEffect[] {
     const lost = [...this.#routes].filter(([target, { via }]) => isLost(target, via))
-    if (lost.length > 0) this.#lookSoon(nowMs)
+    if (lost.length > 0) this.#recomputeSoon(nowMs)
     return lost.flatMap(([target]) => this.#set(target, null))
   }
 
-  #set(target: string, route: Held | null): TwoHopEffect[] {
-    const held = this.#routes.get(target)
+  #set(target: string, route: ChosenRoute | null): TwoHopEffect[] {
+    const chosen = this.#routes.get(target)
     if (route === null) this.#routes.delete(target)
     else this.#routes.set(target, route)
-    // The figures change all the time; only another way is news.
-    if (held?.via === route?.via) return []
-    return [{ kind: 'route', peerId: target, route: route === null ? null : withoutReason(route) }]
+    // Report only a change of the relay: the figures change all the time.
+    if (chosen?.via === route?.via) return []
+    return [{ kind: 'route', peerId: target, route: route === null ? null : toRoute(route) }]
   }
 
-  /** The shortest route with one relay to each member, where it may pay. O(vectors × paths). */
+  /**
+   * Finds the shortest relayed route to each member, if it may beat the direct path. O(vectors ×
+   * paths).
+   */
   #bestRelays(): Map<string, Candidate> {
     const best = new Map<string, Candidate>()
     for (const relay of this.#own.values()) {
@@ -272,13 +276,17 @@ export class TwoHopRoutes {
     return best
   }
 
-  #choose(target: string, directMs: number | null, candidate: Candidate | null): Held | null {
+  #choose(
+    target: string,
+    directMs: number | null,
+    candidate: Candidate | null,
+  ): ChosenRoute | null {
     const { enterGainRatio, leaveGainRatio, gainMsMin } = this.options
     const pays = (totalMs: number, gainRatio: number): boolean =>
       directMs === null || (totalMs < directMs * (1 - gainRatio) && directMs - totalMs >= gainMsMin)
-    const held = this.#routes.get(target)
-    if (held !== undefined) {
-      const { via, isDetour } = held
+    const chosen = this.#routes.get(target)
+    if (chosen !== undefined) {
+      const { via, isDetour } = chosen
       const isLoaded = this.#own.get(via)?.relays === 'if-needed'
       const isAllowed = !isLoaded || (directMs === null && candidate?.isLoaded !== false)
       const totalMs = isAllowed ? this.#totalMs(via, target) : null
@@ -300,7 +308,11 @@ export class TwoHopRoutes {
     const relay = this.#own.get(via)
     const firstLegMs = relay === undefined ? null : this.#firstLegMs(relay)
     const legMs = this.#vectors.get(via)?.costsMs.get(target)
-    if (firstLegMs === null || legMs === undefined || this.#wayDownUntilMs.has(wayOf(via, target)))
+    if (
+      firstLegMs === null ||
+      legMs === undefined ||
+      this.#routeDownUntilMs.has(routeKey(via, target))
+    )
       return null
     const farEndMs = this.#vectors.get(target)?.costsMs.get(via)
     // A target that is cut off from this node cannot report either, and there is nothing to lose.
@@ -344,7 +356,7 @@ function hasRoomFor(map: ReadonlyMap<string, unknown>, key: string, sizeMax: num
   return map.has(key) || map.size < sizeMax
 }
 
-function wayOf(via: string, target: string): string {
+function routeKey(via: string, target: string): string {
   return `${via} ${target}`
 }
 
@@ -358,6 +370,6 @@ function isUsable(rttMs: number, lossRatio: number, lossRatioMax: number): boole
   )
 }
 
-function withoutReason({ via, totalMs, directMs }: Held): TwoHopRoute {
+function toRoute({ via, totalMs, directMs }: ChosenRoute): TwoHopRoute {
   return { via, totalMs, directMs }
 }

@@ -46,7 +46,7 @@ export class LoadJudge {
     return this.#isCpuOverloaded(drill) || this.#isMemoryOverloaded(drill)
   }
 
-  /** For people: "CPU 85% exceeds threshold 80%"; null if not overloaded. */
+  /** Returns a text such as "CPU 85% exceeds threshold 80%"; null if not overloaded. */
   reason(
     reported: Pick<LoadThresholds, 'cpuPercent' | 'memoryPercent'>,
     drill: PinnedLoad | null,
@@ -71,7 +71,7 @@ export class LoadJudge {
   }
 }
 
-/** One measure against its threshold. */
+/** Compares one measure with its threshold, with hysteresis. */
 class OverloadWatch {
   readonly #enterPercent: number
   readonly #leavePercent: number

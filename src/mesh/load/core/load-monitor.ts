@@ -40,7 +40,7 @@ export type LoadEffect =
       readonly database: string | null
     }
 
-export interface LoadMonitorInit {
+export interface LoadMonitorSettings {
   readonly peerId: string
   readonly intervalMs?: number
   readonly thresholds?: Readonly<Partial<LoadThresholds>>
@@ -90,13 +90,13 @@ export class LoadMonitor {
   #publishedAtMs = -Infinity
   #sequence = 0
 
-  // Read by the routing path, so plain fields that every input updates.
+  // Routing reads these for each query, so they are plain fields that every input updates.
   #cpuPercent = 0
   #memoryPercent = 0
   #overloaded = false
 
   /** @throws MeshError ERR_OPTION_INVALID */
-  constructor({ peerId, intervalMs, thresholds, thresholdsOf = new Map() }: LoadMonitorInit) {
+  constructor({ peerId, intervalMs, thresholds, thresholdsOf = new Map() }: LoadMonitorSettings) {
     this.#peerId = peerId
     this.#options = parseLoadOptions({
       ...thresholds,
@@ -136,12 +136,12 @@ export class LoadMonitor {
     return this.#drill !== null
   }
 
-  /** For people: "CPU 85% exceeds threshold 80%"; null if not overloaded. */
+  /** A text such as "CPU 85% exceeds threshold 80%"; null if not overloaded. */
   get overloadReason(): string | null {
     return this.#judge.reason(this, this.#drill)
   }
 
-  /** O(1). */
+  /** Judges the load by the thresholds of the database. O(1). */
   loadFor(database: string): DatabaseLoad {
     const judge = this.#judgeOf.get(database)?.judge
     if (judge === undefined)
@@ -153,7 +153,7 @@ export class LoadMonitor {
     }
   }
 
-  /** Thresholds of the database; default those of the node. O(1). */
+  /** Returns the thresholds of the database, or else those of the node. O(1). */
   thresholdsFor(database: string): LoadThresholds {
     return this.#judgeOf.get(database)?.judge.thresholds ?? this.options
   }
@@ -171,7 +171,7 @@ export class LoadMonitor {
     }
   }
 
-  /** `wallMs`: unix ms. */
+  /** Returns the report to gossip, and records it as published. `wallMs` is Unix time. */
   snapshot(nowMs: number, wallMs: number): LoadSnapshot {
     this.#servicePublished = this.#serviceTimesMs
     this.#publishedAtMs = nowMs
@@ -346,7 +346,10 @@ export class LoadMonitor {
     }
   }
 
-  /** Null with several databases, for which a single figure would mislead. */
+  /**
+   * Returns the service time of the only ready database. Null with several, for which a single
+   * figure would mislead.
+   */
   #onlyServiceMs(): number | null {
     const [name, ...others] = this.#readyDatabases
     return name === undefined || others.length > 0 ? null : (this.#serviceTimesMs[name] ?? null)

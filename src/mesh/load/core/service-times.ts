@@ -1,6 +1,6 @@
 /**
  * Measures how long reads of one database take on this node, from their start in the engine to
- * their first rows, without waiting for a place or for the reader. Peers learn no more than that
+ * their first rows, without waiting for a slot or for the reader. Peers learn no more than that
  * about an answer, so it is what can be compared. Writes and transactions do not count: they may
  * wait for locks, on any copy. Two results:
  *
@@ -17,12 +17,12 @@
  * Extension without a paper: passive accrual (Hayashibara et al., "The φ Accrual Failure Detector",
  * 2004), applied to queries in place of heartbeats.
  */
-/** Memory of the typical time; at least `countMin` reads. */
+/** Averaging window of the typical time. It covers at least `countMin` reads. */
 const memoryMs = 10_000
 const countMin = 32
 /** Reads that must have ended before a typical time is known. */
 const samplesMin = 10
-/** Memory of the usual time and its deviation; at least `usualCountMin` reads. */
+/** Averaging window of the usual time and its deviation: at least `usualCountMin` reads. */
 const usualMemoryMs = 60_000
 const usualCountMin = 512
 const usualSamplesMin = 20
@@ -47,7 +47,7 @@ export interface RunningQuery {
 }
 
 export class ServiceTimes {
-  /** In the order of their start. */
+  /** Running reads that are not overdue, in the order of their start. */
   readonly #young = new Set<RunningQuery>()
   #running = 0
   #startedAtMs = -Infinity

@@ -12,7 +12,7 @@ export interface LoadSnapshot {
   readonly eventLoopDelayMs: number
   readonly inFlight: number
   readonly overloaded: boolean
-  /** Pinned by `rdb drill`, not measured. */
+  /** True if `rdb drill` pins the load. */
   readonly drill: boolean
   /** Databases that are ready to answer queries. */
   readonly readyDatabases: readonly string[]
@@ -23,12 +23,12 @@ export interface LoadSnapshot {
 }
 
 export interface LoadThresholds {
-  /** Overload begins at or above one of both thresholds. */
+  /** Overload begins when CPU or memory reaches its threshold. */
   readonly cpuPercent: number
   readonly memoryPercent: number
-  /** Overload ends once both loads are this many points below their thresholds… */
+  /** Percentage points below their thresholds that both loads must fall for overload to end. */
   readonly leaveMarginPercent: number
-  /** …and have been for this long. */
+  /** Time for which both loads must stay below that margin. */
   readonly dwellMs: number
 }
 

@@ -35,7 +35,7 @@ export interface CgroupFolders {
   readonly procRoot?: string
 }
 
-/** Levels that are read. */
+/** Maximum levels of nested groups that are read. */
 const levelsMax = 16
 /** Version 1 writes "no limit" as a number above this. */
 const unlimitedBytes = 2 ** 60

@@ -8,11 +8,11 @@ import { statfs } from 'node:fs/promises'
 import { join } from 'node:path'
 import { readPseudoFile } from './pseudo-file.ts'
 
-/** Network interfaces that are reported. */
+/** Maximum network interfaces that are reported. */
 export const INTERFACES_MAX = 16
 /** The unit of /proc/diskstats, independent of the disk's sectors. */
 const sectorBytes = 512
-/** Devices in memory, or on other disks that already include their traffic. */
+/** Devices to skip: they are in memory, or on disks that already include their traffic. */
 const stackedDisk = /^(?:dm-|md|loop|ram|zram|nbd|fd|sr)\d/
 
 export interface HostTraffic {

@@ -1,10 +1,10 @@
-/** A first-in, first-out list whose items can leave from anywhere in O(1). */
+/** A doubly linked FIFO list whose items can be removed from anywhere in O(1). */
 
 /** An item is in at most one chain. */
 export interface Chained<Item extends Chained<Item>> {
   chain: Chain<Item> | null
-  before: Item | null
-  behind: Item | null
+  previous: Item | null
+  next: Item | null
 }
 
 export class Chain<Item extends Chained<Item>> {
@@ -14,33 +14,33 @@ export class Chain<Item extends Chained<Item>> {
 
   append(item: Item): void {
     item.chain = this
-    item.before = this.last
-    item.behind = null
+    item.previous = this.last
+    item.next = null
     if (this.last === null) this.first = item
-    else this.last.behind = item
+    else this.last.next = item
     this.last = item
     this.length++
   }
 
   prepend(item: Item): void {
     item.chain = this
-    item.before = null
-    item.behind = this.first
+    item.previous = null
+    item.next = this.first
     if (this.first === null) this.last = item
-    else this.first.before = item
+    else this.first.previous = item
     this.first = item
     this.length++
   }
 
   /** @param item must be in this chain */
   remove(item: Item): void {
-    if (item.before === null) this.first = item.behind
-    else item.before.behind = item.behind
-    if (item.behind === null) this.last = item.before
-    else item.behind.before = item.before
+    if (item.previous === null) this.first = item.next
+    else item.previous.next = item.next
+    if (item.next === null) this.last = item.previous
+    else item.next.previous = item.previous
     item.chain = null
-    item.before = null
-    item.behind = null
+    item.previous = null
+    item.next = null
     this.length--
   }
 }

@@ -1,8 +1,8 @@
 /**
- * The receiving side of messages: joins parts, drops repetitions, and passes the messages of a line
+ * The receiving side of messages: joins parts, drops repetitions, and passes the messages of a queue
  * to their handlers one after the other. Requests begin in order, but run at the same time.
  *
- * The sequences of a line always rise, and a sender repeats messages in order. So the highest
+ * The sequences of a queue always rise, and a sender repeats messages in order. So the highest
  * sequence that arrived tells which messages are repetitions, for as long as the sender's process
  * runs.
  */
@@ -19,7 +19,7 @@ import {
 import {
   type Confirmation,
   type IncomingPart,
-  LINES,
+  QUEUES,
   type MessageContent,
   type MessageFailure,
   type MessageId,
@@ -38,17 +38,17 @@ export interface Incoming extends MessageId, MessageContent {
   readonly kind: MessageKind
   /** Why the message must not be handled; null if it may. */
   readonly refusal: MessageFailure | null
-  readonly at: IncomingLine
+  readonly incomingQueue: IncomingQueue
   /** True once the sender has stopped waiting. */
   isWithdrawn: boolean
   onWithdrawn: (() => void) | null
   chain: Chain<Incoming> | null
-  before: Incoming | null
-  behind: Incoming | null
+  previous: Incoming | null
+  next: Incoming | null
 }
 
-/** The messages of one line from one process. */
-export interface IncomingLine {
+/** The messages of one queue from one process. */
+export interface IncomingQueue {
   readonly peerId: string
   readonly run: number
   readonly index: number
@@ -67,12 +67,12 @@ export interface IncomingLine {
   partial: { readonly sequence: number; readonly pieces: Uint8Array[]; bytes: number } | null
   readonly failures: RecentMap<number, MessageFailure>
   /** Sequences of failed messages that no confirmation has reported yet. */
-  unnamed: number[]
+  unreported: number[]
 }
 
 interface Sender {
   readonly run: number
-  readonly lines: Array<IncomingLine | null>
+  readonly queues: Array<IncomingQueue | null>
 }
 
 export interface PeerConfirmation {
@@ -83,7 +83,7 @@ export interface PeerConfirmation {
 export class Inbox {
   readonly counters = { handled: 0, failed: 0, duplicates: 0, withdrawn: 0, overload: 0 }
   readonly #senders = new LruMap<Sender>(SENDERS_MAX)
-  readonly #unconfirmed = new Set<IncomingLine>()
+  readonly #unconfirmed = new Set<IncomingQueue>()
   readonly #run: number
   #waitingBytes = 0
 
@@ -102,52 +102,52 @@ export class Inbox {
    * @throws MessageProtocolError for a part that no correct sender sends
    */
   handlePart(peerId: string, part: IncomingPart): Incoming | null {
-    const line = this.#line(peerId, part)
-    if (part.sequence <= line.received) {
+    const queue = this.#queue(peerId, part)
+    if (part.sequence <= queue.received) {
       this.counters.duplicates++
-      this.#unconfirmed.add(line)
+      this.#unconfirmed.add(queue)
       return null
     }
-    const body = assemble(line, part)
+    const body = assemble(queue, part)
     if (body === null) return null
-    line.received = part.sequence
-    if (line.waiting.first === null && isFree(line))
-      return this.#start(toIncoming(line, part, body, this.#refusal(part)))
-    this.#wait(line, part, body)
+    queue.received = part.sequence
+    if (queue.waiting.first === null && isFree(queue))
+      return this.#start(toIncoming(queue, part, body, this.#refusal(part)))
+    this.#wait(queue, part, body)
     return null
   }
 
-  /** Returns the next message of the line whose handler is to be called now. */
-  next(line: IncomingLine): Incoming | null {
-    const { first } = line.waiting
-    if (first === null || !isFree(line)) return null
-    line.waiting.remove(first)
+  /** Returns the next message of the queue whose handler is to be called now. */
+  next(queue: IncomingQueue): Incoming | null {
+    const { first } = queue.waiting
+    if (first === null || !isFree(queue)) return null
+    queue.waiting.remove(first)
     this.#waitingBytes -= first.body.length
     return this.#start(first)
   }
 
   /** Call it when a handler has returned or failed. Then call `next`. */
   finish(message: Incoming, failure: MessageFailure | null): void {
-    const { at, kind, sequence } = message
-    at.running.delete(message)
+    const { incomingQueue: queue, kind, sequence } = message
+    queue.running.delete(message)
     if (failure === null) this.counters.handled++
     else this.counters.failed++
     if (kind !== 'send') return
-    at.handling = null
-    if (!at.isHeld) at.handled = sequence
+    queue.handling = null
+    if (!queue.isHeld) queue.handled = sequence
     if (failure !== null) {
-      at.failures.set(sequence, failure)
-      at.unnamed.push(sequence)
+      queue.failures.set(sequence, failure)
+      queue.unreported.push(sequence)
     }
-    this.#unconfirmed.add(at)
+    this.#unconfirmed.add(queue)
   }
 
   /** Leaves a message unconfirmed, so that its sender repeats it to the next process. */
   hold(message: Incoming): void {
-    const { at } = message
-    at.isHeld = true
-    at.handling = null
-    at.running.delete(message)
+    const { incomingQueue: queue } = message
+    queue.isHeld = true
+    queue.handling = null
+    queue.running.delete(message)
   }
 
   /**
@@ -155,8 +155,8 @@ export class Inbox {
    * instead.
    */
   withdraw(peerId: string, id: MessageId): Incoming | null {
-    const { waiting, running } = this.#line(peerId, id)
-    for (let message = waiting.first; message !== null; message = message.behind) {
+    const { waiting, running } = this.#queue(peerId, id)
+    for (let message = waiting.first; message !== null; message = message.next) {
       if (message.sequence !== id.sequence) continue
       waiting.remove(message)
       this.#waitingBytes -= message.body.length
@@ -169,60 +169,60 @@ export class Inbox {
 
   /** Returns the messages of the peer whose handlers are running. */
   running(peerId: string): Incoming[] {
-    const lines = this.#senders.get(peerId)?.lines ?? []
-    return lines.flatMap((line) => (line === null ? [] : [...line.running]))
+    const queues = this.#senders.get(peerId)?.queues ?? []
+    return queues.flatMap((queue) => (queue === null ? [] : [...queue.running]))
   }
 
   answer(peerId: string, question: Question): PeerConfirmation {
-    const line = this.#line(peerId, question)
-    for (const sequence of line.failures.keys())
-      if (sequence < question.from) line.failures.delete(sequence)
-    return confirm(line, [...line.failures.keys()], line.received >= question.sequence)
+    const queue = this.#queue(peerId, question)
+    for (const sequence of queue.failures.keys())
+      if (sequence < question.from) queue.failures.delete(sequence)
+    return confirm(queue, [...queue.failures.keys()], queue.received >= question.sequence)
   }
 
   /** Returns the confirmations that are due, and forgets them. */
   takeConfirmations(): PeerConfirmation[] {
     const confirmations: PeerConfirmation[] = []
-    for (const line of this.#unconfirmed) {
-      confirmations.push(confirm(line, line.unnamed, null))
-      line.unnamed = []
+    for (const queue of this.#unconfirmed) {
+      confirmations.push(confirm(queue, queue.unreported, null))
+      queue.unreported = []
     }
     this.#unconfirmed.clear()
     return confirmations
   }
 
-  #line(peerId: string, { run, line: index }: MessageId): IncomingLine {
-    if (index >= LINES) throw new MessageProtocolError(`there is no line ${index}`)
+  #queue(peerId: string, { run, queue: index }: MessageId): IncomingQueue {
+    if (index >= QUEUES) throw new MessageProtocolError(`there is no queue ${index}`)
     let sender = this.#senders.get(peerId)
     if (sender?.run !== run) {
-      sender = { run, lines: Array<null>(LINES).fill(null) }
+      sender = { run, queues: Array<null>(QUEUES).fill(null) }
       this.#senders.set(peerId, sender)
     }
-    return (sender.lines[index] ??= createLine(peerId, run, index))
+    return (sender.queues[index] ??= createQueue(peerId, run, index))
   }
 
   #start(message: Incoming): Incoming {
-    const { at, kind, sequence } = message
-    if (kind === 'send') at.handling = message
+    const { incomingQueue: queue, kind, sequence } = message
+    if (kind === 'send') queue.handling = message
     else {
-      if (!at.isHeld) at.handled = sequence
-      this.#unconfirmed.add(at)
+      if (!queue.isHeld) queue.handled = sequence
+      this.#unconfirmed.add(queue)
     }
-    if (kind !== 'reply') at.running.add(message)
+    if (kind !== 'reply') queue.running.add(message)
     return message
   }
 
-  #wait(line: IncomingLine, part: IncomingPart, body: Uint8Array): void {
-    if (line.waiting.length >= 2 * UNHANDLED_MAX)
-      throw new MessageProtocolError(`more than ${2 * UNHANDLED_MAX} messages wait in a line`)
+  #wait(queue: IncomingQueue, part: IncomingPart, body: Uint8Array): void {
+    if (queue.waiting.length >= 2 * UNHANDLED_MAX)
+      throw new MessageProtocolError(`more than ${2 * UNHANDLED_MAX} messages wait in a queue`)
     if (this.#waitingBytes + body.length > RECEIVED_BYTES_MAX) {
       this.counters.overload++
-      line.waiting.append(toIncoming(line, part, NO_BYTES, OVERLOADED))
+      queue.waiting.append(toIncoming(queue, part, NO_BYTES, OVERLOADED))
       return
     }
     this.#waitingBytes += body.length
     // Copy the body: it is a view of a chunk that holds other messages too.
-    line.waiting.append(toIncoming(line, part, Uint8Array.from(body), this.#refusal(part)))
+    queue.waiting.append(toIncoming(queue, part, Uint8Array.from(body), this.#refusal(part)))
   }
 
   /**
@@ -245,7 +245,7 @@ const LOST: MessageFailure = Object.freeze({
   isHandled: true,
 })
 
-function createLine(peerId: string, run: number, index: number): IncomingLine {
+function createQueue(peerId: string, run: number, index: number): IncomingQueue {
   return {
     peerId,
     run,
@@ -258,33 +258,33 @@ function createLine(peerId: string, run: number, index: number): IncomingLine {
     running: new Set(),
     partial: null,
     failures: new RecentMap(UNHANDLED_MAX),
-    unnamed: [],
+    unreported: [],
   }
 }
 
-function isFree({ handling, running }: IncomingLine): boolean {
+function isFree({ handling, running }: IncomingQueue): boolean {
   return handling === null && running.size < REQUESTS_MAX
 }
 
 /** Returns the body once all its parts have arrived. */
-function assemble(line: IncomingLine, part: IncomingPart): Uint8Array | null {
+function assemble(queue: IncomingQueue, part: IncomingPart): Uint8Array | null {
   const { sequence, body, bodyBytes, offset } = part
   if (offset === 0 && body.length === bodyBytes) {
-    line.partial = null
+    queue.partial = null
     return body
   }
   if (bodyBytes > BODY_BYTES_MAX)
     throw new MessageProtocolError(
       `a message of ${bodyBytes} bytes; the maximum is ${BODY_BYTES_MAX}`,
     )
-  if (offset === 0) line.partial = { sequence, pieces: [], bytes: 0 }
-  const { partial } = line
+  if (offset === 0) queue.partial = { sequence, pieces: [], bytes: 0 }
+  const { partial } = queue
   if (partial?.sequence !== sequence || partial.bytes !== offset || body.length === 0)
     throw new MessageProtocolError('a part of a message is missing')
   partial.pieces.push(body)
   partial.bytes += body.length
   if (partial.bytes < bodyBytes) return null
-  line.partial = null
+  queue.partial = null
   const whole = new Uint8Array(bodyBytes)
   let at = 0
   for (const piece of partial.pieces) {
@@ -295,16 +295,16 @@ function assemble(line: IncomingLine, part: IncomingPart): Uint8Array | null {
 }
 
 function toIncoming(
-  at: IncomingLine,
+  incomingQueue: IncomingQueue,
   part: IncomingPart,
   body: Uint8Array,
   refusal: MessageFailure | null,
 ): Incoming {
-  const { run, line, sequence, kind, type, form, answers, failure } = part
+  const { run, queue, sequence, kind, type, form, answers, failure } = part
   return {
-    peerId: at.peerId,
+    peerId: incomingQueue.peerId,
     run,
-    line,
+    queue,
     sequence,
     kind,
     type,
@@ -313,17 +313,17 @@ function toIncoming(
     answers,
     failure,
     refusal,
-    at,
+    incomingQueue,
     isWithdrawn: false,
     onWithdrawn: null,
     chain: null,
-    before: null,
-    behind: null,
+    previous: null,
+    next: null,
   }
 }
 
 function confirm(
-  { peerId, run, index, handled, failures }: IncomingLine,
+  { peerId, run, index, handled, failures }: IncomingQueue,
   sequences: readonly number[],
   hasAll: boolean | null,
 ): PeerConfirmation {
@@ -331,7 +331,7 @@ function confirm(
     peerId,
     confirmation: {
       run,
-      line: index,
+      queue: index,
       upTo: handled,
       failures: sequences.flatMap((sequence) => {
         const failure = failures.get(sequence)

@@ -14,22 +14,22 @@ export const PART_BYTES_MAX = 32 << 10
 
 /** Maximum unsettled messages for one peer. */
 export const QUEUED_MAX = 16_384
-/** Maximum bytes of the bodies of these messages. */
+/** Maximum body bytes of the unsettled messages for one peer. */
 export const QUEUED_BYTES_MAX = 16 << 20
 
 /**
- * Maximum messages of one line that the receiver holds without having handled them. The others wait
+ * Maximum messages of one queue that the receiver holds without having handled them. The others wait
  * at the sender, so that a slow handler does not fill the receiver's memory.
  */
 export const UNHANDLED_MAX = 1_024
-/** Maximum bytes of the bodies of these messages. A single message may be larger. */
+/** Maximum body bytes of a queue's unhandled messages. A single message may be larger. */
 export const UNHANDLED_BYTES_MAX = 512 << 10
 
 /**
  * Maximum bytes of bodies, from all peers, that wait for handlers. Further messages are refused.
  */
 export const RECEIVED_BYTES_MAX = 64 << 20
-/** Maximum messages of one line whose handlers run at the same time. Further ones wait. */
+/** Maximum messages of one queue whose handlers run at the same time. Further ones wait. */
 export const REQUESTS_MAX = 1_024
 /** Maximum peers whose handled messages are remembered. */
 export const SENDERS_MAX = 4_096

@@ -1,5 +1,5 @@
 /**
- * The sending side of messages: lines for each peer, tries, deadlines and outcomes.
+ * The sending side of messages: queues for each peer, tries, deadlines and outcomes.
  *
  * The transport keeps the order of frames, and loses none while it is open. So a message is sent
  * once, and again only after the transport broke. The receiver recognises repetitions by their
@@ -7,17 +7,17 @@
  *
  * Every message is tried when it is added, and two more times at intervals of 2 s. A try connects
  * to the peer if necessary. If the message was sent and the transport is still open, the
- * confirmation may be lost, so the try asks the receiver for the state of the line instead.
+ * confirmation may be lost, so the try asks the receiver for the state of the queue instead.
  */
 import { DueTimes } from './due-times.ts'
 import { PART_BYTES_MAX, QUEUED_BYTES_MAX, QUEUED_MAX, TRY_INTERVAL_MS } from './options.ts'
 import {
   choose,
-  createLine,
+  createQueue,
   createPeer,
   messagesOf,
   oldestOf,
-  type OutgoingLine,
+  type OutgoingQueue,
   type OutgoingPeer,
   repeat,
 } from './outgoing-queues.ts'
@@ -33,7 +33,7 @@ import {
 export interface Draft<Owner> extends MessageContent {
   readonly peerId: string
   readonly kind: MessageKind
-  readonly line: number
+  readonly queue: number
   readonly lifeMs: number
   readonly owner: Owner
 }
@@ -45,15 +45,15 @@ export type OutboxEffect<Owner> =
       readonly outcome: Outcome
     }
   | { readonly kind: 'connect'; readonly peerId: string }
-  /** Ask for the state of the line. `sequence` belongs to the last message that was sent. */
+  /** Ask for the state of the queue. `sequence` belongs to the last message that was sent. */
   | {
       readonly kind: 'ask'
       readonly peerId: string
-      readonly line: number
+      readonly queue: number
       readonly sequence: number
       readonly from: number
     }
-  /** Tell the receiver that the caller has stopped waiting for the message. */
+  /** Notify the receiver that the caller has stopped waiting for the message. */
   | { readonly kind: 'withdraw'; readonly message: Outgoing<Owner> }
 
 /** The next bytes to send: the body of a message from `offset` to `end`. */
@@ -67,9 +67,9 @@ export class Outbox<Owner> {
   readonly counters = { sent: 0, repeated: 0, notSent: 0 }
   readonly #peers = new Map<string, OutgoingPeer<Owner>>()
   readonly #expiries = new DueTimes<Outgoing<Owner>>()
-  readonly #tries = new DueTimes<OutgoingLine<Owner>>()
+  readonly #tries = new DueTimes<OutgoingQueue<Owner>>()
   /**
-   * Counts messages of all lines together, so that a forgotten peer never sees a sequence twice.
+   * Counts messages of all queues together, so that a forgotten peer never sees a sequence twice.
    */
   #sequence = 0
 
@@ -82,16 +82,16 @@ export class Outbox<Owner> {
 
   /** Returns whether messages wait to be sent to the peer. */
   hasWaiting(peerId: string): boolean {
-    const lines = this.#peers.get(peerId)?.lines ?? []
-    return lines.some((line) => line !== null && line.waiting.length > 0)
+    const queues = this.#peers.get(peerId)?.queues ?? []
+    return queues.some((queue) => queue !== null && queue.waiting.length > 0)
   }
 
   /** True when peers with an open transport have nothing left to receive or to confirm. */
   get isQuiet(): boolean {
-    for (const { isOpen, lines } of this.#peers.values())
+    for (const { isOpen, queues } of this.#peers.values())
       if (
         isOpen &&
-        lines.some((line) => line !== null && line.waiting.length + line.sent.length > 0)
+        queues.some((queue) => queue !== null && queue.waiting.length + queue.sent.length > 0)
       )
         return false
     return true
@@ -105,17 +105,17 @@ export class Outbox<Owner> {
 
   /** Adds a message. Returns null when too many messages wait for the peer. */
   add(nowMs: number, draft: Draft<Owner>): Outgoing<Owner> | null {
-    const { peerId, kind, line: index, body, lifeMs } = draft
+    const { peerId, kind, queue: index, body, lifeMs } = draft
     const peer = this.#peer(peerId)
     if (peer.messages >= QUEUED_MAX || peer.bytes + body.length > QUEUED_BYTES_MAX) {
       this.counters.notSent++
       return null
     }
-    const line = (peer.lines[index] ??= createLine(peer, index))
+    const queue = (peer.queues[index] ??= createQueue(peer, index))
     const message: Outgoing<Owner> = {
       peerId,
       kind,
-      line: index,
+      queue: index,
       sequence: ++this.#sequence,
       addedMs: nowMs,
       untilMs: nowMs + lifeMs,
@@ -131,42 +131,42 @@ export class Outbox<Owner> {
       isConfirmed: false,
       dueTick: 0,
       chain: null,
-      before: null,
-      behind: null,
+      previous: null,
+      next: null,
     }
     message.dueTick = this.#expiries.add(message, message.untilMs)
-    line.waiting.append(message)
-    if (kind === 'request') line.asked.set(message.sequence, message)
+    queue.waiting.append(message)
+    if (kind === 'request') queue.asked.set(message.sequence, message)
     peer.messages++
     peer.bytes += body.length
-    this.#planTry(line, nowMs + TRY_INTERVAL_MS)
+    this.#planTry(queue, nowMs + TRY_INTERVAL_MS)
     return message
   }
 
   /** Returns the next part for a peer with an open transport; null when none can be sent. */
   next(peerId: string): OutgoingPart<Owner> | null {
     const peer = this.#peers.get(peerId)
-    const line = peer === undefined ? null : choose(peer)
-    const message = line?.waiting.first
-    if (line === null || message === null || message === undefined) return null
-    const { offset } = line
+    const queue = peer === undefined ? null : choose(peer)
+    const message = queue?.waiting.first
+    if (queue === null || message === null || message === undefined) return null
+    const { offset } = queue
     const end = Math.min(message.body.length, offset + PART_BYTES_MAX)
     if (offset === 0) {
       if (message.isSent) this.counters.repeated++
       else {
         this.counters.sent++
         message.isSent = true
-        message.firstSentTo = line.peer.run
+        message.firstSentTo = queue.peer.run
       }
     }
     if (end < message.body.length) {
-      line.offset = end
+      queue.offset = end
     } else {
-      line.offset = 0
-      line.waiting.remove(message)
-      line.sent.append(message)
-      line.sentBytes += end
-      line.lastSent = message.sequence
+      queue.offset = 0
+      queue.waiting.remove(message)
+      queue.sent.append(message)
+      queue.sentBytes += end
+      queue.lastSent = message.sequence
     }
     return { message, offset, end }
   }
@@ -175,31 +175,31 @@ export class Outbox<Owner> {
     const peer = this.#peer(peerId)
     peer.isOpen = true
     // Ask in any case: if the peer has restarted, its answer says so.
-    return peer.lines.flatMap((line) =>
-      line === null || line.asked.size === 0 ? [] : [this.#question(line)],
+    return peer.queues.flatMap((queue) =>
+      queue === null || queue.asked.size === 0 ? [] : [this.#question(queue)],
     )
   }
 
-  /** Puts unconfirmed messages back in line, because a broken transport may have lost them. */
+  /** Requeues unconfirmed messages, because a broken transport may have lost them. */
   handleBroken(peerId: string): void {
     const peer = this.#peers.get(peerId)
     if (peer === undefined) return
     peer.isOpen = false
-    for (const line of peer.lines) if (line !== null) repeat(line)
+    for (const queue of peer.queues) if (queue !== null) repeat(queue)
   }
 
   handleConfirmation(peerId: string, confirmation: Confirmation): OutboxEffect<Owner>[] {
     const effects: OutboxEffect<Owner>[] = []
-    const line = this.#peers.get(peerId)?.lines[confirmation.line]
-    if (line === null || line === undefined) return effects
+    const queue = this.#peers.get(peerId)?.queues[confirmation.queue]
+    if (queue === null || queue === undefined) return effects
     const { upTo, failures, hasAll } = confirmation
-    for (let message = line.sent.first; message !== null && message.sequence <= upTo;) {
-      const { behind } = message
-      this.#handleConfirmed(line, message, failures, effects)
-      message = behind
+    for (let message = queue.sent.first; message !== null && message.sequence <= upTo;) {
+      const { next } = message
+      this.#handleConfirmed(queue, message, failures, effects)
+      message = next
     }
     // The receiver has forgotten this node, or never had the messages.
-    if (hasAll === false) repeat(line)
+    if (hasAll === false) repeat(queue)
     return effects
   }
 
@@ -216,10 +216,10 @@ export class Outbox<Owner> {
   /** Settles the request that a reply answers. Returns null if the caller has stopped waiting. */
   handleReply(
     peerId: string,
-    { line, sequence }: MessageId,
+    { queue, sequence }: MessageId,
     reply: MessageContent,
   ): OutboxEffect<Owner> | null {
-    const message = this.#peers.get(peerId)?.lines[line]?.asked.get(sequence)
+    const message = this.#peers.get(peerId)?.queues[queue]?.asked.get(sequence)
     if (message === undefined) return null
     this.#remove(message)
     const { failure } = reply
@@ -264,17 +264,17 @@ export class Outbox<Owner> {
       const withdrawal = this.cancel(message)
       effects.push({ kind: 'settled', message, outcome: { kind: 'expired' } }, ...withdrawal)
     }
-    for (const line of this.#tries.takeAllDue(nowMs)) {
-      line.isTryDue = false
-      const oldest = oldestOf(line)
+    for (const queue of this.#tries.takeAllDue(nowMs)) {
+      queue.isTryDue = false
+      const oldest = oldestOf(queue)
       if (oldest === null) continue
       if (oldest.addedMs + TRY_INTERVAL_MS > nowMs) {
-        this.#planTry(line, oldest.addedMs + TRY_INTERVAL_MS)
+        this.#planTry(queue, oldest.addedMs + TRY_INTERVAL_MS)
         continue
       }
-      this.#planTry(line, nowMs + TRY_INTERVAL_MS)
+      this.#planTry(queue, nowMs + TRY_INTERVAL_MS)
       effects.push(
-        line.peer.isOpen ? this.#question(line) : { kind: 'connect', peerId: line.peer.peerId },
+        queue.peer.isOpen ? this.#question(queue) : { kind: 'connect', peerId: queue.peer.peerId },
       )
     }
     return effects
@@ -289,28 +289,28 @@ export class Outbox<Owner> {
     return peer
   }
 
-  #planTry(line: OutgoingLine<Owner>, atMs: number): void {
-    if (line.isTryDue) return
-    line.isTryDue = true
-    this.#tries.add(line, atMs)
+  #planTry(queue: OutgoingQueue<Owner>, atMs: number): void {
+    if (queue.isTryDue) return
+    queue.isTryDue = true
+    this.#tries.add(queue, atMs)
   }
 
-  #question(line: OutgoingLine<Owner>): OutboxEffect<Owner> {
-    const { index, lastSent, peer } = line
-    const from = oldestOf(line)?.sequence ?? lastSent
-    return { kind: 'ask', peerId: peer.peerId, line: index, sequence: lastSent, from }
+  #question(queue: OutgoingQueue<Owner>): OutboxEffect<Owner> {
+    const { index, lastSent, peer } = queue
+    const from = oldestOf(queue)?.sequence ?? lastSent
+    return { kind: 'ask', peerId: peer.peerId, queue: index, sequence: lastSent, from }
   }
 
   #handleConfirmed(
-    line: OutgoingLine<Owner>,
+    queue: OutgoingQueue<Owner>,
     message: Outgoing<Owner>,
     failures: Confirmation['failures'],
     effects: OutboxEffect<Owner>[],
   ): void {
     if (message.kind === 'request') {
       message.isConfirmed = true
-      line.sent.remove(message)
-      line.sentBytes -= message.body.length
+      queue.sent.remove(message)
+      queue.sentBytes -= message.body.length
       return
     }
     this.#remove(message)
@@ -338,19 +338,19 @@ export class Outbox<Owner> {
     return effects
   }
 
-  #isHeld({ peerId, line, sequence, chain }: Outgoing<Owner>): boolean {
-    return chain !== null || this.#peers.get(peerId)?.lines[line]?.asked.has(sequence) === true
+  #isHeld({ peerId, queue, sequence, chain }: Outgoing<Owner>): boolean {
+    return chain !== null || this.#peers.get(peerId)?.queues[queue]?.asked.has(sequence) === true
   }
 
   /** @param message must be in the outbox */
   #remove(message: Outgoing<Owner>): void {
     const { chain, body } = message
     const peer = this.#peers.get(message.peerId) as OutgoingPeer<Owner>
-    const line = peer.lines[message.line] as OutgoingLine<Owner>
-    if (chain === line.sent) line.sentBytes -= body.length
-    else if (line.waiting.first === message) line.offset = 0
+    const queue = peer.queues[message.queue] as OutgoingQueue<Owner>
+    if (chain === queue.sent) queue.sentBytes -= body.length
+    else if (queue.waiting.first === message) queue.offset = 0
     chain?.remove(message)
-    if (message.kind === 'request') line.asked.delete(message.sequence)
+    if (message.kind === 'request') queue.asked.delete(message.sequence)
     this.#expiries.delete(message, message.dueTick)
     peer.messages--
     peer.bytes -= body.length

@@ -1,9 +1,9 @@
-/** The lines of messages for a peer, and the choice of the next line to send. */
+/** The queues of messages for a peer, and the choice of the next queue to send. */
 import { Chain } from './chain.ts'
 import { LOWEST_TURN, UNHANDLED_BYTES_MAX, UNHANDLED_MAX } from './options.ts'
-import { LINES, type Outgoing } from './types.ts'
+import { QUEUES, type Outgoing } from './types.ts'
 
-export interface OutgoingLine<Owner> {
+export interface OutgoingQueue<Owner> {
   readonly peer: OutgoingPeer<Owner>
   readonly index: number
   readonly waiting: Chain<Outgoing<Owner>>
@@ -20,7 +20,7 @@ export interface OutgoingLine<Owner> {
 
 export interface OutgoingPeer<Owner> {
   readonly peerId: string
-  readonly lines: Array<OutgoingLine<Owner> | null>
+  readonly queues: Array<OutgoingQueue<Owner> | null>
   isOpen: boolean
   /** Random number of the peer's process; 0 while it is unknown. */
   run: number
@@ -32,7 +32,7 @@ export interface OutgoingPeer<Owner> {
 export function createPeer<Owner>(peerId: string): OutgoingPeer<Owner> {
   return {
     peerId,
-    lines: Array<null>(LINES).fill(null),
+    queues: Array<null>(QUEUES).fill(null),
     isOpen: false,
     run: 0,
     messages: 0,
@@ -41,7 +41,7 @@ export function createPeer<Owner>(peerId: string): OutgoingPeer<Owner> {
   }
 }
 
-export function createLine<Owner>(peer: OutgoingPeer<Owner>, index: number): OutgoingLine<Owner> {
+export function createQueue<Owner>(peer: OutgoingPeer<Owner>, index: number): OutgoingQueue<Owner> {
   return {
     peer,
     index,
@@ -56,44 +56,45 @@ export function createLine<Owner>(peer: OutgoingPeer<Owner>, index: number): Out
 }
 
 /**
- * Returns the line of the highest priority that may send; at every 16th part that of the lowest.
+ * Returns the queue with the highest priority that may send. Every 16th part goes to the lowest
+ * priority instead.
  */
-export function choose<Owner>(peer: OutgoingPeer<Owner>): OutgoingLine<Owner> | null {
+export function choose<Owner>(peer: OutgoingPeer<Owner>): OutgoingQueue<Owner> | null {
   const isLowestTurn = ++peer.parts % LOWEST_TURN === 0
-  let chosen: OutgoingLine<Owner> | null = null
-  for (const line of peer.lines) {
-    if (line === null || !maySend(line)) continue
-    chosen = line
+  let chosen: OutgoingQueue<Owner> | null = null
+  for (const queue of peer.queues) {
+    if (queue === null || !maySend(queue)) continue
+    chosen = queue
     if (!isLowestTurn) break
   }
   return chosen
 }
 
-function maySend({ waiting, sent, sentBytes }: OutgoingLine<unknown>): boolean {
+function maySend({ waiting, sent, sentBytes }: OutgoingQueue<unknown>): boolean {
   const { first } = waiting
   if (first === null || sent.length >= UNHANDLED_MAX) return false
   return sent.length === 0 || sentBytes + first.body.length <= UNHANDLED_BYTES_MAX
 }
 
 /** Puts unconfirmed messages back in front of the waiting ones. */
-export function repeat<Owner>(line: OutgoingLine<Owner>): void {
-  const { sent, waiting } = line
-  if (line.offset > 0 && waiting.first !== null) waiting.first.isRepeated = true
+export function repeat<Owner>(queue: OutgoingQueue<Owner>): void {
+  const { sent, waiting } = queue
+  if (queue.offset > 0 && waiting.first !== null) waiting.first.isRepeated = true
   for (let message = sent.last; message !== null; message = sent.last) {
     sent.remove(message)
     message.isRepeated = true
     waiting.prepend(message)
   }
-  line.sentBytes = 0
-  line.offset = 0
-  line.lastSent = 0
+  queue.sentBytes = 0
+  queue.offset = 0
+  queue.lastSent = 0
 }
 
 export function oldestOf<Owner>({
   sent,
   waiting,
   asked,
-}: OutgoingLine<Owner>): Outgoing<Owner> | null {
+}: OutgoingQueue<Owner>): Outgoing<Owner> | null {
   for (const message of asked.values()) {
     const first = sent.first ?? waiting.first
     return first === null || message.sequence < first.sequence ? message : first
@@ -102,14 +103,16 @@ export function oldestOf<Owner>({
 }
 
 export function* messagesOf<Owner>({
-  lines,
+  queues,
 }: OutgoingPeer<Owner>): Generator<Outgoing<Owner>, void> {
-  for (const line of lines) {
-    if (line === null) continue
-    yield* [...new Set([...line.asked.values(), ...inOrder(line.sent), ...inOrder(line.waiting)])]
+  for (const queue of queues) {
+    if (queue === null) continue
+    yield* [
+      ...new Set([...queue.asked.values(), ...inOrder(queue.sent), ...inOrder(queue.waiting)]),
+    ]
   }
 }
 
 function* inOrder<Owner>(chain: Chain<Outgoing<Owner>>): Generator<Outgoing<Owner>, void> {
-  for (let message = chain.first; message !== null; message = message.behind) yield message
+  for (let message = chain.first; message !== null; message = message.next) yield message
 }

@@ -14,7 +14,7 @@ interface Runs {
   readonly ended: number[]
 }
 
-export class RunBook {
+export class PeerRuns {
   readonly #peers = new LruMap<Runs>(SENDERS_MAX)
 
   /** Classifies a frame by its process. `restarted` is the first frame of a new process. */

@@ -18,28 +18,29 @@ const GROUPS = ['product', 'reply', 'program'] as const
 export type MessageGroup = (typeof GROUPS)[number]
 
 /**
- * A line holds the messages from one node to another that are handled in order: those of one
- * priority and group. Its number is its rank: 0 goes first.
+ * A queue holds the messages from one node to another that are handled in order: those of one
+ * priority and group. Its index is its rank: 0 goes first. The wire format calls the index
+ * `line`.
  */
-export const LINES = PRIORITIES.length * GROUPS.length
+export const QUEUES = PRIORITIES.length * GROUPS.length
 
-export function lineOf(priority: Priority, group: MessageGroup): number {
+export function queueOf(priority: Priority, group: MessageGroup): number {
   return PRIORITIES.indexOf(priority) * GROUPS.length + GROUPS.indexOf(group)
 }
 
-export function priorityOf(line: number): Priority {
-  return PRIORITIES[Math.floor(line / GROUPS.length)] ?? 'low'
+export function priorityOf(queue: number): Priority {
+  return PRIORITIES[Math.floor(queue / GROUPS.length)] ?? 'low'
 }
 
-export function groupOf(line: number): MessageGroup {
-  return GROUPS[line % GROUPS.length] as MessageGroup
+export function groupOf(queue: number): MessageGroup {
+  return GROUPS[queue % GROUPS.length] as MessageGroup
 }
 
 /** Identifies a message among all that a process has sent. */
 export interface MessageId {
   /** Random number of the sending process. */
   readonly run: number
-  readonly line: number
+  readonly queue: number
   /** Rises from message to message, with gaps. */
   readonly sequence: number
 }
@@ -58,12 +59,12 @@ export interface MessageFailure {
 export interface MessageContent {
   /** Empty for replies. */
   readonly type: string
-  /** Number of the body's form (wire/messages/bodies.ts). The machines pass it on. */
+  /** Number of the body's form (wire/bodies.ts). The machines pass it on. */
   readonly form: number
   readonly body: Uint8Array
   /** The request that a reply answers; null for other messages. */
   readonly answers: MessageId | null
-  /** Why the request failed, in its reply; otherwise null. */
+  /** The failure that a reply reports; otherwise null. */
   readonly failure: MessageFailure | null
 }
 
@@ -71,7 +72,7 @@ export interface MessageContent {
 export interface Outgoing<Owner> extends MessageContent {
   readonly peerId: string
   readonly kind: MessageKind
-  readonly line: number
+  readonly queue: number
   readonly sequence: number
   readonly addedMs: number
   readonly untilMs: number
@@ -83,12 +84,12 @@ export interface Outgoing<Owner> extends MessageContent {
   isRepeated: boolean
   /** Run of the process that the message was first sent to; 0 if it was unknown. */
   firstSentTo: number
-  /** The peer confirmed it. */
+  /** True once the peer has confirmed the message. */
   isConfirmed: boolean
   dueTick: number
   chain: Chain<Outgoing<Owner>> | null
-  before: Outgoing<Owner> | null
-  behind: Outgoing<Owner> | null
+  previous: Outgoing<Owner> | null
+  next: Outgoing<Owner> | null
 }
 
 /** The final result of a message. */
@@ -118,11 +119,11 @@ export interface IncomingPart extends MessageId, MessageContent {
   readonly firstSentTo: number | null
 }
 
-/** The state of a line at its receiver. */
+/** The state of a queue at its receiver. */
 export interface Confirmation {
   /** The process that sent the messages. */
   readonly run: number
-  readonly line: number
+  readonly queue: number
   /** Every message up to this sequence is handled, or has failed. */
   readonly upTo: number
   readonly failures: ReadonlyArray<{ readonly sequence: number; readonly failure: MessageFailure }>
@@ -133,7 +134,7 @@ export interface Confirmation {
   readonly hasAll: boolean | null
 }
 
-/** Asks for the state of a line whose oldest message has waited too long. */
+/** Asks for the state of a queue whose oldest message has waited too long. */
 export interface Question extends MessageId {
   /** Sequence of the oldest message whose outcome the sender does not know. */
   readonly from: number

@@ -7,7 +7,7 @@ import {
   type Confirmation,
   groupOf,
   type IncomingPart,
-  LINES,
+  QUEUES,
   type MessageFailure,
   type MessageId,
   type MessageKind,
@@ -57,7 +57,7 @@ export function encodeMessage(
   writer.reset()
   writer.double(1, run)
   const begun = writer.begin(2)
-  if (message.line > 0) writer.uint32(1, message.line)
+  if (message.queue > 0) writer.uint32(1, message.queue)
   writer.double(2, message.sequence)
   const kind = kinds.indexOf(message.kind)
   if (kind > 0) writer.uint32(3, kind)
@@ -67,7 +67,7 @@ export function encodeMessage(
   if (!isWhole) writer.uint32(7, body.length)
   if (offset > 0) writer.uint32(8, offset)
   if (message.isRepeated) writer.double(9, message.firstSentTo)
-  if (answers !== null) writer.bytes(10, Id.encode(answers))
+  if (answers !== null) writer.bytes(10, Id.encode({ ...answers, line: answers.queue }))
   if (failure !== null) writer.bytes(11, Failure.encode(toWire(failure)))
   writer.end(begun)
   return writer.finish()
@@ -75,9 +75,10 @@ export function encodeMessage(
 
 /** Encodes a confirmation, in several frames if its failures do not fit into one. */
 export function encodeConfirmation(run: number, confirmation: Confirmation): Uint8Array[] {
-  const { failures, hasAll, ...line } = confirmation
+  const { queue, failures, hasAll, ...progress } = confirmation
   const wire: WireConfirmation = {
-    ...line,
+    ...progress,
+    line: queue,
     failures: failures.map(({ sequence, failure }) => ({ sequence, failure: toWire(failure) })),
     ...(hasAll === null ? {} : { hasAll }),
   }
@@ -86,7 +87,7 @@ export function encodeConfirmation(run: number, confirmation: Confirmation): Uin
   const last = failures[half - 1]
   if (frame.length <= MESSAGE_FRAME_BYTES_MAX || last === undefined) return [frame]
   // Confirm only up to `last`: the second half reports the later failures.
-  const upTo = Math.min(line.upTo, last.sequence)
+  const upTo = Math.min(progress.upTo, last.sequence)
   const first = { ...confirmation, upTo, failures: failures.slice(0, half), hasAll: null }
   return [
     ...encodeConfirmation(run, first),
@@ -95,11 +96,11 @@ export function encodeConfirmation(run: number, confirmation: Confirmation): Uin
 }
 
 export function encodeQuestion(run: number, question: Omit<Question, 'run'>): Uint8Array {
-  return Frame.encode({ run, question })
+  return Frame.encode({ run, question: { ...question, line: question.queue } })
 }
 
-export function encodeWithdrawal(run: number, { line, sequence }: Omit<MessageId, 'run'>) {
-  return Frame.encode({ run, withdrawal: { line, sequence } })
+export function encodeWithdrawal(run: number, { queue, sequence }: Omit<MessageId, 'run'>) {
+  return Frame.encode({ run, withdrawal: { line: queue, sequence } })
 }
 
 /** Returns null if the bytes are not a valid frame. */
@@ -121,13 +122,13 @@ export function decodeMessagesFrame(bytes: Uint8Array): MessagesFrame | null {
 
 /** The fields of a message while it is being read. Unread fields have their defaults. */
 interface MessageFields {
-  line: number
+  queue: number
   sequence: number
   kind: number
   type: string
   body: Uint8Array
   form: number
-  /** Size of the whole body; -1 if it is that of `body`. */
+  /** Size of the whole body; -1 if `body` is complete. */
   bodyBytes: number
   offset: number
   firstSentTo: number | null
@@ -138,7 +139,7 @@ interface MessageFields {
 function readMessage(run: number): IncomingPart | null {
   const outer = reader.enter()
   const fields: MessageFields = {
-    line: 0,
+    queue: 0,
     sequence: 0,
     kind: 0,
     type: '',
@@ -152,20 +153,20 @@ function readMessage(run: number): IncomingPart | null {
   }
   while (reader.hasMore) readField(reader.uint32(), fields)
   reader.leave(outer)
-  const { line, sequence, type, form, body, bodyBytes, offset, firstSentTo, answers, failure } =
+  const { queue, sequence, type, form, body, bodyBytes, offset, firstSentTo, answers, failure } =
     fields
   const kind = kinds[fields.kind]
   const isAllowed =
     kind !== undefined &&
-    line < LINES &&
+    queue < QUEUES &&
     isNumber(sequence) &&
     type.length <= TYPE_CHARACTERS_MAX &&
     (kind === 'reply') === (answers !== null) &&
-    (kind === 'reply') === (groupOf(line) === 'reply')
+    (kind === 'reply') === (groupOf(queue) === 'reply')
   if (!isAllowed) return null
   return {
     run,
-    line,
+    queue,
     sequence,
     kind,
     type,
@@ -179,11 +180,10 @@ function readMessage(run: number): IncomingPart | null {
   }
 }
 
-/** Reads one of the fields that every message has. */
 function readField(tag: number, fields: MessageFields): void {
   switch (tag >>> 3) {
     case 1:
-      fields.line = reader.uint32()
+      fields.queue = reader.uint32()
       break
     case 2:
       fields.sequence = reader.double()
@@ -238,14 +238,14 @@ function decodeRare(bytes: Uint8Array): MessagesFrame | null {
   const id = confirmation ?? question ?? withdrawal
   if (!isNumber(run)) return null
   if (id === undefined) return { run, kind: 'unknown' }
-  if (id.line >= LINES) return null
+  if (id.line >= QUEUES) return null
   if (confirmation !== undefined) {
-    const { failures, hasAll, ...line } = confirmation
+    const { failures, hasAll, ...progress } = confirmation
     return {
       run,
       kind: 'confirmation',
       confirmation: {
-        ...line,
+        ...withQueue(progress),
         failures: failures.map(({ sequence, failure }) => ({
           sequence,
           failure: fromWire(failure ?? Failure.decode(noBytes)),
@@ -254,13 +254,21 @@ function decodeRare(bytes: Uint8Array): MessagesFrame | null {
       },
     }
   }
-  if (question !== undefined) return { run, kind: 'question', question: { run, ...question } }
-  return withdrawal === undefined ? null : { run, kind: 'withdrawal', id: { run, ...withdrawal } }
+  if (question !== undefined)
+    return { run, kind: 'question', question: { run, ...withQueue(question) } }
+  return withdrawal === undefined
+    ? null
+    : { run, kind: 'withdrawal', id: { run, ...withQueue(withdrawal) } }
+}
+
+/** Renames the wire's field `line`, which holds the index of a queue. */
+function withQueue<Wire extends { line: number }>({ line, ...rest }: Wire) {
+  return { ...rest, queue: line }
 }
 
 function readId(bytes: Uint8Array): MessageId | null {
   try {
-    return Id.decode(bytes)
+    return withQueue(Id.decode(bytes))
   } catch {
     return null
   }

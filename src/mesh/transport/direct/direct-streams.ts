@@ -7,8 +7,8 @@
  * version and PeerId. `/reedbase/direct/1.0` is a request there with the name of the wanted
  * protocol, at most 128 bytes. The response is a ticket: an id of 16 bytes and a secret of 32, or
  * nothing. The stream lives only as long as such a connection, so whatever ends that (a denial, a
- * goodbye, a removed key) also ends the stream. When no direct stream can be had, the caller uses a
- * libp2p stream.
+ * goodbye, a removed key) also ends the stream. When a direct stream cannot be opened, the caller
+ * uses a libp2p stream.
  */
 import type { Connection } from '@libp2p/interface'
 import type { Socket } from 'node:net'
@@ -29,7 +29,7 @@ import { type Ticket, Tickets } from './tickets.ts'
 export const DIRECT_PROTOCOL = '/reedbase/direct/1.0'
 /** Size of a ticket request: the name of a protocol. */
 export const DIRECT_REQUEST_BYTES_MAX = 128
-/** Tickets of one connection that no handshake has used yet. */
+/** Maximum unused tickets of one connection. */
 export const TICKETS_PER_CONNECTION_MAX = 32
 /** Time before a direct stream to a peer is tried again after a failure. */
 export const DIRECT_RETRY_MS = 60_000
@@ -41,7 +41,7 @@ export interface HostPort {
   readonly port: number
 }
 
-export interface DirectStreamsInit {
+export interface DirectStreamsDeps {
   readonly clock: Clock
   readonly log: Log
   readonly isAllowed: (peerId: string) => boolean
@@ -96,7 +96,7 @@ export class DirectStreams {
     handshakesRefused: 0,
     fallbacks: 0,
   }
-  readonly #init: DirectStreamsInit
+  readonly #deps: DirectStreamsDeps
   readonly #offers = new Map<string, Offer>()
   readonly #tickets = new Tickets<Connection>(TICKETS_PER_CONNECTION_MAX)
   readonly #live = new Set<Live>()
@@ -105,8 +105,8 @@ export class DirectStreams {
   readonly #notBeforeMs = new WeakMap<Connection, number>()
   #stopped = false
 
-  constructor(init: DirectStreamsInit) {
-    this.#init = init
+  constructor(deps: DirectStreamsDeps) {
+    this.#deps = deps
   }
 
   get traffic(): DirectTraffic {
@@ -132,14 +132,14 @@ export class DirectStreams {
       connection.status !== 'open' ||
       this.#inbound(connection, protocol) >= offer.streamsMax
         ? null
-        : this.#tickets.issue(connection, protocol, this.#init.clock.nowMs())
+        : this.#tickets.issue(connection, protocol, this.#deps.clock.nowMs())
     if (ticket !== null) return encodeTicket(ticket.id, ticket.secret)
     this.counters.ticketsRefused++
     return new Uint8Array(0)
   }
 
   async accept(tcp: Socket): Promise<void> {
-    const { clock } = this.#init
+    const { clock } = this.#deps
     let ticket: Ticket<Connection> | null = null
     let secured: Secured | null = null
     try {
@@ -156,13 +156,13 @@ export class DirectStreams {
     }
   }
 
-  /** Null when the stream cannot be opened. Rejects only with the reason of the caller's signal. */
+  /** Opens a stream; null if that fails. Rejects only with the reason of the caller's signal. */
   async open(
     connection: Connection,
     protocol: string,
     signal: AbortSignal,
   ): Promise<ByteStream | null> {
-    const { clock, log } = this.#init
+    const { clock, log } = this.#deps
     if (this.#stopped || clock.nowMs() < (this.#notBeforeMs.get(connection) ?? 0)) return null
     const peerId = connection.remotePeer.toString()
     try {
@@ -179,7 +179,7 @@ export class DirectStreams {
       this.counters.fallbacks++
       log.debug(
         { peerId, protocol, error: String(error) },
-        'no direct stream could be had; the connection carries it',
+        'direct TLS stream failed; falling back to libp2p',
       )
       return null
     }
@@ -195,9 +195,9 @@ export class DirectStreams {
     this.#tickets.forget(connection)
     for (const live of this.#live) {
       if (live.owner !== connection) continue
-      const [heir] = this.#init.siblings(connection)
-      if (heir === undefined) reset(live.secured)
-      else live.owner = heir
+      const [successor] = this.#deps.siblings(connection)
+      if (successor === undefined) reset(live.secured)
+      else live.owner = successor
     }
   }
 
@@ -214,7 +214,7 @@ export class DirectStreams {
   }
 
   #serve(secured: Secured, ticket: Ticket<Connection> | null): void {
-    const { clock, isAllowed } = this.#init
+    const { clock, isAllowed } = this.#deps
     if (this.#stopped || ticket === null || !this.#tickets.use(ticket, clock.nowMs()))
       throw new Error('The ticket of a direct stream is not valid any more.')
     const { owner, protocol } = ticket
@@ -231,7 +231,7 @@ export class DirectStreams {
   }
 
   async #dial(connection: Connection, protocol: string, signal: AbortSignal): Promise<Secured> {
-    const { ask, addresses } = this.#init
+    const { ask, addresses } = this.#deps
     let failure: unknown = new Error('no address of it is known')
     for (const { host, port } of addresses(connection)) {
       // Each address needs a new ticket: the former one was shown to another address.

@@ -108,7 +108,7 @@ export function encodeTicket(id: string, secret: Buffer): Uint8Array {
 /** Size of a ticket: its id and its secret. */
 export const TICKET_BYTES = TICKET_ID_BYTES + TICKET_SECRET_BYTES
 
-/** Null for an answer that is no ticket. */
+/** Returns null if the bytes are not a ticket. */
 export function decodeTicket(
   bytes: Uint8Array,
 ): { readonly id: string; readonly secret: Buffer } | null {

@@ -13,7 +13,7 @@ export const TICKET_SECRET_BYTES = 32
 export const TICKET_LIFE_MS = 10_000
 
 export interface Ticket<Owner> {
-  /** In hexadecimal; sent in the clear. */
+  /** Hexadecimal id, which is sent in the clear. */
   readonly id: string
   readonly secret: Buffer
   /** The connection on which it was requested. */
@@ -27,7 +27,7 @@ export class Tickets<Owner> {
   readonly #tickets = new Map<string, Ticket<Owner>>()
   readonly #counts = new Map<Owner, number>()
 
-  /** `perOwnerMax`: unused tickets of one owner. */
+  /** `perOwnerMax` limits the unused tickets of one owner. */
   constructor(perOwnerMax: number) {
     this.#perOwnerMax = perOwnerMax
   }
@@ -36,7 +36,7 @@ export class Tickets<Owner> {
     return this.#tickets.size
   }
 
-  /** Null when the owner has too many unused tickets. */
+  /** Issues a ticket; null when the owner has too many unused ones. */
   issue(owner: Owner, protocol: string, nowMs: number): Ticket<Owner> | null {
     this.#expire(nowMs)
     const count = this.#counts.get(owner) ?? 0

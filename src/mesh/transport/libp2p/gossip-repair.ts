@@ -12,7 +12,7 @@ import { GOSSIP_PROTOCOL_PREFIX } from './gossip.ts'
 const repairBaseMs = 30_000
 const repairMaxMs = 3_600_000
 
-export interface GossipRepairInit {
+export interface GossipRepairDeps {
   readonly clock: Clock
   readonly connections: (peerId: string) => readonly Connection[]
   readonly announce: (peerId: string) => void
@@ -20,23 +20,23 @@ export interface GossipRepairInit {
 }
 
 export class GossipRepair {
-  readonly #init: GossipRepairInit
+  readonly #deps: GossipRepairDeps
   readonly #repairs = new Map<string, { readonly attempts: number; readonly nextMs: number }>()
 
-  constructor(init: GossipRepairInit) {
-    this.#init = init
+  constructor(deps: GossipRepairDeps) {
+    this.#deps = deps
   }
 
   /**
    * Checks connected members and forgets the attempts for all others. Call it every few seconds.
    */
-  look(connected: readonly string[], isMember: (peerId: string) => boolean): void {
+  check(connected: readonly string[], isMember: (peerId: string) => boolean): void {
     for (const peerId of this.#repairs.keys()) if (!isMember(peerId)) this.#repairs.delete(peerId)
-    for (const peerId of connected) if (isMember(peerId)) this.#lookAt(peerId)
+    for (const peerId of connected) if (isMember(peerId)) this.#checkPeer(peerId)
   }
 
-  #lookAt(peerId: string): void {
-    const { clock, connections, announce, reconnect } = this.#init
+  #checkPeer(peerId: string): void {
+    const { clock, connections, announce, reconnect } = this.#deps
     const nowMs = clock.nowMs()
     if (connections(peerId).some(hasGossipStream)) {
       this.#repairs.delete(peerId)

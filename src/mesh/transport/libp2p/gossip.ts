@@ -6,7 +6,7 @@
 import { gossipsub, StrictSign, TopicValidatorResult } from '@chainsafe/libp2p-gossipsub'
 import type { GossipSub, GossipSubComponents, Message } from '@chainsafe/libp2p-gossipsub'
 import type { MeshCounters } from './counters.ts'
-import type { Gate } from './handshake/gate.ts'
+import type { PeerAdmission } from './handshake/gate.ts'
 
 export type GossipTopic = 'members' | 'load'
 /** Whether a message is passed on. `keep`: it is valid, but all members have it already. */
@@ -53,8 +53,8 @@ export function createGossipService(): (components: GossipSubComponents) => Goss
     Dhi: 5,
     Dout: 1,
     Dscore: 2,
-    // Piggybacked updates and digest syncs repair what gossip misses, so that few peers need to be
-    // told what there is to ask for. With the defaults that was a fifth of an idle node's work.
+    // Piggybacked updates and digest syncs repair what gossip misses, so few peers need IHAVE
+    // announcements. With the defaults that was a fifth of an idle node's work.
     Dlazy: 2,
     gossipFactor: 0.05,
     heartbeatInterval: upkeepMs,
@@ -105,24 +105,24 @@ export function fastMessageId(message: {
     .join('|')
 }
 
-export interface GossipParts {
+export interface GossipDeps {
   /** Null for a client, which takes no part in gossip. */
   readonly service: GossipSub | null
   readonly counters: MeshCounters
-  readonly gate: Gate
+  readonly admission: PeerAdmission
   readonly bytesMax: number
 }
 
 export class Gossip {
   readonly handlers = new Map<GossipTopic, GossipHandler>()
-  readonly #parts: GossipParts
+  readonly #deps: GossipDeps
 
-  constructor(parts: GossipParts) {
-    this.#parts = parts
+  constructor(deps: GossipDeps) {
+    this.#deps = deps
   }
 
   start(): void {
-    const { service, counters } = this.#parts
+    const { service, counters } = this.#deps
     if (service === null) return
     for (const topic of ['members', 'load'] as const) {
       service.topicValidators.set(GOSSIP_TOPICS[topic], (_propagator, message) => {
@@ -138,12 +138,12 @@ export class Gossip {
 
   /** The peers that get a message directly from `publish`. */
   subscribers(topic: GossipTopic): string[] {
-    return this.#parts.service?.getSubscribers(GOSSIP_TOPICS[topic]).map(String) ?? []
+    return this.#deps.service?.getSubscribers(GOSSIP_TOPICS[topic]).map(String) ?? []
   }
 
   /** Resolves when the message is on its way to the subscribers, if there are any. */
   async publish(topic: GossipTopic, bytes: Uint8Array): Promise<void> {
-    const { service, counters, bytesMax } = this.#parts
+    const { service, counters, bytesMax } = this.#deps
     try {
       if (bytes.length > bytesMax)
         throw new RangeError(
@@ -159,10 +159,12 @@ export class Gossip {
   }
 
   #judge(topic: GossipTopic, message: Message): GossipVerdict {
-    const { gate, bytesMax } = this.#parts
+    const { admission, bytesMax } = this.#deps
     if (message.type !== 'signed' || message.data.length > bytesMax) return 'reject'
     const from = message.from.toString()
     const handler = this.handlers.get(topic)
-    return handler === undefined || gate.isDenied(from) ? 'ignore' : handler(from, message.data)
+    return handler === undefined || admission.isDenied(from)
+      ? 'ignore'
+      : handler(from, message.data)
   }
 }

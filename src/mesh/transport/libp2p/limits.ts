@@ -35,9 +35,7 @@ export const MESH_LIMITS = Object.freeze({
   goodbyeTimeoutMs: 500,
   /** Time without streams after which a connection to a client or former member is closed. */
   idleMs: 300_000,
-  /**
-   * Time after which a stream is ended whose remote side has ended and on which nothing is sent.
-   */
+  /** Idle time after which a stream is closed once its remote side has ended. */
   halfOpenMs: 30_000,
   /** Size of a gossip message, in both directions. */
   gossipBytesMax: 64 * 1024,

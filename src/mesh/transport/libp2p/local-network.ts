@@ -1,7 +1,7 @@
 /**
  * Announces this node by multicast DNS, and finds others of its cluster. Nodes answer only to the
- * name of their own service, which stands for a cluster label and a cluster key and reveals neither
- * more than a handshake does. Anyone on the network sees PeerIds and addresses.
+ * name of their own service, which stands for a cluster label and a cluster key and reveals no more
+ * about them than a handshake does. Anyone on the network sees PeerIds and addresses.
  */
 import type { ComponentLogger, Logger, PeerDiscovery } from '@libp2p/interface'
 import { mdns } from '@libp2p/mdns'
@@ -19,8 +19,8 @@ export interface FoundNode {
   readonly addresses: readonly string[]
 }
 
-interface LocalNetworkOptions {
-  /** None for a cluster without keys. */
+interface LocalNetworkDeps {
+  /** Empty for a cluster without keys. */
   readonly clusterKeys: readonly Uint8Array[]
   readonly cluster: string
   readonly multiaddrs: () => readonly string[]
@@ -33,9 +33,9 @@ export interface LocalNetwork {
   stop(): Promise<void>
 }
 
-/** Never rejects: a node without multicast works, and the log tells why it finds nobody. */
-export async function openLocalNetwork(options: LocalNetworkOptions): Promise<LocalNetwork> {
-  const { clusterKeys, cluster, multiaddrs, onFound, log } = options
+/** Never rejects: a node works without multicast, and the log says why it finds no peers. */
+export async function openLocalNetwork(deps: LocalNetworkDeps): Promise<LocalNetwork> {
+  const { clusterKeys, cluster, multiaddrs, onFound, log } = deps
   const keys = clusterKeys.length === 0 ? [new Uint8Array(0)] : clusterKeys
   const services = keys.map((key) =>
     mdns({ serviceTag: serviceName(key, cluster), interval: DISCOVERY_INTERVAL_MS })({
@@ -59,7 +59,7 @@ export async function openLocalNetwork(options: LocalNetworkOptions): Promise<Lo
   }
 }
 
-/** `_reedbase-3f9a0c2e._udp.local` */
+/** Returns a name such as `_reedbase-3f9a0c2e._udp.local`. */
 function serviceName(key: Uint8Array, cluster: string): string {
   return `_${encrypterProtocol(key, cluster).slice('/noise/'.length)}._udp.local`
 }
@@ -69,7 +69,7 @@ async function setRunning(service: PeerDiscovery, change: 'start' | 'stop'): Pro
   await (service as PeerDiscovery & Record<'start' | 'stop', () => Promise<void>>)[change]()
 }
 
-/** Passes on errors alone, such as a port that another program keeps for itself. */
+/** Logs only errors, such as a port that another program has bound exclusively. */
 function componentLogger(log: Log): ComponentLogger {
   const report = (format: unknown, ...values: unknown[]): void => {
     const error = values.find((value) => value instanceof Error)

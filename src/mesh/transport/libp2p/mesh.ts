@@ -17,17 +17,15 @@ import { createCounters } from './counters.ts'
 import { notRunning } from './errors.ts'
 import { Gossip, type GossipHandler, type GossipTopic } from './gossip.ts'
 import { Encrypters, type OpenInvitations } from './handshake/encrypters.ts'
-import { Gate } from './handshake/gate.ts'
+import { PeerAdmission } from './handshake/gate.ts'
 import { MESH_LIMITS, type MeshLimits } from './limits.ts'
 import type { MeshOptions } from './mesh-options.ts'
-import type { MeshParts } from './mesh-parts.ts'
+import type { MeshDeps } from './mesh-parts.ts'
 import { createNetwork } from './network.ts'
 import { withDeadline } from '../../../base/with-deadline.ts'
 import { answerPings, PING_INBOUND_STREAMS_MAX, PING_PROTOCOL, PingClient } from './streams/ping.ts'
 import type { RequestHandler, RequestOptions } from './streams/request.ts'
 import { Streams } from './streams/streams.ts'
-
-export type { MeshOptions } from './mesh-options.ts'
 
 const noBytes = new Uint8Array(0)
 
@@ -35,18 +33,18 @@ const noBytes = new Uint8Array(0)
 export async function createMesh(options: MeshOptions): Promise<Mesh> {
   const limits: MeshLimits = { ...MESH_LIMITS, ...options.limits }
   const counters = createCounters()
-  const gate = new Gate({ clock: options.clock, log: options.log, counters })
+  const admission = new PeerAdmission({ clock: options.clock, log: options.log, counters })
   const encrypters = new Encrypters({
     keys: options.clusterKeys,
     label: options.cluster ?? defaultClusterLabel,
-    onKnock: (knock) => gate.handleKnock(knock),
+    onKnock: (knock) => admission.handleKnock(knock),
   })
   const network = await createNetwork(options, limits, {
     encrypters: encrypters.factories(),
-    gate,
+    admission,
     acceptDirect: (socket) => mesh.direct.accept(socket),
   })
-  const mesh = new Mesh({ options, limits, counters, gate, encrypters, network })
+  const mesh = new Mesh({ options, limits, counters, admission, encrypters, network })
   await mesh.register()
   return mesh
 }
@@ -54,7 +52,7 @@ export async function createMesh(options: MeshOptions): Promise<Mesh> {
 export class Mesh implements PeerStreams {
   readonly peerId: string
   readonly direct: DirectStreams
-  readonly #parts: MeshParts
+  readonly #deps: MeshDeps
   readonly #connections: Connections
   readonly #streams: Streams
   readonly #gossip: Gossip
@@ -62,20 +60,20 @@ export class Mesh implements PeerStreams {
   #port = 0
   #phase: 'created' | 'started' | 'stopped' = 'created'
 
-  constructor(parts: MeshParts) {
-    const { options, limits, counters, gate, network } = parts
-    this.#parts = parts
+  constructor(deps: MeshDeps) {
+    const { options, limits, counters, admission, network } = deps
+    this.#deps = deps
     this.peerId = network.peerId.toString()
     const isRunning = (): boolean => this.#phase === 'started'
     this.#streams = new Streams({
-      ...parts,
+      ...deps,
       isRunning,
       connect: (peerId, signal) => this.#connections.connect(peerId, signal),
     })
     this.direct = new DirectStreams({
       clock: options.clock,
       log: options.log,
-      isAllowed: (peerId) => gate.isAllowed(peerId),
+      isAllowed: (peerId) => admission.isAllowed(peerId),
       ask: (connection, question, signal) =>
         this.#streams.requestOn(connection, DIRECT_PROTOCOL, question, {
           timeoutMs: limits.openTimeoutMs,
@@ -90,7 +88,7 @@ export class Mesh implements PeerStreams {
       siblings: (connection) => this.#connections.siblings(connection),
     })
     this.#connections = new Connections({
-      ...parts,
+      ...deps,
       direct: this.direct,
       isRunning,
       sayGoodbye: (connection) =>
@@ -103,7 +101,7 @@ export class Mesh implements PeerStreams {
     this.#gossip = new Gossip({
       service: network.services.gossip ?? null,
       counters,
-      gate,
+      admission,
       bytesMax: limits.gossipBytesMax,
     })
     this.#pings = new PingClient({
@@ -114,9 +112,9 @@ export class Mesh implements PeerStreams {
     })
   }
 
-  /** Registers the protocols of the mesh itself; for `createMesh` alone. */
+  /** Registers the protocols of the mesh itself. Only `createMesh` calls it. */
   async register(): Promise<void> {
-    const { options, limits, counters, network } = this.#parts
+    const { options, limits, counters, network } = this.#deps
     network.addEventListener('transport:listening', (event) => {
       for (const address of event.detail.getAddrs())
         this.#port = hostPort(address)?.port ?? this.#port
@@ -142,11 +140,11 @@ export class Mesh implements PeerStreams {
 
   /** Addresses for other nodes, each with `/p2p/…` at the end. */
   multiaddrs(): string[] {
-    const announced = this.#parts.options.announce ?? []
+    const announced = this.#deps.options.announce ?? []
     const addresses =
       announced.length > 0
         ? announced.map((address) => address.replace(/\/tcp\/0(?=\/|$)/, `/tcp/${this.#port}`))
-        : this.#parts.network.getMultiaddrs().map((address) => address.toString())
+        : this.#deps.network.getMultiaddrs().map((address) => address.toString())
     return addresses.map((address) =>
       address.includes('/p2p/') ? address : `${address}/p2p/${this.peerId}`,
     )
@@ -155,11 +153,11 @@ export class Mesh implements PeerStreams {
   /** @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE, ERR_OPTION_INVALID */
   async start(): Promise<void> {
     if (this.#phase !== 'created') throw notRunning()
-    const { announce = [], host, port } = this.#parts.options
+    const { announce = [], host, port } = this.#deps.options
     announce.forEach(parseAddress)
     this.#phase = 'started'
     try {
-      await this.#parts.network.start()
+      await this.#deps.network.start()
     } catch (reason) {
       this.#phase = 'stopped'
       const address = `${host}:${port}`
@@ -184,7 +182,7 @@ export class Mesh implements PeerStreams {
     await this.#connections.stop()
     if (!wasStarted) return
     this.#pings.stop()
-    const { network, options, limits } = this.#parts
+    const { network, options, limits } = this.#deps
     const { clock, log } = options
     const timeoutMs = limits.stopTimeoutMs
     const timeoutError = (): Error => new Error(`libp2p did not stop within ${timeoutMs} ms.`)
@@ -215,8 +213,8 @@ export class Mesh implements PeerStreams {
   }
 
   /**
-   * Sets the members to stay connected to. Of more than `limits.connectionsMax`, every node chooses
-   * some by the same rule.
+   * Sets the members to stay connected to. Above `limits.connectionsMax`, every node chooses a
+   * subset by the same rule.
    */
   setMembers(members: readonly PeerAddresses[]): void {
     this.#connections.setMembers(members)
@@ -265,17 +263,15 @@ export class Mesh implements PeerStreams {
 
   /** The keys that handshakes use, the one in use first. */
   get clusterKeys(): readonly Uint8Array[] {
-    return this.#parts.encrypters.keys
+    return this.#deps.encrypters.keys
   }
 
   /** Lets nodes with one of these invitations ask for the cluster keys. */
   setInvitations(invitations: OpenInvitations): void {
-    this.#parts.encrypters.setInvitations(invitations)
+    this.#deps.encrypters.setInvitations(invitations)
   }
 
-  /**
-   * Whether a connection to the peer uses a key that is in the ring; true for any without a ring.
-   */
+  /** Whether a connection to the peer uses a key of the ring. Any does if the ring is empty. */
   hasCurrentKey(peerId: string): boolean {
     return this.#connections.hasCurrentKey(peerId)
   }
@@ -297,7 +293,7 @@ export class Mesh implements PeerStreams {
   }
 
   counters() {
-    const { counters } = this.#parts
+    const { counters } = this.#deps
     return {
       ...counters,
       refused: { ...counters.refused },

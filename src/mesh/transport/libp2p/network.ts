@@ -13,7 +13,7 @@ import { upgradeUnlessDirect } from '../direct/divert.ts'
 import { tcpMultiaddr } from './connections/address.ts'
 import { createGossipService } from './gossip.ts'
 import type { EncrypterFactory } from './handshake/encrypter-factory.ts'
-import type { Gate } from './handshake/gate.ts'
+import type { PeerAdmission } from './handshake/gate.ts'
 import { type MeshLimits, STREAM_OPTIONS } from './limits.ts'
 import type { MeshOptions } from './mesh-options.ts'
 import { silentLogger } from './silent-logger.ts'
@@ -26,10 +26,10 @@ import { wrapTransport } from './transport/wrapped-transport.ts'
 type Services = { identify: Identify; gossip?: GossipSub }
 export type Network = Libp2p<Services>
 
-/** Addresses of one peer that a dial tries. */
+/** Maximum addresses of one peer that a dial tries. */
 export const ADDRESSES_PER_PEER_MAX = 8
 
-/** Keeps the way through firewalls open for clients, which send nothing while they are idle. */
+/** Keeps firewalls from dropping the connections of clients, which send nothing while idle. */
 const clientKeepAliveMs = 30_000
 /**
  * Nodes ping each other anyway, to measure the latency. This is for long ping intervals: libp2p
@@ -37,9 +37,9 @@ const clientKeepAliveMs = 30_000
  */
 const nodeKeepAliveMs = 100_000
 
-export interface NetworkParts {
+export interface NetworkDeps {
   readonly encrypters: EncrypterFactory[]
-  readonly gate: Gate
+  readonly admission: PeerAdmission
   /** Takes over a connection whose first byte starts a TLS handshake. */
   readonly acceptDirect: (socket: Socket) => Promise<void>
 }
@@ -48,7 +48,7 @@ export interface NetworkParts {
 export async function createNetwork(
   options: MeshOptions,
   limits: MeshLimits,
-  { encrypters, gate, acceptDirect }: NetworkParts,
+  { encrypters, admission, acceptDirect }: NetworkDeps,
 ): Promise<Network> {
   const isClient = options.client === true
   const listen = isClient
@@ -66,7 +66,7 @@ export async function createNetwork(
       try {
         await upgradeUnlessDirect(connection, upgrade, acceptDirect)
       } catch (error) {
-        gate.handleFailedHandshake(error)
+        admission.handleFailedHandshake(error)
         throw error
       } finally {
         release()
@@ -91,11 +91,11 @@ export async function createNetwork(
     connectionEncrypters: encrypters,
     streamMuxers: [closeWithMuxer(thinWindowUpdates(muxer))],
     connectionGater: {
-      denyDialPeer: (peerId) => gate.isDenied(peerId.toString()),
-      denyInboundEncryptedConnection: (peerId) => gate.isDenied(peerId.toString()),
+      denyDialPeer: (peerId) => admission.isDenied(peerId.toString()),
+      denyInboundEncryptedConnection: (peerId) => admission.isDenied(peerId.toString()),
     },
-    // It opens a stream per connection every 10 s and drops healthy peers under load. Membership
-    // watches the peers instead.
+    // libp2p's monitor opens a stream per connection every 10 s and drops healthy peers under load.
+    // Membership watches the peers instead.
     connectionMonitor: { enabled: false },
     connectionManager: {
       maxConnections: limits.connectionsTotalMax,

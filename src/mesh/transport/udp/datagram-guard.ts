@@ -10,14 +10,14 @@ import { hash } from 'node:crypto'
 import { datagramBytesMax, guardBytes } from './datagram-header.ts'
 
 const keyBytes = 32
-/** Reused, so that joining key and datagram allocates nothing. */
+/** A shared buffer, so that joining key and datagram allocates nothing. */
 const scratch = Buffer.alloc(keyBytes + datagramBytesMax)
 
 export function writeGuard(key: Uint8Array, datagram: Buffer): void {
   datagram.writeUInt32BE(computeGuard(key, datagram), datagram.length - guardBytes)
 }
 
-/** Needs no constant time: who guesses a guard still faces the seal. */
+/** Compares in variable time, which is safe: a guessed guard still fails at the seal. */
 export function hasGuard(key: Uint8Array, datagram: Buffer): boolean {
   return datagram.readUInt32BE(datagram.length - guardBytes) === computeGuard(key, datagram)
 }

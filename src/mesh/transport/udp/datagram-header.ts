@@ -15,12 +15,12 @@
 import { createHash } from 'node:crypto'
 
 export const datagramVersion = 1
-/** Size of a datagram. */
+/** Maximum size of a datagram. */
 export const datagramBytesMax = 1400
 export const headerBytes = 29
 export const sealBytes = 16
 export const guardBytes = 4
-/** Size of the payload of a datagram. */
+/** Maximum size of the payload of a datagram. */
 export const payloadBytesMax = datagramBytesMax - headerBytes - sealBytes - guardBytes
 export const epochMax = 2 ** 48 - 1
 
@@ -69,8 +69,8 @@ export function readCounter(datagram: Buffer): number {
 }
 
 /**
- * 12 bytes, of which the counter fills the last 8. A nonce never repeats under one key, because
- * keys depend on the direction and on both epochs.
+ * Returns 12 bytes; the counter fills the last 8. A nonce never repeats under one key, because keys
+ * depend on the direction and on both epochs.
  */
 export function nonceOf(datagram: Buffer): Buffer {
   const nonce = Buffer.alloc(12)

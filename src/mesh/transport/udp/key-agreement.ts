@@ -78,8 +78,8 @@ function derive(secret: Uint8Array, salt: Uint8Array, info: Uint8Array): Datagra
 }
 
 /**
- * Null for an invalid key. OpenSSL rejects points of low order, whose secret anybody could compute.
- * Takes about 1.7 ms.
+ * Returns the shared secret; null for an invalid key. OpenSSL rejects points of low order, whose
+ * secret anybody could compute. Takes about 1.7 ms.
  */
 export function agree(privateKey: KeyObject, publicKey: Uint8Array): Buffer | null {
   if (publicKey.length !== publicKeyBytes) return null

@@ -4,8 +4,8 @@ import { isIPv6 } from 'node:net'
 import { lookup } from 'node:dns/promises'
 
 /**
- * The address of this host from which it reaches another one, as the routing table has it. Nothing
- * is sent. Returns null without a route or an address of the name.
+ * Returns the local address that the routing table chooses for a remote host. Nothing is sent.
+ * Returns null if there is no route or the name does not resolve.
  */
 export async function ownAddressTowards(host: string, port: number): Promise<string | null> {
   let socket: ReturnType<typeof createSocket> | null = null
@@ -16,7 +16,7 @@ export async function ownAddressTowards(host: string, port: number): Promise<str
     await once(socket, 'connect')
     return socket.address().address
   } catch {
-    // The dial that follows tells what is wrong.
+    // The dial that follows reports the error.
     return null
   } finally {
     socket?.close()

@@ -1,7 +1,7 @@
 /**
  * Seals and opens datagrams (ChaCha20-Poly1305, RFC 8439), without a socket. Checks run from the
- * cheapest to the dearest: junk costs about a microsecond, and only a sender that knows a member's
- * tag and both epochs causes cryptography.
+ * cheapest to the most expensive: junk costs about a microsecond, and only a sender that knows a
+ * member's tag and both epochs causes cryptography.
  *
  * No counter may be used twice under one key, and no datagram accepted twice. A member may be
  * removed and added again within one epoch, with the same keys. So its session is retired instead
@@ -54,9 +54,9 @@ export interface SealingOptions {
   readonly clusterKeys: readonly Uint8Array[]
   /** Label of the cluster. Default `reedbase`. */
   readonly label?: string
-  /** Members; further ones are ignored. Each takes about 0.6 KB. Default 16,384. */
+  /** Maximum members; further ones are ignored. Each takes about 0.6 KB. Default 16,384. */
   readonly peersMax?: number
-  /** Retired sessions. Default 1,024. */
+  /** Maximum retired sessions. Default 1,024. */
   readonly retiredMax?: number
 }
 

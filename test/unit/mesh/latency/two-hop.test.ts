@@ -134,7 +134,7 @@ describe('the two-hop driver', () => {
     driver.handleLost('target')
     clock.advance(0)
     expect(driver.routeTo('target')?.via).toBe('relay')
-    driver.handleWayDown('target', 'relay')
+    driver.handleRouteDown('target', 'relay')
     expect(driver.routeTo('target')).toBeNull()
   })
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import {
   PeerChannels,
-  type PeerChannelsParts,
+  type PeerChannelsDeps,
 } from '../../../../src/mesh/transport/peer-channels.ts'
 import { settle, until, VirtualClock } from '../../../support/clock.ts'
 import { silentLog } from '../../../support/log.ts'
@@ -12,7 +12,7 @@ const clock = new VirtualClock()
 async function channelsOf(
   network: MemoryNetwork,
   self: string,
-  given: Partial<PeerChannelsParts> = {},
+  given: Partial<PeerChannelsDeps> = {},
 ): Promise<{ readonly channels: PeerChannels; readonly log: string[] }> {
   const log: string[] = []
   const channels = new PeerChannels({

@@ -16,8 +16,8 @@ export function choosePeers(
   const at = ring.indexOf(self)
   const chosen = new Set<string>()
   const choose = (distance: number): void => {
-    for (const place of [at + distance, at - distance]) {
-      const peerId = ring[(place + ring.length) % ring.length] as string
+    for (const index of [at + distance, at - distance]) {
+      const peerId = ring[(index + ring.length) % ring.length] as string
       if (peerId !== self && chosen.size < connectionsMax) chosen.add(peerId)
     }
   }

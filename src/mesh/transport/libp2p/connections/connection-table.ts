@@ -15,9 +15,7 @@ export interface ConnectionEvent {
   readonly peerId: string
   /** `refused`: a dial found nothing listening at any of the peer's addresses. */
   readonly kind: 'opened' | 'closed' | 'refused'
-  /**
-   * False for a connection that closed without a goodbye, which suggests a crash, and a refusal.
-   */
+  /** False for a refusal, and for a close without a goodbye, which suggests a crash. */
   readonly clean: boolean
 }
 
@@ -48,41 +46,41 @@ export function preferredConnection<Candidate extends ConnectionAge>(
   return recent.find(({ dialledHere }) => dialledHere === selfIsSmaller) ?? recent[0]
 }
 
-interface Held extends ConnectionAge {
+interface Entry extends ConnectionAge {
   readonly connection: Connection
 }
 
 interface Peer {
-  held: Held[]
+  entries: Entry[]
   /** Time of the last goodbye, from either side; null without one. */
   goodbyeMs: number | null
   usedMs: number
   duplicateTimer: Timer | null
 }
 
-export interface ConnectionTableInit {
+export interface ConnectionTableDeps {
   readonly self: string
   readonly clock: Clock
   readonly counters: MeshCounters
   readonly onEvent: (event: ConnectionEvent) => void
-  /** Called when a duplicate has closed, with all that services had opened on it. */
+  /** Called when a duplicate has closed, which ends the streams that services had opened on it. */
   readonly onDuplicateClosed: (survivor: Connection) => void
   /** Whether streams of the protocol do not count as use. */
   readonly isSystemProtocol: (protocol: string) => boolean
   /** Whether a direct stream depends on the connection. */
   readonly isCarrying: (connection: Connection) => boolean
-  /** Whether the connection is being replaced for another reason. Such a one closes when unused. */
+  /** Whether the connection is being replaced for another reason. It then closes once unused. */
   readonly isRetiring: (connection: Connection) => boolean
   /** Whether the peer answers on this connection in time. Never rejects. */
   readonly isAnswering: (connection: Connection) => Promise<boolean>
 }
 
 export class ConnectionTable {
-  readonly #init: ConnectionTableInit
+  readonly #deps: ConnectionTableDeps
   readonly #peers = new Map<string, Peer>()
 
-  constructor(init: ConnectionTableInit) {
-    this.#init = init
+  constructor(deps: ConnectionTableDeps) {
+    this.#deps = deps
   }
 
   get peers(): string[] {
@@ -95,36 +93,36 @@ export class ConnectionTable {
   }
 
   all(peerId: string): Connection[] {
-    return this.#peers.get(peerId)?.held.map(({ connection }) => connection) ?? []
+    return this.#peers.get(peerId)?.entries.map(({ connection }) => connection) ?? []
   }
 
   handleOpened(connection: Connection): void {
     if (connection.status !== 'open') return
-    const { clock, counters, onEvent } = this.#init
+    const { clock, counters, onEvent } = this.#deps
     const peerId = connection.remotePeer.toString()
     const openedMs = clock.nowMs()
     counters.connections += 1
     counters.connectionsOpened += 1
     let peer = this.#peers.get(peerId)
     if (peer === undefined) {
-      peer = { held: [], goodbyeMs: null, usedMs: openedMs, duplicateTimer: null }
+      peer = { entries: [], goodbyeMs: null, usedMs: openedMs, duplicateTimer: null }
       this.#peers.set(peerId, peer)
     }
-    peer.held.push({ connection, dialledHere: connection.direction === 'outbound', openedMs })
-    if (peer.held.length === 1) onEvent({ peerId, kind: 'opened', clean: true })
+    peer.entries.push({ connection, dialledHere: connection.direction === 'outbound', openedMs })
+    if (peer.entries.length === 1) onEvent({ peerId, kind: 'opened', clean: true })
     else this.#watchDuplicates(peerId, peer, 0)
   }
 
   handleClosed(connection: Connection): void {
-    const { clock, counters, onEvent, onDuplicateClosed } = this.#init
+    const { clock, counters, onEvent, onDuplicateClosed } = this.#deps
     const peerId = connection.remotePeer.toString()
     const peer = this.#peers.get(peerId)
-    const index = peer?.held.findIndex((held) => held.connection === connection) ?? -1
+    const index = peer?.entries.findIndex((entry) => entry.connection === connection) ?? -1
     if (peer === undefined || index < 0) return
-    peer.held.splice(index, 1)
+    peer.entries.splice(index, 1)
     counters.connections -= 1
     counters.connectionsClosed += 1
-    if (peer.held.length > 0) {
+    if (peer.entries.length > 0) {
       const survivor = this.best(peerId)
       if (survivor !== null) onDuplicateClosed(survivor)
       return
@@ -139,14 +137,14 @@ export class ConnectionTable {
   /** Records that either side has announced its close. */
   handleGoodbye(peerId: string): void {
     const peer = this.#peers.get(peerId)
-    if (peer !== undefined) peer.goodbyeMs = this.#init.clock.nowMs()
+    if (peer !== undefined) peer.goodbyeMs = this.#deps.clock.nowMs()
   }
 
   /** Peers whose connections have been unused for `idleMs`. Looks at every connection. */
   idlePeers(idleMs: number): string[] {
-    const nowMs = this.#init.clock.nowMs()
+    const nowMs = this.#deps.clock.nowMs()
     return [...this.#peers].flatMap(([peerId, peer]) => {
-      if (peer.held.some(({ connection }) => this.isUsed(connection))) peer.usedMs = nowMs
+      if (peer.entries.some(({ connection }) => this.isUsed(connection))) peer.usedMs = nowMs
       return nowMs - peer.usedMs >= idleMs ? [peerId] : []
     })
   }
@@ -160,32 +158,32 @@ export class ConnectionTable {
   }
 
   isUsed(connection: Connection): boolean {
-    return this.#init.isCarrying(connection) || this.#hasStreams(connection)
+    return this.#deps.isCarrying(connection) || this.#hasStreams(connection)
   }
 
   /** Whether closing would end streams in use. Direct streams move to the other connection. */
   #hasStreams({ streams }: Connection): boolean {
-    return streams.some(({ protocol }) => protocol !== '' && !this.#init.isSystemProtocol(protocol))
+    return streams.some(({ protocol }) => protocol !== '' && !this.#deps.isSystemProtocol(protocol))
   }
 
   /** Prefers connections that are not being replaced. */
-  #preferred(peerId: string): Held | undefined {
+  #preferred(peerId: string): Entry | undefined {
     const open = this.#open(peerId)
-    const staying = open.filter(({ connection }) => !this.#init.isRetiring(connection))
+    const staying = open.filter(({ connection }) => !this.#deps.isRetiring(connection))
     const candidates = staying.length > 0 ? staying : open
-    return preferredConnection(this.#init.self < peerId, candidates)
+    return preferredConnection(this.#deps.self < peerId, candidates)
   }
 
-  #open(peerId: string): Held[] {
-    const held = this.#peers.get(peerId)?.held ?? []
-    return held.filter(({ connection }) => connection.status === 'open')
+  #open(peerId: string): Entry[] {
+    const entries = this.#peers.get(peerId)?.entries ?? []
+    return entries.filter(({ connection }) => connection.status === 'open')
   }
 
   #watchDuplicates(peerId: string, peer: Peer, graces: number): void {
     peer.duplicateTimer?.cancel()
-    peer.duplicateTimer = this.#init.clock.setTimer(duplicateGraceMs, () => {
+    peer.duplicateTimer = this.#deps.clock.setTimer(duplicateGraceMs, () => {
       const keep = this.#preferred(peerId)
-      const duplicates = this.#open(peerId).filter((held) => held !== keep)
+      const duplicates = this.#open(peerId).filter((entry) => entry !== keep)
       const isDue = graces === duplicateGracesMax
       for (const { connection } of duplicates) void this.#closeUnlessNeeded(connection, isDue)
       if (this.#open(peerId).length > 1) this.#watchDuplicates(peerId, peer, isDue ? 0 : graces + 1)
@@ -193,7 +191,7 @@ export class ConnectionTable {
   }
 
   async #closeUnlessNeeded(duplicate: Connection, isDue: boolean): Promise<void> {
-    const { isRetiring, isAnswering } = this.#init
+    const { isRetiring, isAnswering } = this.#deps
     if (this.isUsed(duplicate) && (!isDue || isRetiring(duplicate))) return
     if (this.#hasStreams(duplicate) && (await isAnswering(duplicate))) return
     await closeConnection(duplicate)

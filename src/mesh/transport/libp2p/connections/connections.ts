@@ -13,7 +13,7 @@ import { DIRECT_PROTOCOL, type DirectStreams } from '../../direct/direct-streams
 import { notRunning, unreachable } from '../errors.ts'
 import { GOSSIP_PROTOCOL_PREFIX } from '../gossip.ts'
 import { GossipRepair } from '../gossip-repair.ts'
-import type { MeshParts } from '../mesh-parts.ts'
+import type { MeshDeps } from '../mesh-parts.ts'
 import { ADDRESSES_PER_PEER_MAX } from '../network.ts'
 import { withDeadline } from '../../../../base/with-deadline.ts'
 import { PING_PROTOCOL } from '../streams/ping.ts'
@@ -36,7 +36,7 @@ const systemProtocols = [
 ]
 const sweepIntervalMs = 5_000
 
-export interface ConnectionsParts extends MeshParts {
+export interface ConnectionsDeps extends MeshDeps {
   readonly direct: DirectStreams
   readonly isRunning: () => boolean
   /** Sends a goodbye request; rejects when the peer does not answer it. */
@@ -52,7 +52,7 @@ interface DialOptions {
 }
 
 export class Connections {
-  readonly #parts: ConnectionsParts
+  readonly #deps: ConnectionsDeps
   readonly #table: ConnectionTable
   readonly #rekeying: Rekeying
   readonly #redial: Redial
@@ -62,15 +62,15 @@ export class Connections {
   #members: readonly PeerAddresses[] | null = null
   #sweepTimer: Timer | null = null
 
-  constructor(parts: ConnectionsParts) {
-    this.#parts = parts
-    const { network, limits, options, direct } = parts
+  constructor(deps: ConnectionsDeps) {
+    this.#deps = deps
+    const { network, limits, options, direct } = deps
     const { clock, log } = options
     const self = network.peerId.toString()
     this.#table = new ConnectionTable({
       self,
       clock,
-      counters: parts.counters,
+      counters: deps.counters,
       onEvent: (event) => {
         if (event.kind === 'opened') this.#redial.handleOpened(event.peerId)
         else this.#redial.handleClosed(event.peerId)
@@ -80,7 +80,7 @@ export class Connections {
       isSystemProtocol: (protocol) => systemProtocols.some((system) => protocol.startsWith(system)),
       isRetiring: (connection) => !this.#isCurrent(connection),
       isCarrying: (connection) => direct.isUsed(connection),
-      isAnswering: parts.isAnswering,
+      isAnswering: deps.isAnswering,
     })
     this.#rekeying = new Rekeying({
       self,
@@ -125,13 +125,13 @@ export class Connections {
   }
 
   start(): void {
-    const { options, limits } = this.#parts
+    const { options, limits } = this.#deps
     this.#sweepTimer = options.clock.setTimer(sweepIntervalMs, () => {
-      const isKept = (peerId: string): boolean => this.#redial.isKept(peerId)
+      const isChosen = (peerId: string): boolean => this.#redial.isChosen(peerId)
       for (const peerId of this.#table.idlePeers(limits.idleMs))
-        if (this.#members !== null && !isKept(peerId))
+        if (this.#members !== null && !isChosen(peerId))
           this.#hangUpSoon(peerId, 'Hanging up an idle connection.')
-      this.#gossipRepair.look(this.peers, isKept)
+      this.#gossipRepair.check(this.peers, isChosen)
       this.start()
     })
   }
@@ -155,14 +155,14 @@ export class Connections {
 
   setMembers(members: readonly PeerAddresses[]): void {
     this.#members = members
-    this.#redial.setMembers(members.filter(({ peerId }) => this.#parts.gate.isAllowed(peerId)))
+    this.#redial.setMembers(members.filter(({ peerId }) => this.#deps.admission.isAllowed(peerId)))
   }
 
   setAllowed(isAllowed: (peerId: string) => boolean): void {
-    this.#parts.gate.isAllowed = isAllowed
+    this.#deps.admission.isAllowed = isAllowed
     for (const peerId of this.peers) {
       if (isAllowed(peerId)) continue
-      this.#parts.direct.cut(peerId)
+      this.#deps.direct.cut(peerId)
       for (const connection of this.#table.all(peerId))
         connection.abort(new Error('The peer is denied.'))
     }
@@ -170,7 +170,7 @@ export class Connections {
   }
 
   setClusterKeys(keys: readonly Uint8Array[]): void {
-    const { encrypters } = this.#parts
+    const { encrypters } = this.#deps
     const before = encrypters.protocols
     encrypters.setKeys(keys)
     if (before.some((protocol) => !encrypters.protocols.includes(protocol))) this.#rekeying.start()
@@ -185,7 +185,7 @@ export class Connections {
     if (peer !== null) await this.#dialMember(peer, { signal, force: true })
   }
 
-  /** Dials `host:port` or a multiaddr, whoever answers there. */
+  /** Dials `host:port` or a multiaddr, and accepts any PeerId there. */
   async dial(address: string, signal?: AbortSignal): Promise<Connection> {
     return await this.#dial([parseAddress(address)], address, { signal })
   }
@@ -209,7 +209,7 @@ export class Connections {
   }
 
   /**
-   * Where the peer of a connection listens: the address dialled, or those that the member gives.
+   * Returns the peer's listening addresses: the dialled one, or those that the member announces.
    */
   addressesOf(connection: Connection): Multiaddr[] {
     if (connection.direction === 'outbound') return [connection.remoteAddr]
@@ -247,7 +247,7 @@ export class Connections {
     target: string,
     { signal, force = false }: DialOptions,
   ): Promise<Connection> {
-    const { network, options, limits, counters, isRunning, encrypters } = this.#parts
+    const { network, options, limits, counters, isRunning, encrypters } = this.#deps
     if (!isRunning()) throw notRunning()
     const timeoutMs = limits.dialTimeoutMs
     const timeoutError = (): Error =>
@@ -270,22 +270,22 @@ export class Connections {
 
   /** Whether the connection was made with a key that is still in the ring. */
   #isCurrent({ encryption }: Connection): boolean {
-    const { keys, protocols } = this.#parts.encrypters
+    const { keys, protocols } = this.#deps.encrypters
     return keys.length === 0 || (encryption !== undefined && protocols.includes(encryption))
   }
 
   #report(event: ConnectionEvent): void {
-    if (this.#parts.isRunning()) for (const handler of this.#handlers) handler(event)
+    if (this.#deps.isRunning()) for (const handler of this.#handlers) handler(event)
   }
 
   async #sayGoodbye(peerId: string): Promise<void> {
     this.#table.handleGoodbye(peerId)
     const connection = this.#table.best(peerId)
     try {
-      if (connection !== null) await this.#parts.sayGoodbye(connection)
+      if (connection !== null) await this.#deps.sayGoodbye(connection)
     } catch (reason) {
       // The peer takes the close for a failure and probes this node.
-      this.#parts.options.log.debug(
+      this.#deps.options.log.debug(
         { peerId, error: toError(reason).message },
         'A peer did not answer the goodbye.',
       )
@@ -293,7 +293,7 @@ export class Connections {
   }
 
   #hangUpSoon(peerId: string, why: string): void {
-    const { log } = this.#parts.options
+    const { log } = this.#deps.options
     log.debug({ peerId }, why)
     this.hangUp(peerId).catch((error: unknown) =>
       log.warn({ peerId, error: toError(error).message }, 'A connection could not be hung up.'),
@@ -302,7 +302,7 @@ export class Connections {
 
   /** Identifies the peer again, which makes gossipsub open the streams that it lacks. */
   #restoreGossip(connection: Connection): void {
-    const { network, options, isRunning } = this.#parts
+    const { network, options, isRunning } = this.#deps
     if (!isRunning()) return
     network.services.identify
       .identify(connection)

@@ -1,4 +1,4 @@
-/** Turns what libp2p throws at a dial into one sentence and a code that callers can act on. */
+/** Converts libp2p's dial errors into one sentence and a code that callers can act on. */
 import { type ErrorCode, MeshError, toError } from '../../../../base/errors.ts'
 import { strangerReason } from '../handshake/stranger.ts'
 
@@ -28,7 +28,7 @@ export function explainDialError(reason: unknown, context: DialContext): MeshErr
   })
 }
 
-/** Null when no address got as far as a handshake that was refused. */
+/** Explains a refused handshake; null if no address got that far. */
 function explainHandshake(
   errors: readonly Error[],
   { target, fingerprint }: DialContext,

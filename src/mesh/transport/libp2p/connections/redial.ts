@@ -14,7 +14,7 @@ export interface PeerAddresses {
   readonly multiaddrs: readonly string[]
 }
 
-export interface RedialInit {
+export interface RedialDeps {
   readonly self: string
   readonly clock: Clock
   readonly random: Random
@@ -43,18 +43,18 @@ const parallelDialsMax = 16
  */
 const firstDialSpreadMsPerMember = 25
 const firstDialSpreadMsMax = 2_000
-/** Members up to which first dials are not spread. */
+/** Largest number of members for which first dials are not spread. */
 const dialledAtOnceMax = 8
 
 export class Redial {
-  readonly #init: RedialInit
+  readonly #deps: RedialDeps
   readonly #targets = new Map<string, Target>()
   #known = new Map<string, PeerAddresses>()
   #dialling = 0
   #stopped = false
 
-  constructor(init: RedialInit) {
-    this.#init = init
+  constructor(deps: RedialDeps) {
+    this.#deps = deps
   }
 
   /** Addresses of any member, chosen or not. */
@@ -62,14 +62,14 @@ export class Redial {
     return this.#known.get(peerId) ?? null
   }
 
-  /** Whether the connection to the peer is kept even when it is unused. */
-  isKept(peerId: string): boolean {
+  /** Whether the connection to the peer stays open even when it is unused. */
+  isChosen(peerId: string): boolean {
     return this.#targets.has(peerId)
   }
 
   setMembers(members: readonly PeerAddresses[]): void {
     if (this.#stopped) return
-    const { self, connectionsMax } = this.#init
+    const { self, connectionsMax } = this.#deps
     this.#known = new Map(
       members.filter(({ peerId }) => peerId !== self).map((member) => [member.peerId, member]),
     )
@@ -98,7 +98,7 @@ export class Redial {
   handleClosed(peerId: string): void {
     const target = this.#targets.get(peerId)
     if (target !== undefined)
-      this.#schedule(target, this.#firstDelayMs(peerId) + this.#init.baseMs * this.#init.random())
+      this.#schedule(target, this.#firstDelayMs(peerId) + this.#deps.baseMs * this.#deps.random())
   }
 
   stop(): void {
@@ -110,7 +110,7 @@ export class Redial {
   #add(peer: PeerAddresses): void {
     const target: Target = { peer, failures: 0, timer: null, dialling: false }
     this.#targets.set(peer.peerId, target)
-    if (this.#init.isConnected(peer.peerId)) return
+    if (this.#deps.isConnected(peer.peerId)) return
     const members = this.#known.size
     const spreadMs =
       members <= dialledAtOnceMax
@@ -118,13 +118,13 @@ export class Redial {
         : Math.min(firstDialSpreadMsMax, firstDialSpreadMsPerMember * members)
     const firstMs = this.#firstDelayMs(peer.peerId)
     // The larger PeerId dials only after the time over which the smaller one spreads its dials.
-    this.#schedule(target, firstMs + spreadMs * ((firstMs > 0 ? 1 : 0) + this.#init.random()))
+    this.#schedule(target, firstMs + spreadMs * ((firstMs > 0 ? 1 : 0) + this.#deps.random()))
   }
 
   #update(target: Target, peer: PeerAddresses): void {
     const hasMoved = peer.multiaddrs.join() !== target.peer.multiaddrs.join()
     target.peer = peer
-    if (!hasMoved || target.dialling || this.#init.isConnected(peer.peerId)) return
+    if (!hasMoved || target.dialling || this.#deps.isConnected(peer.peerId)) return
     // The failures were at its former address.
     target.failures = 0
     this.#schedule(target, this.#firstDelayMs(peer.peerId))
@@ -132,13 +132,13 @@ export class Redial {
 
   /** The smaller PeerId dials at once and the other waits, so that both rarely dial together. */
   #firstDelayMs(peerId: string): number {
-    return this.#init.self < peerId ? 0 : this.#init.baseMs * (0.5 + this.#init.random())
+    return this.#deps.self < peerId ? 0 : this.#deps.baseMs * (0.5 + this.#deps.random())
   }
 
   #schedule(target: Target, delayMs: number): void {
     if (this.#stopped) return
     target.timer?.cancel()
-    target.timer = this.#init.clock.setTimer(delayMs, () => {
+    target.timer = this.#deps.clock.setTimer(delayMs, () => {
       target.timer = null
       void this.#dial(target)
     })
@@ -146,20 +146,20 @@ export class Redial {
 
   #isWanted(target: Target): boolean {
     const { peerId } = target.peer
-    return !this.#stopped && this.#targets.get(peerId) === target && !this.#init.isConnected(peerId)
+    return !this.#stopped && this.#targets.get(peerId) === target && !this.#deps.isConnected(peerId)
   }
 
   async #dial(target: Target): Promise<void> {
     if (target.dialling || !this.#isWanted(target)) return
     if (this.#dialling >= parallelDialsMax) {
-      this.#schedule(target, this.#init.baseMs * (0.5 + this.#init.random()))
+      this.#schedule(target, this.#deps.baseMs * (0.5 + this.#deps.random()))
       return
     }
     target.dialling = true
     this.#dialling += 1
     let failure: unknown = null
     try {
-      await this.#init.dial(target.peer)
+      await this.#deps.dial(target.peer)
     } catch (error) {
       failure = error
     }
@@ -167,9 +167,9 @@ export class Redial {
     target.dialling = false
     if (!this.#isWanted(target)) return
     target.failures += 1
-    const delayMs = backoffMs(target.failures, this.#init)
+    const delayMs = backoffMs(target.failures, this.#deps)
     if (failure !== null)
-      this.#init.log.debug(
+      this.#deps.log.debug(
         {
           peerId: target.peer.peerId,
           failures: target.failures,
@@ -182,10 +182,10 @@ export class Redial {
   }
 }
 
-/** `baseMs` × 2^(failures − 1), at most `maxMs`, of which a random 50 to 100 %. */
+/** Returns a random 50 to 100 % of `baseMs` × 2^(failures − 1), which is capped at `maxMs`. */
 export function backoffMs(
   failures: number,
-  { baseMs, maxMs, random }: Pick<RedialInit, 'baseMs' | 'maxMs' | 'random'>,
+  { baseMs, maxMs, random }: Pick<RedialDeps, 'baseMs' | 'maxMs' | 'random'>,
 ): number {
   const ceilingMs = Math.min(maxMs, baseMs * 2 ** Math.min(30, Math.max(0, failures - 1)))
   return ceilingMs * (0.5 + random() / 2)

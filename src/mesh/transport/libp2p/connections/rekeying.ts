@@ -9,7 +9,7 @@ import type { Clock, Timer } from '../../../../base/clock.ts'
 import type { Log } from '../../../../base/log.ts'
 import { closeConnection, type ConnectionTable } from './connection-table.ts'
 
-export interface RekeyingInit {
+export interface RekeyingDeps {
   readonly self: string
   readonly clock: Clock
   readonly log: Log
@@ -22,15 +22,15 @@ export interface RekeyingInit {
   readonly hangUp: (peerId: string) => void
 }
 
-/** Time between two looks at the remaining old connections. */
+/** Time between two checks of the remaining old connections. */
 export const REKEY_STEP_MS = 250
-/** Time that the larger PeerId leaves the dial to the smaller one, and between two dials. */
+/** Time between two dials, and time for which the larger PeerId lets the smaller one dial. */
 export const REKEY_WAIT_MS = 10_000
 /** Time for queries on an old connection to end. */
 export const REKEY_DEADLINE_MS = 600_000
 
 export class Rekeying {
-  readonly #init: RekeyingInit
+  readonly #deps: RekeyingDeps
   /** Earliest time of the next dial, by peer. */
   readonly #dialAtMs = new Map<string, number>()
   #deadlineMs = 0
@@ -38,13 +38,13 @@ export class Rekeying {
   #dialling = false
   #stopped = false
 
-  constructor(init: RekeyingInit) {
-    this.#init = init
+  constructor(deps: RekeyingDeps) {
+    this.#deps = deps
   }
 
   /** Call it when a key has been removed. */
   start(): void {
-    this.#deadlineMs = this.#init.clock.nowMs() + REKEY_DEADLINE_MS
+    this.#deadlineMs = this.#deps.clock.nowMs() + REKEY_DEADLINE_MS
     this.#dialAtMs.clear()
     this.#timer?.cancel()
     this.#arm()
@@ -57,8 +57,8 @@ export class Rekeying {
 
   #arm(): void {
     if (this.#stopped) return
-    this.#timer = this.#init.clock.setTimer(REKEY_STEP_MS, () => {
-      const { connections, isCurrent } = this.#init
+    this.#timer = this.#deps.clock.setTimer(REKEY_STEP_MS, () => {
+      const { connections, isCurrent } = this.#deps
       let isDone = true
       for (const peerId of connections.peers) {
         const all = connections.all(peerId)
@@ -72,7 +72,7 @@ export class Rekeying {
   }
 
   #renew(peerId: string, stale: readonly Connection[], isReplaced: boolean): void {
-    const { clock, self, connections, hangUp } = this.#init
+    const { clock, self, connections, hangUp } = this.#deps
     const nowMs = clock.nowMs()
     const isLate = nowMs >= this.#deadlineMs
     if (isReplaced) {
@@ -90,7 +90,7 @@ export class Rekeying {
   }
 
   async #dial(peerId: string): Promise<void> {
-    const { clock, log, dial } = this.#init
+    const { clock, log, dial } = this.#deps
     this.#dialling = true
     this.#dialAtMs.set(peerId, clock.nowMs() + REKEY_WAIT_MS)
     try {

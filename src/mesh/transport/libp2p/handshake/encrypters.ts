@@ -22,8 +22,8 @@ import type { EncrypterFactory } from './encrypter-factory.ts'
 import { createInviting, createRefusing, type InvitationHost } from './invitations.ts'
 import { createStrangerEncrypter, type Knock } from './stranger.ts'
 
-export interface EncryptersInit {
-  /** The one in use first. */
+export interface EncryptersDeps {
+  /** Cluster keys, the one in use first. */
   readonly keys: readonly Uint8Array[]
   readonly label: string
   readonly onKnock: (knock: Knock) => void
@@ -49,7 +49,7 @@ export class Encrypters {
   #components: NoiseComponents | null = null
 
   /** @throws MeshError ERR_KEYRING_DAMAGED for a key that is not 32 bytes or occurs twice */
-  constructor({ keys, label, onKnock }: EncryptersInit) {
+  constructor({ keys, label, onKnock }: EncryptersDeps) {
     checkKeys(keys)
     this.#keys = keys
     this.#label = label
@@ -106,8 +106,9 @@ export class Encrypters {
   }
 
   /**
-   * A dial offers them in this order. Two nodes share at least the one for strangers, so they never
-   * settle on one for invitations, which only joining nodes ask for.
+   * Returns the encrypters in the order in which a dial offers them. Two nodes share at least the
+   * one for strangers, so they never settle on one for invitations, which only joining nodes ask
+   * for.
    */
   #offered(): EncrypterFactory[] {
     const { secrets = [], host = null } = this.#invitations ?? {}

@@ -20,31 +20,31 @@ const texts: Readonly<Record<RefusalReason, string>> = {
   junk: 'whose handshake was not finished (the caller gave up, stalled or is not a node)',
 }
 
-export interface GateParts {
+export interface PeerAdmissionDeps {
   readonly clock: Clock
   readonly log: Log
   readonly counters: MeshCounters
 }
 
-export class Gate {
+export class PeerAdmission {
   isAllowed: (peerId: string) => boolean = () => true
-  readonly #parts: GateParts
+  readonly #deps: PeerAdmissionDeps
   #warnedAtMs = -Infinity
   #warned: Partial<Record<RefusalReason, number>> = {}
   #lastKnock: Knock | null = null
 
-  constructor(parts: GateParts) {
-    this.#parts = parts
+  constructor(deps: PeerAdmissionDeps) {
+    this.#deps = deps
   }
 
   /** Whether the peer is denied; counts it if so. */
   isDenied(peerId: string): boolean {
     if (this.isAllowed(peerId)) return false
-    this.#parts.counters.denied++
+    this.#deps.counters.denied++
     return true
   }
 
-  /** Keeps what a refused dialler says about itself, unauthenticated, for the next warning. */
+  /** Stores a refused dialler's unauthenticated description of itself, for the next warning. */
   handleKnock(knock: Knock): void {
     this.#lastKnock = knock
   }
@@ -52,7 +52,7 @@ export class Gate {
   /** Counts a failed handshake. Warns at once, then at most once a minute, with the sums since. */
   handleFailedHandshake(error: unknown): void {
     if (isSettledInvitation(error)) return
-    const { clock, log, counters } = this.#parts
+    const { clock, log, counters } = this.#deps
     const { refused } = counters
     counters.handshakesFailed++
     refused[reasonOf(error)]++

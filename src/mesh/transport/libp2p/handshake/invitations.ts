@@ -54,12 +54,12 @@ export interface InvitationHost {
   readonly refusalOf: (id: string) => InvitationRefusal
 }
 
-/** 16 hexadecimal digits that name an invitation and tell nothing about its secret. */
+/** Returns 16 hexadecimal digits that name an invitation and reveal nothing about its secret. */
 export function invitationId(secret: Uint8Array, label: string): string {
   return digest('reedbase invitation id v1', label, secret).toString('hex').slice(0, 16)
 }
 
-/** Whether this ended an inbound handshake with an invitation, which is then no failed one. */
+/** Whether the error marks a completed invitation exchange, which is not a failed handshake. */
 export function isSettledInvitation(error: unknown): boolean {
   return error instanceof Error && error.message.startsWith(settledMessage)
 }
@@ -98,7 +98,7 @@ export function createInviting(
   }
 }
 
-/** Tells the holder of an invitation that is not open why it is refused. */
+/** Creates the encrypter that reports why an invitation that is not open is refused. */
 export function createRefusing(host: Pick<InvitationHost, 'refusalOf'>): ConnectionEncrypter {
   return {
     protocol: INVITATION_PROTOCOL,

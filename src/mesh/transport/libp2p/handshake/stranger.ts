@@ -12,7 +12,7 @@ import { clusterLabelPattern, wireVersion } from '../../cluster.ts'
 import { abortWith, readLine, untilClosed } from './lines.ts'
 
 export const STRANGER_PROTOCOL = '/reedbase/stranger/1.0'
-/** Length of a line of the stranger protocol. */
+/** Maximum length of a line of the stranger protocol. */
 export const STRANGER_LINE_BYTES_MAX = 256
 
 /** `version`: another wire version; `cluster`: another label; `key`: no cluster key in common. */
@@ -22,7 +22,7 @@ export type StrangerReason = 'version' | 'cluster' | 'key'
 export interface Knock {
   readonly version: number
   readonly label: string
-  /** The first 8 digits of each. */
+  /** The first 8 digits of each key's fingerprint. */
   readonly fingerprints: readonly string[]
 }
 

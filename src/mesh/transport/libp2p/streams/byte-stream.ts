@@ -16,7 +16,7 @@ import type { ByteStream, StreamRemote } from '../../../../base/streams/streams.
 import { unreachable } from '../errors.ts'
 import { toError } from '../../../../base/errors.ts'
 
-export interface Libp2pByteStreamInit {
+export interface Libp2pByteStreamDeps {
   readonly stream: Stream
   readonly remotePeerId: string
   readonly clock: Clock
@@ -28,7 +28,7 @@ export interface Libp2pByteStreamInit {
 export class Libp2pByteStream implements ByteStream {
   readonly remote: StreamRemote
   readonly isAlone = false
-  readonly #init: Libp2pByteStreamInit
+  readonly #deps: Libp2pByteStreamDeps
   readonly #stream: Stream
   /** Bytes that arrived and are not delivered; at most the transport's read buffer. */
   #queue: Uint8Array[] = []
@@ -46,11 +46,11 @@ export class Libp2pByteStream implements ByteStream {
   #halfOpenTimer: Timer | null = null
   #sentSinceTimer = false
 
-  constructor(init: Libp2pByteStreamInit) {
-    const { stream } = init
-    this.#init = init
+  constructor(deps: Libp2pByteStreamDeps) {
+    const { stream } = deps
+    this.#deps = deps
     this.#stream = stream
-    this.remote = { kind: 'peer', peerId: init.remotePeerId }
+    this.remote = { kind: 'peer', peerId: deps.remotePeerId }
     this.#remoteEnded = stream.remoteWriteStatus === 'closed'
     stream.addEventListener('message', ({ data }) => {
       if (data instanceof Uint8Array) this.#queue.push(data)
@@ -138,7 +138,7 @@ export class Libp2pByteStream implements ByteStream {
   }
 
   #error(what: string, cause?: Error | null): Error {
-    const peerId = this.#init.remotePeerId
+    const peerId = this.#deps.remotePeerId
     return unreachable(`The stream to ${peerId} ${what}.`, { peerId }, cause ?? undefined)
   }
 
@@ -196,7 +196,7 @@ export class Libp2pByteStream implements ByteStream {
     }
     this.#closed = { error }
     this.#halfOpenTimer?.cancel()
-    if (error !== null) this.#init.onReset()
+    if (error !== null) this.#deps.onReset()
     this.#rejectDrain(error ?? this.#error('ended'))
     this.#settle()
   }
@@ -224,7 +224,7 @@ export class Libp2pByteStream implements ByteStream {
   /** Ends a stream whose owner does not listen for the remote end, unless the owner still sends. */
   #armHalfOpen(): void {
     this.#sentSinceTimer = false
-    this.#halfOpenTimer = this.#init.clock.setTimer(this.#init.halfOpenMs, () => {
+    this.#halfOpenTimer = this.#deps.clock.setTimer(this.#deps.halfOpenMs, () => {
       this.#halfOpenTimer = null
       if (this.#closed !== null || this.#localEnding || this.#endReported) return
       if (this.#sentSinceTimer) this.#armHalfOpen()

@@ -18,7 +18,7 @@ const pingBytes = 32
 /** Ping streams that one peer may have open here, as the libp2p ping specification recommends. */
 export const PING_INBOUND_STREAMS_MAX = 2
 
-export interface PingClientInit {
+export interface PingClientDeps {
   readonly clock: Clock
   readonly timeoutMs: number
   readonly counters: MeshCounters
@@ -26,13 +26,13 @@ export interface PingClientInit {
 }
 
 export class PingClient {
-  readonly #init: PingClientInit
+  readonly #deps: PingClientDeps
   readonly #streams = new Map<string, PingStream>()
   /** The ping in progress by peer, which concurrent callers share. */
   readonly #rounds = new Map<string, Promise<number>>()
 
-  constructor(init: PingClientInit) {
-    this.#init = init
+  constructor(deps: PingClientDeps) {
+    this.#deps = deps
   }
 
   /** @throws MeshError ERR_PEER_UNREACHABLE */
@@ -53,13 +53,13 @@ export class PingClient {
   }
 
   async #round(peerId: string): Promise<number> {
-    const { clock, counters, timeoutMs } = this.#init
+    const { clock, counters, timeoutMs } = this.#deps
     const timeoutError = (): Error =>
       unreachable(`${peerId} did not answer a ping within ${timeoutMs} ms.`, { peerId })
     counters.pings += 1
     try {
       return await withDeadline({ clock, timeoutMs, timeoutError }, async (signal) => {
-        // The peer may have closed the kept stream, which says nothing about the connection.
+        // The peer may have closed the cached stream, which says nothing about the connection.
         const rttMs =
           (await this.#streams.get(peerId)?.round()) ??
           (await (await this.#openStream(peerId, signal)).round())
@@ -75,8 +75,8 @@ export class PingClient {
   }
 
   async #openStream(peerId: string, signal: AbortSignal): Promise<PingStream> {
-    const bytes = await this.#init.open(peerId, signal)
-    const stream = new PingStream(bytes, this.#init.clock, () => {
+    const bytes = await this.#deps.open(peerId, signal)
+    const stream = new PingStream(bytes, this.#deps.clock, () => {
       if (this.#streams.get(peerId) === stream) this.#streams.delete(peerId)
     })
     if (signal.aborted) stream.abort(new Error('The ping was aborted.'))

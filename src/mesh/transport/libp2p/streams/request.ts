@@ -107,7 +107,7 @@ async function* received(
   }
 }
 
-/** Sends what it is given, then ends this side of the stream. */
+/** Sends the frames, then ends this side of the stream. */
 function sendTo(stream: ByteStream): (frames: Source) => Promise<void> {
   return async (frames) => {
     for await (const bytes of frames) if (!stream.send(bytes)) await stream.drained()

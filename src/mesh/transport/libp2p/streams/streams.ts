@@ -4,27 +4,27 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { MeshError, toError } from '../../../../base/errors.ts'
 import { notRunning, unreachable } from '../errors.ts'
-import type { MeshParts } from '../mesh-parts.ts'
+import type { MeshDeps } from '../mesh-parts.ts'
 import { Libp2pByteStream } from './byte-stream.ts'
 import { withDeadline } from '../../../../base/with-deadline.ts'
 import { type RequestHandler, type RequestOptions, sendRequest, serveRequest } from './request.ts'
 
-/** Streams of one protocol that this node opens on one connection at most. */
+/** Maximum streams of one protocol that this node opens on one connection. */
 const STREAMS_PER_PROTOCOL_MAX = 128
-/** Requests of one protocol that one peer may have open here. */
+/** Maximum requests of one protocol that one peer may have open here. */
 const REQUEST_STREAMS_MAX = 8
 
-export interface StreamsParts extends MeshParts {
+export interface StreamsDeps extends MeshDeps {
   readonly isRunning: () => boolean
   /** Returns the best connection to a peer, or dials one. */
   readonly connect: (peerId: string, signal: AbortSignal) => Promise<Connection>
 }
 
 export class Streams {
-  readonly #parts: StreamsParts
+  readonly #deps: StreamsDeps
 
-  constructor(parts: StreamsParts) {
-    this.#parts = parts
+  constructor(deps: StreamsDeps) {
+    this.#deps = deps
   }
 
   async open(peerId: string, protocol: string, signal?: AbortSignal): Promise<Libp2pByteStream> {
@@ -40,7 +40,7 @@ export class Streams {
     options: RequestOptions,
   ): Promise<Uint8Array> {
     const open = (signal: AbortSignal) => this.open(peerId, protocol, signal)
-    return await sendRequest(open, this.#parts.options.clock, peerId, bytes, options)
+    return await sendRequest(open, this.#deps.options.clock, peerId, bytes, options)
   }
 
   async requestOn(
@@ -51,7 +51,7 @@ export class Streams {
   ): Promise<Uint8Array> {
     const open = (signal: AbortSignal) => this.openOn(connection, protocol, signal)
     const peerId = connection.remotePeer.toString()
-    return await sendRequest(open, this.#parts.options.clock, peerId, bytes, options)
+    return await sendRequest(open, this.#deps.options.clock, peerId, bytes, options)
   }
 
   async onRequest(
@@ -59,7 +59,7 @@ export class Streams {
     requestBytesMax: number,
     handlerOf: (connection: Connection) => RequestHandler,
   ): Promise<void> {
-    const { options, limits, counters } = this.#parts
+    const { options, limits, counters } = this.#deps
     await this.handle(protocol, REQUEST_STREAMS_MAX, (stream, connection) =>
       serveRequest(stream, {
         requestBytesMax,
@@ -76,7 +76,7 @@ export class Streams {
     maxInboundStreams: number,
     handler: (stream: Libp2pByteStream, connection: Connection) => void,
   ): Promise<void> {
-    await this.#parts.network.handle(
+    await this.#deps.network.handle(
       protocol,
       (stream, connection) => handler(this.#wrap(stream, connection), connection),
       { maxInboundStreams, maxOutboundStreams: STREAMS_PER_PROTOCOL_MAX },
@@ -90,7 +90,7 @@ export class Streams {
     signal: AbortSignal | undefined,
     open: (connection: Connection, inner: AbortSignal) => Promise<S>,
   ): Promise<S> {
-    const { options, limits, isRunning, connect } = this.#parts
+    const { options, limits, isRunning, connect } = this.#deps
     if (!isRunning()) throw notRunning()
     const timeoutMs = limits.openTimeoutMs
     const details = { peerId, protocol }
@@ -131,7 +131,7 @@ export class Streams {
 
   /** Whether the peer accepts a stream on this connection within `limits.openTimeoutMs`. */
   async isAccepted(connection: Connection, protocol: string): Promise<boolean> {
-    const { options, limits } = this.#parts
+    const { options, limits } = this.#deps
     const peerId = connection.remotePeer.toString()
     const timeoutError = (): Error => new Error(`No answer came within ${limits.openTimeoutMs} ms.`)
     try {
@@ -151,7 +151,7 @@ export class Streams {
   }
 
   #wrap(stream: Stream, { remotePeer }: Connection): Libp2pByteStream {
-    const { options, limits, counters } = this.#parts
+    const { options, limits, counters } = this.#deps
     return new Libp2pByteStream({
       stream,
       remotePeerId: remotePeer.toString(),

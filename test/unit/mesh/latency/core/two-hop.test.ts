@@ -388,9 +388,9 @@ describe('a route', () => {
     tellBoth(routes, 0, ['relay', 'target', 20], ['relay', 'second', 20], ['other', 'target', 30])
     const all = [own('relay', 10), own('other', 10), own('target', 100), own('second', 100)]
     routes.handlePaths(0, all)
-    expect(routes.handleWayDown(4_000, 'target', 'other')).toEqual([])
+    expect(routes.handleRouteDown(4_000, 'target', 'other')).toEqual([])
     expect(routes.nextDeadlineMs()).toBe(60_000)
-    expect(changes(routes.handleWayDown(5_000, 'target', 'relay'))).toEqual([null])
+    expect(changes(routes.handleRouteDown(5_000, 'target', 'relay'))).toEqual([null])
     expect(routes.routeTo('second')?.via).toBe('relay')
     expect(routes.nextDeadlineMs()).toBe(5_000)
     // Both ways are taken to fail now.

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import {
   LoadMonitor,
   type LoadEffect,
-  type LoadMonitorInit,
+  type LoadMonitorSettings,
 } from '../../../../../src/mesh/load/core/load-monitor.ts'
 
 const quiet = {
@@ -18,7 +18,7 @@ class Bench {
   readonly monitor: LoadMonitor
   nowMs = 0
 
-  constructor(init: Partial<LoadMonitorInit> = {}) {
+  constructor(init: Partial<LoadMonitorSettings> = {}) {
     this.monitor = new LoadMonitor({ peerId: 'self', ...init })
   }
 

@@ -6,15 +6,15 @@ import {
   REQUESTS_MAX,
   UNHANDLED_MAX,
 } from '../../../../../src/mesh/messages/core/options.ts'
-import { type IncomingPart, lineOf } from '../../../../../src/mesh/messages/core/types.ts'
+import { type IncomingPart, queueOf } from '../../../../../src/mesh/messages/core/types.ts'
 
-const line = lineOf('normal', 'program')
+const queue = queueOf('normal', 'program')
 
 function part(sequence: number, given: Partial<IncomingPart> = {}): IncomingPart {
   const { body = new Uint8Array(1) } = given
   return {
     run: 1,
-    line,
+    queue,
     sequence,
     kind: 'send',
     type: 'job',
@@ -36,15 +36,15 @@ function take(inbox: Inbox, sequence: number, given: Partial<IncomingPart> = {})
 }
 
 describe('the inbox', () => {
-  it('hands out the messages of a line one after the other', () => {
+  it('hands out the messages of a queue one after the other', () => {
     const inbox = new Inbox(9)
     const first = take(inbox, 1)
     expect(inbox.handlePart('a', part(2))).toBeNull()
-    expect(inbox.next(first.at)).toBeNull()
+    expect(inbox.next(first.incomingQueue)).toBeNull()
     expect(inbox.handlePart('c', part(1))?.peerId).toBe('c')
-    expect(inbox.handlePart('a', part(2, { line: 0 }))?.line).toBe(0)
+    expect(inbox.handlePart('a', part(2, { queue: 0 }))?.queue).toBe(0)
     inbox.finish(first, null)
-    expect(inbox.next(first.at)?.sequence).toBe(2)
+    expect(inbox.next(first.incomingQueue)?.sequence).toBe(2)
   })
 
   it('begins requests in order, and runs them at the same time', () => {
@@ -54,15 +54,15 @@ describe('the inbox', () => {
     expect(inbox.handlePart('a', part(2, request))).toBeNull()
     expect(inbox.handlePart('a', part(3, request))).toBeNull()
     inbox.finish(send, null)
-    expect(inbox.next(send.at)?.sequence).toBe(2)
-    expect(inbox.next(send.at)?.sequence).toBe(3)
+    expect(inbox.next(send.incomingQueue)?.sequence).toBe(2)
+    expect(inbox.next(send.incomingQueue)?.sequence).toBe(3)
     for (let sequence = 4; sequence < 2 + REQUESTS_MAX; sequence++) take(inbox, sequence, request)
     const last = part(2 + REQUESTS_MAX, request)
     expect(inbox.handlePart('a', last)).toBeNull()
     const [done] = inbox.running('a')
     if (done === undefined) throw new Error('requests run')
     inbox.finish(done, null)
-    expect(inbox.next(send.at)?.sequence).toBe(last.sequence)
+    expect(inbox.next(send.incomingQueue)?.sequence).toBe(last.sequence)
   })
 
   it('drops and counts repetitions, and confirms them again', () => {
@@ -71,7 +71,7 @@ describe('the inbox', () => {
     inbox.takeConfirmations()
     for (const sequence of [5, 3]) expect(inbox.handlePart('a', part(sequence))).toBeNull()
     expect(inbox.counters).toMatchObject({ handled: 1, duplicates: 2 })
-    expect(inbox.takeConfirmations()).toMatchObject([{ confirmation: { run: 1, line, upTo: 5 } }])
+    expect(inbox.takeConfirmations()).toMatchObject([{ confirmation: { run: 1, queue, upTo: 5 } }])
     expect(inbox.takeConfirmations()).toEqual([])
   })
 
@@ -89,10 +89,10 @@ describe('the inbox', () => {
     inbox.finish(take(inbox, 3), null)
     const failures = [{ sequence: 2, failure }]
     expect(inbox.takeConfirmations()).toEqual([
-      { peerId: 'a', confirmation: { run: 1, line, upTo: 3, failures, hasAll: null } },
+      { peerId: 'a', confirmation: { run: 1, queue, upTo: 3, failures, hasAll: null } },
     ])
     const ask = (from: number, sequence: number) =>
-      inbox.answer('a', { run: 1, line, sequence, from }).confirmation
+      inbox.answer('a', { run: 1, queue, sequence, from }).confirmation
     expect(ask(1, 3)).toMatchObject({ failures, hasAll: true })
     expect(ask(3, 4)).toMatchObject({ failures: [], hasAll: false })
   })
@@ -132,7 +132,11 @@ describe('the inbox', () => {
     expect(inbox.counters.overload).toBe(1)
     inbox.finish(first, null)
     let last = first
-    for (let next = inbox.next(first.at); next !== null; next = inbox.next(first.at)) {
+    for (
+      let next = inbox.next(first.incomingQueue);
+      next !== null;
+      next = inbox.next(first.incomingQueue)
+    ) {
       inbox.finish(next, null)
       last = next
     }
@@ -141,7 +145,7 @@ describe('the inbox', () => {
     take(inbox, 1_000)
     expect(() => {
       for (let i = 0; i <= 2 * UNHANDLED_MAX; i++) inbox.handlePart('a', part(2_000 + i))
-    }).toThrow('messages wait in a line')
+    }).toThrow('messages wait in a queue')
   })
 
   it('drops a withdrawn message that waits, and names one that runs', () => {
@@ -149,11 +153,11 @@ describe('the inbox', () => {
     const first = take(inbox, 1)
     inbox.handlePart('a', part(2))
     inbox.handlePart('a', part(3))
-    const id = (sequence: number) => ({ run: 1, line, sequence })
+    const id = (sequence: number) => ({ run: 1, queue, sequence })
     expect(inbox.withdraw('a', id(2))).toBeNull()
     expect(inbox.withdraw('a', id(1))).toBe(first)
     inbox.finish(first, null)
-    expect(inbox.next(first.at)?.sequence).toBe(3)
+    expect(inbox.next(first.incomingQueue)?.sequence).toBe(3)
     expect(inbox.counters.withdrawn).toBe(1)
   })
 })

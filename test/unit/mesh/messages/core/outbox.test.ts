@@ -10,16 +10,16 @@ import {
   Outbox,
   type OutboxEffect,
 } from '../../../../../src/mesh/messages/core/outbox.ts'
-import { type Confirmation, lineOf } from '../../../../../src/mesh/messages/core/types.ts'
+import { type Confirmation, queueOf } from '../../../../../src/mesh/messages/core/types.ts'
 import type { Priority } from '../../../../../src/base/core/priority.ts'
 
-const normal = lineOf('normal', 'program')
+const normal = queueOf('normal', 'program')
 
 function draft(owner: string, given: Partial<Draft<string>> = {}): Draft<string> {
   return {
     peerId: 'b',
     kind: 'send',
-    line: normal,
+    queue: normal,
     type: 'job',
     form: 0,
     body: new Uint8Array(1),
@@ -32,7 +32,7 @@ function draft(owner: string, given: Partial<Draft<string>> = {}): Draft<string>
 }
 
 const of = (priority: Priority, bytes = 1) => ({
-  line: lineOf(priority, 'program'),
+  queue: queueOf(priority, 'program'),
   body: new Uint8Array(bytes),
 })
 
@@ -46,7 +46,7 @@ function sendAll(outbox: Outbox<string>): string[] {
 
 const confirmation = (upTo: number, given: Partial<Confirmation> = {}): Confirmation => ({
   run: 1,
-  line: normal,
+  queue: normal,
   upTo,
   failures: [],
   hasAll: null,
@@ -70,13 +70,13 @@ describe('the outbox', () => {
     expect(outbox.size).toBe(0)
   })
 
-  it('asks for the state of the line when a confirmation is late, and repeats what is missing', () => {
+  it('asks for the state of the queue when a confirmation is late, and repeats what is missing', () => {
     const outbox = new Outbox<string>()
     outbox.handleOpened('b')
     const first = outbox.add(0, draft('first'))
     expect(sendAll(outbox)).toEqual(['first'])
     expect(outbox.handleTimeout(2_000)).toEqual([
-      { kind: 'ask', peerId: 'b', line: normal, sequence: first?.sequence, from: first?.sequence },
+      { kind: 'ask', peerId: 'b', queue: normal, sequence: first?.sequence, from: first?.sequence },
     ])
     expect(sendAll(outbox)).toEqual([])
     outbox.handleConfirmation('b', confirmation(0, { hasAll: true }))
@@ -173,7 +173,7 @@ describe('the outbox', () => {
   it('settles a request with its first reply, and ignores later ones', () => {
     const outbox = new Outbox<string>()
     const request = outbox.add(0, draft('r', { kind: 'request', lifeMs: 500 }))
-    const id = { run: 1, line: normal, sequence: request?.sequence ?? 0 }
+    const id = { run: 1, queue: normal, sequence: request?.sequence ?? 0 }
     const reply = { type: '', form: 1, body: new Uint8Array(3), answers: id, failure: null }
     expect(outbox.handleReply('c', id, reply)).toBeNull()
     expect(outbox.handleReply('b', id, reply)).toMatchObject({

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import {
-  lineOf,
+  queueOf,
   type MessageFailure,
   type Outgoing,
 } from '../../../../../src/mesh/messages/core/types.ts'
@@ -28,7 +28,7 @@ function message(given: Partial<Outgoing<null>> = {}): Outgoing<null> {
   return {
     peerId: 'b',
     kind: 'send',
-    line: lineOf('low', 'program'),
+    queue: queueOf('low', 'program'),
     sequence: 2 ** 40,
     type: 'jöb.run',
     form: 3,
@@ -44,18 +44,24 @@ function message(given: Partial<Outgoing<null>> = {}): Outgoing<null> {
     isConfirmed: false,
     dueTick: 0,
     chain: null,
-    before: null,
-    behind: null,
+    previous: null,
+    next: null,
     ...given,
   }
 }
 
 const whole = { offset: 0, end: 10 }
-const answers = { run: 7, line: 11, sequence: 3 }
-const reply = message({ kind: 'reply', line: lineOf('high', 'reply'), answers, failure, type: '' })
+const answers = { run: 7, queue: 11, sequence: 3 }
+const reply = message({
+  kind: 'reply',
+  queue: queueOf('high', 'reply'),
+  answers,
+  failure,
+  type: '',
+})
 const confirmation = {
   run: 9,
-  line: 4,
+  queue: 4,
   upTo: 2 ** 33,
   failures: [{ sequence: 8, failure }],
   hasAll: false,
@@ -88,7 +94,7 @@ describe('frames of messages', () => {
   })
 
   it('carry confirmations, questions and withdrawals', () => {
-    const id = { line: 4, sequence: 8 }
+    const id = { queue: 4, sequence: 8 }
     expect(encodeConfirmation(run, confirmation).map(decodeMessagesFrame)).toEqual([
       { run, kind: 'confirmation', confirmation },
     ])
@@ -109,7 +115,7 @@ describe('frames of messages', () => {
       sequence: 2 * index,
       failure: { ...failure, message: `${index} ${'é'.repeat(3_000)}` },
     }))
-    const all = { run: 9, line: 2, upTo: 250, failures, hasAll: true }
+    const all = { run: 9, queue: 2, upTo: 250, failures, hasAll: true }
     const frames = encodeConfirmation(run, all)
     expect(Math.max(...frames.map(({ length }) => length))).toBeLessThan(MESSAGE_FRAME_BYTES_MAX)
     const read = frames.map((frame) => {
@@ -127,16 +133,16 @@ describe('frames of messages', () => {
   it('skip the parts of later versions, and refuse what the protocol does not allow', () => {
     expect(decodeMessagesFrame(Frame.encode({ run }))).toEqual({ run, kind: 'unknown' })
     const refused = [
-      message({ line: 12 }),
+      message({ queue: 12 }),
       message({ sequence: -1 }),
       message({ type: 'x'.repeat(129) }),
       message({ kind: 'reply' }),
-      message({ line: lineOf('low', 'reply') }),
+      message({ queue: queueOf('low', 'reply') }),
     ]
     for (const wrong of refused)
       expect(decodeMessagesFrame(encodeMessage(run, wrong, whole))).toBeNull()
     expect(decodeMessagesFrame(encodeMessage(-1, message(), whole))).toBeNull()
     expect(decodeMessagesFrame(encodeMessage(run, message(), whole).subarray(0, 30))).toBeNull()
-    expect(decodeMessagesFrame(encodeWithdrawal(run, { line: 12, sequence: 1 }))).toBeNull()
+    expect(decodeMessagesFrame(encodeWithdrawal(run, { queue: 12, sequence: 1 }))).toBeNull()
   })
 })

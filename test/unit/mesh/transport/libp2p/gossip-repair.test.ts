@@ -29,7 +29,7 @@ function setUp() {
   })
   const lookFor = async (forMs: number, isMember = true): Promise<void> => {
     for (let atMs = 0; atMs < forMs; atMs += 5_000) {
-      repair.look(['b'], () => isMember)
+      repair.check(['b'], () => isMember)
       await clock.pass(5_000)
     }
   }
