@@ -5,7 +5,7 @@
 import type { EtcdCoordination } from './etcd/open-etcd.ts'
 import type { EtcdTarget } from './etcd/target.ts'
 import type { TransportOptions } from '../mesh/transport/options.ts'
-import { probePort } from '../mesh/transport/tcp-port-probe.ts'
+import { probePort } from '../mesh/transport/port-probe.ts'
 import { DEFAULT_PACE, FAST_PACE } from './raft/core/pace.ts'
 import type { CoordinationListener } from './coordination.ts'
 import { openPlane, type Stoppable } from '../base/closers.ts'

@@ -13,7 +13,7 @@ import {
 } from '../mesh/latency/metrics.ts'
 import { type HostTraffic, readHostTraffic } from '../mesh/load/host/host-traffic.ts'
 import { cachedHostTraffic } from '../mesh/load/host/host-traffic-cache.ts'
-import type { LoadReading } from '../mesh/load/load-probe.ts'
+import type { LoadReading } from '../mesh/load/core/types.ts'
 import { loadMetrics } from '../mesh/load/metrics.ts'
 import { membershipMetrics } from '../mesh/membership/metrics.ts'
 import { PeerLabels } from '../mesh/membership/peer-labels.ts'

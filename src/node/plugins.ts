@@ -2,7 +2,7 @@
  * Strategies and engines that a program adds to its node. They are checked here, so that a fault in
  * one is not mistaken for a fault of the mesh.
  */
-import type { MeshOptions } from '../mesh/transport/libp2p/mesh-options.ts'
+import type { MeshOptions } from '../mesh/transport/libp2p/network.ts'
 import type { LoadThresholds } from '../mesh/load/core/types.ts'
 import type { StrategyFactory } from '../queries/routing/core/strategies/registry.ts'
 import type {

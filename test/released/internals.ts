@@ -55,6 +55,35 @@ const verifier = signatures.createRecordVerifier()
 /** The key of `createTestSigner(1)`. Ed25519 gives the same signature each time. */
 const privateKey = await generateKeyPairFromSeed('Ed25519', new Uint8Array(32).fill(1))
 
+type Renamed<Value, From, To extends string> = Value extends
+  Uint8Array | string | number | boolean | null | undefined
+  ? Value
+  : Value extends readonly unknown[]
+    ? Value
+    : { [Name in keyof Value as Name extends From ? To : Name]: Renamed<Value[Name], From, To> }
+
+/** Renames a field in an object and in its nested objects. Arrays stay as they are. */
+function renameField<Value, From extends string, To extends string>(
+  value: Value,
+  from: From,
+  to: To,
+): Renamed<Value, From, To> {
+  const isRecord =
+    typeof value === 'object' &&
+    value !== null &&
+    !Array.isArray(value) &&
+    !(value instanceof Uint8Array)
+  const renamed: unknown = isRecord
+    ? Object.fromEntries(
+        Object.entries(value).map(([name, inner]): [string, unknown] => [
+          name === from ? to : name,
+          renameField<unknown, From, To>(inner, from, to),
+        ]),
+      )
+    : value
+  return renamed as Renamed<Value, From, To>
+}
+
 function encodeMessagesFrame(frame: messages.MessagesFrame): Uint8Array {
   switch (frame.kind) {
     case 'message': {
@@ -63,7 +92,7 @@ function encodeMessagesFrame(frame: messages.MessagesFrame): Uint8Array {
       whole.set(body, offset)
       // The encoder takes a message in the sender's queue, and ignores these fields of it.
       const times = { addedMs: 0, untilMs: 0, dueTick: 0 }
-      const links = { chain: null, before: null, behind: null }
+      const links = { chain: null, previous: null, next: null }
       const sending = { peerId: '', isSent: false, isConfirmed: false, ...times, ...links }
       const repeated = { isRepeated: firstSentTo !== null, firstSentTo: firstSentTo ?? 0 }
       const message = { ...part, ...sending, ...repeated, body: whole }
@@ -189,8 +218,8 @@ export const CODECS = {
   'coordination command': codec(commands.decodeCommand, commands.encodeCommand),
   'coordination state': codec(commands.decodeState, commands.encodeState),
   'messages frame': codec(
-    (bytes) => present(messages.decodeMessagesFrame(bytes)),
-    encodeMessagesFrame,
+    (bytes) => present(renameField(messages.decodeMessagesFrame(bytes), 'queue', 'line')),
+    (frame) => encodeMessagesFrame(renameField(frame, 'line', 'queue')),
   ),
   'message body': codec(
     ([form = 0, ...body]) =>

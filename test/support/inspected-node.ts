@@ -1,7 +1,7 @@
 /** A node as metrics see it, with as many members as a test wants, and a clock that it sets. */
 import type { MetricsSource } from '../../src/base/metrics/exporter.ts'
 import { createLibp2pMetrics } from '../../src/mesh/transport/libp2p-metrics.ts'
-import type { LoadReading } from '../../src/mesh/load/load-probe.ts'
+import type { LoadReading } from '../../src/mesh/load/core/types.ts'
 import type { HostTraffic } from '../../src/mesh/load/host/host-traffic.ts'
 import type { NodeListener } from '../../src/monitoring/inspection.ts'
 import { NodeMetrics } from '../../src/node/metrics.ts'

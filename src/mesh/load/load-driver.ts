@@ -1,9 +1,9 @@
 /** Reads the load of this host once a second, and reports what the load machine decides. */
 import type { LoadEffect, LoadMonitor } from './core/load-monitor.ts'
-import type { LoadSnapshot, LoadThresholds } from './core/types.ts'
+import type { LoadSnapshot, LoadThresholds, LoadReading } from './core/types.ts'
 import type { LoadDigest } from '../membership/core/types.ts'
 import type { Clock, Timer } from '../../base/clock.ts'
-import type { LoadProbe, LoadReading } from './load-probe.ts'
+import type { LoadProbe } from './host/system-load-probe.ts'
 import type { Log } from '../../base/log.ts'
 import { MachineTimer } from '../../base/machine-timer.ts'
 

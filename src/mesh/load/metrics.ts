@@ -12,7 +12,7 @@ import {
 import { ofPeers } from '../membership/peer-labels.ts'
 import type { MemberView } from '../membership/views.ts'
 import type { HostTraffic } from './host/host-traffic.ts'
-import type { LoadReading } from './load-probe.ts'
+import type { LoadReading } from './core/types.ts'
 import type { LoadView } from './views.ts'
 
 interface LoadSnapshot extends Counted {

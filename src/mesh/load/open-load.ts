@@ -8,10 +8,9 @@ import { countRecipients, relayVerdict } from '../membership/relaying.ts'
 import { decodeLoadSnapshot, encodeLoadSnapshot, type LoadReport } from '../membership/wire/load.ts'
 import { LoadMonitor } from './core/load-monitor.ts'
 import { PeerLoads } from './core/peer-loads.ts'
-import type { CopyReport, LoadSnapshot, LoadThresholds } from './core/types.ts'
+import type { CopyReport, LoadSnapshot, LoadThresholds, LoadReading } from './core/types.ts'
 import { createSystemLoadProbe } from './host/system-load-probe.ts'
 import { LoadDriver } from './load-driver.ts'
-import type { LoadReading } from './load-probe.ts'
 import { type OverloadOptions, thresholdsOf } from './options.ts'
 
 type Thresholds = Readonly<Partial<LoadThresholds>>

@@ -38,3 +38,14 @@ export function keyFingerprint(key: Uint8Array): string {
     .digest('hex')
     .slice(0, 16)
 }
+
+/**
+ * Hashes a domain, the cluster context and a key. The context ends with NUL and keys have a fixed
+ * length, so no two triples give the same input.
+ */
+export function clusterDigest(domain: string, label: string, key: Uint8Array): Buffer {
+  return createHash('sha256')
+    .update(`${domain}\0${clusterContext(label)}`)
+    .update(key)
+    .digest()
+}

@@ -9,7 +9,8 @@ import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { tcpMultiaddr } from './libp2p/connections/address.ts'
-import { createMesh, type Mesh, type MeshOptions } from './libp2p/mesh.ts'
+import { createMesh, type Mesh } from './libp2p/mesh.ts'
+import type { MeshOptions } from './libp2p/network.ts'
 import { readRestartNote } from '../../base/local/restart-note.ts'
 import { openDatagrams } from './udp/datagrams.ts'
 import type { Random } from '../../base/core/random.ts'
@@ -20,7 +21,7 @@ import type { Log } from '../../base/log.ts'
 import type { PingOptions } from '../latency/options.ts'
 import type { TransportOptions } from './options.ts'
 
-type Identity = Parameters<typeof createMesh>[0]['privateKey']
+type Identity = MeshOptions['privateKey']
 
 export type SocketOptions = TransportOptions & Pick<PingOptions, 'pingTimeoutMs'>
 

@@ -1,6 +1,6 @@
 import { createServer, type AddressInfo } from 'node:net'
 import { describe, expect, it } from 'vitest'
-import { probePort } from '../../../src/mesh/transport/tcp-port-probe.ts'
+import { probePort } from '../../../src/mesh/transport/port-probe.ts'
 
 describe('a probe of a port', () => {
   it('distinguishes an open port from a closed one', async () => {

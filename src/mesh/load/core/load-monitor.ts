@@ -17,14 +17,15 @@ import { Deadlines } from '../../../base/core/deadlines.ts'
 import type { LoadDigest } from '../../membership/core/types.ts'
 import { LoadJudge, type PinnedLoad } from './load-judge.ts'
 import { type LoadOptions, parseLoadOptions } from './options.ts'
-import { isLoad, isMuchChanged, type LoadInput, median } from './readings.ts'
-import type { LoadSnapshot, LoadThresholds } from './types.ts'
+import type { LoadReading, LoadSnapshot, LoadThresholds } from './types.ts'
 
 const smoothingReadings = 3
 /** Delay of the first snapshot, so that it rests on three readings. */
 const firstPublishMs = 2_500
 /** Minimum time between two snapshots that report changed service times. */
 const servicePublishMs = 5_000
+/** Factor by which a service time must change to be published at once. */
+const serviceChangeMin = 2
 
 export interface DrillInput extends PinnedLoad {
   readonly forMs: number
@@ -72,7 +73,7 @@ export class LoadMonitor {
   /** Databases with their own thresholds. */
   readonly #judgeOf: Map<string, DatabaseJudge>
   readonly #overloadedDatabases = new Set<string>()
-  #measured: LoadInput = {
+  #measured: LoadReading = {
     cpuPercent: 0,
     memoryPercent: 0,
     memoryBytes: 0,
@@ -192,7 +193,7 @@ export class LoadMonitor {
   // --- inputs
 
   /** Ignores invalid readings. Percentages above 100 are noise and become 100. */
-  handleReading(nowMs: number, reading: LoadInput): LoadEffect[] {
+  handleReading(nowMs: number, reading: LoadReading): LoadEffect[] {
     if (!isLoad(reading)) return []
     const { cpuPercent, memoryPercent, memoryBytes, processCpuPercent, eventLoopDelayMs } = reading
     this.#cpuReadings.push(Math.min(100, cpuPercent))
@@ -394,4 +395,29 @@ export class LoadMonitor {
   #describeRelief({ cpuPercent, memoryPercent }: LoadThresholds): string {
     return `CPU ${Math.round(this.#cpuPercent)}% is below threshold ${cpuPercent}%, memory ${Math.round(this.#memoryPercent)}% below ${memoryPercent}%`
   }
+}
+
+/** Returns whether a service time has become known, or changed enough to be published at once. */
+function isMuchChanged(ms: number | undefined, publishedMs: number | undefined): boolean {
+  if (ms === undefined) return false
+  return (
+    publishedMs === undefined ||
+    ms > serviceChangeMin * publishedMs ||
+    publishedMs > serviceChangeMin * ms
+  )
+}
+
+function isLoad(reading: LoadReading): boolean {
+  const { cpuPercent, memoryPercent, memoryBytes, processCpuPercent, eventLoopDelayMs } = reading
+  return [cpuPercent, memoryPercent, memoryBytes, processCpuPercent, eventLoopDelayMs].every(
+    (value) => Number.isFinite(value) && value >= 0,
+  )
+}
+
+/** Median of one to three values. */
+function median(values: readonly number[]): number {
+  const sorted = [...values].sort((a, b) => a - b)
+  const middle = sorted.length >> 1
+  const upper = sorted[middle] ?? 0
+  return sorted.length % 2 === 1 ? upper : ((sorted[middle - 1] ?? upper) + upper) / 2
 }

@@ -3,7 +3,7 @@
  * control groups and reports the higher load: a container at its quota is loaded on an idle host,
  * and one below its quota is loaded on a busy host.
  */
-import type { LoadProbe, LoadReading } from '../load-probe.ts'
+import type { LoadReading } from '../core/types.ts'
 import { type TimerDelays, watchTimerDelays } from '../../../base/system-clock.ts'
 import { readCgroup, type CgroupReading } from './cgroup.ts'
 import { busyPercent, readHostCpu, type CpuTicks } from './host-cpu.ts'
@@ -16,6 +16,11 @@ import { type HostMemory, readHostMemory } from './host-memory.ts'
 const windowMsMin = 100
 /** Time between two searches for CPU and memory limits, as long as the process has none. */
 const limitsMs = 10_000
+
+export interface LoadProbe {
+  read(): Promise<LoadReading>
+  close(): void
+}
 
 /** Sources of the figures. Default: this system. */
 export interface SystemLoadSources {

@@ -1,6 +1,6 @@
 /** Joins other nodes while this one runs, for `rdb join` and for discovery. */
 import { hostPort, parseAddress } from '../../transport/libp2p/connections/address.ts'
-import type { MeshOptions } from '../../transport/libp2p/mesh-options.ts'
+import type { MeshOptions } from '../../transport/libp2p/network.ts'
 import type { Mesh } from '../../transport/libp2p/mesh.ts'
 import type { FoundNode } from '../../transport/libp2p/local-network.ts'
 import { ownAddressTowards } from '../../transport/udp/own-address.ts'

@@ -1,5 +1,5 @@
 /** Opens invitations, discovery, and joining other meshes while the node runs. */
-import type { MeshOptions } from '../../transport/libp2p/mesh-options.ts'
+import type { MeshOptions } from '../../transport/libp2p/network.ts'
 import type { Mesh } from '../../transport/libp2p/mesh.ts'
 import type { Membership } from '../core/membership.ts'
 import type { Datagrams } from '../../transport/datagrams.ts'

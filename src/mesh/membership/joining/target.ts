@@ -1,7 +1,7 @@
 /** The mesh that a user names to join, and its cluster keys, which an invitation brings. */
 import { hostPort, parseAddress, tcpMultiaddr } from '../../transport/libp2p/connections/address.ts'
 import { redeemInvitation } from '../../transport/libp2p/redeem-invitation.ts'
-import type { MeshOptions } from '../../transport/libp2p/mesh-options.ts'
+import type { MeshOptions } from '../../transport/libp2p/network.ts'
 import { mergeRing, type Ring } from '../keys/core/ring.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { type InvitationText, readInvitation } from './wire/invitation.ts'

@@ -19,8 +19,7 @@ export type MessageGroup = (typeof GROUPS)[number]
 
 /**
  * A queue holds the messages from one node to another that are handled in order: those of one
- * priority and group. Its index is its rank: 0 goes first. The wire format calls the index
- * `line`.
+ * priority and group. Its index is its rank: 0 goes first. The wire format calls the index `line`.
  */
 export const QUEUES = PRIORITIES.length * GROUPS.length
 

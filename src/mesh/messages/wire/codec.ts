@@ -200,13 +200,6 @@ function readField(tag: number, fields: MessageFields): void {
     case 6:
       fields.form = reader.uint32()
       break
-    default:
-      readRareField(tag, fields)
-  }
-}
-
-function readRareField(tag: number, fields: MessageFields): void {
-  switch (tag >>> 3) {
     case 7:
       fields.bodyBytes = reader.uint32()
       break

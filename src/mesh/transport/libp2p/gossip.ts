@@ -6,7 +6,7 @@
 import { gossipsub, StrictSign, TopicValidatorResult } from '@chainsafe/libp2p-gossipsub'
 import type { GossipSub, GossipSubComponents, Message } from '@chainsafe/libp2p-gossipsub'
 import type { MeshCounters } from './counters.ts'
-import type { PeerAdmission } from './handshake/gate.ts'
+import type { PeerAdmission } from './handshake/admission.ts'
 
 export type GossipTopic = 'members' | 'load'
 /** Whether a message is passed on. `keep`: it is valid, but all members have it already. */

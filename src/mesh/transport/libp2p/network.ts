@@ -2,9 +2,8 @@
 import { lookup } from 'node:dns/promises'
 import { isIP, type Socket } from 'node:net'
 import type { GossipSub } from '@chainsafe/libp2p-gossipsub'
-import { identify } from '@libp2p/identify'
-import type { Identify } from '@libp2p/identify'
-import type { Libp2p } from '@libp2p/interface'
+import { identify, type Identify } from '@libp2p/identify'
+import type { Libp2p, Metrics, PrivateKey } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
 import { createLibp2p } from 'libp2p'
@@ -12,16 +11,20 @@ import { MeshError } from '../../../base/errors.ts'
 import { upgradeUnlessDirect } from '../direct/divert.ts'
 import { tcpMultiaddr } from './connections/address.ts'
 import { createGossipService } from './gossip.ts'
-import type { EncrypterFactory } from './handshake/encrypter-factory.ts'
-import type { PeerAdmission } from './handshake/gate.ts'
+import type { EncrypterFactory } from './handshake/invitations.ts'
+import type { PeerAdmission } from './handshake/admission.ts'
 import { type MeshLimits, STREAM_OPTIONS } from './limits.ts'
-import type { MeshOptions } from './mesh-options.ts'
 import { silentLogger } from './silent-logger.ts'
 import { closeWithMuxer } from './transport/close-with-muxer.ts'
 import { joinWrites } from './transport/joined-writes.ts'
 import { PendingShare } from './transport/pending-share.ts'
 import { thinWindowUpdates } from './transport/thin-window-updates.ts'
 import { wrapTransport } from './transport/wrapped-transport.ts'
+import type { Random } from '../../../base/core/random.ts'
+import type { Clock } from '../../../base/clock.ts'
+import type { Log } from '../../../base/log.ts'
+import type { MeshCounters } from './counters.ts'
+import type { Encrypters } from './handshake/encrypters.ts'
 
 type Services = { identify: Identify; gossip?: GossipSub }
 export type Network = Libp2p<Services>
@@ -36,6 +39,40 @@ const clientKeepAliveMs = 30_000
  * closes a connection after 120 s of silence.
  */
 const nodeKeepAliveMs = 100_000
+
+export interface MeshOptions {
+  /** Ed25519 key: the node's identity. */
+  readonly privateKey: PrivateKey
+  /** An IP address of this host, or a name that resolves to one. */
+  readonly host: string
+  /** 0 picks a free port. */
+  readonly port: number
+  /** Only dials: no listener, no gossip, no members. Default false. */
+  readonly client?: boolean
+  /** 32 bytes each, the one in use first. An empty ring means stock Noise, open to everyone. */
+  readonly clusterKeys: readonly Uint8Array[]
+  /** Label of the cluster. Nodes with another label are refused. Default `reedbase`. */
+  readonly cluster?: string
+  /** Multiaddrs to announce instead of the listener's. `/tcp/0` stands for the listener's port. */
+  readonly announce?: readonly string[]
+  readonly log: Log
+  readonly clock: Clock
+  /** Randomness for backoff. Default: seeded by the system. */
+  readonly random?: Random
+  readonly limits?: Partial<MeshLimits>
+  /** Receives libp2p's own measurements. */
+  readonly metrics?: (() => Metrics) | undefined
+}
+
+/** The objects that the parts of one mesh share. */
+export interface MeshDeps {
+  readonly options: MeshOptions
+  readonly limits: MeshLimits
+  readonly counters: MeshCounters
+  readonly admission: PeerAdmission
+  readonly encrypters: Encrypters
+  readonly network: Network
+}
 
 export interface NetworkDeps {
   readonly encrypters: EncrypterFactory[]

@@ -1,7 +1,6 @@
 /** Direct streams over real sockets: what they carry, who gets none, and when they end. */
 import { randomBytes } from 'node:crypto'
-import { connect as connectTcp, createServer } from 'node:net'
-import type { AddressInfo } from 'node:net'
+import { connect as connectTcp, createServer, type AddressInfo } from 'node:net'
 import { connect as connectTls, createServer as createTlsServer } from 'node:tls'
 import { afterEach, describe, expect, it } from 'vitest'
 import {
@@ -10,7 +9,8 @@ import {
 } from '../../../../src/mesh/transport/direct/direct-streams.ts'
 import { decodeTicket, secureOutbound } from '../../../../src/mesh/transport/direct/handshake.ts'
 import { TICKET_LIFE_MS } from '../../../../src/mesh/transport/direct/tickets.ts'
-import type { Mesh, MeshOptions } from '../../../../src/mesh/transport/libp2p/mesh.ts'
+import type { Mesh } from '../../../../src/mesh/transport/libp2p/mesh.ts'
+import type { MeshOptions } from '../../../../src/mesh/transport/libp2p/network.ts'
 import {
   REKEY_DEADLINE_MS,
   REKEY_WAIT_MS,

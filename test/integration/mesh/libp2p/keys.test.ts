@@ -1,5 +1,4 @@
-import { connect, createServer } from 'node:net'
-import type { AddressInfo } from 'node:net'
+import { connect, createServer, type AddressInfo } from 'node:net'
 import { noise } from '@chainsafe/libp2p-noise'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
@@ -7,7 +6,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { afterEach, describe, expect, it } from 'vitest'
 import { encrypterProtocol } from '../../../../src/mesh/transport/libp2p/handshake/encrypters.ts'
-import type { MeshOptions } from '../../../../src/mesh/transport/libp2p/mesh-options.ts'
+import type { MeshOptions } from '../../../../src/mesh/transport/libp2p/network.ts'
 import { STRANGER_PROTOCOL } from '../../../../src/mesh/transport/libp2p/handshake/stranger.ts'
 import {
   REKEY_DEADLINE_MS,

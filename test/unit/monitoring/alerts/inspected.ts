@@ -2,7 +2,7 @@
 import { Listeners } from '../../../../src/base/listeners.ts'
 import type { NodeInspection, NodeListener } from '../../../../src/monitoring/inspection.ts'
 import { parseNodeOptions } from '../../../../src/node/config/options.ts'
-import type { LoadReading } from '../../../../src/mesh/load/load-probe.ts'
+import type { LoadReading } from '../../../../src/mesh/load/core/types.ts'
 import type { NodeStatusView } from '../../../../src/node/status-view.ts'
 import type { EtcdView, GroupView } from '../../../../src/coordination/views.ts'
 import type { PrepareReload } from '../../../../src/node/control/reloading.ts'

@@ -7,19 +7,21 @@
  * Anyone who records a handshake can guess its prologue offline, so a key must be 32 random bytes
  * and never a password.
  */
-import { createHash } from 'node:crypto'
-import { noise } from '@chainsafe/libp2p-noise'
-import type { NoiseComponents } from '@chainsafe/libp2p-noise'
+import { noise, type NoiseComponents } from '@chainsafe/libp2p-noise'
 import type { ConnectionEncrypter } from '@libp2p/interface'
 import { MeshError } from '../../../../base/errors.ts'
 import {
-  clusterContext,
+  clusterDigest,
   clusterKeyBytes,
   defaultClusterLabel,
   keyFingerprint,
 } from '../../cluster.ts'
-import type { EncrypterFactory } from './encrypter-factory.ts'
-import { createInviting, createRefusing, type InvitationHost } from './invitations.ts'
+import {
+  createInviting,
+  createRefusing,
+  type InvitationHost,
+  type EncrypterFactory,
+} from './invitations.ts'
 import { createStrangerEncrypter, type Knock } from './stranger.ts'
 
 export interface EncryptersDeps {
@@ -37,7 +39,7 @@ export interface OpenInvitations {
 
 /** The protocol name of a key's encrypter: 8 digits stand for key, label and wire version. */
 export function encrypterProtocol(key: Uint8Array, label: string = defaultClusterLabel): string {
-  return `/noise/reedbase-${digest('reedbase noise name v1', label, key).toString('hex').slice(0, 8)}`
+  return `/noise/reedbase-${clusterDigest('reedbase noise name v1', label, key).toString('hex').slice(0, 8)}`
 }
 
 /** One encrypter per key. A dial offers them in the keyring's order; a listener accepts any. */
@@ -130,7 +132,7 @@ export class Encrypters {
     if (this.#keys.length === 0 && this.#label === defaultClusterLabel) return [noise()]
     return keys.map((key) => {
       const create = noise({
-        prologueBytes: digest('reedbase noise prologue v2', this.#label, key),
+        prologueBytes: clusterDigest('reedbase noise prologue v2', this.#label, key),
       })
       const protocol = encrypterProtocol(key, this.#label)
       return (components) => Object.assign(create(components), { protocol })
@@ -151,14 +153,4 @@ function checkKeys(keys: readonly Uint8Array[]): void {
       throw new MeshError('ERR_KEYRING_DAMAGED', `The keyring holds the key ${fingerprint} twice.`)
     fingerprints.add(fingerprint)
   }
-}
-
-/**
- * The context ends with NUL and keys have a fixed length, so no two triples give the same input.
- */
-function digest(domain: string, label: string, key: Uint8Array): Buffer {
-  return createHash('sha256')
-    .update(`${domain}\0${clusterContext(label)}`)
-    .update(key)
-    .digest()
 }

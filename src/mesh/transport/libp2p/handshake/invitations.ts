@@ -13,12 +13,10 @@
  * A joining node whose invitation is not open settles on `/reedbase/invitation/1.0` instead. There
  * it sends the id of the invitation and gets a refusal. Each message is one line.
  */
-import { createHash } from 'node:crypto'
-import { noise } from '@chainsafe/libp2p-noise'
+import { noise, type NoiseComponents } from '@chainsafe/libp2p-noise'
 import type { ConnectionEncrypter, MessageStream, SecuredConnection } from '@libp2p/interface'
-import { clusterContext } from '../../cluster.ts'
+import { clusterDigest } from '../../cluster.ts'
 import { KEYS_MESSAGE_BYTES_MAX } from '../../../membership/keys/wire/keys.ts'
-import type { EncrypterFactory } from './encrypter-factory.ts'
 import { abortWith, readLine, untilClosed } from './lines.ts'
 
 export const INVITATION_PROTOCOL = '/reedbase/invitation/1.0'
@@ -44,6 +42,9 @@ const lineBytesMax = KEYS_MESSAGE_BYTES_MAX + keysWord.length
 /** Marks the end of a complete exchange, because libp2p keeps only the message of an error. */
 const settledMessage = 'the invitation was settled: '
 
+/** Creates an encrypter with the identity of the node. libp2p calls it once. */
+export type EncrypterFactory = (components: NoiseComponents) => ConnectionEncrypter
+
 /** Decisions of the inviting node. */
 export interface InvitationHost {
   /** Returns the keyring in the form of the keys protocol, or why the peer does not get it. */
@@ -56,7 +57,7 @@ export interface InvitationHost {
 
 /** Returns 16 hexadecimal digits that name an invitation and reveal nothing about its secret. */
 export function invitationId(secret: Uint8Array, label: string): string {
-  return digest('reedbase invitation id v1', label, secret).toString('hex').slice(0, 16)
+  return clusterDigest('reedbase invitation id v1', label, secret).toString('hex').slice(0, 16)
 }
 
 /** Whether the error marks a completed invitation exchange, which is not a failed handshake. */
@@ -180,12 +181,5 @@ function protocolOf(id: string): string {
 }
 
 function noiseOf(secret: Uint8Array, label: string): EncrypterFactory {
-  return noise({ prologueBytes: digest('reedbase invitation prologue v1', label, secret) })
-}
-
-function digest(domain: string, label: string, secret: Uint8Array): Buffer {
-  return createHash('sha256')
-    .update(`${domain}\0${clusterContext(label)}`)
-    .update(secret)
-    .digest()
+  return noise({ prologueBytes: clusterDigest('reedbase invitation prologue v1', label, secret) })
 }

@@ -4,7 +4,7 @@
 import type { Connection, Stream } from '@libp2p/interface'
 import { MeshError, toError } from '../../../../base/errors.ts'
 import { notRunning, unreachable } from '../errors.ts'
-import type { MeshDeps } from '../mesh-parts.ts'
+import type { MeshDeps } from '../network.ts'
 import { Libp2pByteStream } from './byte-stream.ts'
 import { withDeadline } from '../../../../base/with-deadline.ts'
 import { type RequestHandler, type RequestOptions, sendRequest, serveRequest } from './request.ts'

@@ -2,9 +2,9 @@ import { describe, expect, it, onTestFinished } from 'vitest'
 import {
   createSystemLoadProbe,
   type SystemLoadSources,
+  type LoadProbe,
 } from '../../../../../src/mesh/load/host/system-load-probe.ts'
 import type { CgroupReading } from '../../../../../src/mesh/load/host/cgroup.ts'
-import type { LoadProbe } from '../../../../../src/mesh/load/load-probe.ts'
 
 const GiB = 2 ** 30
 
