@@ -28,7 +28,7 @@ const TABLES = `
     FROM generate_series(1, 1000) AS numbers (g);
 `
 
-/** Databases of a ClientsDoor with the same tables. */
+/** The databases of a SampleNode, which have the same tables. */
 export const doorDatabases: readonly string[] = postgresBin === null ? ['shop'] : ['shop', 'store']
 
 const PASSWORD = 'correct horse battery'
@@ -112,7 +112,7 @@ export class ClientsDoor {
     }
   }
 
-  /** Runs a program that finds the door by libpq's variables. */
+  /** Runs a program that finds the node by libpq's variables. */
   run(
     file: string,
     args: readonly string[],

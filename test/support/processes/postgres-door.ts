@@ -25,7 +25,7 @@ export interface Door {
   close(): Promise<void>
 }
 
-/** Everybody may enter. The database is called `test`. */
+/** Starts a relay that needs no password. The database is called `test`. */
 export async function openDoor(url: string): Promise<Door> {
   const engine = await openPostgres({ database: 'test', url, log: silentLog, pollIntervalMs: 100 })
   const events: EventView[] = []

@@ -16,9 +16,9 @@ import type { CatalogRows } from './server-tables.ts'
 import { readDatabase } from './user-objects.ts'
 import { userRows } from './user-rows.ts'
 
-/** Clients send several queries in a row about the same tables. */
+/** The list of tables is cached this long, as clients send several queries in a row. */
 const KEPT_MS = 1_000
-/** After a statement that changes tables, each query looks for changes for this time. */
+/** For this long after a statement that changes tables, every query refreshes the list. */
 const CHANGING_MS = 10_000
 const MEMORY_BYTES_MAX = 128 * 2 ** 20
 const CONCURRENT_QUERIES_MAX = 4
@@ -79,7 +79,7 @@ export class CatalogEngine {
     return this.#hasPublic ? 'public' : 'main'
   }
 
-  /** A client is about to change tables. */
+  /** Records that a client is about to change tables. */
   handleChange(): void {
     this.#changedMs = this.#inspection.clock.nowMs()
   }
@@ -100,14 +100,14 @@ export class CatalogEngine {
       const lists = readObjects(objects)
       this.#hasPublic = hasPublicSchema(lists)
       this.#rows = userRows(readDatabase(lists, this.#database))
-      // Opens the database with the new rows if it is closed, and then sets the same once more.
+      // A closed database opens with the new rows, and then harmlessly gets them again.
       await this.#engine.define(changeStatements(this.#rows), new AbortController().signal)
       this.#listed = listed
     }
     this.#refreshedMs = startedMs
   }
 
-  /** Empty for engines that are no DuckDB and do not list their tables in its way. */
+  /** Lists the database's objects; empty for an engine without DuckDB's `duckdb_…()` functions. */
   async #objects(): Promise<Array<readonly [string, string]>> {
     const request = toRequest(OBJECTS_QUERY, { database: this.#database })
     const rows: Array<readonly [string, string]> = []

@@ -16,17 +16,17 @@ import { mentionsPostgres, planStatement } from './rewriting/plan-statement.ts'
 import type { Catalog, CatalogSession, StatementPlan } from './types.ts'
 
 const PLANS_MAX = 1024
-/** Longer ones are parsed each time rather than kept. */
+/** Plans of longer statements are not cached. */
 const KEPT_CHARACTERS_MAX = 16_384
-/** A longer statement carries data, and no client writes one about the catalogue. */
+/** Longer statements are not parsed: they carry data, and are never about the catalogue. */
 const PARSED_CHARACTERS_MAX = 131_072
 const VERSION = '15.0'
 const PUBLIC = /\bpublic\b/i
 const CHANGES: ReadonlySet<string> = new Set(['CREATE', 'ALTER', 'DROP', 'COMMENT'])
-/** The plan of such a statement holds values of its session. */
+/** Matches statements whose plan holds values of their session, and so cannot be cached. */
 const ABOUT_SESSION = /\b(?:user|current_role|session_user|current_user|current_setting)\b/i
 
-/** Parts that the sessions of a node share. */
+/** State that the sessions of a node share. */
 interface SharedCatalogs {
   readonly parser: StatementParser
   readonly engines: Map<string, CatalogEngine>
@@ -35,7 +35,7 @@ interface SharedCatalogs {
 
 const shared = new WeakMap<PostgresInspection, SharedCatalogs>()
 
-/** Costs nothing until the first statement that names something of PostgreSQL's. */
+/** Opens a session's catalogue. No work happens until a statement needs it. */
 export function openCatalog(
   inspection: PostgresInspection,
   database: string,
@@ -50,7 +50,7 @@ interface SessionCatalogNeeds extends SharedCatalogs {
   readonly inspection: PostgresInspection
   readonly database: string
   readonly session: CatalogSession
-  /** Engines of other kinds get statements as they are. */
+  /** Whether the engine speaks DuckDB's SQL. Other engines get statements unchanged. */
   readonly isDuckDb: boolean
 }
 
@@ -97,7 +97,7 @@ class SessionCatalog implements Catalog {
     return await this.#ask((engine) => engine.query(sql, parameters, signal))
   }
 
-  /** Keeps no engine for a database that the mesh does not have: clients may name any. */
+  /** Asks the catalogue's engine. Drops it if the database is unknown: clients may name any. */
   async #ask<T>(question: (engine: CatalogEngine) => Promise<T>): Promise<T> {
     const { engines, inspection, database } = this.#needs
     const engine = engines.get(database) ?? new CatalogEngine(inspection, database)
@@ -112,7 +112,7 @@ class SessionCatalog implements Catalog {
   }
 }
 
-/** The engine of the database explains its own syntax better. */
+/** Ignores syntax errors, because the database's engine explains its own syntax better. */
 function ignoreSyntax(error: unknown): null {
   if (error instanceof MeshError && ['ERR_SQL', 'ERR_QUERY_TOO_LARGE'].includes(error.code))
     return null

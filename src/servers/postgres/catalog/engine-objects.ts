@@ -3,8 +3,8 @@ import { createHash } from 'node:crypto'
 import { FIRST_USER_ID } from './server-tables.ts'
 
 /**
- * One text for each object, so that nodes with another version of DuckDB can answer as well: their
- * lists may have other columns.
+ * Lists each object as one JSON text, so that nodes with another version of DuckDB can answer too:
+ * their lists may have other columns.
  */
 export const OBJECTS_QUERY = ['schemas', 'tables', 'views', 'columns', 'constraints', 'indexes']
   .map(
@@ -41,14 +41,14 @@ export function readObjects(rows: ReadonlyArray<readonly [string, string]>): Eng
   return lists
 }
 
-/** `main` keeps its name then, and is no other name for `public`. */
+/** Whether the database has its own schema `public`. If so, `main` is not shown as `public`. */
 export function hasPublicSchema({ schemas }: EngineObjects): boolean {
   return schemas.some(({ schema_name: name }) => name === 'public')
 }
 
 /**
- * Numbers of objects. They follow from the names, so that all nodes give the same ones, and stay
- * while an object lives.
+ * Assigns object ids. They are derived from the names, so that they are the same on all nodes and
+ * stay the same while an object exists.
  */
 export class ObjectIds {
   readonly #names = new Map<number, string>()

@@ -7,7 +7,7 @@ export interface ColumnType {
   readonly modifier: number
 }
 
-/** Results carry the same types: see `encoding/types.ts`. */
+/** PostgreSQL's type for each DuckDB type. Results use the same ones: see `encoding/types.ts`. */
 const NAMES: Readonly<Record<string, string>> = {
   BOOLEAN: 'bool',
   TINYINT: 'int2',

@@ -1,4 +1,4 @@
-/** Errors of rewritten statements name places in the statement of the client. */
+/** Maps an error's position in a rewritten statement back to the client's statement. */
 import { MeshError } from '../../../base/errors.ts'
 import type { StatementPlan } from './types.ts'
 

@@ -16,7 +16,7 @@ const NAMES_VIEW = `CREATE VIEW object_names AS
   UNION ALL SELECT 'type', t.oid, 'pg_catalog.' || t.typname, t.typname, s.type_shown FROM pg_type t JOIN type_names s ON s.type_id = t.oid
   UNION ALL SELECT 'type', type_id, type_shown, type_shown, type_shown FROM type_names WHERE type_shown NOT IN (SELECT typname FROM pg_type)`
 
-/** Texts of errors about missing objects. */
+/** Kinds of objects, as errors about missing objects name them. */
 const KINDS: Readonly<Record<string, string>> = {
   relation: 'relation',
   type: 'type',
@@ -73,7 +73,7 @@ const NULL_FUNCTIONS = [
   'pg_identify_object',
 ]
 
-/** Name to argument lists with bodies; a name may take several. */
+/** Maps a function's name to its overloads, each an argument list and a body. */
 const FUNCTIONS: Readonly<Record<string, ReadonlyArray<readonly [string, string]>>> = {
   format_type: [
     [
@@ -152,7 +152,7 @@ const FUNCTIONS: Readonly<Record<string, ReadonlyArray<readonly [string, string]
     ],
     ['setting_name, missing_ok', setting('NULL')],
   ],
-  // No session holds a lock here: the functions that take one do not exist.
+  // There is nothing to unlock: the functions that take a lock do not exist here.
   pg_advisory_unlock_all: [['', "''"]],
   set_config: [['setting_name, new_value, is_local', 'new_value']],
   to_regclass: [['x', objectId('relation', 'x')]],

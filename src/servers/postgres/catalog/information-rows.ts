@@ -4,7 +4,7 @@ import type { UserColumn, UserConstraint, UserDatabase, UserRelation } from './u
 
 const KIND_NAMES = { p: 'PRIMARY KEY', u: 'UNIQUE', f: 'FOREIGN KEY', c: 'CHECK' } as const
 
-/** Digits in base 2, as PostgreSQL counts those of numbers without a scale. */
+/** Precision in bits, which PostgreSQL reports for numbers without a scale. */
 const PRECISIONS: Readonly<Record<string, number>> = {
   int2: 16,
   int4: 32,

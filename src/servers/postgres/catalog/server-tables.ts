@@ -22,7 +22,7 @@ export const SCHEMA_IDS = { catalog: 11, information: 13207, public: 2200 } as c
 /** The one role of the catalogue, which owns everything. */
 export const OWNER = 'reedbase'
 export const OWNER_ID = 10
-/** Objects of users have larger numbers. */
+/** First object id of user objects; built-in objects have smaller ones. */
 export const FIRST_USER_ID = 16384
 
 export const SERVER_RELATIONS: readonly ServerRelation[] = linesOf(RELATIONS).map((fields) => {
@@ -38,7 +38,7 @@ export const SERVER_RELATIONS: readonly ServerRelation[] = linesOf(RELATIONS).ma
   }
 })
 
-/** Answers of functions such as `pg_get_viewdef`. */
+/** The table behind functions such as `pg_get_viewdef`. */
 const DEFINITIONS: ServerRelation = {
   name: 'object_definitions',
   id: 0,
@@ -83,8 +83,8 @@ const COLUMN_TYPES: Readonly<Record<string, string | readonly string[]>> = {
 }
 
 /**
- * Values of PostgreSQL's type "char", such as the kind of a relation. As a type of their own they
- * are told from texts, which some drivers read otherwise.
+ * Values of PostgreSQL's type "char", such as the kind of a relation. An enum keeps them distinct
+ * from text, because some drivers read the two types differently.
  */
 const CHARACTERS = [
   '',
@@ -95,7 +95,7 @@ function columnType(type: string): string | readonly string[] {
   return COLUMN_TYPES[type] ?? ['VARCHAR']
 }
 
-/** Fields of lines such as `a|b|c`. */
+/** Splits lines such as `a|b|c` into their fields. */
 export function linesOf(text: string): string[][] {
   return text
     .trim()
@@ -103,7 +103,7 @@ export function linesOf(text: string): string[][] {
     .map((line) => line.split('|'))
 }
 
-/** The table of a relation. `information_schema` itself takes none. */
+/** Returns the table for a relation. DuckDB's own `information_schema` accepts no tables. */
 function tableName(relation: string): string {
   return relation.replace('information_schema.', 'information.')
 }
@@ -149,7 +149,7 @@ export function deleteStatements(rows: CatalogRows): OwnStatement[] {
   }))
 }
 
-/** Conditions of rows about users' objects, for tables with rows of the server too. */
+/** Conditions that select the rows of user objects, in tables that also have built-in rows. */
 const USER_ROWS: Readonly<Record<string, string>> = {
   pg_class: `oid >= ${FIRST_USER_ID}`,
   pg_attribute: `attrelid >= ${FIRST_USER_ID}`,
@@ -269,7 +269,7 @@ function attributeRows({ id, columns }: ServerRelation): CatalogRow[] {
   )
 }
 
-/** A row of `pg_class`. */
+/** Returns a row of `pg_class`, with defaults for missing columns. */
 export function classRow(row: CatalogRow): CatalogRow {
   return {
     reltype: 0,
@@ -299,7 +299,7 @@ export function classRow(row: CatalogRow): CatalogRow {
   }
 }
 
-/** A row of `pg_attribute`. */
+/** Returns a row of `pg_attribute`, with defaults for missing columns. */
 export function attributeRow(row: CatalogRow): CatalogRow {
   return {
     attstattarget: -1,

@@ -4,7 +4,7 @@ import { TYPES } from './facts/types.ts'
 export interface ServerType {
   readonly id: number
   readonly name: string
-  /** Its name in SQL: `integer` for `int4`. */
+  /** The type's name in SQL: `integer` for `int4`. */
   readonly shown: string
   /** -1 for types of varying length. */
   readonly bytes: number
@@ -12,7 +12,7 @@ export interface ServerType {
   readonly storage: string
   readonly align: string
   readonly isByValue: boolean
-  /** Its row in `pg_type`. */
+  /** The type's row in `pg_type`. */
   readonly row: Readonly<Record<string, unknown>>
 }
 

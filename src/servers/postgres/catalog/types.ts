@@ -5,14 +5,14 @@ import type { QueryResponse } from '../../../query-protocol/types.ts'
 export interface StatementPlan {
   /** `catalog`: pass the SQL to `Catalog.query`; `mesh`: query the mesh with it. */
   readonly kind: 'mesh' | 'catalog'
-  /** The statement as DuckDB spells it. Unchanged when it names nothing of PostgreSQL's. */
+  /** The statement rewritten for DuckDB; unchanged if it uses nothing specific to PostgreSQL. */
   readonly sql: string
   /**
    * Numbers of parameters that are arrays, from 1, as in `id = ANY ($1)`. Clients send these as
    * texts such as `{1,2}`, often without a type; pass them through `toListText`.
    */
   readonly lists?: ReadonlySet<number>
-  /** Position in the client's statement for one in `sql`. Absent when they are the same. */
+  /** Maps a position in `sql` to the client's statement. Absent when `sql` is unchanged. */
   readonly originOf?: (position: number) => number
 }
 
@@ -23,11 +23,11 @@ export interface CatalogSession {
   setting?(name: string): string | undefined
 }
 
-/** `openCatalog(inspection, database, session)` makes one for each session; it costs nothing. */
+/** The catalogue as one session uses it. `openCatalog` creates one cheaply. */
 export interface Catalog {
   /**
-   * Takes one statement. One that PostgreSQL's parser refuses goes to the mesh unchanged: it may be
-   * in DuckDB's own syntax, and if not, its engine explains the mistake.
+   * Plans one statement. If PostgreSQL's parser refuses it, it goes to the mesh unchanged: it may
+   * be in DuckDB's own syntax, and otherwise the engine explains the mistake.
    */
   plan(sql: string): Promise<StatementPlan>
   /** @throws MeshError ERR_SQL, ERR_QUERY_CANCELLED, ERR_OVERLOADED */

@@ -24,9 +24,9 @@ export interface UserRelation {
   readonly name: string
   readonly kind: 'r' | 'v'
   readonly columns: readonly UserColumn[]
-  /** -1 while unknown. */
+  /** Estimated number of rows; -1 if unknown. */
   readonly rows: number
-  /** Size of its data files; null for tables of a database file. */
+  /** Size of the table's data files; null for tables of a database file. */
   readonly bytes: number | null
   readonly comment: string | null
   /** Query of a view. */
@@ -37,7 +37,7 @@ export interface UserIndex {
   readonly id: number
   readonly name: string
   readonly relation: UserRelation
-  /** Expressions are left out. */
+  /** The indexed columns, without indexed expressions. */
   readonly columns: readonly UserColumn[]
   readonly isPrimary: boolean
   readonly isUnique: boolean
@@ -53,7 +53,7 @@ export interface UserConstraint {
   readonly referenced: UserRelation | null
   readonly referencedColumns: readonly UserColumn[]
   readonly definition: string
-  /** Index of the key; for a foreign key that of the key it refers to. */
+  /** Index of the key. For a foreign key, it is the index of the referenced key. */
   readonly index: UserIndex | null
 }
 
@@ -84,7 +84,7 @@ export function readDatabase(objects: EngineObjects, name: string): UserDatabase
     relations.get(JSON.stringify([shownSchema(schema), table]))
   const indexes: UserIndex[] = []
   const constraints: UserConstraint[] = []
-  // Foreign keys refer to the indexes of other keys.
+  // Read foreign keys last, because they refer to the indexes of other keys.
   const inOrder = objects.constraints.toSorted(
     (a, b) => Number(isForeign(a)) - Number(isForeign(b)),
   )
@@ -251,8 +251,8 @@ function textOrNull(value: unknown): string | null {
 }
 
 /**
- * Tables over data files have a record about the files as their comment (engine/tables), which is
- * nothing for people. Null for a comment that somebody wrote.
+ * Returns the size of a file table's files, from the JSON record that is its comment (see
+ * engines/files/tables). Returns null for a comment that a user wrote.
  */
 function bytesOfFiles(comment: unknown): number | null {
   if (typeof comment !== 'string' || !comment.startsWith('{"columns":')) return null

@@ -10,7 +10,7 @@ import {
 } from './server-tables.ts'
 import type { UserColumn, UserConstraint, UserDatabase, UserIndex } from './user-objects.ts'
 
-/** Every table with rows about users' objects is in the result, also when it has none. */
+/** Returns the rows about user objects, with an entry for every such table, even an empty one. */
 export function userRows(database: UserDatabase): CatalogRows {
   const { relations, indexes, constraints } = database
   const indexed = new Set(indexes.map(({ relation }) => relation))
@@ -96,7 +96,7 @@ function viewRows(
   }
 }
 
-/** The database and its one role. */
+/** Returns the rows for the database and its one role. */
 function ownerRows({ id, name }: UserDatabase): Readonly<Record<string, CatalogRow[]>> {
   const role = {
     oid: OWNER_ID,
@@ -136,7 +136,7 @@ function classRows(
   { schemas, relations, indexes, constraints }: UserDatabase,
   indexed: ReadonlySet<unknown>,
 ): CatalogRow[] {
-  // PostgreSQL checks foreign keys by triggers: psql asks for keys only where it sees some.
+  // psql asks for foreign keys only where it sees triggers, which enforce them in PostgreSQL.
   const foreign = constraints.filter(({ kind }) => kind === 'f')
   const triggered = new Set(foreign.flatMap(({ relation, referenced }) => [relation, referenced]))
   return [
@@ -238,7 +238,7 @@ function constraintRow({ schemas }: UserDatabase, constraint: UserConstraint): C
   }
 }
 
-/** Answers of `pg_get_viewdef`, `pg_get_indexdef`, `pg_table_size` and their like. */
+/** Returns the rows behind `pg_get_viewdef`, `pg_get_indexdef`, `pg_table_size` and similar. */
 function definitionRows({ relations, indexes, constraints }: UserDatabase): CatalogRow[] {
   const row = (id: number, definition: string | null): CatalogRow => ({
     object_id: id,

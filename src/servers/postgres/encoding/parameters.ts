@@ -1,4 +1,4 @@
-/** The values that clients bind, as parameters of a query with the engine's own types. */
+/** Converts the values that clients bind to query parameters with the engine's types. */
 import {
   type PlainValue,
   type QueryValue,
@@ -15,11 +15,11 @@ import { type TypeName, typeOfId, type ValueType } from './types.ts'
 import { ZoneOffsets } from './zone-offsets.ts'
 
 export interface ParameterSession {
-  /** The setting `TimeZone`, for timestamps without an offset. By default, UTC. */
+  /** The `TimeZone` setting, for timestamps without an offset. The default is UTC. */
   readonly timeZone?: string
 }
 
-/** Types whose values look like those of another one; 0 if the client leaves it to the server. */
+/** Maps types to one whose values look the same. Type 0 means that the client gave none. */
 const ALIASES: Readonly<Record<number, number>> = {
   0: 25,
   // "char", name, unknown, bpchar, jsonb, bit
@@ -29,7 +29,7 @@ const ALIASES: Readonly<Record<number, number>> = {
   1042: 25,
   3802: 114,
   1560: 1562,
-  // Their arrays
+  // The array types of the above.
   1002: 1009,
   1003: 1009,
   1014: 1009,
@@ -39,8 +39,9 @@ const ALIASES: Readonly<Record<number, number>> = {
 const JSONB_IDS: ReadonlySet<number> = new Set([3802, 3807])
 
 /**
- * `typeId`: PostgreSQL's, 0 for none. Values as text of a type that no engine has stay texts.
- * @throws SessionError 22P02, 22003, 22007 for a text that is not of the type; 22P03 for such bytes
+ * Reads one parameter. `typeId` is PostgreSQL's, or 0 for none. A value in text format stays a text
+ * if no engine has its type.
+ * @throws SessionError 22P02, 22003, 22007 for invalid text; 22P03 for invalid binary data
  */
 export function readParameter(
   typeId: number,
@@ -128,12 +129,12 @@ const ENGINE_TYPES: Readonly<Record<Exclude<TypeName, 'numeric'>, string>> = {
 
 function engineValue(name: TypeName, value: PlainValue): QueryValue {
   const type = name === 'numeric' ? numericType([value]) : ENGINE_TYPES[name]
-  // The engine finds out by itself what these are, and casts a text to what the statement needs.
+  // These need no type: the engine infers it, and casts a text to what the statement needs.
   if (type === 'VARCHAR' || type === 'BOOLEAN' || type === 'BLOB') return value as QueryValue
   return typed(type, type === 'DOUBLE' ? Number(value) : value)
 }
 
-/** A list of the engine's own type. `depth`: of lists in it, if all items may be null. */
+/** Builds a typed list. Pass its nesting `depth` if all items may be null. */
 export function listOf(name: TypeName, items: Items, depth = depthOf(items)): QueryValue {
   const flat = (items as readonly PlainValue[]).flat(6) as readonly PlainValue[]
   const type = name === 'numeric' ? numericType(flat) : ENGINE_TYPES[name]
@@ -154,7 +155,7 @@ function toNumbers(items: Items): Items {
 
 const DECIMAL_DIGITS_MAX = 38
 
-/** The DECIMAL that holds all values, or DOUBLE if there is none. */
+/** Returns the DECIMAL type that holds all values, or DOUBLE if there is none. */
 function numericType(values: readonly PlainValue[]): string {
   let [whole, scale] = [1, 0]
   for (const value of values) {

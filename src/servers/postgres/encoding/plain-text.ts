@@ -79,7 +79,7 @@ const ARRAYS = {
   uint32: Uint32Array,
 }
 
-/** Integers of up to 32 bits. */
+/** Returns the values of a column of integers with up to 32 bits. */
 export function smallIntegers(
   layout: Extract<Layout, { readonly kind: 'int' }>,
   column: ColumnData,
@@ -108,7 +108,7 @@ function integerText(
   }
 }
 
-/** DECIMAL is an integer of 128 bits; most fit into one of 53. */
+/** Writes DECIMAL values. They have 128 bits, but most fit into a safe integer, which is faster. */
 function decimalText(field: ColumnField, column: ColumnData, out: ByteWriter): RowWriter {
   const { scale } = field.layout as Extract<Layout, { readonly kind: 'decimal' }>
   const exact = rareText(field, column, out)
@@ -158,7 +158,7 @@ function realText(
   }
 }
 
-/** The fewest digits that give the same number; with an exponent from `digitsMax` places on. */
+/** Formats a float with the fewest exact digits, and an exponent from 10^`digitsMax` on. */
 export function floatText(value: number, digitsMax: number): string {
   if (!Number.isFinite(value)) return String(value)
   if (value === 0) return Object.is(value, -0) ? '-0' : '0'
@@ -176,7 +176,7 @@ const PER_SECOND: Readonly<Record<TimeUnit, number>> = {
 }
 const INFINITY = 0x7fff_ffff_ffff_ffffn
 
-/** PostgreSQL has microseconds; nanoseconds are cut off. */
+/** Converts to microseconds, PostgreSQL's resolution. Nanoseconds are rounded down. */
 export function microsOf(value: bigint, unit: TimeUnit): bigint {
   if (value === INFINITY || value === -INFINITY) return value
   return unit === 'nanosecond'

@@ -18,11 +18,11 @@ export interface EncodedRows {
 }
 
 export interface RowOptions {
-  /** The session's setting `TimeZone`, for timestamps as text. By default, UTC. */
+  /** The session's `TimeZone` setting, for timestamps as text. The default is UTC. */
   readonly timeZone?: string
 }
 
-/** Times that a batch lies in memory until the client's socket has it. */
+/** Number of copies of a batch that are made on its way to the client's socket. */
 const COPIES = 4
 
 export class RowEncoder {
@@ -33,9 +33,7 @@ export class RowEncoder {
   readonly #out = new ByteWriter()
   readonly #temporal = new TemporalWriter(this.#out)
 
-  /**
-   * `formats` as in Bind: none for all columns as text, one for all, or one for each; 1 is binary.
-   */
+  /** `formats` are as in Bind: none for text, one for all columns, or one for each; 1 is binary. */
   constructor(
     { format, header }: Pick<QueryResponse, 'format' | 'header'>,
     formats: readonly number[] = [],

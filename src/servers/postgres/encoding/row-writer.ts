@@ -1,4 +1,4 @@
-/** Writers of single values: what they need, and what a column's writer is. */
+/** Types shared by the writers of column values. */
 import type { ByteWriter } from './byte-writer.ts'
 import type { TemporalWriter } from './temporal-writer.ts'
 import type { ZoneOffsets } from './zone-offsets.ts'

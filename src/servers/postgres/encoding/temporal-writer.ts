@@ -12,7 +12,7 @@ const TEXT_BYTES_MAX = 48
 
 export class TemporalWriter {
   readonly #out: ByteWriter
-  /** Neighbouring rows often have the same day. */
+  /** Cache of the last day, since neighbouring rows often have the same one. */
   #lastDay = Number.NaN
   #lastText = Buffer.alloc(0)
   #lastIsBeforeChrist = false
@@ -21,13 +21,13 @@ export class TemporalWriter {
     this.#out = out
   }
 
-  /** `days` since 1970-01-01. */
+  /** Writes a date; `days` counts from 1970-01-01. */
   date(days: number): void {
     this.#day(days)
     if (this.#lastIsBeforeChrist) this.#out.text(ERA)
   }
 
-  /** `seconds` since 1970, `micros` from 0 to 999,999. With a zone, its offset follows. */
+  /** Writes `seconds` since 1970 plus `micros` (0 to 999,999), then the zone's offset if any. */
   timestamp(seconds: number, micros: number, zone: ZoneOffsets | null): void {
     const offset = zone === null ? 0 : zone.at(seconds)
     const local = seconds + offset
@@ -61,7 +61,7 @@ export class TemporalWriter {
     out.digits(seconds - 60 * minutes, 2)
   }
 
-  /** `+02`, `+05:30`, or with seconds, as before there was standard time. */
+  /** Writes `+02` or `+05:30`, and adds seconds for offsets from before standard time. */
   #offset(seconds: number): void {
     const out = this.#out
     out.bytes[out.at++] = seconds < 0 ? MINUS : PLUS
@@ -70,7 +70,7 @@ export class TemporalWriter {
     if (seconds % 3_600 === 0) out.at -= 3
   }
 
-  /** Without its era. */
+  /** Writes the day without its era. */
   #day(days: number): void {
     if (days !== this.#lastDay) {
       const { text, isBeforeChrist } = dayText(days)

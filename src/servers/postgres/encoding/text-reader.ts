@@ -5,7 +5,7 @@ import { intervalText, parseInterval } from './interval.ts'
 import type { TypeName } from './types.ts'
 import type { ZoneOffsets } from './zone-offsets.ts'
 
-/** Names in messages, where they differ. */
+/** Type names in error messages, where they differ from the internal ones. */
 const SHOWN: Readonly<Partial<Record<TypeName, string>>> = {
   bool: 'boolean',
   int2: 'smallint',
@@ -73,7 +73,7 @@ export function readText(name: TypeName, text: string, zone: ZoneOffsets): Plain
   }
 }
 
-/** DuckDB reads a plus sign as no part of a number. */
+/** Removes plus signs, which DuckDB does not accept in an interval. */
 function engineInterval(text: string): string {
   return text.replaceAll('+', '')
 }
@@ -92,7 +92,7 @@ function outOfRange(name: TypeName, text: string): SessionError {
 
 function readInteger(name: TypeName, text: string): number | bigint {
   if (!/^[+-]?\d+$/.test(text)) throw wrongSyntax(name, text)
-  // More digits take ever longer to read, and are out of range anyway.
+  // Refuse long numbers before parsing: they are slow to parse, and out of range anyway.
   if (text.replace(/^[+-]?0*/, '').length > 19) throw outOfRange(name, text)
   const value = BigInt(text.replace('+', ''))
   const bits = INTEGER_BITS[name]
@@ -118,14 +118,14 @@ function readReal(name: TypeName, text: string): number {
 function readNumericText(text: string): string {
   if (/^(?:nan|[+-]?inf(?:inity)?)$/i.test(text)) return String(readReal('numeric', text))
   if (!NUMBER.test(text)) throw wrongSyntax('numeric', text)
-  // An exponent may stand for any number of zeros.
+  // Do not expand an exponent, which may stand for any number of zeros.
   if (/e/i.test(text)) return text
   const [whole = '', fraction = ''] = text.replace(/^[+-]/, '').split('.')
   const digits = whole.replace(/^0+(?=\d)/, '') || '0'
   return `${text.startsWith('-') ? '-' : ''}${digits}${fraction === '' ? '' : `.${fraction}`}`
 }
 
-/** `\x` and hexadecimal digits, or the older form with octal escapes. */
+/** Reads bytea: `\x` and hexadecimal digits, or the older form with octal escapes. */
 function readBytes(text: string): Uint8Array {
   if (text.startsWith('\\x')) {
     const digits = text.slice(2).replaceAll(/\s/g, '')
@@ -148,7 +148,7 @@ function readBytes(text: string): Uint8Array {
 const MOMENT =
   /^(?:(\d{4,6})-(\d\d?)-(\d\d?))?(?:[T ]?(\d\d?):(\d\d)(?::(\d\d)(?:\.(\d+))?)?)?\s*(Z|UTC|[+-]\d\d?(?::?\d\d(?::\d\d)?)?)?( BC)?$/i
 
-/** Dates, times and timestamps: `2024-06-01 10:00:00.5+02`, with `BC` behind years before 1. */
+/** Reads a date, time or timestamp: `2024-06-01 10:00:00.5+02`, with `BC` for years before 1. */
 function readMoment(name: TypeName, text: string, zone: ZoneOffsets): string {
   const hasDay = !name.startsWith('time') || name.startsWith('timestamp')
   if (hasDay && /^[+-]?infinity$/i.test(text)) return text.toLowerCase().replace('+', '')
@@ -178,18 +178,18 @@ function expandedYear(year: string): string {
   return `${number < 0 ? '-' : '+'}${String(Math.abs(number)).padStart(6, '0')}`
 }
 
-/** `+2`, `+0230` and `+02:30` as `+02:00` and `+02:30`. */
+/** Normalizes an offset: `+2` becomes `+02`, and `+0230` becomes `+02:30`. */
 function isoOffset(text: string): string {
   const digits = text.slice(1).replaceAll(':', '')
   const even = digits.length % 2 === 0 ? digits : `0${digits}`
   return text.slice(0, 1) + (even.match(/../g) ?? []).join(':')
 }
 
-/** The offset of the session's zone at a local time. */
+/** Returns the offset of the session's zone at a local time. */
 function sessionOffset(date: string, clock: string, zone: ZoneOffsets): string {
   const ms = Date.parse(`${date === '' ? '2000-01-01' : date}T${clock.slice(0, 8)}Z`)
   const local = Number.isNaN(ms) ? 0 : ms / 1_000
-  // The offset at the instant itself decides, which is an offset away.
+  // Offsets are looked up by UTC, so estimate the instant with a first lookup.
   const offset = zone.at(local - zone.at(local))
   const size = Math.abs(offset)
   const parts = [size / 3_600, (size / 60) % 60, size % 60].map((part) =>

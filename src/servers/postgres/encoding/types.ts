@@ -27,7 +27,7 @@ export const TYPE_IDS = {
 } as const
 export type TypeName = keyof typeof TYPE_IDS
 
-/** The arrays of these types. */
+/** Object ids of the array of each type. */
 const ARRAY_IDS: Readonly<Record<TypeName, number>> = {
   bool: 1000,
   bytea: 1001,
@@ -73,7 +73,7 @@ const FIXED_BYTES: Readonly<Partial<Record<TypeName, number>>> = {
 
 export interface ValueType {
   readonly name: TypeName
-  /** An array, of any number of dimensions. */
+  /** Whether the type is an array, of any number of dimensions. */
   readonly isArray: boolean
   readonly typeId: number
   /** -1 for types of varying length. */
@@ -89,7 +89,7 @@ const names = new Map<number, { readonly name: TypeName; readonly isArray: boole
   ]),
 )
 
-/** The type with this id; null for one that engines have no values of. */
+/** Returns the type with this id; null for a type that no engine has. */
 export function typeOfId(
   typeId: number,
 ): { readonly name: TypeName; readonly isArray: boolean } | null {
@@ -162,8 +162,8 @@ function integerType(bits: number, isSigned: boolean): TypeName {
 }
 
 /**
- * A list of lists has varying lengths, which arrays of PostgreSQL cannot have, and an item of JSON
- * may be a list itself: both are JSON as a whole.
+ * Returns the type of a list. A list of lists or of JSON becomes JSON as a whole: its items may be
+ * lists of varying lengths, which PostgreSQL's arrays cannot have.
  */
 function arrayType(item: ColumnField): ValueType {
   const { name, isArray } = typeOfField(item)

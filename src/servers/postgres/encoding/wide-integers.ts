@@ -5,7 +5,7 @@ const HIGH_MAX = 2 ** 20
 const WORD = 2 ** 32
 
 export interface WideIntegers {
-  /** NaN for one that no number holds exactly. `at` counts 64-bit words. */
+  /** Returns NaN if the value may not be exact as a number. `at` counts 64-bit words. */
   number(at: number): number
   exact(at: number): bigint
 }

@@ -1,7 +1,7 @@
 /** How far a time zone is ahead of UTC, for timestamps of a session. */
 
 const SECONDS_PER_DAY = 86_400
-/** Days whose offsets are kept. */
+/** Limit for the days whose offset is cached. */
 const DAYS_KEPT_MAX = 10_000
 /** The range of JavaScript's dates. The offsets at its ends hold beyond them. */
 const MS_MAX = 8.64e15
@@ -9,10 +9,10 @@ const MS_MAX = 8.64e15
 export class ZoneOffsets {
   readonly #format: Intl.DateTimeFormat | null
   readonly #fixedSeconds: number
-  /** By day, where one offset holds from its start to its end; NaN for the few others. */
+  /** Cached offsets by day; NaN for a day on which the offset changes. */
   readonly #days = new Map<number, number>()
 
-  /** `timeZone` as the setting TimeZone has it: a name, or `<+02>-02` for an offset. */
+  /** `timeZone` is a value of the TimeZone setting: a name, or an offset such as `<+02>-02`. */
   constructor(timeZone: string) {
     const [, offset] = /^<([+-]\d\d(?::\d\d)?)>/.exec(timeZone) ?? []
     const isFixed = offset !== undefined || /^(?:Etc\/)?UTC$/i.test(timeZone)
@@ -22,7 +22,7 @@ export class ZoneOffsets {
       : new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' })
   }
 
-  /** Seconds to add to UTC. `seconds` since 1970. */
+  /** Returns the seconds to add to UTC at an instant, given in seconds since 1970. */
   at(seconds: number): number {
     if (this.#format === null) return this.#fixedSeconds
     const day = Math.floor(seconds / SECONDS_PER_DAY)
@@ -44,7 +44,7 @@ export class ZoneOffsets {
   }
 }
 
-/** `+05:30`, `-00:43:08`, or nothing for UTC. */
+/** Parses an offset such as `+05:30` or `-00:43:08`. An empty text means UTC. */
 function offsetSeconds(text: string): number {
   const [hours = 0, minutes = 0, seconds = 0] = text.slice(1).split(':').map(Number)
   const size = hours * 3_600 + minutes * 60 + seconds

@@ -1,4 +1,4 @@
-/** Removes what a session has left on a server connection, before another node's session has it. */
+/** Resets a server connection, so that a session of another node finds no state on it. */
 import type {
   LinkReceiver,
   LinkState,
@@ -16,7 +16,7 @@ export function isFresh({ prepared, settings, mayHaveTraces }: LinkState): boole
 }
 
 /**
- * `listen`: sets who gets what the server sends meanwhile.
+ * Runs DISCARD ALL. `listen` sets the receiver of the server's messages meanwhile.
  * @throws Error if the connection cannot be used any more
  */
 export async function discardAll(
@@ -40,7 +40,7 @@ export async function discardAll(
   listen({
     handleData: (chunk) => {
       try {
-        // The reader keeps the beginning of a message, and the memory is the connection's.
+        // Copy the chunk: the reader buffers partial messages, and the connection reuses it.
         messages.push(Buffer.from(chunk), handler)
       } catch (error) {
         reject(error)

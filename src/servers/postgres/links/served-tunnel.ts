@@ -1,6 +1,6 @@
 /**
- * Lends connections of the local PostgreSQL server to sessions at one peer, one after the other. A
- * session finds a connection without traces of others, and leaves none.
+ * The serving end of a tunnel. Sessions at one peer borrow connections to the local PostgreSQL
+ * server through it, one at a time. Each connection is reset before and after such a session.
  */
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import type {
@@ -29,12 +29,12 @@ export interface ServedTunnelParts {
   /** Finds the engine, unless the peer may not use it. @throws MeshError */
   readonly engineFor: (take: TakeBody) => PostgresEngine
   readonly clock: Clock
-  /** The session has given its connection back, or lost it. */
+  /** Called when the session has returned its connection, or lost it. */
   readonly handleFree: () => void
   readonly handleClosed: () => void
 }
 
-/** Begins the message with which the server ends its answer. */
+/** The first bytes of ReadyForQuery, which ends the server's response. */
 const READY = Buffer.of(BackendMessage.ready, 0, 0, 0, 5)
 
 export class ServedTunnel implements TunnelHandler {
@@ -43,14 +43,14 @@ export class ServedTunnel implements TunnelHandler {
   readonly #reader = new TunnelReader()
   readonly #closed = new AbortController()
   #link: ServerLink | null = null
-  /** What the session at the peer has asked for, while it has the connection. */
+  /** The request of the peer's session, while that session has the connection. */
   #taken: TakeBody | null = null
-  /** Takes and releases, one after the other. */
+  /** Serializes takes and releases. */
   #work: Promise<void> = Promise.resolve()
-  /** Gets what the server sends while the session does not have the connection. */
+  /** Receives the server's messages while no session has the connection. */
   #ownReader: LinkReceiver | null = null
   #isQuiet = true
-  /** Somebody waits for the connection. */
+  /** Whether another session waits for the connection. */
   #isWanted = false
 
   constructor(stream: ByteStream, parts: ServedTunnelParts) {
@@ -82,9 +82,9 @@ export class ServedTunnel implements TunnelHandler {
     void this.#stream.close()
   }
 
-  /** The session's messages for the server. */
+  /** Passes the session's messages on to the server. */
   handleData(bytes: Buffer): void {
-    // After a loss, the session's messages are under way until it knows.
+    // Drop messages that the session sent before it learned of a loss.
     if (this.#taken === null) return
     this.#isQuiet = false
     if (this.#link?.write(bytes) === false) this.#stream.pause()

@@ -1,4 +1,4 @@
-/** Lends the local PostgreSQL servers to sessions at peers, as far as these may use them. */
+/** Lets sessions at peers borrow connections to the local PostgreSQL servers, if permitted. */
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import { type MeshError, notStarted, toMeshError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/clock.ts'
@@ -27,7 +27,7 @@ export class ServedTunnels {
     this.#parts = parts
   }
 
-  /** Connections that sessions at peers have. */
+  /** Number of connections that sessions at peers have borrowed. */
   get lent(): number {
     let lent = 0
     for (const tunnel of this.#open.keys()) if (tunnel.taken !== null) lent++
@@ -46,7 +46,7 @@ export class ServedTunnels {
     this.#open.set(tunnel, stream)
   }
 
-  /** Ends the sessions that would be refused by now, for example after a promotion. */
+  /** Ends the sessions that would now be refused, for example after a promotion. */
   recheck(): void {
     for (const [tunnel, stream] of this.#open) {
       if (tunnel.taken === null) continue
@@ -58,7 +58,7 @@ export class ServedTunnels {
     }
   }
 
-  /** Lets the transactions under way end, for at most this long. */
+  /** Waits up to `boundMs` for open transactions to end. */
   async drain(boundMs: number): Promise<void> {
     this.#isDraining = true
     if (this.lent === 0) return
@@ -83,7 +83,7 @@ export class ServedTunnels {
     const engine = engines.get(database)
     if (engine?.kind !== 'postgres')
       throw notStarted('ERR_NOT_SERVING', `${selfName} has no PostgreSQL server for ${database}`)
-    // Only a standby keeps a session from writing, whatever that says that it wants.
+    // A session on a primary can write whatever access it asked for, so it needs the permission.
     if (engine.role === 'primary') permissions.check('writes', sender)
     const refusal = refusalOf(access)
     if (refusal !== null) throw refusal

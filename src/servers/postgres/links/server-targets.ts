@@ -15,7 +15,7 @@ import type { Tunnels } from './tunnels.ts'
 
 export interface TakeRequest {
   readonly database: string
-  /** `write`: the transaction may write. */
+  /** `write` means that the transaction may write. */
   readonly access: Access
   readonly hints: Partial<RouteHints>
   readonly receiver: LinkReceiver
@@ -57,7 +57,7 @@ export class ServerTargets {
     return this.#deps.placement.isSplit(database, hints)
   }
 
-  /** @throws MeshError as the begin of a transaction */
+  /** @throws MeshError for the same reasons as the start of a transaction */
   async take(
     asked: TakeRequest,
   ): Promise<{ readonly link: ServerLink; readonly route: RouteReport }> {

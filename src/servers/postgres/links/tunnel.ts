@@ -34,7 +34,7 @@ import {
 const PARKED_MS = 1_000
 /** After this time a session's next transaction is placed anew, so that it follows the load. */
 const PLACED_MS = 5_000
-/** Sessions here pass a connection on for this long while others wait for it at the peer. */
+/** Local sessions pass a connection among themselves at most this long while the peer wants it. */
 const TURN_MS = 50
 
 export class Tunnel implements TunnelHandler, Asking {
@@ -47,13 +47,13 @@ export class Tunnel implements TunnelHandler, Asking {
   #isAsking = false
   #request: WaitingSession | null = null
   use = ''
-  /** When the peer lent the connection. */
+  /** When the connection was borrowed from the peer. */
   #lentMs = 0
   #link: TunnelLink | null = null
   #isClosed = false
   #sessions = 0
 
-  /** `handleIdle`: the stream is free for another session, or closed. */
+  /** `handleIdle` is called when the stream is free for another session, or closed. */
   constructor(
     stream: ByteStream,
     { clock, others }: { readonly clock: Clock; readonly others: WaitingSessions<Tunnel> },
@@ -78,7 +78,7 @@ export class Tunnel implements TunnelHandler, Asking {
     return this.#isClosed
   }
 
-  /** @throws MeshError as the peer's engine; ERR_PEER_UNREACHABLE */
+  /** @throws MeshError ERR_PEER_UNREACHABLE, or the error of the peer's engine */
   async take(
     body: Omit<TakeBody, 'id'>,
     receiver: LinkReceiver,
@@ -114,7 +114,7 @@ export class Tunnel implements TunnelHandler, Asking {
   }
 
   handleData(bytes: Buffer): void {
-    // What still comes after a release belongs to nobody.
+    // Data that arrives after a release is dropped.
     this.#link?.receiver.handleData(bytes)
   }
 
@@ -156,7 +156,7 @@ export class Tunnel implements TunnelHandler, Asking {
     answer.resolve(link)
   }
 
-  /** The session may be without its connection for now. */
+  /** Passes an idle session's connection to a waiting local session, or returns it to the peer. */
   #giveBack(link: TunnelLink): void {
     const isTurnOver = link.isWanted && this.#clock.nowMs() - this.#lentMs > TURN_MS
     const next = isTurnOver || link.isCancelled ? null : this.#others.next(this.use)
@@ -210,7 +210,7 @@ interface TunnelLinkParts {
   readonly state: LinkState
   readonly stream: ByteStream
   readonly clock: Clock
-  /** Others wait for the connection at the peer. */
+  /** Whether other sessions wait for the connection at the peer. */
   readonly isWanted: boolean
   readonly release: (isClean: boolean) => void
   readonly giveBack: () => void
@@ -224,7 +224,7 @@ class TunnelLink implements ServerLink {
   readonly receiver: LinkReceiver
   #isOver = false
   isWanted: boolean
-  /** A request to stop what runs may be under way, and would meet the next session. */
+  /** A cancel request may be in flight, so the connection must not pass to another session. */
   isCancelled = false
   readonly #takenMs: number
   /** Gives the connection back when the session does not return in time. */

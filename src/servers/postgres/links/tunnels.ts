@@ -1,4 +1,4 @@
-/** Streams to the PostgreSQL servers of peers. Those that no session needs wait for the next. */
+/** Streams to the PostgreSQL servers of peers. Idle streams are pooled for the next session. */
 import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
 import type { Clock, Timer } from '../../../base/clock.ts'
@@ -7,7 +7,7 @@ import { type TakeBody, TUNNEL_PROTOCOL } from '../wire/tunnel-frames.ts'
 import { Tunnel } from './tunnel.ts'
 import { useOf, WaitingSessions } from './waiting-sessions.ts'
 
-/** Sessions of one node that use the servers of one peer at a time. */
+/** Limit for the sessions of one node that use the servers of one peer at a time. */
 export const TUNNELS_MAX = 100
 const IDLE_MS = 60_000
 
@@ -19,10 +19,10 @@ export interface TunnelsParts {
 
 interface Peer {
   readonly open: Set<Tunnel>
-  /** The one that was used last is at the end. */
+  /** Idle tunnels, the most recently used last. */
   readonly idle: Tunnel[]
   readonly waiting: WaitingSessions<Tunnel>
-  /** Streams that are being opened. */
+  /** Number of streams that are being opened. */
   opening: number
   /** Resolves when the peer has shown that it knows the protocol. */
   speaks: Promise<void> | null
@@ -39,8 +39,8 @@ export class Tunnels {
   }
 
   /**
-   * @throws MeshError ERR_NOT_SERVING, ERR_PEER_UNREACHABLE, ERR_OVERLOADED, and as the peer's
-   * engine
+   * @throws MeshError ERR_NOT_SERVING, ERR_PEER_UNREACHABLE, ERR_OVERLOADED, or the error of the
+   * peer's engine
    */
   async take(
     peerId: string,
@@ -111,8 +111,8 @@ export class Tunnels {
   }
 
   /**
-   * Opens an ordinary stream first: a node without the protocol refuses a direct one like any that
-   * fails, after which queries would do without direct streams for a while.
+   * Checks for the protocol on an ordinary stream. If a direct stream were refused, that would
+   * count as a failure, and queries would avoid direct streams for a while.
    */
   async #checkProtocol(peerId: string): Promise<void> {
     const { streams, nameOf } = this.#parts

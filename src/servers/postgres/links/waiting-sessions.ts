@@ -1,6 +1,6 @@
 /**
- * Sessions of this node that wait for a connection at one peer. One that another session here has
- * just used is passed on to them, which saves the way to the peer and the reset there.
+ * Sessions of this node that wait for a connection at one peer. They can take over a connection
+ * that another local session has just used, which saves a round trip and a reset at the peer.
  */
 import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
 import type { TakeBody } from '../wire/tunnel-frames.ts'
@@ -12,9 +12,9 @@ export interface WaitingSession {
 
 /** A stream on which the peer was asked for a connection. */
 export interface Asking {
-  /** What the connection is for. */
+  /** The access and database that the connection is for. */
   readonly use: string
-  /** Takes the session away. The peer's answer is then for the next one that needs it. */
+  /** Detaches the waiting session. The peer's response then goes to the next one that needs it. */
   leave(): WaitingSession | null
 }
 
@@ -23,9 +23,9 @@ export function useOf({ access, database }: Omit<TakeBody, 'id'>): string {
 }
 
 export class WaitingSessions<Stream extends Asking> {
-  /** The one that has waited longest is first. */
+  /** Streams with a waiting session, the longest waiting first. */
   readonly #waiting = new Set<Stream>()
-  /** Their sessions have got other connections. */
+  /** Streams whose request is still open, but whose session got another connection. */
   readonly #left = new Set<Stream>()
 
   add(stream: Stream): void {
@@ -53,7 +53,7 @@ export class WaitingSessions<Stream extends Asking> {
     return null
   }
 
-  /** Returns a stream on which the peer has been asked already. */
+  /** Returns a stream with an open request for this use and no session. */
   takeLeft(use: string): Stream | undefined {
     for (const stream of this.#left) {
       if (stream.use !== use) continue

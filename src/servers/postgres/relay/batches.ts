@@ -1,15 +1,15 @@
 /**
- * Counts batches: messages up to one that the server answers with ReadyForQuery. Between those of
- * the client are batches of the relay's own, whose answers the client does not see.
+ * Counts batches. A batch is the messages up to one that the server answers with ReadyForQuery. The
+ * relay inserts its own batches between the client's, and hides their responses.
  */
 import type { ReportFields } from '../wire/server-messages.ts'
 import type { LostBatches } from './refusals.ts'
 
 export interface OwnBatch {
   readonly batch: number
-  /** The client's messages wait for its end. */
+  /** Whether the client's messages must wait until this batch ends. */
   readonly isAwaited: boolean
-  /** The last value that it returned. */
+  /** The last value that the batch returned. */
   value: string | null
   error: ReportFields | null
   readonly finish: (batch: OwnBatch) => void
@@ -21,11 +21,11 @@ export class Batches {
   /** The latest batch that is a simple query. */
   #query = -1
   #own: OwnBatch[] = []
-  /** The batch of the relay's own that the server answers; null while it answers the client. */
+  /** The relay's own batch that the server is answering; null while it answers the client. */
   hidden: OwnBatch | null = null
-  /** The client has begun a batch. */
+  /** Whether the client has begun a batch and not ended it. */
   isOpen = false
-  /** The server takes data of COPY, and ignores Sync. */
+  /** Whether the server is receiving COPY data, during which it ignores Sync. */
   isCopying = false
 
   /** Number of the batch that the next message belongs to. */
@@ -33,12 +33,12 @@ export class Batches {
     return this.#sent
   }
 
-  /** Batches that the server has answered. */
+  /** Number of batches that the server has answered. */
   get ended(): number {
     return this.#ended
   }
 
-  /** Whether the server has done everything, and waits for the client. */
+  /** Whether the server has answered everything and waits for the client. */
   get isQuiet(): boolean {
     return this.#sent === this.#ended && !this.isOpen
   }
@@ -57,7 +57,7 @@ export class Batches {
     this.#query = this.#sent++
   }
 
-  /** Begins and ends a batch of the relay's own before the client's present one. */
+  /** Inserts a whole batch of the relay's own before the client's current one. */
   addOwn(isAwaited: boolean, finish: OwnBatch['finish']): void {
     this.#own.push({ batch: this.#sent++, isAwaited, value: null, error: null, finish })
     this.#findHidden()
@@ -71,7 +71,7 @@ export class Batches {
   handleCopyIn(): void {
     this.isCopying = true
     if (this.#query === this.#ended) return
-    // The server ignores the Sync that has followed already.
+    // The server ignores the Sync that the client has already sent.
     this.#sent = this.#ended
     this.isOpen = true
   }
@@ -89,7 +89,7 @@ export class Batches {
     return batch
   }
 
-  /** Returns what the client waits for on a connection that has ended. */
+  /** Resets after a lost connection. Returns the batches that the client still waits for. */
   handleLost(): LostBatches {
     const { isOpen, isCopying } = this
     const ended = this.#sent - this.#ended - this.#own.length

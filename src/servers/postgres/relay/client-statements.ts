@@ -1,12 +1,11 @@
 /**
- * The prepared statements of one client, which follow it from connection to connection. They have
- * the client's own names on the server too.
+ * The prepared statements of one client, which follow it from connection to connection. They keep
+ * the client's names on the server.
  *
- * A name is *alike* when the server has under it what the client would have on a connection of its
- * own. Before a message uses a name that is not, the server is given the client's statement, or is
- * made to forget another client's. From then on messages pass as they are, and the server's answers
- * are right whatever they are. The acknowledgements tell which statements to take along to the next
- * connection.
+ * A name is *synced* when the server has the same statement under it as a dedicated connection
+ * would. Before a message uses a name that is not synced, the relay prepares the client's statement
+ * or closes another client's. From then on messages pass unchanged, and so do the server's
+ * responses. Its acknowledgements show which statements to carry to the next connection.
  */
 import { marksOf, type TextMarks } from './statement-text.ts'
 import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
@@ -22,26 +21,26 @@ export interface Statement {
 /** A message whose effect counts once the server has acknowledged it. */
 interface Awaited {
   batch: number
-  /** Null for a portal. */
+  /** Name of the statement; null for a portal. */
   readonly name: string | null
-  /** Null: the name is closed. */
+  /** The statement to prepare; null if the message closes the name. */
   readonly statement: Statement | null
-  /** Added for the client, which gets no answer to it. */
+  /** Whether the relay added the message, so that the client must not see its response. */
   readonly isOurs: boolean
-  /** The name was not alike before. */
+  /** Whether the name was out of sync before the message. */
   readonly wasOther: boolean
 }
 
-/** Statements of one session beyond this size are not kept, so that it stays where it is. */
+/** Size limit of a session's saved statements. Beyond it the session is pinned instead. */
 const KEPT_BYTES_MAX = 8 << 20
 const NO_BYTES = Buffer.alloc(0)
 
 export class ClientStatements {
-  /** What the server has acknowledged to the client, on any connection. */
+  /** Statements that a server has acknowledged to the client, on any connection. */
   readonly #known = new Map<string, Statement>()
-  /** Names that are alike, with the last statement that was sent under each. */
+  /** Synced names, with the last statement that was sent under each. */
   readonly #alike = new Map<string, Statement | null>()
-  /** Parse messages on the present connection by name; null where that is unknown. */
+  /** Parse messages on the current connection by name; null where the statement is unknown. */
   #prepared = new Map<string, Buffer | null>()
   #awaited: Awaited[] = []
   #keptBytes = 0
@@ -58,7 +57,7 @@ export class ClientStatements {
     this.#awaited = []
   }
 
-  /** Returns the statement under a name; undefined if the name is not alike yet. */
+  /** Returns the statement under a name; undefined if the name is not synced yet. */
   alike(name: string): Statement | null | undefined {
     return this.#alike.get(name)
   }
@@ -67,7 +66,7 @@ export class ClientStatements {
     return this.#alike.get(name) ?? this.#known.get(name)
   }
 
-  /** Makes a name alike. Returns the messages for it, often none. */
+  /** Syncs a name. Returns the messages that this takes, often none. */
   provide(name: string): Buffer[] {
     const wanted = this.#known.get(name)
     const present = this.#prepared.get(name)
@@ -84,13 +83,13 @@ export class ClientStatements {
       : [closeMessage(name), wanted.message]
   }
 
-  /** The server has refused what `provide` returned. */
+  /** Records that the server refused the messages from `provide`. */
   handleRefused(name: string): void {
     this.#alike.delete(name)
     this.#prepared.set(name, null)
   }
 
-  /** Notes messages of `provide` that share the client's batch. */
+  /** Records messages from `provide` that share the client's batch. */
   awaitOwn(name: string, count: number, batch: number): void {
     const statement = this.#alike.get(name) ?? null
     for (let message = 0; message < count; message++)
@@ -129,12 +128,12 @@ export class ClientStatements {
     this.#alike.delete('')
   }
 
-  /** A batch of the session's own comes before the client's present one. */
+  /** Renumbers awaited messages after the relay inserted a batch before the client's. */
   handleInserted(batch: number): void {
     for (const awaited of this.#awaited) if (awaited.batch >= batch) awaited.batch++
   }
 
-  /** The server has done a Parse or Close. Returns whether the client waits for the answer. */
+  /** Handles ParseComplete or CloseComplete. Returns whether the client waits for it. */
   handleAcknowledged(): boolean {
     const awaited = this.#awaited.shift()
     if (awaited === undefined || awaited.name === null) return true
@@ -168,14 +167,14 @@ export class ClientStatements {
     this.#alike.clear()
   }
 
-  /** The client has deallocated all statements, also those on other connections. */
+  /** Handles DEALLOCATE ALL, which also covers the statements on other connections. */
   handleAllRemoved(): void {
     for (const map of [this.#known, this.#prepared, this.#alike])
       for (const name of map.keys()) if (name !== '') map.delete(name)
     this.#keptBytes = 0
   }
 
-  /** Removes what an SQL command has deallocated. `left`: names that the server has. */
+  /** Removes what an SQL command has deallocated. `left` lists the names that the server has. */
   reconcile(left: readonly string[]): void {
     const present = new Set(left)
     for (const name of this.#alike.keys()) if (name !== '' && !present.has(name)) this.#remove(name)

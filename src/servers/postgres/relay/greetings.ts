@@ -1,15 +1,15 @@
 /**
- * Remembers what a server reported at clients' logins. While all its connections are in use, others
- * enter with that, and need a connection only for their first statement.
+ * Caches the settings that a server reported at login. While all its connections are in use,
+ * clients log in with the cached settings, and need a connection only for their first statement.
  */
 import type { SessionNeeds } from '../session.ts'
 import { startSettingsOf } from './start-settings.ts'
 import type { StatementAccess } from './statement-access.ts'
 import type { ToldSettings } from './reported-settings.ts'
 
-/** A login waits this long for a connection if it can do without. */
+/** A login that could use cached settings waits this long for a connection. */
 const LOGIN_WAIT_MS = 250
-/** Logins with other settings that are remembered for a database. The oldest is forgotten. */
+/** Limit for the cached logins of a database; the oldest is dropped first. */
 const LOGINS_MAX = 100
 /** Settings that every client needs to know, as most servers have them. */
 const DEFAULTS: ReadonlyMap<string, string> = new Map([
@@ -22,12 +22,12 @@ type Settings = ReadonlyMap<string, string>
 
 interface Greeting {
   readonly isReadOnly: boolean
-  /** Those of the client's startup packet. */
+  /** Settings of the client's startup packet. */
   readonly settings: Settings
   readonly reported: Settings
 }
 
-/** By the object that all sessions of a database share. */
+/** Cached greetings, keyed by an object that all sessions of a database share. */
 const greetings = new WeakMap<StatementAccess, Map<string, Greeting>>()
 
 export interface LoginSteps {
@@ -38,7 +38,10 @@ export interface LoginSteps {
   readonly giveUp: () => void
 }
 
-/** Returns the settings that the client is told. @throws MeshError as `connect` */
+/**
+ * Returns the settings to report to the client.
+ * @throws MeshError when `connect` fails
+ */
 export async function greet(
   { login, rights }: Pick<SessionNeeds, 'login' | 'rights'>,
   statements: StatementAccess,
@@ -74,8 +77,8 @@ export async function greet(
 }
 
 /**
- * Replaces what another client has set for itself. The first connection corrects what the server
- * writes in another way.
+ * Guesses a client's settings from another client's, without the values that the other one set. The
+ * first connection corrects any value that the server spells differently.
  */
 function guess(other: Greeting | undefined, settings: Settings): Settings | null {
   if (other === undefined) return null

@@ -5,24 +5,24 @@ import type { Access } from '../../../engines/engine.ts'
 import { StatementAccess } from './statement-access.ts'
 
 export interface LinkRequest {
-  /** `write`: the transaction may write, so that it needs the primary. */
+  /** `write` means that the transaction may write, and so needs the primary. */
   readonly access: Access
   readonly receiver: LinkReceiver
   readonly signal: AbortSignal
 }
 
 export interface LinkSource {
-  /** Whether reads and writes need different servers. Otherwise nobody classifies statements. */
+  /** Whether reads and writes need different servers. If not, statements are not classified. */
   isSplit(): boolean
   /** @throws MeshError */
   take(request: LinkRequest): Promise<ServerLink>
-  /** One for all sessions of the database. */
+  /** Classifies statements. All sessions of the database share it. */
   readonly statements: StatementAccess
 }
 
 const sources = new WeakMap<PostgresEngine, LinkSource>()
 
-/** The server of the local node. */
+/** Returns the source of connections to the local node's server. */
 export function localLinks(engine: PostgresEngine): LinkSource {
   const known = sources.get(engine)
   if (known !== undefined) return known

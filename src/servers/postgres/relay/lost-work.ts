@@ -3,21 +3,22 @@ import type { ReportFields } from '../wire/server-messages.ts'
 import { isAmbiguous, splitStatements, type StatementAccess, stepOf } from './statement-access.ts'
 
 /**
- * `rerun`: nothing was kept and the client has no answer, so that another server can do it.
- * `undone`: nothing was kept. `unknown`: a write may have happened.
+ * - `rerun`: nothing was committed and the client has no response, so another server can run it.
+ * - `undone`: nothing was committed.
+ * - `unknown`: a write may have happened.
  */
 export type Fate = 'rerun' | 'undone' | 'unknown'
 
 export interface LostWork {
-  /** SQL of the statements that have not ended, in their order; null if it is not known. */
+  /** SQL of the unfinished statements, in order; null if it is not known. */
   readonly statements: readonly string[] | null
-  /** A transaction had begun before them. */
+  /** Whether a transaction was open before these statements. */
   readonly isInTransaction: boolean
-  /** The client has received part of the answer. */
+  /** Whether the client has received part of the response. */
   readonly isAnswered: boolean
 }
 
-/** Whether the statements end a transaction that is over already. */
+/** Whether the statements begin with a rollback, which is safe for a lost transaction. */
 export function isRollback(statements: readonly string[]): boolean {
   return statements[0] !== undefined && stepOf(statements[0]) === 'rollback'
 }

@@ -9,11 +9,11 @@ import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/m
 const NO_BYTES = Buffer.alloc(0)
 
 export interface LostBatches {
-  /** Batches that the client has ended, and whose end it has not been told. */
+  /** Complete batches for which the client has not received ReadyForQuery. */
   readonly ended: number
-  /** The client has begun another one. */
+  /** Whether the client has begun another batch. */
   readonly isOpen: boolean
-  /** The client is sending data of COPY, and does not know yet that nobody takes them. */
+  /** Whether the client is still sending COPY data that no server receives. */
   readonly isCopying: boolean
 }
 
@@ -36,7 +36,7 @@ export class Refusals {
     return reply.take()
   }
 
-  /** Answers all of the messages. */
+  /** Answers all messages with the error. */
   refuse(messages: Buffer, report: ReportFields): Buffer {
     const reply = new ServerMessages()
     for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
@@ -54,7 +54,7 @@ export class Refusals {
     return reply.take()
   }
 
-  /** Takes the rest of a refused batch off the messages. */
+  /** Skips the rest of a refused batch. Returns its response and the remaining messages. */
   skip(messages: Buffer): { readonly answer: Buffer; readonly rest: Buffer } {
     for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
       const type = messages[at] as number

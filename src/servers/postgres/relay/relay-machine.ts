@@ -27,7 +27,7 @@ import {
 } from '../../../engines/postgres/wire/message-splitter.ts'
 import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
 
-/** Follows Describe and Close where they mean a statement. */
+/** The byte in Describe and Close that selects a statement rather than a portal. */
 const OF_STATEMENT = 0x53
 /** States of a transaction in ReadyForQuery. */
 const IDLE = 0x49
@@ -49,7 +49,7 @@ const INSPECTED: ReadonlySet<number> = new Set([
   BackendMessage.parameterStatus,
   BackendMessage.ready,
 ])
-/** Larger messages pass in pieces too: users can raise errors and notices of any size. */
+/** Size limit of inspected messages, since users can raise errors and notices of any size. */
 const INSPECTED_BYTES_MAX = 64 << 10
 
 export class RelayMachine {
@@ -60,7 +60,10 @@ export class RelayMachine {
   readonly refusals = new Refusals()
   readonly #splitter = new MessageSplitter({ isMemoryReused: true })
   #link: LinkState | null = null
-  /** Messages to insert before the client's batch, which begins at `batchStart`; -1: earlier. */
+  /**
+   * Messages to insert before the client's batch, which begins at `#batchStart`. That offset is -1
+   * if the batch began in an earlier chunk.
+   */
   readonly #added: Buffer[] = []
   #batchStart = -1
   #transaction = IDLE
@@ -69,18 +72,18 @@ export class RelayMachine {
   #setUpError: ReportFields | null = null
   #isTerminated = false
 
-  /** `startSettings`: those of the client's startup packet. */
+  /** `startSettings` are the settings of the client's startup packet. */
   constructor(startSettings: ReadonlyMap<string, string> = new Map(), runs = new StatementRuns()) {
     this.#runs = runs
     this.#tracker = new SessionTracker(this.#statements, startSettings)
   }
 
-  /** Batches that the server has answered. */
+  /** Number of batches that the server has answered. */
   get endedBatches(): number {
     return this.#batches.ended
   }
 
-  /** Whether the server has done everything, and waits for the client. */
+  /** Whether the server has answered everything and waits for the client. */
   get isQuiet(): boolean {
     return this.#batches.isQuiet
   }
@@ -104,12 +107,12 @@ export class RelayMachine {
     return this.#transaction !== IDLE
   }
 
-  /** What keeps the session on its connection; null for nothing. */
+  /** The reason why the session is pinned to its connection; null if it is not. */
   get pin(): string | null {
     return this.#tracker.pin ?? (this.#statements.isFull ? 'its prepared statements' : null)
   }
 
-  /** The client has said that it leaves. */
+  /** Whether the client has sent Terminate. */
   get isTerminated(): boolean {
     return this.#isTerminated
   }
@@ -119,7 +122,7 @@ export class RelayMachine {
     return this.#setUpError
   }
 
-  /** The error with which the server has ended the connection; null if it did not say. */
+  /** The error with which the server ended the connection; null if it sent none. */
   get fatalError(): ReportFields | null {
     return this.#errors.fatal
   }
@@ -180,7 +183,7 @@ export class RelayMachine {
       const end = messageEnd(messages, at)
       this.#handleMessage(messages, at, end)
       if (this.#added.length > 0) {
-        // Before the whole batch, where an error in it cannot make the server skip them.
+        // Insert before the whole batch, so that an error in it cannot make the server skip them.
         const place = this.#batchStart < 0 ? at : this.#batchStart
         if (place > from) parts.push(messages.subarray(from, place))
         from = Math.max(from, place)
@@ -196,7 +199,7 @@ export class RelayMachine {
     const body = at + MESSAGE_HEAD_BYTES
     switch (messages[at]) {
       case FrontendMessage.sync:
-        // Ignored while the server takes data of COPY.
+        // The server ignores Sync while it receives COPY data.
         if (!this.#batches.isCopying) this.#endBatch()
         return
       case FrontendMessage.query:
@@ -283,7 +286,7 @@ export class RelayMachine {
     this.#runs.handleQuery(sql)
   }
 
-  /** Gives the server what the client has under the name. */
+  /** Syncs the server's statement under this name with the client's. */
   #provide(name: string): void {
     const messages = this.#statements.provide(name)
     if (messages.length === 0) return
@@ -302,8 +305,8 @@ export class RelayMachine {
   }
 
   /**
-   * Returns the server's bytes as the client needs them. They may lie in `received`.
-   * @throws Error on what is no message
+   * Returns the server's bytes as the client needs them. They may share memory with `received`.
+   * @throws Error on a malformed message
    */
   toClient(received: Buffer): Buffer {
     const splitter = this.#splitter
@@ -371,7 +374,7 @@ export class RelayMachine {
 
   #handleTag(chunk: Buffer, at: number): void {
     const body = at + MESSAGE_HEAD_BYTES
-    // SELECT, which is the usual one, leaves nothing that its tag would tell.
+    // Fast path for SELECT, the usual tag, which signals no change of the session.
     if (chunk[body] === LETTER_S && chunk[body + 2] === LETTER_L) {
       this.#runs.handleSelected(chunk, messageEnd(chunk, at) - 1)
       return
@@ -399,8 +402,8 @@ export class RelayMachine {
   }
 
   /**
-   * The connection has ended. Returns what the client still waits for; its statements and settings
-   * are kept for the next connection.
+   * Handles a lost connection, and returns what the client still waits for. Its statements and
+   * settings remain for the next connection.
    */
   handleLost(): LostBatches {
     this.#statements.handleLost()
@@ -410,7 +413,7 @@ export class RelayMachine {
     return this.#batches.handleLost()
   }
 
-  /** SQL of a statement that the client has prepared. */
+  /** Returns the SQL of a statement that the client has prepared. */
   textOf(name: string): string | undefined {
     return this.#statements.find(name)?.sql
   }

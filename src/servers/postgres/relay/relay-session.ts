@@ -26,7 +26,7 @@ import { type StatementObserver, StatementRuns } from './statement-runs.ts'
 const RECOVERY_MS = 10_000
 const RETRY_MS = 100
 const RERUNS_MAX = 2
-/** Stops what looks like a read and writes, such as a view with a function in it. */
+/** Makes the server refuse hidden writes, such as a view that calls a writing function. */
 const READ_ONLY = ['default_transaction_read_only', 'on'] as const
 
 export class RelaySession implements ClientSession, LinkReceiver {
@@ -42,9 +42,9 @@ export class RelaySession implements ClientSession, LinkReceiver {
   #isPinned = false
   /** Messages that cannot be sent yet. */
   readonly #waiting: Buffer[] = []
-  /** Somebody makes the link ready, so that it is not to be parked. */
+  /** True while the link is being prepared for messages, so it must not be parked. */
   #isPumping = false
-  /** Decides about work that a lost server has not finished. */
+  /** Settles once the work that a lost server left unfinished is dealt with. */
   #recovery: Promise<void> | null = null
   /** Called when the link is ready for the client's messages, or lost. */
   #wake: (() => void) | null = null
@@ -56,10 +56,10 @@ export class RelaySession implements ClientSession, LinkReceiver {
   /** When the server of the session failed; null once it has another. */
   #failedAtMs: number | null = null
   #reruns = 0
-  /** The client does not know yet that its transaction is lost. */
+  /** The error for a lost transaction that the client has not been sent yet. */
   #lostTransaction: ReportFields | null = null
 
-  /** `observer`: gets the client's statements when they end. */
+  /** `observer` receives the client's statements when they end. */
   constructor(needs: SessionNeeds, source: LinkSource, observer: StatementObserver | null = null) {
     this.#needs = needs
     this.#source = source
@@ -78,7 +78,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     )
   }
 
-  /** What the program calls itself. */
+  /** The client's `application_name`. */
   get application(): string {
     return this.#machine.told.application
   }
@@ -97,7 +97,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   receive(messages: Buffer): void {
-    // The memory belongs to the connection, and a lost server may have to be replaced.
+    // Copy the bytes: the connection reuses them, and they may be resent if the server is lost.
     const kept = Buffer.from(messages)
     if (this.#isParked) this.#unpark()
     const isReady = this.#link !== null && !this.#isPumping && this.#machine.isReady
@@ -126,7 +126,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   handleData(chunk: Buffer): void {
     const { endedBatches } = this.#machine
     const messages = this.#machine.toClient(chunk)
-    // A server that stops sends the beginning of an answer, too. Another one can give all of it.
+    // Drop the partial response of a server that is stopping: another one can send all of it.
     const isCutOff =
       this.#machine.fatalError !== null && this.#machine.endedBatches === endedBatches
     if (messages.length > 0 && !(isCutOff && !this.#sent.isAnswered)) {
@@ -136,7 +136,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (this.#machine.isQuiet) this.#settle()
   }
 
-  /** The server has done everything. */
+  /** Decides what comes next once the server has answered everything. */
   #settle(): void {
     const machine = this.#machine
     this.#sent.clear()
@@ -158,7 +158,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     }
   }
 
-  /** Whether something keeps the session on its connection. */
+  /** Pins or unpins the connection. Returns whether the session needs it pinned. */
   #isKept(): boolean {
     const { pin } = this.#machine
     if (pin === null) {
@@ -178,7 +178,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     return pin !== null
   }
 
-  /** Sends what waits, piece by piece. Meanwhile the client is not read. */
+  /** Sends the queued messages one chunk at a time, and pauses the client meanwhile. */
   async #pump(): Promise<void> {
     const { output } = this.#needs
     this.#isPumping = true
@@ -222,7 +222,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     return statementsIn(messages, (name) => this.#machine.textOf(name))
   }
 
-  /** Waits for the answers to the session's own questions: only then is it known to be idle. */
+  /** Waits for the relay's own queries to end: only then is the session known to be idle. */
   async #untilReady(): Promise<void> {
     while (this.#link !== null && !this.#machine.isReady) {
       await new Promise<void>((resolve) => {
@@ -254,7 +254,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (this.#hasBegun) this.#report()
   }
 
-  /** Tells the client which settings are others on its new connection. */
+  /** Reports to the client the settings that differ on its new connection. */
   #report(): void {
     const reports = this.#machine.told.takeReports()
     if (reports.length === 0) return
@@ -320,7 +320,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     }
   }
 
-  /** Runs reads again on another server, and tells the client of what is lost. */
+  /** Reruns reads on another server, or reports to the client what was lost. */
   async #recover(
     batches: LostBatches,
     lost: {

@@ -1,10 +1,10 @@
-/** Errors as the protocol has them: the server's own, and those of the mesh. */
+/** Errors in the protocol's form: the server's own, and those of the mesh. */
 import { MeshError } from '../../../base/errors.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
 import { reportFieldsAt } from '../../../engines/postgres/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES } from '../../../engines/postgres/wire/message-splitter.ts'
 
-/** The server stops, or has lost another process. Other errors concern the session itself. */
+/** SQLSTATEs of a server that stops or has lost a process. Other errors concern the session. */
 export const SHUTDOWN_CODES: ReadonlySet<string | undefined> = new Set([
   '57P01',
   '57P02',
@@ -34,7 +34,7 @@ export class ServerRefusal extends MeshError {
   }
 }
 
-/** SQLSTATE by the mesh's code; others are `connection_failure`. */
+/** SQLSTATEs by the mesh's error code; all others become `connection_failure`. */
 const SQLSTATES: Readonly<Record<string, string>> = {
   ERR_OVERLOADED: '53300',
   ERR_QUERY_CANCELLED: '57014',
@@ -43,7 +43,7 @@ const SQLSTATES: Readonly<Record<string, string>> = {
   ERR_FORBIDDEN: '42501',
 }
 
-/** The batch fails, and the session goes on. */
+/** Builds an error that fails the batch and leaves the session open. */
 export function reportOf(error: unknown): ReportFields {
   if (error instanceof ServerRefusal) return error.report
   if (!(error instanceof MeshError)) throw error
@@ -56,7 +56,7 @@ export function reportOf(error: unknown): ReportFields {
   }
 }
 
-/** The session ends. */
+/** Builds an error that ends the session. */
 export function fatal(sqlstate: string, message: string, hint?: string): ReportFields {
   return { S: 'FATAL', V: 'FATAL', C: sqlstate, M: message, H: hint }
 }

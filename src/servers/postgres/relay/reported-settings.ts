@@ -1,27 +1,27 @@
-/** Settings that a client knows of, beside those that its server connection has reported. */
+/** Tracks the settings that a client knows, and those that its server connection has reported. */
 export class ToldSettings {
   #told = new Map<string, string>()
   #reported = new Map<string, string>()
 
-  /** `reported`: those of the next connection, which stay up to date here. */
+  /** Switches to the settings of the next connection. This class keeps the map up to date. */
   attach(reported: Map<string, string>): void {
     this.#reported = reported
   }
 
-  /** The client has been told these, although no connection has reported them. */
+  /** Records settings that the client was sent although no connection has reported them. */
   assume(told: ReadonlyMap<string, string>): void {
     this.#told = new Map(told)
   }
 
-  /** `isHidden`: the server reports it for the relay, so that the client does not get it. */
+  /** Handles ParameterStatus. `isHidden` means that it answers the relay, not the client. */
   handle(name: string, value: string, isHidden: boolean): void {
     this.#reported.set(name, value)
     if (!isHidden) this.#told.set(name, value)
   }
 
   /**
-   * Returns the settings that the client has to be told: the server reports them for each
-   * connection by itself.
+   * Returns the settings that must be reported to the client, since the server reports them only
+   * per connection.
    */
   takeReports(): ReadonlyArray<readonly [name: string, value: string]> {
     const reported = this.#reported
@@ -30,7 +30,7 @@ export class ToldSettings {
     return changed
   }
 
-  /** What the program calls itself. */
+  /** The client's `application_name`. */
   get application(): string {
     return this.#told.get('application_name') ?? ''
   }

@@ -1,21 +1,21 @@
 /**
- * What a client has sent since its server last had nothing to do. Should the connection end, it
- * tells whether the messages may run again on another server.
+ * Records what a client has sent since its server was last quiet. If the connection is lost, the
+ * record decides whether the messages may run again on another server.
  */
 import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
 import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
 
-/** More is not kept, and so not sent again: usually it is data of COPY. */
+/** Size limit of the record. Larger input, usually COPY data, is never resent. */
 const KEPT_BYTES_MAX = 256 << 10
 
 export class SentMessages {
   #messages: Buffer[] = []
   #bytes = 0
-  /** The client has received part of the answer. */
+  /** Whether the client has received part of the response. */
   isAnswered = false
 
-  /** `messages`: stay as they are. */
+  /** Records messages without copying them; the caller must not change them. */
   add(messages: Buffer): void {
     this.#bytes += messages.length
     if (this.#bytes <= KEPT_BYTES_MAX) this.#messages.push(messages)
@@ -28,7 +28,7 @@ export class SentMessages {
     this.isAnswered = false
   }
 
-  /** Returns all of them; null when they were too many to keep. */
+  /** Returns the recorded messages; null if they exceeded the limit. */
   take(): Buffer | null {
     const taken = this.#bytes <= KEPT_BYTES_MAX ? Buffer.concat(this.#messages) : null
     this.clear()
@@ -36,7 +36,7 @@ export class SentMessages {
   }
 }
 
-/** `textOf`: SQL of a statement that the client has prepared before. */
+/** Returns the SQL that the messages run. `textOf` looks up statements prepared earlier. */
 export function statementsIn(
   messages: Buffer,
   textOf: (name: string) => string | undefined,

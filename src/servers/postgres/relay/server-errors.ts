@@ -12,14 +12,14 @@ export class ServerErrors {
   refusal: ReportFields | null = null
   #replacement: Buffer | null = null
 
-  /** Returns what takes the place of the message that does not pass. */
+  /** Returns the message to send in place of a suppressed one, or null. */
   takeReplacement(): Buffer | null {
     const replacement = this.#replacement
     this.#replacement = null
     return replacement
   }
 
-  /** An immediate shutdown is told by a warning. */
+  /** Whether a notice announces an immediate shutdown, which the server sends as a warning. */
   announcesEnd(chunk: Buffer, at: number): boolean {
     const report = readReport(chunk, at)
     if (!SHUTDOWN_CODES.has(report['C'])) return false
@@ -27,13 +27,13 @@ export class ServerErrors {
     return true
   }
 
-  /** Returns whether the error passes as it is. `isHidden`: it answers the relay itself. */
+  /** Returns whether the error passes unchanged. `isHidden` means that it answers the relay. */
   handle(report: ReportFields, isHidden: boolean): boolean {
-    // What the client is told depends on what becomes of its work.
+    // Hold back a fatal error: the client's error depends on what becomes of its work.
     if (isFatal(report)) this.fatal = report
     if (isHidden || this.fatal !== null) return false
     if (report['C'] !== UNKNOWN_STATEMENT || this.refusal === null) return true
-    // The client has prepared the statement, and the server had a reason to refuse it here.
+    // The client did prepare the statement, so report why this server refused it instead.
     this.#replacement = new ServerMessages().error(this.refusal).take()
     this.refusal = null
     return false

@@ -16,14 +16,14 @@ export interface SessionAccessDeps {
   readonly source: Pick<LinkSource, 'isSplit' | 'statements'>
   readonly rights: ClientRights | null
   readonly clock: Pick<Clock, 'nowMs'>
-  /** SQL that the messages run; a simple query may have several statements. */
+  /** Returns the SQL that the messages run; a simple query may have several statements. */
   readonly textsOf: (messages: Buffer) => readonly string[]
 }
 
 export class SessionAccess {
   readonly #deps: SessionAccessDeps
   readonly #isLimited: boolean
-  /** What the present connection is for. */
+  /** The access that the current connection was taken for. */
   #access: Access = 'read'
   #isWriting = false
   #wroteAtMs = -Infinity
@@ -34,8 +34,8 @@ export class SessionAccess {
   }
 
   /**
-   * Whether the messages fit the present connection, as far as that is known without waiting.
-   * `isIdle`: they begin a transaction.
+   * Whether the messages fit the current connection, as far as that is known without waiting.
+   * `isIdle` means that they begin a transaction.
    */
   fits(messages: Buffer, isIdle: boolean): boolean {
     if (this.#isLimited) return false
@@ -79,7 +79,7 @@ export class SessionAccess {
     return needed
   }
 
-  /** Returns whether the present connection is for something else. */
+  /** Records the access of the next messages. Returns whether it differs from the last one. */
   use(access: Access): boolean {
     const isOther = access !== this.#access
     this.#access = access

@@ -1,6 +1,6 @@
 /**
- * Asks a server what a session has left on its connection, and gives the same settings to another
- * one. Both are texts of simple queries.
+ * Simple queries that read the state a session has left on its connection, and that apply the same
+ * settings to another connection.
  */
 
 export interface SessionState {
@@ -8,11 +8,11 @@ export interface SessionState {
   readonly settings: ReadonlyMap<string, string>
   /** Prepared statements, except those of the command PREPARE. */
   readonly prepared: readonly string[]
-  /** What cannot move to another connection; null for nothing. */
+  /** State that cannot move to another connection; null if there is none. */
   readonly pin: string | null
 }
 
-/** In the order in which a session is told of them. */
+/** State that pins a session to its connection. The first match is reported. */
 const PINS = {
   'a temporary table': `EXISTS (SELECT FROM pg_catalog.pg_class WHERE relnamespace = pg_catalog.pg_my_temp_schema())`,
   LISTEN: `EXISTS (SELECT FROM pg_catalog.pg_listening_channels())`,
@@ -22,8 +22,9 @@ const PINS = {
 } as const
 
 /**
- * `settingNames`: settings of extensions and applications to look for, which `pg_settings` leaves
- * out. The answer is hexadecimal, so that it does not depend on the client's encoding.
+ * Returns the query for a session's state. `settingNames` lists settings of extensions and
+ * applications, which `pg_settings` leaves out. The result is hexadecimal, so that it does not
+ * depend on the client's encoding.
  */
 export function stateQuery(settingNames: Iterable<string>): string {
   const names = [...settingNames].map(quote).join()
@@ -40,7 +41,7 @@ UNION ALL SELECT 'role', pg_catalog.current_setting('role') WHERE pg_catalog.cur
 )::pg_catalog.text, 'UTF8'), 'hex')`
 }
 
-/** `value`: the one value of the answer. */
+/** Parses the single value that `stateQuery` returns. */
 export function readState(value: string): SessionState {
   const read = JSON.parse(Buffer.from(value, 'hex').toString()) as {
     readonly settings: Readonly<Record<string, string>> | null
@@ -57,7 +58,7 @@ export function readState(value: string): SessionState {
 /** Settings that need the rights of the login's own user, and so come last. */
 const LAST = ['session_authorization', 'role']
 
-/** Returns the same text for the same settings; an empty one for none. */
+/** Returns the query that applies the settings: equal for equal settings, empty for none. */
 export function settingsQuery(settings: ReadonlyMap<string, string>): string {
   const first = [...settings.keys()].filter((name) => !LAST.includes(name)).sort()
   return [...first, ...LAST.filter((name) => settings.has(name))]
@@ -68,7 +69,7 @@ export function settingsQuery(settings: ReadonlyMap<string, string>): string {
     .join('; ')
 }
 
-/** Gives settings their values again where nobody has set others. */
+/** Returns the query that restores the settings, except those that the session has set since. */
 export function restoreQuery(settings: ReadonlyMap<string, string>): string {
   const rows = [...settings].map(([name, value]) => `(${quote(name)}, ${quote(value)})`)
   return `SELECT pg_catalog.set_config(start.name, start.value, false) FROM (VALUES ${rows.join()}) AS start (name, value) WHERE pg_catalog.lower(start.name) NOT IN (SELECT pg_catalog.lower(name) FROM pg_catalog.pg_settings WHERE source = 'session') AND (pg_catalog.strpos(start.name, '.') = 0 OR COALESCE(pg_catalog.current_setting(start.name, true), '') = '')`

@@ -1,6 +1,6 @@
 /**
- * Knows what a session has set, so that it can move to another connection. A statement that may
- * have changed the state makes the relay ask the server for it, once the transaction has ended.
+ * Tracks what a session has set, so that it can move to another connection. After a statement that
+ * may have changed the state, the relay asks the server for it when the transaction ends.
  */
 import type { LinkState } from '../../../engines/postgres/links/server-link.ts'
 import type { ClientStatements } from './client-statements.ts'
@@ -13,7 +13,7 @@ import {
 } from './session-state.ts'
 import { isChangeTag, isStateTag, type TextMarks } from './statement-text.ts'
 
-/** Settings of applications that a session may name. */
+/** Limit for the application settings that are tracked for a session. */
 const SETTING_NAMES_MAX = 64
 
 export class SessionTracker {
@@ -22,24 +22,24 @@ export class SessionTracker {
   /** SQL that gives a connection the settings of this session. */
   #settings: string
   #mustAsk = false
-  /** SET LOCAL commands under way: their tag is SET as well. */
+  /** Pending SET LOCAL commands, which have the same tag as SET. */
   #localSets = 0
   readonly #settingNames = new Set<string>()
   #hasHiddenSetting = false
   #pin: string | null = null
   #isAsking = false
   #mustRestore = false
-  /** Settings of the start may be those of the login now. */
+  /** Whether a RESET may have replaced startup settings with the server login's. */
   #hasReset = false
 
-  /** `startSettings`: settings to which RESET returns. */
+  /** `startSettings` are the settings that RESET returns to. */
   constructor(statements: ClientStatements, startSettings: ReadonlyMap<string, string>) {
     this.#statements = statements
     this.#startSettings = startSettings
     this.#settings = settingsQuery(startSettings)
   }
 
-  /** What keeps the session on its connection, such as a temporary table; null for nothing. */
+  /** Why the session is pinned to its connection, such as a temporary table; null if it is not. */
   get pin(): string | null {
     return this.#pin
   }
@@ -54,7 +54,7 @@ export class SessionTracker {
     return this.#isAsking
   }
 
-  /** Whether the client has reset settings of its start, to which they return. */
+  /** Whether the client has reset startup settings, which must be applied again. */
   get mustRestore(): boolean {
     return this.#mustRestore
   }
@@ -79,7 +79,7 @@ export class SessionTracker {
     if (tag === 'DISCARD ALL' || tag === 'DEALLOCATE ALL') this.#statements.handleAllRemoved()
   }
 
-  /** A reported setting has changed, which a function may have done. */
+  /** Handles a change of a reported setting, which a function may have made. */
   handleReport(): void {
     if (this.#localSets === 0) this.#mustAsk = true
   }
@@ -89,7 +89,7 @@ export class SessionTracker {
     this.#localSets = 0
   }
 
-  /** `finish`: takes the answer; null if the server refused it. */
+  /** Returns the state query. `finish` takes its result, or null if the server refused it. */
   ask(link: LinkState): {
     readonly sql: string
     readonly finish: (state: SessionState | null) => void
@@ -116,28 +116,28 @@ export class SessionTracker {
     }
   }
 
-  /** Adds the settings of the start that the client has reset. */
+  /** Adds the startup settings that the client has reset. */
   #withStart(settings: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
     const present = new Set([...settings.keys()].map((name) => name.toLowerCase()))
     const missing = [...this.#startSettings].filter(([name]) => !present.has(name.toLowerCase()))
     return missing.length === 0 ? settings : new Map([...settings, ...missing])
   }
 
-  /** Returns what gives settings that were reset within a transaction their start; else null. */
+  /** Returns SQL that restores startup settings after a RESET within a transaction, or null. */
   restore(): string | null {
     if (!this.#hasReset || this.#startSettings.size === 0) return null
     this.#hasReset = false
     return restoreQuery(this.#startSettings)
   }
 
-  /** Returns what gives the connection the settings of this session; null when it has them. */
+  /** Returns SQL that gives the connection this session's settings; null if it has them. */
   setUp(link: LinkState): string | null {
     const hasForeignTraces = link.user !== this && link.mayHaveTraces
     this.#mustRestore = false
     link.user = this
     if (link.settings === this.#settings && !hasForeignTraces) return null
     link.mayHaveTraces = false
-    // Unknown until the server has done it.
+    // The settings are unknown until the server has run the query.
     link.settings = null
     return this.#settings === '' ? RESET_QUERY : `${RESET_QUERY}; ${this.#settings}`
   }

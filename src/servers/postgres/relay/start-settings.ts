@@ -1,6 +1,6 @@
 /** Settings of a client's startup packet, which hold for each server connection of its session. */
 
-/** Parameters that are no settings. */
+/** Startup parameters that are not settings. */
 const OTHERS: ReadonlySet<string> = new Set(['user', 'database', 'options', 'replication'])
 /** `-c name=value`, `-cname=value` or `--name=value`; a backslash keeps a space in the value. */
 const OPTION = /(?:-c\s*|--)([\w.-]+)=((?:\\.|[^\\\s])*)/gs
@@ -11,10 +11,10 @@ export function startSettingsOf(
   const settings = new Map<string, string>()
   for (const [, name, value] of (parameters.get('options') ?? '').matchAll(OPTION))
     settings.set((name as string).replaceAll('-', '_'), (value as string).replace(/\\(.)/gs, '$1'))
-  // Settings by their own names win over options, as at a server.
+  // Named parameters override those in `options`, as in PostgreSQL.
   for (const [name, value] of parameters)
     if (!OTHERS.has(name) && !name.startsWith('_pq_.')) settings.set(name, value)
-  // Those of the mesh are not the server's.
+  // The server does not get the `reedbase.…` settings.
   for (const name of settings.keys()) if (name.startsWith('reedbase.')) settings.delete(name)
   return settings
 }

@@ -1,6 +1,6 @@
 /**
- * Tells whether statements of a client may write. Only sessions that need it ask: those whose reads
- * and writes go to different servers, and those of users who may only read.
+ * Classifies a client's statements as reads or writes. Only two kinds of session need that: those
+ * whose reads and writes go to different servers, and those of read-only users.
  */
 import { LruMap } from '../../../base/core/lru-map.ts'
 import type { Access } from '../../../engines/engine.ts'
@@ -18,7 +18,7 @@ const STEPS: ReadonlyArray<readonly [RegExp, StatementStep]> = [
   [/^\s*(?:commit|end|prepare\s+transaction)\b/i, 'commit'],
   [/^\s*(?:rollback(?!\s+(?:work\s+|transaction\s+)?to\b)|abort)\b/i, 'rollback'],
 ]
-/** One statement that changes the session at most, or moves within its transaction. */
+/** Matches one statement that at most changes the session, or moves within its transaction. */
 const OF_SESSION =
   /^\s*(?:(?:set|reset|show|discard|deallocate|savepoint|release|rollback|unlisten|fetch|move|close|execute)\b[^;]*|select\s+pg_advisory_unlock_all\(\s*\)\s*)?;?\s*$/i
 const TO_CLIENT = /^\s*to\s+stdout\b[^;]*;?\s*$/i
@@ -42,7 +42,7 @@ export function splitStatements(text: string): readonly string[] {
     .filter((statement) => statement !== '')
 }
 
-/** Step of a transaction that the statement takes; null for others. */
+/** Returns the transaction step that the statement takes; null for other statements. */
 export function stepOf(sql: string): StatementStep | null {
   if (!MAY_BE_STEP.test(sql)) return null
   const words = withoutComments(sql, 'postgres')
@@ -54,7 +54,7 @@ export function beginsReadOnly(sql: string): boolean {
   return /^[^;]*\bread\s+only\b/i.test(withoutComments(sql, 'postgres'))
 }
 
-/** The statement within `COPY (…) TO STDOUT`, `DECLARE … FOR …` or `PREPARE … AS …`, or null. */
+/** Returns the statement in `COPY (…) TO STDOUT`, `DECLARE … FOR …` or `PREPARE … AS …`. */
 function innerStatement(sql: string): string | null {
   const lexer = new SqlLexer(sql, 'postgres')
   lexer.next()
@@ -72,7 +72,7 @@ function innerStatement(sql: string): string | null {
   return null
 }
 
-/** Whether the statement would allow a session to write that is set not to. */
+/** Whether the statement could make a read-only session writable. */
 export function allowsWrites(sql: string): boolean {
   return /^\s*(?:set|reset|begin|start)\b[^]*(?:\bwrite\b|_read_only\b|\bu&")/i.test(sql)
 }
@@ -81,17 +81,17 @@ export class StatementAccess {
   readonly #classify: (sql: string) => Promise<Access>
   readonly #known = new LruMap<Access>(ENTRIES_MAX)
 
-  /** `classify`: throws on what it cannot tell, such as several statements in one. */
+  /** `classify` throws on text that it cannot classify, such as several statements in one. */
   constructor(classify: (sql: string) => Promise<Access>) {
     this.#classify = classify
   }
 
-  /** Null: ask `find`. */
+  /** Returns the cached access; null if `find` must be called. */
   known(sql: string): Access | null {
     return this.#known.get(sql) ?? null
   }
 
-  /** What nobody can tell is a write. */
+  /** Classifies a statement. One that cannot be classified counts as a write. */
   async find(sql: string): Promise<Access> {
     const known = this.#known.get(sql)
     if (known !== undefined) return known

@@ -1,6 +1,6 @@
 /**
- * Tells when a client's statements begin and end, for the query log. Runs for each statement, so it
- * keeps references to texts that exist already, and reads only the end of a tag.
+ * Reports when a client's statements begin and end, for the query log. It runs for each statement,
+ * so it only references existing texts, and reads only the end of a tag.
  */
 import type { FollowedSession, StatementRun } from '../../../queries/log/relayed-queries.ts'
 import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
@@ -12,7 +12,7 @@ export interface StatementRunsParts {
   readonly observer: StatementObserver
 }
 
-/** A statement that the server has, or will get. */
+/** A statement that was sent to the server, or is about to be. */
 interface Run extends StatementRun {
   /** Number of the client's batch that it belongs to. */
   readonly batch: number
@@ -38,13 +38,13 @@ export class StatementRuns {
   #ended = 0
   /** Text of the statement that was prepared or bound last. */
   #text = ''
-  /** Texts of the portals with a name, which outlive a batch. */
+  /** Texts of named portals, which outlive a batch. */
   readonly #portals = new Map<string, string>()
   #isCopyIn = false
   /** The end of the last statement: the next one in a pipeline begins there. */
   #freeAtMs = 0
 
-  /** Null: nobody wants to know. */
+  /** With null, nothing is recorded. */
   constructor(parts: StatementRunsParts | null = null) {
     this.#parts = parts
   }
@@ -53,7 +53,7 @@ export class StatementRuns {
     this.#text = sql
   }
 
-  /** `portal` has the name for later; empty for the usual one. */
+  /** Handles Bind. `portal` is empty for the unnamed portal. */
   handleBind(portal: string, sql: string): void {
     this.#text = sql
     if (portal !== '' && this.#portals.size < PORTALS_MAX) this.#portals.set(portal, sql)
@@ -71,7 +71,7 @@ export class StatementRuns {
     this.#sent++
   }
 
-  /** The client has ended a batch. */
+  /** Handles the end of a client's batch. */
   handleSync(): void {
     this.#sent++
   }
@@ -95,7 +95,7 @@ export class StatementRuns {
     })
   }
 
-  /** The server takes data of COPY, and ignores a Sync that has followed already. */
+  /** Handles CopyInResponse. The server then ignores a Sync that the client has already sent. */
   handleCopyIn(): void {
     this.#isCopyIn = true
     if (this.#waiting[0]?.isQuery === false) this.#sent = this.#ended
@@ -120,7 +120,7 @@ export class StatementRuns {
     this.#handleAnswer(run)
   }
 
-  /** The server has returned as many rows as the client wanted for now. */
+  /** Handles PortalSuspended: the server has returned the requested number of rows. */
   handleSuspended(): void {
     const run = this.#waiting[0]
     if (run === undefined) return
@@ -129,7 +129,7 @@ export class StatementRuns {
     this.#handleAnswer(run)
   }
 
-  /** The text was empty. */
+  /** Handles EmptyQueryResponse. */
   handleEmpty(): void {
     if (this.#waiting[0]?.isQuery === false) this.#waiting.shift()
   }
@@ -160,7 +160,7 @@ export class StatementRuns {
     this.#end(run)
   }
 
-  /** The server has answered a batch. What it has skipped after an error never ran. */
+  /** Handles ReadyForQuery. Statements that the server skipped after an error never ran. */
   handleReady(isInTransaction: boolean): void {
     const batch = this.#ended++
     for (let run = this.#waiting[0]; run !== undefined && run.batch <= batch;) {
@@ -181,8 +181,8 @@ export class StatementRuns {
   }
 
   /**
-   * The connection has ended. `code` tells the client of it; null if the client has left; undefined
-   * if the statements run again elsewhere.
+   * Handles a lost connection. `code` is the SQLSTATE sent to the client; null if the client has
+   * left; undefined if the statements run again elsewhere.
    */
   handleLost(code: string | null | undefined): void {
     const [run] = this.#waiting

@@ -1,6 +1,6 @@
 /**
- * Tells from a statement's text whether it may leave something in its server session. The commands
- * themselves are told by their tags (`isStateTag`); a function shows in the text only.
+ * Detects from a statement's text whether it may leave state in its server session. Commands are
+ * recognized by their tags (`isStateTag`), but a function call shows only in the text.
  */
 import { KNOWN_READS } from '../../../engines/postgres/statements/statement-policy.ts'
 import { dependsOnStringSetting } from '../../../sql/lexer.ts'
@@ -8,19 +8,19 @@ import { nameValue } from '../../../sql/quoting.ts'
 import { withoutComments } from '../../../sql/statements.ts'
 
 export interface TextMarks {
-  /** The server has to be asked for the session's state after it. */
+  /** Whether the server must be asked for the session's state after the statement. */
   readonly changesState: boolean
-  /** It calls a function that may do anything. */
+  /** Whether the statement calls a function that may do anything. */
   readonly callsUnknown: boolean
-  /** A SET whose effect ends with the transaction. */
+  /** True for a SET whose effect ends with the transaction. */
   readonly isLocalSet: boolean
-  /** `SET … TO DEFAULT`, whose tag is that of SET. */
+  /** True for `SET … TO DEFAULT`, which has the tag of SET rather than RESET. */
   readonly resetsSetting: boolean
   /** Settings of extensions and applications, which the server does not list. */
   readonly settingNames: readonly string[]
-  /** It names a setting by a parameter or an expression. */
+  /** Whether the statement names a setting by a parameter or an expression. */
   readonly hasHiddenSetting: boolean
-  /** Prepared statement that it removes. */
+  /** The prepared statement that this statement deallocates. */
   readonly deallocates: string | null
 }
 
@@ -34,7 +34,7 @@ export const NO_MARKS: TextMarks = {
   deallocates: null,
 }
 
-/** Longer ones are taken to do anything. */
+/** Longer statements are not searched, and are assumed to do anything. */
 const SEARCHED_CHARACTERS_MAX = 64 << 10
 const MAY_MATTER = /\(|\bset\b|\btemp|\bdeallocate\b/i
 const IN_SESSION = /\bset_config\b|_advisory_(?:un)?lock|\btemp(?:orary)?\b/i
@@ -95,7 +95,7 @@ const STATE_TAG =
   /^(?:SET|RESET|DISCARD|DEALLOCATE|DECLARE|DO$|LISTEN|UNLISTEN|LOAD|PREPARE$|CREATE|CALL)/
 const CHANGE_TAG = /^(?:INSERT|UPDATE|DELETE|MERGE|TRUNCATE|COPY)/
 
-/** `tag`: what CommandComplete tells, such as `INSERT 0 1`. */
+/** Whether a CommandComplete tag, such as `SET`, shows a possible change of the session. */
 export function isStateTag(tag: string): boolean {
   return STATE_TAG.test(tag)
 }

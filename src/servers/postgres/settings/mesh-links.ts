@@ -1,7 +1,6 @@
 /**
- * Connections for one session on PostgreSQL servers, from the server that its settings and the load
- * of the mesh allow. A connection that the session keeps between transactions is left when it does
- * not fit any more.
+ * Takes connections for one session from the PostgreSQL server that its settings and the load of
+ * the mesh allow. A connection held between transactions is released when it no longer fits.
  */
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import type { ServerLink } from '../../../engines/postgres/links/server-link.ts'
@@ -14,17 +13,17 @@ import { StatementAccess } from '../relay/statement-access.ts'
 export interface MeshLinksParts {
   readonly inspection: PostgresInspection
   readonly database: string
-  /** The same object as long as they are the same. */
+  /** Returns the route hints. The object stays the same until they change. */
   readonly hints: () => Partial<RouteHints>
-  /** Whether each transaction is to be placed anew, and told of. */
+  /** Whether each transaction must be routed anew, and its route reported. */
   readonly isExplaining: () => boolean
   readonly handleRoute: (route: RouteReport) => void
 }
 
-/** After these times the load of the mesh is looked at again; a session is not to go to and fro. */
+/** Intervals for rechecking the load. A split session waits longer, so that it does not flap. */
 const LOOK_MS = 250
 const LOOK_AGAIN_MS = 3_000
-/** Statements on databases without a local server, by node and database. */
+/** Classifiers for databases without a local server, by node and database. */
 const statementsElsewhere = new WeakMap<PostgresInspection, Map<string, StatementAccess>>()
 
 export class MeshLinks implements LinkSource {
@@ -62,7 +61,7 @@ export class MeshLinks implements LinkSource {
     handleRoute(route)
     return new PlacedLink(link, () => {
       if (this.#parts.isExplaining() || hints !== this.#parts.hints()) return false
-      // Nobody looks at statements any more, so that writes would come here as well.
+      // Once the split ends, statements are not classified, so writes would reach this server.
       return !isSplit || this.isSplit()
     })
   }
@@ -81,7 +80,7 @@ function statementsFor({ inspection, database }: MeshLinksParts): StatementAcces
   return statements
 }
 
-/** Passes everything on, and returns to the session only while its place is right. */
+/** Wraps a link, and lets the session unpark it only while its target still fits. */
 class PlacedLink implements ServerLink {
   readonly #link: ServerLink
   readonly fits: () => boolean

@@ -7,7 +7,7 @@ import { timeFormat } from './time-formats.ts'
 
 export interface RewriteOptions {
   readonly isCatalog: boolean
-  /** SQL of values of the session such as `current_user`, by the name of the function. */
+  /** SQL for session values such as `current_user`, keyed by function name. */
   readonly constants: ReadonlyMap<string, string>
   /** Name of the schema `public` in the database. */
   readonly publicSchema: string
@@ -16,13 +16,13 @@ export interface RewriteOptions {
   readonly aliases: ReadonlyMap<string, string>
 }
 
-/** Privileges and visibility: what a statement on tables of the database asks is always so. */
+/** Privilege and visibility checks, which are always true in queries on the user's tables. */
 const TRUE_CALL = /^(?:has_\w+_privilege|pg_\w+_is_visible)$/
 const OWN_SCHEMA = /^(?:pg_catalog|information_schema)$/
 
 /**
- * Returns true when a constant has replaced the whole call, so that its arguments need no look.
- * @param fields of a `FuncCall`
+ * Rewrites a call. Returns true if a constant replaced it, so its arguments need no visit.
+ * @param fields the fields of a `FuncCall`
  */
 export function spellCall(text: StatementText, fields: Fields, options: RewriteOptions): boolean {
   const names = namesOf(fields['funcname'])
@@ -38,7 +38,7 @@ export function spellCall(text: StatementText, fields: Fields, options: RewriteO
     text.replace(at, end, constant)
     return true
   }
-  // As a table the function takes no columns of other tables; its list does.
+  // As a table, the function cannot take columns of other tables; its list form can.
   const isList =
     name === 'generate_series'
       ? !isRowSource(text, at) || JSON.stringify(args).includes('"ColumnRef"')
@@ -87,7 +87,7 @@ function isInFromList(text: StatementText, at: number): boolean {
   return false
 }
 
-/** `to_char` and its like with a constant format. */
+/** Rewrites `to_char`, `to_date` and `to_timestamp` with a constant format. */
 function spellTime(
   text: StatementText,
   name: string,

@@ -10,10 +10,13 @@ const ONE_COLUMN = new Set([
   'string_to_array',
   'current_schemas',
 ])
-/** These return one value; PostgreSQL takes them for a table of one row. */
+/** Functions that return one value, which PostgreSQL treats as a table of one row. */
 const ONE_VALUE = new Set(['string_to_array', 'current_schemas'])
 
-/** `FROM f(…) x` names the table and its only column. @param fields of a `RangeFunction` */
+/**
+ * Rewrites `FROM f(…) x`, where `x` names both the table and its only column.
+ * @param fields the fields of a `RangeFunction`
+ */
 export function spellRowSource(text: StatementText, fields: Fields): void {
   const alias = fields['alias'] as Fields | undefined
   const [call] = listOf(unwrap(listOf(fields['functions'])[0])[1]['items'])
@@ -36,13 +39,13 @@ export function spellRowSource(text: StatementText, fields: Fields): void {
   text.after(named, isOrdinal ? `(${column}, ordinality)` : `(${column})`)
 }
 
-/** DuckDB compares texts by their bytes, as PostgreSQL's collation C does. */
+/** Removes COLLATE. DuckDB compares texts by their bytes, as PostgreSQL's collation C does. */
 export function dropCollation(text: StatementText, fields: Fields): void {
   const at = text.at(locationOf(fields))
   if (at >= 0) text.replace(at, at + 2 * namesOf(fields['collname']).length - 1, '')
 }
 
-/** Rows are never locked: `FOR UPDATE OF t NOWAIT` ends its SELECT. */
+/** Removes `FOR UPDATE …` up to the end of its SELECT, because DuckDB never locks rows. */
 export function dropLocking(text: StatementText): void {
   text.tokens.forEach((token, at) => {
     if (token.kind !== 'word' || token.text !== 'for') return
@@ -53,7 +56,7 @@ export function dropLocking(text: StatementText): void {
   })
 }
 
-/** For PostgreSQL nulls are the largest values, so a descending order begins with them. */
+/** Adds NULLS FIRST to DESC, because PostgreSQL sorts nulls as the largest values. */
 export function putNullsFirst(text: StatementText): void {
   text.tokens.forEach((token, at) => {
     if (token.kind === 'word' && token.text === 'desc' && text.text(at + 1) !== 'nulls')

@@ -17,7 +17,7 @@ export function columnName(expression: unknown): string {
 
 interface Name {
   readonly name: string
-  /** The name of a type or of CASE gives way to that of a column inside. */
+  /** True for the name of a type or of CASE, which a column name inside overrides. */
   readonly isWeak: boolean
 }
 

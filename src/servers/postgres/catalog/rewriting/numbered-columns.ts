@@ -1,4 +1,4 @@
-/** Refuses columns that number their rows by themselves, which DuckDB has only with a sequence. */
+/** Refuses auto-numbered columns, which DuckDB supports only through a sequence. */
 import { sqlString } from '../../../../sql/quoting.ts'
 import { MeshError } from '../../../../base/errors.ts'
 import { StatementText } from './statement-text.ts'

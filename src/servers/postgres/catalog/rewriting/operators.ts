@@ -5,7 +5,7 @@ import { constantText, type Fields, lastName, listOf, locationOf, unwrap } from 
 const PATTERN_OPERATORS = new Set(['~', '!~', '~*', '!~*'])
 const ANY_OR_ALL = new Set(['any', 'all', 'some'])
 
-/** @param fields of an `A_Expr` */
+/** @param fields the fields of an `A_Expr` */
 export function spellOperator(text: StatementText, fields: Fields): void {
   const at = text.at(locationOf(fields))
   if (at < 0) return
@@ -35,7 +35,7 @@ export function spellOperator(text: StatementText, fields: Fields): void {
   else spellArray(text, right, ANY_OR_ALL.has(text.text(end + 1)))
 }
 
-/** DuckDB takes `a = ANY (b.list)` for a subquery, which no outer join may have. */
+/** Writes `a = ANY (b.list)` with IN: DuckDB treats it as a subquery, which outer joins refuse. */
 function spellIn(text: StatementText, at: number): void {
   const end = text.matching(at + 2)
   text.replace(at, at + 2, 'IN ')
@@ -45,7 +45,7 @@ function spellIn(text: StatementText, at: number): void {
 const INTEGER_TYPES = new Set(['int2', 'int4', 'int8'])
 const INTEGER_FUNCTIONS = new Set(['count', 'length', 'row_number', 'ascii', 'cardinality'])
 
-/** PostgreSQL divides integers without a fraction. False when the type does not show. */
+/** Whether the syntax shows an integer, which PostgreSQL divides without a fraction. */
 function isInteger(node: unknown): boolean {
   const [kind, fields] = unwrap(node)
   if (kind === 'A_Const') return fields['ival'] !== undefined
@@ -68,7 +68,7 @@ const PATTERN_LISTS: Readonly<Record<string, string>> = {
   '!~~*': 'NOT ILIKE',
 }
 
-/** `a LIKE ANY (list)`: compares with each item of the list. */
+/** Rewrites `a LIKE ANY (list)` as a comparison with each item of the list. */
 function spellPatternList(text: StatementText, fields: Fields, at: number): boolean {
   const isAny = fields['kind'] === 'AEXPR_OP_ANY'
   if (!isAny && fields['kind'] !== 'AEXPR_OP_ALL') return false
@@ -84,7 +84,7 @@ function spellPatternList(text: StatementText, fields: Fields, at: number): bool
   return true
 }
 
-/** DuckDB takes the pattern of SIMILAR TO for a regular expression. */
+/** Converts the pattern of SIMILAR TO, which DuckDB reads as a regular expression. */
 function spellSimilar(text: StatementText, right: unknown): void {
   const [, call] = unwrap(right)
   const pattern = constantText(listOf(call['args'])[0])
@@ -96,7 +96,10 @@ function spellSimilar(text: StatementText, right: unknown): void {
   text.replace(at, at, `'${spelled.replaceAll("'", "''")}'`)
 }
 
-/** Writes `U&'\\0061'` as `'a'`. @param fields of an `A_Const` */
+/**
+ * Writes `U&'\\0061'` as `'a'`.
+ * @param fields the fields of an `A_Const`
+ */
 export function spellUnicode(text: StatementText, fields: Fields): void {
   const at = text.at(locationOf(fields))
   const constant = constantText({ A_Const: fields })
@@ -121,7 +124,7 @@ function spellListParameter(text: StatementText, fields: Fields, at: number): bo
   return true
 }
 
-/** PostgreSQL looks for the pattern anywhere in the text, DuckDB compares the whole text. */
+/** Widens a pattern: PostgreSQL matches it anywhere in the text, DuckDB only as a whole. */
 function widenPattern(text: StatementText, at: number, ignoresCase: boolean): void {
   const opening = ignoresCase ? '(?s:.*)(?i:' : '(?s:.*)(?:'
   const closing = ')(?s:.*)'
@@ -148,7 +151,7 @@ export function spellArray(text: StatementText, value: unknown, isList = false):
   text.replace(at, at, isList ? `${list}::VARCHAR[]` : list)
 }
 
-/** The text of an array as DuckDB reads it: `[1,2]` for `{1,2}`. Other texts stay as they are. */
+/** Converts an array's text to DuckDB's form: `{1,2}` to `[1,2]`. Other texts stay unchanged. */
 export function toListText(array: string): string {
   if (!/^\s*\{.*\}\s*$/s.test(array)) return array
   const parts = array.trim().match(/"(?:[^"\\]|\\.)*"|[{},]|[^{},"]+/gs) ?? []

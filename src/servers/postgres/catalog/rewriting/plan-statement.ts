@@ -1,4 +1,4 @@
-/** Decides who answers a statement of a PostgreSQL client, and writes it as DuckDB spells it. */
+/** Decides whether the catalogue or the mesh answers a statement, and rewrites it for DuckDB. */
 import { sqlString } from '../../../../sql/quoting.ts'
 import { MeshError } from '../../../../base/errors.ts'
 import { CATALOG_FUNCTIONS } from '../functions.ts'
@@ -37,7 +37,7 @@ const WORDS = [
   ],
   ...['collate', 'operator', 'explain', 'any', 'all', 'similar', 'desc'],
 ]
-/** Most statements name nothing of PostgreSQL's, and pass after this look at their text. */
+/** A cheap test for PostgreSQL's names and syntax, which lets most statements skip the parser. */
 const MENTION = new RegExp(
   `\\b(?:pg_\\w+|reg[a-z]+|to_reg\\w+|has_\\w+_privilege|inet_\\w+|txid_\\w+|${WORDS.join('|')})\\b|"?public"?\\s*\\.|(?:::|\\bas)\\s*(?:${[...TYPE_SPELLINGS.keys()].join('|')})\\b|\\bu&['"]|~|'\\{|\\bfor\\s+(?:update|share|no|key)\\b`,
   'i',
@@ -50,7 +50,7 @@ const PLAIN_QUERY = new RegExp(
   'i',
 )
 
-/** PostgreSQL turns such a name into lower case. */
+/** Matches an alias with capitals, which PostgreSQL turns into lower case. */
 const CAPITAL_ALIAS = /\b[aA][sS]\s+\w*[A-Z]/
 
 export function mentionsPostgres(sql: string): boolean {
@@ -58,7 +58,7 @@ export function mentionsPostgres(sql: string): boolean {
   return /^\s*(?:select|with|\()/i.test(sql) && !PLAIN_QUERY.test(sql)
 }
 
-/** Values that differ between sessions, as SQL. */
+/** Returns the values that differ between sessions, as SQL. */
 export function sessionConstants({ user, database, version }: SessionFacts): Map<string, string> {
   const name = sqlString(user)
   return new Map([
@@ -88,7 +88,7 @@ function defaultSetting(name: string): string | undefined {
   return defaults.get(name.toLowerCase())
 }
 
-/** @throws MeshError ERR_SQL when it joins the catalogue with tables of the database */
+/** @throws MeshError ERR_SQL when the statement joins the catalogue with the user's tables */
 export function planStatement(sql: string, tree: unknown, session: SessionFacts): StatementPlan {
   const named = findNames(tree)
   const catalogued = named.relations.filter(isOfCatalog)
@@ -112,7 +112,7 @@ export function planStatement(sql: string, tree: unknown, session: SessionFacts)
   const { publicSchema = 'main' } = session
   const options = { isCatalog, constants, publicSchema, setting, aliases: named.aliases }
   new Rewriter(text, options).visit(tree, 'output')
-  // An index has no order of nulls in DuckDB.
+  // DuckDB does not accept NULLS FIRST in an index.
   if (root[0] !== 'IndexStmt') putNullsFirst(text)
   return {
     kind: isCatalog ? 'catalog' : 'mesh',
@@ -126,7 +126,7 @@ function isOfCatalog({ schema, name }: NamedThings['relations'][number]): boolea
   return schema === 'pg_catalog' || schema === 'information_schema'
 }
 
-/** A statement without tables that only the catalogue can answer. */
+/** Whether a statement without tables needs the catalogue. */
 function asksCatalog(
   { functions, types, values }: NamedThings,
   constants: Map<string, string>,

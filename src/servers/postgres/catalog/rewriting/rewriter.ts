@@ -31,7 +31,7 @@ const VECTORS_OF: Readonly<Record<string, readonly string[]>> = {
   pg_index: ['indkey', 'indcollation', 'indclass', 'indoption'],
   pg_proc: ['proargtypes'],
 }
-/** Columns that an expression replaces, which needs their name. */
+/** Columns that are replaced by an expression, which then needs the column's name as an alias. */
 const REPLACED_COLUMNS = new Set([...VECTOR_COLUMNS, 'tableoid', 'xmin'])
 const TARGET_END = new Set(
   'from where union intersect except order group having limit offset window fetch for into'.split(
@@ -42,8 +42,8 @@ const TARGET_END = new Set(
 const BEFORE_OTHER_WORDS = new Set(['distinct', 'within'])
 
 /**
- * How a value is used. Objects of the catalogue appear by their names in an `output` and as a
- * `name`, which a query around this one puts out; anywhere else they are numbers.
+ * How a value is used. Catalogue objects appear by name in an `output`, and in a `name`, which is a
+ * subquery's result that an outer query may output. As a `value` they are numbers.
  */
 export type Use = 'output' | 'name' | 'value'
 
@@ -145,7 +145,7 @@ export class Rewriter {
     }
   }
 
-  /** Columns are named as PostgreSQL names them, which also turns an alias into lower case. */
+  /** Names a result column as PostgreSQL does, which includes turning an alias into lower case. */
   #nameColumn(target: Fields): void {
     const { name, val: value } = target
     const start = this.#text.at(locationOf(target))
@@ -160,7 +160,7 @@ export class Rewriter {
       this.#text.replace(end, end, quoted)
   }
 
-  /** Last token of a column in the list of results. */
+  /** Returns the last token of a column in the select list. */
   #targetEnd(start: number): number {
     let depth = 0
     let at = start
@@ -182,7 +182,7 @@ export class Rewriter {
     this.#renameSchema(at, schema)
   }
 
-  /** DuckDB lets nobody add to its own `pg_catalog` and `information_schema`. */
+  /** Maps a schema to DuckDB's, whose own `pg_catalog` and `information_schema` are read-only. */
   #renameSchema(at: number, schema: string): void {
     if (schema === 'public') this.#text.replace(at, at, this.#options.publicSchema)
     else if (!this.#options.isCatalog) return
@@ -208,7 +208,7 @@ export class Rewriter {
     }
   }
 
-  /** `i.*` puts out vectors too. */
+  /** Converts the vector columns that `i.*` outputs to text. */
   #replaceVectors(star: number, alias: string | undefined): void {
     const { aliases } = this.#options
     const table =
@@ -218,7 +218,7 @@ export class Rewriter {
     if (shown.length > 0) this.#text.after(star, ` REPLACE (${shown.join(', ')})`)
   }
 
-  /** Value of a column that every table of PostgreSQL has. */
+  /** Returns the value of a system column, which every table of PostgreSQL has. */
   #systemColumn(names: readonly string[]): string | undefined {
     if (names.at(-1) === 'xmin') return '0::UINTEGER'
     if (names.at(-1) !== 'tableoid') return undefined
@@ -228,7 +228,7 @@ export class Rewriter {
     return id === undefined ? undefined : `${id}::UINTEGER`
   }
 
-  /** Numbers of index columns begin with 0 in PostgreSQL. */
+  /** Adjusts subscripts of vector columns, which start at 0 in PostgreSQL. */
   #visitItem(fields: Fields): void {
     const [kind, column] = unwrap(fields['arg'])
     const names = namesOf(column['fields'])

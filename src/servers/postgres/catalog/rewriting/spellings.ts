@@ -1,6 +1,6 @@
 /** Functions and types that have another name in DuckDB. */
 
-/** Types. Those that name objects of the catalogue are in `object-casts.ts`. */
+/** Type names. The types that name catalogue objects are `OBJECT_TYPES` in rewriter.ts. */
 export const TYPE_SPELLINGS: ReadonlyMap<string, string> = new Map([
   ['oid', 'UINTEGER'],
   ['xid', 'UINTEGER'],

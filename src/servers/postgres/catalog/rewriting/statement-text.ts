@@ -54,12 +54,12 @@ export class StatementText {
     return -1
   }
 
-  /** Text of a token as `Token.text`; empty before the first and after the last. */
+  /** Returns a token's `Token.text`; empty before the first token and after the last. */
   text(index: number): string {
     return this.tokens[index]?.text ?? ''
   }
 
-  /** Inserts before the token. Of insertions at one place, the first comes first. */
+  /** Inserts before the token. Insertions at the same position keep their order. */
   before(index: number, text: string): void {
     const { start } = this.tokens[index] as Token
     this.#edits.push({ start, end: start, text: latin1(text) })
@@ -88,7 +88,7 @@ export class StatementText {
     return Buffer.from(this.#bytes.slice(start, end), 'latin1').toString()
   }
 
-  /** The other end of a pair of parentheses or brackets. */
+  /** Returns the index of the matching parenthesis or bracket. */
   matching(index: number): number {
     const step = this.text(index) === '(' || this.text(index) === '[' ? 1 : -1
     let depth = 0
@@ -102,7 +102,7 @@ export class StatementText {
     return index
   }
 
-  /** First token of the operand that ends before `end`, as that of `::` does. */
+  /** Returns the first token of the operand that ends before `end`, such as the operand of `::`. */
   operandStart(end: number): number {
     let at = end - 1
     for (;;) {
@@ -149,7 +149,7 @@ export class StatementText {
     return end
   }
 
-  /** Those that take effect, in order; one inside of a replaced part does not. */
+  /** Returns the edits that take effect, in order. An edit inside a replaced range does not. */
   #applied(): Edit[] {
     const edits = this.#edits.toSorted((a, b) => a.start - b.start || a.end - b.end)
     let at = 0
@@ -161,8 +161,8 @@ export class StatementText {
   }
 
   /**
-   * Finds the position in the client's statement for one in the changed text, as errors name it.
-   * Both count characters. Holds no more than the two texts.
+   * Returns a function that maps a position in the changed text to the client's statement, for
+   * errors. Both count characters. The function retains only the two texts and the edits' sizes.
    */
   origins(): (position: number) => number {
     const edits = this.#applied().map(({ start, end, text }) => ({

@@ -50,7 +50,7 @@ export interface NamedThings {
   readonly values: ReadonlySet<string>
 }
 
-/** With a list of its own instead of recursion: trees are as deep as a statement is long. */
+/** Finds what a statement names. Uses a stack, since a long statement makes a deep tree. */
 export function findNames(tree: unknown): NamedThings {
   const relations: Array<{ schema: string; name: string }> = []
   const aliases = new Map<string, string>()
@@ -72,7 +72,8 @@ export function findNames(tree: unknown): NamedThings {
       else if (key === 'CommonTableExpr') withNames.add(String(fields['ctename']))
       else if (key === 'SQLValueFunction') values.add(String(fields['op']))
       else if (key === 'typeName') types.add(lastName(fields['names']))
-      // A table stands bare where nothing else may stand, as after INSERT INTO.
+      // Recognize a table by its fields: it has no node kind where only a table fits, as after
+      // INSERT INTO.
       if (typeof fields['relname'] === 'string' && 'inh' in fields) {
         const { relname: name, alias } = fields
         relations.push({ schema: String(fields['schemaname'] ?? ''), name })

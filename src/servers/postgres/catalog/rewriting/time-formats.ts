@@ -24,7 +24,7 @@ const DATE_PARTS: ReadonlyArray<readonly [RegExp, string]> = [
   [/^"([^"]*)"/, '$1'],
 ]
 
-/** Null for formats of numbers, and those with a part that DuckDB lacks. */
+/** Converts a format. Returns null for number formats, and for parts that DuckDB lacks. */
 export function timeFormat(format: string): string | null {
   let rest = format
   let result = ''
