@@ -49,7 +49,7 @@ export class SessionTranscript {
     const settings = new SessionSettings({
       login: { user: 'me', database: 'test', settings: new Map() },
       node: 'one',
-      standing: () => ({ isStandby: false, isReadOnly: false }),
+      copyAccess: () => ({ isStandby: false, isReadOnly: false }),
     })
     // The client is told at its login.
     settings.takeReports()

@@ -6,9 +6,9 @@ import type { CancelKeys } from './cancel-keys.ts'
 import type { CloseReason } from './connection-metrics.ts'
 import { reportError } from './engine-session/sql-states.ts'
 import type { MessageHolder, MessageMemory } from './limits/message-memory.ts'
-import type { Guest } from './limits/connection-slots.ts'
+import type { SlotHolder } from './limits/connection-slots.ts'
 import { type LoginEffect, LoginMachine, type LoginRules } from './login/login-machine.ts'
-import type { ClientOutput, ClientSession, Login, SessionNeeds } from './session.ts'
+import type { ClientOutput, ClientSession, Login, SessionDeps } from './session.ts'
 import { MESSAGE_HEAD_BYTES } from '../../engines/postgres/wire/message-splitter.ts'
 
 /** Size limit of a message before the login, when the sender is not authenticated. */
@@ -34,13 +34,13 @@ export interface SecuredSocket {
   readonly certificateHash: Buffer | null
 }
 
-export interface ConnectionParts {
+export interface ConnectionDeps {
   readonly rules: LoginRules
   readonly cancelKeys: CancelKeys
   readonly memory: MessageMemory
   /** Returns why the session is refused; null if it is admitted. */
   admit(connection: ClientConnection, login: Login): ReportFields | null
-  openSession(needs: Pick<SessionNeeds, 'login' | 'output' | 'processId'>): ClientSession
+  openSession(deps: Pick<SessionDeps, 'login' | 'output' | 'processId'>): ClientSession
   /** Upgrades the socket to TLS. `isDirect` means that the client sent no SSLRequest. */
   secure(socket: Socket, isDirect: boolean): Promise<SecuredSocket>
   handleEnd(reason: CloseReason, text: string): void
@@ -48,8 +48,8 @@ export interface ConnectionParts {
   handleClosed(connection: ClientConnection): void
 }
 
-export class ClientConnection implements ClientOutput, Guest, MessageHolder {
-  readonly #parts: ConnectionParts
+export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder {
+  readonly #deps: ConnectionDeps
   readonly #messages = new ClientMessages(LOGIN_MESSAGE_BYTES_MAX)
   #socket: Socket
   /** Runs the login; null once the login has ended. */
@@ -60,9 +60,9 @@ export class ClientConnection implements ClientOutput, Guest, MessageHolder {
   #hasReceived = false
   #isEnding = false
 
-  constructor(socket: Socket, parts: ConnectionParts) {
-    this.#parts = parts
-    this.#machine = new LoginMachine(parts.rules)
+  constructor(socket: Socket, deps: ConnectionDeps) {
+    this.#deps = deps
+    this.#machine = new LoginMachine(deps.rules)
     this.#socket = socket
     this.#follow(socket)
     socket.once('close', () => this.#handleClosed())
@@ -106,7 +106,7 @@ export class ClientConnection implements ClientOutput, Guest, MessageHolder {
 
   drop(reason: 'refused' | 'unauthenticated' | 'stalled'): void {
     this.#isEnding = true
-    this.#parts.handleEnd(reason, 'closed')
+    this.#deps.handleEnd(reason, 'closed')
     this.#socket.destroy()
   }
 
@@ -124,7 +124,7 @@ export class ClientConnection implements ClientOutput, Guest, MessageHolder {
       if (this.#session === null) this.#logIn(chunk)
       else {
         const messages = this.#messages.push(chunk)
-        this.#parts.memory.hold(this, this.#messages.heldBytes)
+        this.#deps.memory.hold(this, this.#messages.heldBytes)
         if (messages !== null) this.#session.receive(messages)
       }
     } catch (error) {
@@ -142,16 +142,16 @@ export class ClientConnection implements ClientOutput, Guest, MessageHolder {
 
   #handleClosed(): void {
     this.#isEnding = true
-    this.#parts.cancelKeys.delete(this.#processId)
-    this.#parts.memory.hold(this, 0)
+    this.#deps.cancelKeys.delete(this.#processId)
+    this.#deps.memory.hold(this, 0)
     this.#session?.close()
-    this.#parts.handleClosed(this)
+    this.#deps.handleClosed(this)
   }
 
   #logIn(received: Buffer): void {
     const isFirst = !this.#hasReceived
     this.#hasReceived = true
-    if (isFirst && received[0] === TLS_HANDSHAKE && this.#parts.rules.offersTls) {
+    if (isFirst && received[0] === TLS_HANDSHAKE && this.#deps.rules.offersTls) {
       void this.#secure(received)
       return
     }
@@ -186,7 +186,7 @@ export class ClientConnection implements ClientOutput, Guest, MessageHolder {
         break
       case 'cancel':
         this.#machine = null
-        this.#parts.cancelKeys.cancel(effect)
+        this.#deps.cancelKeys.cancel(effect)
         this.end()
         break
       case 'logged-in':
@@ -194,11 +194,11 @@ export class ClientConnection implements ClientOutput, Guest, MessageHolder {
         void this.#begin(effect.login, effect.minor)
         break
       case 'wrong-password':
-        this.#parts.handleWrongPassword()
+        this.#deps.handleWrongPassword()
         break
       case 'end':
         this.#machine = null
-        this.#parts.handleEnd(effect.isJunk ? 'junk' : 'unauthenticated', effect.reason)
+        this.#deps.handleEnd(effect.isJunk ? 'junk' : 'unauthenticated', effect.reason)
         this.end(effect.bytes)
         break
     }
@@ -211,18 +211,18 @@ export class ClientConnection implements ClientOutput, Guest, MessageHolder {
     plain.pause()
     if (begun !== null) plain.unshift(begun)
     try {
-      const { socket, certificateHash } = await this.#parts.secure(plain, begun !== null)
+      const { socket, certificateHash } = await this.#deps.secure(plain, begun !== null)
       this.#socket = socket
       this.#machine?.handleSecured(certificateHash)
       this.#follow(socket)
     } catch (error) {
-      this.#parts.handleEnd('junk', (error as Error).message)
+      this.#deps.handleEnd('junk', (error as Error).message)
       plain.destroy()
     }
   }
 
   async #begin(login: Login, minor: number): Promise<void> {
-    const { cancelKeys, admit, openSession } = this.#parts
+    const { cancelKeys, admit, openSession } = this.#deps
     const refusal = admit(this, login)
     if (refusal !== null) {
       this.#refuse('refused', refusal)
@@ -249,7 +249,7 @@ export class ClientConnection implements ClientOutput, Guest, MessageHolder {
 
   #refuse(reason: CloseReason, fields: ReportFields): void {
     if (this.#isEnding) return
-    this.#parts.handleEnd(reason, fields['M'] ?? '')
+    this.#deps.handleEnd(reason, fields['M'] ?? '')
     this.end(new ServerMessages().error({ ...FATAL, ...fields, ...FATAL }).take())
   }
 }

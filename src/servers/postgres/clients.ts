@@ -9,10 +9,10 @@ import { Guesses } from '../listening/guesses.ts'
 import type { TlsFiles } from '../listening/tls-files.ts'
 import { WarningDigest } from '../listening/warning-digest.ts'
 import { CancelKeys } from './cancel-keys.ts'
-import { ClientConnection, type ConnectionParts } from './client-connection.ts'
+import { ClientConnection, type ConnectionDeps } from './client-connection.ts'
 import type { CloseReason, ConnectionMetrics } from './connection-metrics.ts'
 import { MessageMemory } from './limits/message-memory.ts'
-import { Places } from './limits/connection-slots.ts'
+import { ConnectionSlots } from './limits/connection-slots.ts'
 import type { LoginRules } from './login/login-machine.ts'
 import { databaseRefusal, type PostgresUsers } from './login/users.ts'
 import { openSession } from './open-session.ts'
@@ -21,18 +21,18 @@ import { TlsUpgrade } from './tls-upgrade.ts'
 
 const NONCE_BYTES = 18
 
-export interface ClientsNeeds {
+export interface ClientsDeps {
   readonly inspection: PostgresInspection
   readonly users: PostgresUsers
   readonly observer: ConnectionMetrics
 }
 
 export class Clients {
-  readonly #needs: ClientsNeeds
+  readonly #deps: ClientsDeps
   readonly #connections = new Set<ClientConnection>()
   readonly #cancelKeys = new CancelKeys()
   readonly #memory = new MessageMemory()
-  readonly #places: Places
+  readonly #slots: ConnectionSlots
   readonly #guesses: Guesses
   readonly #decoySecret: Uint8Array
   readonly #warnings: WarningDigest
@@ -40,11 +40,11 @@ export class Clients {
   #tls: TlsUpgrade | null = null
   #isDraining = false
 
-  constructor(needs: ClientsNeeds) {
-    const { inspection, users } = needs
+  constructor(deps: ClientsDeps) {
+    const { inspection, users } = deps
     const { clock, log, options } = inspection
-    this.#needs = needs
-    this.#places = new Places({ max: options.postgres.connectionsMax, clock })
+    this.#deps = deps
+    this.#slots = new ConnectionSlots({ max: options.postgres.connectionsMax, clock })
     this.#guesses = new Guesses(clock)
     this.#decoySecret = users.decoySecret ?? randomBytes(32)
     this.#warnings = new WarningDigest(clock, () => {
@@ -68,24 +68,24 @@ export class Clients {
       socket.destroy()
       return
     }
-    const { inspection } = this.#needs
+    const { inspection } = this.#deps
     const source = sourceOf(socket.remoteAddress)
     const tls = this.#tls
-    const parts: ConnectionParts = {
+    const deps: ConnectionDeps = {
       rules: this.#rulesFor(source),
       cancelKeys: this.#cancelKeys,
       memory: this.#memory,
       admit: (connection, login) => this.#admit(connection, login, source),
-      openSession: (needs) =>
-        openSession({ ...needs, inspection, rights: this.#rightsOf(needs.login) }),
+      openSession: (deps) =>
+        openSession({ ...deps, inspection, rights: this.#rightsOf(deps.login) }),
       secure: async (plain, isDirect) => await (tls as TlsUpgrade).secure(plain, isDirect),
       handleEnd: (reason, text) => this.#handleEnd(reason, text, source),
       handleWrongPassword: () => this.#guesses.handleWrong(source),
       handleClosed: (connection) => this.#forget(connection),
     }
-    const connection = new ClientConnection(socket, parts)
+    const connection = new ClientConnection(socket, deps)
     this.#connections.add(connection)
-    this.#places.add(connection)
+    this.#slots.add(connection)
   }
 
   /** Waits up to `boundMs` for open transactions, then ends the sessions. */
@@ -98,35 +98,34 @@ export class Clients {
   close(): void {
     this.#isDraining = true
     for (const connection of this.#connections) connection.stop()
-    this.#places.close()
+    this.#slots.close()
     this.#warnings.close()
   }
 
   #admit(connection: ClientConnection, login: Login, source: string): ReportFields | null {
     if (this.#isDraining)
       return { C: '57P03', M: 'the node is shutting down', H: 'Connect to another node.' }
-    const refusal = databaseRefusal(this.#needs.users, login)
+    const refusal = databaseRefusal(this.#deps.users, login)
     if (refusal !== null) return refusal
     const application = applicationOf(login)
-    if (!this.#places.admit(connection, `${source} ${login.user} ${application}`))
+    if (!this.#slots.admit(connection, `${source} ${login.user} ${application}`))
       return {
         C: '53300',
         M: 'sorry, too many clients already',
         H: 'Close connections that are not used, or raise postgres.connectionsMax of the node. One program may have half of them.',
       }
-    this.#needs.observer.handleLogin(application)
+    this.#deps.observer.handleLogin(application)
     return null
   }
 
   #forget(connection: ClientConnection): void {
     this.#connections.delete(connection)
-    this.#places.delete(connection)
-    if (connection.login !== null)
-      this.#needs.observer.handleLogout(applicationOf(connection.login))
+    this.#slots.delete(connection)
+    if (connection.login !== null) this.#deps.observer.handleLogout(applicationOf(connection.login))
   }
 
   #handleEnd(reason: CloseReason, text: string, source: string): void {
-    const { inspection, observer } = this.#needs
+    const { inspection, observer } = this.#deps
     observer.handleEnd(reason)
     inspection.log.debug({ reason, text, source }, 'closed the connection of a PostgreSQL client')
     if (reason === 'stopped') return
@@ -139,7 +138,7 @@ export class Clients {
     const { user } = login
     const application = applicationOf(login)
     return {
-      ...(this.#needs.users.rightsOf(user) ?? { client: user, databases: 'all', writes: true }),
+      ...(this.#deps.users.rightsOf(user) ?? { client: user, databases: 'all', writes: true }),
       ...(application === '' ? {} : { application }),
     }
   }
@@ -152,7 +151,7 @@ export class Clients {
 
   /** Returns the login rules. Once there are users, local clients need a password too. */
   #rulesFor(source: string): LoginRules {
-    const { users } = this.#needs
+    const { users } = this.#deps
     const isLocal = isLoopback(source)
     return {
       offersTls: this.#tls !== null,

@@ -24,7 +24,7 @@ export interface Login {
   readonly settings: ReadonlyMap<string, string>
 }
 
-export interface SessionNeeds {
+export interface SessionDeps {
   readonly login: Login
   /** Rights of the user; null if they are unlimited. */
   readonly rights: ClientRights | null

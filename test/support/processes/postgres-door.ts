@@ -68,8 +68,8 @@ function serve(socket: Socket, source: LinkSource, inspection: PostgresInspectio
   const begin = async (packet: Buffer): Promise<void> => {
     const { parameters } = readStartupPacket(packet) as Extract<StartupPacket, { kind: 'startup' }>
     const login = { user: 'mesh', database: 'test', settings: parameters }
-    const needs = { login, output, inspection, rights: null, processId: 1 }
-    session = new RelaySession(needs, source)
+    const deps = { login, output, inspection, rights: null, processId: 1 }
+    session = new RelaySession(deps, source)
     const reply = new ServerMessages().authentication(0)
     for (const [name, value] of Object.entries(await session.begin()))
       reply.parameterStatus(name, value)

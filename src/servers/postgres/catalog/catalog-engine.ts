@@ -17,7 +17,7 @@ import { readDatabase } from './user-objects.ts'
 import { userRows } from './user-rows.ts'
 
 /** The list of tables is cached this long, as clients send several queries in a row. */
-const KEPT_MS = 1_000
+const CACHED_MS = 1_000
 /** For this long after a statement that changes tables, every query refreshes the list. */
 const CHANGING_MS = 10_000
 const MEMORY_BYTES_MAX = 128 * 2 ** 20
@@ -68,7 +68,7 @@ export class CatalogEngine {
   ): Promise<QueryResponse> {
     const nowMs = this.#inspection.clock.nowMs()
     const isChanging = nowMs - this.#changedMs < CHANGING_MS
-    if (isChanging || nowMs - this.#refreshedMs > KEPT_MS) await this.#refreshOnce()
+    if (isChanging || nowMs - this.#refreshedMs > CACHED_MS) await this.#refreshOnce()
     const result = await this.#engine.execute({ sql, parameters, signal })
     return { ...result, header: nameServerTypes(result), route: null, trailer: () => null }
   }

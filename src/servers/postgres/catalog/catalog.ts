@@ -17,7 +17,7 @@ import type { Catalog, CatalogSession, StatementPlan } from './types.ts'
 
 const PLANS_MAX = 1024
 /** Plans of longer statements are not cached. */
-const KEPT_CHARACTERS_MAX = 16_384
+const CACHED_CHARACTERS_MAX = 16_384
 /** Longer statements are not parsed: they carry data, and are never about the catalogue. */
 const PARSED_CHARACTERS_MAX = 131_072
 const VERSION = '15.0'
@@ -46,7 +46,7 @@ export function openCatalog(
   return new SessionCatalog({ ...sharedOf(inspection), inspection, database, session, isDuckDb })
 }
 
-interface SessionCatalogNeeds extends SharedCatalogs {
+interface SessionCatalogDeps extends SharedCatalogs {
   readonly inspection: PostgresInspection
   readonly database: string
   readonly session: CatalogSession
@@ -55,14 +55,14 @@ interface SessionCatalogNeeds extends SharedCatalogs {
 }
 
 class SessionCatalog implements Catalog {
-  readonly #needs: SessionCatalogNeeds
+  readonly #deps: SessionCatalogDeps
 
-  constructor(needs: SessionCatalogNeeds) {
-    this.#needs = needs
+  constructor(deps: SessionCatalogDeps) {
+    this.#deps = deps
   }
 
   async plan(sql: string): Promise<StatementPlan> {
-    const { engines, database, isDuckDb, plans } = this.#needs
+    const { engines, database, isDuckDb, plans } = this.#deps
     if (CHANGES.has(firstWord(sql, 'duckdb'))) {
       if (isDuckDb) checkNumberedColumns(sql)
       engines.get(database)?.handleChange()
@@ -70,17 +70,17 @@ class SessionCatalog implements Catalog {
     if (sql.length > PARSED_CHARACTERS_MAX || !mentionsPostgres(sql)) return { kind: 'mesh', sql }
     const publicSchema =
       isDuckDb && PUBLIC.test(sql) ? await this.#ask((engine) => engine.publicSchema()) : 'main'
-    const isKept = sql.length <= KEPT_CHARACTERS_MAX && !ABOUT_SESSION.test(sql)
+    const isCached = sql.length <= CACHED_CHARACTERS_MAX && !ABOUT_SESSION.test(sql)
     const key = JSON.stringify([database, publicSchema, sql])
-    const known = isKept ? plans.get(key) : undefined
+    const known = isCached ? plans.get(key) : undefined
     if (known !== undefined) return known
     const plan = await this.#plan(sql, publicSchema)
-    if (isKept) plans.set(key, plan)
+    if (isCached) plans.set(key, plan)
     return plan
   }
 
   async #plan(sql: string, publicSchema: string): Promise<StatementPlan> {
-    const { parser, database, session, isDuckDb } = this.#needs
+    const { parser, database, session, isDuckDb } = this.#deps
     const tree = await parser.tree(sql).catch(ignoreSyntax)
     if (tree === null) return { kind: 'mesh', sql }
     const { user, setting } = session
@@ -99,7 +99,7 @@ class SessionCatalog implements Catalog {
 
   /** Asks the catalogue's engine. Drops it if the database is unknown: clients may name any. */
   async #ask<T>(question: (engine: CatalogEngine) => Promise<T>): Promise<T> {
-    const { engines, inspection, database } = this.#needs
+    const { engines, inspection, database } = this.#deps
     const engine = engines.get(database) ?? new CatalogEngine(inspection, database)
     engines.set(database, engine)
     try {

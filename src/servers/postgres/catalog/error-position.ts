@@ -2,7 +2,7 @@
 import { MeshError } from '../../../base/errors.ts'
 import type { StatementPlan } from './types.ts'
 
-export function placeError(error: unknown, { originOf }: StatementPlan): unknown {
+export function withClientPosition(error: unknown, { originOf }: StatementPlan): unknown {
   if (!(error instanceof MeshError) || originOf === undefined) return error
   const { position } = error.details
   if (typeof position !== 'number') return error

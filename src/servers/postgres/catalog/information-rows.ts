@@ -23,20 +23,20 @@ export function informationRows(user: UserDatabase): ReadonlyMap<string, Catalog
       schema_owner: OWNER,
     })),
     tables: relations.map((relation) => ({
-      ...placeOf(database, relation),
+      ...tableColumnsOf(database, relation),
       table_type: relation.kind === 'v' ? 'VIEW' : 'BASE TABLE',
       is_insertable_into: relation.kind === 'v' ? 'NO' : 'YES',
       is_typed: 'NO',
     })),
     views: relations
       .filter(({ kind }) => kind === 'v')
-      .map((relation) => ({ ...placeOf(database, relation), is_updatable: 'NO' })),
+      .map((relation) => ({ ...tableColumnsOf(database, relation), is_updatable: 'NO' })),
     columns: relations.flatMap((relation) =>
       relation.columns.map((column) => columnRow(database, relation, column)),
     ),
     table_constraints: constraints.map((constraint) => ({
       ...nameOf(database, constraint),
-      ...placeOf(database, constraint.relation),
+      ...tableColumnsOf(database, constraint.relation),
       constraint_type: KIND_NAMES[constraint.kind],
       is_deferrable: 'NO',
       initially_deferred: 'NO',
@@ -45,7 +45,7 @@ export function informationRows(user: UserDatabase): ReadonlyMap<string, Catalog
     key_column_usage: keys.flatMap((constraint) =>
       constraint.columns.map(({ name }, index) => ({
         ...nameOf(database, constraint),
-        ...placeOf(database, constraint.relation),
+        ...tableColumnsOf(database, constraint.relation),
         column_name: name,
         ordinal_position: index + 1,
         position_in_unique_constraint: constraint.kind === 'f' ? index + 1 : null,
@@ -54,7 +54,7 @@ export function informationRows(user: UserDatabase): ReadonlyMap<string, Catalog
     constraint_column_usage: constraints.flatMap((constraint) =>
       usedColumns(constraint).map(({ name }) => ({
         ...nameOf(database, constraint),
-        ...placeOf(database, constraint.referenced ?? constraint.relation),
+        ...tableColumnsOf(database, constraint.referenced ?? constraint.relation),
         column_name: name,
       })),
     ),
@@ -71,7 +71,7 @@ export function informationRows(user: UserDatabase): ReadonlyMap<string, Catalog
   return new Map(Object.entries(rows).map(([name, table]) => [`information_schema.${name}`, table]))
 }
 
-function placeOf(database: string, { schema, name }: UserRelation): CatalogRow {
+function tableColumnsOf(database: string, { schema, name }: UserRelation): CatalogRow {
   return { table_catalog: database, table_schema: schema, table_name: name }
 }
 
@@ -106,7 +106,7 @@ function columnRow(database: string, relation: UserRelation, column: UserColumn)
   const isDecimal = type.name === 'numeric' && modifier >= 0
   const isInteger = type.name.startsWith('int') && type.name !== 'interval'
   return {
-    ...placeOf(database, relation),
+    ...tableColumnsOf(database, relation),
     column_name: column.name,
     ordinal_position: column.number,
     column_default: column.default,

@@ -220,7 +220,7 @@ function isKeyOf(
   return (
     index.relation === relation &&
     index.columns.length === columns.length &&
-    index.columns.every((column, place) => column === columns[place])
+    index.columns.every((column, position) => column === columns[position])
   )
 }
 
@@ -260,6 +260,6 @@ function bytesOfFiles(comment: unknown): number | null {
     const { files } = JSON.parse(comment) as { files: ReadonlyArray<{ look: { size: number } }> }
     return files.reduce((bytes, { look }) => bytes + look.size, 0)
   } catch {
-    return null // A comment in JSON, by chance.
+    return null // A user wrote a comment that happens to look like the record.
   }
 }

@@ -25,8 +25,8 @@ export function userRows(database: UserDatabase): CatalogRows {
     pg_attribute: [
       ...relations.flatMap(({ id, columns }) => columns.map((column) => columnRow(id, column))),
       ...indexes.flatMap(({ id, columns }) =>
-        columns.map((column, place) =>
-          columnRow(id, { ...column, number: place + 1, default: null }),
+        columns.map((column, position) =>
+          columnRow(id, { ...column, number: position + 1, default: null }),
         ),
       ),
     ],

@@ -6,7 +6,7 @@ import type {
 } from '../../../query-protocol/results/column-field.ts'
 import { createValueReader } from '../../../query-protocol/results/column-values.ts'
 import type { ByteWriter } from './byte-writer.ts'
-import type { RowWriter, WriterNeeds } from './row-writer.ts'
+import type { RowWriter, WriterDeps } from './row-writer.ts'
 import { parseInterval } from './interval.ts'
 import { writeNumeric } from './numeric.ts'
 import { microsOf, realNumbers, smallIntegers } from './plain-text.ts'
@@ -23,7 +23,7 @@ export function binaryValue(
   field: ColumnField,
   column: ColumnData,
   name: TypeName,
-  { out }: WriterNeeds,
+  { out }: WriterDeps,
 ): RowWriter {
   const { layout } = field
   const data = column.data as Uint8Array

@@ -2,7 +2,7 @@
 
 const FIRST_BYTES = 16 << 10
 /** A buffer that has grown beyond this size is not reused. */
-const KEPT_BYTES_MAX = 4 << 20
+const REUSED_BYTES_MAX = 4 << 20
 const ZERO = 0x30
 const MINUS = 0x2d
 const BILLION = 1_000_000_000
@@ -107,7 +107,7 @@ export class ByteWriter {
   take(): Buffer {
     const taken = Buffer.from(this.bytes.subarray(0, this.at))
     this.at = 0
-    if (this.bytes.length > KEPT_BYTES_MAX) this.bytes = Buffer.allocUnsafe(FIRST_BYTES)
+    if (this.bytes.length > REUSED_BYTES_MAX) this.bytes = Buffer.allocUnsafe(FIRST_BYTES)
     return taken
   }
 }

@@ -7,7 +7,7 @@ import { arrayItems, binaryArray, textArray } from './array-writer.ts'
 import { binaryValue } from './binary-writer.ts'
 import type { ByteWriter } from './byte-writer.ts'
 import { plainText } from './plain-text.ts'
-import type { RowWriter, WriterNeeds } from './row-writer.ts'
+import type { RowWriter, WriterDeps } from './row-writer.ts'
 import { typeOfField } from './types.ts'
 
 const NULL_LENGTH = -1
@@ -15,10 +15,10 @@ const NULL_LENGTH = -1
 export function createColumnWriter(
   field: ColumnField,
   column: ColumnData,
-  needs: WriterNeeds,
+  deps: WriterDeps,
 ): RowWriter {
-  const { out } = needs
-  const write = valueWriter(field, column, needs)
+  const { out } = deps
+  const write = valueWriter(field, column, deps)
   if (write === null) return jsonWriter(field, column, out)
   const { validity } = column
   return (row) => {
@@ -34,20 +34,20 @@ export function createColumnWriter(
 }
 
 /** Returns null for values that are written as JSON. */
-function valueWriter(field: ColumnField, column: ColumnData, needs: WriterNeeds): RowWriter | null {
+function valueWriter(field: ColumnField, column: ColumnData, deps: WriterDeps): RowWriter | null {
   const type = typeOfField(field)
   if (type.isArray) {
     const items = arrayItems(field, column)
-    const item = createColumnWriter(items.field, items.column, needs)
-    return needs.isBinary
-      ? binaryArray(items, item, type.name, needs.out)
-      : textArray(items, item, needs.out)
+    const item = createColumnWriter(items.field, items.column, deps)
+    return deps.isBinary
+      ? binaryArray(items, item, type.name, deps.out)
+      : textArray(items, item, deps.out)
   }
   if (['null', 'list', 'fixed-list', 'struct', 'map', 'union'].includes(field.layout.kind))
     return null
-  return needs.isBinary
-    ? binaryValue(field, column, type.name, needs)
-    : plainText(field, column, needs)
+  return deps.isBinary
+    ? binaryValue(field, column, type.name, deps)
+    : plainText(field, column, deps)
 }
 
 /** Writes nested values, and nulls of columns without a bitmap for them. */

@@ -8,15 +8,15 @@ import type {
 import { createValueReader } from '../../../query-protocol/results/column-values.ts'
 import { shortestFloat } from '../../../query-protocol/results/printed-numbers.ts'
 import type { ByteWriter } from './byte-writer.ts'
-import type { RowWriter, WriterNeeds } from './row-writer.ts'
+import type { RowWriter, WriterDeps } from './row-writer.ts'
 import { intervalText, parseInterval } from './interval.ts'
 import { splitMicros, type TemporalWriter } from './temporal-writer.ts'
 import { wideIntegers } from './wide-integers.ts'
 import type { ZoneOffsets } from './zone-offsets.ts'
 
-export function plainText(field: ColumnField, column: ColumnData, needs: WriterNeeds): RowWriter {
+export function plainText(field: ColumnField, column: ColumnData, deps: WriterDeps): RowWriter {
   const { layout, sqlType } = field
-  const { out, temporal } = needs
+  const { out, temporal } = deps
   const data = column.data as Uint8Array
   switch (layout.kind) {
     case 'bool':
@@ -37,7 +37,7 @@ export function plainText(field: ColumnField, column: ColumnData, needs: WriterN
     }
     case 'time':
     case 'timestamp': {
-      const zone = layout.kind === 'timestamp' && layout.zoned ? needs.zone : null
+      const zone = layout.kind === 'timestamp' && layout.zoned ? deps.zone : null
       return momentText(layout, column, { out, temporal, zone })
     }
     case 'binary': {

@@ -5,7 +5,7 @@ import type { ZoneOffsets } from './zone-offsets.ts'
 
 export type RowWriter = (row: number) => void
 
-export interface WriterNeeds {
+export interface WriterDeps {
   readonly out: ByteWriter
   readonly temporal: TemporalWriter
   /** The time zone of the session. */

@@ -2,7 +2,7 @@
 
 const SECONDS_PER_DAY = 86_400
 /** Limit for the days whose offset is cached. */
-const DAYS_KEPT_MAX = 10_000
+const CACHED_DAYS_MAX = 10_000
 /** The range of JavaScript's dates. The offsets at its ends hold beyond them. */
 const MS_MAX = 8.64e15
 
@@ -30,7 +30,7 @@ export class ZoneOffsets {
     if (offset === undefined) {
       const first = this.#ask(day * SECONDS_PER_DAY)
       offset = first === this.#ask((day + 1) * SECONDS_PER_DAY - 1) ? first : Number.NaN
-      if (this.#days.size >= DAYS_KEPT_MAX) this.#days.clear()
+      if (this.#days.size >= CACHED_DAYS_MAX) this.#days.clear()
       this.#days.set(day, offset)
     }
     return Number.isNaN(offset) ? this.#ask(seconds) : offset

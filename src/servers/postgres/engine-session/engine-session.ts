@@ -2,7 +2,7 @@
  * A session on a database without a PostgreSQL server: each statement runs on the nearest healthy
  * copy. This class drives the pure `SessionMachine`.
  */
-import type { ClientSession, SessionNeeds } from '../session.ts'
+import type { ClientSession, SessionDeps } from '../session.ts'
 import { SessionSettings } from '../settings/session-settings.ts'
 import { MeshWork } from './mesh/mesh-work.ts'
 import { type SessionEffect, SessionMachine } from './machine/session-machine.ts'
@@ -12,7 +12,7 @@ import type { Work } from './machine/work.ts'
 const QUEUED_BYTES_MAX = 1 << 20
 
 export class EngineSession implements ClientSession {
-  readonly #needs: SessionNeeds
+  readonly #deps: SessionDeps
   readonly #settings: SessionSettings
   readonly #machine: SessionMachine
   readonly #work: MeshWork
@@ -22,20 +22,20 @@ export class EngineSession implements ClientSession {
   #isClosed = false
   #onIdle: (() => void) | null = null
 
-  constructor(needs: SessionNeeds) {
-    this.#needs = needs
-    const { login, inspection } = needs
+  constructor(deps: SessionDeps) {
+    this.#deps = deps
+    const { login, inspection } = deps
     this.#settings = new SessionSettings({
       login,
       node: inspection.name,
-      standing: () => {
+      copyAccess: () => {
         const engine = inspection.engineOf(login.database)
-        const isReadOnly = engine?.isReadOnly === true || needs.rights?.writes === false
+        const isReadOnly = engine?.isReadOnly === true || deps.rights?.writes === false
         return { isReadOnly, isStandby: engine?.role === 'replica' }
       },
     })
     this.#machine = new SessionMachine(this.#settings)
-    this.#work = new MeshWork(needs, this.#settings)
+    this.#work = new MeshWork(deps, this.#settings)
   }
 
   begin(): Promise<Readonly<Record<string, string>>> {
@@ -74,13 +74,13 @@ export class EngineSession implements ClientSession {
   #perform(effects: readonly SessionEffect[]): void {
     for (const effect of effects) {
       if (effect.kind === 'work') void this.#run(effect.work)
-      else if (effect.kind === 'end') this.#needs.output.end()
+      else if (effect.kind === 'end') this.#deps.output.end()
       else if (effect.kind === 'log-bug')
-        this.#needs.inspection.log.error(
+        this.#deps.inspection.log.error(
           { err: effect.error },
           'a statement of a PostgreSQL client failed because of a bug in this program',
         )
-      else if (!this.#needs.output.write(effect.bytes)) this.#drained ??= Promise.withResolvers()
+      else if (!this.#deps.output.write(effect.bytes)) this.#drained ??= Promise.withResolvers()
     }
     this.#pace()
     if (this.#machine.isIdle) this.#onIdle?.()
@@ -104,6 +104,6 @@ export class EngineSession implements ClientSession {
     const mustPause = this.#drained !== null || this.#machine.queuedBytes > QUEUED_BYTES_MAX
     if (mustPause === this.#isPaused || this.#isClosed) return
     this.#isPaused = mustPause
-    this.#needs.output.setReading(!mustPause)
+    this.#deps.output.setReading(!mustPause)
   }
 }

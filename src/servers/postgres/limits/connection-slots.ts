@@ -11,45 +11,45 @@ const LOGINS_MAX = 1_000
 const LOGIN_MS = 10_000
 const CHECK_INTERVAL_MS = 2_500
 
-export interface Guest {
+export interface SlotHolder {
   readonly socket: ReadSocket
   /** Closes the connection without sending an error. */
   drop(reason: 'refused' | 'unauthenticated' | 'stalled'): void
 }
 
-interface Place {
+interface Slot {
   readonly sinceMs: number
   readonly progress: ReadProgress
   /** The client's group (see `admit`); null until it has logged in. */
-  crowd: string | null
+  group: string | null
 }
 
-export interface PlacesOptions {
+export interface ConnectionSlotsDeps {
   readonly max: number
   readonly clock: Pick<Clock, 'nowMs' | 'setTimer'>
 }
 
-export class Places {
-  readonly #options: PlacesOptions
-  readonly #sessions = new Map<Guest, Place>()
+export class ConnectionSlots {
+  readonly #deps: ConnectionSlotsDeps
+  readonly #sessions = new Map<SlotHolder, Slot>()
   /** Clients that are logging in, oldest first. */
-  readonly #logins = new Map<Guest, Place>()
-  readonly #crowds = new Map<string, number>()
+  readonly #logins = new Map<SlotHolder, Slot>()
+  readonly #groups = new Map<string, number>()
   #timer: Timer | null = null
 
-  constructor(options: PlacesOptions) {
-    this.#options = options
+  constructor(deps: ConnectionSlotsDeps) {
+    this.#deps = deps
   }
 
   get sessions(): number {
     return this.#sessions.size
   }
 
-  add(guest: Guest): void {
+  add(client: SlotHolder): void {
     const [longest] = this.#logins.keys()
     if (longest !== undefined && this.#logins.size >= LOGINS_MAX) this.#drop(longest, 'refused')
-    const nowMs = this.#options.clock.nowMs()
-    this.#logins.set(guest, { sinceMs: nowMs, progress: new ReadProgress(nowMs), crowd: null })
+    const nowMs = this.#deps.clock.nowMs()
+    this.#logins.set(client, { sinceMs: nowMs, progress: new ReadProgress(nowMs), group: null })
     this.#timer ??= this.#startTimer()
   }
 
@@ -58,27 +58,27 @@ export class Places {
    * @param group names clients that belong together. A group may use half of the slots, so that a
    * program that leaks connections leaves room for others.
    */
-  admit(guest: Guest, crowd: string): boolean {
-    const place = this.#logins.get(guest)
-    const others = this.#crowds.get(crowd) ?? 0
-    const { max } = this.#options
-    if (place === undefined || this.#sessions.size >= max || others >= Math.ceil(max / 2))
+  admit(client: SlotHolder, group: string): boolean {
+    const slot = this.#logins.get(client)
+    const others = this.#groups.get(group) ?? 0
+    const { max } = this.#deps
+    if (slot === undefined || this.#sessions.size >= max || others >= Math.ceil(max / 2))
       return false
-    this.#logins.delete(guest)
-    this.#sessions.set(guest, place)
-    this.#crowds.set(crowd, others + 1)
-    place.crowd = crowd
+    this.#logins.delete(client)
+    this.#sessions.set(client, slot)
+    this.#groups.set(group, others + 1)
+    slot.group = group
     return true
   }
 
-  delete(guest: Guest): void {
-    this.#logins.delete(guest)
-    const crowd = this.#sessions.get(guest)?.crowd ?? null
-    this.#sessions.delete(guest)
-    if (crowd === null) return
-    const others = (this.#crowds.get(crowd) ?? 1) - 1
-    if (others === 0) this.#crowds.delete(crowd)
-    else this.#crowds.set(crowd, others)
+  delete(client: SlotHolder): void {
+    this.#logins.delete(client)
+    const group = this.#sessions.get(client)?.group ?? null
+    this.#sessions.delete(client)
+    if (group === null) return
+    const others = (this.#groups.get(group) ?? 1) - 1
+    if (others === 0) this.#groups.delete(group)
+    else this.#groups.set(group, others)
   }
 
   close(): void {
@@ -87,23 +87,23 @@ export class Places {
   }
 
   #check(): void {
-    const nowMs = this.#options.clock.nowMs()
-    for (const [guest, { sinceMs }] of this.#logins) {
+    const nowMs = this.#deps.clock.nowMs()
+    for (const [client, { sinceMs }] of this.#logins) {
       if (nowMs - sinceMs < LOGIN_MS) break
-      this.#drop(guest, 'unauthenticated')
+      this.#drop(client, 'unauthenticated')
     }
-    for (const [guest, { progress }] of this.#sessions)
-      if (progress.check(guest.socket, nowMs)) this.#drop(guest, 'stalled')
+    for (const [client, { progress }] of this.#sessions)
+      if (progress.check(client.socket, nowMs)) this.#drop(client, 'stalled')
   }
 
   /** Frees the slot at once, before the connection's `close` event. */
-  #drop(guest: Guest, reason: Parameters<Guest['drop']>[0]): void {
-    this.delete(guest)
-    guest.drop(reason)
+  #drop(client: SlotHolder, reason: Parameters<SlotHolder['drop']>[0]): void {
+    this.delete(client)
+    client.drop(reason)
   }
 
   #startTimer(): Timer {
-    return this.#options.clock.setTimer(CHECK_INTERVAL_MS, () => {
+    return this.#deps.clock.setTimer(CHECK_INTERVAL_MS, () => {
       this.#check()
       this.#timer = this.#sessions.size + this.#logins.size === 0 ? null : this.#startTimer()
     })

@@ -54,6 +54,6 @@ export async function openServerLinks(deps: ServerLinksDeps): Promise<ServerLink
       handleRefusal: (peerId, error) => routing.refusals.handleRefusal(peerId, error),
       clock,
     })
-    return { targets, served, counters: () => ({ ...tunnels.counters, lent: served.lent }) }
+    return { targets, served, counters: () => ({ ...tunnels.counters, lent: served.borrowed }) }
   })
 }

@@ -25,7 +25,7 @@ import {
 import { discardAll, isFresh } from './discard.ts'
 import { BackendMessage } from '../../../engines/postgres/wire/message-types.ts'
 
-export interface ServedTunnelParts {
+export interface ServedTunnelDeps {
   /** Finds the engine, unless the peer may not use it. @throws MeshError */
   readonly engineFor: (take: TakeBody) => PostgresEngine
   readonly clock: Clock
@@ -38,7 +38,7 @@ export interface ServedTunnelParts {
 const READY = Buffer.of(BackendMessage.ready, 0, 0, 0, 5)
 
 export class ServedTunnel implements TunnelHandler {
-  readonly #parts: ServedTunnelParts
+  readonly #deps: ServedTunnelDeps
   readonly #stream: ByteStream
   readonly #reader = new TunnelReader()
   readonly #closed = new AbortController()
@@ -53,8 +53,8 @@ export class ServedTunnel implements TunnelHandler {
   /** Whether another session waits for the connection. */
   #isWanted = false
 
-  constructor(stream: ByteStream, parts: ServedTunnelParts) {
-    this.#parts = parts
+  constructor(stream: ByteStream, deps: ServedTunnelDeps) {
+    this.#deps = deps
     this.#stream = stream
     closeWithFarSide(stream)
     stream.onClose(() => this.#close())
@@ -146,7 +146,7 @@ export class ServedTunnel implements TunnelHandler {
   #free(): void {
     if (this.#taken === null) return
     this.#taken = null
-    this.#parts.handleFree()
+    this.#deps.handleFree()
   }
 
   async #take(take: TakeBody): Promise<void> {
@@ -156,7 +156,7 @@ export class ServedTunnel implements TunnelHandler {
       return
     }
     try {
-      const engine = this.#parts.engineFor(take)
+      const engine = this.#deps.engineFor(take)
       this.#isWanted = false
       const link = await engine.borrow(this.#receiver, this.#closed.signal, take.access)
       this.#link = link
@@ -187,7 +187,7 @@ export class ServedTunnel implements TunnelHandler {
 
   async #discard(link: ServerLink): Promise<void> {
     try {
-      await discardAll(link, this.#parts.clock, (reader) => {
+      await discardAll(link, this.#deps.clock, (reader) => {
         this.#ownReader = reader
       })
     } finally {
@@ -202,6 +202,6 @@ export class ServedTunnel implements TunnelHandler {
     this.#link = null
     // A statement of the session may still run.
     link?.release('broken')
-    this.#parts.handleClosed()
+    this.#deps.handleClosed()
   }
 }

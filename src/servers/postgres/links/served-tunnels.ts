@@ -8,7 +8,7 @@ import type { TakeBody } from '../wire/tunnel-frames.ts'
 import type { PeerPermissions } from '../../../mesh/membership/access/peer-permissions.ts'
 import { ServedTunnel } from './served-tunnel.ts'
 
-export interface ServedTunnelsParts {
+export interface ServedTunnelsDeps {
   readonly engines: ReadonlyMap<string, QueryEngine>
   readonly permissions: Pick<PeerPermissions, 'check'>
   /** Why a node in a minority partition must refuse the session; null when it may have it. */
@@ -18,28 +18,28 @@ export interface ServedTunnelsParts {
 }
 
 export class ServedTunnels {
-  readonly #parts: ServedTunnelsParts
+  readonly #deps: ServedTunnelsDeps
   readonly #open = new Map<ServedTunnel, ByteStream>()
   #isDraining = false
   #whenFree: (() => void) | null = null
 
-  constructor(parts: ServedTunnelsParts) {
-    this.#parts = parts
+  constructor(deps: ServedTunnelsDeps) {
+    this.#deps = deps
   }
 
   /** Number of connections that sessions at peers have borrowed. */
-  get lent(): number {
-    let lent = 0
-    for (const tunnel of this.#open.keys()) if (tunnel.taken !== null) lent++
-    return lent
+  get borrowed(): number {
+    let borrowed = 0
+    for (const tunnel of this.#open.keys()) if (tunnel.taken !== null) borrowed++
+    return borrowed
   }
 
   accept(stream: ByteStream): void {
     const tunnel: ServedTunnel = new ServedTunnel(stream, {
-      clock: this.#parts.clock,
+      clock: this.#deps.clock,
       engineFor: (take) => this.#engineFor(take, stream),
       handleFree: () => {
-        if (this.lent === 0) this.#whenFree?.()
+        if (this.borrowed === 0) this.#whenFree?.()
       },
       handleClosed: () => this.#open.delete(tunnel),
     })
@@ -61,23 +61,23 @@ export class ServedTunnels {
   /** Waits up to `boundMs` for open transactions to end. */
   async drain(boundMs: number): Promise<void> {
     this.#isDraining = true
-    if (this.lent === 0) return
+    if (this.borrowed === 0) return
     const free = Promise.withResolvers<void>()
     this.#whenFree = free.resolve
-    const timer = this.#parts.clock.setTimer(boundMs, free.resolve)
+    const timer = this.#deps.clock.setTimer(boundMs, free.resolve)
     for (const tunnel of this.#open.keys()) tunnel.recall()
     await free.promise
     timer.cancel()
   }
 
   stop(): void {
-    const error = notStarted('ERR_DRAINING', `${this.#parts.selfName} has stopped`)
+    const error = notStarted('ERR_DRAINING', `${this.#deps.selfName} has stopped`)
     for (const tunnel of [...this.#open.keys()]) tunnel.end(error)
   }
 
   /** @throws MeshError */
   #engineFor({ database, access }: TakeBody, { remote }: ByteStream): PostgresEngine {
-    const { engines, permissions, refusalOf, selfName } = this.#parts
+    const { engines, permissions, refusalOf, selfName } = this.#deps
     const sender = { remote, visited: [] }
     permissions.check('queries', sender)
     const engine = engines.get(database)

@@ -33,7 +33,7 @@ import {
 /** A session keeps its connection for this long between transactions, unless others wait for it. */
 const PARKED_MS = 1_000
 /** After this time a session's next transaction is placed anew, so that it follows the load. */
-const PLACED_MS = 5_000
+const REROUTE_MS = 5_000
 /** Local sessions pass a connection among themselves at most this long while the peer wants it. */
 const TURN_MS = 50
 
@@ -48,7 +48,7 @@ export class Tunnel implements TunnelHandler, Asking {
   #request: WaitingSession | null = null
   use = ''
   /** When the connection was borrowed from the peer. */
-  #lentMs = 0
+  #borrowedMs = 0
   #link: TunnelLink | null = null
   #isClosed = false
   #sessions = 0
@@ -127,8 +127,8 @@ export class Tunnel implements TunnelHandler, Asking {
   #handleTaken({ id, reported }: TakenBody): void {
     if (!this.#isAsking || id !== this.#sessions) return
     const request = this.#endRequest()
-    this.#lentMs = this.#clock.nowMs()
-    if (request !== null) this.#lend(request, freshState(new Map(reported)), false)
+    this.#borrowedMs = this.#clock.nowMs()
+    if (request !== null) this.#assign(request, freshState(new Map(reported)), false)
     else {
       this.#stream.send(tunnelFrame(TunnelKind.release))
       this.#handleIdle(this)
@@ -141,7 +141,7 @@ export class Tunnel implements TunnelHandler, Asking {
     return this.leave()
   }
 
-  #lend({ receiver, answer }: WaitingSession, state: LinkState, isWanted: boolean): void {
+  #assign({ receiver, answer }: WaitingSession, state: LinkState, isWanted: boolean): void {
     const link: TunnelLink = new TunnelLink({
       receiver,
       state,
@@ -158,12 +158,12 @@ export class Tunnel implements TunnelHandler, Asking {
 
   /** Passes an idle session's connection to a waiting local session, or returns it to the peer. */
   #giveBack(link: TunnelLink): void {
-    const isTurnOver = link.isWanted && this.#clock.nowMs() - this.#lentMs > TURN_MS
+    const isTurnOver = link.isWanted && this.#clock.nowMs() - this.#borrowedMs > TURN_MS
     const next = isTurnOver || link.isCancelled ? null : this.#others.next(this.use)
     if (next === null) this.#release(link, true)
     else {
       this.#stream.resume()
-      this.#lend(next, link.state, link.isWanted)
+      this.#assign(next, link.state, link.isWanted)
     }
   }
 
@@ -205,7 +205,7 @@ export class Tunnel implements TunnelHandler, Asking {
   }
 }
 
-interface TunnelLinkParts {
+interface TunnelLinkDeps {
   readonly receiver: LinkReceiver
   readonly state: LinkState
   readonly stream: ByteStream
@@ -219,7 +219,7 @@ interface TunnelLinkParts {
 }
 
 class TunnelLink implements ServerLink {
-  readonly #parts: TunnelLinkParts
+  readonly #deps: TunnelLinkDeps
   readonly state: LinkState
   readonly receiver: LinkReceiver
   #isOver = false
@@ -230,58 +230,58 @@ class TunnelLink implements ServerLink {
   /** Gives the connection back when the session does not return in time. */
   #parked: Timer | null = null
 
-  constructor(parts: TunnelLinkParts) {
-    this.#parts = parts
-    this.state = parts.state
-    this.receiver = parts.receiver
-    this.isWanted = parts.isWanted
-    this.#takenMs = parts.clock.nowMs()
+  constructor(deps: TunnelLinkDeps) {
+    this.#deps = deps
+    this.state = deps.state
+    this.receiver = deps.receiver
+    this.isWanted = deps.isWanted
+    this.#takenMs = deps.clock.nowMs()
   }
 
   write(messages: Buffer): boolean {
-    const { stream } = this.#parts
+    const { stream } = this.#deps
     if (stream.send(tunnelFrame(TunnelKind.data, messages))) return true
     stream.drained().then(
       () => {
         if (!this.#isOver) this.receiver.handleDrained()
       },
-      () => undefined, // The stream is closed, and the session hears of that by `handleLost`.
+      () => undefined, // The stream is closed, which `handleLost` reports to the session.
     )
     return false
   }
 
   pause(): void {
-    this.#parts.stream.pause()
+    this.#deps.stream.pause()
   }
 
   resume(): void {
-    this.#parts.stream.resume()
+    this.#deps.stream.resume()
   }
 
   cancel(): void {
     this.isCancelled = true
-    this.#parts.stream.send(tunnelFrame(TunnelKind.cancel))
+    this.#deps.stream.send(tunnelFrame(TunnelKind.cancel))
   }
 
   park(): void {
-    if (this.isWanted || this.#parts.isWantedHere()) this.#giveBack()
-    else this.#parked = this.#parts.clock.setTimer(PARKED_MS, () => this.#giveBack())
+    if (this.isWanted || this.#deps.isWantedHere()) this.#giveBack()
+    else this.#parked = this.#deps.clock.setTimer(PARKED_MS, () => this.#giveBack())
   }
 
   unpark(): boolean {
     this.#parked?.cancel()
     this.#parked = null
-    if (this.#parts.clock.nowMs() - this.#takenMs > PLACED_MS) this.release('clean')
+    if (this.#deps.clock.nowMs() - this.#takenMs > REROUTE_MS) this.release('clean')
     return !this.#isOver
   }
 
   pin(): boolean {
-    this.#parts.stream.send(tunnelFrame(TunnelKind.pin, Buffer.of(1)))
+    this.#deps.stream.send(tunnelFrame(TunnelKind.pin, Buffer.of(1)))
     return true
   }
 
   unpin(): void {
-    this.#parts.stream.send(tunnelFrame(TunnelKind.pin, Buffer.of(0)))
+    this.#deps.stream.send(tunnelFrame(TunnelKind.pin, Buffer.of(0)))
   }
 
   handleWanted(): void {
@@ -299,13 +299,13 @@ class TunnelLink implements ServerLink {
     if (this.#isOver) return
     this.#end()
     // The peer resets the connection anyway.
-    this.#parts.release(state !== 'broken')
+    this.#deps.release(state !== 'broken')
   }
 
   #giveBack(): void {
     if (this.#isOver) return
     this.#end()
-    this.#parts.giveBack()
+    this.#deps.giveBack()
     this.receiver.handleLost('taken')
   }
 

@@ -11,7 +11,7 @@ import { useOf, WaitingSessions } from './waiting-sessions.ts'
 export const TUNNELS_MAX = 100
 const IDLE_MS = 60_000
 
-export interface TunnelsParts {
+export interface TunnelsDeps {
   readonly streams: Pick<PeerStreams, 'open' | 'openDirect'>
   readonly nameOf: (peerId: string) => string
   readonly clock: Clock
@@ -30,12 +30,12 @@ interface Peer {
 }
 
 export class Tunnels {
-  readonly #parts: TunnelsParts
+  readonly #deps: TunnelsDeps
   readonly #peers = new Map<string, Peer>()
   readonly counters = { opened: 0, taken: 0 }
 
-  constructor(parts: TunnelsParts) {
-    this.#parts = parts
+  constructor(deps: TunnelsDeps) {
+    this.#deps = deps
   }
 
   /**
@@ -64,7 +64,7 @@ export class Tunnels {
     if (peer === undefined) return
     this.#peers.delete(peerId)
     peer.timer?.cancel()
-    const error = new MeshError('ERR_PEER_UNREACHABLE', `${this.#parts.nameOf(peerId)} failed`, {
+    const error = new MeshError('ERR_PEER_UNREACHABLE', `${this.#deps.nameOf(peerId)} failed`, {
       details: { started: 'unknown' },
     })
     for (const tunnel of [...peer.open]) tunnel.abort(error)
@@ -85,7 +85,7 @@ export class Tunnels {
   }
 
   async #open(peerId: string, peer: Peer, signal: AbortSignal): Promise<Tunnel> {
-    const { streams, clock, nameOf } = this.#parts
+    const { streams, clock, nameOf } = this.#deps
     if (peer.open.size + peer.opening >= TUNNELS_MAX)
       throw notStarted(
         'ERR_OVERLOADED',
@@ -115,7 +115,7 @@ export class Tunnels {
    * count as a failure, and queries would avoid direct streams for a while.
    */
   async #checkProtocol(peerId: string): Promise<void> {
-    const { streams, nameOf } = this.#parts
+    const { streams, nameOf } = this.#deps
     try {
       await (await streams.open(peerId, TUNNEL_PROTOCOL)).close()
     } catch (error) {
@@ -137,7 +137,7 @@ export class Tunnels {
     }
     peer.idle.push(tunnel)
     peer.timer?.cancel()
-    peer.timer = this.#parts.clock.setTimer(IDLE_MS, () => {
+    peer.timer = this.#deps.clock.setTimer(IDLE_MS, () => {
       for (const idle of peer.idle.splice(0)) idle.abort(new Error('no session needs the stream'))
     })
   }

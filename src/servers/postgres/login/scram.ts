@@ -51,7 +51,7 @@ export function readVerifier(text: string): ScramVerifier | null {
   return { iterations: Number(iterations), salt, storedKey, serverKey }
 }
 
-export interface ScramOptions {
+export interface ScramDeps {
   /** Null for an unknown user, who goes through the same steps so that names cannot be probed. */
   readonly verifier: ScramVerifier | null
   /** Salt for an unknown user. It is the same at each login, like a real user's. */
@@ -65,17 +65,17 @@ export interface ScramOptions {
 
 /** Runs one login: call `first`, then `final`. */
 export class ScramServer {
-  readonly #options: ScramOptions
+  readonly #deps: ScramDeps
   readonly #verifier: ScramVerifier
   #header = ''
   #nonce = ''
   #transcript = ''
 
-  constructor(options: ScramOptions) {
-    this.#options = options
-    this.#verifier = options.verifier ?? {
+  constructor(deps: ScramDeps) {
+    this.#deps = deps
+    this.#verifier = deps.verifier ?? {
       iterations: ITERATIONS,
-      salt: options.decoySalt.subarray(0, SALT_BYTES),
+      salt: deps.decoySalt.subarray(0, SALT_BYTES),
       storedKey: randomBytes(KEY_BYTES),
       serverKey: randomBytes(KEY_BYTES),
     }
@@ -87,7 +87,7 @@ export class ScramServer {
       /^((n|y|p=[^,]+),(?:a=[^,]*)?,)(n=[^,]*,r=([^,]+)(?:,.*)?)$/.exec(message) ?? []
     this.#checkBinding(binding)
     this.#header = header
-    this.#nonce = nonce + this.#options.nonce
+    this.#nonce = nonce + this.#deps.nonce
     const { salt, iterations } = this.#verifier
     const answer = `r=${this.#nonce},s=${salt.toString('base64')},i=${iterations}`
     this.#transcript = `${bare},${answer}`
@@ -101,7 +101,7 @@ export class ScramServer {
   final(message: string): string {
     const [, start = '', binding = '', nonce, proof = ''] =
       /^(c=([^,]+),r=([^,]+)),p=([^,]+)$/.exec(message) ?? []
-    const { verifier, mechanism, certificateHash } = this.#options
+    const { verifier, mechanism, certificateHash } = this.#deps
     const bound = mechanism === SCRAM_PLUS ? certificateHash : null
     const expected = Buffer.concat([Buffer.from(this.#header), bound ?? Buffer.alloc(0)])
     if (nonce !== this.#nonce || binding !== expected.toString('base64'))
@@ -118,7 +118,7 @@ export class ScramServer {
   }
 
   #checkBinding(binding: string): void {
-    const { mechanism, certificateHash } = this.#options
+    const { mechanism, certificateHash } = this.#deps
     if (binding === '') throw new ScramError('the first message is malformed')
     const isPlus = mechanism === SCRAM_PLUS
     if (isPlus !== binding.startsWith('p='))

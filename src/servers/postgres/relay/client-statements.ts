@@ -28,49 +28,49 @@ interface Awaited {
   /** Whether the relay added the message, so that the client must not see its response. */
   readonly isOurs: boolean
   /** Whether the name was out of sync before the message. */
-  readonly wasOther: boolean
+  readonly wasUnsynced: boolean
 }
 
 /** Size limit of a session's saved statements. Beyond it the session is pinned instead. */
-const KEPT_BYTES_MAX = 8 << 20
+const SAVED_BYTES_MAX = 8 << 20
 const NO_BYTES = Buffer.alloc(0)
 
 export class ClientStatements {
   /** Statements that a server has acknowledged to the client, on any connection. */
   readonly #known = new Map<string, Statement>()
   /** Synced names, with the last statement that was sent under each. */
-  readonly #alike = new Map<string, Statement | null>()
+  readonly #synced = new Map<string, Statement | null>()
   /** Parse messages on the current connection by name; null where the statement is unknown. */
   #prepared = new Map<string, Buffer | null>()
   #awaited: Awaited[] = []
-  #keptBytes = 0
+  #savedBytes = 0
 
   /** Whether the session has more statements than can move with it. */
   get isFull(): boolean {
-    return this.#keptBytes > KEPT_BYTES_MAX
+    return this.#savedBytes > SAVED_BYTES_MAX
   }
 
   /** Begins to use another connection. */
   attach(prepared: Map<string, Buffer | null>): void {
     this.#prepared = prepared
-    this.#alike.clear()
+    this.#synced.clear()
     this.#awaited = []
   }
 
   /** Returns the statement under a name; undefined if the name is not synced yet. */
-  alike(name: string): Statement | null | undefined {
-    return this.#alike.get(name)
+  synced(name: string): Statement | null | undefined {
+    return this.#synced.get(name)
   }
 
   find(name: string): Statement | undefined {
-    return this.#alike.get(name) ?? this.#known.get(name)
+    return this.#synced.get(name) ?? this.#known.get(name)
   }
 
   /** Syncs a name. Returns the messages that this takes, often none. */
   provide(name: string): Buffer[] {
     const wanted = this.#known.get(name)
     const present = this.#prepared.get(name)
-    this.#alike.set(name, wanted ?? null)
+    this.#synced.set(name, wanted ?? null)
     if (present === wanted?.message) return []
     if (wanted === undefined) {
       this.#prepared.delete(name)
@@ -85,32 +85,32 @@ export class ClientStatements {
 
   /** Records that the server refused the messages from `provide`. */
   handleRefused(name: string): void {
-    this.#alike.delete(name)
+    this.#synced.delete(name)
     this.#prepared.set(name, null)
   }
 
   /** Records messages from `provide` that share the client's batch. */
   awaitOwn(name: string, count: number, batch: number): void {
-    const statement = this.#alike.get(name) ?? null
+    const statement = this.#synced.get(name) ?? null
     for (let message = 0; message < count; message++)
-      this.#awaited.push({ batch, name, statement, isOurs: true, wasOther: true })
+      this.#awaited.push({ batch, name, statement, isOurs: true, wasUnsynced: true })
   }
 
   /** Handles a Parse message of the client. */
   prepare(name: string, message: Buffer, batch: number): Statement {
     const textStart = message.indexOf(0, MESSAGE_HEAD_BYTES) + 1
     const sql = message.toString('utf8', textStart, message.indexOf(0, textStart))
-    const kept = this.isFull ? NO_BYTES : Buffer.from(message)
-    const statement = { message: kept, sql: this.isFull ? '' : sql, marks: marksOf(sql) }
-    const wasOther = !this.#alike.has(name)
-    this.#awaited.push({ batch, name, statement, isOurs: false, wasOther })
-    this.#alike.set(name, statement)
+    const saved = this.isFull ? NO_BYTES : Buffer.from(message)
+    const statement = { message: saved, sql: this.isFull ? '' : sql, marks: marksOf(sql) }
+    const wasUnsynced = !this.#synced.has(name)
+    this.#awaited.push({ batch, name, statement, isOurs: false, wasUnsynced })
+    this.#synced.set(name, statement)
     return statement
   }
 
   /** Handles a Close message of the client; `name` is null for a portal. */
   close(name: string | null, batch: number): void {
-    this.#awaited.push({ batch, name, statement: null, isOurs: false, wasOther: false })
+    this.#awaited.push({ batch, name, statement: null, isOurs: false, wasUnsynced: false })
   }
 
   /** Handles a simple query of the client, which removes the statement without a name. */
@@ -119,13 +119,13 @@ export class ClientStatements {
     if (this.#known.size === 0 && this.#prepared.size === 0) return
     this.#known.delete('')
     this.#prepared.delete('')
-    this.#alike.set('', null)
+    this.#synced.set('', null)
   }
 
   /** Handles a simple query that is not the client's. */
   handleOwnQuery(): void {
     this.#prepared.delete('')
-    this.#alike.delete('')
+    this.#synced.delete('')
   }
 
   /** Renumbers awaited messages after the relay inserted a batch before the client's. */
@@ -143,7 +143,7 @@ export class ClientStatements {
       this.#remove(name)
       this.#prepared.delete(name)
     } else {
-      if (name !== '') this.#keptBytes += statement.message.length
+      if (name !== '') this.#savedBytes += statement.message.length
       this.#known.set(name, statement)
       this.#prepared.set(name, statement.message)
     }
@@ -153,37 +153,38 @@ export class ClientStatements {
   /** Forgets messages of an ended batch that the server has skipped after an error. */
   handleEnd(batch: number): void {
     while (this.#awaited[0] !== undefined && this.#awaited[0].batch <= batch) {
-      const { name, wasOther, isOurs } = this.#awaited.shift() as Awaited
+      const { name, wasUnsynced, isOurs } = this.#awaited.shift() as Awaited
       if (name === null) continue
       // A Parse without a name removes the earlier statement even if it fails.
       if (name === '' && !isOurs) this.#known.delete('')
-      if (name === '' || wasOther) this.#prepared.set(name, null)
-      if (wasOther) this.#alike.delete(name)
+      if (name === '' || wasUnsynced) this.#prepared.set(name, null)
+      if (wasUnsynced) this.#synced.delete(name)
     }
   }
 
   handleLost(): void {
     this.#awaited = []
-    this.#alike.clear()
+    this.#synced.clear()
   }
 
   /** Handles DEALLOCATE ALL, which also covers the statements on other connections. */
   handleAllRemoved(): void {
-    for (const map of [this.#known, this.#prepared, this.#alike])
+    for (const map of [this.#known, this.#prepared, this.#synced])
       for (const name of map.keys()) if (name !== '') map.delete(name)
-    this.#keptBytes = 0
+    this.#savedBytes = 0
   }
 
   /** Removes what an SQL command has deallocated. `left` lists the names that the server has. */
   reconcile(left: readonly string[]): void {
     const present = new Set(left)
-    for (const name of this.#alike.keys()) if (name !== '' && !present.has(name)) this.#remove(name)
+    for (const name of this.#synced.keys())
+      if (name !== '' && !present.has(name)) this.#remove(name)
     for (const name of this.#prepared.keys())
       if (name !== '' && !present.has(name)) this.#prepared.delete(name)
   }
 
   #remove(name: string): void {
-    if (name !== '') this.#keptBytes -= this.#known.get(name)?.message.length ?? 0
+    if (name !== '') this.#savedBytes -= this.#known.get(name)?.message.length ?? 0
     this.#known.delete(name)
   }
 }

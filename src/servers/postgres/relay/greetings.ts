@@ -2,10 +2,10 @@
  * Caches the settings that a server reported at login. While all its connections are in use,
  * clients log in with the cached settings, and need a connection only for their first statement.
  */
-import type { SessionNeeds } from '../session.ts'
+import type { SessionDeps } from '../session.ts'
 import { startSettingsOf } from './start-settings.ts'
 import type { StatementAccess } from './statement-access.ts'
-import type { ToldSettings } from './reported-settings.ts'
+import type { ReportedSettings } from './reported-settings.ts'
 
 /** A login that could use cached settings waits this long for a connection. */
 const LOGIN_WAIT_MS = 250
@@ -31,7 +31,7 @@ interface Greeting {
 const greetings = new WeakMap<StatementAccess, Map<string, Greeting>>()
 
 export interface LoginSteps {
-  readonly told: ToldSettings
+  readonly reportedSettings: ReportedSettings
   /** Gives the session a connection. @throws MeshError */
   readonly connect: () => Promise<void>
   /** Makes `connect` fail if it still waits for a connection. */
@@ -43,9 +43,9 @@ export interface LoginSteps {
  * @throws MeshError when `connect` fails
  */
 export async function greet(
-  { login, rights }: Pick<SessionNeeds, 'login' | 'rights'>,
+  { login, rights }: Pick<SessionDeps, 'login' | 'rights'>,
   statements: StatementAccess,
-  { told, connect, giveUp }: LoginSteps,
+  { reportedSettings, connect, giveUp }: LoginSteps,
 ): Promise<Readonly<Record<string, string>>> {
   const known = greetings.get(statements) ?? new Map<string, Greeting>()
   greetings.set(statements, known)
@@ -63,12 +63,12 @@ export async function greet(
     await connect()
   } catch (error) {
     if (!isLate || remembered === null) throw error
-    told.assume(remembered)
+    reportedSettings.assume(remembered)
     return Object.fromEntries(remembered)
   } finally {
     clearTimeout(timer)
   }
-  const reported = new Map(told.takeReports())
+  const reported = new Map(reportedSettings.takeReports())
   known.delete(key)
   known.set(key, { isReadOnly, settings, reported })
   const [oldest] = known.keys()
@@ -87,8 +87,8 @@ function guess(other: Greeting | undefined, settings: Settings): Settings | null
   const guessed = new Map<string, string>()
   for (const [name, value] of other.reported) {
     const key = name.toLowerCase()
-    const told = own.get(key) ?? (foreign.has(key) ? DEFAULTS.get(key) : value)
-    if (told !== undefined) guessed.set(name, told)
+    const guessedValue = own.get(key) ?? (foreign.has(key) ? DEFAULTS.get(key) : value)
+    if (guessedValue !== undefined) guessed.set(name, guessedValue)
   }
   return guessed
 }

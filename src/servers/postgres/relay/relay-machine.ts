@@ -19,7 +19,7 @@ import { readState } from './session-state.ts'
 import { SessionTracker } from './session-tracker.ts'
 import { StatementRuns } from './statement-runs.ts'
 import { marksOf, NO_MARKS } from './statement-text.ts'
-import { ToldSettings } from './reported-settings.ts'
+import { ReportedSettings } from './reported-settings.ts'
 import {
   MessageSplitter,
   MESSAGE_HEAD_BYTES,
@@ -67,7 +67,7 @@ export class RelayMachine {
   readonly #added: Buffer[] = []
   #batchStart = -1
   #transaction = IDLE
-  readonly told = new ToldSettings()
+  readonly reportedSettings = new ReportedSettings()
   readonly #errors = new ServerErrors()
   #setUpError: ReportFields | null = null
   #isTerminated = false
@@ -130,7 +130,7 @@ export class RelayMachine {
   /** Begins to use a connection. Returns what to send first, or null. */
   attach(link: LinkState): Buffer | null {
     this.#link = link
-    this.told.attach(link.reported)
+    this.reportedSettings.attach(link.reported)
     this.#statements.attach(link.prepared)
     this.#splitter.reset()
     this.#setUpError = null
@@ -184,9 +184,9 @@ export class RelayMachine {
       this.#handleMessage(messages, at, end)
       if (this.#added.length > 0) {
         // Insert before the whole batch, so that an error in it cannot make the server skip them.
-        const place = this.#batchStart < 0 ? at : this.#batchStart
-        if (place > from) parts.push(messages.subarray(from, place))
-        from = Math.max(from, place)
+        const offset = this.#batchStart < 0 ? at : this.#batchStart
+        if (offset > from) parts.push(messages.subarray(from, offset))
+        from = Math.max(from, offset)
         parts.push(...this.#added.splice(0))
       }
       at = end
@@ -252,10 +252,10 @@ export class RelayMachine {
   }
 
   #use(name: string): Statement | null | undefined {
-    let statement = this.#statements.alike(name)
+    let statement = this.#statements.synced(name)
     if (statement === undefined) {
       this.#provide(name)
-      statement = this.#statements.alike(name)
+      statement = this.#statements.synced(name)
     }
     if (statement !== null && statement !== undefined && statement.marks !== NO_MARKS)
       this.#tracker.handleText(statement.marks, this.#link as LinkState)
@@ -264,14 +264,14 @@ export class RelayMachine {
 
   #prepare(message: Buffer): void {
     const name = textAt(message, MESSAGE_HEAD_BYTES)
-    if (name !== '' && this.#statements.alike(name) === undefined) this.#provide(name)
+    if (name !== '' && this.#statements.synced(name) === undefined) this.#provide(name)
     const { marks, sql } = this.#statements.prepare(name, message, this.#batches.current)
     this.#runs.handleParse(sql)
     if (marks.deallocates !== null) this.#use(marks.deallocates)
   }
 
   #close(name: string | null): void {
-    if (name !== null && this.#statements.alike(name) === undefined) this.#provide(name)
+    if (name !== null && this.#statements.synced(name) === undefined) this.#provide(name)
     this.#statements.close(name, this.#batches.current)
   }
 
@@ -387,7 +387,7 @@ export class RelayMachine {
   #handleReport(chunk: Buffer, at: number): void {
     const name = textAt(chunk, at)
     const value = textAt(chunk, chunk.indexOf(0, at) + 1)
-    this.told.handle(name, value, this.#batches.hidden !== null)
+    this.reportedSettings.handle(name, value, this.#batches.hidden !== null)
     if (this.#batches.hidden !== null) return
     if (!this.isIdle) this.#tracker.handleReport()
   }

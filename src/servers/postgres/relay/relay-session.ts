@@ -10,7 +10,7 @@ import type {
 } from '../../../engines/postgres/links/server-link.ts'
 import type { Access } from '../../../engines/engine.ts'
 import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
-import type { ClientSession, SessionNeeds } from '../session.ts'
+import type { ClientSession, SessionDeps } from '../session.ts'
 import { greet } from './greetings.ts'
 import type { LinkSource } from './link-source.ts'
 import { FATE_REPORTS, fateOf, isRollback } from './lost-work.ts'
@@ -30,7 +30,7 @@ const RERUNS_MAX = 2
 const READ_ONLY = ['default_transaction_read_only', 'on'] as const
 
 export class RelaySession implements ClientSession, LinkReceiver {
-  readonly #needs: SessionNeeds
+  readonly #deps: SessionDeps
   readonly #source: LinkSource
   readonly #runs: StatementRuns
   readonly #machine: RelayMachine
@@ -60,33 +60,33 @@ export class RelaySession implements ClientSession, LinkReceiver {
   #lostTransaction: ReportFields | null = null
 
   /** `observer` receives the client's statements when they end. */
-  constructor(needs: SessionNeeds, source: LinkSource, observer: StatementObserver | null = null) {
-    this.#needs = needs
+  constructor(deps: SessionDeps, source: LinkSource, observer: StatementObserver | null = null) {
+    this.#deps = deps
     this.#source = source
     this.#access = new SessionAccess({
       source,
-      rights: needs.rights,
-      clock: needs.inspection.clock,
+      rights: deps.rights,
+      clock: deps.inspection.clock,
       textsOf: (messages) => this.#textsOf(messages),
     })
-    const { clock } = needs.inspection
+    const { clock } = deps.inspection
     this.#runs = new StatementRuns(observer === null ? null : { clock, observer })
-    const settings = startSettingsOf(needs.login.settings)
+    const settings = startSettingsOf(deps.login.settings)
     this.#machine = new RelayMachine(
-      needs.rights?.writes === false ? new Map([...settings, READ_ONLY]) : settings,
+      deps.rights?.writes === false ? new Map([...settings, READ_ONLY]) : settings,
       this.#runs,
     )
   }
 
   /** The client's `application_name`. */
   get application(): string {
-    return this.#machine.told.application
+    return this.#machine.reportedSettings.application
   }
 
   async begin(): Promise<Readonly<Record<string, string>>> {
     this.#isPumping = true
-    const reported = await greet(this.#needs, this.#source.statements, {
-      told: this.#machine.told,
+    const reported = await greet(this.#deps, this.#source.statements, {
+      reportedSettings: this.#machine.reportedSettings,
       connect: async () => this.#connect(await this.#access.find(Buffer.alloc(0), true)),
       giveUp: () => this.#search?.abort(),
     })
@@ -98,12 +98,12 @@ export class RelaySession implements ClientSession, LinkReceiver {
 
   receive(messages: Buffer): void {
     // Copy the bytes: the connection reuses them, and they may be resent if the server is lost.
-    const kept = Buffer.from(messages)
+    const copy = Buffer.from(messages)
     if (this.#isParked) this.#unpark()
     const isReady = this.#link !== null && !this.#isPumping && this.#machine.isReady
-    if (isReady && this.#access.fits(kept, this.#machine.isIdle)) this.#forward(kept)
+    if (isReady && this.#access.fits(copy, this.#machine.isIdle)) this.#forward(copy)
     else {
-      this.#waiting.push(kept)
+      this.#waiting.push(copy)
       if (!this.#isPumping) void this.#pump()
     }
   }
@@ -118,7 +118,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#sent.add(messages)
     if (!link.write(this.#machine.toServer(messages))) {
       this.#isClientPaused = true
-      this.#needs.output.setReading(false)
+      this.#deps.output.setReading(false)
     }
     if (this.#machine.isQuiet) this.#settle()
   }
@@ -131,7 +131,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       this.#machine.fatalError !== null && this.#machine.endedBatches === endedBatches
     if (messages.length > 0 && !(isCutOff && !this.#sent.isAnswered)) {
       this.#sent.isAnswered = true
-      if (!this.#needs.output.write(messages)) this.#link?.pause()
+      if (!this.#deps.output.write(messages)) this.#link?.pause()
     }
     if (this.#machine.isQuiet) this.#settle()
   }
@@ -140,7 +140,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   #settle(): void {
     const machine = this.#machine
     this.#sent.clear()
-    if (machine.isTerminated) this.#needs.output.end()
+    if (machine.isTerminated) this.#deps.output.end()
     if (machine.isTerminated) return
     const next = machine.next()
     if (next !== null) {
@@ -152,14 +152,14 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#reruns = 0
     this.#access.handleIdle()
     this.#whenIdle?.()
-    if (!this.#isPumping && !this.#isKept()) {
+    if (!this.#isPumping && !this.#updatePin()) {
       this.#isParked = true
       this.#link?.park()
     }
   }
 
   /** Pins or unpins the connection. Returns whether the session needs it pinned. */
-  #isKept(): boolean {
+  #updatePin(): boolean {
     const { pin } = this.#machine
     if (pin === null) {
       if (this.#isPinned) this.#link?.unpin()
@@ -180,7 +180,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
 
   /** Sends the queued messages one chunk at a time, and pauses the client meanwhile. */
   async #pump(): Promise<void> {
-    const { output } = this.#needs
+    const { output } = this.#deps
     this.#isPumping = true
     output.setReading(false)
     for (;;) {
@@ -204,7 +204,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
 
   /** Answers messages of a transaction that is lost, and of batches that were refused. */
   #withoutRefused(messages: Buffer): Buffer {
-    const { output } = this.#needs
+    const { output } = this.#deps
     const { refusals } = this.#machine
     const lost = this.#lostTransaction
     this.#lostTransaction = null
@@ -256,11 +256,11 @@ export class RelaySession implements ClientSession, LinkReceiver {
 
   /** Reports to the client the settings that differ on its new connection. */
   #report(): void {
-    const reports = this.#machine.told.takeReports()
+    const reports = this.#machine.reportedSettings.takeReports()
     if (reports.length === 0) return
     const messages = new ServerMessages()
     for (const [name, value] of reports) messages.parameterStatus(name, value)
-    this.#needs.output.write(messages.take())
+    this.#deps.output.write(messages.take())
   }
 
   /** Takes a connection. After a failure it waits for a server. @throws MeshError */
@@ -272,11 +272,11 @@ export class RelaySession implements ClientSession, LinkReceiver {
         this.#link = await this.#source.take({ access, receiver: this, signal })
         break
       } catch (error) {
-        const { inspection } = this.#needs
+        const { inspection } = this.#deps
         const failedMs = inspection.clock.nowMs() - (this.#failedAtMs ?? -Infinity)
         if (signal.aborted || failedMs > RECOVERY_MS) throw error
       }
-      await sleep(RETRY_MS, undefined, { signal }).catch(() => undefined) // `take` tells of it.
+      await sleep(RETRY_MS, undefined, { signal }).catch(() => undefined) // `take` reports the abort.
     }
     this.#search = null
     const first = this.#machine.attach(this.#link.state)
@@ -286,7 +286,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   #handleMoved(): void {
-    const { inspection, login } = this.#needs
+    const { inspection, login } = this.#deps
     inspection.publish({
       type: 'session-moved',
       atWallMs: inspection.clock.wallMs(),
@@ -305,12 +305,12 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#isParked = false
     const batches = machine.handleLost()
     if (loss === 'taken') return
-    const kept = pin ?? (isStateUnknown && isAnswered ? 'its last settings' : null)
+    const lostState = pin ?? (isStateUnknown && isAnswered ? 'its last settings' : null)
     if (loss === 'idle') this.#end(IDLE)
     else if (fatalError !== null && !SHUTDOWN_CODES.has(fatalError['C'])) this.#end(fatalError)
-    else if (kept !== null) this.#end(lostWith(kept))
+    else if (lostState !== null) this.#end(lostWith(lostState))
     else {
-      this.#failedAtMs ??= this.#needs.inspection.clock.nowMs()
+      this.#failedAtMs ??= this.#deps.inspection.clock.nowMs()
       const statements = this.#sent.take()
       if (batches.ended > 0 || batches.isOpen) {
         this.#recovery = this.#recover(batches, { statements, isInTransaction, isAnswered })
@@ -339,14 +339,14 @@ export class RelaySession implements ClientSession, LinkReceiver {
     } else {
       const report = FATE_REPORTS[fate === 'unknown' ? 'unknown' : 'undone']
       this.#runs.handleLost(report['C'])
-      this.#needs.output.write(this.#machine.refusals.answer(batches, report))
+      this.#deps.output.write(this.#machine.refusals.answer(batches, report))
     }
   }
 
   #end(report: ReportFields): void {
     this.#closed.abort()
     this.#runs.handleLost(report['C'])
-    this.#needs.output.end(new ServerMessages().error(report).take())
+    this.#deps.output.end(new ServerMessages().error(report).take())
   }
 
   isQuiet(): boolean {
@@ -356,7 +356,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   handleDrained(): void {
     if (this.#isClientPaused) {
       this.#isClientPaused = false
-      if (!this.#isPumping) this.#needs.output.setReading(true)
+      if (!this.#isPumping) this.#deps.output.setReading(true)
     }
     this.#link?.resume()
   }
@@ -390,10 +390,10 @@ const IDLE = fatal(
   'Commit or roll back as soon as the work is done.',
 )
 
-function lostWith(kept: string): ReportFields {
+function lostWith(lostState: string): ReportFields {
   return fatal(
     '57P01',
-    `the PostgreSQL server behind this session ended the connection, and ${kept} with it`,
+    `the PostgreSQL server behind this session ended the connection, and ${lostState} with it`,
     'Connect again.',
   )
 }

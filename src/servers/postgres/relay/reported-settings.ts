@@ -1,22 +1,22 @@
 /** Tracks the settings that a client knows, and those that its server connection has reported. */
-export class ToldSettings {
-  #told = new Map<string, string>()
-  #reported = new Map<string, string>()
+export class ReportedSettings {
+  #ofClient = new Map<string, string>()
+  #ofServer = new Map<string, string>()
 
   /** Switches to the settings of the next connection. This class keeps the map up to date. */
   attach(reported: Map<string, string>): void {
-    this.#reported = reported
+    this.#ofServer = reported
   }
 
   /** Records settings that the client was sent although no connection has reported them. */
-  assume(told: ReadonlyMap<string, string>): void {
-    this.#told = new Map(told)
+  assume(settings: ReadonlyMap<string, string>): void {
+    this.#ofClient = new Map(settings)
   }
 
   /** Handles ParameterStatus. `isHidden` means that it answers the relay, not the client. */
   handle(name: string, value: string, isHidden: boolean): void {
-    this.#reported.set(name, value)
-    if (!isHidden) this.#told.set(name, value)
+    this.#ofServer.set(name, value)
+    if (!isHidden) this.#ofClient.set(name, value)
   }
 
   /**
@@ -24,14 +24,14 @@ export class ToldSettings {
    * per connection.
    */
   takeReports(): ReadonlyArray<readonly [name: string, value: string]> {
-    const reported = this.#reported
-    const changed = [...reported].filter(([name, value]) => this.#told.get(name) !== value)
-    if (changed.length > 0) this.#told = new Map(reported)
+    const reported = this.#ofServer
+    const changed = [...reported].filter(([name, value]) => this.#ofClient.get(name) !== value)
+    if (changed.length > 0) this.#ofClient = new Map(reported)
     return changed
   }
 
   /** The client's `application_name`. */
   get application(): string {
-    return this.#told.get('application_name') ?? ''
+    return this.#ofClient.get('application_name') ?? ''
   }
 }

@@ -7,7 +7,7 @@ import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
 
 /** Size limit of the record. Larger input, usually COPY data, is never resent. */
-const KEPT_BYTES_MAX = 256 << 10
+const RECORDED_BYTES_MAX = 256 << 10
 
 export class SentMessages {
   #messages: Buffer[] = []
@@ -18,7 +18,7 @@ export class SentMessages {
   /** Records messages without copying them; the caller must not change them. */
   add(messages: Buffer): void {
     this.#bytes += messages.length
-    if (this.#bytes <= KEPT_BYTES_MAX) this.#messages.push(messages)
+    if (this.#bytes <= RECORDED_BYTES_MAX) this.#messages.push(messages)
     else this.#messages.length = 0
   }
 
@@ -30,7 +30,7 @@ export class SentMessages {
 
   /** Returns the recorded messages; null if they exceeded the limit. */
   take(): Buffer | null {
-    const taken = this.#bytes <= KEPT_BYTES_MAX ? Buffer.concat(this.#messages) : null
+    const taken = this.#bytes <= RECORDED_BYTES_MAX ? Buffer.concat(this.#messages) : null
     this.clear()
     return taken
   }

@@ -8,7 +8,7 @@ import { dependsOnStringSetting, SqlLexer } from '../../../sql/lexer.ts'
 import { fromFirstToken, splitAtSemicolons, withoutComments } from '../../../sql/statements.ts'
 
 const ENTRIES_MAX = 1024
-const KEPT_CHARACTERS_MAX = 8192
+const CACHED_CHARACTERS_MAX = 8192
 
 export type StatementStep = 'begin' | 'commit' | 'rollback'
 
@@ -96,7 +96,7 @@ export class StatementAccess {
     const known = this.#known.get(sql)
     if (known !== undefined) return known
     const access = await this.#find(sql)
-    if (sql.length <= KEPT_CHARACTERS_MAX) this.#known.set(sql, access)
+    if (sql.length <= CACHED_CHARACTERS_MAX) this.#known.set(sql, access)
     return access
   }
 

@@ -7,7 +7,7 @@ import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
 
 export type StatementObserver = Pick<FollowedSession, 'handleBusy' | 'handleEnd' | 'handleQuiet'>
 
-export interface StatementRunsParts {
+export interface StatementRunsDeps {
   readonly clock: { nowMs(): number }
   readonly observer: StatementObserver
 }
@@ -31,7 +31,7 @@ const WRITES = /^(?:INSERT|UPDATE|DELETE|MERGE|TRUNCATE|CREATE|ALTER|DROP|GRANT|
 const PORTALS_MAX = 1_000
 
 export class StatementRuns {
-  readonly #parts: StatementRunsParts | null
+  readonly #deps: StatementRunsDeps | null
   readonly #waiting: Run[] = []
   /** Batches that the client has ended, and those that the server has answered. */
   #sent = 0
@@ -45,8 +45,8 @@ export class StatementRuns {
   #freeAtMs = 0
 
   /** With null, nothing is recorded. */
-  constructor(parts: StatementRunsParts | null = null) {
-    this.#parts = parts
+  constructor(deps: StatementRunsDeps | null = null) {
+    this.#deps = deps
   }
 
   handleParse(sql: string): void {
@@ -77,9 +77,9 @@ export class StatementRuns {
   }
 
   #begin(sql: string, isQuery: boolean, rowsMax: number): void {
-    if (this.#parts === null) return
-    const startedMs = this.#parts.clock.nowMs()
-    if (this.#waiting.length === 0) this.#parts.observer.handleBusy()
+    if (this.#deps === null) return
+    const startedMs = this.#deps.clock.nowMs()
+    if (this.#waiting.length === 0) this.#deps.observer.handleBusy()
     this.#waiting.push({
       sql,
       startedMs,
@@ -169,15 +169,15 @@ export class StatementRuns {
       run = this.#waiting[0]
     }
     if (!isInTransaction && this.#portals.size > 0) this.#portals.clear()
-    if (this.#waiting.length === 0) this.#parts?.observer.handleQuiet()
+    if (this.#waiting.length === 0) this.#deps?.observer.handleQuiet()
   }
 
   #end(run: Run): void {
-    const parts = this.#parts as StatementRunsParts
-    const nowMs = parts.clock.nowMs()
+    const deps = this.#deps as StatementRunsDeps
+    const nowMs = deps.clock.nowMs()
     run.durationMs = nowMs - Math.max(run.startedMs, this.#freeAtMs)
     this.#freeAtMs = nowMs
-    parts.observer.handleEnd(run)
+    deps.observer.handleEnd(run)
   }
 
   /**
@@ -197,7 +197,7 @@ export class StatementRuns {
       run.code = code
       this.#end(run)
     }
-    this.#parts?.observer.handleQuiet()
+    this.#deps?.observer.handleQuiet()
   }
 }
 

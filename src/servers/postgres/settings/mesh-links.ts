@@ -10,7 +10,7 @@ import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import { type LinkRequest, type LinkSource, localLinks } from '../relay/link-source.ts'
 import { StatementAccess } from '../relay/statement-access.ts'
 
-export interface MeshLinksParts {
+export interface MeshLinksDeps {
   readonly inspection: PostgresInspection
   readonly database: string
   /** Returns the route hints. The object stays the same until they change. */
@@ -21,31 +21,31 @@ export interface MeshLinksParts {
 }
 
 /** Intervals for rechecking the load. A split session waits longer, so that it does not flap. */
-const LOOK_MS = 250
-const LOOK_AGAIN_MS = 3_000
+const RECHECK_MS = 250
+const RECHECK_SPLIT_MS = 3_000
 /** Classifiers for databases without a local server, by node and database. */
 const statementsElsewhere = new WeakMap<PostgresInspection, Map<string, StatementAccess>>()
 
 export class MeshLinks implements LinkSource {
-  readonly #parts: MeshLinksParts
+  readonly #deps: MeshLinksDeps
   readonly statements: StatementAccess
   #isSplit = true
   #hints: Partial<RouteHints> | null = null
-  #lookedAtMs = -Infinity
+  #checkedAtMs = -Infinity
 
-  constructor(parts: MeshLinksParts) {
-    this.#parts = parts
-    this.statements = statementsFor(parts)
+  constructor(deps: MeshLinksDeps) {
+    this.#deps = deps
+    this.statements = statementsFor(deps)
   }
 
   isSplit(): boolean {
-    const { inspection, database } = this.#parts
-    const hints = this.#parts.hints()
+    const { inspection, database } = this.#deps
+    const hints = this.#deps.hints()
     const nowMs = inspection.clock.nowMs()
-    const lookMs = this.#isSplit ? LOOK_AGAIN_MS : LOOK_MS
-    if (hints !== this.#hints || nowMs - this.#lookedAtMs > lookMs) {
+    const recheckMs = this.#isSplit ? RECHECK_SPLIT_MS : RECHECK_MS
+    if (hints !== this.#hints || nowMs - this.#checkedAtMs > recheckMs) {
       this.#hints = hints
-      this.#lookedAtMs = nowMs
+      this.#checkedAtMs = nowMs
       this.#isSplit = inspection.postgresServers.isSplit(database, hints)
     }
     return this.#isSplit
@@ -53,21 +53,21 @@ export class MeshLinks implements LinkSource {
 
   /** @throws MeshError */
   async take({ access, receiver, signal }: LinkRequest): Promise<ServerLink> {
-    const { inspection, database, handleRoute } = this.#parts
-    const hints = this.#parts.hints()
+    const { inspection, database, handleRoute } = this.#deps
+    const hints = this.#deps.hints()
     const isSplit = this.isSplit()
     const request = { database, access, hints, receiver, signal }
     const { link, route } = await inspection.postgresServers.take(request)
     handleRoute(route)
-    return new PlacedLink(link, () => {
-      if (this.#parts.isExplaining() || hints !== this.#parts.hints()) return false
+    return new RoutedLink(link, () => {
+      if (this.#deps.isExplaining() || hints !== this.#deps.hints()) return false
       // Once the split ends, statements are not classified, so writes would reach this server.
       return !isSplit || this.isSplit()
     })
   }
 }
 
-function statementsFor({ inspection, database }: MeshLinksParts): StatementAccess {
+function statementsFor({ inspection, database }: MeshLinksDeps): StatementAccess {
   const engine = inspection.engineOf(database)
   if (engine?.kind === 'postgres') return localLinks(engine as PostgresEngine).statements
   let known = statementsElsewhere.get(inspection)
@@ -81,7 +81,7 @@ function statementsFor({ inspection, database }: MeshLinksParts): StatementAcces
 }
 
 /** Wraps a link, and lets the session unpark it only while its target still fits. */
-class PlacedLink implements ServerLink {
+class RoutedLink implements ServerLink {
   readonly #link: ServerLink
   readonly fits: () => boolean
   readonly state: ServerLink['state']

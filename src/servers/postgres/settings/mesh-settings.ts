@@ -65,13 +65,13 @@ function readRoute(text: string): Partial<RouteHints> {
   }
 }
 
-const NO_WISHES: Partial<RouteHints> = Object.freeze({})
+const NO_HINTS: Partial<RouteHints> = Object.freeze({})
 
 export class MeshSettings {
   readonly #node: string
   #lastRoute: RouteReport | null = null
   #texts = { route: '', staleness: '' }
-  #hints = NO_WISHES
+  #hints = NO_HINTS
 
   constructor(node: string) {
     this.#node = node
@@ -90,7 +90,7 @@ export class MeshSettings {
     if (wanted !== knownRoute || maxStaleness !== knownStaleness) {
       this.#texts = { route: wanted, staleness: maxStaleness }
       const maxStalenessMs = readDuration(maxStaleness)
-      const hints = wanted === '' ? NO_WISHES : readRoute(wanted)
+      const hints = wanted === '' ? NO_HINTS : readRoute(wanted)
       this.#hints = maxStalenessMs === null ? hints : { ...hints, maxStalenessMs }
     }
     return this.#hints

@@ -8,7 +8,7 @@ import { findHintComments } from '../../../sql/hint-comments.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import { ServerMessages } from '../wire/server-messages.ts'
 import { RelaySession } from '../relay/relay-session.ts'
-import type { ClientOutput, ClientSession, SessionNeeds } from '../session.ts'
+import type { ClientOutput, ClientSession, SessionDeps } from '../session.ts'
 import { MeshLinks } from './mesh-links.ts'
 import { MESH_PREFIX } from './mesh-settings.ts'
 import {
@@ -29,7 +29,7 @@ const IN_TRANSACTION = 0x54
 const HINTED_MAX = 1_000
 
 export class RoutedSession implements ClientSession, RelayedSession {
-  readonly #needs: SessionNeeds
+  readonly #deps: SessionDeps
   readonly #settings: SessionSettings
   readonly #relay: RelaySession
   /** Hints in the comments of the latest statement; null without any. */
@@ -40,15 +40,15 @@ export class RoutedSession implements ClientSession, RelayedSession {
   #route: RouteReport | null = null
 
   /** @throws SettingError */
-  constructor(needs: SessionNeeds) {
-    const { login, inspection, rights } = needs
-    this.#needs = needs
+  constructor(deps: SessionDeps) {
+    const { login, inspection, rights } = deps
+    this.#deps = deps
     // Take only the `reedbase.…` settings; the server handles the others.
     const own = [...startSettings(login.settings)].filter(([name]) => name.startsWith(MESH_PREFIX))
     this.#settings = new SessionSettings({
       login: { ...login, settings: new Map(own) },
       node: inspection.name,
-      standing: () => ({ isStandby: false, isReadOnly: rights?.writes === false }),
+      copyAccess: () => ({ isStandby: false, isReadOnly: rights?.writes === false }),
     })
     const links = new MeshLinks({
       inspection,
@@ -57,16 +57,16 @@ export class RoutedSession implements ClientSession, RelayedSession {
       isExplaining: () => this.#settings.isExplaining,
       handleRoute: (route) => this.#handleRoute(route),
     })
-    const output = this.#output(needs.output)
-    this.#relay = new RelaySession({ ...needs, output }, links, inspection.followRelayed(this))
+    const output = this.#output(deps.output)
+    this.#relay = new RelaySession({ ...deps, output }, links, inspection.followRelayed(this))
   }
 
   get database(): string {
-    return this.#needs.login.database
+    return this.#deps.login.database
   }
 
-  get rights(): SessionNeeds['rights'] {
-    return this.#needs.rights
+  get rights(): SessionDeps['rights'] {
+    return this.#deps.rights
   }
 
   get application(): string {
@@ -79,7 +79,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
   }
 
   async begin(): Promise<Readonly<Record<string, string>>> {
-    const { inspection, login } = this.#needs
+    const { inspection, login } = this.#deps
     const reported = await this.#relay.begin()
     // Report the role of the local copy, even if the first connection leads to a peer: clients
     // choose a node by it. A node without a copy forwards writes, so it is no standby.
@@ -161,7 +161,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
   #handleRoute(route: RouteReport): void {
     this.#route = route
     const notice = this.#settings.handleRoute(route)
-    if (notice !== null) this.#needs.output.write(new ServerMessages().notice(notice).take())
+    if (notice !== null) this.#deps.output.write(new ServerMessages().notice(notice).take())
   }
 
   /** Wraps the output to track whether a transaction is open. */

@@ -21,18 +21,18 @@ import { startSettings } from './start-settings.ts'
 import { dateStyle, readMs } from './value-forms.ts'
 
 /** The access that a session currently has at the local copy of its database. */
-export interface Standing {
+export interface CopyAccess {
   /** The local copy follows a primary. */
   readonly isStandby: boolean
   /** The session cannot write, wherever its queries run. */
   readonly isReadOnly: boolean
 }
 
-export interface SessionSettingsParts {
+export interface SessionSettingsDeps {
   readonly login: Login
   /** Name of the local node. */
   readonly node: string
-  readonly standing: () => Standing
+  readonly copyAccess: () => CopyAccess
 }
 
 /** Answer to a statement about settings. All values are text. */
@@ -62,7 +62,7 @@ const OF_TRANSACTION: ReadonlySet<string> = new Set([
 const VALUES_MAX = 1_000
 
 export class SessionSettings {
-  readonly #parts: SessionSettingsParts
+  readonly #deps: SessionSettingsDeps
   readonly #mesh: MeshSettings
   /** Values from the startup packet, which RESET restores. */
   #start: Values = NONE
@@ -71,13 +71,13 @@ export class SessionSettings {
   #local: Values = NONE
   /** States that a rollback restores: the one before the transaction, then its savepoints. */
   #savepoints: Savepoint[] = []
-  readonly #told = new Map<string, string>()
+  readonly #reported = new Map<string, string>()
 
   /** @throws SettingError on a wrong setting in the startup packet */
-  constructor(parts: SessionSettingsParts) {
-    this.#parts = parts
-    this.#mesh = new MeshSettings(parts.node)
-    for (const [name, value] of startSettings(parts.login.settings)) this.set(name, value)
+  constructor(deps: SessionSettingsDeps) {
+    this.#deps = deps
+    this.#mesh = new MeshSettings(deps.node)
+    for (const [name, value] of startSettings(deps.login.settings)) this.set(name, value)
     this.#start = this.#session
   }
 
@@ -122,8 +122,8 @@ export class SessionSettings {
     const changed = new Map<string, string>()
     for (const name of REPORTED) {
       const value = this.get(name)
-      if (this.#told.get(name) === value) continue
-      this.#told.set(name, value)
+      if (this.#reported.get(name) === value) continue
+      this.#reported.set(name, value)
       changed.set(name, value)
     }
     return changed
@@ -208,9 +208,9 @@ export class SessionSettings {
   }
 
   /** Ends the transaction, and reverts its settings unless it was committed. */
-  handleEnd(isKept: boolean): void {
+  handleEnd(isCommitted: boolean): void {
     const [before] = this.#savepoints
-    if (before !== undefined && !isKept) this.#restore(before)
+    if (before !== undefined && !isCommitted) this.#restore(before)
     this.#savepoints = []
     this.#local = NONE
   }
@@ -226,14 +226,14 @@ export class SessionSettings {
 
   /** Returns a value that the node computes; null for a setting that is only stored. */
   #ofNode(key: string): string | null {
-    const { standing, login } = this.#parts
+    const { copyAccess, login } = this.#deps
     switch (key) {
       case 'session_authorization':
         return login.user
       case 'in_hot_standby':
-        return standing().isStandby ? 'on' : 'off'
+        return copyAccess().isStandby ? 'on' : 'off'
       case 'default_transaction_read_only':
-        return standing().isReadOnly ? 'on' : null
+        return copyAccess().isReadOnly ? 'on' : null
       case 'transaction_read_only':
         return this.#isReadOnly() ? 'on' : 'off'
       case 'transaction_isolation':
@@ -246,7 +246,7 @@ export class SessionSettings {
 
   /** Computes `transaction_read_only`. Outside of transactions a standby is read-only too. */
   #isReadOnly(): boolean {
-    const { isStandby, isReadOnly } = this.#parts.standing()
+    const { isStandby, isReadOnly } = this.#deps.copyAccess()
     if (isReadOnly) return true
     const own = this.#valueOf('transaction_read_only')
     if (own !== undefined) return own === 'on'

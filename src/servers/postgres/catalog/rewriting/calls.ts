@@ -5,7 +5,7 @@ import type { StatementText } from './statement-text.ts'
 import { constantText, type Fields, listOf, locationOf, namesOf, unwrap } from './syntax-tree.ts'
 import { timeFormat } from './time-formats.ts'
 
-export interface RewriteOptions {
+export interface RewriteContext {
   readonly isCatalog: boolean
   /** SQL for session values such as `current_user`, keyed by function name. */
   readonly constants: ReadonlyMap<string, string>
@@ -24,7 +24,7 @@ const OWN_SCHEMA = /^(?:pg_catalog|information_schema)$/
  * Rewrites a call. Returns true if a constant replaced it, so its arguments need no visit.
  * @param fields the fields of a `FuncCall`
  */
-export function spellCall(text: StatementText, fields: Fields, options: RewriteOptions): boolean {
+export function spellCall(text: StatementText, fields: Fields, context: RewriteContext): boolean {
   const names = namesOf(fields['funcname'])
   const name = names.at(-1) as string
   const at = text.at(locationOf(fields))
@@ -33,7 +33,7 @@ export function spellCall(text: StatementText, fields: Fields, options: RewriteO
   if (at < 0 || text.text(last + 1) !== '(' || text.text(last) !== name) return false
   const end = text.matching(last + 1)
   const args = listOf(fields['args'])
-  const constant = constantOf(name, args, options)
+  const constant = constantOf(name, args, context)
   if (constant !== undefined) {
     text.replace(at, end, constant)
     return true
@@ -42,7 +42,7 @@ export function spellCall(text: StatementText, fields: Fields, options: RewriteO
   const isList =
     name === 'generate_series'
       ? !isRowSource(text, at) || JSON.stringify(args).includes('"ColumnRef"')
-      : options.isCatalog && ROW_FUNCTIONS.has(name)
+      : context.isCatalog && ROW_FUNCTIONS.has(name)
   if (isList) {
     text.before(at, 'unnest(')
     text.after(end, ')')
@@ -59,7 +59,7 @@ export function spellCall(text: StatementText, fields: Fields, options: RewriteO
 function constantOf(
   name: string,
   args: readonly unknown[],
-  { isCatalog, constants, setting }: RewriteOptions,
+  { isCatalog, constants, setting }: RewriteContext,
 ): string | undefined {
   if (args.length === 0) return constants.get(name)
   if (!isCatalog && TRUE_CALL.test(name)) return 'true'

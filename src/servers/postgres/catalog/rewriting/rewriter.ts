@@ -2,7 +2,7 @@
  * Writes a statement as DuckDB spells it: visits the syntax tree, and changes the tokens that its
  * nodes stand for.
  */
-import { type RewriteOptions, spellCall } from './calls.ts'
+import { type RewriteContext, spellCall } from './calls.ts'
 import { dropCollation, dropLocking, spellRowSource } from './clauses.ts'
 import { columnName } from './column-names.ts'
 import { CATALOG_IDS } from '../server-tables.ts'
@@ -49,11 +49,11 @@ export type Use = 'output' | 'name' | 'value'
 
 export class Rewriter {
   readonly #text: StatementText
-  readonly #options: RewriteOptions
+  readonly #context: RewriteContext
 
-  constructor(text: StatementText, options: RewriteOptions) {
+  constructor(text: StatementText, context: RewriteContext) {
     this.#text = text
-    this.#options = options
+    this.#context = context
   }
 
   visit(node: unknown, use: Use): void {
@@ -184,8 +184,8 @@ export class Rewriter {
 
   /** Maps a schema to DuckDB's, whose own `pg_catalog` and `information_schema` are read-only. */
   #renameSchema(at: number, schema: string): void {
-    if (schema === 'public') this.#text.replace(at, at, this.#options.publicSchema)
-    else if (!this.#options.isCatalog) return
+    if (schema === 'public') this.#text.replace(at, at, this.#context.publicSchema)
+    else if (!this.#context.isCatalog) return
     else if (schema === 'pg_catalog') this.#text.replace(at, at, 'main')
     else if (schema === 'information_schema') this.#text.replace(at, at, 'information')
   }
@@ -194,15 +194,15 @@ export class Rewriter {
     const at = this.#text.at(locationOf(fields))
     const names = namesOf(fields['fields'])
     if (at < 0) return
-    const system = this.#options.isCatalog ? this.#systemColumn(names) : undefined
+    const system = this.#context.isCatalog ? this.#systemColumn(names) : undefined
     if (system !== undefined) {
       this.#text.replace(at, at + 2 * names.length - 2, system)
       return
     }
     if (names.length > 2) this.#renameSchema(at, names[0] as string)
-    if (this.#options.isCatalog && use === 'output' && names.at(-1) === '*')
+    if (this.#context.isCatalog && use === 'output' && names.at(-1) === '*')
       this.#replaceVectors(at + 2 * names.length - 2, names.at(-2))
-    if (this.#options.isCatalog && use === 'output' && VECTOR_COLUMNS.has(names.at(-1) as string)) {
+    if (this.#context.isCatalog && use === 'output' && VECTOR_COLUMNS.has(names.at(-1) as string)) {
       this.#text.before(at, 'vector_text(')
       this.#text.after(at + 2 * names.length - 2, ')')
     }
@@ -210,7 +210,7 @@ export class Rewriter {
 
   /** Converts the vector columns that `i.*` outputs to text. */
   #replaceVectors(star: number, alias: string | undefined): void {
-    const { aliases } = this.#options
+    const { aliases } = this.#context
     const table =
       alias === undefined && aliases.size > 1 ? undefined : (alias ?? [...aliases.keys()][0])
     const columns = VECTORS_OF[aliases.get(table ?? '') ?? ''] ?? []
@@ -222,7 +222,7 @@ export class Rewriter {
   #systemColumn(names: readonly string[]): string | undefined {
     if (names.at(-1) === 'xmin') return '0::UINTEGER'
     if (names.at(-1) !== 'tableoid') return undefined
-    const { aliases } = this.#options
+    const { aliases } = this.#context
     const table = names.length > 1 ? aliases.get(names.at(-2) as string) : [...aliases.values()][0]
     const id = CATALOG_IDS.get(table ?? '')
     return id === undefined ? undefined : `${id}::UINTEGER`
@@ -248,7 +248,7 @@ export class Rewriter {
   }
 
   #visitCall(fields: Fields): void {
-    if (spellCall(this.#text, fields, this.#options)) return
+    if (spellCall(this.#text, fields, this.#context)) return
     const use = TEXT_FUNCTIONS.has(lastName(fields['funcname'])) ? 'output' : 'value'
     for (const [key, value] of Object.entries(fields))
       if (key !== 'funcname') this.visit({ [key]: value }, use)
@@ -257,7 +257,7 @@ export class Rewriter {
   #visitCast(fields: Fields, use: Use): void {
     const type = fields['typeName'] as Fields
     const name = lastName(type['names'])
-    const object = this.#options.isCatalog ? OBJECT_TYPES.get(name) : undefined
+    const object = this.#context.isCatalog ? OBJECT_TYPES.get(name) : undefined
     const at = this.#text.at(locationOf(fields))
     const typeAt = this.#text.at(locationOf(type))
     if (object !== undefined && at >= 0 && typeAt >= 0 && type['arrayBounds'] === undefined) {
@@ -296,14 +296,14 @@ export class Rewriter {
     // Keywords such as `double precision` stand for other names in the tree.
     const end = this.#typeEnd(at)
     if (this.#text.text(end) !== name) return
-    const spelled = this.#options.isCatalog && OBJECT_TYPES.has(name) ? 'UINTEGER' : undefined
+    const spelled = this.#context.isCatalog && OBJECT_TYPES.has(name) ? 'UINTEGER' : undefined
     const type = TYPE_SPELLINGS.get(name) ?? spelled
     if (type !== undefined || end > at) this.#text.replace(at, end, type ?? this.#text.written(end))
   }
 
   #visitValue(fields: Fields): void {
     const at = this.#text.at(locationOf(fields))
-    const constant = this.#options.constants.get(this.#text.text(at))
+    const constant = this.#context.constants.get(this.#text.text(at))
     if (at >= 0 && constant !== undefined) this.#text.replace(at, at, constant)
   }
 }

@@ -7,7 +7,7 @@ const SIGNATURE = Buffer.from('PGCOPY\n\xff\r\n\0', 'latin1')
 const HEADER_BYTES = SIGNATURE.length + 8
 
 export class BinaryRecords implements RecordReader<Buffer> {
-  #parts: Buffer[] = []
+  #chunks: Buffer[] = []
   #bytes = 0
   /** Bytes that must be buffered before parsing can continue. */
   #needed = HEADER_BYTES
@@ -17,10 +17,10 @@ export class BinaryRecords implements RecordReader<Buffer> {
 
   push(data: Buffer): Array<CopyRecord<Buffer>> {
     if (this.#isOver) return []
-    this.#parts.push(data)
+    this.#chunks.push(data)
     this.#bytes += data.length
     if (this.#bytes < this.#needed) return []
-    const all = Buffer.concat(this.#parts)
+    const all = Buffer.concat(this.#chunks)
     let at = this.#hasBegun ? 0 : this.#begin(all)
     const records: Array<CopyRecord<Buffer>> = []
     while (this.#hasBegun && !this.#isOver) {
@@ -29,7 +29,7 @@ export class BinaryRecords implements RecordReader<Buffer> {
       at = found.end
       if (found.fields !== null) records.push({ fields: found.fields, line: this.#line++ })
     }
-    this.#parts = [all.subarray(at)]
+    this.#chunks = [all.subarray(at)]
     this.#bytes = all.length - at
     if (this.#needed > RECORD_BYTES_MAX)
       throw new SessionError('54000', `row ${this.#line} is larger than 64 MB`)

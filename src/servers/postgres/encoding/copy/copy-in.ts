@@ -153,20 +153,20 @@ export class CopyIn {
   }
 
   #add({ fields, line }: CopyRecord<TextField | Buffer>): void {
-    const place = `COPY ${shownName(this.#table)}, line ${line}`
+    const context = `COPY ${shownName(this.#table)}, line ${line}`
     if (fields.length > this.#columns.length)
-      throw new SessionError('22P04', 'extra data after last expected column', { detail: place })
+      throw new SessionError('22P04', 'extra data after last expected column', { detail: context })
     this.#columns.forEach((column, index) => {
       const field = fields[index]
       if (field === undefined)
         throw new SessionError('22P04', `missing data for column "${column.name}"`, {
-          detail: place,
+          detail: context,
         })
       try {
         column.values.push(field === null ? null : this.#value(column, field))
       } catch (error) {
         if (!(error instanceof SessionError)) throw error
-        const detail = `${place}, column ${column.name}`
+        const detail = `${context}, column ${column.name}`
         throw new SessionError(error.code, error.message, { ...error.fields, detail })
       }
     })
@@ -201,8 +201,8 @@ export class CopyIn {
       await readToEnd(batches)
     } catch (error) {
       if (!(error instanceof MeshError)) throw error
-      const place = `COPY ${shownName(this.#table)}, lines ${this.#firstLine} to ${this.#firstLine + rows - 1}`
-      throw new MeshError(error.code, `${error.message} (${place})`, {
+      const context = `COPY ${shownName(this.#table)}, lines ${this.#firstLine} to ${this.#firstLine + rows - 1}`
+      throw new MeshError(error.code, `${error.message} (${context})`, {
         details: error.details,
         nextStep: error.nextStep,
         cause: error,

@@ -39,8 +39,8 @@ class CopyReader {
     const direction = this.#take('TO') ? 'out' : 'in'
     if (direction === 'in' && !this.#take('FROM')) throw this.#syntaxError()
     if (!this.#take('STDOUT', 'STDIN')) {
-      const isPlace = this.#text === 'PROGRAM' || this.#tokens[this.#at]?.kind === 'value'
-      if (!isPlace) throw this.#syntaxError()
+      const isFileOrProgram = this.#text === 'PROGRAM' || this.#tokens[this.#at]?.kind === 'value'
+      if (!isFileOrProgram) throw this.#syntaxError()
       throw new SessionError('42501', 'COPY to or from a file of the server is not possible here', {
         hint: "Use COPY TO STDOUT or COPY FROM STDIN. psql's \\copy command also works for anyone.",
       })

@@ -72,9 +72,9 @@ function* endBlock(
   }
   yield* state.closePortals()
   const { modes } = block
-  const isKept = yield* block.end(isCommit)
+  const isCommitted = yield* block.end(isCommit)
   if (isChained) block.begin(modes)
-  out.commandComplete(isKept ? 'COMMIT' : 'ROLLBACK')
+  out.commandComplete(isCommitted ? 'COMMIT' : 'ROLLBACK')
 }
 
 function warn({ out }: SessionState, code: string, message: string): void {

@@ -10,7 +10,7 @@ import { runSimpleQuery } from './simple-query.ts'
 import { SessionError } from '../session-error.ts'
 import { SessionState } from './session-state.ts'
 import { isBug, reportError } from '../sql-states.ts'
-import { type ClientMessage, nextMessage, type Steps, type Wish, type Work } from './work.ts'
+import { type ClientMessage, nextMessage, type Steps, type StepRequest, type Work } from './work.ts'
 import {
   MESSAGE_HEAD_BYTES,
   messageEnd,
@@ -34,7 +34,7 @@ export class SessionMachine {
   #at = 0
   #queuedBytes = 0
   /** The step that waits for the client's next message; null while work runs, and at the end. */
-  #awaited: IteratorResult<Wish, void> | null
+  #awaited: IteratorResult<StepRequest, void> | null
   /** An error of the extended protocol makes the server skip to the next Sync. */
   #isSkipping = false
   readonly #bugs: unknown[] = []
@@ -85,21 +85,21 @@ export class SessionMachine {
   }
 
   /** Runs steps until one has to wait for the client or for the mesh. */
-  #proceed(first: IteratorResult<Wish, void>): SessionEffect[] {
+  #proceed(first: IteratorResult<StepRequest, void>): SessionEffect[] {
     let step = first
     while (step.done !== true) {
-      const wish = step.value
-      if (wish.kind !== 'message' && wish.kind !== 'peek') {
+      const request = step.value
+      if (request.kind !== 'message' && request.kind !== 'peek') {
         this.#awaited = null
         const sent = this.#state.out.length >= COLLECTED_BYTES ? this.#flush() : []
-        return [...sent, { kind: 'work', work: wish }]
+        return [...sent, { kind: 'work', work: request }]
       }
-      const message = this.#message(wish.kind === 'message')
+      const message = this.#message(request.kind === 'message')
       if (message === null) {
         this.#awaited = step
         return this.#flush()
       }
-      step = this.#steps.next(wish.kind === 'peek' ? message.type : message)
+      step = this.#steps.next(request.kind === 'peek' ? message.type : message)
     }
     this.#awaited = null
     return [...this.#flush(), { kind: 'end' }]

@@ -144,20 +144,20 @@ export class TransactionBlock {
    * @throws MeshError
    */
   *end(isCommit: boolean): Steps<boolean> {
-    const isKept = isCommit && !this.#isFailed
+    const isCommitted = isCommit && !this.#isFailed
     const isOpen = this.#engineWrites !== null
     this.#kind = 'none'
     this.#isFailed = false
     this.#engineWrites = null
     this.#savepoints = []
     try {
-      if (isOpen) yield* perform({ kind: isKept ? 'commit' : 'rollback' })
+      if (isOpen) yield* perform({ kind: isCommitted ? 'commit' : 'rollback' })
     } catch (error) {
       this.#settings.handleEnd(false)
       throw error
     }
-    this.#settings.handleEnd(isKept)
-    return isKept
+    this.#settings.handleEnd(isCommitted)
+    return isCommitted
   }
 
   /** @throws SessionError */

@@ -83,10 +83,10 @@ export interface ClientMessage {
 }
 
 /** A request of the machine: work, the client's next `message`, or a `peek` at its type. */
-export type Wish = Work | { readonly kind: 'message' } | { readonly kind: 'peek' }
+export type StepRequest = Work | { readonly kind: 'message' } | { readonly kind: 'peek' }
 
 /** A part of a session that returns T once its requests are served. */
-export type Steps<T> = Generator<Wish, T, unknown>
+export type Steps<T> = Generator<StepRequest, T, unknown>
 
 /** @throws MeshError */
 export function* perform<Kind extends WorkKind>(

@@ -9,13 +9,13 @@ import type { RowColumn } from '../../wire/server-messages.ts'
 import { TIMEOUT_MS_MAX } from '../../../../query-protocol/wire/messages.ts'
 import type { ColumnField } from '../../../../query-protocol/results/column-field.ts'
 import { openCatalog } from '../../catalog/catalog.ts'
-import { placeError } from '../../catalog/error-position.ts'
+import { withClientPosition } from '../../catalog/error-position.ts'
 import { toListText } from '../../catalog/rewriting/operators.ts'
 import type { Catalog, StatementPlan } from '../../catalog/types.ts'
 import { type CopyIn, openCopyIn } from '../../encoding/copy/copy-in.ts'
 import { openCopyOut, type RunQuery } from '../../encoding/copy/copy-out.ts'
 import { typeOfField } from '../../encoding/types.ts'
-import type { SessionNeeds } from '../../session.ts'
+import type { SessionDeps } from '../../session.ts'
 import type { SessionSettings } from '../../settings/session-settings.ts'
 import type { CopyColumns, Description, Fetched, Opened, Work } from '../machine/work.ts'
 import { SessionError } from '../session-error.ts'
@@ -36,7 +36,7 @@ interface Cursor {
 }
 
 export class MeshWork {
-  readonly #needs: SessionNeeds
+  readonly #deps: SessionDeps
   readonly #settings: SessionSettings
   readonly #catalog: Catalog
   readonly #copy: SessionCopy
@@ -44,15 +44,15 @@ export class MeshWork {
   readonly #cursors = new Map<number, Cursor>()
   #transaction: MeshTransaction | null = null
   #running = new AbortController()
-  #keeping: Timer | null = null
+  #keepAliveTimer: Timer | null = null
   /** Takes the data of COPY FROM STDIN. */
   #incoming: CopyIn | null = null
   readonly #ask: RunQuery = (sql, parameters) => this.#run(sql, parameters)
 
-  constructor(needs: SessionNeeds, settings: SessionSettings) {
-    this.#needs = needs
+  constructor(deps: SessionDeps, settings: SessionSettings) {
+    this.#deps = deps
     this.#settings = settings
-    const { inspection, login } = needs
+    const { inspection, login } = deps
     this.#copy = new SessionCopy(inspection, login.database)
     this.#catalog = openCatalog(inspection, login.database, {
       user: login.user,
@@ -105,7 +105,7 @@ export class MeshWork {
   /** Cancels all queries, and rolls back an open transaction. */
   close(): void {
     this.#closed.abort()
-    this.#keeping?.cancel()
+    this.#keepAliveTimer?.cancel()
   }
 
   async #describe(sql: string): Promise<Description> {
@@ -131,7 +131,7 @@ export class MeshWork {
   }
 
   async #copyOut({ cursor, statement }: WorkOf<'copy-out'>): Promise<CopyColumns> {
-    const { inspection, login } = this.#needs
+    const { inspection, login } = this.#deps
     const isDuckDb = inspection.engineOf(login.database)?.kind === 'duckdb'
     const opened = await openCopyOut(statement, this.#ask, { ...this.#timeZone, isDuckDb })
     this.#cursors.set(cursor, opened)
@@ -148,13 +148,13 @@ export class MeshWork {
 
   #drop(cursor: number): void {
     this.#cursors.delete(cursor)
-    if (this.#cursors.size === 0) this.#keeping?.cancel()
+    if (this.#cursors.size === 0) this.#keepAliveTimer?.cancel()
   }
 
   /** Keeps results open while their client pauses. */
   #keepAlive(): void {
-    this.#keeping?.cancel()
-    this.#keeping = this.#needs.inspection.clock.setTimer(KEEP_ALIVE_MS, () => {
+    this.#keepAliveTimer?.cancel()
+    this.#keepAliveTimer = this.#deps.inspection.clock.setTimer(KEEP_ALIVE_MS, () => {
       for (const cursor of this.#cursors.values()) cursor.keepAlive?.()
       this.#keepAlive()
     })
@@ -191,7 +191,7 @@ export class MeshWork {
       await this.#holdCursors()
       return await this.#transaction.execute(request, signal)
     } catch (error) {
-      throw placeError(error, plan)
+      throw withClientPosition(error, plan)
     }
   }
 
@@ -202,11 +202,11 @@ export class MeshWork {
   }
 
   readonly #send: SendRequest = (request, signal) =>
-    this.#needs.inspection.query(request, signal, this.#needs.rights)
+    this.#deps.inspection.query(request, signal, this.#deps.rights)
 
   #request(sql: string, parameters: readonly QueryValue[]): QueryRequest {
     const timeoutMs = this.#settings.statementTimeoutMs ?? TIMEOUT_MS_MAX
-    const request = toRequest(sql, { database: this.#needs.login.database, parameters, timeoutMs })
+    const request = toRequest(sql, { database: this.#deps.login.database, parameters, timeoutMs })
     const timeZone = engineZone(this.#settings.get('TimeZone'))
     return { ...request, dividesIntegers: true, ...(timeZone === null ? {} : { timeZone }) }
   }

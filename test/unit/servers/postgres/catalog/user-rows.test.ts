@@ -7,17 +7,17 @@ import { columnTypeOf } from '../../../../../src/servers/postgres/catalog/engine
 import { readDatabase } from '../../../../../src/servers/postgres/catalog/user-objects.ts'
 import { userRows } from '../../../../../src/servers/postgres/catalog/user-rows.ts'
 
-const place = { schema_name: 'main', table_name: 'orders' }
+const table = { schema_name: 'main', table_name: 'orders' }
 const lists: ReadonlyArray<readonly [string, EngineObject]> = [
   ['schemas', { schema_name: 'main', internal: true }],
   ['schemas', { schema_name: 'Sales 2026' }],
-  ['tables', { ...place, estimated_size: 7, comment: 'All orders' }],
+  ['tables', { ...table, estimated_size: 7, comment: 'All orders' }],
   ['tables', { schema_name: 'main', table_name: 'items', comment: null }],
-  ['columns', { ...place, column_name: 'item', column_index: 2, data_type: 'INTEGER' }],
+  ['columns', { ...table, column_name: 'item', column_index: 2, data_type: 'INTEGER' }],
   [
     'columns',
     {
-      ...place,
+      ...table,
       column_name: 'Price',
       column_index: 1,
       data_type: 'DECIMAL(10,2)',
@@ -26,12 +26,12 @@ const lists: ReadonlyArray<readonly [string, EngineObject]> = [
   ],
   [
     'columns',
-    { ...place, table_name: 'items', column_name: 'id', column_index: 1, data_type: 'INTEGER' },
+    { ...table, table_name: 'items', column_name: 'id', column_index: 1, data_type: 'INTEGER' },
   ],
   [
     'constraints',
     {
-      ...place,
+      ...table,
       constraint_type: 'FOREIGN KEY',
       constraint_name: 'orders_item_id_fkey',
       constraint_column_names: ['item'],
@@ -42,14 +42,14 @@ const lists: ReadonlyArray<readonly [string, EngineObject]> = [
   [
     'constraints',
     {
-      ...place,
+      ...table,
       table_name: 'items',
       constraint_type: 'PRIMARY KEY',
       constraint_name: 'items_id_pkey',
       constraint_column_names: ['id'],
     },
   ],
-  ['indexes', { ...place, index_name: 'by_price', is_unique: false, expressions: `['"Price"']` }],
+  ['indexes', { ...table, index_name: 'by_price', is_unique: false, expressions: `['"Price"']` }],
 ]
 const objects = readObjects(lists.map(([list, object]) => [list, JSON.stringify(object)] as const))
 

@@ -133,7 +133,7 @@ describe('a session with the PostgreSQL server of a peer', () => {
     two.link.park()
     expect(two.receiver.losses).toEqual(['taken'])
     await settle()
-    expect([served.lent, two.server.calls]).toEqual([0, ['clean']])
+    expect([served.borrowed, two.server.calls]).toEqual([0, ['clean']])
     await expect(take()).rejects.toMatchObject({ code: 'ERR_DRAINING' })
   })
 
@@ -218,7 +218,7 @@ describe('a session with the PostgreSQL server of a peer', () => {
     const { receiver, server } = await take()
     tunnels.handlePeerDown('db2')
     await settle()
-    expect([receiver.losses, server.calls, served.lent]).toEqual([['failed'], ['broken'], 0])
+    expect([receiver.losses, server.calls, served.borrowed]).toEqual([['failed'], ['broken'], 0])
   })
 
   it('cuts the connection of a session that leaves in the middle', async () => {

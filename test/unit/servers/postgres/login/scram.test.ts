@@ -9,7 +9,7 @@ import {
   readVerifier,
   SCRAM,
   SCRAM_PLUS,
-  type ScramOptions,
+  type ScramDeps,
   ScramServer,
   type ScramVerifier,
   writeVerifier,
@@ -28,7 +28,7 @@ const rfc = {
 }
 const pencil = createVerifier('pencil', Buffer.from(rfc.salt, 'base64'))
 
-const server = (options: Partial<ScramOptions> = {}): ScramServer =>
+const server = (options: Partial<ScramDeps> = {}): ScramServer =>
   new ScramServer({
     verifier: pencil,
     decoySalt: Buffer.alloc(32, 7),

@@ -295,10 +295,10 @@ describe('settings', () => {
 
   it('are reported when the connection has others', () => {
     const session = attached()
-    expect(session.machine.told.takeReports()).toEqual([['TimeZone', 'UTC']])
+    expect(session.machine.reportedSettings.takeReports()).toEqual([['TimeZone', 'UTC']])
     session.attach(freshState(new Map([['TimeZone', 'Asia/Tokyo']])))
-    expect(session.machine.told.takeReports()).toEqual([['TimeZone', 'Asia/Tokyo']])
-    expect(session.machine.told.takeReports()).toEqual([])
+    expect(session.machine.reportedSettings.takeReports()).toEqual([['TimeZone', 'Asia/Tokyo']])
+    expect(session.machine.reportedSettings.takeReports()).toEqual([])
   })
 
   it('that the server refuses keep the session from it', () => {
@@ -367,7 +367,7 @@ describe('bytes', () => {
     'E ERROR 22012',
     'Z I',
   ]
-  const TOLD = ['1', '2', 'D hello', 'N', 'C SELECT 1', 'S a=b', 'E ERROR 22012', 'Z I']
+  const RELAYED = ['1', '2', 'D hello', 'N', 'C SELECT 1', 'S a=b', 'E ERROR 22012', 'Z I']
 
   it('may end anywhere in a message', () => {
     const answer = serverMessages(...ANSWER)
@@ -378,12 +378,12 @@ describe('bytes', () => {
         session.server('1', 'Z I')
         session.attach(newLink())
         session.client('P b SELECT 1', 'B a', 'E', 'S')
-        const told = [
+        const relayed = [
           answer.subarray(0, cut),
           answer.subarray(cut, second),
           answer.subarray(second),
         ].map((bytes) => Buffer.from(session.machine.toClient(Buffer.from(bytes))))
-        expect(shownFromServer(Buffer.concat(told))).toEqual(TOLD)
+        expect(shownFromServer(Buffer.concat(relayed))).toEqual(RELAYED)
         expect(session.machine.isIdle).toBe(true)
       }
   })

@@ -11,7 +11,7 @@ const settings = (): SessionSettings =>
   new SessionSettings({
     login: { database: 'sales', user: 'ann', settings: new Map() },
     node: 'db1',
-    standing: () => ({ isStandby: false, isReadOnly: false }),
+    copyAccess: () => ({ isStandby: false, isReadOnly: false }),
   })
 
 describe("statements about the mesh's settings, for a server that does not know them", () => {

@@ -1,16 +1,16 @@
 import { describe, expect, it } from 'vitest'
 import {
   SessionSettings,
-  type Standing,
+  type CopyAccess,
 } from '../../../../../src/servers/postgres/settings/session-settings.ts'
 import type { RouteReport } from '../../../../../src/query-protocol/wire/types.ts'
 
 function open(
   start: Readonly<Record<string, string>> = {},
-  standing: Standing = { isStandby: false, isReadOnly: false },
+  copyAccess: CopyAccess = { isStandby: false, isReadOnly: false },
 ): SessionSettings {
   const login = { database: 'sales', user: 'ann', settings: new Map(Object.entries(start)) }
-  return new SessionSettings({ login, node: 'db1', standing: () => standing })
+  return new SessionSettings({ login, node: 'db1', copyAccess: () => copyAccess })
 }
 
 const show = (settings: SessionSettings, name: string): unknown =>
@@ -180,8 +180,8 @@ describe('settings of a session', () => {
 })
 
 describe('what the session can do here', () => {
-  const states = (standing: Standing): unknown[] => {
-    const settings = open({}, standing)
+  const states = (copyAccess: CopyAccess): unknown[] => {
+    const settings = open({}, copyAccess)
     return ['in_hot_standby', 'default_transaction_read_only', 'transaction_read_only'].map(
       (name) => show(settings, name),
     )
