@@ -11,7 +11,7 @@ import {
   announceMissing,
   clientPrograms,
 } from '../integration/servers/postgres/clients/client-programs.ts'
-import { ClientsDoor, doorDatabases } from '../support/processes/clients-door.ts'
+import { ClientsDoor, doorDatabases } from '../support/processes/sample-node.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const guide = await readFile(join(root, 'docs/guides/connect.md'), 'utf8')

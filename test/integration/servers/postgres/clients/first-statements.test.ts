@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClientsDoor, doorDatabases } from '../../../../support/processes/clients-door.ts'
+import { ClientsDoor, doorDatabases } from '../../../../support/processes/sample-node.ts'
 
 interface Tool {
   readonly client: string

@@ -2,7 +2,7 @@
 import pg from 'pg'
 import postgres from 'postgres'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClientsDoor, doorDatabases } from '../../../../support/processes/clients-door.ts'
+import { ClientsDoor, doorDatabases } from '../../../../support/processes/sample-node.ts'
 
 let door: ClientsDoor
 beforeAll(async () => {

@@ -4,7 +4,7 @@
  */
 import { readFile } from 'node:fs/promises'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClientsDoor, doorDatabases } from '../../../../support/processes/clients-door.ts'
+import { ClientsDoor, doorDatabases } from '../../../../support/processes/sample-node.ts'
 import { announceMissing, clientPrograms } from './client-programs.ts'
 
 let door: ClientsDoor

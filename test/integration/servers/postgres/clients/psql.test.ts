@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process'
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClientsDoor, doorDatabases } from '../../../../support/processes/clients-door.ts'
+import { ClientsDoor, doorDatabases } from '../../../../support/processes/sample-node.ts'
 import { postgresBin } from '../../../../support/processes/postgres.ts'
 import { announceMissing } from './client-programs.ts'
 

@@ -1,7 +1,7 @@
 /** Users of a node's PostgreSQL protocol, who log in with a real client, and what they may do. */
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { ClientsDoor, doorDatabases } from '../../../../support/processes/clients-door.ts'
+import { ClientsDoor, doorDatabases } from '../../../../support/processes/sample-node.ts'
 import { runRdb } from '../../../../support/processes/nodes.ts'
 
 let door: ClientsDoor

@@ -5,7 +5,7 @@
 import fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { client } from '../../../../support/postgres-messages.ts'
-import { type Door, openDoor, RawClient } from '../../../../support/processes/postgres-door.ts'
+import { type Door, openDoor, RawClient } from '../../../../support/processes/relay-server.ts'
 import { until } from '../../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
 

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { TestMesh, until } from '../../../../support/processes/nodes.ts'
-import { openDoor, RawClient } from '../../../../support/processes/postgres-door.ts'
+import { openDoor, RawClient } from '../../../../support/processes/relay-server.ts'
 import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
 
 const execute = promisify(execFile)
