@@ -183,20 +183,20 @@ try {
     databases: { bank, flights: folder },
     ...(flags.profile === undefined ? {} : { profile: flags.profile }),
   })
-  const door = await portOf(beside)
+  const meshPort = await portOf(beside)
   await server.sql(
     'CREATE TABLE flights (date timestamp, delay smallint, distance smallint, origin text, destination text)',
     'bank',
   )
   const csv = `${mesh.folder}/flights.csv`
   const select = `SELECT date, delay, distance, origin, destination FROM flights LIMIT ${rows}`
-  await run('psql', ['-X', '-c', `\\copy (${select}) TO '${csv}' CSV`], door, {
+  await run('psql', ['-X', '-c', `\\copy (${select}) TO '${csv}' CSV`], meshPort, {
     env: { PGDATABASE: 'flights' },
   })
   await run('psql', ['-X', '-c', `\\copy flights FROM '${csv}' CSV`], server.port)
   await server.sql('VACUUM ANALYZE', 'bank')
 
-  const ports = { postgres: server.port, pgbouncer: bouncer.port, mesh: door }
+  const ports = { postgres: server.port, pgbouncer: bouncer.port, mesh: meshPort }
   const names = Object.keys(ports)
   const samples = Object.fromEntries(names.map((name) => [name, []]))
   for (let round = -1; round < rounds; round++) {

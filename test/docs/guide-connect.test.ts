@@ -11,7 +11,7 @@ import {
   announceMissing,
   clientPrograms,
 } from '../integration/servers/postgres/clients/client-programs.ts'
-import { ClientsDoor, doorDatabases } from '../support/processes/sample-node.ts'
+import { SampleNode, sampleDatabases } from '../support/processes/sample-node.ts'
 
 const root = fileURLToPath(new URL('../..', import.meta.url))
 const guide = await readFile(join(root, 'docs/guides/connect.md'), 'utf8')
@@ -114,17 +114,17 @@ function runnerOf(client: string): { command: readonly string[]; env?: NodeJS.Pr
     : { command: program.command.slice(0, -1), env: program.env ?? {} }
 }
 
-let door: ClientsDoor
+let sample: SampleNode
 beforeAll(async () => {
-  door = await ClientsDoor.start()
+  sample = await SampleNode.start()
 })
 afterAll(async () => {
-  await door.stop()
+  await sample.stop()
 })
 
 /** The guide's own database and port stand for those of the test. */
 const adapted = (text: string, database: string): string =>
-  text.replaceAll('7432', String(door.port)).replaceAll('sales', database)
+  text.replaceAll('7432', String(sample.port)).replaceAll('sales', database)
 
 describe('lines for clients', () => {
   it('are found', () => {
@@ -135,21 +135,21 @@ describe('lines for clients', () => {
     const runner = runnerOf(client)
     // Only a server has what pg_dump asks for.
     const database = client === 'pg_dump' ? 'store' : 'shop'
-    it.skipIf(runner === null || !doorDatabases.includes(database))(client, async () => {
+    it.skipIf(runner === null || !sampleDatabases.includes(database))(client, async () => {
       const [file = '', programOf = String] = programs[client] ?? []
       const text = programOf(adapted(line, database))
-      const path = join(door.node.dataDir, file)
+      const path = join(sample.node.dataDir, file)
       await writeFile(path, text)
       const [command = '', ...args] = runner?.command ?? []
       // Node finds packages beside its program, which therefore comes by stdin.
       const isNode = command === process.execPath
-      const { code, stdout, stderr } = await door.run(
+      const { code, stdout, stderr } = await sample.run(
         command,
         isNode ? ['--input-type=module', '-'] : [...args, path],
         database,
         {
           env: runner?.env ?? {},
-          cwd: isNode ? root : door.node.dataDir,
+          cwd: isNode ? root : sample.node.dataDir,
           stdin: isNode ? text : '',
         },
       )
@@ -165,18 +165,18 @@ describe.skipIf(!hasPsql)('examples with psql', () => {
     )
     expect(shown.length).toBeGreaterThan(1)
     for (const line of shown) {
-      const { code, stderr } = await door.run('bash', ['-c', adapted(line, 'shop')], 'shop')
+      const { code, stderr } = await sample.run('bash', ['-c', adapted(line, 'shop')], 'shop')
       expect([code, stderr]).toEqual([0, ''])
     }
   })
 
-  it.each(doorDatabases)('tell where a query of %s ran', async (database) => {
+  it.each(sampleDatabases)('tell where a query of %s ran', async (database) => {
     const stdin = blocks.find(({ kind }) => kind === 'sql')?.text ?? ''
-    const { code, stdout, stderr } = await door.run('psql', ['-X', '-A', '-t', '-q'], database, {
+    const { code, stdout, stderr } = await sample.run('psql', ['-X', '-A', '-t', '-q'], database, {
       stdin,
     })
     expect([code, stdout.split('\n')[0]]).toEqual([0, '1000'])
-    expect(stdout).toMatch(/^door: /m)
-    expect(stderr).toMatch(/^NOTICE: {2}ran on door: [^]+$/)
+    expect(stdout).toMatch(/^sample: /m)
+    expect(stderr).toMatch(/^NOTICE: {2}ran on sample: [^]+$/)
   })
 })

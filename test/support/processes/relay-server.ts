@@ -18,7 +18,7 @@ import type { EventView } from '../../../src/monitoring/events/views.ts'
 import { silentLog } from '../log.ts'
 import { client, readServerMessages } from '../postgres-messages.ts'
 
-export interface Door {
+export interface RelayServer {
   readonly port: number
   readonly engine: PostgresEngine
   readonly events: EventView[]
@@ -26,7 +26,7 @@ export interface Door {
 }
 
 /** Starts a relay that needs no password. The database is called `test`. */
-export async function openDoor(url: string): Promise<Door> {
+export async function startRelayServer(url: string): Promise<RelayServer> {
   const engine = await openPostgres({ database: 'test', url, log: silentLog, pollIntervalMs: 100 })
   const events: EventView[] = []
   const inspection = {

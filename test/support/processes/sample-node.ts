@@ -29,7 +29,8 @@ const TABLES = `
 `
 
 /** The databases of a SampleNode, which have the same tables. */
-export const doorDatabases: readonly string[] = postgresBin === null ? ['shop'] : ['shop', 'store']
+export const sampleDatabases: readonly string[] =
+  postgresBin === null ? ['shop'] : ['shop', 'store']
 
 const PASSWORD = 'correct horse battery'
 
@@ -40,7 +41,7 @@ async function tlsIn(folder: string): Promise<string[]> {
   return ['--postgres-tls-cert', certificate, '--postgres-tls-key', key]
 }
 
-export class ClientsDoor {
+export class SampleNode {
   readonly host = '127.0.0.1'
   readonly port: number
   readonly isSecured: boolean
@@ -63,7 +64,7 @@ export class ClientsDoor {
   }
 
   /** With `isSecured`, clients need TLS and the password of the user `mesh`. */
-  static async start({ isSecured = false } = {}): Promise<ClientsDoor> {
+  static async start({ isSecured = false } = {}): Promise<SampleNode> {
     const mesh = await TestMesh.create()
     const file = join(mesh.folder, 'shop.duckdb')
     const instance = await DuckDBInstance.create(file)
@@ -79,7 +80,7 @@ export class ClientsDoor {
       `ALTER SCHEMA public OWNER TO reedbase; SET ROLE reedbase; ${TABLES}`,
       'store',
     )
-    const node = await mesh.start('door', {
+    const node = await mesh.start('sample', {
       databaseArgs: [
         ...['--db', `shop=${file},role=primary,threads=1`],
         ...(server === null ? [] : ['--db', `store=${server.url('store')}`]),
@@ -96,7 +97,7 @@ export class ClientsDoor {
       async () => (await node.status()).postgres,
     )
     const port = Number(address.split(':').at(-1))
-    return new ClientsDoor(port, isSecured, node, mesh, server)
+    return new SampleNode(port, isSecured, node, mesh, server)
   }
 
   /** Environment of libpq, which many clients share. */

@@ -61,8 +61,8 @@ describe.skipIf(postgresBin === null)('a rolling restart beside PostgreSQL serve
     const first = await start(0, 'a', [])
     const seeds = (await first.ready()).tcpMultiaddrs.slice(0, 1)
     nodes = [first, await start(1, 'b', seeds), await start(2, 'c', seeds)]
-    const door = ['--postgres-listen', '127.0.0.1:0']
-    entry = await mesh.start('entry', { args: door, seeds, databaseArgs: [] })
+    const listen = ['--postgres-listen', '127.0.0.1:0']
+    entry = await mesh.start('entry', { args: listen, seeds, databaseArgs: [] })
     await Promise.all([...nodes, entry].map((node) => node.ready()))
     await mesh.untilAllSee([...nodes, entry])
     expect((await first.rdb(['coordination:init'])).code).toBe(0)
@@ -85,8 +85,8 @@ describe.skipIf(postgresBin === null)('a rolling restart beside PostgreSQL serve
     // Each node loads its parser and connects to its server at the first query.
     for (const client of clients)
       for (const [database, sql] of statements) await client.query(sql, { database })
-    const door = await until('the port', async () => (await entry.status()).postgres)
-    const drivers = [1, 2].map(() => new pg.Client(`postgres://ann@${door}/users`))
+    const address = await until('the port', async () => (await entry.status()).postgres)
+    const drivers = [1, 2].map(() => new pg.Client(`postgres://ann@${address}/users`))
     for (const driver of drivers) await driver.connect()
     const over = new AbortController()
     const answered = Promise.all(

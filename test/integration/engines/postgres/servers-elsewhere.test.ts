@@ -19,7 +19,7 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
     let mesh: TestMesh
     let nodes: readonly [NodeProcess, NodeProcess, NodeProcess]
     /** `host:port` for clients, in the order of the nodes. */
-    let doors: string[]
+    let addresses: string[]
 
     const start = (
       name: string,
@@ -59,10 +59,10 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
       const pg1 = await start('pg1', primary, [])
       const seeds = (await pg1.ready()).tcpMultiaddrs.slice(0, 1)
       nodes = [pg1, await start('pg2', replica, seeds), await start('entry', null, seeds)]
-      doors = []
+      addresses = []
       for (const node of nodes) {
         await node.ready()
-        doors.push(await until('the door', async () => (await node.status()).postgres))
+        addresses.push(await until('the address', async () => (await node.status()).postgres))
       }
       await mesh.untilAllSee(nodes)
     }, 60_000)
@@ -73,9 +73,9 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
     })
 
     it('read and write at every node, and see their own writes', async () => {
-      for (const [index, door] of doors.entries())
+      for (const [index, address] of addresses.entries())
         expect(
-          await psql(door, [
+          await psql(address, [
             `INSERT INTO notes VALUES ('${index}')`,
             `SELECT count(*) FROM notes WHERE text = '${index}'`,
           ]),
@@ -84,7 +84,7 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
     })
 
     it('write right after a setting', async () => {
-      const beside = doors[1] as string
+      const beside = addresses[1] as string
       for (let round = 0; round < 5; round++)
         expect(
           await psql(beside, [
@@ -95,7 +95,7 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
     })
 
     it('tell where they run, and go where they are told', async () => {
-      const [, beside, entry] = doors as [string, string, string]
+      const [, beside, entry] = addresses as [string, string, string]
       const isReplica = 'SELECT pg_is_in_recovery()'
       // However busy the host of the test is.
       const here = '-c reedbase.route=local-only'
@@ -120,7 +120,7 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
 
     it('find the node that a client asks for', async () => {
       const at = async (attributes: string): Promise<string | undefined> =>
-        (await psql({ hosts: doors, attributes }, ['SHOW reedbase.node']))[0]
+        (await psql({ hosts: addresses, attributes }, ['SHOW reedbase.node']))[0]
       expect(await at('primary')).toBe('pg1')
       expect(await at('read-write')).toBe('pg1')
       expect(await at('standby')).toBe('pg2')
@@ -129,7 +129,7 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
     })
 
     it('go on elsewhere when the replica is lost', async () => {
-      const [, beside] = doors as [string, string]
+      const [, beside] = addresses as [string, string]
       const session = psql(beside, [
         "SET application_name = 'survivor'",
         'SELECT pg_is_in_recovery()',

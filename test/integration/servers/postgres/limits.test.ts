@@ -77,7 +77,7 @@ async function memoryBytes(): Promise<number> {
 
 beforeAll(async () => {
   mesh = await TestMesh.create()
-  node = await mesh.start('door', { args: ['--postgres-listen', '127.0.0.1:0'] })
+  node = await mesh.start('db1', { args: ['--postgres-listen', '127.0.0.1:0'] })
   await node.ready()
   const address = await until('the address', async () => (await node.status()).postgres)
   port = Number(address.split(':').at(-1))

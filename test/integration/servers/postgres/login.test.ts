@@ -1,4 +1,4 @@
-/** The door for PostgreSQL clients over real sockets, with users and a certificate. */
+/** The server for PostgreSQL clients over real sockets, with users and a certificate. */
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server } from 'node:net'
 import { connect as connectTls } from 'node:tls'

@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClientsDoor, doorDatabases } from '../../../../support/processes/sample-node.ts'
+import { SampleNode, sampleDatabases } from '../../../../support/processes/sample-node.ts'
 
 interface Statement {
   readonly sql: string
@@ -39,7 +39,7 @@ class Connection {
     this.#client = client
   }
 
-  static async open({ host, port }: ClientsDoor, database: string): Promise<Connection> {
+  static async open({ host, port }: SampleNode, database: string): Promise<Connection> {
     const types = { getTypeParser: () => (text: string) => text }
     const client = new pg.Client({ host, port, database, user: 'mesh', types })
     await client.connect()
@@ -70,19 +70,19 @@ class Connection {
   }
 }
 
-describe.skipIf(doorDatabases.length < 2)('a DuckDB file', () => {
-  let door: ClientsDoor
+describe.skipIf(sampleDatabases.length < 2)('a DuckDB file', () => {
+  let sample: SampleNode
   let duckdb: Connection
   let postgres: Connection
   beforeAll(async () => {
-    door = await ClientsDoor.start()
-    duckdb = await Connection.open(door, 'shop')
-    postgres = await Connection.open(door, 'store')
+    sample = await SampleNode.start()
+    duckdb = await Connection.open(sample, 'shop')
+    postgres = await Connection.open(sample, 'store')
   })
   afterAll(async () => {
     await duckdb.close()
     await postgres.close()
-    await door.stop()
+    await sample.stop()
   })
 
   describe.each(clients)('answers $client', ({ statements }) => {

@@ -5,7 +5,7 @@
 import { readFile } from 'node:fs/promises'
 import pg from 'pg'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClientsDoor, doorDatabases } from '../../../../support/processes/sample-node.ts'
+import { SampleNode, sampleDatabases } from '../../../../support/processes/sample-node.ts'
 
 interface Tool {
   readonly client: string
@@ -18,12 +18,12 @@ const tools = JSON.parse(
   await readFile(new URL('first-statements.json', import.meta.url), 'utf8'),
 ) as readonly Tool[]
 
-let door: ClientsDoor
+let sample: SampleNode
 beforeAll(async () => {
-  door = await ClientsDoor.start()
+  sample = await SampleNode.start()
 })
 afterAll(async () => {
-  await door.stop()
+  await sample.stop()
 })
 
 /** Each statement that is refused, with the reason. */
@@ -32,7 +32,7 @@ async function refusals(
   database: string,
   isExtended: boolean,
 ): Promise<string[]> {
-  const { host, port } = door
+  const { host, port } = sample
   const client = new pg.Client({ host, port, database, user: 'mesh' })
   await client.connect()
   for (const text of trials) await client.query(text).catch(() => undefined)
@@ -48,7 +48,7 @@ async function refusals(
   return refused
 }
 
-describe.each(doorDatabases)('with the database %s', (database) => {
+describe.each(sampleDatabases)('with the database %s', (database) => {
   it.each(tools)('$client is answered', async (tool) => {
     expect(await refusals(tool, database, false)).toEqual([])
     expect(await refusals(tool, database, true)).toEqual([])

@@ -2,21 +2,21 @@
 import pg from 'pg'
 import postgres from 'postgres'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClientsDoor, doorDatabases } from '../../../../support/processes/sample-node.ts'
+import { SampleNode, sampleDatabases } from '../../../../support/processes/sample-node.ts'
 
-let door: ClientsDoor
+let sample: SampleNode
 beforeAll(async () => {
-  door = await ClientsDoor.start()
+  sample = await SampleNode.start()
 })
 afterAll(async () => {
-  await door.stop()
+  await sample.stop()
 })
 
 const TENTH = { id: 10, amount: '12.50', paid: true, note: null }
 
-describe.each(doorDatabases)('with the database %s', (database) => {
+describe.each(sampleDatabases)('with the database %s', (database) => {
   it('pg', async () => {
-    const { host, port } = door
+    const { host, port } = sample
     const pool = new pg.Pool({ host, port, database, user: 'mesh', max: 4 })
     const sql = 'SELECT id, amount, paid, note FROM orders WHERE id = $1'
     expect((await pool.query(sql, [10])).rows).toEqual([TENTH])
@@ -40,7 +40,13 @@ describe.each(doorDatabases)('with the database %s', (database) => {
   })
 
   it('postgres', async () => {
-    const sql = postgres({ host: door.host, port: door.port, database, username: 'mesh', max: 4 })
+    const sql = postgres({
+      host: sample.host,
+      port: sample.port,
+      database,
+      username: 'mesh',
+      max: 4,
+    })
     expect([...(await sql`SELECT id, amount, paid, note FROM orders WHERE id = ${10}`)]).toEqual([
       TENTH,
     ])

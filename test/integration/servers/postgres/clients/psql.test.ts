@@ -7,7 +7,7 @@ import { spawnSync } from 'node:child_process'
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ClientsDoor, doorDatabases } from '../../../../support/processes/sample-node.ts'
+import { SampleNode, sampleDatabases } from '../../../../support/processes/sample-node.ts'
 import { postgresBin } from '../../../../support/processes/postgres.ts'
 import { announceMissing } from './client-programs.ts'
 
@@ -38,12 +38,12 @@ const RARE = [
 const withoutKey = (dump: string): string => dump.replaceAll(/^(\\(?:un)?restrict) \w+$/gm, '$1')
 
 describe.skipIf(!hasPsql)("PostgreSQL's own programs", () => {
-  let door: ClientsDoor
+  let sample: SampleNode
   beforeAll(async () => {
-    door = await ClientsDoor.start()
+    sample = await SampleNode.start()
   })
   afterAll(async () => {
-    await door.stop()
+    await sample.stop()
   })
 
   /** Output of each command, all in one session. */
@@ -54,12 +54,12 @@ describe.skipIf(!hasPsql)("PostgreSQL's own programs", () => {
   ): Promise<Map<string, string>> {
     const stdin = commands.map((command) => `${command}\n\\echo @@@\n`).join('')
     const args = ['-X', '-v', 'ON_ERROR_STOP=1']
-    const { code, stdout, stderr } = await door.run('psql', args, database, { stdin, env })
+    const { code, stdout, stderr } = await sample.run('psql', args, database, { stdin, env })
     expect([code, stderr.replaceAll(/^Did not find any .*\n/gm, '')]).toEqual([0, ''])
     const outputs = stdout.split('@@@\n')
     return new Map(commands.map((command, index) => [command, outputs[index] ?? '']))
   }
-  const direct = (): NodeJS.ProcessEnv => ({ PGPORT: String(door.server?.port) })
+  const direct = (): NodeJS.ProcessEnv => ({ PGPORT: String(sample.server?.port) })
 
   it.skipIf(postgresBin === null)('psql describes a server as without the mesh', async () => {
     const commands = [...DESCRIPTIONS, ...LISTS.slice(0, -1), ...RARE]
@@ -72,11 +72,11 @@ describe.skipIf(!hasPsql)("PostgreSQL's own programs", () => {
     if (postgresBin !== null) expect(described).toEqual(await psql(DESCRIPTIONS, 'store', direct()))
     const listed = await psql(LISTS, 'shop')
     expect(listed.get('\\l')).toContain('shop')
-    expect(listed.get('\\conninfo')).toContain(`at port "${door.port}"`)
+    expect(listed.get('\\conninfo')).toContain(`at port "${sample.port}"`)
   })
 
-  it.each(doorDatabases)('psql copies out of and into %s', async (database) => {
-    const file = join(door.node.dataDir, `${database}.csv`)
+  it.each(sampleDatabases)('psql copies out of and into %s', async (database) => {
+    const file = join(sample.node.dataDir, `${database}.csv`)
     const copied = await psql(
       [
         `\\copy (SELECT id, note FROM orders WHERE id < 4 ORDER BY id) TO '${file}' CSV HEADER`,
@@ -95,12 +95,12 @@ describe.skipIf(!hasPsql)("PostgreSQL's own programs", () => {
     ])
   })
 
-  it.each(doorDatabases)('pgbench runs its protocols against %s', async (database) => {
-    const script = join(door.node.dataDir, `${database}.sql`)
+  it.each(sampleDatabases)('pgbench runs its protocols against %s', async (database) => {
+    const script = join(sample.node.dataDir, `${database}.sql`)
     await writeFile(script, '\\set id random(1, 1000)\nSELECT amount FROM orders WHERE id = :id;\n')
     for (const protocol of ['simple', 'extended', 'prepared']) {
       const args = ['-n', '-M', protocol, '-c', '4', '-t', '25', '-f', script]
-      const { code, stdout, stderr } = await door.run('pgbench', args, database)
+      const { code, stdout, stderr } = await sample.run('pgbench', args, database)
       expect([code, stdout], stderr).toEqual([
         0,
         expect.stringContaining('number of transactions actually processed: 100/100'),
@@ -110,25 +110,25 @@ describe.skipIf(!hasPsql)("PostgreSQL's own programs", () => {
 
   describe.skipIf(postgresBin === null)('with a server', () => {
     it('pgbench fills its tables and changes them', async () => {
-      const filled = await door.run('pgbench', ['-i', '-q'], 'store')
+      const filled = await sample.run('pgbench', ['-i', '-q'], 'store')
       expect([filled.code, filled.stderr]).toEqual([0, expect.stringContaining('done')])
-      const { code, stdout, stderr } = await door.run(
+      const { code, stdout, stderr } = await sample.run(
         'pgbench',
         ['-M', 'prepared', '-c', '4', '-t', '25'],
         'store',
       )
       expect([code, stdout], stderr).toEqual([0, expect.stringContaining('100/100')])
-      expect(await door.server?.sql('SELECT count(*) FROM pgbench_history', 'store')).toBe('100')
-      await door.server?.sql(
+      expect(await sample.server?.sql('SELECT count(*) FROM pgbench_history', 'store')).toBe('100')
+      await sample.server?.sql(
         'DROP TABLE pgbench_history, pgbench_accounts, pgbench_tellers, pgbench_branches',
         'store',
       )
     })
 
     it('pg_dump writes what it writes without the mesh', async () => {
-      const dumped = await door.run('pg_dump', [], 'store')
+      const dumped = await sample.run('pg_dump', [], 'store')
       expect([dumped.code, dumped.stderr]).toEqual([0, ''])
-      const expected = await door.run('pg_dump', [], 'store', { env: direct() })
+      const expected = await sample.run('pg_dump', [], 'store', { env: direct() })
       expect(withoutKey(dumped.stdout)).toBe(withoutKey(expected.stdout))
       expect(dumped.stdout).toContain('COPY public.orders (id, customer, amount')
     })

@@ -1,14 +1,14 @@
 /** Users of a node's PostgreSQL protocol, who log in with a real client, and what they may do. */
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { ClientsDoor, doorDatabases } from '../../../../support/processes/sample-node.ts'
+import { SampleNode, sampleDatabases } from '../../../../support/processes/sample-node.ts'
 import { runRdb } from '../../../../support/processes/nodes.ts'
 
-let door: ClientsDoor
+let sample: SampleNode
 const clients: pg.Client[] = []
 
 async function users(verb: string, name: string, ...args: string[]): Promise<void> {
-  const command = [`users:${verb}`, name, ...args, '--data-dir', door.node.dataDir]
+  const command = [`users:${verb}`, name, ...args, '--data-dir', sample.node.dataDir]
   const { code, stderr } = await runRdb(command, { stdin: `${name}'s password` })
   expect(code, stderr).toBe(0)
 }
@@ -18,7 +18,7 @@ async function connect(
   database: string,
   password = `${user}'s password`,
 ): Promise<pg.Client> {
-  const client = new pg.Client({ host: door.host, port: door.port, database, user, password })
+  const client = new pg.Client({ host: sample.host, port: sample.port, database, user, password })
   client.on('error', () => undefined)
   clients.push(client)
   await client.connect()
@@ -26,17 +26,17 @@ async function connect(
 }
 
 beforeAll(async () => {
-  door = await ClientsDoor.start()
+  sample = await SampleNode.start()
   const grow = `CREATE FUNCTION grow() RETURNS bigint LANGUAGE sql AS
     $$INSERT INTO customers SELECT max(id) + 1, 'new' FROM customers RETURNING id::bigint$$`
-  await door.server?.sql(grow, 'store')
+  await sample.server?.sql(grow, 'store')
   await users('add', 'owner')
   await users('add', 'reader', '--read-only')
   await users('add', 'guest', '--database', 'shop')
 })
 afterAll(async () => {
   await Promise.all(clients.map((client) => client.end().catch(() => undefined)))
-  await door.stop()
+  await sample.stop()
 })
 
 /** By his rights, or because they make his transactions read-only. */
@@ -59,7 +59,7 @@ it('lets a user into his databases only', async () => {
   })
 })
 
-it.each(doorDatabases)('lets a read-only user read %s, and not write', async (database) => {
+it.each(sampleDatabases)('lets a read-only user read %s, and not write', async (database) => {
   const reader = await connect('reader', database)
   expect((await reader.query(count)).rows).toEqual([{ count: 3 }])
   for (const sql of [
@@ -74,7 +74,7 @@ it.each(doorDatabases)('lets a read-only user read %s, and not write', async (da
   expect((await reader.query(count)).rows).toEqual([{ count: 3 }])
 })
 
-it.runIf(doorDatabases.includes('store'))(
+it.runIf(sampleDatabases.includes('store'))(
   'keeps a read-only user from writing by functions, whatever he sets',
   async () => {
     for (const attempt of [

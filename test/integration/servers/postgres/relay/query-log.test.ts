@@ -14,10 +14,10 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
     let server: TestServer
     let mesh: TestMesh
     let node: NodeProcess
-    let door: string
+    let address: string
 
     const psql = async (database: string, ...statements: string[]): Promise<string> => {
-      const [host, port] = door.split(':')
+      const [host, port] = address.split(':')
       const { stdout } = await execute(
         '/usr/bin/psql',
         [
@@ -39,7 +39,7 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
         databaseArgs: ['--db', `store=postgres://mesh@127.0.0.1:${server.port}/store`],
       })
       await node.ready()
-      door = await until('the door', async () => (await node.status()).postgres)
+      address = await until('the address', async () => (await node.status()).postgres)
     }, 60_000)
     afterAll(async () => {
       await mesh.stop()

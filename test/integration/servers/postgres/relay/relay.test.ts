@@ -5,7 +5,11 @@
 import fc from 'fast-check'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { client } from '../../../../support/postgres-messages.ts'
-import { type Door, openDoor, RawClient } from '../../../../support/processes/relay-server.ts'
+import {
+  type RelayServer,
+  startRelayServer,
+  RawClient,
+} from '../../../../support/processes/relay-server.ts'
 import { until } from '../../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
 
@@ -107,13 +111,13 @@ async function run(port: number, index: number, program: readonly Step[]): Promi
 let direct: TestServer
 
 describe.skipIf(postgresBin === null)('sessions of PostgreSQL clients', () => {
-  let door: Door
+  let relay: RelayServer
   beforeAll(async () => {
     direct = await TestServer.create()
-    door = await openDoor(direct.url('postgres', '?connections=4'))
+    relay = await startRelayServer(direct.url('postgres', '?connections=4'))
   })
   afterAll(async () => {
-    await door.close()
+    await relay.close()
     await direct.remove()
   })
 
@@ -140,7 +144,7 @@ describe.skipIf(postgresBin === null)('sessions of PostgreSQL clients', () => {
           )
           await clear(programs.length)
           const relayed = await Promise.all(
-            programs.map((program, index) => run(door.port, index, program)),
+            programs.map((program, index) => run(relay.port, index, program)),
           )
           expect(relayed).toEqual(expected)
         },
@@ -151,7 +155,7 @@ describe.skipIf(postgresBin === null)('sessions of PostgreSQL clients', () => {
 
   it('outlive their server', async () => {
     await direct.sql('CREATE TABLE kept (n int)')
-    const roomy = await openDoor(direct.url('postgres', '?connections=20'))
+    const roomy = await startRelayServer(direct.url('postgres', '?connections=20'))
     const enter = async (): Promise<RawClient> =>
       (await RawClient.open(roomy.port, { user: 'mesh', database: 'test' })).raw
     const idle = await enter()

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { TestMesh, until } from '../../../../support/processes/nodes.ts'
-import { openDoor, RawClient } from '../../../../support/processes/relay-server.ts'
+import { startRelayServer, RawClient } from '../../../../support/processes/relay-server.ts'
 import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
 
 const execute = promisify(execFile)
@@ -17,7 +17,7 @@ describe.skipIf(postgresBin === null || !existsSync(pgbench))(
   () => {
     let server: TestServer
     let mesh: TestMesh
-    let door: string
+    let address: string
 
     beforeAll(async () => {
       server = await TestServer.create()
@@ -30,7 +30,7 @@ describe.skipIf(postgresBin === null || !existsSync(pgbench))(
       const seeds = (await beside.ready()).tcpMultiaddrs.slice(0, 1)
       const entry = await mesh.start('entry', { seeds, args, databaseArgs: [] })
       await entry.ready()
-      door = await until('the door', async () => (await entry.status()).postgres)
+      address = await until('the address', async () => (await entry.status()).postgres)
       await mesh.untilAllSee([beside, entry])
     }, 60_000)
     afterAll(async () => {
@@ -41,7 +41,7 @@ describe.skipIf(postgresBin === null || !existsSync(pgbench))(
     it('all get their turns', async () => {
       const script = join(server.folder, 'select.sql')
       await writeFile(script, 'SELECT id FROM notes WHERE id = 1;\n')
-      const [host, port] = door.split(':') as [string, string]
+      const [host, port] = address.split(':') as [string, string]
       const { stdout } = await execute(
         pgbench,
         [
@@ -70,15 +70,17 @@ describe.skipIf(postgresBin === null)('open transactions on all connections', ()
   it('let others log in', async () => {
     const server = await TestServer.create()
     // One of the four stays with the mesh.
-    const door = await openDoor(`postgres://mesh@127.0.0.1:${server.port}/postgres?connections=4`)
+    const relay = await startRelayServer(
+      `postgres://mesh@127.0.0.1:${server.port}/postgres?connections=4`,
+    )
     const clients: RawClient[] = []
     try {
       for (let at = 0; at < 3; at++) {
-        const { raw } = await RawClient.open(door.port, { user: 'mesh', TimeZone: 'Asia/Tokyo' })
+        const { raw } = await RawClient.open(relay.port, { user: 'mesh', TimeZone: 'Asia/Tokyo' })
         clients.push(raw)
         await raw.query('BEGIN')
       }
-      const { raw, greeting } = await RawClient.open(door.port, { user: 'mesh', TimeZone: 'UTC' })
+      const { raw, greeting } = await RawClient.open(relay.port, { user: 'mesh', TimeZone: 'UTC' })
       clients.push(raw)
       expect(greeting).toContainEqual(expect.stringMatching(/TimeZone.*UTC/))
       const shown = raw.query('SHOW TimeZone')
@@ -86,7 +88,7 @@ describe.skipIf(postgresBin === null)('open transactions on all connections', ()
       expect((await shown).join()).toContain('UTC')
     } finally {
       for (const client of clients) client.close()
-      await door.close()
+      await relay.close()
       await server.remove()
     }
   }, 20_000)
