@@ -1,6 +1,6 @@
 /**
- * Runs the checks that a start makes of its files and settings, by the functions that the start
- * itself calls. Opens no port and changes nothing, so it may run beside the node.
+ * Checks whether a node would start, with the same functions that the start calls. Opens no port
+ * and changes nothing, so it can run while the node is running.
  */
 import { loadIdentity } from '../mesh/identity.ts'
 import { loadKeyring } from '../mesh/membership/keys/keyring-file.ts'
@@ -23,10 +23,10 @@ import { loadPostgresTls } from '../servers/postgres/protection.ts'
 
 export interface StartProblem {
   readonly area: 'http' | 'postgres' | 'databases' | 'data folder' | 'ports' | 'reachability'
-  /** Only a refusal keeps the node from starting or a database from answering. */
+  /** Whether the problem stops the node from starting or a database from answering. */
   readonly isRefusal: boolean
   readonly text: string
-  /** Null for a warning whose text says what to do. */
+  /** The next step; null for a warning whose text includes it. */
   readonly nextStep: string | null
 }
 
@@ -107,7 +107,7 @@ async function checkListen(options: NodeOptions): Promise<void> {
   if (!bringsKeys) checkExposure(options, await keyCountIn(options.dataDir))
 }
 
-/** A damaged keyring is reported by the check of the data folder. */
+/** Counts the keys. A damaged keyring passes here: the check of the data folder reports it. */
 async function keyCountIn(dataDir: string): Promise<number> {
   return await loadKeyring(dataDir).then(
     ({ keys }) => keys.length,

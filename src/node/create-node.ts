@@ -18,7 +18,7 @@ import { databaseNameForm } from '../base/name-forms.ts'
 import { type OperatedNode, startOperatedNode } from './start-operated-node.ts'
 
 export interface NodeAdditions {
-  /** Default: no log. pino's loggers fit. */
+  /** The logger, for example one of pino. By default nothing is logged. */
   readonly log?: Log
   /** Engine factories, by the name that databases give as their `engine`. */
   readonly engines?: Readonly<Record<string, EngineFactory>>

@@ -6,7 +6,7 @@ import type { Control } from './control/open-control.ts'
 import { servedNodes } from '../queries/routing/served-nodes.ts'
 import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
 import type { ServerLinksPlane } from '../servers/postgres/links/open-server-links.ts'
-import type { StatusNeeds } from './status.ts'
+import type { StatusDeps } from './status.ts'
 import type { NodeInspection } from '../monitoring/inspection.ts'
 import type { Configured } from '../base/options/reload.ts'
 import type { LatencySummary } from '../mesh/latency/core/latency-window.ts'
@@ -18,17 +18,17 @@ import type { PostgresInspection } from '../servers/postgres/inspection.ts'
 import type { NodeOptions } from './config/options.ts'
 import type { NodeStatusView } from './status-view.ts'
 
-export interface NodePlanes extends StatusNeeds {
+export interface NodePlanes extends StatusDeps {
   readonly control: Control
   readonly closers: Closers
   readonly serverLinks: ServerLinksPlane
   readonly messages: MessagesPlane
 }
 
-/** Serves monitoring and both servers, which each declare their part. */
+/** The combined view for monitoring and both servers, each of which declares what it reads. */
 export type Inspection = OwnInspection & NodeInspection & HttpInspection & PostgresInspection
 
-/** What only src/node reads. */
+/** The fields that only src/node reads. */
 interface OwnInspection extends Configured<NodeOptions> {
   /** Users of database protocols. */
   readonly users: UserDirectory

@@ -17,7 +17,7 @@ export interface MeshNode {
   readonly name: string
   readonly tcpMultiaddrs: readonly string[]
   readonly members: {
-    /** This node first. */
+    /** Lists the members, the local node first. */
     list(): MemberView[]
     /**
      * Yields new events until the loop is left, the signal aborts or the node stops. The iteration
@@ -37,7 +37,7 @@ export interface MeshNode {
   query(sql: string, options?: QueryOptions): Promise<QueryResult>
   /**
    * Commits when `work` resolves, rolls back when it throws.
-   * @throws MeshError as `Client.transaction`; what `work` throws
+   * @throws MeshError with the codes of `Client.transaction`, or the error of `work`
    */
   transaction<T>(
     database: string,
@@ -101,7 +101,7 @@ export function createMeshNode(planes: NodePlanes): InspectedNode {
     messages: messages.programs,
     query: (sql, options) => ownQueries.query(sql, options),
     transaction: (database, work, options) => ownQueries.transaction(database, work, options),
-    // Async, so that wrong options become a rejection.
+    // This function is async so that invalid options reject instead of throwing.
     explain: async (sql, options) =>
       await service.explain(
         toRequest(sql, options),

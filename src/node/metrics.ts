@@ -1,6 +1,6 @@
 /**
- * Collects the metrics of all features. Values that the node keeps anyway are read from a snapshot
- * at each scrape; the others are counted as things happen.
+ * Collects the metrics of all features. Values that the node tracks anyway are read from a snapshot
+ * at each scrape; the others are counted as events happen.
  */
 import { Registry } from 'prom-client'
 import { gauge, gaugeBy, type Metrics } from '../base/metrics/definition.ts'
@@ -60,7 +60,7 @@ interface Snapshot extends NodeStatusView {
   readonly reading: LoadReading | null
   readonly host: HostTraffic | null
   readonly rates: Rates
-  /** Pending and resolved alerts too, unlike the status. */
+  /** All alerts. The status has only those that are firing. */
   readonly alerts: readonly AlertView[]
   readonly differences: readonly TableDifferenceView[]
   readonly recording: CountedRecording | null
@@ -142,7 +142,7 @@ interface NodeMetricsDeps {
   readonly readHost?: (folder: string) => Promise<HostTraffic>
 }
 
-/** Counts from its creation until the node stops. */
+/** The metrics of a node, counted from construction until the node stops. */
 export class NodeMetrics {
   readonly application = new ApplicationRegistry()
   readonly http = new HttpMetrics()

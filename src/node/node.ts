@@ -28,10 +28,10 @@ import { openUsers } from '../servers/access/users/open-users.ts'
 import { openRestarts } from './restarts/open-restarts.ts'
 import { openServerLinks } from '../servers/postgres/links/open-server-links.ts'
 
-interface StartNeeds {
+interface StartDeps {
   readonly log: Log
   readonly plugins?: NodePlugins
-  /** Null when a program gives the options. */
+  /** How the command line started the node; null when a program does. */
   readonly origin?: NodeOrigin | null
   /** The node's options with their sources, to which settings of the whole mesh are added. */
   readonly own?: OwnOptions
@@ -41,8 +41,8 @@ interface StartNeeds {
  * @throws MeshError when the data folder, a key, the keyring, a database, an address or a port
  * cannot be used. A seed that does not answer is retried instead.
  */
-export async function startNode(given: NodeOptions, needs: StartNeeds): Promise<InspectedNode> {
-  const observation = openObservation(needs.log, systemClock)
+export async function startNode(given: NodeOptions, deps: StartDeps): Promise<InspectedNode> {
+  const observation = openObservation(deps.log, systemClock)
   const { log } = observation
   const closers = new Closers(log)
   closers.keep('observation', observation)
@@ -50,7 +50,7 @@ export async function startNode(given: NodeOptions, needs: StartNeeds): Promise<
   try {
     const folder = await openDataFolder(given.dataDir)
     closers.add('data folder', () => (isStarted ? folder.release() : folder.abandon()))
-    const { context, ...start } = await readFolder(folder, given, { ...needs, observation })
+    const { context, ...start } = await readFolder(folder, given, { ...deps, observation })
     const { identity, origin } = start
 
     const monitor = createLoadMonitor({ ...context, peerId: identity.publicKey.toString() })
@@ -117,7 +117,7 @@ async function readFolder(
     origin = null,
     own = origin?.configuration ?? fixedOptions(given),
     observation,
-  }: StartNeeds & Pick<NodeContext, 'observation'>,
+  }: StartDeps & Pick<NodeContext, 'observation'>,
 ) {
   const identity = await loadOrCreateIdentity(folder)
   const { options, ...settings } = await optionsAtStart(own, folder.path)

@@ -115,10 +115,10 @@ function checked(name: string, strategy: RoutingStrategy): RoutingStrategy {
       if (!isSound)
         throw new MeshError(
           'ERR_INTERNAL',
-          `the strategy ${name} ranked [${order.slice(0, 8).join(', ')}] of ${candidates.length} candidates for ${context.places} places`,
+          `the strategy ${name} ranked [${order.slice(0, 8).join(', ')}] of ${candidates.length} candidates for ${context.places} positions`,
           {
             nextStep:
-              'Correct its rank(): distinct indices of candidates, best first, one for each place.',
+              'Correct its rank(): distinct indices of candidates, best first, as many as context.places.',
           },
         )
       return ranking

@@ -32,7 +32,7 @@ export interface OperatedNode extends MeshNode {
   readonly metrics: ApplicationMetrics
 }
 
-/** @throws MeshError as `startNode` does, or when a configured part cannot start */
+/** @throws MeshError of `startNode`, or when a configured part cannot start */
 export async function startOperatedNode(
   options: NodeOptions,
   {
@@ -129,7 +129,7 @@ async function operate(
   const recording = inspection.options.tables.isWritten
     ? await openRecording(inspection, metrics)
     : null
-  // Runs in the background.
+  // Restore the latency history in the background.
   if (recording !== null)
     void (await import('../monitoring/history/recording/restored-latency.ts')).restoreLatency({
       inspection,

@@ -19,7 +19,7 @@ import type { UsersPlane } from '../servers/access/users/open-users.ts'
 import type { ServerLinksPlane } from '../servers/postgres/links/open-server-links.ts'
 import type { DatabaseViews } from '../databases/database-views.ts'
 
-export interface StatusNeeds extends NodeContext {
+export interface StatusDeps extends NodeContext {
   readonly engines: Engines
   readonly membership: MembershipPlane
   readonly load: LoadPlane
@@ -35,7 +35,7 @@ export interface StatusNeeds extends NodeContext {
   readonly serverLinks: Pick<ServerLinksPlane, 'counters'>
 }
 
-/** Additions by operations, which start after the node. */
+/** Addresses and alerts that the servers and monitoring add after the node has started. */
 export interface Announced {
   /** URL of the HTTP server; null while none runs. */
   httpUrl: string | null
@@ -59,7 +59,7 @@ export function nodeStatus(
     serverLinks,
     startedWallMs,
     clock,
-  }: StatusNeeds,
+  }: StatusDeps,
   { httpUrl, postgres, alerts }: Announced,
 ): NodeStatusView {
   const { mesh, datagrams, members, names, partitions } = membership

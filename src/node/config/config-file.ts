@@ -7,13 +7,13 @@ import { constants } from 'node:fs'
 import { access, mkdir, readFile, realpath, stat, unlink } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import type { Document, YAMLMap } from 'yaml'
-import { MeshError } from '../../base/errors.ts'
+import { toError, MeshError } from '../../base/errors.ts'
 import { ignoreMissing, isMissing, writeFileAtomically } from '../../base/files/atomic-write.ts'
 import { yaml } from '../../base/files/yaml.ts'
 
 export type ConfigValue = string | number
 
-export interface ConfigFileInit {
+export interface ConfigFileDeps {
   /** Absolute path; the file need not exist. */
   readonly path: string
   /** Throws a MeshError when a node could not start with this content. */
@@ -102,7 +102,7 @@ export class ConfigTree {
 interface Content {
   /** The file itself, with symbolic links resolved. */
   readonly path: string
-  /** Null without a file. */
+  /** The content; null if the file does not exist. */
   readonly text: string | null
   readonly permissions: number
   readonly owner: { readonly uid: number; readonly gid: number } | null
@@ -112,16 +112,16 @@ interface Content {
 const newPermissions = 0o600
 
 export class ConfigFile {
-  readonly #init: ConfigFileInit
-  /** The last change. Each waits for the one before, whose result it checks against. */
+  readonly #deps: ConfigFileDeps
+  /** Tail of the queue of changes. Each change starts from the result of the previous one. */
   #last: Promise<unknown> = Promise.resolve()
 
-  constructor(init: ConfigFileInit) {
-    this.#init = init
+  constructor(deps: ConfigFileDeps) {
+    this.#deps = deps
   }
 
   get path(): string {
-    return this.#init.path
+    return this.#deps.path
   }
 
   /**
@@ -139,12 +139,12 @@ export class ConfigFile {
     const before = await this.#read()
     const text = this.#edited(before.text ?? '', edit)
     if (text === before.text || (before.text === null && text === '')) return await apply()
-    this.#init.check(text)
+    this.#deps.check(text)
     await this.#checkWritable(before)
     await this.#write(before, text)
     try {
       const result = await apply()
-      this.#init.handleChanged?.(before.text ?? '', text)
+      this.#deps.handleChanged?.(before.text ?? '', text)
       return result
     } catch (error) {
       if (before.text === null) await unlink(before.path).catch(ignoreMissing)
@@ -229,8 +229,8 @@ export class ConfigFile {
   }
 }
 
-/** The system's message, without the path. */
+/** Returns the system's own message, without the path that a MeshError adds. */
 function messageOf(error: unknown): string {
-  const { cause, message } = error as Error
+  const { cause, message } = toError(error)
   return error instanceof MeshError && cause instanceof Error ? cause.message : message
 }

@@ -1,8 +1,8 @@
 /**
  * The options of `createNode`: the configuration file as an object. Values carry their unit
  * (`'30s'`, `'512MB'`). docs/OPTIONS.md has their ranges, defaults and meanings. The types are
- * written out, so that editors and docs/api show them plainly; a test holds them to the options that
- * the features declare.
+ * written out, so that editors and docs/api show them plainly; a test checks them against the
+ * options that the features declare.
  */
 import type { AlertRuleName } from '../../monitoring/alerts/core/rules.ts'
 import type { AdmissionOptions } from '../../queries/admission/core/options.ts'
@@ -42,14 +42,17 @@ export interface DatabaseSettings {
   /** Settings for the tables of data files, by table name. */
   readonly tables?: Readonly<Record<string, TableSettings>>
   /**
-   * Age up to which queries get the last state of a table while its changed files are still read.
-   * Without it they wait.
+   * Maximum age of the last state of a table that queries get while its changed files are being
+   * read. Without this option, queries wait.
    */
   readonly serveStale?: Duration
-  /** Limits of slow queries. */
+  /** Duration from which a query counts as slow. */
   readonly slowAfter?: Duration
   readonly slowRows?: number
-  /** Percent. This and the next three replace the node's values for this database. */
+  /**
+   * CPU threshold in percent. It replaces the node's value for this database, as do
+   * `memoryThreshold`, `overloadLeaveMargin` and `overloadDwell`.
+   */
   readonly cpuThreshold?: number
   readonly memoryThreshold?: number
   readonly overloadLeaveMargin?: number

@@ -1,7 +1,7 @@
 /**
- * A node's options from all their sources, checked once and frozen. Flags win over environment
- * variables, those over the configuration file, and that over the defaults; a list replaces the
- * whole list of a lower source.
+ * Loads a node's options from all sources, checks them once and freezes them. The precedence is
+ * flags, environment variables, the configuration file, defaults. A list replaces the whole list of
+ * a lower source.
  */
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
@@ -34,7 +34,7 @@ import { ROUTING_OPTION_TABLE } from '../../queries/routing/options.ts'
 import { HTTP_OPTION_SPECS } from '../../servers/http/options.ts'
 import { POSTGRES_OPTION_SPECS } from '../../servers/postgres/options.ts'
 
-/** Checked and frozen; paths are absolute. */
+/** A node's options, checked and frozen. Paths are absolute. */
 export type NodeOptions = Readonly<ReturnType<typeof nodeOptionsOf>>
 
 export interface OptionSources {
@@ -71,7 +71,7 @@ export interface NodeConfiguration extends OwnOptions {
   readonly withText: (text: string) => NodeOptions
   /** Parses the text of a configuration file into options with their sources. */
   readonly ownWithText: (text: string) => OwnOptions
-  /** Reads the file again. @throws MeshError as `withText` */
+  /** Reads the file again. @throws MeshError with the codes of `withText` */
   readonly reread: () => NodeConfiguration
 }
 
@@ -118,7 +118,7 @@ export function loadNodeConfiguration(sources: OptionSources): NodeConfiguration
   }
 }
 
-/** The data folder decides which file is read, before any option is checked. */
+/** Reads the data folder ahead of the other options, because it decides which file is read. */
 function dataDirOf(sources: readonly SourcedOptions[], cwd: string): string {
   const given = sources.find((source) => source.has('dataDir'))?.get('dataDir')?.value
   return path.read(given, cwd) ?? DATA_DIR_OPTION_SPECS.dataDir.default
@@ -212,7 +212,7 @@ function readValue(
   return read
 }
 
-/** Rules name options as `key (value)`: puts the source of each value in place of its key. */
+/** Replaces each option key in an error, written `key (value)`, with the source of its value. */
 function withSources(error: MeshError, given: SourcedOptions): MeshError {
   const message = error.message.replaceAll(/\b[a-z]\w*(?:\.\w+)*(?= \()/g, (key) =>
     OPTION_TABLE.some((option) => option.key === key)

@@ -1,6 +1,6 @@
 /**
- * Where option values come from: flags, environment variables and the configuration file. Each
- * becomes one flat map that remembers the source of every value.
+ * Reads option values from flags, environment variables and the configuration file. Each source
+ * becomes one flat map that records the origin of every value.
  */
 import { readFileSync } from 'node:fs'
 import { dirname, relative, resolve } from 'node:path'
@@ -13,7 +13,7 @@ import { COMMAND_ENV, CONFIG_ENV, DEBUG_ENV, OPTION_TABLE, type Option } from '.
 
 export interface SourcedValue {
   readonly value: unknown
-  /** For messages: a flag, a variable, or file and line with the key. */
+  /** The origin, for messages: a flag, a variable, or a file and line with the key. */
   readonly source: string
   /** The folder that relative paths start from. */
   readonly folder: string
@@ -107,7 +107,7 @@ export function fromConfigFile(path: string, cwd: string, text?: string): Source
       `${shown}: the file must be a mapping of option names to values`,
       { details: { path: absolutePath } },
     )
-  // The user cannot look up a line of a text that is not in the file.
+  // Omit line numbers for a text that is not in the file yet: the user cannot look them up.
   const at: Locate = (keyPath) =>
     text === undefined
       ? `${shown}:${lineOf(document, keyPath, lines)} ${keyPath.join('.')}`

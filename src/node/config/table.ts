@@ -51,7 +51,7 @@ export interface Option extends OptionSpec {
   readonly env: string
 }
 
-/** The declarations of each group. A key that stands in two of them keeps its first position. */
+/** The declarations of each group. A key that appears twice keeps its first position. */
 const groups = {
   'Identity and network': [
     only(MEMBER_OPTION_SPECS, 'name'),

@@ -28,7 +28,7 @@ import { LOCAL_MESSAGES_PROTOCOL } from '../../mesh/messages/wire/local-frames.t
 import { openPlane, type Stoppable } from '../../base/closers.ts'
 import type { NodeConfiguration } from '../config/options.ts'
 import type { ServerInspection } from '../../servers/inspection.ts'
-import { type Announced, nodeStatus, type StatusNeeds } from '../status.ts'
+import { type Announced, nodeStatus, type StatusDeps } from '../status.ts'
 import type { MessagesPlane } from '../../mesh/messages/open-messages.ts'
 import { type RestartsPlane, RETURN_MS } from '../restarts/open-restarts.ts'
 import type { Restarter } from '../restarts/own-restart.ts'
@@ -46,23 +46,23 @@ import { Shutdown } from './shutdown.ts'
 
 /** Sockets of local clients, some of which have several for large results. */
 const LOCAL_CONNECTIONS_MAX = 1_024
-/** Sockets that programs cannot take from the command line. */
+/** Connections reserved for the command line, which programs cannot use up. */
 const COMMANDS_MIN = 128
 
-/** Maximum members in the restart note, which hear of a failed start. */
+/** Maximum number of members in the restart note. They are notified if the start fails. */
 const MEMBERS_NOTED = 32
 
-/** The configuration in which a command-line node keeps its changes, and its start command. */
+/** The configuration and start command of a node that the command line started. */
 export interface NodeOrigin {
   readonly configuration: NodeConfiguration
   readonly start: StartFile
   readonly restarter: Restarter
 }
 
-interface ControlNeeds extends StatusNeeds, SettingsAtStart {
+interface ControlDeps extends StatusDeps, SettingsAtStart {
   readonly restarts: RestartsPlane
   readonly messages: MessagesPlane
-  /** Null when a program gave the options. */
+  /** How the command line started the node; null when a program did. */
   readonly origin: NodeOrigin | null
   readonly identity: Ed25519PrivateKey
   /** Closes every plane of the node, this one included. */
@@ -82,50 +82,50 @@ export interface Control extends Stoppable {
 }
 
 /** @throws MeshError ERR_DATA_DIR_LOCKED, ERR_DATA_DIR_UNUSABLE */
-export async function openControl(needs: ControlNeeds): Promise<Control> {
-  const { origin, dataDir, clock, log } = needs
+export async function openControl(deps: ControlDeps): Promise<Control> {
+  const { origin, dataDir, clock, log } = deps
   return await openPlane(log, async (closers) => {
     const announced: Announced = { httpUrl: null, postgres: null, alerts: () => [] }
-    const settings = presentSettings(needs.knownSettings.records)
+    const settings = presentSettings(deps.knownSettings.records)
     const configuration = origin?.configuration ?? null
-    const reloading = new Reloading({ own: needs.own, configuration, settings, log })
-    const local = openSettings(needs, reloading)
+    const reloading = new Reloading({ own: deps.own, configuration, settings, log })
+    const local = openSettings(deps, reloading)
     closers.add('registry', () => local.registry.stop())
-    const checkDatabase = (name: string): void => void servedNodes(needs.databaseViews, name)
-    const meshSettings = await openMeshSettings({ ...needs, ...local, reloading, checkDatabase })
+    const checkDatabase = (name: string): void => void servedNodes(deps.databaseViews, name)
+    const meshSettings = await openMeshSettings({ ...deps, ...local, reloading, checkDatabase })
     closers.keep('settings of the mesh', meshSettings)
     const status = (): NodeStatusView => ({
-      ...nodeStatus(needs, announced),
+      ...nodeStatus(deps, announced),
       settings: meshSettings.status(),
-      restart: needs.restarts.rolling.last,
+      restart: deps.restarts.rolling.last,
     })
-    const shutdown = openShutdown(needs, announced)
+    const shutdown = openShutdown(deps, announced)
     const former = await readRestartNote(dataDir)
     const service = controlHandler(controlMethods, {
-      ...needs,
+      ...deps,
       ...local,
-      servedNodes: (database: string) => servedNodes(needs.databaseViews, database),
+      servedNodes: (database: string) => servedNodes(deps.databaseViews, database),
       reloading,
       meshSettings,
       shutdown,
       status,
     })
     const socketPath = await socketPathFor(dataDir)
-    const socket = await listen(socketPath, service, needs)
+    const socket = await listen(socketPath, service, deps)
     closers.add('local socket', async () => {
       const stopped = socket.close()
-      await needs.queries.server.close()
+      await deps.queries.server.close()
       await socket.close({ abort: true })
       await stopped
     })
     const writeRuntime = async (): Promise<void> => {
-      await writeRuntimeFile(dataDir, runtimeOf(needs, announced, socketPath))
+      await writeRuntimeFile(dataDir, runtimeOf(deps, announced, socketPath))
     }
     const announceAddress = async (address: Partial<Announced>): Promise<void> => {
       Object.assign(announced, address)
       await writeRuntime()
     }
-    // A command that finds the node by its runtime file may ask at once how to start it again.
+    // Write the start file first: a command that finds the runtime file may read it at once.
     if (origin !== null) await writeStartFile(dataDir, origin.start)
     await writeRuntime()
     await removeRestartNote(dataDir)
@@ -147,8 +147,8 @@ export async function openControl(needs: ControlNeeds): Promise<Control> {
   })
 }
 
-function openShutdown(needs: ControlNeeds, announced: Announced): Shutdown {
-  const { options, origin, dataDir, membership, queries, restarts, observation, close, log } = needs
+function openShutdown(deps: ControlDeps, announced: Announced): Shutdown {
+  const { options, origin, dataDir, membership, queries, restarts, observation, close, log } = deps
   const shutdown = new Shutdown({
     drainMs: options.drainMs,
     membership,
@@ -159,7 +159,7 @@ function openShutdown(needs: ControlNeeds, announced: Announced): Shutdown {
     log,
   })
   restarts.own.onStop(async (reason) => {
-    await writeRestartNote(dataDir, noteOf(needs, announced))
+    await writeRestartNote(dataDir, noteOf(deps, announced))
     void shutdown.restart(reason)
   })
   return shutdown
@@ -169,7 +169,7 @@ function openShutdown(needs: ControlNeeds, announced: Announced): Shutdown {
 async function listen(
   socketPath: string,
   service: ControlHandler,
-  { queries, messages, clock, log }: ControlNeeds,
+  { queries, messages, clock, log }: ControlDeps,
 ): ReturnType<typeof listenLocal> {
   return await listenLocal(socketPath, {
     clock,
@@ -193,7 +193,7 @@ async function listen(
 
 /** Describes the running node, for the clients of this host and for the next start. */
 function noteOf(
-  { options, membership: { members, datagrams }, clock }: ControlNeeds,
+  { options, membership: { members, datagrams }, clock }: ControlDeps,
   { httpUrl, postgres }: Announced,
 ): RestartNote {
   return {
@@ -211,7 +211,7 @@ function noteOf(
 }
 
 function runtimeOf(
-  { membership: { mesh, datagrams }, options: { name }, startedWallMs }: ControlNeeds,
+  { membership: { mesh, datagrams }, options: { name }, startedWallMs }: ControlDeps,
   { httpUrl, postgres }: Announced,
   socketPath: string,
 ): RuntimeFile {
@@ -243,7 +243,7 @@ function configFileOf({ configuration }: NodeOrigin, reloading: Reloading): Conf
 
 /** Opens the settings that operators change on the running node and in its file. */
 function openSettings(
-  needs: ControlNeeds,
+  deps: ControlDeps,
   reloading: Reloading,
 ): {
   readonly routing: DatabaseRouting
@@ -260,13 +260,13 @@ function openSettings(
     queries,
     clock,
     log,
-  } = needs
+  } = deps
   reloading.add(PEER_OPTION_KEYS, (changed) => membership.permissions.prepare(changed))
   // Changing the command needs no action: each restart reads it again.
   reloading.add(['upgradeCommand'], () => ({ apply: () => undefined }))
-  const { engines, uses, open } = needs.engines
-  const { monitor, driver: loadDriver } = needs.load
-  const { peers: latencies, driver: latencyDriver } = needs.latency
+  const { engines, uses, open } = deps.engines
+  const { monitor, driver: loadDriver } = deps.load
+  const { peers: latencies, driver: latencyDriver } = deps.latency
   const config = origin === null ? null : configFileOf(origin, reloading)
   const overriddenBy = origin?.configuration.overriddenBy ?? new Map<string, string>()
   const nodeName = (): string => memberViews.self().name
@@ -288,7 +288,7 @@ function openSettings(
     nodes: (database) => servedNodes(databaseViews, database),
     served: () => databases.served().map(({ name }) => name),
     databaseOf: (name) => registry.get(name),
-    uptimeMs: () => clock.wallMs() - needs.startedWallMs,
+    uptimeMs: () => clock.wallMs() - deps.startedWallMs,
     logFile: origin?.start.logFile ?? null,
   })
   const registry: DatabaseRegistry = new DatabaseRegistry({

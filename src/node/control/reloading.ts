@@ -1,6 +1,6 @@
 /**
- * Applies a changed configuration to the running node. Every part checks its new options and files
- * first; only when all are well does any part change.
+ * Applies a changed configuration to the running node in two phases. Every component first checks
+ * its new options and files. Changes are applied only if all checks pass.
  */
 import { isDeepStrictEqual } from 'node:util'
 import type { MeshSetting, SettingState } from '../mesh-settings/core/settings.ts'
@@ -15,12 +15,12 @@ import {
 import type { NodeConfiguration, NodeOptions, OwnOptions } from '../config/options.ts'
 import type { PreparedReload } from '../../base/options/reload.ts'
 
-/** @throws MeshError, which refuses the whole reload */
+/** Checks new options for one component. @throws MeshError, which rejects the whole reload */
 export type PrepareReload = (options: NodeOptions) => Promise<PreparedReload> | PreparedReload
 
-export interface ReloadingInit {
+export interface ReloadingDeps {
   readonly own: OwnOptions
-  /** Null when a program gave the options, so that only their files can change. */
+  /** The configuration file. Null when a program gave the options: only their files can change. */
   readonly configuration: NodeConfiguration | null
   /** Settings of the whole mesh at the start of the node. */
   readonly settings: readonly MeshSetting[]
@@ -30,16 +30,17 @@ export interface ReloadingInit {
 export class Reloading {
   readonly #configuration: NodeConfiguration | null
   readonly #log: Log
-  readonly #parts: Array<{ readonly keys: readonly string[]; readonly prepare: PrepareReload }> = []
+  readonly #handlers: Array<{ readonly keys: readonly string[]; readonly prepare: PrepareReload }> =
+    []
   /** The values that the running node uses. */
   readonly #inUse: Map<string, unknown>
   #own: OwnOptions
   #settings: readonly MeshSetting[]
   #inForce: OptionsInForce
-  /** Settles with the last change. Each change waits for the one before. */
+  /** Tail of the queue of changes. Each change waits for the previous one. */
   #last: Promise<unknown> = Promise.resolve()
 
-  constructor({ own, configuration, settings, log }: ReloadingInit) {
+  constructor({ own, configuration, settings, log }: ReloadingDeps) {
     this.#configuration = configuration
     this.#own = own
     this.#settings = settings
@@ -54,10 +55,10 @@ export class Reloading {
   }
 
   add(keys: readonly string[], prepare: PrepareReload): void {
-    this.#parts.push({ keys, prepare })
-    // The parts still have the options of the start, which mesh settings may have changed since.
+    this.#handlers.push({ keys, prepare })
+    // The component has the options from the start, which mesh settings may have changed since.
     if (this.#unappliedSettings().length > 0)
-      this.#inTurn(() => this.#applySettings()).catch((error: unknown) => {
+      this.#enqueue(() => this.#applySettings()).catch((error: unknown) => {
         this.#log.error({ err: error, keys }, 'applying settings of the mesh failed')
       })
   }
@@ -81,17 +82,17 @@ export class Reloading {
     this.#inForce = withMeshSettings(this.#own, this.#settings)
   }
 
-  /** @throws MeshError of the configuration, or of a part; nothing has changed then */
+  /** @throws MeshError of the configuration, or of a component; nothing has changed then */
   async run(): Promise<ReloadReport> {
-    return await this.#inTurn(() => this.#run())
+    return await this.#enqueue(() => this.#run())
   }
 
   /**
-   * Applies other settings of the whole mesh, except where the node sets the option itself.
-   * @throws MeshError of a part; nothing has changed then
+   * Applies new settings of the whole mesh, except where the node sets the option itself.
+   * @throws MeshError of a component; nothing has changed then
    */
   async changeSettings(settings: readonly MeshSetting[]): Promise<void> {
-    await this.#inTurn(async () => {
+    await this.#enqueue(async () => {
       const before = { settings: this.#settings, inForce: this.#inForce }
       this.#settings = settings
       this.#inForce = withMeshSettings(this.#own, settings)
@@ -105,7 +106,7 @@ export class Reloading {
     })
   }
 
-  async #inTurn<T>(change: () => Promise<T>): Promise<T> {
+  async #enqueue<T>(change: () => Promise<T>): Promise<T> {
     const turn = this.#last.then(change)
     this.#last = turn.catch(() => undefined)
     return await turn
@@ -113,7 +114,7 @@ export class Reloading {
 
   /** Returns the changeable options whose current value is not in use yet. */
   #unappliedSettings(): string[] {
-    const reloadable = new Set(this.#parts.flatMap(({ keys }) => keys))
+    const reloadable = new Set(this.#handlers.flatMap(({ keys }) => keys))
     return MESH_OPTION_KEYS.filter(
       (key) =>
         reloadable.has(key) && !isDeepStrictEqual(this.#inUse.get(key), this.#inForce.values[key]),
@@ -124,7 +125,7 @@ export class Reloading {
     const changed = this.#unappliedSettings()
     const { options, values } = this.#inForce
     const prepared: PreparedReload[] = []
-    for (const { keys, prepare } of this.#parts)
+    for (const { keys, prepare } of this.#handlers)
       if (keys.some((key) => changed.includes(key))) prepared.push(await prepare(options))
     for (const { apply } of prepared) apply()
     for (const key of changed) this.#inUse.set(key, values[key])
@@ -134,11 +135,11 @@ export class Reloading {
     const next = this.#configuration?.reread() ?? this.#own
     const inForce = withMeshSettings(next, this.#settings)
     const prepared: PreparedReload[] = []
-    for (const { prepare } of this.#parts) prepared.push(await prepare(inForce.options))
+    for (const { prepare } of this.#handlers) prepared.push(await prepare(inForce.options))
 
     const different = differences(this.#inUse, inForce.values)
     const onlyAtStart = new Set(prepared.flatMap(({ needsRestart = [] }) => needsRestart))
-    const reloadable = new Set(this.#parts.flatMap(({ keys }) => keys))
+    const reloadable = new Set(this.#handlers.flatMap(({ keys }) => keys))
     const isApplied = (key: string): boolean => reloadable.has(key) && !onlyAtStart.has(key)
     const applied = different.filter(isApplied)
     for (const { apply } of prepared) apply()

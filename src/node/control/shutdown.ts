@@ -1,4 +1,4 @@
-/** Stops a node without losing a query: the mesh hears first, and everything closes last. */
+/** Stops a node without losing a query: announces the leave, drains, then closes everything. */
 import type { Log } from '../../base/log.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import type { LogStream } from '../../monitoring/events/log-stream.ts'
@@ -9,7 +9,7 @@ const farewellTimeoutMs = 1_500
 /** Maximum time to notify `rdb monitor` clients of the shutdown. */
 const monitorEndMs = 500
 
-interface ShutdownNeeds {
+interface ShutdownDeps {
   readonly drainMs: number
   readonly membership: Pick<MembershipPlane, 'leave' | 'driver'>
   readonly queries: Pick<Queries, 'server' | 'ownQueries'>
@@ -22,14 +22,14 @@ interface ShutdownNeeds {
 }
 
 export class Shutdown {
-  readonly #needs: ShutdownNeeds
+  readonly #deps: ShutdownDeps
   readonly #done = Promise.withResolvers<void>()
   readonly #drains: Array<(boundMs: number) => Promise<void>> = []
   #running: Promise<void> | null = null
   #startsAgain = false
 
-  constructor(needs: ShutdownNeeds) {
-    this.#needs = needs
+  constructor(deps: ShutdownDeps) {
+    this.#deps = deps
   }
 
   /** Resolves when the node has stopped. */
@@ -37,12 +37,12 @@ export class Shutdown {
     return this.#done.promise
   }
 
-  /** Adds a part of the program that has answers under way when the node stops. */
+  /** Registers a component that must finish its running requests before the node closes. */
   onDrain(drain: (boundMs: number) => Promise<void>): void {
     this.#drains.push(drain)
   }
 
-  /** Further calls wait for the first one. */
+  /** Stops the node. Further calls wait for the first one. */
   start(reason: string): Promise<void> {
     this.#startsAgain = false
     return (this.#running ??= this.#run(reason))
@@ -57,7 +57,7 @@ export class Shutdown {
   }
 
   async #run(reason: string): Promise<void> {
-    const { drainMs, membership, queries, logs, close, startAgain, log } = this.#needs
+    const { drainMs, membership, queries, logs, close, startAgain, log } = this.#deps
     const { server, ownQueries } = queries
     log.info({ reason, inFlight: server.inFlight + ownQueries.inFlight }, `stopping: ${reason}`)
     membership.leave()

@@ -64,7 +64,7 @@ async function* unregistering(
   }
 }
 
-/** A change also goes into the configuration file, unless the caller sends false. */
+/** Reads `save`: a change is written to the configuration file unless the caller sends false. */
 function save(value: unknown): boolean {
   return value !== false
 }

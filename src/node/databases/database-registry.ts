@@ -1,7 +1,7 @@
 /**
  * Registers and unregisters databases while the node runs. A new database is opened, written to the
- * configuration file, then announced to the mesh. A removed one leaves the file and the mesh first,
- * then gets time to finish its queries, then closes.
+ * configuration file, then announced to the mesh. An unregistered database is removed from the file
+ * and the mesh, gets time to finish its queries, then closes.
  */
 import type { ConfigFile } from '../config/config-file.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -22,7 +22,7 @@ import { type DatabaseRouting, overrideNote, UNSAVED_NOTE } from './database-rou
 const progressMs = 500
 const databasesMax = 256
 
-export interface DatabaseRegistryNeeds {
+export interface DatabaseRegistryDeps {
   readonly options: Pick<
     NodeOptions,
     | 'databases'
@@ -40,7 +40,7 @@ export interface DatabaseRegistryNeeds {
   /** Drops cached results: the name now stands for another database. */
   readonly forgetResults: (database: string) => void
   readonly slowQueries: Pick<SlowQueries, 'setLimits'>
-  /** Null when a program gave the options. */
+  /** The configuration file; null when a program gave the options. */
   readonly config: Pick<ConfigFile, 'path' | 'change'> | null
   readonly overriddenBy: ReadonlyMap<string, string>
   readonly nodeName: () => string
@@ -53,7 +53,7 @@ export interface DatabaseRegistryNeeds {
 interface Registration {
   readonly name: string
   readonly entry: DatabaseEntry
-  /** Also changes the configuration file. */
+  /** Whether to change the configuration file, too. */
   readonly save: boolean
 }
 
@@ -68,16 +68,16 @@ interface Closing {
 }
 
 export class DatabaseRegistry {
-  readonly #needs: DatabaseRegistryNeeds
+  readonly #deps: DatabaseRegistryDeps
   readonly #databases: Map<string, DatabaseOptions>
   readonly #opening = new Set<string>()
   readonly #closing = new Map<string, Closing>()
   #stop = Promise.withResolvers<void>()
   readonly #stopping = new AbortController()
 
-  constructor(needs: DatabaseRegistryNeeds) {
-    this.#needs = needs
-    this.#databases = new Map(needs.options.databases.map((database) => [database.name, database]))
+  constructor(deps: DatabaseRegistryDeps) {
+    this.#deps = deps
+    this.#databases = new Map(deps.options.databases.map((database) => [database.name, database]))
   }
 
   /** The configured and registered databases, without those of custom engines. */
@@ -90,12 +90,12 @@ export class DatabaseRegistry {
   }
 
   /**
-   * Changes nothing if the signal aborts before the database is open.
+   * Opens and serves a database. Changes nothing if the signal aborts before it is open.
    * @throws MeshError ERR_DATABASE_IN_USE, ERR_DATABASE_PATH, ERR_OPTION_INVALID,
    * ERR_OPTION_UNKNOWN, ERR_CONFIG_FILE, ERR_DRAINING; the signal's reason
    */
   async register({ name, entry, save }: Registration, caller?: AbortSignal): Promise<RegistryView> {
-    const { config, engines, log, open, clock } = this.#needs
+    const { config, engines, log, open, clock } = this.#deps
     const database = this.#parse(name, entry)
     this.#checkFree(name)
     this.#opening.add(name)
@@ -136,8 +136,8 @@ export class DatabaseRegistry {
   }
 
   /**
-   * Reports progress while it waits. It continues if the caller stops reading. `force` proceeds
-   * with open transactions, which are lost unless they end in time.
+   * Drains and closes a database, and yields the progress. Continues if the caller stops reading.
+   * `force` proceeds despite open transactions, which are lost unless they end in time.
    * @throws MeshError ERR_DATABASE_UNKNOWN, ERR_DATABASE_IN_USE, ERR_OPTION_INVALID,
    * ERR_CONFIG_FILE
    */
@@ -146,7 +146,7 @@ export class DatabaseRegistry {
     save,
     force,
   }: Unregistration): AsyncGenerator<RegistryProgress, void, void> {
-    const { config, engines, uses, clock, log, nodeName } = this.#needs
+    const { config, engines, uses, clock, log, nodeName } = this.#deps
     const engine = engines.get(name)
     if (engine !== undefined && !this.#databases.has(name))
       throw new MeshError(
@@ -199,7 +199,7 @@ export class DatabaseRegistry {
     yield { kind: 'done', view: this.#view(name, null, { isSaved: wasInFile && isSaved, ended }) }
   }
 
-  /** Closes at once what still waits for queries to end. */
+  /** Closes the databases that are still draining, without waiting for their queries. */
   async stop(): Promise<void> {
     this.#stopping.abort(new MeshError('ERR_DRAINING', 'this node is shutting down'))
     this.#stop.resolve()
@@ -208,7 +208,7 @@ export class DatabaseRegistry {
 
   #parse(name: string, entry: DatabaseEntry): DatabaseOptions {
     const { cpuThresholdPercent, memoryThresholdPercent, overloadLeaveMarginPercent } =
-      this.#needs.options
+      this.#deps.options
     const tree = {
       cpuThreshold: cpuThresholdPercent,
       memoryThreshold: memoryThresholdPercent,
@@ -221,7 +221,7 @@ export class DatabaseRegistry {
   }
 
   #checkFree(name: string): void {
-    const { engines, isDraining } = this.#needs
+    const { engines, isDraining } = this.#deps
     if (isDraining()) throw new MeshError('ERR_DRAINING', 'this node is shutting down')
     if (engines.has(name)) {
       const path = this.#databases.get(name)?.path
@@ -249,7 +249,7 @@ export class DatabaseRegistry {
   }
 
   #checkIdle(name: string, { force }: { readonly force: boolean }): void {
-    const open = this.#needs.uses.openTransactions(name)
+    const open = this.#deps.uses.openTransactions(name)
     if (open === 0 || force) return
     throw new MeshError(
       'ERR_DATABASE_IN_USE',
@@ -263,7 +263,7 @@ export class DatabaseRegistry {
   }
 
   #adopt(database: DatabaseOptions, engine: QueryEngine): void {
-    const { engines, engineStates, routing, forgetResults, slowQueries, isDraining } = this.#needs
+    const { engines, engineStates, routing, forgetResults, slowQueries, isDraining } = this.#deps
     const { name, thresholds, strategy } = database
     if (isDraining()) throw new MeshError('ERR_DRAINING', 'this node is shutting down')
     routing.adopt(name, { thresholds, strategy })
@@ -275,7 +275,7 @@ export class DatabaseRegistry {
   }
 
   #close(name: string, engine: QueryEngine): Closing {
-    const { engines, engineStates, routing, forgetResults, options, clock } = this.#needs
+    const { engines, engineStates, routing, forgetResults, options, clock } = this.#deps
     // Queries now go to other nodes.
     engines.delete(name)
     this.#databases.delete(name)
@@ -293,7 +293,7 @@ export class DatabaseRegistry {
 
   /** Returns the number of queries that it cancelled. Never rejects. */
   async #drainAndClose(name: string, engine: QueryEngine): Promise<number> {
-    const { uses, options, clock, log } = this.#needs
+    const { uses, options, clock, log } = this.#deps
     const timeIsUp = Promise.withResolvers<void>()
     const timer = clock.setTimer(options.drainMs, timeIsUp.resolve)
     await Promise.race([uses.untilIdle(name), timeIsUp.promise, this.#stop.promise])
@@ -313,7 +313,7 @@ export class DatabaseRegistry {
     engine: QueryEngine | null,
     { isSaved, ended }: { readonly isSaved: boolean; readonly ended: number },
   ): RegistryView {
-    const { config, overriddenBy, nodeName, databases } = this.#needs
+    const { config, overriddenBy, nodeName, databases } = this.#deps
     const copies = databases().find((database) => database.name === name)?.copies ?? []
     return {
       name,
@@ -345,6 +345,6 @@ export class DatabaseRegistry {
 }
 
 /** Writes an entry that only has a path as that path. */
-export function shortened(entry: DatabaseEntry): string | DatabaseEntry {
+function shortened(entry: DatabaseEntry): string | DatabaseEntry {
   return Object.keys(entry).length === 1 ? entry.path : entry
 }

@@ -26,13 +26,13 @@ import type { PreparedReload } from '../../base/options/reload.ts'
 type NodeRoutingOptions = Parameters<typeof thresholdsOf>[0] &
   Pick<NodeOptions, 'strategy' | 'pingIntervalMs'>
 
-export interface DatabaseRoutingNeeds {
+export interface DatabaseRoutingDeps {
   readonly options: NodeRoutingOptions &
     Pick<NodeOptions, 'databases' | 'latencyThresholdMs' | 'pingTimeoutMs'>
   /** Thresholds of databases with custom engines. */
   readonly thresholdsOf: ReadonlyMap<string, Readonly<Partial<LoadThresholds>>>
   readonly strategyOf: ReadonlyMap<string, string>
-  /** Null when a program gave the options. */
+  /** The configuration file; null when a program gave the options. */
   readonly config: Pick<ConfigFile, 'path' | 'change'> | null
   readonly overriddenBy: ReadonlyMap<string, string>
   readonly nodeName: () => string
@@ -54,17 +54,17 @@ export interface DatabaseRoutingNeeds {
   readonly log: Log
 }
 
-/** Values that a database sets itself; those of the node apply for the rest. */
-interface Own {
+/** Values that override those of the node for one database. */
+interface Overrides {
   readonly thresholds: Readonly<Partial<LoadThresholds>>
   readonly strategy: string | null
 }
 
-interface State extends Own {
+interface State extends Overrides {
   readonly pingIntervalMs: number
 }
 
-const NO_OWN: Own = { thresholds: {}, strategy: null }
+const NO_OVERRIDES: Overrides = { thresholds: {}, strategy: null }
 
 /** Options of the node that apply to databases without their own values. */
 export const NODE_ROUTING_KEYS = [
@@ -77,31 +77,31 @@ export const NODE_ROUTING_KEYS = [
 ] as const
 
 export class DatabaseRouting {
-  readonly #needs: DatabaseRoutingNeeds
-  readonly #own = new Map<string, Own>()
+  readonly #deps: DatabaseRoutingDeps
+  readonly #own = new Map<string, Overrides>()
   /** Values from the settings of the whole mesh, for databases without their own. */
-  readonly #shared = new Map<string, Own>()
+  readonly #shared = new Map<string, Overrides>()
   /** The latest options of the node. */
   #nodeOptions: NodeRoutingOptions
 
-  constructor(needs: DatabaseRoutingNeeds) {
-    this.#needs = needs
-    this.#nodeOptions = needs.options
-    for (const { name, thresholds, strategy } of needs.options.databases)
+  constructor(deps: DatabaseRoutingDeps) {
+    this.#deps = deps
+    this.#nodeOptions = deps.options
+    for (const { name, thresholds, strategy } of deps.options.databases)
       this.#own.set(name, { thresholds, strategy })
-    for (const [name, thresholds] of needs.thresholdsOf)
+    for (const [name, thresholds] of deps.thresholdsOf)
       this.#own.set(name, { ...this.ownOf(name), thresholds })
-    for (const [name, strategy] of needs.strategyOf)
+    for (const [name, strategy] of deps.strategyOf)
       this.#own.set(name, { ...this.ownOf(name), strategy })
   }
 
-  ownOf(name: string): Own {
-    return this.#own.get(name) ?? NO_OWN
+  ownOf(name: string): Overrides {
+    return this.#own.get(name) ?? NO_OVERRIDES
   }
 
   /** @throws MeshError ERR_OPTION_INVALID */
-  adopt(name: string, { thresholds, strategy }: Own): void {
-    this.#putInForce(name, { thresholds, strategy }, this.#shared.get(name) ?? NO_OWN)
+  adopt(name: string, { thresholds, strategy }: Overrides): void {
+    this.#putInForce(name, { thresholds, strategy }, this.#shared.get(name) ?? NO_OVERRIDES)
     this.#own.set(name, { thresholds, strategy })
   }
 
@@ -110,17 +110,17 @@ export class DatabaseRouting {
    * them.
    * @throws MeshError ERR_OPTION_INVALID; nothing changes then
    */
-  share(name: string, shared: Own | null): void {
-    this.#putInForce(name, this.ownOf(name), shared ?? NO_OWN)
+  share(name: string, shared: Overrides | null): void {
+    this.#putInForce(name, this.ownOf(name), shared ?? NO_OVERRIDES)
     if (shared === null) this.#shared.delete(name)
     else this.#shared.set(name, shared)
   }
 
-  /** Checks other options of the node, which apply to databases without their own values. */
+  /** Prepares new options of the node, which apply to databases without their own values. */
   prepare(options: NodeRoutingOptions): PreparedReload {
     return {
       apply: () => {
-        const { loadDriver, strategies, latencyDriver, standardStrategy } = this.#needs
+        const { loadDriver, strategies, latencyDriver, standardStrategy } = this.#deps
         const before = this.#nodeOptions
         this.#nodeOptions = options
         loadDriver.setNodeThresholds(thresholdsOf(options))
@@ -133,8 +133,8 @@ export class DatabaseRouting {
     }
   }
 
-  #putInForce(name: string, own: Own, shared: Own): void {
-    const { strategies, loadDriver, monitor } = this.#needs
+  #putInForce(name: string, own: Overrides, shared: Overrides): void {
+    const { strategies, loadDriver, monitor } = this.#deps
     const thresholds = { ...shared.thresholds, ...own.thresholds }
     parseLoadOptions({ ...monitor.options, ...thresholds })
     strategies.set(name, own.strategy ?? shared.strategy)
@@ -142,7 +142,7 @@ export class DatabaseRouting {
   }
 
   forget(name: string): void {
-    this.adopt(name, NO_OWN)
+    this.adopt(name, NO_OVERRIDES)
     this.#own.delete(name)
   }
 
@@ -152,10 +152,10 @@ export class DatabaseRouting {
     isSaved: boolean | null = null,
     notes: readonly string[] = [],
   ): RoutingConfigView {
-    const { monitor, strategies, latencies, options, nodeName, nodes, served, config } = this.#needs
+    const { monitor, strategies, latencies, options, nodeName, nodes, served, config } = this.#deps
     const thresholds = monitor.thresholdsFor(database)
     const own = this.ownOf(database)
-    const shared = this.#shared.get(database) ?? NO_OWN
+    const shared = this.#shared.get(database) ?? NO_OVERRIDES
     const ownKeys = keysOf(own)
     return {
       database,
@@ -186,7 +186,7 @@ export class DatabaseRouting {
     change: RoutingChange,
     { save }: { readonly save: boolean },
   ): Promise<RoutingConfigView> {
-    const { config, log, latencies, monitor, options } = this.#needs
+    const { config, log, latencies, monitor, options } = this.#deps
     this.#checkServed(database, change)
     const before: State = {
       ...this.ownOf(database),
@@ -218,7 +218,7 @@ export class DatabaseRouting {
 
   /** @throws MeshError ERR_DATABASE_UNKNOWN */
   measurement(database: string | null): MeasurementView {
-    const { latencies, monitor, loadDriver, options, nodes, served } = this.#needs
+    const { latencies, monitor, loadDriver, options, nodes, served } = this.#deps
     const { cpuPercent, memoryPercent } =
       database === null ? monitor.options : monitor.thresholdsFor(database)
     const checks = [
@@ -228,21 +228,21 @@ export class DatabaseRouting {
         : nodes(database).nodes.map(({ lastCheckWallMs }) => lastCheckWallMs)),
     ].filter((atMs) => atMs !== null)
     return {
-      node: this.#needs.nodeName(),
+      node: this.#deps.nodeName(),
       pid: process.pid,
-      uptimeMs: this.#needs.uptimeMs(),
+      uptimeMs: this.#deps.uptimeMs(),
       database,
       databases: served(),
       pingIntervalMs: latencies.options.pingIntervalMs,
       thresholds: { cpuPercent, memoryPercent, latencyMs: options.latencyThresholdMs },
       peers: latencies.size,
       lastCheckWallMs: checks.length === 0 ? null : Math.max(...checks),
-      log: this.#needs.logFile,
+      log: this.#deps.logFile,
     }
   }
 
   #checkServed(database: string, change: RoutingChange): void {
-    const { nodes, served } = this.#needs
+    const { nodes, served } = this.#deps
     const servers = nodes(database).nodes.map(({ name }) => name)
     if (!changesDatabase(change) || served().includes(database)) return
     throw new MeshError(
@@ -255,7 +255,7 @@ export class DatabaseRouting {
   }
 
   #apply(database: string, { pingIntervalMs, ...own }: State): void {
-    const { latencies, latencyDriver } = this.#needs
+    const { latencies, latencyDriver } = this.#deps
     this.adopt(database, own)
     if (latencies.options.pingIntervalMs !== pingIntervalMs)
       latencyDriver.setPingInterval(pingIntervalMs)
@@ -274,7 +274,7 @@ export class DatabaseRouting {
     for (const [key, value] of Object.entries(changes)) {
       if (value === undefined) continue
       // A database given with --db is not in the file yet, and its entry needs a path.
-      const known = this.#needs.databaseOf(database)
+      const known = this.#deps.databaseOf(database)
       if (!tree.has(['databases', database]) && known !== undefined)
         tree.set(['databases', database], entryOf({ ...known, ...this.ownOf(database) }))
       tree.set(['databases', database, key], value)
@@ -283,7 +283,7 @@ export class DatabaseRouting {
   }
 
   #notesOn(change: RoutingChange, isSaved: boolean): readonly string[] {
-    const { config, overriddenBy } = this.#needs
+    const { config, overriddenBy } = this.#deps
     if (config === null) return [UNSAVED_NOTE]
     if (!isSaved) return ['Not saved: the change is lost when the node stops.']
     const keys = [
@@ -294,7 +294,7 @@ export class DatabaseRouting {
   }
 }
 
-function keysOf({ thresholds, strategy }: Own): RoutingConfigView['own'] {
+function keysOf({ thresholds, strategy }: Overrides): RoutingConfigView['own'] {
   const given = Object.entries(DATABASE_THRESHOLDS).flatMap(([key, name]) =>
     thresholds[name] === undefined ? [] : [key as keyof typeof DATABASE_THRESHOLDS],
   )
@@ -323,7 +323,7 @@ function changesDatabase(change: RoutingChange): boolean {
   )
 }
 
-/** Applies a change: null returns a value to the node's own. */
+/** Applies a change. A null value restores the node's own. */
 function changed({ thresholds, strategy, pingIntervalMs }: State, change: RoutingChange): State {
   const given = {
     ...thresholds,
@@ -347,7 +347,7 @@ export function entryOf({
   memoryBytes,
   strategy,
   thresholds,
-}: Omit<DatabaseOptions, 'strategy' | 'name'> & Pick<Own, 'strategy'>): DatabaseEntry {
+}: Omit<DatabaseOptions, 'strategy' | 'name'> & Pick<Overrides, 'strategy'>): DatabaseEntry {
   const entry = {
     path,
     role: role === 'primary' ? role : null,

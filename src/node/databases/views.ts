@@ -41,7 +41,7 @@ export interface MeasurementView {
   readonly node: string
   readonly pid: number
   readonly uptimeMs: number
-  /** Null for the node as a whole. */
+  /** The database asked about; null for the node as a whole. */
   readonly database: string | null
   readonly databases: readonly string[]
   readonly pingIntervalMs: number
@@ -50,7 +50,7 @@ export interface MeasurementView {
     readonly memoryPercent: number
     readonly latencyMs: number
   }
-  /** Other members whose latency is measured. */
+  /** Number of other members whose latency is measured. */
   readonly peers: number
   /** Time of the last measurement of this host's load or of a peer. */
   readonly lastCheckWallMs: number | null
@@ -69,7 +69,7 @@ export type RegistryProgress =
 export interface RegistryView {
   readonly name: string
   readonly node: string
-  /** Null when the database was only in the file. */
+  /** The registered database; null after unregistering, or if only the file was changed. */
   readonly database: {
     readonly path: string
     readonly role: string
@@ -80,7 +80,7 @@ export interface RegistryView {
   readonly otherNodes: readonly string[]
   /** Queries and transactions that were ended with an error after their time was up. */
   readonly ended: number
-  /** See `RoutingConfigView`. */
+  /** The configuration file; null when a program gave the options. */
   readonly file: string | null
   readonly isSaved: boolean
   readonly notes: readonly string[]

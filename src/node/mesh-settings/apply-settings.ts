@@ -127,7 +127,7 @@ export function withMeshSettings(
   const add = (added: readonly MeshSetting[]): SettingState => {
     try {
       for (const setting of added) checkSettingValue(setting)
-      inForce = own.withGiven(joined(own.given, [...accepted, ...added]))
+      inForce = own.withGiven(mergeSettings(own.given, [...accepted, ...added]))
       accepted.push(...added)
       return APPLIED
     } catch (error) {
@@ -151,7 +151,7 @@ function ownSourceOf(given: SourcedOptions, key: string): string | null {
   return rules !== undefined && named ? rules.source : null
 }
 
-function joined(given: SourcedOptions, settings: readonly MeshSetting[]): SourcedOptions {
+function mergeSettings(given: SourcedOptions, settings: readonly MeshSetting[]): SourcedOptions {
   const all = new Map(given)
   const rules: unknown[] = []
   for (const setting of settings) {

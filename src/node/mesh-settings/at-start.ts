@@ -1,7 +1,7 @@
 /** Loads the last known settings of the mesh, so that a node can start without a quorum. */
 import { loadMeshSettings } from './settings-file.ts'
 import { presentSettings } from './core/records.ts'
-import type { KeptSettings } from './core/accept-settings.ts'
+import type { CachedSettings } from './core/accept-settings.ts'
 import { withMeshSettings } from './apply-settings.ts'
 import type { NodeOptions, OwnOptions } from '../config/options.ts'
 
@@ -9,7 +9,7 @@ export interface SettingsAtStart {
   /** The node's options without the settings of the whole mesh. */
   readonly own: OwnOptions
   /** Settings of the whole mesh that the node starts with. */
-  readonly knownSettings: KeptSettings
+  readonly knownSettings: CachedSettings
 }
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */

@@ -32,7 +32,7 @@ export const settingsMethods = {
   'settings-history': method({ key: nullable(settingKey) }, ({ meshSettings }: Deps, { key }) =>
     meshSettings.service.history(key),
   ),
-  /** Drops settings that the node keeps although its mesh does not have them. */
+  /** Drops settings that the node has cached although its mesh does not have them. */
   'settings-forget': method({}, ({ meshSettings }: Deps) => meshSettings.service.forget()),
 }
 

@@ -4,10 +4,10 @@
  */
 import { authorOf, isSameChange, type SettingRecords, versionOf } from './core/records.ts'
 import {
-  type KeptSettings,
+  type CachedSettings,
   type SettingsSource,
-  takeSettings,
-  type TakenSettings,
+  acceptSettings,
+  type AcceptedSettings,
 } from './core/accept-settings.ts'
 import type { Random } from '../../base/core/random.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -17,20 +17,20 @@ import type { Coordination } from '../../coordination/coordination.ts'
 import type { Log } from '../../base/log.ts'
 import { decodeSetting, SETTING_PREFIX } from './wire/mesh-settings.ts'
 
-/** Time between reads that make up for a missed notice, and that retry failed settings. */
+/** Interval of the periodic read, which covers missed notifications and retries failed settings. */
 const READ_INTERVAL_MS = 60_000
 const RETRY_MS_MIN = 1_000
 const READ_TIMEOUT_MS = 5_000
 /** Maximum time for a member to catch up before it reports its settings. */
 const CATCH_UP_MS = 2_500
 
-export interface FollowerParts {
+export interface FollowerDeps {
   readonly agreement: Pick<Coordination, 'values' | 'observe'>
   /** Returns the group or etcd that this node belongs to; null without one. */
   readonly source: () => SettingsSource | null
   /** Settings from the disk. */
-  readonly loaded: KeptSettings
-  readonly save: (settings: KeptSettings) => Promise<void>
+  readonly loaded: CachedSettings
+  readonly save: (settings: CachedSettings) => Promise<void>
   /** Applies the settings. It is called again from time to time, to retry failed ones. */
   readonly apply: (records: SettingRecords) => Promise<void>
   /** Returns whether this node accepts settings that were changed at the given node. */
@@ -42,11 +42,11 @@ export interface FollowerParts {
 
 export class SettingsFollower {
   readonly counters = { reads: 0, readFailures: 0 }
-  readonly #parts: FollowerParts
-  #taken: SettingRecords
-  /** Id of the source of the taken settings. */
-  #takenFrom: string | null
-  #refused: TakenSettings['refused'] = new Map()
+  readonly #deps: FollowerDeps
+  #accepted: SettingRecords
+  /** Id of the source of the accepted settings. */
+  #acceptedFrom: string | null
+  #refused: AcceptedSettings['refused'] = new Map()
   /** The settings that a quorum last reported; null before the first answer. */
   #agreed: SettingRecords | null = null
   #reading: Promise<void> = Promise.resolve()
@@ -57,19 +57,19 @@ export class SettingsFollower {
   #unobserve: () => void = () => undefined
   readonly #stopping = new AbortController()
 
-  constructor(parts: FollowerParts) {
-    this.#parts = parts
-    this.#taken = parts.loaded.records
-    this.#takenFrom = parts.loaded.source
+  constructor(deps: FollowerDeps) {
+    this.#deps = deps
+    this.#accepted = deps.loaded.records
+    this.#acceptedFrom = deps.loaded.source
   }
 
   /** The settings that this node has accepted. */
-  get taken(): SettingRecords {
-    return this.#taken
+  get accepted(): SettingRecords {
+    return this.#accepted
   }
 
   /** Agreed changes that this node refuses. */
-  get refused(): TakenSettings['refused'] {
+  get refused(): AcceptedSettings['refused'] {
     return this.#refused
   }
 
@@ -78,23 +78,23 @@ export class SettingsFollower {
     return this.#agreed
   }
 
-  /** The agreed settings, and those that this node keeps although they are gone. */
+  /** The agreed settings, plus cached ones that have disappeared from the source. */
   get known(): SettingRecords {
-    if (this.#agreed === null) return this.#taken
-    const kept = [...this.#refused.values()].filter(({ refusal }) => refusal === 'missing')
-    return new Map([...this.#agreed, ...kept.map(({ record }) => [record.key, record] as const)])
+    if (this.#agreed === null) return this.#accepted
+    const missing = [...this.#refused.values()].filter(({ refusal }) => refusal === 'missing')
+    return new Map([...this.#agreed, ...missing.map(({ record }) => [record.key, record] as const)])
   }
 
   /** The version of the last change that this node knows of. */
   get version(): number {
-    return versionOf(this.#agreed ?? this.#taken)
+    return versionOf(this.#agreed ?? this.#accepted)
   }
 
   start(): void {
     const read = (): void => {
       void this.#readInBackground()
     }
-    this.#unobserve = this.#parts.agreement.observe({
+    this.#unobserve = this.#deps.agreement.observe({
       handleValuesChanged: read,
       handleLeaderChanged: (peerId) => {
         if (peerId !== null) read()
@@ -123,11 +123,11 @@ export class SettingsFollower {
   }
 
   /**
-   * Drops settings that this node keeps although its mesh does not have them.
+   * Drops settings that this node has cached although its mesh does not have them.
    * @throws MeshError ERR_NO_COORDINATION if the node has a group that does not answer
    */
   async forget(): Promise<void> {
-    const { source, apply } = this.#parts
+    const { source, apply } = this.#deps
     try {
       await this.refresh()
     } catch (error) {
@@ -135,10 +135,10 @@ export class SettingsFollower {
     }
     const work = this.#reading.then(async () => {
       const current = source()
-      if (current !== null) return await this.#takeAnew(current)
-      this.#taken = new Map()
-      this.#takenFrom = null
-      await Promise.all([this.#save(), apply(this.#taken)])
+      if (current !== null) return await this.#acceptFromScratch(current)
+      this.#accepted = new Map()
+      this.#acceptedFrom = null
+      await Promise.all([this.#save(), apply(this.#accepted)])
     })
     this.#reading = work.catch(() => undefined)
     await work
@@ -148,11 +148,11 @@ export class SettingsFollower {
   async catchUp(version: number): Promise<void> {
     // Ignore errors: the version shows whether the read succeeded.
     const work = (this.version < version ? this.refresh() : this.#reading).catch(() => undefined)
-    await settledWithin(CATCH_UP_MS, work, this.#parts.clock)
+    await settledWithin(CATCH_UP_MS, work, this.#deps.clock)
   }
 
   async #readInBackground(): Promise<void> {
-    const { clock, random, log } = this.#parts
+    const { clock, random, log } = this.#deps
     let delayMs = READ_INTERVAL_MS * (0.75 + 0.5 * random())
     try {
       await this.refresh()
@@ -173,7 +173,7 @@ export class SettingsFollower {
   }
 
   async #read(): Promise<void> {
-    const { agreement, source: currentSource } = this.#parts
+    const { agreement, source: currentSource } = this.#deps
     const signal = AbortSignal.any([this.#stopping.signal, AbortSignal.timeout(READ_TIMEOUT_MS)])
     const asked = currentSource()
     const values = await agreement.values(SETTING_PREFIX, signal)
@@ -182,32 +182,32 @@ export class SettingsFollower {
     // The values may be those of the former group. Joining another one triggers a read.
     if (source === null || (asked !== null && asked.id !== source.id)) return
     this.#agreed = new Map(values.map(decodeSetting).map((record) => [record.key, record]))
-    if (this.#takenFrom === null || source.continues(this.#takenFrom))
-      return await this.#take(this.#taken, source)
-    this.#parts.log.info(
-      { source: source.id, earlier: this.#takenFrom },
+    if (this.#acceptedFrom === null || source.continues(this.#acceptedFrom))
+      return await this.#accept(this.#accepted, source)
+    this.#deps.log.info(
+      { source: source.id, earlier: this.#acceptedFrom },
       'this node belongs to another mesh: the settings of its earlier mesh end here',
     )
-    await this.#takeAnew(source)
+    await this.#acceptFromScratch(source)
   }
 
-  /** Takes the agreed settings, and keeps nothing of those before. */
-  async #takeAnew(source: SettingsSource): Promise<void> {
-    await this.#take(new Map(), source)
-    // A rule among the settings before may have refused changes. It has ended with them.
-    if (this.#refused.size > 0) await this.#take(this.#taken, source)
+  /** Accepts the agreed settings and discards all earlier ones. */
+  async #acceptFromScratch(source: SettingsSource): Promise<void> {
+    await this.#accept(new Map(), source)
+    // A discarded `peers.settings` rule may have refused changes, so try those again.
+    if (this.#refused.size > 0) await this.#accept(this.#accepted, source)
   }
 
-  async #take(before: SettingRecords, source: SettingsSource): Promise<void> {
-    const { mayChange, apply } = this.#parts
-    const { isGuarded, id } = source
+  async #accept(before: SettingRecords, source: SettingsSource): Promise<void> {
+    const { mayChange, apply } = this.#deps
+    const { mayRollBack, id } = source
     const agreed = this.#agreed ?? new Map<string, never>()
-    const { taken, refused } = takeSettings(before, agreed, { mayChange, isGuarded })
-    const isNew = this.#logChanges(this.#taken, taken) || id !== this.#takenFrom
-    this.#taken = taken
-    this.#takenFrom = id
+    const { accepted, refused } = acceptSettings(before, agreed, { mayChange, mayRollBack })
+    const isNew = this.#logChanges(this.#accepted, accepted) || id !== this.#acceptedFrom
+    this.#accepted = accepted
+    this.#acceptedFrom = id
     this.#refused = refused
-    await Promise.all([isNew ? this.#save() : null, apply(taken)])
+    await Promise.all([isNew ? this.#save() : null, apply(accepted)])
   }
 
   /** Logs each change. Returns whether there was any. */
@@ -218,7 +218,7 @@ export class SettingsFollower {
     })
     for (const { key, value, version, by, node } of changed) {
       const shown = value === null ? null : shownSetting(key, value)
-      this.#parts.log.info(
+      this.#deps.log.info(
         { key, value: shown, version, by, node },
         `${key} ${shown === null ? 'was removed from the settings of' : `is ${shown} for`} the whole mesh, changed by ${authorOf({ by, node })}`,
       )
@@ -229,9 +229,9 @@ export class SettingsFollower {
   /** Stores the settings. A failure, such as a full disk, does not prevent their use. */
   async #save(): Promise<void> {
     try {
-      await this.#parts.save({ records: this.#taken, source: this.#takenFrom })
+      await this.#deps.save({ records: this.#accepted, source: this.#acceptedFrom })
     } catch (error) {
-      this.#parts.log.warn(
+      this.#deps.log.warn(
         { err: error },
         'the settings of the mesh could not be stored: the next start begins with older ones',
       )

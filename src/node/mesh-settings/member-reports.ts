@@ -1,7 +1,7 @@
-/** Asks the members for their version of the mesh's settings, and answers such questions. */
+/** Asks the members for their version of the mesh's settings, and answers their requests. */
 import type { Mesh } from '../../mesh/transport/libp2p/mesh.ts'
 import type { SettingState } from './core/settings.ts'
-import { MeshError } from '../../base/errors.ts'
+import { errorMessage, MeshError } from '../../base/errors.ts'
 import { isUnknownProtocol } from '../../base/streams/streams.ts'
 import {
   decodeSettingsAnswer,
@@ -25,7 +25,7 @@ export interface MemberReport {
   readonly problem: string | null
 }
 
-export interface MemberReportsParts {
+export interface MemberReportsDeps {
   readonly mesh: Pick<Mesh, 'request' | 'onRequest' | 'hasCurrentKey'>
   /** Members other than this node that have not left. */
   readonly members: () => ReadonlyArray<Pick<MemberReport, 'peerId' | 'name' | 'isUp'>>
@@ -36,14 +36,14 @@ export interface MemberReportsParts {
 
 export class MemberReports {
   readonly counters = { answered: 0, malformed: 0 }
-  readonly #parts: MemberReportsParts
+  readonly #deps: MemberReportsDeps
 
-  constructor(parts: MemberReportsParts) {
-    this.#parts = parts
+  constructor(deps: MemberReportsDeps) {
+    this.#deps = deps
   }
 
   async start(): Promise<void> {
-    await this.#parts.mesh.onRequest(
+    await this.#deps.mesh.onRequest(
       MESH_SETTINGS_PROTOCOL,
       MESH_SETTINGS_BYTES_MAX,
       (from, bytes) => this.#answer(from, bytes),
@@ -52,7 +52,7 @@ export class MemberReports {
 
   /** Asks all members that are up, sorted by name. A member behind `version` catches up first. */
   async ask(version: number): Promise<MemberReport[]> {
-    const reports = await askMembers(this.#parts.members(), async (member, signal) => {
+    const reports = await askMembers(this.#deps.members(), async (member, signal) => {
       const silent = { ...member, version: null, states: new Map<string, SettingState>() }
       if (!member.isUp) return { ...silent, problem: 'down' }
       try {
@@ -64,7 +64,7 @@ export class MemberReports {
       } catch (error) {
         const problem = isUnknownProtocol(error)
           ? 'runs an older version, which has no settings of the mesh'
-          : (error as Error).message
+          : errorMessage(error)
         return { ...silent, problem }
       }
     })
@@ -76,7 +76,7 @@ export class MemberReports {
     version: number,
     signal: AbortSignal,
   ): Promise<Pick<MemberReport, 'version' | 'states'>> {
-    const bytes = await this.#parts.mesh.request(
+    const bytes = await this.#deps.mesh.request(
       peerId,
       MESH_SETTINGS_PROTOCOL,
       encodeSettingsQuestion(version),
@@ -89,7 +89,7 @@ export class MemberReports {
   }
 
   async #answer(from: string, bytes: Uint8Array): Promise<Uint8Array> {
-    const { mesh, follower, states } = this.#parts
+    const { mesh, follower, states } = this.#deps
     const question = decodeSettingsQuestion(bytes)
     if (!question.ok) {
       this.counters.malformed++

@@ -12,7 +12,7 @@ import { DATABASE_PREFIX } from './apply-settings.ts'
 import type { DatabaseRegistry } from '../databases/database-registry.ts'
 import type { DatabaseRouting } from '../databases/database-routing.ts'
 
-export interface MeshDatabasesParts {
+export interface MeshDatabasesDeps {
   readonly registry: Pick<DatabaseRegistry, 'get' | 'register' | 'unregister'>
   readonly routing: Pick<DatabaseRouting, 'ownOf' | 'share'>
   /** Returns whether an engine of this name is running here. */
@@ -20,7 +20,7 @@ export interface MeshDatabasesParts {
 }
 
 export class MeshDatabases {
-  readonly #parts: MeshDatabasesParts
+  readonly #deps: MeshDatabasesDeps
   #wanted: ReadonlyMap<string, DatabaseSetting> = new Map()
   /** States of the settings that could not be read, by key. */
   #unreadable: ReadonlyMap<string, SettingState> = new Map()
@@ -31,8 +31,8 @@ export class MeshDatabases {
   readonly #settling = new Map<string, Promise<void>>()
   readonly #stopping = new AbortController()
 
-  constructor(parts: MeshDatabasesParts) {
-    this.#parts = parts
+  constructor(deps: MeshDatabasesDeps) {
+    this.#deps = deps
   }
 
   /**
@@ -51,8 +51,8 @@ export class MeshDatabases {
   }
 
   /**
-   * Serves a database of the whole mesh that the node had from a path of its own until now. Returns
-   * the new path, or null for any other database.
+   * Starts serving a mesh-wide database that the node's own entry has overridden until now. Returns
+   * the new path, or null if the mesh has no such database.
    */
   takeOver(name: string): string | null {
     const path = this.#wanted.get(name)?.entry?.path ?? null
@@ -98,9 +98,9 @@ export class MeshDatabases {
     const failed = this.#failures.get(name)
     if (failed !== undefined) return failed
     if (this.#settling.has(name)) return { kind: 'pending' }
-    const own = this.#parts.routing.ownOf(name)
+    const own = this.#deps.routing.ownOf(name)
     const opened = this.#opened.get(name)
-    const path = this.#parts.registry.get(name)?.path
+    const path = this.#deps.registry.get(name)?.path
     const shared = Object.entries(DATABASE_THRESHOLDS).filter(
       ([, threshold]) => routing.thresholds[threshold] !== undefined,
     )
@@ -118,20 +118,20 @@ export class MeshDatabases {
 
   /** Opens or closes a database according to its latest setting, one change at a time. */
   async #settle(name: string): Promise<void> {
-    const work = (this.#settling.get(name) ?? Promise.resolve()).then(() => this.#bringAbout(name))
+    const work = (this.#settling.get(name) ?? Promise.resolve()).then(() => this.#reconcile(name))
     this.#settling.set(name, work)
     await work
     if (this.#settling.get(name) === work) this.#settling.delete(name)
   }
 
-  async #bringAbout(name: string): Promise<void> {
+  async #reconcile(name: string): Promise<void> {
     if (this.#stopping.signal.aborted) return
-    const { routing } = this.#parts
+    const { routing } = this.#deps
     try {
       if (this.#opened.has(name) && !this.#isWanted(name)) await this.#close(name)
       const setting = this.#wanted.get(name)
       routing.share(name, setting?.routing ?? null)
-      if (setting !== undefined && setting.entry !== null && !this.#parts.isServed(name))
+      if (setting !== undefined && setting.entry !== null && !this.#deps.isServed(name))
         await this.#open(name, setting.entry)
       this.#failures.delete(name)
     } catch (error) {
@@ -146,14 +146,14 @@ export class MeshDatabases {
   }
 
   async #open(name: string, entry: DatabaseEntry): Promise<void> {
-    const { registry } = this.#parts
+    const { registry } = this.#deps
     await registry.register({ name, entry, save: false }, this.#stopping.signal)
     this.#opened.set(name, entry)
   }
 
   async #close(name: string): Promise<void> {
     // Closing fails while transactions are open, and is then retried.
-    for await (const progress of this.#parts.registry.unregister({
+    for await (const progress of this.#deps.registry.unregister({
       name,
       save: false,
       force: false,

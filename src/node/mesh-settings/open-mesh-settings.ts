@@ -17,34 +17,34 @@ import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import { type AllowedMember, allowedMembers } from '../../mesh/membership/access/peer-access.ts'
 import type { SettingsAtStart } from './at-start.ts'
 import { SettingsFollower, settledWithin } from './follower.ts'
-import { MemberReports, type MemberReportsParts } from './member-reports.ts'
+import { MemberReports, type MemberReportsDeps } from './member-reports.ts'
 import { problemsOf, ProblemLog, unapplied } from './problems.ts'
-import { MeshDatabases, type MeshDatabasesParts } from './mesh-databases.ts'
-import { SettingsService, type SettingsServiceParts } from './settings-service.ts'
-import { settingsSource, type SourceParts } from './source.ts'
+import { MeshDatabases, type MeshDatabasesDeps } from './mesh-databases.ts'
+import { SettingsService, type SettingsServiceDeps } from './settings-service.ts'
+import { settingsSource, type SourceDeps } from './source.ts'
 
 /** Maximum time that a change waits for databases. They then open in the background. */
 const DATABASES_WAIT_MS = 2_000
 /** Maximum time that a starting node waits for databases. */
 const START_WAIT_MS = 10_000
 
-interface MeshSettingsNeeds
+interface MeshSettingsDeps
   extends
     Pick<NodeContext, 'dataDir' | 'clock' | 'random' | 'log'>,
     Pick<SettingsAtStart, 'knownSettings'>,
-    Pick<SourceParts, 'options'>,
-    Pick<SettingsServiceParts, 'checkDatabase'>,
-    Pick<MeshDatabasesParts, 'registry' | 'routing'> {
+    Pick<SourceDeps, 'options'>,
+    Pick<SettingsServiceDeps, 'checkDatabase'>,
+    Pick<MeshDatabasesDeps, 'registry' | 'routing'> {
   readonly identity: Ed25519PrivateKey
   readonly engines: { readonly engines: Pick<Engines['engines'], 'has'> }
   readonly membership: Pick<MembershipPlane, 'self' | 'nameOf'> & {
-    readonly mesh: MemberReportsParts['mesh']
+    readonly mesh: MemberReportsDeps['mesh']
     readonly members: Pick<MembershipPlane['members'], 'members'>
     readonly access: Pick<MembershipPlane['access'], 'isAllowed'>
     readonly permissions: Pick<MembershipPlane['permissions'], 'allows'>
   }
-  readonly coordination: SourceParts['coordination'] &
-    Pick<SettingsServiceParts, 'rivals'> & { readonly agreement: Coordination }
+  readonly coordination: SourceDeps['coordination'] &
+    Pick<SettingsServiceDeps, 'rivals'> & { readonly agreement: Coordination }
   readonly reloading: Pick<Reloading, 'changeSettings' | 'settingStates'>
 }
 
@@ -57,16 +57,16 @@ export interface MeshSettingsPlane extends Stoppable {
   counters(): object
 }
 
-export async function openMeshSettings(needs: MeshSettingsNeeds): Promise<MeshSettingsPlane> {
-  const { dataDir, membership, reloading, identity, clock, random, log } = needs
-  const { agreement } = needs.coordination
-  const known = needs.knownSettings
+export async function openMeshSettings(deps: MeshSettingsDeps): Promise<MeshSettingsPlane> {
+  const { dataDir, membership, reloading, identity, clock, random, log } = deps
+  const { agreement } = deps.coordination
+  const known = deps.knownSettings
   const { self, mesh, permissions, nameOf } = membership
   return await openPlane(log, (closers) => {
     const problems = new ProblemLog(log)
     const databases = new MeshDatabases({
-      ...needs,
-      isServed: (name) => needs.engines.engines.has(name),
+      ...deps,
+      isServed: (name) => deps.engines.engines.has(name),
     })
     closers.keep('databases of the mesh', databases)
     const serve = async (settings: readonly MeshSetting[], waitMs: number): Promise<void> => {
@@ -77,7 +77,7 @@ export async function openMeshSettings(needs: MeshSettingsNeeds): Promise<MeshSe
     }
     const follower = new SettingsFollower({
       agreement,
-      source: () => settingsSource(needs),
+      source: () => settingsSource(deps),
       loaded: known,
       save: (settings) => saveMeshSettings(dataDir, settings),
       apply: async (records) => {
@@ -99,8 +99,8 @@ export async function openMeshSettings(needs: MeshSettingsNeeds): Promise<MeshSe
     const reports = new MemberReports({ mesh, members, follower, states })
     const nodeName = (): string => nameOf(self.peerId)
     const signer = createSettingSigner(identity)
-    const { checkDatabase } = needs
-    const { rivals } = needs.coordination
+    const { checkDatabase } = deps
+    const { rivals } = deps.coordination
     const shared = { agreement, follower, signer, reports, checkDatabase, clock, log }
     return {
       databases,

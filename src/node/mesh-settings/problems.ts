@@ -26,8 +26,8 @@ export class ProblemLog {
 }
 
 /**
- * Returns the states of settings that do not apply. A refused one may have an earlier value that
- * does.
+ * Returns the states of the settings that do not apply as agreed. An earlier value of a refused
+ * setting may still be in force.
  */
 export function unapplied(
   states: ReadonlyArray<readonly [string, SettingState]>,

@@ -1,7 +1,7 @@
 /** Reads and writes `mesh-settings.json`: the mesh-wide settings in force at this node. */
 import { join } from 'node:path'
 import type { SettingRecord } from './core/records.ts'
-import type { KeptSettings } from './core/accept-settings.ts'
+import type { CachedSettings } from './core/accept-settings.ts'
 import { readSettingRecord } from './wire/mesh-settings.ts'
 import { parseJsonFile, writeJsonFile } from '../../base/files/json-file.ts'
 import { readPrivateFile } from '../../base/files/private-file.ts'
@@ -11,7 +11,7 @@ export const MESH_SETTINGS_FILE = 'mesh-settings.json'
 const bytesMax = 32 << 20
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE when the file is damaged or readable by others */
-export async function loadMeshSettings(folderPath: string): Promise<KeptSettings> {
+export async function loadMeshSettings(folderPath: string): Promise<CachedSettings> {
   const path = join(folderPath, MESH_SETTINGS_FILE)
   const bytes = await readPrivateFile(path, {
     code: 'ERR_DATA_DIR_UNUSABLE',
@@ -38,7 +38,7 @@ export async function loadMeshSettings(folderPath: string): Promise<KeptSettings
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
 export async function saveMeshSettings(
   folderPath: string,
-  { records, source }: KeptSettings,
+  { records, source }: CachedSettings,
 ): Promise<void> {
   const settings = [...records.values()]
   await writeJsonFile(join(folderPath, MESH_SETTINGS_FILE), { source, settings })

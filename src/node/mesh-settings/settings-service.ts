@@ -37,11 +37,11 @@ import type { MemberReport, MemberReports } from './member-reports.ts'
 
 const CHANGE_TIMEOUT_MS = 5_000
 
-export interface SettingsServiceParts {
+export interface SettingsServiceDeps {
   readonly agreement: Pick<Coordination, 'change'>
   readonly follower: Pick<
     SettingsFollower,
-    'refresh' | 'forget' | 'agreed' | 'known' | 'taken' | 'refused' | 'version'
+    'refresh' | 'forget' | 'agreed' | 'known' | 'accepted' | 'refused' | 'version'
   >
   readonly signer: SettingSigner
   readonly reports: Pick<MemberReports, 'ask'>
@@ -57,11 +57,11 @@ export interface SettingsServiceParts {
 }
 
 export class SettingsService {
-  readonly #parts: SettingsServiceParts
+  readonly #deps: SettingsServiceDeps
   #listing: Promise<MeshSettingsView> | null = null
 
-  constructor(parts: SettingsServiceParts) {
-    this.#parts = parts
+  constructor(deps: SettingsServiceDeps) {
+    this.#deps = deps
   }
 
   /** Returns the settings that this node knows. */
@@ -71,14 +71,14 @@ export class SettingsService {
 
   /** Returns the settings; with `mesh`, also the state at every member. Never rejects. */
   async list({ mesh }: { readonly mesh: boolean }): Promise<MeshSettingsView> {
-    const { follower, reports } = this.#parts
+    const { follower, reports } = this.#deps
     const members = mesh ? await reports.ask(follower.version) : []
     return this.#view(this.#known(), members)
   }
 
   /**
-   * Returns the settings with the state at every member, for pages that ask again and again. Those
-   * that ask at the same time share one round of requests to the members. Never rejects.
+   * Returns the settings with the state at every member, for pages that poll. Concurrent callers
+   * share one round of requests to the members. Never rejects.
    */
   async listShared(): Promise<MeshSettingsView> {
     this.#listing ??= this.list({ mesh: true }).finally(() => {
@@ -108,12 +108,12 @@ export class SettingsService {
   }
 
   /**
-   * Agrees on a change, applies it here and tells the other members.
+   * Agrees on a change, applies it here and notifies the other members.
    * @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID, ERR_DATABASE_UNKNOWN,
    * ERR_VALUE_CHANGED, ERR_NO_COORDINATION
    */
   async change(change: SettingsChange): Promise<MeshSettingsView> {
-    const { follower, reports } = this.#parts
+    const { follower, reports } = this.#deps
     const { key } = change
     this.#check(change)
     if (follower.agreed === null) await follower.refresh()
@@ -125,13 +125,13 @@ export class SettingsService {
   }
 
   /**
-   * Drops settings that this node keeps although its mesh does not have them: those of an earlier
-   * mesh, or newer ones than a restored etcd has.
+   * Drops cached settings that the mesh does not have: those of an earlier mesh, or newer ones than
+   * a restored etcd has.
    * @throws MeshError ERR_NO_COORDINATION
    */
   async forget(): Promise<MeshSettingsView> {
     try {
-      await this.#parts.follower.forget()
+      await this.#deps.follower.forget()
     } catch (error) {
       if (!(error instanceof MeshError && error.code === 'ERR_NO_COORDINATION')) throw error
       throw new MeshError(error.code, `this node keeps its settings, because ${error.message}`, {
@@ -155,22 +155,22 @@ export class SettingsService {
     if (key.startsWith(DATABASE_PREFIX)) {
       const { name, entry } = readDatabaseSetting({ key, value })
       // With a path, the setting itself makes the nodes serve the database.
-      if (entry === null) this.#parts.checkDatabase(name)
+      if (entry === null) this.#deps.checkDatabase(name)
     } else checkSettingValue({ key, value })
-    const { peerId } = this.#parts.signer
+    const { peerId } = this.#deps.signer
     if (key === 'peers.settings' && value !== 'all' && !value.split(',').includes(peerId))
       throw new MeshError(
         'ERR_OPTION_INVALID',
-        `peers.settings would keep every node from taking further settings from ${this.#parts.nodeName()}`,
+        `peers.settings would keep every node from taking further settings from ${this.#deps.nodeName()}`,
         { nextStep: `Add the PeerId of this node to the value: ${peerId}` },
       )
   }
 
   async #agree({ key, value, ifVersion, by }: SettingsChange): Promise<SettingRecord> {
-    const { agreement, signer, nodeName, clock, follower } = this.#parts
+    const { agreement, signer, nodeName, clock, follower } = this.#deps
     const current = follower.agreed?.get(key)
-    const isKept = follower.refused.get(key)?.refusal === 'missing'
-    if (value === null && !isKept && (current === undefined || isRemoved(current)))
+    const isOnlyCached = follower.refused.get(key)?.refusal === 'missing'
+    if (value === null && !isOnlyCached && (current === undefined || isRemoved(current)))
       throw new MeshError('ERR_OPTION_INVALID', `${key} is not set for the whole mesh`, {
         nextStep: 'List the settings: rdb settings:list',
       })
@@ -178,10 +178,10 @@ export class SettingsService {
       value,
       by,
       node: nodeName(),
-      // Nodes tell an older change by its time, so that it must rise although clocks differ.
+      // Nodes order changes by this time, so it must rise even if clocks differ.
       atWallMs: Math.max(
         Math.trunc(clock.wallMs()),
-        ...[current, follower.taken.get(key)].map((record) => (record?.atWallMs ?? -1) + 1),
+        ...[current, follower.accepted.get(key)].map((record) => (record?.atWallMs ?? -1) + 1),
       ),
       earlier: current === undefined ? [] : changesOf(current).slice(0, EARLIER_CHANGES_MAX),
     }
@@ -216,7 +216,7 @@ export class SettingsService {
    * next removal tries again.
    */
   async #forgetOldRemoval(): Promise<void> {
-    const { agreement, follower, log } = this.#parts
+    const { agreement, follower, log } = this.#deps
     const oldest = oldestRemoval(follower.agreed ?? new Map())
     if (oldest === null) return
     const { key, version: ifVersion } = oldest
@@ -231,12 +231,12 @@ export class SettingsService {
   }
 
   #known(): SettingRecords {
-    return this.#parts.follower.known
+    return this.#deps.follower.known
   }
 
   #view(records: SettingRecords, members: readonly MemberReport[]): MeshSettingsView {
-    const { follower, states, nodeName, signer } = this.#parts
-    const rivals = this.#parts.rivals()
+    const { follower, states, nodeName, signer } = this.#deps
+    const rivals = this.#deps.rivals()
     const own: MemberReport = {
       peerId: signer.peerId,
       name: nodeName(),
@@ -300,7 +300,7 @@ function exceptionAt(
     : [{ ...at, ...state }]
 }
 
-/** The versions of another group say nothing about the settings of this one. */
+/** Reports a member of another group, whose versions cannot be compared with this group's. */
 function rivalException({ peerId, name: node, version }: MemberReport): SettingExceptionView[] {
   if (version === null) return []
   const reason = 'takes its settings from another coordination group, or from etcd'

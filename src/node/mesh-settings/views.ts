@@ -79,7 +79,7 @@ export interface SettingChangeView {
 /** A change that an operator requests. */
 export interface SettingsChange {
   readonly key: string
-  /** Null removes the setting. */
+  /** The new value; null removes the setting. */
   readonly value: string | null
   /**
    * Version that the operator saw, 0 for none. Null stands for the version that the answering node

@@ -14,7 +14,7 @@ import {
 const readTimeoutMs = 5_000
 const readAgainMs = { first: 1_000, max: 60_000 }
 
-export interface AgreedPlanParts {
+export interface AgreedPlanDeps {
   readonly agreement: Coordination
   /** Called when the plan or its state has changed. */
   readonly handleChanged: (plan: RestartPlan | null, before: RestartPlan | null) => void
@@ -23,7 +23,7 @@ export interface AgreedPlanParts {
 }
 
 export class AgreedPlan {
-  readonly #parts: AgreedPlanParts
+  readonly #deps: AgreedPlanDeps
   readonly #stopped = new AbortController()
   readonly #unsubscribe: () => void
   #plan: RestartPlan | null = null
@@ -36,9 +36,9 @@ export class AgreedPlan {
   #retry: Timer | null = null
   #readAgainMs = readAgainMs.first
 
-  constructor(parts: AgreedPlanParts) {
-    this.#parts = parts
-    this.#unsubscribe = parts.agreement.observe({
+  constructor(deps: AgreedPlanDeps) {
+    this.#deps = deps
+    this.#unsubscribe = deps.agreement.observe({
       handleValuesChanged: () => this.#follow(),
       handleLeaderChanged: (peerId) => {
         this.#leader = peerId
@@ -61,7 +61,7 @@ export class AgreedPlan {
    * @throws MeshError ERR_NO_COORDINATION
    */
   async read(): Promise<RestartPlan | null> {
-    const { agreement } = this.#parts
+    const { agreement } = this.#deps
     const signal = AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(readTimeoutMs)])
     const values = await agreement.values(RESTART_KEY, signal)
     const { value, version } = values.find(({ key }) => key === RESTART_KEY) ?? {
@@ -75,7 +75,7 @@ export class AgreedPlan {
   }
 
   /**
-   * Replaces the plan `before`, as this node has read it, if it is still in force.
+   * Replaces the plan, if `before` is still the current one (compare and swap).
    * @throws MeshError ERR_VALUE_CHANGED, ERR_NO_COORDINATION, ERR_OVERLOADED
    */
   async change(plan: RestartPlan, before: RestartPlan | null): Promise<void> {
@@ -83,7 +83,7 @@ export class AgreedPlan {
       throw new MeshError('ERR_VALUE_CHANGED', 'the rolling restart has changed in the meantime', {
         nextStep: 'See it with rdb restart --status.',
       })
-    const version = await this.#parts.agreement.change(
+    const version = await this.#deps.agreement.change(
       { key: RESTART_KEY, value: encodeRestartPlan(plan), ifVersion: this.#version },
       AbortSignal.any([this.#stopped.signal, AbortSignal.timeout(readTimeoutMs)]),
     )
@@ -122,7 +122,7 @@ export class AgreedPlan {
     const before = this.#plan
     this.#plan = plan
     this.#version = version
-    this.#parts.handleChanged(plan, before)
+    this.#deps.handleChanged(plan, before)
   }
 
   #follow(): void {
@@ -133,7 +133,7 @@ export class AgreedPlan {
   }
 
   async #readAll(): Promise<void> {
-    const { clock, log } = this.#parts
+    const { clock, log } = this.#deps
     this.#retry?.cancel()
     while (this.#isOutdated && !this.#stopped.signal.aborted) {
       this.#isOutdated = false

@@ -1,6 +1,6 @@
 /**
  * Carries out the agreed rolling restart while this node holds its lease. During a restart, every
- * node waits in line for the lease, so another one continues when this node restarts or fails.
+ * node queues for the lease, so another one continues when this node restarts or fails.
  */
 import type { RestartPlan } from './core/plan.ts'
 import { type NodeReport, type RestartEffect, RestartMachine } from './core/restart-machine.ts'
@@ -21,7 +21,7 @@ interface HeldLease {
   release(): Promise<void>
 }
 
-export interface ConductorParts {
+export interface ConductorDeps {
   readonly plan: Pick<AgreedPlan, 'plan' | 'change' | 'read'>
   readonly leases: {
     acquire(
@@ -38,7 +38,7 @@ export interface ConductorParts {
 }
 
 export class Conductor {
-  readonly #parts: ConductorParts
+  readonly #deps: ConductorDeps
   #stopped: AbortController | null = null
   #done: Promise<void> = Promise.resolve()
   #machine: RestartMachine | null = null
@@ -47,11 +47,11 @@ export class Conductor {
   /** Wakes a machine whose plan has ended. */
   #wake: () => void = () => undefined
 
-  constructor(parts: ConductorParts) {
-    this.#parts = parts
+  constructor(deps: ConductorDeps) {
+    this.#deps = deps
   }
 
-  /** Call it after each change of the plan. */
+  /** Starts, wakes or stops the conductor. Call it after each change of the plan. */
   handlePlan(plan: RestartPlan | null): void {
     const isRunning = plan?.outcome === 'running'
     if (!isRunning) void this.stop()
@@ -62,11 +62,11 @@ export class Conductor {
     } else if (plan !== this.#storing && plan !== this.#machine?.plan) this.#wake()
   }
 
-  handleLastWords(peerId: string, text: string): void {
-    this.#machine?.handleLastWords(this.#parts.clock.nowMs(), peerId, text)
+  handleStartFailure(peerId: string, text: string): void {
+    this.#machine?.handleStartFailure(this.#deps.clock.nowMs(), peerId, text)
   }
 
-  /** Releases the lease, so that the next node in line continues. */
+  /** Releases the lease, so that the next node in the queue continues. */
   async stop(): Promise<void> {
     this.#stopped?.abort()
     this.#stopped = null
@@ -74,7 +74,7 @@ export class Conductor {
   }
 
   async #run(stopped: AbortSignal): Promise<void> {
-    const { leases, clock, log } = this.#parts
+    const { leases, clock, log } = this.#deps
     while (!stopped.aborted) {
       let lease: HeldLease
       try {
@@ -94,7 +94,7 @@ export class Conductor {
 
   /** Runs a machine, and another one whenever a different node has changed the plan. */
   async #conduct(ended: AbortSignal): Promise<void> {
-    const { plan: agreed, clock, log } = this.#parts
+    const { plan: agreed, clock, log } = this.#deps
     while (!ended.aborted) {
       const plan = await agreed.read().catch((error: unknown) => {
         log.debug({ err: error }, 'the plan of the rolling restart could not be read')
@@ -119,7 +119,7 @@ export class Conductor {
 
   #perform(machine: RestartMachine, timer: MachineTimer, effects: readonly RestartEffect[]): void {
     if (this.#machine !== machine) return
-    const { look, restart, isAlive, clock } = this.#parts
+    const { look, restart, isAlive, clock } = this.#deps
     for (const effect of effects) {
       if (effect.kind === 'restart') restart(effect.peerId, machine.plan)
       else if (effect.kind === 'store') void this.#store(machine, timer, effect.plan)
@@ -137,7 +137,7 @@ export class Conductor {
 
   /** Repeats the change until the plan is agreed, or another node has changed it. */
   async #store(machine: RestartMachine, timer: MachineTimer, plan: RestartPlan): Promise<void> {
-    const { plan: agreed, clock, log } = this.#parts
+    const { plan: agreed, clock, log } = this.#deps
     while (this.#machine === machine) {
       try {
         this.#storing = plan

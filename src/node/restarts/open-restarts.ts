@@ -23,13 +23,13 @@ const announceMsMax = 1_000
 /** Maximum time for the start of a node, for which members and clients wait. */
 export const RETURN_MS = 60_000
 
-interface RestartsNeeds extends NodeContext {
+interface RestartsDeps extends NodeContext {
   readonly identity: Pick<PrivateKey, 'raw'>
   readonly engines: Engines
   readonly membership: MembershipPlane
   readonly databases: Pick<Databases, 'handleAway'>
   readonly coordination: Pick<CoordinationPlane, 'agreement' | 'leases' | 'rivals'>
-  /** Null when the node runs inside another program. */
+  /** Provides the restarter; null when the node runs inside another program. */
   readonly origin: { readonly restarter: Restarter } | null
 }
 
@@ -39,9 +39,9 @@ export interface RestartsPlane extends Stoppable {
   counters(): object
 }
 
-export async function openRestarts(needs: RestartsNeeds): Promise<RestartsPlane> {
-  const { dataDir, startedWallMs, origin, engines, clock, log } = needs
-  const { self } = needs.membership
+export async function openRestarts(deps: RestartsDeps): Promise<RestartsPlane> {
+  const { dataDir, startedWallMs, origin, engines, clock, log } = deps
+  const { self } = deps.membership
   return await openPlane(log, async (closers) => {
     const own = new OwnRestart({
       startedWallMs,
@@ -52,34 +52,34 @@ export async function openRestarts(needs: RestartsNeeds): Promise<RestartsPlane>
           .filter((engine) => engine.isPrivate !== true && !engine.isReady())
           .map(({ database }) => database),
       announce: async () => {
-        await announce(needs, peers)
+        await announce(deps, peers)
       },
       clock,
       log,
     })
-    const { plan, conductor } = openPlan(needs, closers, () => peers)
+    const { plan, conductor } = openPlan(deps, closers, () => peers)
     const peers = new RestartPeers({
       self: { peerId: self.peerId, run: startedWallMs },
-      mesh: needs.membership.mesh,
+      mesh: deps.membership.mesh,
       plan,
       own,
       mayRestart: (peerId) =>
-        peerId === self.peerId || needs.membership.permissions.allows('settings', [peerId]),
+        peerId === self.peerId || deps.membership.permissions.allows('settings', [peerId]),
       handleAway: (peerId, forMs) => {
-        needs.databases.handleAway(peerId, forMs)
+        deps.databases.handleAway(peerId, forMs)
       },
-      handleLastWords: (peerId, text) => {
-        conductor.handleLastWords(peerId, text)
+      handleStartFailure: (peerId, text) => {
+        conductor.handleStartFailure(peerId, text)
       },
       log,
     })
     await peers.start()
     const rolling = new RollingRestarts({
       self,
-      key: signingKeyOf(needs.identity),
+      key: signingKeyOf(deps.identity),
       plan,
-      members: () => membersOf(needs, plan),
-      rivals: needs.coordination.rivals,
+      members: () => membersOf(deps, plan),
+      rivals: deps.coordination.rivals,
       ask: (peerId, question) => peers.ask(peerId, question),
       clock,
     })
@@ -89,7 +89,7 @@ export async function openRestarts(needs: RestartsNeeds): Promise<RestartsPlane>
 
 /** Follows the agreed plan, and carries it out while this node holds its lease. */
 function openPlan(
-  { membership, coordination, observation, clock, log }: RestartsNeeds,
+  { membership, coordination, observation, clock, log }: RestartsDeps,
   closers: Closers,
   peers: () => RestartPeers,
 ): { readonly plan: AgreedPlan; readonly conductor: Conductor } {
@@ -128,7 +128,7 @@ function openPlan(
 }
 
 function membersOf(
-  { membership: { self, members, nameOf } }: RestartsNeeds,
+  { membership: { self, members, nameOf } }: RestartsDeps,
   { leader }: AgreedPlan,
 ): RestartMember[] {
   const others = members
@@ -146,18 +146,21 @@ function membersOf(
     }))
 }
 
-/** Tells the members that this node will be back, so that queries wait for its databases. */
+/** Announces that this node will be back, so that members let queries wait for its databases. */
 async function announce(
-  { options, membership: { self, members }, clock }: RestartsNeeds,
+  { options, membership: { self, members }, clock }: RestartsDeps,
   peers: RestartPeers,
 ): Promise<void> {
   const forMs = options.drainMs + RETURN_MS
   const others = members
     .members()
     .filter(({ state, signed }) => state === 'alive' && signed.record.peerId !== self.peerId)
-  const told = askMembers(others, async ({ signed: { record } }) => {
+  const notified = askMembers(others, async ({ signed: { record } }) => {
     // Ignore errors: older members do not know the question.
     await peers.ask(record.peerId, { ask: 'away', forMs }).catch(() => null)
   })
-  await Promise.race([told, new Promise<void>((resolve) => clock.setTimer(announceMsMax, resolve))])
+  await Promise.race([
+    notified,
+    new Promise<void>((resolve) => clock.setTimer(announceMsMax, resolve)),
+  ])
 }

@@ -5,7 +5,7 @@
  */
 import { runShellCommand } from '../../base/process/shell-command.ts'
 import type { NodeReport } from './core/restart-machine.ts'
-import { MeshError } from '../../base/errors.ts'
+import { errorMessage, MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/clock.ts'
 import type { Log } from '../../base/log.ts'
 
@@ -23,10 +23,10 @@ export interface Restarter {
   handleStopped(): void
 }
 
-export interface OwnRestartParts {
+export interface OwnRestartDeps {
   readonly startedWallMs: number
   readonly dataDir: string
-  /** Null when the node runs inside another program. */
+  /** Starts the node again; null when the node runs inside another program. */
   readonly restarter: Restarter | null
   /** Returns the databases that do not answer. */
   readonly unready: () => readonly string[]
@@ -45,22 +45,22 @@ interface Attempt {
 
 export class OwnRestart {
   readonly counters = { restarts: 0, refused: 0 }
-  readonly #parts: OwnRestartParts
+  readonly #deps: OwnRestartDeps
   #attempt: Attempt | null = null
   #stop: (reason: string) => Promise<void> = () => Promise.resolve()
 
-  constructor(parts: OwnRestartParts) {
-    this.#parts = parts
+  constructor(deps: OwnRestartDeps) {
+    this.#deps = deps
   }
 
-  /** @param stop resolves once the node has begun to stop. The node then starts again */
+  /** Sets the function that stops the node for a restart. It resolves once the stop has begun. */
   onStop(stop: (reason: string) => Promise<void>): void {
     this.#stop = stop
   }
 
   /** Start time of this process, which identifies it. */
   get run(): number {
-    return this.#parts.startedWallMs
+    return this.#deps.startedWallMs
   }
 
   /** True from the order to restart until the process ends. */
@@ -78,13 +78,13 @@ export class OwnRestart {
         this.inability(isUpgrade) ??
         this.#configurationProblem() ??
         (attempt?.plan === plan ? attempt.problem : null),
-      unready: this.#parts.unready(),
+      unready: this.#deps.unready(),
     }
   }
 
   /** Returns why this node cannot restart itself; null if it can. */
   inability(isUpgrade: boolean): string | null {
-    const { restarter } = this.#parts
+    const { restarter } = this.#deps
     if (restarter === null) return 'it runs inside a program, which has to restart it'
     return isUpgrade && this.#configurationProblem() === null && restarter.upgradeCommand() === null
       ? 'its configuration has no upgradeCommand'
@@ -94,10 +94,10 @@ export class OwnRestart {
   /** Returns the error of the configuration file, which is read again for the upgrade command. */
   #configurationProblem(): string | null {
     try {
-      this.#parts.restarter?.upgradeCommand()
+      this.#deps.restarter?.upgradeCommand()
       return null
     } catch (error) {
-      return `its configuration has an error: ${(error as Error).message}`
+      return `its configuration has an error: ${errorMessage(error)}`
     }
   }
 
@@ -115,7 +115,7 @@ export class OwnRestart {
     readonly isUpgrade: boolean
     readonly reason: string
   }): Promise<void> {
-    const { restarter, announce, log } = this.#parts
+    const { restarter, announce, log } = this.#deps
     const inability = this.inability(isUpgrade)
     if (restarter === null || inability !== null)
       throw new MeshError('ERR_CANNOT_RESTART', `this node cannot restart: ${inability ?? ''}`)
@@ -132,7 +132,7 @@ export class OwnRestart {
       await this.#stop(reason)
     } catch (error) {
       attempt.isOver = true
-      attempt.problem = (error as Error).message
+      attempt.problem = errorMessage(error)
       this.counters.refused++
       log.error({ err: error }, `This node does not restart: ${attempt.problem}`)
       throw error
@@ -143,9 +143,9 @@ export class OwnRestart {
 
   /** @throws MeshError ERR_UPGRADE_FAILED */
   async #upgrade(restarter: Restarter): Promise<void> {
-    const { dataDir, clock, log } = this.#parts
+    const { dataDir, clock, log } = this.#deps
     const command = restarter.upgradeCommand() ?? ''
-    log.info({ command }, 'runs its upgrade command')
+    log.info({ command }, 'running the upgrade command')
     const startedMs = clock.nowMs()
     const { problem, output } = await runShellCommand(command, {
       timeoutMs: UPGRADE_MS_MAX,

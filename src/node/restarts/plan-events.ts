@@ -6,9 +6,8 @@ import { formatDuration } from '../../base/duration-text.ts'
 /** @param before the last plan that this node has seen. Steps before it are not reported */
 export function planEvents(plan: RestartPlan, before: RestartPlan | null): RestartEventView[] {
   if (before?.id !== plan.id) {
-    const isNews =
-      plan.outcome === 'running' && plan.nodes.every(({ state }) => state === 'waiting')
-    return isNews ? [eventOf(plan, began(plan))] : []
+    const isNew = plan.outcome === 'running' && plan.nodes.every(({ state }) => state === 'waiting')
+    return isNew ? [eventOf(plan, began(plan))] : []
   }
   const steps = plan.nodes.flatMap((node, index) => {
     const earlier = before.nodes[index]
@@ -51,13 +50,13 @@ function stepText(
   before: NodeRestart | undefined,
   plan: RestartPlan,
 ): EventText | null {
-  const place = `${countOf(plan) + (state === 'restarted' ? 0 : 1)} of ${plan.nodes.length}`
+  const position = `${countOf(plan) + (state === 'restarted' ? 0 : 1)} of ${plan.nodes.length}`
   if (state === 'restarting')
-    return { type: 'node-restarting', reason: `${name} restarts, ${place}` }
+    return { type: 'node-restarting', reason: `${name} restarts, ${position}` }
   if (state === 'restarted') {
     const tookMs = (sinceWallMs ?? 0) - (before?.sinceWallMs ?? sinceWallMs ?? 0)
     const took = before?.state === 'restarting' ? ` after ${formatDuration(tookMs)}` : ''
-    return { type: 'node-restarted', reason: `${name} is back${took}, ${place}` }
+    return { type: 'node-restarted', reason: `${name} is back${took}, ${position}` }
   }
   return state === 'failed'
     ? { type: 'restart-stopped', reason: `the restart of ${name} failed: ${problem ?? ''}` }

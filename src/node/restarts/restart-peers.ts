@@ -1,4 +1,4 @@
-/** Asks members about restarts, and answers their questions (wire/cluster/restarts.ts). */
+/** Asks members about restarts, and answers their questions (wire/restarts.ts). */
 import type { Mesh } from '../../mesh/transport/libp2p/mesh.ts'
 import type { RestartPlan } from './core/plan.ts'
 import type { NodeReport } from './core/restart-machine.ts'
@@ -18,7 +18,7 @@ import type { OwnRestart } from './own-restart.ts'
 
 const answerMsMax = 2_000
 
-export interface RestartPeersParts {
+export interface RestartPeersDeps {
   readonly self: { readonly peerId: string; readonly run: number }
   readonly mesh: Pick<Mesh, 'request' | 'onRequest'>
   readonly plan: Pick<AgreedPlan, 'orderFor'>
@@ -26,20 +26,20 @@ export interface RestartPeersParts {
   /** Returns whether the node may restart this one (`peers.settings`). */
   readonly mayRestart: (peerId: string) => boolean
   readonly handleAway: (peerId: string, forMs: number) => void
-  readonly handleLastWords: (peerId: string, text: string) => void
+  readonly handleStartFailure: (peerId: string, text: string) => void
   readonly log: Log
 }
 
 export class RestartPeers {
   readonly counters = { malformed: 0 }
-  readonly #parts: RestartPeersParts
+  readonly #deps: RestartPeersDeps
 
-  constructor(parts: RestartPeersParts) {
-    this.#parts = parts
+  constructor(deps: RestartPeersDeps) {
+    this.#deps = deps
   }
 
   async start(): Promise<void> {
-    await this.#parts.mesh.onRequest(RESTART_PROTOCOL, RESTART_MESSAGE_BYTES_MAX, (from, bytes) => {
+    await this.#deps.mesh.onRequest(RESTART_PROTOCOL, RESTART_MESSAGE_BYTES_MAX, (from, bytes) => {
       const question = decodeRestartQuestion(bytes)
       if (question.ok) return encodeNodeReport(this.#answer(from, question.value))
       this.counters.malformed++
@@ -52,7 +52,7 @@ export class RestartPeers {
    * @throws MeshError
    */
   async ask(peerId: string, question: RestartQuestion): Promise<NodeReport> {
-    const { self, mesh } = this.#parts
+    const { self, mesh } = this.#deps
     if (peerId === self.peerId) return this.#answer(peerId, question)
     const bytes = await mesh.request(peerId, RESTART_PROTOCOL, encodeRestartQuestion(question), {
       timeoutMs: answerMsMax,
@@ -65,7 +65,7 @@ export class RestartPeers {
   }
 
   #answer(from: string, question: RestartQuestion): NodeReport {
-    const { own, mayRestart, handleAway, handleLastWords } = this.#parts
+    const { own, mayRestart, handleAway, handleStartFailure } = this.#deps
     switch (question.ask) {
       case 'look': {
         const report = own.report(question.plan, question.isUpgrade)
@@ -78,14 +78,14 @@ export class RestartPeers {
         handleAway(from, question.forMs)
         break
       case 'failed':
-        handleLastWords(from, question.text)
+        handleStartFailure(from, question.text)
     }
     return own.report('', false)
   }
 
   /** Restarts this node if the agreed plan says so, whichever node has asked. */
   async #restart(id: string): Promise<void> {
-    const { self, plan, own, mayRestart, log } = this.#parts
+    const { self, plan, own, mayRestart, log } = this.#deps
     try {
       const order = await plan.orderFor(id, self)
       if (order === null || own.isBusy) return

@@ -16,7 +16,7 @@ export interface RestartMember extends RestartCandidate {
   readonly state: MemberState
 }
 
-export interface RollingRestartOptions {
+export interface RollingRestartRequest {
   /** Names or PeerIds; null for every member. */
   readonly nodes: readonly string[] | null
   readonly pauseMs: number
@@ -24,7 +24,7 @@ export interface RollingRestartOptions {
   readonly isUpgrade: boolean
 }
 
-export interface RollingRestartsParts {
+export interface RollingRestartsDeps {
   readonly self: { readonly peerId: string; readonly name: string }
   readonly key: KeyObject
   readonly plan: Pick<AgreedPlan, 'plan' | 'read' | 'change'>
@@ -37,10 +37,10 @@ export interface RollingRestartsParts {
 }
 
 export class RollingRestarts {
-  readonly #parts: RollingRestartsParts
+  readonly #deps: RollingRestartsDeps
 
-  constructor(parts: RollingRestartsParts) {
-    this.#parts = parts
+  constructor(deps: RollingRestartsDeps) {
+    this.#deps = deps
   }
 
   /**
@@ -48,8 +48,8 @@ export class RollingRestarts {
    * @throws MeshError ERR_CANNOT_RESTART, ERR_MEMBER_UNKNOWN, ERR_NO_COORDINATION,
    * ERR_VALUE_CHANGED
    */
-  async begin({ nodes, ...options }: RollingRestartOptions): Promise<RollingRestartView> {
-    const { self, key, plan: agreed, clock } = this.#parts
+  async begin({ nodes, ...options }: RollingRestartRequest): Promise<RollingRestartView> {
+    const { self, key, plan: agreed, clock } = this.#deps
     const running = await agreed.read()
     if (running?.outcome === 'running')
       throw new MeshError(
@@ -57,7 +57,7 @@ export class RollingRestarts {
         `a rolling restart that ${running.by.name} ordered is running`,
         { nextStep: 'Watch it with rdb restart --status, or end it with rdb restart --cancel.' },
       )
-    const members = this.#parts.members()
+    const members = this.#deps.members()
     const chosen =
       nodes === null ? members : [...new Set(nodes.map((name) => findMember(name, members)))]
     if (chosen.length > RESTART_NODES_MAX)
@@ -93,7 +93,7 @@ export class RollingRestarts {
 
   /** The last restart that this node knows; null before the first. */
   get last(): RollingRestartView | null {
-    const { plan } = this.#parts.plan
+    const { plan } = this.#deps.plan
     return plan === null ? null : viewOf(plan)
   }
 
@@ -102,7 +102,7 @@ export class RollingRestarts {
    * @throws MeshError ERR_NO_COORDINATION
    */
   async status(): Promise<RollingRestartView | null> {
-    const plan = await this.#parts.plan.read()
+    const plan = await this.#deps.plan.read()
     return plan === null ? null : viewOf(plan)
   }
 
@@ -111,7 +111,7 @@ export class RollingRestarts {
    * @throws MeshError ERR_CANNOT_RESTART when none is running, ERR_NO_COORDINATION
    */
   async cancel(): Promise<RollingRestartView> {
-    const { plan: agreed, clock } = this.#parts
+    const { plan: agreed, clock } = this.#deps
     for (;;) {
       const plan = await agreed.read()
       if (plan?.outcome !== 'running')
@@ -131,8 +131,8 @@ export class RollingRestarts {
 
   /** @throws MeshError ERR_CANNOT_RESTART with the reason of each node that cannot restart */
   async #checkAll(nodes: readonly RestartMember[], question: RestartQuestion): Promise<void> {
-    const { ask } = this.#parts
-    const rivals = this.#parts.rivals()
+    const { ask } = this.#deps
+    const rivals = this.#deps.rivals()
     const findings = await askMembers(nodes, async ({ peerId, name, state }) => {
       if (state === 'failed') return { name, problem: 'it is down' }
       if (rivals.has(peerId))

@@ -29,7 +29,7 @@ export async function writeStartFile(folderPath: string, start: StartFile): Prom
 }
 
 /**
- * Null when no command has started a node there.
+ * Reads the file. Returns null if no command has started a node in this folder.
  * @throws MeshError ERR_DATA_DIR_UNUSABLE when the file is unreadable or damaged
  */
 export async function readStartFile(folderPath: string): Promise<StartFile | null> {

@@ -21,18 +21,18 @@ export interface RollingRestartView {
   /** Name of the node where the restart was ordered. */
   readonly by: string
   readonly startedWallMs: number
-  /** Null while it is running. */
+  /** Time of the end; null while the restart is running. */
   readonly endedWallMs: number | null
   readonly pauseMs: number
   readonly upgrade: boolean
   /** `stopped`: a node failed, so the following ones were not restarted. */
   readonly outcome: RestartOutcome
-  /** In the order of their restarts. */
+  /** The nodes, in the order of their restarts. */
   readonly nodes: ReadonlyArray<{
     readonly peerId: string
     readonly name: string
     readonly state: NodeRestartState
-    /** Null while the node waits. */
+    /** Time at which the state began; null while the node waits. */
     readonly sinceWallMs: number | null
     /** Why the restart of the node failed; null if it did not. */
     readonly problem: string | null

@@ -220,7 +220,7 @@ describe('a peer whose shown name changes', () => {
 })
 
 describe('observed events', () => {
-  it('count queries by database, outcome and place', async () => {
+  it('count queries by database, outcome and target', async () => {
     const node = new InspectedNode()
     node.members.push(
       member('b', { rack: 'r1' }),

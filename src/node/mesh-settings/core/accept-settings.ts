@@ -1,4 +1,4 @@
-/** Chooses what a node takes of the settings on which the nodes have agreed. */
+/** Decides which of the agreed settings a node accepts. */
 import { isSameChange, type SettingRecord, type SettingRecords } from './records.ts'
 
 /** The coordination group or the etcd in which settings were agreed on. */
@@ -7,14 +7,14 @@ export interface SettingsSource {
   /** Returns whether settings of the source with this id still hold here. */
   readonly continues: (earlierId: string) => boolean
   /**
-   * Whether the source may lose or bring back changes, as an etcd can to which others write, or
-   * that was restored. The voters of a group cannot.
+   * Whether the source may lose changes or bring back old ones. That can happen to an etcd that
+   * others write to or that was restored, but not to a coordination group.
    */
-  readonly isGuarded: boolean
+  readonly mayRollBack: boolean
 }
 
 /** Settings in force at a node, with the id of their source; null if it is unknown. */
-export interface KeptSettings {
+export interface CachedSettings {
   readonly records: SettingRecords
   readonly source: string | null
 }
@@ -22,7 +22,7 @@ export interface KeptSettings {
 /**
  * Why a node refuses an agreed record:
  * - `unsigned`: no node has signed it;
- * - `forbidden`: this node takes no changes from its author;
+ * - `forbidden`: this node accepts no changes from its author;
  * - `older`: this node has seen a later change;
  * - `missing`: the setting is gone, though nobody has removed it.
  */
@@ -33,29 +33,29 @@ export interface RefusedRecord {
   readonly refusal: Refusal
 }
 
-export interface TakenSettings {
+export interface AcceptedSettings {
   /** Records in force at this node. */
-  readonly taken: SettingRecords
-  /** Agreed records that this node does not take, by key. */
+  readonly accepted: SettingRecords
+  /** Agreed records that this node refuses, by key. */
   readonly refused: ReadonlyMap<string, RefusedRecord>
 }
 
-export interface TakingRules {
-  /** Returns whether this node takes changes of the given node. */
+export interface AcceptRules {
+  /** Returns whether this node accepts changes from the given node. */
   readonly mayChange: (peerId: string) => boolean
-  readonly isGuarded: boolean
+  readonly mayRollBack: boolean
 }
 
-/** Removed settings that a node remembers after a guarded source has forgotten them. */
+/** Maximum number of removals that a node remembers after etcd has dropped their records. */
 export const REMOVALS_REMEMBERED_MAX = 1_000
 
-/** Where a node refuses a change, the record that it has taken before stays in force. */
-export function takeSettings(
+/** Filters the agreed records. If a change is refused, the last accepted record stays in force. */
+export function acceptSettings(
   before: SettingRecords,
   agreed: SettingRecords,
-  { mayChange, isGuarded }: TakingRules,
-): TakenSettings {
-  const taken = new Map<string, SettingRecord>()
+  { mayChange, mayRollBack }: AcceptRules,
+): AcceptedSettings {
+  const accepted = new Map<string, SettingRecord>()
   const refused = new Map<string, RefusedRecord>()
   for (const [key, record] of agreed) {
     const known = before.get(key)
@@ -66,18 +66,18 @@ export function takeSettings(
           ? 'unsigned'
           : !mayChange(record.peerId)
             ? 'forbidden'
-            : isGuarded && known !== undefined && record.atWallMs <= known.atWallMs
+            : mayRollBack && known !== undefined && record.atWallMs <= known.atWallMs
               ? 'older'
               : null
     if (refusal !== null) refused.set(key, { record, refusal })
     const inForce = refusal === null ? record : known
-    if (inForce !== undefined) taken.set(key, inForce)
+    if (inForce !== undefined) accepted.set(key, inForce)
   }
-  if (!isGuarded) return { taken, refused }
+  if (!mayRollBack) return { accepted, refused }
   const gone = [...before.values()].filter(({ key }) => !agreed.has(key))
   for (const lost of gone.filter(({ value }) => value !== null)) {
     const record = { ...lost, version: 0 }
-    taken.set(record.key, record)
+    accepted.set(record.key, record)
     refused.set(record.key, { record, refusal: 'missing' })
   }
   // Without the removals, an old value could come back.
@@ -85,6 +85,6 @@ export function takeSettings(
     .filter(({ value }) => value === null)
     .sort((one, other) => other.atWallMs - one.atWallMs)
     .slice(0, REMOVALS_REMEMBERED_MAX)
-  for (const removal of removals) taken.set(removal.key, { ...removal, earlier: [] })
-  return { taken, refused }
+  for (const removal of removals) accepted.set(removal.key, { ...removal, earlier: [] })
+  return { accepted, refused }
 }

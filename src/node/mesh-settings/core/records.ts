@@ -5,13 +5,13 @@
 import type { MeshSetting } from './settings.ts'
 
 export interface SettingChange {
-  /** Null: the setting is removed. */
+  /** The new value; null if the setting was removed. */
   readonly value: string | null
   /** The operator's account at the node; empty if unknown. */
   readonly by: string
   /** The node where the setting was changed. */
   readonly node: string
-  /** Proved by a signature; empty when the signature is missing or wrong. */
+  /** The author's PeerId, proved by a signature. Empty if the signature is missing or wrong. */
   readonly peerId: string
   readonly atWallMs: number
 }
@@ -24,14 +24,14 @@ export interface SettingRecord extends SettingChange {
   readonly key: string
   /** Rises with each change of any setting. */
   readonly version: number
-  /** The changes before, latest first. */
+  /** Earlier changes, latest first. */
   readonly earlier: readonly EarlierChange[]
 }
 
 export type SettingRecords = ReadonlyMap<string, SettingRecord>
 
 export const EARLIER_CHANGES_MAX = 9
-/** Removed settings whose records are kept, those removed last. */
+/** Maximum number of removed settings that keep their records. The oldest go first. */
 export const REMOVED_SETTINGS_MAX = 50
 
 /** The last changes of a setting, latest first. */
@@ -40,12 +40,12 @@ export function changesOf(record: SettingRecord): readonly EarlierChange[] {
   return [{ version, value, by, node, atWallMs }, ...earlier]
 }
 
-/** `ann at db1`, or the node alone. */
+/** Formats the author as `ann at db1`, or just the node if the account is unknown. */
 export function authorOf({ by, node }: Pick<SettingChange, 'by' | 'node'>): string {
   return by === '' ? node : `${by} at ${node}`
 }
 
-/** Settings that have a value, by the order of their changes. */
+/** Returns the settings that have a value, in the order of their changes. */
 export function presentSettings(records: SettingRecords): MeshSetting[] {
   return [...records.values()]
     .sort((one, other) => one.version - other.version)
@@ -57,7 +57,7 @@ export function versionOf(records: SettingRecords): number {
   return Math.max(0, ...Array.from(records.values(), ({ version }) => version))
 }
 
-/** The removed setting to forget for good, or null while few are remembered. */
+/** Returns the oldest removal to delete, or null while their number is within the limit. */
 export function oldestRemoval(records: SettingRecords): SettingRecord | null {
   const removed = [...records.values()].filter(({ value }) => value === null)
   if (removed.length <= REMOVED_SETTINGS_MAX) return null

@@ -22,6 +22,7 @@ import type { AgreedValue } from '../../../coordination/coordination.ts'
 import { labelForm } from '../../../base/name-forms.ts'
 import { type Decoded, isCount, refuse } from '../../../mesh/membership/wire/decoding.ts'
 import { isSignedBy, signingKeyOf } from '../../../mesh/membership/wire/signatures.ts'
+import { type Fields, fieldsOf, parseFields } from '../../../base/json-fields.ts'
 
 export const MESH_SETTINGS_PROTOCOL = '/reedbase/mesh-settings/1.0'
 /** Maximum size of a question or answer about settings. */
@@ -34,7 +35,6 @@ export const SETTING_VALUE_MAX = 16 << 10
 const agreedBytesMax = 32 << 10
 const label = 'reedbase-mesh-setting-v1'
 
-type Fields = Readonly<Record<string, unknown>>
 type Payload = SettingChange & Pick<SettingRecord, 'earlier'>
 
 export interface SettingSigner {
@@ -71,7 +71,7 @@ export function decodeSetting({
   const key = agreedKey.slice(SETTING_PREFIX.length)
   const at = text.indexOf(' ')
   const payload = text.slice(at + 1)
-  const change = readPayload(parse(payload))
+  const change = readPayload(parseFields(payload))
   const unsigned = { value: null, by: '', node: '', peerId: '', atWallMs: 0, earlier: [] }
   if (at < 0 || change === null) return { key, version, ...unsigned }
   const signature = Buffer.from(text.slice(0, at), 'base64')
@@ -141,7 +141,7 @@ export function encodeSettingsQuestion(version: number): Uint8Array {
 }
 
 export function decodeSettingsQuestion(bytes: Uint8Array): Decoded<number> {
-  const { version } = parse(Buffer.from(bytes).toString('utf8'))
+  const { version } = parseFields(Buffer.from(bytes).toString('utf8'))
   return isCount(version) ? { ok: true, value: version } : refuse('without a version')
 }
 
@@ -149,9 +149,9 @@ export function encodeSettingsAnswer({ version, states }: SettingsAnswer): Uint8
   return Buffer.from(JSON.stringify({ version, states: [...states] }))
 }
 
-/** Never throws. */
+/** Decodes an answer. Never throws. */
 export function decodeSettingsAnswer(bytes: Uint8Array): Decoded<SettingsAnswer> {
-  const { version, states } = parse(Buffer.from(bytes).toString('utf8'))
+  const { version, states } = parseFields(Buffer.from(bytes).toString('utf8'))
   if (!isCount(version)) return refuse('without a version')
   if (!Array.isArray(states)) return refuse('without a list of states')
   const known = (states as unknown[]).flatMap((item): Array<[string, SettingState]> => {
@@ -169,17 +169,4 @@ function readState({ kind, by, reason, nextStep }: Fields): SettingState | null 
   return kind === 'failed' && typeof reason === 'string' && typeof nextStep === 'string'
     ? { kind, reason, nextStep }
     : null
-}
-
-function parse(text: string): Fields {
-  try {
-    return fieldsOf(JSON.parse(text))
-  } catch {
-    // Without its fields, the message is refused as malformed.
-    return {}
-  }
-}
-
-function fieldsOf(value: unknown): Fields {
-  return typeof value === 'object' && value !== null ? (value as Fields) : {}
 }

@@ -12,7 +12,7 @@ export interface NodeRestart {
   readonly state: NodeRestartState
   /** Unix milliseconds at which the state began; null while the node waits. */
   readonly sinceWallMs: number | null
-  /** Start time of the process that is to end, which identifies it. Null while the node waits. */
+  /** Start time of the old process, which identifies it. Null while the node waits. */
   readonly run: number | null
   /** Databases that did not answer before the restart, and are not required afterwards. */
   readonly unready: readonly string[]

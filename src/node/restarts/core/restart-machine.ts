@@ -2,7 +2,7 @@
  * Restarts the nodes of a plan one after the other. It runs at the node that holds the lease of the
  * restart. The plan contains everything that must survive this node: the group agrees on a node's
  * turn before that node is asked to restart. The next holder of the lease therefore only has to
- * look at that node to continue. Its waits start again from zero.
+ * poll that node to continue. Its waits start again from zero.
  *
  * A node has returned when a new process answers for it, the mesh sees it as alive, and its
  * databases answer as before, all of this for `SETTLE_MS`. The first node that fails ends the plan.
@@ -11,7 +11,7 @@
 import { currentNode, type NodeRestart, type RestartPlan } from './plan.ts'
 
 /** Time between two checks of the node whose turn it is. */
-export const LOOK_INTERVAL_MS = 250
+export const POLL_INTERVAL_MS = 250
 /**
  * Time for which a node must be healthy before it counts as returned, so that all members know it.
  */
@@ -19,7 +19,7 @@ export const SETTLE_MS = 1_000
 /** Maximum silence of a node before its turn, and maximum time that its turn waits for others. */
 export const SILENT_MS_MAX = 10_000
 /** Time that a service manager has to start a node again after it reported a failed start. */
-export const LAST_WORDS_MS = 10_000
+export const START_RETRY_MS = 10_000
 
 /** Maximum time from the request to restart until the node begins to. */
 export const IDLE_MS_MAX = 30_000
@@ -37,7 +37,7 @@ export interface NodeReport {
 }
 
 export interface NodeFinding {
-  /** Null if the node did not answer. */
+  /** The node's report; null if it did not answer. */
   readonly report: NodeReport | null
   /** The mesh sees the node as alive. */
   readonly isAlive: boolean
@@ -53,7 +53,7 @@ export type RestartEffect =
   /** Agree on the plan, then call `handleStored`. The machine waits until then. */
   | { readonly kind: 'store'; readonly plan: RestartPlan }
 
-export interface RestartMachineInit {
+export interface RestartMachineStart {
   readonly plan: RestartPlan
   readonly nowMs: number
   /** Unix time at `nowMs` 0. */
@@ -71,18 +71,18 @@ export class RestartMachine {
   #idleSinceMs: number
   /** The new process, and the time since which it is healthy. */
   #fresh: { readonly run: number; readonly sinceMs: number } | null = null
-  #lookAtMs: number
-  /** Why the new process did not start, in its own words. */
-  #lastWords: { readonly text: string; readonly atMs: number } | null = null
+  #pollAtMs: number
+  /** The error that the new process reported when it failed to start. */
+  #startFailure: { readonly text: string; readonly atMs: number } | null = null
   /** Why the node has not returned yet, for the error if it never does. */
   #lacking = 'it does not answer'
 
-  constructor({ plan, nowMs, wallOffsetMs }: RestartMachineInit) {
+  constructor({ plan, nowMs, wallOffsetMs }: RestartMachineStart) {
     this.#plan = plan
     this.#wallOffsetMs = wallOffsetMs
     this.#sinceMs = nowMs
     this.#idleSinceMs = nowMs
-    this.#lookAtMs = nowMs + this.#pauseMs
+    this.#pollAtMs = nowMs + this.#pauseMs
   }
 
   get plan(): RestartPlan {
@@ -91,13 +91,13 @@ export class RestartMachine {
 
   /** Returns null while the group agrees on a plan, and at the end. */
   nextDeadlineMs(): number | null {
-    return this.#next === null && currentNode(this.#plan) !== null ? this.#lookAtMs : null
+    return this.#next === null && currentNode(this.#plan) !== null ? this.#pollAtMs : null
   }
 
   handleTimeout(nowMs: number): RestartEffect[] {
     const node = currentNode(this.#plan)
-    if (node === null || this.#next !== null || nowMs < this.#lookAtMs) return []
-    this.#lookAtMs = nowMs + LOOK_INTERVAL_MS
+    if (node === null || this.#next !== null || nowMs < this.#pollAtMs) return []
+    this.#pollAtMs = nowMs + POLL_INTERVAL_MS
     return [{ kind: 'look', peerId: node.peerId }]
   }
 
@@ -110,10 +110,10 @@ export class RestartMachine {
   }
 
   /** Remembers why the new process of a node failed to start. */
-  handleLastWords(nowMs: number, peerId: string, text: string): void {
+  handleStartFailure(nowMs: number, peerId: string, text: string): void {
     const node = currentNode(this.#plan)
     if (node?.peerId === peerId && node.state === 'restarting')
-      this.#lastWords = { text, atMs: nowMs }
+      this.#startFailure = { text, atMs: nowMs }
   }
 
   /** Continues after the group has agreed on the plan of the last `store`. */
@@ -125,13 +125,13 @@ export class RestartMachine {
     this.#sinceMs = nowMs
     this.#idleSinceMs = nowMs
     this.#fresh = null
-    this.#lastWords = null
+    this.#startFailure = null
     const node = currentNode(plan)
     if (node?.state !== 'restarting') {
-      this.#lookAtMs = nowMs + this.#pauseMs
+      this.#pollAtMs = nowMs + this.#pauseMs
       return []
     }
-    this.#lookAtMs = nowMs + LOOK_INTERVAL_MS
+    this.#pollAtMs = nowMs + POLL_INTERVAL_MS
     return [{ kind: 'restart', peerId: node.peerId }]
   }
 
@@ -197,16 +197,16 @@ export class RestartMachine {
   }
 
   #waitOn(nowMs: number, node: NodeRestart): RestartEffect[] {
-    const words = this.#lastWords
-    if (words !== null && nowMs - words.atMs >= LAST_WORDS_MS)
-      return this.#fail(nowMs, node, `it did not start again: ${words.text}`)
+    const failure = this.#startFailure
+    if (failure !== null && nowMs - failure.atMs >= START_RETRY_MS)
+      return this.#fail(nowMs, node, `it did not start again: ${failure.text}`)
     const { awayMsMax } = this.#plan
     return nowMs - this.#sinceMs < awayMsMax
       ? []
       : this.#fail(
           nowMs,
           node,
-          `it was not back after ${Math.round(awayMsMax / 1000)} s: ${words?.text ?? this.#lacking}`,
+          `it was not back after ${Math.round(awayMsMax / 1000)} s: ${failure?.text ?? this.#lacking}`,
         )
   }
 

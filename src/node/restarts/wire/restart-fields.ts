@@ -4,8 +4,6 @@ import { peerIdPattern } from '../../../mesh/transport/cluster.ts'
 
 const TEXT_CHARACTERS_MAX = 2_000
 
-export type Fields = Readonly<Record<string, unknown>>
-
 /**
  * Removes control characters except line breaks: they could control the terminal that shows the
  * text.
@@ -24,25 +22,4 @@ export function isPeerId(value: unknown): value is string {
 
 export function isDatabaseName(value: unknown): value is string {
   return typeof value === 'string' && databaseNameForm.test(value)
-}
-
-export function isListOf<Item>(
-  value: unknown,
-  isItem: (item: unknown) => item is Item,
-  countMax: number,
-): value is Item[] {
-  return Array.isArray(value) && value.length <= countMax && value.every((item) => isItem(item))
-}
-
-/** Parses a JSON object. Other texts yield no fields, and the caller refuses the missing ones. */
-export function parseFields(text: string): Fields {
-  try {
-    return fieldsOf(JSON.parse(text))
-  } catch {
-    return {}
-  }
-}
-
-export function fieldsOf(value: unknown): Fields {
-  return typeof value === 'object' && value !== null ? (value as Fields) : {}
 }

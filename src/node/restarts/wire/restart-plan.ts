@@ -8,15 +8,8 @@ import type { NodeRestart, RestartPlan } from '../core/plan.ts'
 import { cleanShownName } from '../../../base/name-forms.ts'
 import { isCount } from '../../../mesh/membership/wire/decoding.ts'
 import { isSignedBy } from '../../../mesh/membership/wire/signatures.ts'
-import {
-  cleanText,
-  fieldsOf,
-  isDatabaseName,
-  isListOf,
-  isPeerId,
-  isPlanId,
-  parseFields,
-} from './restart-fields.ts'
+import { cleanText, isDatabaseName, isPeerId, isPlanId } from './restart-fields.ts'
+import { fieldsOf, isListOf, parseFields } from '../../../base/json-fields.ts'
 import { UNREADY_MAX } from './restarts.ts'
 
 /** Key of the agreed plan, and name of the lease for the node that carries it out. */

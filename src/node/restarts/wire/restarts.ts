@@ -11,14 +11,8 @@
  */
 import type { NodeReport } from '../core/restart-machine.ts'
 import { type Decoded, isCount, refuse } from '../../../mesh/membership/wire/decoding.ts'
-import {
-  cleanText,
-  isDatabaseName,
-  isListOf,
-  isPeerId,
-  isPlanId,
-  parseFields,
-} from './restart-fields.ts'
+import { cleanText, isDatabaseName, isPeerId, isPlanId } from './restart-fields.ts'
+import { isListOf, parseFields } from '../../../base/json-fields.ts'
 
 export const RESTART_PROTOCOL = '/reedbase/restart/1.0'
 /** Maximum size of a question or an answer. */
@@ -47,7 +41,7 @@ export function encodeNodeReport(report: NodeReport): Uint8Array {
   return Buffer.from(JSON.stringify({ ...report, unready }))
 }
 
-/** Never throws. */
+/** Decodes a question. Never throws. */
 export function decodeRestartQuestion(bytes: Uint8Array): Decoded<RestartQuestion> {
   const { ask, plan, by, isUpgrade, forMs, text } = parseFields(Buffer.from(bytes).toString('utf8'))
   if (ask === 'look' && isPlanId(plan) && isPeerId(by))
@@ -59,7 +53,7 @@ export function decodeRestartQuestion(bytes: Uint8Array): Decoded<RestartQuestio
   return refuse('of an unknown kind')
 }
 
-/** Never throws. */
+/** Decodes a report. Never throws. */
 export function decodeNodeReport(bytes: Uint8Array): Decoded<NodeReport> {
   const { run, phase, problem, unready } = parseFields(Buffer.from(bytes).toString('utf8'))
   if (!isCount(run)) return refuse('without a run')

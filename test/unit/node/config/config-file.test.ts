@@ -149,13 +149,13 @@ describe('a change', () => {
 
   it('waits for the previous one', async () => {
     const one = file()
-    const gate = Promise.withResolvers<void>()
+    const barrier = Promise.withResolvers<void>()
     const first = one.change(
       (tree) => {
         tree.set(['databases', 'a'], '/a')
       },
       () =>
-        gate.promise.then(() => {
+        barrier.promise.then(() => {
           throw new Error('a does not open')
         }),
     )
@@ -165,7 +165,7 @@ describe('a change', () => {
       },
       () => undefined,
     )
-    gate.resolve()
+    barrier.resolve()
     await expect(first).rejects.toThrow('a does not open')
     await second
     expect(await text()).toBe('databases:\n  b: /b\n')

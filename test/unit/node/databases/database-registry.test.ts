@@ -4,7 +4,7 @@ import { abandonedWork } from '../../../../src/base/process/abandoned-work.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
 import {
   DatabaseRegistry,
-  type DatabaseRegistryNeeds,
+  type DatabaseRegistryDeps,
 } from '../../../../src/node/databases/database-registry.ts'
 import { EngineUses } from '../../../../src/databases/local/uses.ts'
 import type { QueryEngine } from '../../../../src/engines/engine.ts'
@@ -29,7 +29,7 @@ function setUp({
   readonly isProgram?: boolean
   readonly opens?: boolean
 } = {}) {
-  const told: string[] = []
+  const calls: string[] = []
   const closed: string[] = []
   const slowLimits = new Map<string, object>()
   const engine = (database: string): QueryEngine =>
@@ -59,7 +59,7 @@ function setUp({
     thresholds: {},
     slowQueries: { afterMs: 5_000 },
   }
-  const parts: DatabaseRegistryNeeds = {
+  const parts: DatabaseRegistryDeps = {
     options: {
       databases: [users],
       drainMs: 10_000,
@@ -73,18 +73,18 @@ function setUp({
     log: createRecordingLog(),
     engineStates: {
       handleAdded: ({ database }) => {
-        told.push(`+${database}`)
+        calls.push(`+${database}`)
       },
       handleRemoved: ({ database }) => {
-        told.push(`-${database}`)
+        calls.push(`-${database}`)
       },
     },
     routing: {
       adopt: (name, { thresholds }) => {
-        told.push(`adopt ${name} ${JSON.stringify(thresholds)}`)
+        calls.push(`adopt ${name} ${JSON.stringify(thresholds)}`)
       },
       forget: (name) => {
-        told.push(`forget ${name}`)
+        calls.push(`forget ${name}`)
       },
     },
     open: async ({ name }) => (
@@ -99,7 +99,7 @@ function setUp({
       },
     },
     forgetResults: (name) => {
-      told.push(`results ${name}`)
+      calls.push(`results ${name}`)
     },
     config: isProgram
       ? null
@@ -150,7 +150,7 @@ function setUp({
     options: { readonly save?: boolean; readonly force?: boolean } = {},
   ): Promise<RegistryProgress[]> =>
     await collect(registry.unregister({ name, save: true, force: false, ...options }))
-  return { registry, unregister, engines, uses, clock, told, closed, file, slowLimits }
+  return { registry, unregister, engines, uses, clock, calls, closed, file, slowLimits }
 }
 
 const orders = {
@@ -161,7 +161,7 @@ const orders = {
 
 describe('register', () => {
   it('saves and opens a database before it announces it', async () => {
-    const { registry, engines, told, file, slowLimits } = setUp()
+    const { registry, engines, calls, file, slowLimits } = setUp()
     expect(await registry.register(orders)).toEqual({
       name: 'orders',
       node: 'local1',
@@ -172,7 +172,7 @@ describe('register', () => {
       notes: [],
       database: { path: '/srv/orders', role: 'replica', engine: 'test', ready: true },
     })
-    expect(told).toEqual(['adopt orders {"cpuPercent":70}', 'results orders', '+orders'])
+    expect(calls).toEqual(['adopt orders {"cpuPercent":70}', 'results orders', '+orders'])
     expect(slowLimits).toEqual(new Map([['orders', { afterMs: 5_000 }]]))
     expect([[...engines.keys()], [...file], registry.list().map(({ name }) => name)]).toEqual([
       ['users', 'reedbase', 'orders'],
@@ -182,9 +182,9 @@ describe('register', () => {
   })
 
   it('changes nothing when the engine does not open', async () => {
-    const { registry, engines, told, file } = setUp({ opens: false })
+    const { registry, engines, calls, file } = setUp({ opens: false })
     await expect(registry.register(orders)).rejects.toMatchObject({ code: 'ERR_DATABASE_PATH' })
-    expect([told, [...file], engines.has('orders'), registry.get('orders')]).toEqual([
+    expect([calls, [...file], engines.has('orders'), registry.get('orders')]).toEqual([
       [],
       ['users'],
       false,
@@ -193,8 +193,10 @@ describe('register', () => {
   })
 
   it('times out after a minute without saving, and closes an engine that opens later', async () => {
-    const gate = Promise.withResolvers<void>()
-    const { registry, clock, engines, told, closed, file } = setUp({ opening: () => gate.promise })
+    const barrier = Promise.withResolvers<void>()
+    const { registry, clock, engines, calls, closed, file } = setUp({
+      opening: () => barrier.promise,
+    })
     const outcome = registry.register(orders).catch((error: unknown) => error)
     await clock.pass(59_999)
     expect([...file]).toEqual(['users'])
@@ -204,21 +206,21 @@ describe('register', () => {
       message: 'Database orders did not open within 60 s.',
       nextStep: expect.stringContaining('cat') as string,
     })
-    expect([told, [...file], engines.has('orders'), closed, abandonedWork()]).toEqual([
+    expect([calls, [...file], engines.has('orders'), closed, abandonedWork()]).toEqual([
       [],
       ['users'],
       false,
       [],
       1,
     ])
-    gate.resolve()
+    barrier.resolve()
     await clock.pass(0)
     expect([closed, abandonedWork(), clock.pending]).toEqual([['orders'], 0, 0])
   })
 
   it('allows other configuration changes meanwhile, and changes nothing when its caller disconnects', async () => {
-    const gate = Promise.withResolvers<void>()
-    const { registry, unregister, clock, file, told } = setUp({ opening: () => gate.promise })
+    const barrier = Promise.withResolvers<void>()
+    const { registry, unregister, clock, file, calls } = setUp({ opening: () => barrier.promise })
     const caller = new AbortController()
     const outcome = registry.register(orders, caller.signal).catch((error: unknown) => error)
     const gone = unregister('users')
@@ -228,9 +230,9 @@ describe('register', () => {
     expect(await outcome).toMatchObject({ message: 'gone' })
     await clock.pass(500)
     await gone
-    gate.resolve()
+    barrier.resolve()
     await clock.pass(0)
-    expect([[...file], told.includes('+orders'), registry.get('orders')]).toEqual([
+    expect([[...file], calls.includes('+orders'), registry.get('orders')]).toEqual([
       [],
       false,
       undefined,
@@ -238,8 +240,8 @@ describe('register', () => {
   })
 
   it('refuses a fifth database while four hang, and cancels them when the node stops', async () => {
-    const gate = Promise.withResolvers<void>()
-    const { registry, clock } = setUp({ opening: () => gate.promise })
+    const barrier = Promise.withResolvers<void>()
+    const { registry, clock } = setUp({ opening: () => barrier.promise })
     const caller = new AbortController()
     const hung = ['a', 'b', 'c'].map((name) =>
       registry.register({ ...orders, name }, caller.signal).catch(() => 'gone'),
@@ -253,7 +255,7 @@ describe('register', () => {
       code: 'ERR_DATABASE_PATH',
       message: expect.stringContaining('still have not answered') as string,
     })
-    gate.resolve()
+    barrier.resolve()
     await clock.pass(0)
     expect(abandonedWork()).toBe(0)
   })
@@ -308,21 +310,21 @@ describe('register', () => {
       'ERR_OPTION_INVALID',
     ],
   ])('refuses %s before it writes anything', async (_what, request, code) => {
-    const { registry, told, file } = setUp()
+    const { registry, calls, file } = setUp()
     const error: unknown = await registry.register(request).catch((reason: unknown) => reason)
     expect(error).toMatchObject({ code })
     expect((error as Error).message).not.toContain('secret')
-    expect([told, [...file]]).toEqual([[], ['users']])
+    expect([calls, [...file]]).toEqual([[], ['users']])
   })
 })
 
 describe('unregister', () => {
   it('withdraws the database, waits for running queries and then closes the engine', async () => {
-    const { unregister, uses, clock, told, closed, engines, file } = setUp()
+    const { unregister, uses, clock, calls, closed, engines, file } = setUp()
     uses.handleStart('users', 'queries')
     const progress = unregister('users')
     await clock.pass(0)
-    expect([told, closed, engines.has('users'), [...file]]).toEqual([
+    expect([calls, closed, engines.has('users'), [...file]]).toEqual([
       ['-users', 'results users', 'forget users'],
       [],
       false,
@@ -376,13 +378,13 @@ describe('unregister', () => {
   })
 
   it('is refused while transactions are open, unless forced', async () => {
-    const { unregister, uses, told, file, clock } = setUp()
+    const { unregister, uses, calls, file, clock } = setUp()
     uses.handleStart('users', 'transactions')
     await expect(unregister('users')).rejects.toMatchObject({
       code: 'ERR_DATABASE_IN_USE',
       message: '1 transaction is open on users',
     })
-    expect([told, [...file]]).toEqual([[], ['users']])
+    expect([calls, [...file]]).toEqual([[], ['users']])
     const forced = unregister('users', { force: true })
     await clock.pass(0)
     uses.handleEnd('users', 'transactions')
@@ -391,20 +393,20 @@ describe('unregister', () => {
   })
 
   it('removes a database that is only in the file', async () => {
-    const { unregister, file, told } = setUp({ inFile: ['users', 'orders'] })
+    const { unregister, file, calls } = setUp({ inFile: ['users', 'orders'] })
     expect(await unregister('orders')).toMatchObject([
       { kind: 'done', view: { name: 'orders', isSaved: true } },
     ])
-    expect([[...file], told]).toEqual([['users'], []])
+    expect([[...file], calls]).toEqual([['users'], []])
   })
 
   it.each([
     ['nobody serves', 'orders', 'ERR_DATABASE_UNKNOWN'],
     ['is of the node itself', 'reedbase', 'ERR_OPTION_INVALID'],
   ])('refuses what %s', async (_what, name, code) => {
-    const { unregister, told } = setUp()
+    const { unregister, calls } = setUp()
     await expect(unregister(name)).rejects.toMatchObject({ code })
-    expect(told).toEqual([])
+    expect(calls).toEqual([])
   })
 
   it('closes the engine at once when the node stops', async () => {

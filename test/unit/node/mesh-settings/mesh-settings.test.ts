@@ -11,7 +11,7 @@ beforeEach(async () => {
 afterEach(() => mesh.close())
 
 describe('a setting of the whole mesh', () => {
-  it('applies at every node at once, and is kept in a private file', async () => {
+  it('applies at every node at once, and is cached in a private file', async () => {
     const [one, two] = [await mesh.start('one'), await mesh.start('two')]
     const view = await one.set('cpuThreshold', '70')
     expect(view).toMatchObject({

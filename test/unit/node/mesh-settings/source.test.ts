@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest'
 import { type EtcdTarget, readEtcdUrl } from '../../../../src/coordination/etcd/target.ts'
-import { settingsSource, type SourceParts } from '../../../../src/node/mesh-settings/source.ts'
+import { settingsSource, type SourceDeps } from '../../../../src/node/mesh-settings/source.ts'
 
 function sourceOf(url: string | null, cluster = 'shop', replaced: readonly string[] = []) {
   const coordination = url === null ? 'on' : (readEtcdUrl(url, '/') as EtcdTarget)
   const group = { id: 'own', replaced, voters: [], voterId: null }
-  const parts: SourceParts = {
+  const parts: SourceDeps = {
     options: { cluster, coordination },
     coordination: { group: { belonging: { group } } },
   }

@@ -137,8 +137,8 @@ export class RestartingNode {
       own,
       mayRestart: (by) => by === peerId || this.mayRestart(by),
       handleAway: () => undefined,
-      handleLastWords: (from, text) => {
-        conductor.handleLastWords(from, text)
+      handleStartFailure: (from, text) => {
+        conductor.handleStartFailure(from, text)
       },
       log,
     })

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest'
 import type { SettingRecord } from '../../../../../src/node/mesh-settings/core/records.ts'
 import {
   REMOVALS_REMEMBERED_MAX,
-  takeSettings,
+  acceptSettings,
 } from '../../../../../src/node/mesh-settings/core/accept-settings.ts'
 
 const recordOf = (key: string, value: string | null, atWallMs: number): SettingRecord => ({
@@ -17,14 +17,14 @@ const recordOf = (key: string, value: string | null, atWallMs: number): SettingR
 })
 const mapOf = (...records: readonly SettingRecord[]) =>
   new Map(records.map((record) => [record.key, record]))
-const open = { mayChange: () => true, isGuarded: false }
+const open = { mayChange: () => true, mayRollBack: false }
 
 it('lets voters return to earlier settings, as after a recovery', () => {
   const before = mapOf(recordOf('a', 'new', 5), recordOf('b', 'added', 6))
   const agreed = mapOf(recordOf('a', 'old', 2))
-  expect(takeSettings(before, agreed, open)).toEqual({ taken: agreed, refused: new Map() })
-  const guarded = takeSettings(before, agreed, { ...open, isGuarded: true })
-  expect(Array.from(guarded.taken.values(), ({ value }) => value)).toEqual(['new', 'added'])
+  expect(acceptSettings(before, agreed, open)).toEqual({ accepted: agreed, refused: new Map() })
+  const guarded = acceptSettings(before, agreed, { ...open, mayRollBack: true })
+  expect(Array.from(guarded.accepted.values(), ({ value }) => value)).toEqual(['new', 'added'])
   expect(Array.from(guarded.refused.values(), ({ refusal }) => refusal)).toEqual([
     'older',
     'missing',
@@ -35,11 +35,11 @@ it('remembers the latest removals only', () => {
   const removals = Array.from({ length: REMOVALS_REMEMBERED_MAX + 1 }, (_, index) =>
     recordOf(`databases.${index}`, null, index + 1),
   )
-  const { taken, refused } = takeSettings(mapOf(...removals), new Map(), {
+  const { accepted, refused } = acceptSettings(mapOf(...removals), new Map(), {
     ...open,
-    isGuarded: true,
+    mayRollBack: true,
   })
-  expect([taken.size, taken.has('databases.0'), refused.size]).toEqual([
+  expect([accepted.size, accepted.has('databases.0'), refused.size]).toEqual([
     REMOVALS_REMEMBERED_MAX,
     false,
     0,

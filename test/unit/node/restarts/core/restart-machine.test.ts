@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest'
 import type { RestartPlan } from '../../../../../src/node/restarts/core/plan.ts'
 import {
   IDLE_MS_MAX,
-  LAST_WORDS_MS,
-  LOOK_INTERVAL_MS,
+  START_RETRY_MS,
+  POLL_INTERVAL_MS,
   type NodeReport,
   type RestartEffect,
   RestartMachine,
@@ -94,7 +94,7 @@ describe('a rolling restart', () => {
     expect(mesh.plan.endedWallMs).toBeGreaterThan(1_000_000)
     const [a = 0, b = 0] = mesh.atMs
     expect(b - a).toBeGreaterThanOrEqual(2_000 + SETTLE_MS + 5_000)
-    expect(b - a).toBeLessThan(2_000 + SETTLE_MS + 5_000 + 4 * LOOK_INTERVAL_MS)
+    expect(b - a).toBeLessThan(2_000 + SETTLE_MS + 5_000 + 4 * POLL_INTERVAL_MS)
     expect(mesh.machine.nextDeadlineMs()).toBeNull()
   })
 
@@ -214,9 +214,9 @@ describe('a rolling restart', () => {
     const mesh = new Mesh(planOf(['a']))
     mesh.onRestart = () => {
       mesh.set('peer-a', null)
-      mesh.later(1_000, () => mesh.machine.handleLastWords(mesh.nowMs, 'peer-a', 'port in use'))
+      mesh.later(1_000, () => mesh.machine.handleStartFailure(mesh.nowMs, 'peer-a', 'port in use'))
     }
-    mesh.run(LAST_WORDS_MS + 3_000)
+    mesh.run(START_RETRY_MS + 3_000)
     expect(mesh.plan.nodes[0]?.problem).toBe('it did not start again: port in use')
   })
 

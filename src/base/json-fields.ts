@@ -1,0 +1,24 @@
+/** Reads the fields of JSON values that come from peers or files, without throwing. */
+
+export type Fields = Readonly<Record<string, unknown>>
+
+export function isListOf<Item>(
+  value: unknown,
+  isItem: (item: unknown) => item is Item,
+  countMax: number,
+): value is Item[] {
+  return Array.isArray(value) && value.length <= countMax && value.every((item) => isItem(item))
+}
+
+/** Parses a JSON object. Other texts yield no fields, and the caller refuses the missing ones. */
+export function parseFields(text: string): Fields {
+  try {
+    return fieldsOf(JSON.parse(text))
+  } catch {
+    return {}
+  }
+}
+
+export function fieldsOf(value: unknown): Fields {
+  return typeof value === 'object' && value !== null ? (value as Fields) : {}
+}
