@@ -6,3 +6,11 @@ export interface Log {
   error(fields: object, message: string): void
   child(fields: object): Log
 }
+
+export const silentLog: Log = {
+  debug: () => {},
+  info: () => {},
+  warn: () => {},
+  error: () => {},
+  child: () => silentLog,
+}

@@ -5,18 +5,10 @@ import { loadKeyring } from '../mesh/membership/keys/keyring-file.ts'
 import { createMesh } from '../mesh/transport/libp2p/mesh.ts'
 import { systemClock } from '../base/system-clock.ts'
 import { MeshError } from '../base/errors.ts'
-import type { Log } from '../base/log.ts'
 import type { ByteStream } from '../base/streams/streams.ts'
 import { defaultDataDir } from '../base/local/choose-node.ts'
 import type { ConnectOptions } from './types.ts'
-
-export const silentLog: Log = {
-  debug: () => {},
-  info: () => {},
-  warn: () => {},
-  error: () => {},
-  child: () => silentLog,
-}
+import { silentLog } from '../base/log.ts'
 
 export interface RemoteNode {
   /** PeerId of the node, or path of its socket. */

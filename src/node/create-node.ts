@@ -12,7 +12,7 @@ import {
   type NodePlugins,
   type PluginDatabase,
 } from './plugins.ts'
-import type { Log } from '../base/log.ts'
+import { type Log, silentLog } from '../base/log.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import { databaseNameForm } from '../base/name-forms.ts'
 import { type OperatedNode, startOperatedNode } from './start-operated-node.ts'
@@ -32,13 +32,6 @@ export interface NodeAdditions {
 type Fields = Readonly<Record<string, unknown>>
 type Closable = Pick<QueryEngine, 'close'>
 
-const silentLog: Log = {
-  debug: () => undefined,
-  info: () => undefined,
-  warn: () => undefined,
-  error: () => undefined,
-  child: () => silentLog,
-}
 /** Names that a query hint can contain. */
 const strategyPattern = /^[\w-]{1,40}$/
 

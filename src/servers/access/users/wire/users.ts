@@ -27,6 +27,7 @@ import {
 } from '../core/users.ts'
 import { databaseNameForm, labelForm } from '../../../../base/name-forms.ts'
 import { type Decoded, isCount, refuse } from '../../../../mesh/membership/wire/decoding.ts'
+import { type Fields, fieldsOf, isListOf } from '../../../../base/json-fields.ts'
 
 export const USERS_PROTOCOL = '/reedbase/users/1.0'
 /** Size limit of a question or answer about users. */
@@ -51,8 +52,6 @@ export interface UsersAnswer {
   /** Why the receiver did not accept every record of the question; null when it did. */
   readonly refused: UsersAnswerRefusal | null
 }
-
-type Fields = Readonly<Record<string, unknown>>
 
 export function usersDigest(users: Users): string {
   const versions = [...users.values()]
@@ -166,14 +165,6 @@ function isDigest(value: unknown): value is string {
   return typeof value === 'string' && /^[0-9a-f]{64}$/.test(value)
 }
 
-function isListOf<Item>(
-  value: unknown,
-  isItem: (item: unknown) => item is Item,
-  countMax: number,
-): value is Item[] {
-  return Array.isArray(value) && value.length <= countMax && value.every((item) => isItem(item))
-}
-
 function parse(bytes: Uint8Array): Fields {
   if (bytes.length > USERS_MESSAGE_BYTES_MAX) return {}
   try {
@@ -182,8 +173,4 @@ function parse(bytes: Uint8Array): Fields {
     // The caller refuses a message without fields.
     return {}
   }
-}
-
-function fieldsOf(value: unknown): Fields {
-  return typeof value === 'object' && value !== null ? (value as Fields) : {}
 }
