@@ -15,7 +15,7 @@ export interface Timer {
   cancel(): void
 }
 
-/** Resolves after the time, or as soon as the signal aborts. */
+/** Resolves after `ms`, or as soon as the signal aborts. */
 export async function pause(clock: Clock, ms: number, signal?: AbortSignal): Promise<void> {
   if (signal?.aborted === true) return
   const { promise, resolve } = Promise.withResolvers<void>()
@@ -40,9 +40,9 @@ const offsetsMs = new WeakMap<Clock, number>()
  */
 export function wallOf(clock: Clock, monotonicMs: number): number {
   const readMs = clock.wallMs() - clock.nowMs()
-  const heldMs = offsetsMs.get(clock)
+  const cachedMs = offsetsMs.get(clock)
   const offsetMs =
-    heldMs !== undefined && Math.abs(readMs - heldMs) <= offsetJitterMs ? heldMs : readMs
+    cachedMs !== undefined && Math.abs(readMs - cachedMs) <= offsetJitterMs ? cachedMs : readMs
   offsetsMs.set(clock, offsetMs)
   return Math.round(offsetMs + monotonicMs)
 }

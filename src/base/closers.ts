@@ -19,7 +19,7 @@ export class Closers {
     this.#closers.push({ what, close })
   }
 
-  /** Returns the part, which stops when its turn comes. */
+  /** Registers the part to be stopped on close, and returns it. */
   keep<Part extends Stoppable>(what: string, part: Part): Part {
     this.add(what, () => part.stop())
     return part

@@ -1,8 +1,36 @@
 /** Codes of operational errors, with what they mean and what to do. */
 
-import { entry, misuse, refused, transient, unsettled } from './error-entry.ts'
+export interface ErrorEntry {
+  /** The event that causes the error. */
+  readonly when: string
+  /** `unknown` if data or a node may have changed. */
+  readonly stateChanged: 'no' | 'unknown'
+  /** Whether the same request may be sent again. `safe`: a repetition has no second effect. */
+  readonly retry: 'no' | 'safe' | 'unsafe'
+  /** Exit code of `rdb`. */
+  readonly exitCode: 1 | 2 | 3 | 4 | 70 | 130
+  /** Advice for the user, unless the error has its own `nextStep`. */
+  readonly nextStep: string
+}
 
-export type { ErrorEntry } from './error-entry.ts'
+type Texts = (when: string, nextStep: string) => ErrorEntry
+
+function entry(
+  stateChanged: ErrorEntry['stateChanged'],
+  retry: ErrorEntry['retry'],
+  exitCode: ErrorEntry['exitCode'],
+): Texts {
+  return (when, nextStep) => ({ when, stateChanged, retry, exitCode, nextStep })
+}
+
+/** Wrong usage or configuration: fails again until the user corrects it. */
+const misuse = entry('no', 'no', 2)
+/** Nothing happened, and the same request may succeed later. */
+const transient = entry('no', 'safe', 3)
+/** Something may have happened, but the same request can safely be repeated. */
+const unsettled = entry('unknown', 'safe', 3)
+/** The statement itself is invalid. */
+const refused = entry('no', 'no', 1)
 
 export const ERRORS = {
   ERR_OPTION_UNKNOWN: misuse(

@@ -29,7 +29,7 @@ export class MeshError extends Error {
   }
 }
 
-/** An error that promises that the query did not run, so that it may run on another node. */
+/** Creates an error that guarantees that the query did not start, so that it may run elsewhere. */
 export function notStarted(code: ErrorCode, message: string): MeshError {
   return new MeshError(code, message, { details: { started: 'no' } })
 }
@@ -50,4 +50,26 @@ export function toMeshError(error: unknown): MeshError {
 
 export function toError(reason: unknown): Error {
   return reason instanceof Error ? reason : new Error(String(reason))
+}
+
+type Details = Record<string, string | number | boolean | null>
+
+const detailsMax = 64
+
+/**
+ * Parses the `details` of a MeshError that another process has sent as JSON. Truncated or garbled
+ * text gives no details, so that the error itself is still reported.
+ */
+export function decodeDetails(json: string): Details {
+  let parsed: unknown
+  try {
+    parsed = JSON.parse(json)
+  } catch {
+    return {}
+  }
+  if (typeof parsed !== 'object' || parsed === null) return {}
+  const isPlain = ([, value]: [string, unknown]): boolean =>
+    value === null || ['string', 'number', 'boolean'].includes(typeof value)
+  const entries = Object.entries(parsed).slice(0, detailsMax).filter(isPlain)
+  return Object.fromEntries(entries) as Details
 }

@@ -1,4 +1,4 @@
-/** `a`, `a and b`, `a, b and c`. */
+/** Joins items as `a`, `a and b` or `a, b and c`. */
 export function listText(items: readonly string[]): string {
   return items.length < 2
     ? items.join('')

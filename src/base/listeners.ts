@@ -1,4 +1,4 @@
-/** Listeners to what happens in a node, called in the order in which they subscribed. */
+/** Listeners to the events of a node, called in the order in which they subscribed. */
 import type { Log } from './log.ts'
 
 export class Listeners<Listener extends object> {
@@ -17,8 +17,8 @@ export class Listeners<Listener extends object> {
     }
   }
 
-  /** A listener that throws is logged; the others are still called. */
-  tell(call: (listener: Listener) => void): void {
+  /** Calls every listener. One that throws is logged; the others are still called. */
+  notify(call: (listener: Listener) => void): void {
     for (const listener of this.#listeners) {
       try {
         call(listener)

@@ -1,7 +1,7 @@
 /**
  * The allowed forms of names, for the node's own options and for what peers send. Names reach
  * shells, HTTP headers, spreadsheets and web pages. They contain no character with a meaning there,
- * so no place has to quote them.
+ * so they never need quoting.
  */
 
 /** Names of members, datacenters, racks and clusters. */
@@ -25,7 +25,5 @@ export function cleanShownName(text: string): string {
         .replace(/^[.~-]/, '_')
 }
 
-/**
- * The database with the tables of the mesh itself. Every node has its own and does not announce it.
- */
+/** The database that holds the mesh tables. Every node has its own and does not announce it. */
 export const MESH_DATABASE = 'reedbase'

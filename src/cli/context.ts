@@ -6,7 +6,7 @@ import { isatty } from 'node:tty'
 import { styleText } from 'node:util'
 import type { ControlClient, ControlTarget } from '../base/control/control-client.ts'
 import type { chooseDataDir } from '../base/local/choose-node.ts'
-import type { isStillNoted, untilGone } from '../base/local/node-end.ts'
+import type { hasRuntimeFile, untilGone } from '../base/local/node-end.ts'
 import type { isReturning, untilRestarted } from '../base/local/node-return.ts'
 import type { ControlMethods } from '../node/control/methods.ts'
 import type { Client, ConnectOptions } from '../client/types.ts'
@@ -43,7 +43,7 @@ export interface ControlCalls {
     signal: AbortSignal,
   ) => ControlClient<ControlMethods>
   readonly chooseDataDir: typeof chooseDataDir
-  readonly isStillNoted: typeof isStillNoted
+  readonly hasRuntimeFile: typeof hasRuntimeFile
   readonly untilGone: typeof untilGone
   readonly isReturning: typeof isReturning
   readonly untilRestarted: typeof untilRestarted

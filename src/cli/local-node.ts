@@ -59,14 +59,14 @@ export class LocalNode {
     name: Name,
     ...fields: ArgumentsOf<ControlMethods[Name]>
   ): AsyncGenerator<ResultOf<ControlMethods[Name]>, void, void> {
-    const { isStillNoted } = await this.#context.modules.control()
+    const { hasRuntimeFile } = await this.#context.modules.control()
     try {
       yield* this.stream(name, ...fields)
     } catch (error) {
       // A process that dies closes its socket in the middle of a line.
       if (!(error instanceof MeshError && error.code === 'ERR_PEER_UNREACHABLE')) throw error
     }
-    if (await isStillNoted(this))
+    if (await hasRuntimeFile(this))
       throw new MeshError('ERR_NO_NODE', `the node on ${this.dataDir} ended unexpectedly`, {
         nextStep: 'Read the end of its log, then start it again with rdb start.',
       })

@@ -6,8 +6,8 @@ import { Compression } from '../query-protocol/compression.ts'
 import { COMMAND_LINE_QUERY_PROTOCOL, type QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
 import { withClientSpan } from './client-span.ts'
-import { findLocalNode, openLocal, silenceInit, silenceText } from '../base/local/find-node.ts'
-import { isUntouched, untilReturned } from '../base/local/node-return.ts'
+import { findLocalNode, openLocal, unresponsiveError } from '../base/local/find-node.ts'
+import { provesNotStarted, untilReturned } from '../base/local/node-return.ts'
 import { type AskedNode, explainLoss, explainLossOf } from './node-loss.ts'
 import type { RemoteNode } from './remote-node.ts'
 import type { ConnectOptions } from './types.ts'
@@ -113,7 +113,7 @@ export class NodeLink implements RequestSender {
         return await this.#send({ ...request, timeoutMs }, signal)
       } catch (error) {
         const leftMs = Math.floor(deadlineMs - systemClock.nowMs())
-        if (!isUntouched(error) || leftMs <= 0 || signal?.aborted === true) throw error
+        if (!provesNotStarted(error) || leftMs <= 0 || signal?.aborted === true) throw error
         const late = AbortSignal.timeout(leftMs)
         const ended = signal === undefined ? late : AbortSignal.any([signal, late])
         if (!(await returns(ended).catch(() => false))) throw error
@@ -159,7 +159,7 @@ async function localOpener(
     close: () => Promise.resolve(),
     lossText: `the node at ${node.dataDir} ended`,
     remedy: 'Start it again with rdb start',
-    silence: (cause) => new MeshError('ERR_NO_NODE', silenceText(node), silenceInit(node, cause)),
+    silence: (cause) => unresponsiveError(node, cause),
   }
 }
 

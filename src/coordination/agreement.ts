@@ -50,12 +50,12 @@ export class Agreement implements Coordination {
     this.#source = source
     this.#opened.resolve()
     this.#unsubscribe = source.observe({
-      handleClaimsChanged: () => this.#listeners.tell((one) => one.handleClaimsChanged?.()),
-      handleValuesChanged: () => this.#listeners.tell((one) => one.handleValuesChanged?.()),
+      handleClaimsChanged: () => this.#listeners.notify((one) => one.handleClaimsChanged?.()),
+      handleValuesChanged: () => this.#listeners.notify((one) => one.handleValuesChanged?.()),
       handleLeaderChanged: (peerId) =>
-        this.#listeners.tell((one) => one.handleLeaderChanged?.(peerId)),
+        this.#listeners.notify((one) => one.handleLeaderChanged?.(peerId)),
     })
-    this.#listeners.tell((one) => one.handleValuesChanged?.())
+    this.#listeners.notify((one) => one.handleValuesChanged?.())
   }
 
   observe(listener: CoordinationListener): () => void {

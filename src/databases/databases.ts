@@ -204,7 +204,7 @@ export class Databases {
     const text = [...names, ...lagsMs.map(([name, lagMs]) => `${name} ${sizeOf(lagMs)}`)].join('\n')
     if (text === this.#reported) return
     this.#reported = text
-    this.listeners.tell((listener) => listener.handleReadiness?.())
+    this.listeners.notify((listener) => listener.handleReadiness?.())
   }
 
   #stored(name: string): Database {
@@ -246,7 +246,7 @@ export class Databases {
     if (text === this.#announced) return
     this.#announced = text
     this.#deps.announce(offers)
-    this.listeners.tell((listener) => listener.handleOffers?.(offers))
+    this.listeners.notify((listener) => listener.handleOffers?.(offers))
   }
 
   #save(): void {

@@ -50,19 +50,19 @@ export function openObservation(programLog: Log, clock: Clock): Observation {
     listeners,
     measurements: {
       onRtt: (peerId, rttMs, source) =>
-        listeners.tell((listener) => listener.handleRtt?.(peerId, rttMs, source)),
+        listeners.notify((listener) => listener.handleRtt?.(peerId, rttMs, source)),
       onLost: (peerId, source) =>
-        listeners.tell((listener) => listener.handleLost?.(peerId, source)),
-      onReading: (reading) => listeners.tell((listener) => listener.handleReading?.(reading)),
-      onQuery: (query) => listeners.tell((listener) => listener.handleQuery?.(query)),
-      onQuerySum: (sum) => listeners.tell((listener) => listener.handleQuerySum?.(sum)),
-      onSlowQuery: (query) => listeners.tell((listener) => listener.handleSlowQuery?.(query)),
+        listeners.notify((listener) => listener.handleLost?.(peerId, source)),
+      onReading: (reading) => listeners.notify((listener) => listener.handleReading?.(reading)),
+      onQuery: (query) => listeners.notify((listener) => listener.handleQuery?.(query)),
+      onQuerySum: (sum) => listeners.notify((listener) => listener.handleQuerySum?.(sum)),
+      onSlowQuery: (query) => listeners.notify((listener) => listener.handleSlowQuery?.(query)),
     },
     publish: (event, partition) => {
       logEvent(log, event, partition)
       logs.handleEvent(event)
       recentEvents.push(event)
-      listeners.tell((listener) => listener.handleEvent?.(event))
+      listeners.notify((listener) => listener.handleEvent?.(event))
       events.publish(event)
     },
     stop: () => {

@@ -5,7 +5,7 @@
  *     /*+ rdb: zone=eu-west/r1, max-staleness=5s, strategy=peak-ewma *\/ SELECT …
  *     SELECT /*+ rdb: local-only *\/ …
  *
- * Hints in other places are errors, because an ignored hint is worse than none. The same text in
+ * Hints anywhere else are errors, because an ignored hint is worse than none. The same text in
  * strings, quoted names and other comments is no hint.
  *
  * There are no strings before the first word, so text in a string can never become a hint, even on
@@ -18,9 +18,9 @@ import { SqlLexer } from './lexer.ts'
 export interface HintComments {
   /** The hints after `rdb:`, in source order. */
   readonly texts: readonly string[]
-  /** Indexes of these comments. */
+  /** Offsets of the hint comments in the statement. */
   readonly starts: readonly number[]
-  /** Index of the first hint in a wrong place, or null. */
+  /** Offset of the first misplaced hint, or null. */
   readonly strayAt: number | null
 }
 
@@ -77,16 +77,16 @@ export function findHintComments(sql: string): HintComments {
   const lastAt = sql.lastIndexOf('/*+')
   const lexer = new SqlLexer(sql, 'duckdb')
   let tokens = 0
-  let isHintPlace = true
+  let isHintAllowed = true
   // The engine reports a comment that is not closed.
   while (lexer.end <= lastAt && lexer.nextWithComments() !== null && lexer.isClosed) {
     if (lexer.kind !== 'comment') {
-      isHintPlace = tokens++ === 0 && lexer.kind === 'word'
+      isHintAllowed = tokens++ === 0 && lexer.kind === 'word'
       continue
     }
     const head = opening.exec(lexer.text)?.[0]
     if (head === undefined) continue
-    if (!isHintPlace) return { texts, starts, strayAt: lexer.start }
+    if (!isHintAllowed) return { texts, starts, strayAt: lexer.start }
     texts.push(sql.slice(lexer.start + head.length, lexer.end - 2))
     starts.push(lexer.start)
   }

@@ -7,7 +7,7 @@
  */
 import { readWantedLabel } from '../base/core/labels.ts'
 import { readDuration } from '../base/options/core/quantity.ts'
-import type { Priority } from '../base/core/priority.ts'
+import { PRIORITIES, type Priority } from '../base/core/priority.ts'
 import { MeshError } from '../base/errors.ts'
 
 export const HINT_TEXT_CHARACTERS_MAX = 1_024
@@ -16,7 +16,7 @@ export const SESSION_CHARACTERS_MAX = 128
 
 type Word = readonly [name: string, value: string | null]
 
-const priorities: readonly string[] = ['critical', 'high', 'normal', 'low']
+const priorities: readonly string[] = PRIORITIES
 const forms =
   'local-only, prefer-remote, zone=…, label=…, max-staleness=…, strategy=…, priority=…, session=…'
 
@@ -84,14 +84,14 @@ function millisecondsText(ms: number): string {
 
 function readWords(words: readonly Word[]): Partial<RouteHints> {
   const hints: { -readonly [Name in keyof RouteHints]?: RouteHints[Name] } = {}
-  const said = new Map<string, string | null>()
+  const seen = new Map<string, string | null>()
   for (const [name, value] of words) {
-    // A node may have to have several labels.
-    if (name !== 'label' && (said.get(name) ?? value) !== value)
+    // Only `label` may repeat, because a query can require several labels.
+    if (name !== 'label' && (seen.get(name) ?? value) !== value)
       throw invalid(
-        `the hints contradict each other: ${name} is both ${said.get(name)} and ${value}`,
+        `the hints contradict each other: ${name} is both ${seen.get(name)} and ${value}`,
       )
-    said.set(name, value)
+    seen.set(name, value)
     switch (name) {
       case 'local-only':
       case 'prefer-remote':
@@ -101,7 +101,7 @@ function readWords(words: readonly Word[]): Partial<RouteHints> {
         hints.preferRemote = name === 'prefer-remote'
         break
       case 'zone':
-        hints.zone = demandValue(
+        hints.zone = requireValue(
           name,
           value,
           /^[\w.-]+(\/[\w.-]+)?$/,
@@ -114,7 +114,7 @@ function readWords(words: readonly Word[]): Partial<RouteHints> {
         hints.labels = [...(hints.labels ?? []), value]
         break
       case 'strategy':
-        hints.strategy = demandValue(name, value, /^[\w-]+$/, 'the name of a strategy')
+        hints.strategy = requireValue(name, value, /^[\w-]+$/, 'the name of a strategy')
         break
       case 'max-staleness':
         hints.maxStalenessMs = readDuration(value)
@@ -127,7 +127,7 @@ function readWords(words: readonly Word[]): Partial<RouteHints> {
         hints.priority = value as Priority
         break
       case 'session':
-        hints.session = demandValue(name, value, /^[\w.:@/-]+$/, 'letters, digits and . : @ / _ -')
+        hints.session = requireValue(name, value, /^[\w.:@/-]+$/, 'letters, digits and . : @ / _ -')
         if (hints.session.length > SESSION_CHARACTERS_MAX)
           throw invalid(`a session's name has at most ${SESSION_CHARACTERS_MAX} characters`)
         break
@@ -135,14 +135,14 @@ function readWords(words: readonly Word[]): Partial<RouteHints> {
         throw invalid(`"${name.slice(0, 40)}" is no hint`)
     }
   }
-  if (said.has('local-only') && said.has('prefer-remote'))
+  if (seen.has('local-only') && seen.has('prefer-remote'))
     throw invalid(
       'the hints contradict each other: local-only keeps the query here, prefer-remote sends it away',
     )
   return hints
 }
 
-function demandValue(name: string, value: string | null, pattern: RegExp, form: string): string {
+function requireValue(name: string, value: string | null, pattern: RegExp, form: string): string {
   if (value === null || !pattern.test(value)) throw invalid(`the hint ${name} takes ${form}`)
   return value
 }
@@ -155,8 +155,8 @@ function invalid(message: string): MeshError {
 }
 
 /**
- * Routing wishes of a query, from a comment in its SQL or from client options. Zone, labels,
- * staleness and `preferRemote` apply to reads only: a write has one place, the primary, and only
+ * Routing preferences of a query, from a comment in its SQL or from client options. Zone, labels,
+ * staleness and `preferRemote` apply to reads only: a write has one target, the primary, and only
  * `localOnly` and `pinnedTo` can keep it from there.
  */
 export interface RouteHints {

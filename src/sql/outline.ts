@@ -23,25 +23,25 @@ export interface SqlOutline {
 }
 
 interface Part extends SqlToken {
-  /** Its text in the outline. */
+  /** The token's text in the outline. */
   readonly written: string
 }
 
 const VALUE_WORDS: ReadonlySet<string> = new Set(['NULL', 'TRUE', 'FALSE'])
-/** After these a text may be the name of a table. */
+/** Tokens after which a string may be the name of a table. */
 const BEFORE_TABLE: ReadonlySet<string> = new Set(['FROM', 'JOIN', ','])
 
 /** Reads the statement by DuckDB's rules. */
 export function outlineSql(sql: string): SqlOutline {
   const lexer = new SqlLexer(sql, 'duckdb')
-  const parts = new OutlineParts(lexer)
+  const parts = new OutlineBuilder(lexer)
   while (lexer.next() !== null) parts.addToken()
   // Without the comments and values, DuckDB might replace a space that it keeps in the statement.
   return { tokens: parts.tokens, text: parts.hasSpaceInName ? sql : parts.text }
 }
 
-class OutlineParts {
-  /** A word or the tag of a dollar quote holds a Unicode space. */
+class OutlineBuilder {
+  /** True if a word or the tag of a dollar quote holds a Unicode space. */
   hasSpaceInName = false
   readonly #lexer: SqlLexer
   readonly #parts: Part[] = []
@@ -61,7 +61,7 @@ class OutlineParts {
     return this.#parts.map(({ written }) => written).join('')
   }
 
-  /** Takes the token at which the lexer stands. */
+  /** Adds the lexer's current token. */
   addToken(): void {
     const { kind, text } = this.#lexer
     if (kind === 'word') this.#addWord(text)
@@ -100,7 +100,7 @@ class OutlineParts {
 
   #addNumber(written: string): void {
     if (this.#repeatsValue()) return
-    // The number of a parameter or a column.
+    // Keep the number of a parameter or a column, as in `?1` or `#2`.
     const last = this.#parts.at(-1)
     const isNamed = last?.end === this.#lexer.start && /[?#]$/.test(last.text)
     this.#add('value', '', isNamed ? written : written.startsWith('.') ? '.1' : '1')
@@ -140,7 +140,7 @@ function isValue(part: Part | undefined): boolean {
   )
 }
 
-/** Names followed by an opening parenthesis, in lower case. */
+/** Returns the names that an opening parenthesis follows, in lower case. */
 export function calledNames(tokens: readonly SqlToken[]): Set<string> {
   const names = new Set<string>()
   tokens.forEach(({ kind, text }, index) => {
@@ -150,7 +150,7 @@ export function calledNames(tokens: readonly SqlToken[]): Set<string> {
   return names
 }
 
-/** How many statements the semicolons make, empty ones not counted. */
+/** Counts the statements between semicolons, except empty ones. */
 export function statementCount(tokens: readonly SqlToken[]): number {
   return tokens.filter((token, index) => {
     const before = tokens[index - 1]

@@ -1,7 +1,7 @@
 /** Replaces the parameters `$1` and `$name` in the text of a statement. */
 import { type Dialect, SqlLexer } from './lexer.ts'
 
-/** `replace` gets the name behind `$`, and returns null for one that stays. */
+/** `replace` gets the name after `$`, and returns null to leave the parameter as it is. */
 export function replaceParameters(
   sql: string,
   dialect: Dialect,

@@ -1,4 +1,4 @@
-/** Users' text as parts of SQL, and back. */
+/** Quotes strings and identifiers for SQL, and decodes quoted tokens. */
 
 export function sqlString(text: string): string {
   return `'${text.replaceAll("'", "''")}'`

@@ -1,4 +1,4 @@
-/** Where statements end, and how they begin. */
+/** Splits SQL into statements, and finds their first words. */
 import { type Dialect, SqlLexer } from './lexer.ts'
 
 /** Like `split(';')`, but not within quotes and comments. Parts may be empty. */

@@ -2,7 +2,7 @@
 import { withoutComments } from './statements.ts'
 
 /**
- * Functions and clauses of DuckDB and PostgreSQL that depend on chance, the clock, sequences,
+ * Functions and clauses of DuckDB and PostgreSQL that depend on randomness, the clock, sequences,
  * sessions, settings, server state, samples, or files and hosts outside the database. They match
  * anywhere in the text, even in a literal: a false match costs one run, a miss a wrong answer. Uses
  * inside views and functions are not seen.

@@ -9,7 +9,7 @@ import {
   type ControlReply,
   type ControlRequest,
 } from './wire.ts'
-import { findLocalNode, openLocal, silenceInit, silenceText } from '../local/find-node.ts'
+import { findLocalNode, openLocal, unresponsiveError } from '../local/find-node.ts'
 
 export interface ControlTarget {
   /** The node's data folder. Default: that of `chooseDataDir`. */
@@ -18,9 +18,9 @@ export interface ControlTarget {
 
 /** Unread lines above which the client stops reading. The node then queues its events itself. */
 const unreadLinesMax = 256
-/** Items of an answer in parts. More than any mesh has members. */
+/** Maximum items of an answer that comes in parts. No mesh has that many members. */
 const listItemsMax = 1_000_000
-/** Time for an answer. The node has all of them in memory. */
+/** Timeout for an answer. It can be short, because the node answers from memory. */
 const replyWaitMs = 10_000
 
 /** Calls the methods of a table. Both functions throw as `callControl` does. */
@@ -108,7 +108,7 @@ export async function callControlOnce(
   } catch (error) {
     if (!silence.aborted || signal?.aborted === true) throw error
     const node = await findLocalNode(target.dataDir)
-    throw new MeshError('ERR_NO_NODE', silenceText(node), silenceInit(node, error))
+    throw unresponsiveError(node, error)
   }
   throw new MeshError('ERR_NO_NODE', 'the node ended the call without an answer')
 }

@@ -17,13 +17,13 @@ export type ControlHandler = (request: Fields, signal: AbortSignal) => unknown
 export interface ServeControlOptions {
   /** Time after which a caller that reads nothing is disconnected. Default 30,000. */
   readonly stallMs?: number
-  /** Time for the caller to send its request. Default 5,000. */
+  /** Timeout for the caller's request. Default 5,000. */
   readonly requestTimeoutMs?: number
   readonly clock?: Clock
   readonly log?: Log
 }
 
-/** Length of each text in an error reply. */
+/** Maximum length of each text in an error reply. */
 export const MESSAGE_CHARACTERS_MAX = 1000
 /** Size of one part of a long list, well below a line with its commas and the reply around it. */
 const partBytesTarget = CONTROL_LINE_BYTES_MAX / 2
@@ -39,10 +39,10 @@ export function serveControl(
   const timer = clock.setTimer(requestTimeoutMs, () =>
     stream.abort(new MeshError('ERR_PROTOCOL', `no request within ${requestTimeoutMs} ms`)),
   )
-  let isAsked = false
+  let hasRequest = false
   const reader = new LineReader(CONTROL_LINE_BYTES_MAX, (line) => {
-    if (isAsked) return
-    isAsked = true
+    if (hasRequest) return
+    hasRequest = true
     timer.cancel()
     void call.answer(line)
   })

@@ -10,7 +10,7 @@ export type Fields = Readonly<Record<string, unknown>>
  */
 export type FieldReader<Value> = (value: unknown, request: Fields) => Value
 
-/** False unless the caller sends true. */
+/** Reads a flag, which is false unless the caller sends true. */
 export function flag(value: unknown): boolean {
   return value === true
 }
@@ -46,7 +46,7 @@ export function nameOf(what: string, charactersMax: number): (value: unknown) =>
   }
 }
 
-/** Only the bound of a request line limits the text. */
+/** Reads a text. Only the maximum size of a request line limits its length. */
 export function text(what: string): (value: unknown) => string {
   return (value) => {
     if (typeof value === 'string') return value

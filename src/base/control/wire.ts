@@ -7,7 +7,7 @@
 
 export const CONTROL_PROTOCOL = '/reedbase/control/1.0'
 
-/** Size of a line of the control protocol. */
+/** Maximum size of a line of the control protocol. */
 export const CONTROL_LINE_BYTES_MAX = 1 << 20
 
 /** The name of a method, beside the fields that this method declares. */

@@ -1,4 +1,4 @@
-/** The form that all rules about permissions share: what or whom a rule admits. */
+/** The allow-list that all permission rules use. */
 
 /** Everything, nothing, or these names: databases of a client, or PeerIds. */
 export type Allowed = 'all' | 'none' | readonly string[]

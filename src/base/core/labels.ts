@@ -6,12 +6,12 @@
 /** The labels of one member, by key. */
 export type Labels = Readonly<Record<string, string>>
 
-/** Few and short, so that a record with labels still fits a datagram. */
+/** Maximum labels of a member. They are few and short, so that its record fits a datagram. */
 export const LABELS_MAX = 16
-/** Characters of all labels together, each written as `key=value`. */
+/** Maximum characters of all labels together, each written as `key=value`. */
 export const LABELS_CHARACTERS_MAX = 512
 
-/** Keys start with a letter, which keeps them in the order of their text in every object. */
+/** Keys start with a letter, because JavaScript objects reorder keys that are integers. */
 const keyForm = /^[A-Za-z][A-Za-z0-9._-]{0,62}$/
 const valueForm = /^(?:[A-Za-z0-9][A-Za-z0-9._-]{0,62})?$/
 
@@ -32,7 +32,7 @@ export function labelTexts(labels: Labels = {}): readonly string[] {
   return Object.entries(labels).map(writeLabel).toSorted()
 }
 
-/** Why the labels are invalid, or null. */
+/** Returns why the labels are invalid, or null. */
 export function labelsFault(labels: ReadonlyArray<Label>): string | null {
   if (labels.length > LABELS_MAX) return `more than ${LABELS_MAX} labels`
   if (new Set(labels.map(([key]) => key)).size < labels.length) return 'a label is given twice'

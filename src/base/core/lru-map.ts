@@ -4,7 +4,7 @@ export class LruMap<Value> {
   readonly #entriesMax: number
   readonly #keyCharactersMax: number
   #keyCharacters = 0
-  /** Saves moving the entry that is asked for again and again. */
+  /** The most recently used key. A repeated `get` of it need not move its entry. */
   #newest: string | null = null
 
   /** `keyCharactersMax` bounds the total length of the keys, for caches whose keys are large. */

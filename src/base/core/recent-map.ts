@@ -1,4 +1,4 @@
-/** A map of at most `sizeMax` entries: when it is full, the entry set longest ago makes room. */
+/** A map of at most `sizeMax` entries: when it is full, the entry set longest ago is evicted. */
 export class RecentMap<Key, Value> extends Map<Key, Value> {
   readonly #sizeMax: number
 

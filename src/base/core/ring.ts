@@ -2,7 +2,7 @@
 export class Ring<T> {
   readonly #size: number
   readonly #items: T[] = []
-  /** The place that the next item overwrites, once the ring is full. */
+  /** The index that the next item overwrites, once the ring is full. */
   #next = 0
 
   /** @param size at least 1 */
@@ -19,7 +19,7 @@ export class Ring<T> {
     this.#next = (this.#next + 1) % this.#size
   }
 
-  /** The oldest first. */
+  /** Returns the items, oldest first. */
   list(): T[] {
     return [...this.#items.slice(this.#next), ...this.#items.slice(0, this.#next)]
   }

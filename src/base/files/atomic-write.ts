@@ -27,7 +27,7 @@ export async function writeFileAtomically(
     try {
       await file.writeFile(content)
       if (owner !== undefined) await file.chown(owner.uid, owner.gid)
-      // `open` would apply the umask to them.
+      // Set the permissions with `chmod`, because `open` would apply the umask.
       if (permissions !== undefined) await file.chmod(permissions)
       await file.sync()
     } finally {
@@ -48,7 +48,7 @@ export async function writeFileAtomically(
   }
 }
 
-/** Windows cannot open folders. NTFS keeps names in a journal. */
+/** Syncs a folder, except on Windows: it cannot open folders, and NTFS journals names. */
 async function syncFolder(path: string): Promise<void> {
   if (process.platform === 'win32') return
   const folder = await open(path, 'r')

@@ -29,7 +29,7 @@ const delayMsMax = 40
 export interface DataFolder {
   /** Absolute path with symbolic links resolved. */
   readonly path: string
-  /** Releases the lock. May be called again. */
+  /** Releases the lock. Further calls do nothing. */
   release(): Promise<void>
   /**
    * Releases the lock after a failed start. Removes the folder if that start created it and left
@@ -58,7 +58,7 @@ export async function openDataFolder(path: string): Promise<DataFolder> {
           const isUnused = isNew && names.every((name) => name === claim || name === IDENTITY_FILE)
           if (isUnused) await unlink(join(folder, IDENTITY_FILE)).catch(ignoreMissing)
           await release()
-          if (isUnused) await rmdir(folder).catch(ignoreTaken)
+          if (isUnused) await rmdir(folder).catch(ignoreNotEmpty)
         },
       }
     }
@@ -101,7 +101,7 @@ function readClaim(name: string): ProcessIdentity | null {
 }
 
 /** Another node may have chosen the folder as soon as its lock was free. */
-function ignoreTaken(error: unknown): void {
+function ignoreNotEmpty(error: unknown): void {
   if ((error as NodeJS.ErrnoException).code !== 'ENOTEMPTY') throw error
 }
 

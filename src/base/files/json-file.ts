@@ -7,7 +7,7 @@ export interface JsonForm<Value> {
   readonly bytesMax: number
   /** Returns null for an invalid value. */
   readonly read: (fields: Readonly<Record<string, unknown>>) => Value | null
-  /** Tells how to repair a damaged file. */
+  /** Advice on how to repair a damaged file. */
   readonly nextStep: string
 }
 

@@ -4,7 +4,7 @@ import { type ErrorCode, MeshError } from '../errors.ts'
 import { openToOthers } from '../process/platform.ts'
 import { isMissing } from './atomic-write.ts'
 
-/** Longer than most secret files. Protects against reading a wrong file into memory. */
+/** Default size limit. It keeps a wrong, large file from being read into memory. */
 const defaultBytesMax = 64 << 10
 
 /**

@@ -10,7 +10,7 @@ const nodesShownMax = 20
 /**
  * Returns `.reedbase` in the current folder if it exists, otherwise the data folder of the node
  * that runs for this user.
- * @param name of the node, if the caller gives one
+ * @param name The name of the node, if the caller gives one.
  * @throws MeshError ERR_SEVERAL_NODES, ERR_NO_NODE if no running node has the name
  */
 export async function chooseDataDir(cwd: string, name?: string): Promise<string> {

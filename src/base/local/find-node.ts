@@ -8,13 +8,13 @@ import { chooseDataDir, withRunningNodes } from './choose-node.ts'
 import { untilReturned } from './node-return.ts'
 
 /**
- * Time for the first line of a connection. Shorter than the socket's own timeout, whose error is
- * vaguer.
+ * Timeout for the first line of a connection. It is shorter than the socket's own timeout, whose
+ * error is vaguer.
  */
 const answerWaitMs = 4_000
 
 interface LocalNode extends RuntimeFile {
-  /** Absolute. */
+  /** Absolute path. */
   readonly dataDir: string
 }
 
@@ -63,7 +63,7 @@ async function openOnce(
     })
   } catch (error) {
     if (signal?.aborted !== true && (silence.aborted || isQueueFull(error)))
-      throw new MeshError('ERR_NO_NODE', silenceText(node), silenceInit(node, error))
+      throw unresponsiveError(node, error)
     throw error
   }
 }
@@ -76,22 +76,15 @@ function isQueueFull(error: unknown): boolean {
   )
 }
 
-/** A process listens on the socket, otherwise the connection would be refused. */
-export function silenceText({ pid, dataDir }: LocalNode): string {
-  return `process ${pid} holds the data folder ${dataDir} and does not respond`
-}
-
-export function silenceInit(
-  { pid, dataDir }: LocalNode,
-  cause: unknown,
-): {
-  readonly nextStep: string
-  readonly details: { readonly pid: number; readonly path: string; readonly started: 'no' }
-  readonly cause: unknown
-} {
-  return {
-    nextStep: `Check the process with ps -o stat,etime,args -p ${pid}. If it is stopped (T), resume it with kill -CONT ${pid}.`,
-    details: { pid, path: dataDir, started: 'no' },
-    cause,
-  }
+/** Creates the error for a node whose socket accepts connections, but that does not answer. */
+export function unresponsiveError({ pid, dataDir }: LocalNode, cause: unknown): MeshError {
+  return new MeshError(
+    'ERR_NO_NODE',
+    `process ${pid} holds the data folder ${dataDir} and does not respond`,
+    {
+      nextStep: `Check the process with ps -o stat,etime,args -p ${pid}. If it is stopped (T), resume it with kill -CONT ${pid}.`,
+      details: { pid, path: dataDir, started: 'no' },
+      cause,
+    },
+  )
 }

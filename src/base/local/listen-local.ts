@@ -14,15 +14,15 @@ import { connectOnce } from '../streams/connect-once.ts'
 import { readLine, UNSUPPORTED } from './local-protocol.ts'
 import { SocketByteStream } from '../streams/socket-byte-stream.ts'
 
-/** Length of a socket path: 104 bytes with its final zero on macOS, 108 on Linux. */
+/** Maximum length of a socket path: macOS allows 104 bytes with the final zero, Linux 108. */
 const pathBytesMax = 103
 
 export interface LocalListenOptions {
   /** Handlers by protocol name. */
   readonly protocols: Readonly<Record<string, (stream: ByteStream) => void>>
-  /** Connections at a time; further ones are closed at once. Default 256. */
+  /** Maximum open connections; further ones are closed at once. Default 256. */
   readonly connectionsMax?: number
-  /** A protocol that gets no more connections while so many are open, to leave some for others. */
+  /** Refuses one protocol above this many open connections, to leave slots for the others. */
   readonly crowded?: { readonly protocol: string; readonly connectionsMax: number }
   readonly clock?: Clock
   readonly log?: Log

@@ -5,9 +5,9 @@
 import type { Socket } from 'node:net'
 import type { Clock } from '../clock.ts'
 
-/** Length of the first line of a local connection. */
+/** Maximum length of the first line of a local connection. */
 export const PROTOCOL_LINE_BYTES_MAX = 256
-/** Time for the first line of a local connection. */
+/** Timeout for the first line of a local connection. */
 export const PROTOCOL_LINE_TIMEOUT_MS = 5000
 export const UNSUPPORTED = 'unsupported'
 

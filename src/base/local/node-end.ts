@@ -1,4 +1,4 @@
-/** Tells whether and how the node of a data folder has ended. */
+/** Finds out whether and how the node of a data folder has ended. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { MeshError } from '../errors.ts'
 import { isDataFolderLocked } from '../files/data-folder.ts'
@@ -22,7 +22,7 @@ export async function untilGone(
  * node leaves it behind.
  * @throws MeshError ERR_DATA_DIR_UNUSABLE
  */
-export async function isStillNoted({ dataDir }: { readonly dataDir: string }): Promise<boolean> {
+export async function hasRuntimeFile({ dataDir }: { readonly dataDir: string }): Promise<boolean> {
   try {
     await findLocalNode(dataDir)
     return true

@@ -61,8 +61,8 @@ function ignoreAbsence(error: unknown): null {
   throw error
 }
 
-/** Reports whether the error proves that the local node has not begun the request. */
-export function isUntouched(error: unknown): boolean {
+/** Returns whether the error proves that the local node has not started the request. */
+export function provesNotStarted(error: unknown): boolean {
   if (!(error instanceof MeshError)) return false
   const { code, details } = error
   return (

@@ -20,7 +20,7 @@ export interface RestartNote {
   readonly meshPort: number
   readonly httpPort: number | null
   readonly postgresPort: number | null
-  /** Addresses of the members that hear of a failed start. */
+  /** Addresses of the members to notify of a failed start. */
   readonly members: readonly string[]
 }
 

@@ -1,7 +1,7 @@
 /**
- * Notes of this user's running nodes, so that commands find a node wherever it was started. Notes
- * are symbolic links to data folders, in a folder that only this user can enter. A crashed node
- * leaves its note behind; readers pass over it and remove it.
+ * A registry of this user's running nodes, so that commands find a node wherever it was started.
+ * Each entry is a symbolic link to a data folder, in a folder that only this user can enter. A
+ * crashed node leaves its entry behind; readers skip and remove it.
  */
 import { createHash } from 'node:crypto'
 import { mkdir, readdir, readlink, symlink, unlink } from 'node:fs/promises'
@@ -13,10 +13,13 @@ import { isDataFolderLocked } from '../files/data-folder.ts'
 import { openUserFolder, readRuntimeFile, type RuntimeFile } from './runtime-file.ts'
 import { connectOnce } from '../streams/connect-once.ts'
 
-/** Systems clear temporary folders, and the runtime folder of a user who logs out. */
+/**
+ * Time between two renewals of an entry. Systems clear temporary folders, and the runtime folder of
+ * a user who logs out.
+ */
 const renewalMs = 10_000
-/** Notes read at a time. More than any user runs nodes on one host. */
-const notesMax = 1_000
+/** Maximum entries that are read. No user runs that many nodes on one host. */
+const entriesMax = 1_000
 const socketWaitMs = 1_000
 
 export interface RunningNode {
@@ -26,11 +29,11 @@ export interface RunningNode {
 }
 
 /**
- * Notes a node until the result is called. Without the note the node works, but commands need its
+ * Registers a node until the returned function is called. Without an entry, commands need its
  * --data-dir, so a failure is only logged.
  * @param dataDir absolute path with symbolic links resolved
  */
-export async function noteRunningNode(
+export async function registerRunningNode(
   dataDir: string,
   { clock, log }: { readonly clock: Clock; readonly log: Log },
 ): Promise<() => Promise<void>> {
@@ -38,7 +41,7 @@ export async function noteRunningNode(
   let hasFailed = false
   const write = async (): Promise<void> => {
     try {
-      await symlink(dataDir, await notePath(dataDir), 'junction').catch(ignoreExisting)
+      await symlink(dataDir, await entryPath(dataDir), 'junction').catch(ignoreExisting)
     } catch (error) {
       if (!hasFailed)
         log.info(
@@ -60,17 +63,17 @@ export async function noteRunningNode(
   return async () => {
     timer?.cancel()
     await writing
-    if (!hasFailed) await unlink(await notePath(dataDir)).catch(ignoreMissing)
+    if (!hasFailed) await unlink(await entryPath(dataDir)).catch(ignoreMissing)
   }
 }
 
 /**
  * Lists the running nodes of this user by name. A node that is still starting is missing.
- * @throws never: without a usable folder there are no notes
+ * @throws never: without a usable folder the list is empty
  */
 export async function runningNodes(): Promise<readonly RunningNode[]> {
-  const notes = await readNotes()
-  const nodes = await Promise.all(notes.slice(0, notesMax).map(readNote))
+  const entries = await listEntries()
+  const nodes = await Promise.all(entries.slice(0, entriesMax).map(readEntry))
   return nodes
     .filter((node) => node !== null)
     .sort(
@@ -78,45 +81,47 @@ export async function runningNodes(): Promise<readonly RunningNode[]> {
     )
 }
 
-async function readNotes(): Promise<string[]> {
+async function listEntries(): Promise<string[]> {
   try {
-    const folder = await notesFolder()
+    const folder = await registryFolder()
     return (await readdir(folder)).map((name) => join(folder, name))
   } catch {
     return []
   }
 }
 
-/** Removes the note of a node that has ended. */
-async function readNote(path: string): Promise<RunningNode | null> {
+/** Returns the node of an entry. If the node has ended, removes the entry and returns null. */
+async function readEntry(path: string): Promise<RunningNode | null> {
   try {
     const dataDir = await readlink(path)
     const runtime = await readRuntimeFile(dataDir)
     if (await isAlive(dataDir, runtime)) return { dataDir, runtime }
     await unlink(path)
   } catch {
-    // The node has just stopped, or its folder is gone. A running node renews its note.
+    // The node has just stopped, or its folder is gone. A running node renews its entry.
     await unlink(path).catch(() => undefined)
   }
   return null
 }
 
-/** The lock tells it without a connection, unless the node runs in another container. */
+/**
+ * Checks the folder's lock, then the socket: the lock does not show a node in another container.
+ */
 async function isAlive(dataDir: string, { socketPath }: RuntimeFile): Promise<boolean> {
   if (await isDataFolderLocked(dataDir)) return true
   const outcome = await connectOnce({ path: socketPath }, socketWaitMs)
   return outcome === 'open' || outcome === 'silent'
 }
 
-async function notesFolder(): Promise<string> {
+async function registryFolder(): Promise<string> {
   const path = join(await openUserFolder(), 'nodes')
   await mkdir(path, { recursive: true, mode: 0o700 })
   return path
 }
 
-async function notePath(dataDir: string): Promise<string> {
+async function entryPath(dataDir: string): Promise<string> {
   const name = createHash('sha256').update(dataDir).digest('hex').slice(0, 32)
-  return join(await notesFolder(), name)
+  return join(await registryFolder(), name)
 }
 
 function ignoreExisting(error: unknown): void {

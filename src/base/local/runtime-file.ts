@@ -104,7 +104,7 @@ export function socketPathBeside(nodeSocketPath: string, name: string): string {
 }
 
 /**
- * The folder for sockets and notes of this user's nodes, which only this user can enter. The node
+ * The folder for the sockets and the registry of this user's nodes, private to the user. The node
  * and its commands find the same one, although cron and sudo set no or another XDG_RUNTIME_DIR.
  * @throws MeshError ERR_DATA_DIR_UNUSABLE when another user has taken its name
  */

@@ -12,7 +12,7 @@ export type MetricUnit =
   | 'Unix time'
 
 export interface MetricDefinition {
-  /** Complete, with its suffix. */
+  /** The full name, with its suffix. */
   readonly name: string
   readonly unit: MetricUnit
   /** Describes the metric and the values of each label. */
@@ -22,7 +22,7 @@ export interface MetricDefinition {
 
 export type Series = readonly [labels: Labels, value: number]
 
-/** A value that another part of the node keeps, read with each scrape. */
+/** A metric whose value another part of the node holds. Each scrape reads it. */
 export interface ReadDefinition<Snapshot> extends MetricDefinition {
   readonly type: 'counter' | 'gauge'
   /** Null if unknown; the metric then has no series. */
@@ -31,7 +31,7 @@ export interface ReadDefinition<Snapshot> extends MetricDefinition {
   readonly counters: readonly string[]
 }
 
-/** A value that the metrics count themselves, as things happen. */
+/** A metric that is updated as events happen. */
 export interface ObservedDefinition extends MetricDefinition {
   readonly type: 'counter' | 'gauge' | 'histogram'
   /** Upper bounds of a histogram, in its unit. */
@@ -67,7 +67,7 @@ function unitOf(name: string): MetricUnit {
   return unitsBySuffix.find(([suffix]) => name.endsWith(suffix))?.[1] ?? 'count'
 }
 
-/** A counter of the node. */
+/** Defines a metric that shows one of the node's counters. */
 export function counted(name: string, counter: string, help: string): ReadDefinition<Counted> {
   return {
     name: `reedbase_${name}_total`,
@@ -81,8 +81,8 @@ export function counted(name: string, counter: string, help: string): ReadDefini
 }
 
 /**
- * Several counters of the node as series of one metric. `counters` maps each value of the label to
- * its counter. The values are appended to a help text that does not explain them.
+ * Defines a metric with a series for each of several counters. `counters` maps each value of the
+ * label to its counter. The values are appended to a help text that does not explain them.
  */
 export function countedBy(
   name: string,
@@ -106,7 +106,7 @@ export function countedBy(
   }
 }
 
-/** A value among the node's counters that can also fall. */
+/** Defines a gauge that shows one of the node's counters, for values that can also fall. */
 export function held(name: string, counter: string, help: string): ReadDefinition<Counted> {
   return {
     ...gauge(name, help, ({ counters }: Counted) => counters[counter] ?? null),
@@ -114,7 +114,7 @@ export function held(name: string, counter: string, help: string): ReadDefinitio
   }
 }
 
-/** A `read` that returns a boolean makes a state of 1 or 0. */
+/** Defines a gauge. If `read` returns a boolean, the value is 1 or 0. */
 export function gauge<Snapshot>(
   name: string,
   help: string,
@@ -154,7 +154,7 @@ export function counterBy<Snapshot>(
   }
 }
 
-/** A counter that the metrics keep. `values` belong to its only label. */
+/** Defines a counter that a `Tally` holds. `values` belong to its only label. */
 export function tallied(
   name: string,
   labels: readonly string[],

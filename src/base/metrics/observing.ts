@@ -34,7 +34,7 @@ export class Tally {
     for (const [key, { values }] of this.#counts) if (values[0] === value) this.#counts.delete(key)
   }
 
-  /** `values` of the labels, in their order. */
+  /** Adds to a series. `values` are the values of its labels, in their order. */
   add(by: number, ...values: readonly string[]): void {
     const key = values.length === 1 ? (values[0] as string) : values.join('\n')
     const entry = this.#counts.get(key)

@@ -12,12 +12,12 @@ import {
 import type { ObservedDefinition } from './definition.ts'
 
 interface Series {
-  /** Observations by the first bucket that they fit, and at the end those beyond all. */
+  /** Observations by the first bucket that they fit. The last count is that of `+Inf`. */
   readonly counts: number[]
   sum: number
 }
 
-/** Has one label. */
+/** A histogram with exactly one label. */
 export class Timings extends Histogram {
   readonly #definition: ObservedDefinition
   readonly #buckets: readonly number[]
@@ -52,7 +52,7 @@ export class Timings extends Histogram {
     return Promise.resolve({
       name,
       help,
-      // The enum of the types does not exist: prom-client writes this text.
+      // prom-client declares `MetricType` as an enum, but uses this string at run time.
       type: 'histogram' as unknown as MetricType,
       aggregator: 'sum',
       values,
@@ -60,7 +60,7 @@ export class Timings extends Histogram {
     })
   }
 
-  /** prom-client calls this for its text format, where it exists. */
+  /** prom-client prefers this method to `get` when it writes its text format. */
   getForPromString(): ReturnType<Timings['get']> {
     return this.get()
   }

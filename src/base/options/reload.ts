@@ -2,7 +2,7 @@
 export interface PreparedReload {
   /** Keys of options whose files have new content, although the options are the same. */
   readonly changed?: readonly string[]
-  /** Keys that the feature can change only in some cases, and this is none of them. */
+  /** Keys whose change needs a restart this time, although other changes of them do not. */
   readonly needsRestart?: readonly string[]
   /** Applies what was prepared. Must not fail. */
   apply(): void

@@ -28,7 +28,7 @@ export interface OptionSpec {
 }
 
 export interface MappingContext {
-  /** Names the place of a key in an error, such as its file and line. */
+  /** Describes the location of a key for an error, such as its file and line. */
   readonly at: (keyPath: readonly string[]) => string
   /** Collects one sentence for each unknown key, so that one error reports them all. */
   readonly unknown: string[]
@@ -82,7 +82,7 @@ export function fieldsOf<Specs extends OptionSpecs>(
   return fields as Fields<Specs>
 }
 
-/** Declares an option whose range, default and description stand with a machine in `core/`. */
+/** Declares an option with the range, default and description of a machine in `core/`. */
 export function ofMachine(range: OptionRange): {
   readonly form: Form<number>
   readonly default: string

@@ -5,7 +5,7 @@
 
 let abandoned = 0
 
-/** The promise must not reject. */
+/** Counts the work as abandoned until it ends. The promise must not reject. */
 export function handleAbandoned(work: Promise<unknown>): void {
   abandoned++
   void work.finally(() => {

@@ -21,7 +21,7 @@ export function openToOthers(
   return platform === 'win32' ? 0 : mode & bits
 }
 
-/** Prefix of named pipes, which stand for Unix sockets on Windows. They are no files. */
+/** Prefix of named pipes, which replace Unix sockets on Windows. They are not files. */
 const pipePrefix = '\\\\.\\pipe\\'
 
 export function pipePath(name: string): string {

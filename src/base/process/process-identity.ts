@@ -42,7 +42,7 @@ function readBoot(): string {
   return readKernelFile('/proc/sys/kernel/random/boot_id')?.slice(0, 8) ?? '00000000'
 }
 
-/** Null without such a process, or without /proc. */
+/** Reads a file of /proc; null without such a process, or without /proc. */
 function readKernelFile(path: string): string | null {
   try {
     return readFileSync(path, 'utf8')

@@ -17,15 +17,14 @@ export interface ServiceManager {
 type Run = (command: string, args: readonly string[]) => Promise<void>
 
 /**
- * `env`: the variables of the process; without NOTIFY_SOCKET nothing is sent. A failure is logged
- * and ignored.
+ * Creates the notifier. It sends nothing unless `env` has NOTIFY_SOCKET, and only logs failures.
  */
 export function serviceManager(
   env: Readonly<Record<string, string | undefined>>,
   log: Log,
   run: Run = execute,
 ): ServiceManager {
-  const tell = async (...states: string[]): Promise<void> => {
+  const notify = async (...states: string[]): Promise<void> => {
     if ((env['NOTIFY_SOCKET'] ?? '') === '') return
     try {
       await run('systemd-notify', [`--pid=${process.pid}`, ...states])
@@ -41,8 +40,8 @@ export function serviceManager(
     }
   }
   return {
-    ready: (status) => tell('READY=1', `STATUS=${status}`),
-    stopping: () => tell('STOPPING=1', 'STATUS=leaving the mesh'),
+    ready: (status) => notify('READY=1', `STATUS=${status}`),
+    stopping: () => notify('STOPPING=1', 'STATUS=leaving the mesh'),
   }
 }
 

@@ -2,8 +2,8 @@
  * Reads protobuf messages from one buffer. One reader serves all messages; the generated decoders
  * create a reader, an options object and a view for each message and string.
  *
- * It does not throw on cut or overstated lengths. It breaks: from then on no message has anything
- * left, and the caller checks `isBroken` once, at the end.
+ * It does not throw on cut or overstated lengths. Instead it sets `isBroken` and reports no more
+ * fields, so the caller checks `isBroken` once, at the end.
  */
 import { Buffer } from 'node:buffer'
 import { RepeatedTexts } from './repeated-texts.ts'
@@ -142,8 +142,8 @@ export class ProtobufReader {
   }
 
   /**
-   * Counts the depth, because a frame could nest groups deeper than the call stack. Like the
-   * generated decoders, it accepts any end tag.
+   * Skips a group without recursion, because a frame could nest groups deeper than the call stack.
+   * Like the generated decoders, it accepts any end tag.
    */
   #skipGroup(): void {
     for (let depth = 1; depth > 0 && !this.#isBroken;) {
@@ -155,7 +155,7 @@ export class ProtobufReader {
     }
   }
 
-  /** Breaks the reader; also for callers that find an invalid value. */
+  /** Marks the reader as broken. Callers also use it when they find an invalid value. */
   refuse(): void {
     this.#isBroken = true
     this.#at = 0

@@ -1,12 +1,12 @@
 /**
- * Reads texts, and keeps the last short ones. Messages repeat names, statements and keys, and
+ * Reads texts, and caches the last short ones. Messages repeat names, statements and keys, and
  * comparing bytes with a string that exists is several times faster than making a new one.
  */
 import type { Buffer } from 'node:buffer'
 
 const slotCount = 256
 /** Longer texts repeat less, and comparing them costs more. */
-const keptBytesMax = 48
+const cachedBytesMax = 48
 
 export class RepeatedTexts {
   readonly #slots: string[] = new Array<string>(slotCount).fill('')
@@ -15,7 +15,7 @@ export class RepeatedTexts {
   read(buffer: Buffer, start: number, end: number): string {
     const length = end - start
     if (length === 0) return ''
-    if (length > keptBytesMax) return buffer.toString(undefined, start, end)
+    if (length > cachedBytesMax) return buffer.toString(undefined, start, end)
     const slot = (31 * length + 7 * (buffer[start] ?? 0) + (buffer[end - 1] ?? 0)) % slotCount
     const known = this.#slots[slot] ?? ''
     if (known.length === length && isSame(known, buffer, start)) return known

@@ -6,9 +6,9 @@
 import { Buffer } from 'node:buffer'
 
 const poolBytes = 64 << 10
-/** Larger messages are copied: a view would keep much more memory than it needs. */
+/** Largest message that is returned as a view of the pool. Larger ones are copied. */
 const pooledBytesMax = 4 << 10
-const keptBytesMax = 256 << 10
+const retainedBytesMax = 256 << 10
 const varintBytesMax = 5
 /** Maximum bytes for tag and length of a field with a number below 16. */
 const headBytesMax = 1 + varintBytesMax
@@ -55,7 +55,7 @@ export class ProtobufWriter {
 
   reset(): void {
     this.#at = this.#start
-    if (this.#buffer.length <= keptBytesMax) return
+    if (this.#buffer.length <= retainedBytesMax) return
     // A large statement must not keep its memory.
     this.#buffer = Buffer.allocUnsafeSlow(poolBytes)
     this.#start = this.#at = 0

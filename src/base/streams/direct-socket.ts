@@ -1,10 +1,10 @@
 /**
- * Sockets that read into one buffer for all connections. Node.js otherwise makes 64 KiB for each
- * read, which costs a proxy of small messages a fifth of its processor time.
+ * Sockets that read into one buffer for all connections. Node.js otherwise allocates 64 KiB for
+ * each read, which costs a proxy of small messages a fifth of its processor time.
  */
 import { Socket, type SocketConstructorOpts } from 'node:net'
 
-/** Node.js reads as much at once by itself. */
+/** The shared buffer, of the size that Node.js itself reads at once. */
 const readBuffer = Buffer.allocUnsafeSlow(64 << 10)
 
 /** Creates a socket to connect with, which behaves like any other. */
@@ -12,8 +12,8 @@ export function directSocket(): Socket {
   return open({})
 }
 
-/** Options with which a socket takes over the connection of another one. */
-interface Held {
+/** The undocumented field of a socket that holds its native connection. */
+interface WithHandle {
   _handle?: object | null
 }
 
@@ -22,12 +22,12 @@ interface Held {
  * Call it before anything else has used the socket.
  */
 export function readDirectly(accepted: Socket): Socket {
-  const held = accepted as unknown as Held
-  const handle = held._handle
+  const former = accepted as unknown as WithHandle
+  const handle = former._handle
   // Without the handle, which Node.js does not document, the connection works as it is.
   if (handle === undefined || handle === null) return accepted
   const socket = open({ handle } as SocketConstructorOpts)
-  held._handle = null
+  former._handle = null
   // The server counts the connections that it has accepted.
   socket.once('close', () => accepted.destroy())
   return socket
@@ -40,7 +40,7 @@ function open(options: SocketConstructorOpts): Socket {
       buffer: readBuffer,
       callback: (bytes: number) => {
         const chunk = Buffer.from(readBuffer.subarray(0, bytes))
-        // The stream's own way does the same, and more slowly.
+        // Emit directly while the socket flows: `push` does the same, but more slowly.
         if (socket.readableFlowing !== true || socket.readableLength > 0) return socket.push(chunk)
         socket.emit('data', chunk)
         return true

@@ -4,7 +4,7 @@ import type { ByteStream } from './streams.ts'
 
 /** 1 MiB of data, and 64 KiB for the fields around it. */
 export const FRAME_BYTES_MAX = (1 << 20) + (64 << 10)
-/** A server takes longer frames from its clients: statements may bring their data along. */
+/** Maximum size of a client's frame. It is larger, because statements may carry their data. */
 export const REQUEST_FRAME_BYTES_MAX = 32 << 20
 const lengthBytes = 4
 /**
@@ -118,7 +118,9 @@ export class FrameWriter {
    * connections then share a send.
    */
   isPatient = false
-  /** Queued bytes above which `push` sends at once. By default only the owner and the round do. */
+  /**
+   * Queued bytes at which `push` sends at once. By default it waits for `flush` or the round's end.
+   */
   sendBytes = Infinity
   #frames: Uint8Array[] = []
   #queuedBytes = 0
@@ -145,7 +147,7 @@ export class FrameWriter {
     return this.#queuedBytes
   }
 
-  /** The transport is full. */
+  /** True while the transport is full. */
   get isBlocked(): boolean {
     return this.#blocked
   }
@@ -165,7 +167,7 @@ export class FrameWriter {
     return frameNumber
   }
 
-  /** If a frame was not handed to the transport, the receiver cannot have seen it. */
+  /** Returns whether the transport has the frame. If not, the receiver cannot have seen it. */
   isSent(frameNumber: number): boolean {
     return frameNumber <= this.#sentFrames
   }

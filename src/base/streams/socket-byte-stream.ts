@@ -56,7 +56,7 @@ export class SocketByteStream implements ByteStream {
     return hasRoom
   }
 
-  /** Has what follows in this turn of the event loop go out in one piece: each call costs 15 µs. */
+  /** Corks the socket until the end of this turn of the event loop: each write costs 15 µs. */
   #gather(): void {
     if (this.#socket.writableCorked > 0) return
     this.#socket.cork()

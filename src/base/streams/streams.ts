@@ -43,7 +43,7 @@ export interface ByteStream {
 }
 
 export interface StreamLimits {
-  /** Streams of the protocol that one peer may have open here. */
+  /** Maximum streams of the protocol that one peer may have open here. */
   readonly inboundStreamsMax: number
   /** Allows direct streams, with a limit of the same size. Default false. */
   readonly isDirect?: boolean

@@ -342,7 +342,7 @@ export class MeshGroup {
       if (leaderPeerId !== this.leader) this.#handleLeader({ peerId: leaderPeerId, term })
       this.belonging.setVoters(voterPeerIds)
     }
-    if (claimsChanged) listeners.tell((one) => one.handleClaimsChanged?.())
+    if (claimsChanged) listeners.notify((one) => one.handleClaimsChanged?.())
     if (valuesVersion > this.#valuesVersion) this.#handleValues(valuesVersion)
   }
 
@@ -355,7 +355,7 @@ export class MeshGroup {
       this.#announcements.announce()
       this.#manager.start()
     } else this.#manager.stop()
-    this.#deps.listeners.tell((one) => one.handleLeaderChanged?.(this.leader))
+    this.#deps.listeners.notify((one) => one.handleLeaderChanged?.(this.leader))
   }
 
   #handleChange(change: StateChange): void {
@@ -363,13 +363,13 @@ export class MeshGroup {
     if (change.kind === 'claim-waits') return
     const { peerId } = change.claim.holder
     if (peerId === this.#deps.selfPeerId)
-      this.#deps.listeners.tell((one) => one.handleClaimsChanged?.())
+      this.#deps.listeners.notify((one) => one.handleClaimsChanged?.())
     else this.#announcements.notifyOfClaims(peerId)
   }
 
   #handleValues(version: number): void {
     this.#valuesVersion = version
-    this.#deps.listeners.tell((one) => one.handleValuesChanged?.())
+    this.#deps.listeners.notify((one) => one.handleValuesChanged?.())
     this.#announcements.announce()
   }
 

@@ -101,11 +101,11 @@ export async function openLoad(deps: LoadDeps): Promise<LoadPlane> {
       isAlone: () => members.members().every(({ state }) => state === 'left'),
       onDigest: (digest) => {
         members.setLoad(digest)
-        listeners.tell((listener) => listener.handleJudged?.())
+        listeners.notify((listener) => listener.handleJudged?.())
       },
       onReading: (reading) => {
         members.setLoopDelay(reading.eventLoopDelayMs)
-        listeners.tell((listener) => listener.handleReading?.(reading))
+        listeners.notify((listener) => listener.handleReading?.(reading))
         onReading(reading)
       },
     })
@@ -162,7 +162,7 @@ function followPeers(
     if (!decoded.ok || decoded.value.peerId !== from) return 'reject'
     if ((members.stateOf(from) ?? 'left') === 'left') return 'ignore'
     const isLatest = peers.handleSnapshot(clock.nowMs(), decoded.value, epochOf(from))
-    listeners.tell((listener) => listener.handleReport?.(decoded.value, isLatest))
+    listeners.notify((listener) => listener.handleReport?.(decoded.value, isLatest))
     return relayVerdict(members, from, decoded.value.recipients)
   })
   membership.listeners.add({

@@ -242,7 +242,7 @@ export class MembershipDriver {
           this.#announce(withoutDeniedUpdates(effect.updates, this.#deps.isAllowed))
           break
         case 'rtt':
-          listeners.tell((listener) =>
+          listeners.notify((listener) =>
             listener.handleRtt?.(effect.peerId, effect.rttMs, effect.coordinate),
           )
           break
@@ -253,18 +253,18 @@ export class MembershipDriver {
           void this.#connect(effect)
           break
         case 'lost':
-          listeners.tell((listener) => listener.handleLost?.(effect.peerId))
+          listeners.notify((listener) => listener.handleLost?.(effect.peerId))
           break
         case 'load':
-          listeners.tell((listener) => listener.handleLoad?.(effect.peerId, effect.load))
+          listeners.notify((listener) => listener.handleLoad?.(effect.peerId, effect.load))
           break
         case 'sync':
           void this.sync(effect.peerId)
           break
         case 'forgotten':
           datagrams.removePeer(effect.peerId)
-          listeners.tell((listener) => listener.handleGone?.(effect.peerId))
-          listeners.tell((listener) => listener.handleForgotten?.(effect.peerId))
+          listeners.notify((listener) => listener.handleGone?.(effect.peerId))
+          listeners.notify((listener) => listener.handleForgotten?.(effect.peerId))
           break
         case 'twin':
           this.#warnOfTwin(effect.record)
@@ -325,9 +325,9 @@ export class MembershipDriver {
     // A failed member keeps its keys here: without them its refutation could not be read.
     else if (peerId !== this.#membership.self.record.peerId)
       datagrams.setPeer({ peerId, host, port, publicKey: datagramPublicKey, epoch })
-    listeners.tell((listener) => listener.handleEvent?.(event))
+    listeners.notify((listener) => listener.handleEvent?.(event))
     if (type === 'member-failed') {
-      listeners.tell((listener) => listener.handleUnreachable?.(peerId))
+      listeners.notify((listener) => listener.handleUnreachable?.(peerId))
       // A host that vanished without a FIN would keep its connection open for minutes, and new
       // queries would be sent into it.
       mesh.hangUp(peerId).catch((error: unknown) => {
@@ -335,7 +335,7 @@ export class MembershipDriver {
       })
     }
     if (type === 'member-failed' || type === 'member-left')
-      listeners.tell((listener) => listener.handleGone?.(peerId))
+      listeners.notify((listener) => listener.handleGone?.(peerId))
   }
 
   #updateMesh(): void {

@@ -189,7 +189,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
         await seeds.join()
         driver.becomeAlive()
         await joining.discovery?.start()
-        listeners.tell((listener) => listener.handleJoined?.())
+        listeners.notify((listener) => listener.handleJoined?.())
         watches.start()
       },
       leave: () => {
@@ -346,7 +346,7 @@ function createPartitions(
       driver.handlePartition(isSpreading)
     },
     onRefusing: (isRefusing) => {
-      listeners.tell((listener) => listener.handleRefusing?.(isRefusing))
+      listeners.notify((listener) => listener.handleRefusing?.(isRefusing))
     },
   })
 }

@@ -4,7 +4,7 @@
  */
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import { ConfigFile } from '../config/config-file.ts'
-import { noteRunningNode } from '../../base/local/running-nodes.ts'
+import { registerRunningNode } from '../../base/local/running-nodes.ts'
 import {
   removeRuntimeFile,
   type RuntimeFile,
@@ -130,7 +130,7 @@ export async function openControl(deps: ControlDeps): Promise<Control> {
     await writeRuntime()
     await removeRestartNote(dataDir)
     closers.add('runtime file', () => removeRuntimeFile(dataDir))
-    closers.add('note for commands', await noteRunningNode(dataDir, { clock, log }))
+    closers.add('note for commands', await registerRunningNode(dataDir, { clock, log }))
     return {
       formerPorts: { http: former?.httpPort ?? null, postgres: former?.postgresPort ?? null },
       registry: local.registry,

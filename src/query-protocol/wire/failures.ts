@@ -1,8 +1,7 @@
 /** Errors on the wire. */
-import { type ErrorCode, isErrorCode, MeshError } from '../../base/errors.ts'
+import { type ErrorCode, isErrorCode, MeshError, decodeDetails } from '../../base/errors.ts'
 import type { Failure } from './generated/query.ts'
 import { encodeFrame } from './messages.ts'
-import { decodeDetails } from '../../base/error-details.ts'
 
 const charactersMax = 16_384
 

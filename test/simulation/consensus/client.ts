@@ -95,6 +95,6 @@ export class SimulatedClient {
   }
 
   handleClaimsChanged(): void {
-    this.run.arrive(() => this.#listeners.tell((one) => one.handleClaimsChanged?.()))
+    this.run.arrive(() => this.#listeners.notify((one) => one.handleClaimsChanged?.()))
   }
 }

@@ -28,7 +28,7 @@ it('never fires before its time, so that nobody has to wait again', () => {
   expect(firedMs).toEqual([1, 2, 11, 12])
 })
 
-it('tells by how much its timers were late, until it is no longer watched', () => {
+it('reports by how much its timers were late, until it is no longer watched', () => {
   const delays = watchTimerDelays()
   const beLate = (byMs: number): void => {
     systemClock.setTimer(10, () => undefined)

@@ -175,7 +175,7 @@ export class FakeProcess {
       chooseDataDir: (cwd, name) => Promise.resolve(resolve(cwd, name ?? '.reedbase')),
       untilRestarted: () => Promise.reject(new Error('no node restarts in this test')),
       isReturning: () => Promise.resolve(this.#options.isReturning === true),
-      isStillNoted: () => Promise.resolve(this.#options.wasKilled === true),
+      hasRuntimeFile: () => Promise.resolve(this.#options.wasKilled === true),
       untilGone: async (_target, signal) => {
         while (this.#options.isGone?.() === false) {
           signal.throwIfAborted()

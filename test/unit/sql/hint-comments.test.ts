@@ -126,7 +126,7 @@ describe('the hints of a query', () => {
     expect(withoutLabels(request, NO_HINTS)).toBe(request)
   })
 
-  it('are refused when a comment is wrong, or in a place where nobody would look for it', () => {
+  it('are refused when a comment is wrong, or misplaced', () => {
     expect(() => readHints('/*+ rdb: lcal-only */ SELECT 1', {})).toThrow('"lcal-only" is no hint')
     expect(() => readHints('SELECT 1 /*+ rdb: local-only */', {})).toThrow(
       expect.objectContaining({

@@ -9,7 +9,7 @@ export interface OptionRange {
   readonly min: number
   readonly max: number
   readonly default: number
-  /** What the option is, then when to change it. docs/OPTIONS.md shows it. */
+  /** Says what the option is, then when to change it. docs/OPTIONS.md shows it. */
   readonly description: string
 }
 
@@ -24,9 +24,9 @@ function inUnit(unit: OptionRange['unit']): Range {
 }
 
 export const HOUR_MS = 3_600_000
-/** In milliseconds. */
+/** Declares a duration in milliseconds. */
 export const duration = inUnit('ms')
-/** A whole number. */
+/** Declares a whole number. */
 export const count = inUnit('count')
 export const bytes = inUnit('bytes')
 export const percentage = inUnit('percent')

@@ -55,7 +55,7 @@ export async function openAccess(deps: AccessDeps, closers: Closers): Promise<Ac
     nameOf,
     members: others,
     onDenied: (peerId) => {
-      listeners.tell((listener) => listener.handleUnreachable?.(peerId))
+      listeners.notify((listener) => listener.handleUnreachable?.(peerId))
     },
   })
   const keyring = new KeyringService({

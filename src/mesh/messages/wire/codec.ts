@@ -14,11 +14,10 @@ import {
   type Outgoing,
   type Question,
 } from '../core/types.ts'
-import { isErrorCode } from '../../../base/errors.ts'
+import { isErrorCode, decodeDetails } from '../../../base/errors.ts'
 import { Failure, Frame, Id, type Confirmation as WireConfirmation } from './generated/messages.ts'
 import { ProtobufReader } from '../../../base/protobuf/reader.ts'
 import { ProtobufWriter } from '../../../base/protobuf/writer.ts'
-import { decodeDetails } from '../../../base/error-details.ts'
 
 export const MESSAGES_PROTOCOL = '/reedbase/messages/1.0'
 /**

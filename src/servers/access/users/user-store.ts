@@ -76,7 +76,7 @@ export class UserStore {
     for (const [name, { access }] of users) {
       const old = before.get(name)?.access ?? null
       if (old !== null && !isSameRights(old, access))
-        this.listeners.tell((listener) => {
+        this.listeners.notify((listener) => {
           listener.handleRightsChanged(name)
         })
     }

@@ -22,7 +22,7 @@ const claims = async (path: string): Promise<string[]> =>
   (await readdir(path)).filter((name) => name.startsWith('lock.'))
 
 describe('isDataFolderLocked', () => {
-  it('tells whether a running process holds the folder', async () => {
+  it('reports whether a running process holds the folder', async () => {
     expect(await isDataFolderLocked(join(base, 'nowhere'))).toBe(false)
     expect(await isDataFolderLocked(base)).toBe(false)
     const folder = await openDataFolder(base)

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { type DataFolder, openDataFolder } from '../../../../src/base/files/data-folder.ts'
-import { noteRunningNode, runningNodes } from '../../../../src/base/local/running-nodes.ts'
+import { registerRunningNode, runningNodes } from '../../../../src/base/local/running-nodes.ts'
 import { openUserFolder, writeRuntimeFile } from '../../../../src/base/local/runtime-file.ts'
 import { chooseDataDir } from '../../../../src/base/local/choose-node.ts'
 import { findLocalNode } from '../../../../src/base/local/find-node.ts'
@@ -40,7 +40,7 @@ async function startNode(name: string, folder = name) {
     socketPath: join(data.path, 'node.sock'),
   })
   const clock = new VirtualClock()
-  const forget = await noteRunningNode(data.path, { clock, log: silentLog })
+  const forget = await registerRunningNode(data.path, { clock, log: silentLog })
   return { dataDir: data.path, clock, forget, crash: () => data.release() }
 }
 

@@ -6,7 +6,7 @@ import {
 import { createRecordingLog } from '../../../support/log.ts'
 
 describe('serviceManager', () => {
-  it('is told when the node is ready and when it stops', async () => {
+  it('is notified when the node is ready and when it stops', async () => {
     const runs: unknown[] = []
     const manager = serviceManager(
       { NOTIFY_SOCKET: '/run/systemd/notify' },
@@ -23,13 +23,13 @@ describe('serviceManager', () => {
     ])
   })
 
-  it('is none where nobody waits to be told', async () => {
+  it('is not notified without NOTIFY_SOCKET', async () => {
     await serviceManager({}, createRecordingLog(), () =>
       Promise.reject(new Error('never run')),
     ).ready('listens')
   })
 
-  it('that cannot be told is a warning with what to do, and no more', async () => {
+  it('causes only a warning with a next step when it cannot be notified', async () => {
     const log = createRecordingLog()
     await serviceManager({ NOTIFY_SOCKET: '@x' }, log, () =>
       Promise.reject(new Error('ENOENT')),

@@ -105,7 +105,7 @@ describe('FrameWriter', () => {
     expect([writer.queuedBytes, writer.isSent(held), unblocked]).toEqual([0, true, 1])
   })
 
-  it('tells when the transport has every frame, or the stream has closed', async () => {
+  it('reports when the transport has every frame, or the stream has closed', async () => {
     const { a, b } = memoryStreamPair({ windowBytes: 1000 })
     const writer = new FrameWriter(a)
     await writer.flushed()

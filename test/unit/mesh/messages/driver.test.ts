@@ -43,7 +43,7 @@ describe('messages between two nodes', () => {
     expect(seen).toEqual([{ from: { peerId: 'a', name: 'A' }, priority: 'high', type: 'job' }])
   })
 
-  it('tell the sender that the handler failed, or that there is none', async () => {
+  it('report to the sender that the handler failed, or that there is none', async () => {
     const { clock, a, b } = await pair()
     await clock.pass(HANDLER_GRACE_MS)
     b.handle('job', () => Promise.reject(Object.assign(new Error('boom'), { code: 'ENOSPC' })))
@@ -60,7 +60,7 @@ describe('messages between two nodes', () => {
     })
   })
 
-  it('tell the sender each failure, however long their texts are together', async () => {
+  it('report to the sender each failure, however long their texts are together', async () => {
     const { a, b } = await pair()
     b.handle('job', ({ body }) => {
       if (typeof body === 'number' && body % 10 > 0) throw new Error(`${body} ${'é'.repeat(5_000)}`)
@@ -78,7 +78,7 @@ describe('messages between two nodes', () => {
     )
   })
 
-  it('tell the sender of a request that its reply was dropped', async () => {
+  it('report to the sender of a request that its reply was dropped', async () => {
     const { a, b } = await pair()
     const large = new Uint8Array(1 << 20)
     b.handle('large', () => large)

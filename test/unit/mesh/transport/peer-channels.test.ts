@@ -66,7 +66,7 @@ describe('channels to peers', () => {
     expect(channels.counters).toMatchObject({ opened: 1, broken: 7, dropped: 14 })
   })
 
-  it('tell both sides of a broken stream, and open another one', async () => {
+  it('notify both sides of a broken stream, and open another one', async () => {
     const network = new MemoryNetwork()
     const a = await channelsOf(network, 'a')
     const b = await channelsOf(network, 'b')

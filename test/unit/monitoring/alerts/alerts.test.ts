@@ -63,7 +63,7 @@ describe('Alerts', () => {
     const { inspection, figures, listeners, clock } = inspected()
     const alerts = new Alerts({ inspection, ...plain })
     const publish = (type: 'member-joined' | 'member-failed'): void => {
-      listeners.tell((listener) => listener.handleEvent?.({ type } as never))
+      listeners.notify((listener) => listener.handleEvent?.({ type } as never))
       clock.advance(1_000)
     }
     const primary = (name: string, state = 'alive') => ({
@@ -98,7 +98,7 @@ describe('Alerts', () => {
     const { inspection, figures, listeners } = inspected()
     const alerts = new Alerts({ inspection, ...plain })
     figures.hasQuorum = false
-    listeners.tell((listener) =>
+    listeners.notify((listener) =>
       listener.handleEvent?.({
         type: 'quorum-lost',
         atWallMs: 0,
@@ -120,7 +120,7 @@ describe('Alerts', () => {
       },
     ])
     figures.hasQuorum = true
-    listeners.tell((listener) =>
+    listeners.notify((listener) =>
       listener.handleEvent?.({
         type: 'quorum-regained',
         atWallMs: 0,
@@ -197,7 +197,7 @@ describe('Alerts', () => {
         databases: [{ name: 'users', role: 'replica' }],
       },
     ]
-    listeners.tell((listener) => listener.handleEvent?.({ type: 'member-failed' } as never))
+    listeners.notify((listener) => listener.handleEvent?.({ type: 'member-failed' } as never))
     clock.advance(9_000)
     expect(alerts.list().map(({ state }) => state)).toEqual(['pending', 'pending'])
     clock.advance(1_000)
@@ -206,7 +206,7 @@ describe('Alerts', () => {
       { rule: 'noReadyCopy', subject: 'users', node: 'far', state: 'firing' },
     ])
     figures.peers = []
-    listeners.tell((listener) => listener.handleEvent?.({ type: 'member-recovered' } as never))
+    listeners.notify((listener) => listener.handleEvent?.({ type: 'member-recovered' } as never))
     clock.advance(100)
     expect(alerts.list()).toMatchObject([
       { state: 'resolved', summary: 'far is back, or was removed.' },

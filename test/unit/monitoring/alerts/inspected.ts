@@ -96,7 +96,7 @@ export function inspected(settings: object = {}) {
     observe: (listener: NodeListener) => listeners.add(listener),
   } as unknown as NodeInspection
   const reading = (cpuPercent: number, memoryPercent = 10): void => {
-    listeners.tell((listener) =>
+    listeners.notify((listener) =>
       listener.handleReading?.({ cpuPercent, memoryPercent } as LoadReading),
     )
   }
@@ -108,7 +108,7 @@ export function inspected(settings: object = {}) {
       decisionUs: 50,
       ...record,
     } as QueryRecord
-    listeners.tell((listener) => listener.handleQuery?.(ended))
+    listeners.notify((listener) => listener.handleQuery?.(ended))
   }
   return { clock, log, listeners, figures, inspection, reading, query }
 }

@@ -62,16 +62,18 @@ describe('AlertSignals', () => {
 
   it('counts measurements that were lost', () => {
     const { listeners, read } = signals()
-    for (let i = 0; i < 15; i++) listeners.tell((listener) => listener.handleRtt?.('a', 1, 'ping'))
-    for (let i = 0; i < 5; i++) listeners.tell((listener) => listener.handleLost?.('b', 'ping'))
+    for (let i = 0; i < 15; i++)
+      listeners.notify((listener) => listener.handleRtt?.('a', 1, 'ping'))
+    for (let i = 0; i < 5; i++) listeners.notify((listener) => listener.handleLost?.('b', 'ping'))
     expect(read()).toMatchObject({ measurementErrors: 25 })
   })
 
   it('names the peer that most lost measurements concern, and expects none of a failed one', () => {
     const { listeners, read, figures } = signals()
     figures.peers = [{ name: 'b', p99Ms: null }]
-    for (let i = 0; i < 15; i++) listeners.tell((listener) => listener.handleRtt?.('a', 1, 'ping'))
-    for (let i = 0; i < 15; i++) listeners.tell((listener) => listener.handleLost?.('b', 'ping'))
+    for (let i = 0; i < 15; i++)
+      listeners.notify((listener) => listener.handleRtt?.('a', 1, 'ping'))
+    for (let i = 0; i < 15; i++) listeners.notify((listener) => listener.handleLost?.('b', 'ping'))
     expect(read()).toMatchObject({ measurementErrors: [50, 'most of them to b'] })
     figures.peers = [{ name: 'b', p99Ms: null, state: 'failed' }]
     expect(read()).toMatchObject({ measurementErrors: null })

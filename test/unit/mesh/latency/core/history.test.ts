@@ -6,7 +6,7 @@ const minuteMs = 60_000
 const hourMs = 3_600_000
 
 describe('a day of latency', () => {
-  it('tells count, mean, and the extremes with their times', () => {
+  it('reports count, mean, and the extremes with their times', () => {
     const history = new LatencyHistory()
     for (const [atMs, ms] of [
       [10, 4],
@@ -51,7 +51,7 @@ describe('a day of latency', () => {
     expect(history.span(20 * minuteMs, 'a', 'round-trip', 6 * minuteMs)).toBeNull()
   })
 
-  it('tells the parts of a span in which something was measured', () => {
+  it('reports the parts of a span in which something was measured', () => {
     const history = new LatencyHistory()
     for (const [atMs, ms] of [
       [10, 4],
@@ -174,7 +174,7 @@ describe('a day of latency', () => {
   describe('restored', () => {
     const minute = { atMs: -90_000, samples: 3, meanMs: 4, minMs: 2, maxMs: 9 }
 
-    it('is told with what is measured, also of times before the first', () => {
+    it('is reported with new measurements, also for times before the first', () => {
       const history = new LatencyHistory()
       history.handleSample(1_000, 'a', 'round-trip', 1)
       expect(history.restore(2_000, 'a', 'round-trip', minute)).toBe(true)

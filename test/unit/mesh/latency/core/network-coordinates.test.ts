@@ -67,7 +67,7 @@ describe('a push', () => {
     ).toMatchObject({ heightMs: HEIGHT_MIN_MS })
   })
 
-  it('from the same place goes somewhere, and keeps the height', () => {
+  it('from the same position moves in a random direction, and keeps the height', () => {
     const pushed = push(at(6, { heightMs: 1 }), { from: at(6), forceMs: 4, random })
     expect(
       Math.hypot(...pushed.vectorMs.map((componentMs, i) => componentMs - (i === 0 ? 6 : 0))),

@@ -46,7 +46,7 @@ describe('traffic of the last seconds', () => {
     expect(meter.summary(0, 'a')?.roundTrips.samples).toBe(3)
   })
 
-  it('tells packet loss over 15 s, of datagrams only, and loss over 10 s of both', () => {
+  it('reports packet loss over 15 s, of datagrams only, and loss over 10 s of both', () => {
     const meter = create()
     meter.handleRtt(0, 'a', 1, 'datagram')
     for (const atMs of [1_000, 2_000, 3_000]) meter.handleLost(atMs, 'a', 'datagram')

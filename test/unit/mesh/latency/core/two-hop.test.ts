@@ -284,7 +284,7 @@ describe('a route', () => {
   const changes = (effects: readonly TwoHopEffect[]): unknown[] =>
     effects.map((effect) => (effect.kind === 'route' ? (effect.route?.via ?? null) : effect.kind))
 
-  it('is told when the way changes, not when its figures do', () => {
+  it('is reported when its relay changes, not when its figures do', () => {
     const routes = create()
     tellBoth(routes, 0, ['relay', 'target', 50])
     expect(changes(routes.handlePaths(0, paths(100)))).toEqual(['relay'])
@@ -363,7 +363,7 @@ describe('a route', () => {
     expect(changes(gone.removePeer(5_000, 'target'))).toEqual([null])
   })
 
-  it('is found at once when the direct path breaks, and dropped at the next look after it is restored', () => {
+  it('is found at once when the direct path breaks, and dropped at the next recomputation after it is restored', () => {
     const routes = triangle(50, 200)
     expect(routes.routeTo('target')).toBeNull()
     expect(routes.handlePathDown(1_000, 'target')).toEqual([])
@@ -399,7 +399,7 @@ describe('a route', () => {
     expect(changes(routes.handlePaths(65_001, all))).toEqual(['relay'])
   })
 
-  it('ends when its relay tells nothing any more', () => {
+  it('ends when its relay stops reporting', () => {
     const routes = triangle(100, 20)
     expect(routes.handlePaths(90_000, paths(100))).toEqual([])
     expect(changes(routes.handlePaths(90_001, paths(100)))).toEqual([null])
@@ -407,7 +407,7 @@ describe('a route', () => {
   })
 })
 
-describe('looks', () => {
+describe('recomputations', () => {
   it('come each minute, and are one for a burst of failures', () => {
     const routes = create()
     const looks: number[] = []
@@ -458,7 +458,7 @@ describe('looks', () => {
   })
 })
 
-describe('what is kept', () => {
+describe('the stored state', () => {
   it('is bounded in vectors and in their length', () => {
     const routes = create({ vectorsMax: 2 })
     for (const peerId of ['a', 'b', 'c']) routes.handleVector(0, peerId, [leg('target', 1)])
@@ -482,7 +482,7 @@ describe('what is kept', () => {
   })
 })
 
-describe('the vector that a node tells', () => {
+describe('the vector that a node reports', () => {
   it('has its nearest paths that work', () => {
     expect(
       vectorOf(

@@ -18,8 +18,8 @@ class Bench {
   readonly monitor: LoadMonitor
   nowMs = 0
 
-  constructor(init: Partial<LoadMonitorSettings> = {}) {
-    this.monitor = new LoadMonitor({ peerId: 'self', ...init })
+  constructor(settings: Partial<LoadMonitorSettings> = {}) {
+    this.monitor = new LoadMonitor({ peerId: 'self', ...settings })
   }
 
   read(cpuPercent: number, memoryPercent = 20): LoadEffect[] {
@@ -381,7 +381,7 @@ describe('service times', () => {
     expect(monitor.digest().serviceMs).toBeNull()
   })
 
-  it('are told at once when they become known or change by more than twice, at most every 5 s', () => {
+  it('are published at once when they become known or change by more than twice, at most every 5 s', () => {
     const { monitor } = new Bench()
     monitor.setReadyDatabases(['flights'])
     expect(told(monitor, 0, {})).toBe(false)

@@ -76,7 +76,7 @@ describe('peer loads', () => {
     expect(serviceMsOf(loads.get('a') as PeerLoad, 'flights')).toBe(100)
   })
 
-  it('tells by the soonest snapshot how the clocks differ', () => {
+  it('estimates the clock offset from the fastest snapshot', () => {
     const loads = new PeerLoads()
     expect(loads.clockAheadMs(0, 0, 'a')).toBeNull()
     // The clock here shows 5,010,000 at 10 s; the reporter's shows 3 s less, and the second

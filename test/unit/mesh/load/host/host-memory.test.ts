@@ -10,7 +10,7 @@ const lines = [
 ]
 
 describe('/proc/meminfo', () => {
-  it('tells what there is, and what can be had, the cache that the kernel would give up included', async () => {
+  it('reports total and available memory, including reclaimable cache', async () => {
     expect(
       await readHostMemory({ procRoot: fixtureFolder({ meminfo: lines.join('\n') }) }),
     ).toEqual({ totalBytes: 16_384 * 1_024, availableBytes: 4_096 * 1_024 })
@@ -26,7 +26,7 @@ describe('/proc/meminfo', () => {
     },
   )
 
-  it('is not needed: other systems tell, too', async () => {
+  it('is not needed: other systems report their memory too', async () => {
     const { totalBytes, availableBytes } = await readHostMemory({
       procRoot: fixtureFolder({ nothing: '' }),
     })

@@ -183,7 +183,7 @@ describe('the outbox', () => {
     expect(outbox.size).toBe(0)
   })
 
-  it('tells the peer when the caller has stopped waiting for a message', () => {
+  it('notifies the peer when the caller has stopped waiting for a message', () => {
     const outbox = new Outbox<string>()
     outbox.handleOpened('b')
     const sent = outbox.add(0, draft('sent', { kind: 'request', lifeMs: 500 }))

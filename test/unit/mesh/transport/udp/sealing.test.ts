@@ -128,7 +128,7 @@ describe('Sealing', () => {
     expect(counters.size).toBe(15)
   })
 
-  it('keeps at most the peers it was told to', () => {
+  it('keeps at most peersMax peers', () => {
     const local = createLocalKeys({ peerId: 'one', epoch: 1 })
     const sealing = new Sealing(local, { clusterKeys: [firstKey], peersMax: 2 })
     for (const peerId of ['a', 'b', 'c']) sealing.setPeer({ ...describeStart(local), peerId })

@@ -111,7 +111,7 @@ describe('redial', () => {
     expect(dials.length).toBe(2)
   })
 
-  it('starts over at once when a member tells of a new address', async () => {
+  it('starts over at once when a member announces a new address', async () => {
     const { clock, dials, redial } = setUp()
     redial.setMembers([peer('b', 1)])
     await clock.pass(200_000)
