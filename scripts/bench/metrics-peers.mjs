@@ -3,7 +3,7 @@
 //   node scripts/bench/metrics-peers.mjs <count>
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { createMesh } from '../../dist/mesh/transport/libp2p/mesh.js'
-import { systemClock } from '../../dist/base/system-clock.js'
+import { systemClock } from '../../dist/base/time/system-clock.js'
 
 const log = { debug() {}, info() {}, warn() {}, error() {}, child: () => log }
 process.once('disconnect', () => process.exit(0))

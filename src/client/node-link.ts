@@ -1,5 +1,5 @@
 /** The connection to one node: the local one over its socket, or any over libp2p. */
-import { systemClock } from '../base/system-clock.ts'
+import { systemClock } from '../base/time/system-clock.ts'
 import { MeshError, type MeshErrorInit } from '../base/errors.ts'
 import { QueryConnections } from '../query-protocol/client/connections.ts'
 import { Compression } from '../query-protocol/compression.ts'

@@ -2,7 +2,7 @@
 import { loadIdentity } from '../mesh/identity.ts'
 import { loadKeyring } from '../mesh/membership/keys/keyring-file.ts'
 import { createMesh } from '../mesh/transport/libp2p/mesh.ts'
-import { systemClock } from '../base/system-clock.ts'
+import { systemClock } from '../base/time/system-clock.ts'
 import { silentLog } from '../base/log.ts'
 
 interface Message {

@@ -7,10 +7,10 @@
  * the caller gets the original error. Nothing is retried once rows have arrived.
  */
 import { randomBytes } from 'node:crypto'
-import { systemClock } from '../base/system-clock.ts'
-import { withDeadline } from '../base/with-deadline.ts'
+import { systemClock } from '../base/time/system-clock.ts'
+import { withDeadline } from '../base/time/with-deadline.ts'
 import { MeshError, notStarted } from '../base/errors.ts'
-import type { Clock, Timer } from '../base/clock.ts'
+import type { Clock, Timer } from '../base/time/clock.ts'
 import { SilentPeers } from '../query-protocol/client/silent-peers.ts'
 import { PassedBatches } from '../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'

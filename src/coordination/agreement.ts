@@ -4,7 +4,7 @@
  */
 import { hasTimedOut } from '../base/core/time-limit.ts'
 import { MeshError } from '../base/errors.ts'
-import type { Clock } from '../base/clock.ts'
+import type { Clock } from '../base/time/clock.ts'
 import type { Log } from '../base/log.ts'
 import type {
   AgreedValue,

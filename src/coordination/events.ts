@@ -1,5 +1,5 @@
 /** Publishes changes of the leader and of the group as events of this node. */
-import type { Clock, Timer } from '../base/clock.ts'
+import type { Clock, Timer } from '../base/time/clock.ts'
 import type { CoordinationEventView } from './views.ts'
 
 /** Time without a leader before a warning: most elections are faster. */

@@ -1,5 +1,5 @@
 /** Decides which databases have their own series in the metrics. */
-import type { Clock } from '../base/clock.ts'
+import type { Clock } from '../base/time/clock.ts'
 import { OTHER } from '../base/metrics/definition.ts'
 import type { MemberView } from '../mesh/membership/views.ts'
 

@@ -1,5 +1,5 @@
 /** Shows operators what the owners of the databases know. */
-import { type Clock, wallOf } from '../base/clock.ts'
+import { type Clock, wallOf } from '../base/time/clock.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import type { LatencyPlane } from '../mesh/latency/open-latency.ts'
 import type { Assessment } from '../mesh/latency/peer-health.ts'

@@ -3,7 +3,7 @@
  * which of them takes the writes, how far each has got, and which of their tables differ. Routing,
  * placement and the views for operators all ask it.
  */
-import type { Clock } from '../base/clock.ts'
+import type { Clock } from '../base/time/clock.ts'
 import { MeshError } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import type { AskedPosition, DatabaseRole, QueryEngine } from '../engines/engine.ts'

@@ -2,7 +2,7 @@
  * The owners of all databases of the mesh. It passes each the news about its copies, and tells the
  * mesh what the local copies can do: whether each is ready, primary or replica, and how far behind.
  */
-import type { Timer } from '../base/clock.ts'
+import type { Timer } from '../base/time/clock.ts'
 import { Listeners } from '../base/listeners.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import type { LoadMonitor } from '../mesh/load/core/load-monitor.ts'

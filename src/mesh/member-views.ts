@@ -1,5 +1,5 @@
 /** The members with their state, latency and load, as operators see them. */
-import { type Clock, wallOf } from '../base/clock.ts'
+import { type Clock, wallOf } from '../base/time/clock.ts'
 import type { LatencyPlane } from './latency/open-latency.ts'
 import type { LoadPlane } from './load/open-load.ts'
 import type { LoadView } from './load/views.ts'

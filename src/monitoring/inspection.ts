@@ -1,5 +1,5 @@
 /** What the history, the alerts and the mesh tables read from a running node. */
-import type { Clock } from '../base/clock.ts'
+import type { Clock } from '../base/time/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Configured } from '../base/options/reload.ts'
 import type { LatencySource } from '../mesh/latency/core/latency-window.ts'

@@ -3,7 +3,7 @@
  * It opens first, so that every other plane can publish here.
  */
 import { Ring } from '../base/core/ring.ts'
-import type { Clock } from '../base/clock.ts'
+import type { Clock } from '../base/time/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { EventView } from './events/views.ts'
 import type { Stoppable } from '../base/closers.ts'

@@ -8,7 +8,7 @@ import { loadMemberSnapshot } from '../mesh/membership/snapshot/member-snapshot.
 import { loadPeerLists } from '../mesh/membership/access/peer-lists-file.ts'
 import { loadPrimaryMemories } from '../databases/writer/primaries-file.ts'
 import { isUrl } from '../engines/postgres/connections/connection-target.ts'
-import { systemClock } from '../base/system-clock.ts'
+import { systemClock } from '../base/time/system-clock.ts'
 import { inspectDatabasePath } from '../engines/duckdb/database-path.ts'
 import { MeshError } from '../base/errors.ts'
 import type { DatabaseOptions } from '../databases/options.ts'

@@ -1,7 +1,7 @@
 /** Opens the planes of a node in order. Each uses only those before it. */
 import { type DataFolder, openDataFolder } from '../base/files/data-folder.ts'
 import { loadOrCreateIdentity } from '../mesh/identity.ts'
-import { systemClock } from '../base/system-clock.ts'
+import { systemClock } from '../base/time/system-clock.ts'
 import { createRandom } from '../base/core/random.ts'
 import type { Log } from '../base/log.ts'
 import { Closers } from '../base/closers.ts'

@@ -12,7 +12,7 @@ import {
   mayPay,
 } from './core/compression-choice.ts'
 import { MeshError } from '../base/errors.ts'
-import type { Clock } from '../base/clock.ts'
+import type { Clock } from '../base/time/clock.ts'
 import type { EngineBatch } from './results/encoded-result.ts'
 import type { StreamRemote } from '../base/streams/streams.ts'
 import { BATCH_BYTES_MAX, WINDOW_BYTES } from './limits.ts'

@@ -1,5 +1,5 @@
 /** Virtual time, and waiting for work that needs only turns of the event loop. */
-import type { Clock, Timer } from '../../src/base/clock.ts'
+import type { Clock, Timer } from '../../src/base/time/clock.ts'
 
 export class VirtualClock implements Clock {
   #nowMs = 0

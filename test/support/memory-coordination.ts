@@ -11,8 +11,8 @@ import type {
 } from '../../src/coordination/core/requests.ts'
 import { hasTimedOut } from '../../src/base/core/time-limit.ts'
 import { MeshError } from '../../src/base/errors.ts'
-import { MachineTimer } from '../../src/base/machine-timer.ts'
-import type { Clock } from '../../src/base/clock.ts'
+import { MachineTimer } from '../../src/base/time/machine-timer.ts'
+import type { Clock } from '../../src/base/time/clock.ts'
 import type { Coordination, CoordinationListener } from '../../src/coordination/coordination.ts'
 
 const leader = { term: 1, peerId: 'memory', isSelf: true }

@@ -4,7 +4,7 @@
  */
 import type { Random } from '../../../src/base/core/random.ts'
 import { MeshError } from '../../../src/base/errors.ts'
-import type { Timer } from '../../../src/base/clock.ts'
+import type { Timer } from '../../../src/base/time/clock.ts'
 import type { Access, EngineRequest, QueryEngine } from '../../../src/engines/engine.ts'
 import type {
   EngineBatch,

@@ -3,7 +3,7 @@
  * all: after each event everything that it set in motion comes to rest before the next one is
  * taken, so that a run depends on its seed alone.
  */
-import type { Clock, Timer } from '../../../src/base/clock.ts'
+import type { Clock, Timer } from '../../../src/base/time/clock.ts'
 import { EventQueue } from '../../../test/simulation/event-queue.ts'
 
 interface Event {

@@ -1,11 +1,11 @@
 /** Serves `/reedbase/control/1.0`: one call per connection, answered by JSON lines. */
 import { MeshError } from '../errors.ts'
-import type { Clock } from '../clock.ts'
+import type { Clock } from '../time/clock.ts'
 import type { Log } from '../log.ts'
 import type { ByteStream } from '../streams/streams.ts'
 import type { Fields } from './fields.ts'
 import { CONTROL_LINE_BYTES_MAX, type ControlReply } from './wire.ts'
-import { systemClock } from '../system-clock.ts'
+import { systemClock } from '../time/system-clock.ts'
 import { LineReader } from '../streams/line-reader.ts'
 
 /**

@@ -1,8 +1,8 @@
 import { connect } from 'node:net'
 import { MeshError } from '../errors.ts'
-import type { Clock } from '../clock.ts'
+import type { Clock } from '../time/clock.ts'
 import type { ByteStream } from '../streams/streams.ts'
-import { systemClock } from '../system-clock.ts'
+import { systemClock } from '../time/system-clock.ts'
 import { readLine, UNSUPPORTED } from './local-protocol.ts'
 import { SocketByteStream } from '../streams/socket-byte-stream.ts'
 

@@ -3,7 +3,7 @@
  * multistream-select. The node answers with the same line, or with `unsupported`.
  */
 import type { Socket } from 'node:net'
-import type { Clock } from '../clock.ts'
+import type { Clock } from '../time/clock.ts'
 
 /** Maximum length of the first line of a local connection. */
 export const PROTOCOL_LINE_BYTES_MAX = 256

@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto'
 import { mkdir, readdir, readlink, symlink, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Clock, Timer } from '../clock.ts'
+import type { Clock, Timer } from '../time/clock.ts'
 import type { Log } from '../log.ts'
 import { ignoreMissing } from '../files/atomic-write.ts'
 import { isDataFolderLocked } from '../files/data-folder.ts'

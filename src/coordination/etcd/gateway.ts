@@ -6,7 +6,7 @@ import { readFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
 import { hasTimedOut } from '../../base/core/time-limit.ts'
 import { MeshError } from '../../base/errors.ts'
-import { type Clock, pause } from '../../base/clock.ts'
+import { type Clock, pause } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { EtcdView } from '../views.ts'
 import {

@@ -1,5 +1,5 @@
 /** Opens coordination through etcd, which replaces the mesh's own voters. */
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Coordination, CoordinationListener } from '../coordination.ts'
 import type { Log } from '../../base/log.ts'
 import { EtcdClaims } from './claims.ts'

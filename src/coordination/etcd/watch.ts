@@ -5,7 +5,7 @@
  * an etcd that is gone although nobody uses it: a crash ends the watch at once, but a host that
  * hangs or disappears does not.
  */
-import { type Clock, pause } from '../../base/clock.ts'
+import { type Clock, pause } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { EtcdGateway } from './gateway.ts'
 import { JsonObjects } from './json-objects.ts'

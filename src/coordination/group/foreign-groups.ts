@@ -4,7 +4,7 @@
  * merge.
  */
 import type { KnownGroup } from './group-file.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { Notice } from './announcements.ts'
 import type { Belonging } from './belonging.ts'

@@ -7,7 +7,7 @@ import type { Command, CommandReply } from '../core/commands.ts'
 import type { CoordinationAnswer, CoordinationRequest } from '../core/requests.ts'
 import { hasTimedOut } from '../../base/core/time-limit.ts'
 import { MeshError } from '../../base/errors.ts'
-import { type Clock, pause } from '../../base/clock.ts'
+import { type Clock, pause } from '../../base/time/clock.ts'
 import type {
   AgreedValue,
   Claim,

@@ -6,7 +6,7 @@
  * run answers there. Silence proves nothing: the host may be cut off.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { PeerStreams } from '../../base/streams/streams.ts'
 import type { PortProbe } from '../../mesh/transport/port-probe.ts'

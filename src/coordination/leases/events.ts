@@ -1,5 +1,5 @@
 /** Publishes the leases that this node acquires or loses as its events. */
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { CoordinationEventView } from '../views.ts'
 
 /** Maximum lease events in a minute. Programs may acquire thousands; metrics count them all. */

@@ -8,10 +8,10 @@ import {
 } from './core/limits.ts'
 import { writeDuration } from '../../base/options/core/quantity.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { ClaimState, Coordination, LeaseHolder, LeaseView } from '../coordination.ts'
 import type { Log } from '../../base/log.ts'
-import { MachineTimer } from '../../base/machine-timer.ts'
+import { MachineTimer } from '../../base/time/machine-timer.ts'
 
 /** Maximum claims of one node. */
 const CLAIMS_MAX = 10_000

@@ -6,8 +6,8 @@
  */
 import type { Consensus } from './core/consensus.ts'
 import type { ConsensusEffect, Message, Position, Refusal } from './core/types.ts'
-import type { Clock } from '../../base/clock.ts'
-import { MachineTimer } from '../../base/machine-timer.ts'
+import type { Clock } from '../../base/time/clock.ts'
+import { MachineTimer } from '../../base/time/machine-timer.ts'
 
 type SaveEffect = Extract<ConsensusEffect, { readonly kind: 'save' }>
 

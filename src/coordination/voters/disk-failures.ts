@@ -3,7 +3,7 @@
  * stops voting and reports the reason to the others. It retries its disk regularly, and votes again
  * once that works, unless the group has replaced it.
  */
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { DiskFailure } from '../wire/frames.ts'
 import { ABSENCE_MS_MAX, type ManagedMember } from './voter-manager.ts'

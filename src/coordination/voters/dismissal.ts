@@ -5,7 +5,7 @@
  * The leader sends the list of voters to every node. A voter that is missing there may still be
  * joining the group, but then it hears from the leader.
  */
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 
 /** Time for which a voter must be missing. It is longer than an election or a change of voters. */
 export const DISMISSAL_MS = 5_000

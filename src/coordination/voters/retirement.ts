@@ -3,7 +3,7 @@
  * has to change. If the group needs this node's vote, the leader first gives it to another member
  * or makes the group smaller.
  */
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { MeshGroup } from '../group/mesh-group.ts'
 
 /** Maximum time for which a stopping node waits for the group. */

@@ -4,7 +4,7 @@
  */
 import type { Configuration, Voter } from '../raft/core/types.ts'
 import { type CurrentVoter, nextVoterStep, type VoterCandidate } from './core/voter-choice.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 
 const STEP_INTERVAL_MS = 1_000

@@ -14,9 +14,9 @@ import {
 } from '../core/coordinator.ts'
 import type { CoordinationAnswer, CoordinationRequest } from '../core/requests.ts'
 import type { Random } from '../../base/core/random.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import { decodeCommand, decodeState, encodeCommand, encodeState } from '../wire/commands.ts'
-import { MachineTimer } from '../../base/machine-timer.ts'
+import { MachineTimer } from '../../base/time/machine-timer.ts'
 import { ConsensusDriver, type OutwardEffect, type VoterDisk } from '../raft/consensus-driver.ts'
 
 /**

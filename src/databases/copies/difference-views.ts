@@ -1,6 +1,6 @@
 /** Differences between copies of a database, for operators. */
 import type { TableDifference } from './core/copy-comparison.ts'
-import { type Clock, wallOf } from '../../base/clock.ts'
+import { type Clock, wallOf } from '../../base/time/clock.ts'
 import type { TableDifferenceView } from '../views.ts'
 import { listText } from '../../base/list-text.ts'
 

@@ -2,7 +2,7 @@
  * Compares the tables in the copies of one database. A running engine is asked for their digests
  * once in each interval of the load reports; an idle one is not started for it.
  */
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import type { CopyReport } from '../../mesh/load/core/types.ts'

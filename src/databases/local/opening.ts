@@ -5,7 +5,7 @@
  */
 import { abandonedWork, handleAbandoned } from '../../base/process/abandoned-work.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 

@@ -2,7 +2,7 @@
  * Asks the primary in use how far it has written its log, for the replicas behind this node.
  * Databases of one server share the answers.
  */
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { AskedPosition } from '../../engines/engine.ts'
 import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'

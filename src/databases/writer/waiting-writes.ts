@@ -1,5 +1,5 @@
 /** The writes that wait while one database has no primary, as during a failover. */
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import { MeshError } from '../../base/errors.ts'
 
 /** Waiting writes of all databases together: more than clients have under way. */

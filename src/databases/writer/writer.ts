@@ -3,7 +3,7 @@
  * themselves, it feeds the choice (core/primary-choice.ts) with their reports and passes the result
  * to the local engine. Other copies have the role that the user gave them.
  */
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { FailoverServer } from '../../engines/engine.ts'
 import type { DatabaseOffer, PrimaryInUse } from '../../mesh/membership/core/types.ts'

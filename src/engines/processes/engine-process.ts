@@ -15,7 +15,7 @@ import {
   errorOfMessage,
 } from './messages.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { QueryConnections } from '../../query-protocol/client/connections.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'

@@ -6,7 +6,7 @@
 import { socketPathBeside } from '../../base/local/runtime-file.ts'
 import type { DatabaseToOpen } from './messages.ts'
 import { notStarted } from '../../base/errors.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { Access } from '../engine.ts'
 import { type EndReason, EngineProcess, STOPPED } from './engine-process.ts'

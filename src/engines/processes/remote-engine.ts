@@ -9,7 +9,7 @@ import { LruMap } from '../../base/core/lru-map.ts'
 import type { Classified, EngineCommand, EngineCommands } from './messages.ts'
 import type { OwnStatement } from '../duckdb/memory-content.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { TableDigest, TableReport } from '../file-tables.ts'
 import type {
   Access,

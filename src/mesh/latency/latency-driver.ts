@@ -1,9 +1,9 @@
 /** Pings peers when the latency machine asks for it, and feeds it every measured round trip. */
 import type { LatencySource } from './core/latency-window.ts'
 import type { LatencyEffect, PeerLatencies } from './core/peer-latencies.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
-import { MachineTimer } from '../../base/machine-timer.ts'
+import { MachineTimer } from '../../base/time/machine-timer.ts'
 
 /** Time within which the mesh dials a new member (redial.ts). */
 const connectionWaitMs = 3_000

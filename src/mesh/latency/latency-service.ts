@@ -5,7 +5,7 @@
 import { LatencyHistory, type LatencyKind, type LatencyMinute } from './core/history.ts'
 import type { LatencySource, LatencySummary } from './core/latency-window.ts'
 import { type QueryTraffic, TrafficMeter, type TrafficSummary } from './core/traffic.ts'
-import { type Clock, wallOf } from '../../base/clock.ts'
+import { type Clock, wallOf } from '../../base/time/clock.ts'
 import type { LatencyNodeView, LatencyPointView, LatencySpanView, LatencyView } from './views.ts'
 
 const hourMs = 3_600_000

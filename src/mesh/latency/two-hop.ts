@@ -13,9 +13,9 @@ import {
 } from './core/two-hop.ts'
 import type { PeerLoads } from '../load/core/peer-loads.ts'
 import type { Member } from '../membership/core/types.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
-import { MachineTimer } from '../../base/machine-timer.ts'
+import { MachineTimer } from '../../base/time/machine-timer.ts'
 import type { MembershipPlane } from '../membership/open-membership.ts'
 
 export interface TwoHopDriverDeps {

@@ -2,10 +2,10 @@
 import type { LoadEffect, LoadMonitor } from './core/load-monitor.ts'
 import type { LoadSnapshot, LoadThresholds, LoadReading } from './core/types.ts'
 import type { LoadDigest } from '../membership/core/types.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { LoadProbe } from './host/system-load-probe.ts'
 import type { Log } from '../../base/log.ts'
-import { MachineTimer } from '../../base/machine-timer.ts'
+import { MachineTimer } from '../../base/time/machine-timer.ts'
 
 const readingIntervalMs = 1_000
 

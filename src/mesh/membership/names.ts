@@ -1,7 +1,7 @@
 /** Claims names for members as they come and go, and reports conflicts. */
 import type { NameRegistry, NameEffect } from './core/members/names.ts'
 import type { MemberEvent, MemberRecord } from './core/types.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { NameConflictEventView } from './views.ts'
 
 /**

@@ -10,7 +10,7 @@ import type { Membership } from './core/membership.ts'
 import type { MembershipEffect } from './core/types.ts'
 import { type Random, randomInteger } from '../../base/core/random.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { RecordVerifier } from './wire/signatures.ts'
 import {

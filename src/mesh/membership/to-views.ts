@@ -1,7 +1,7 @@
 /** Converts records, events and paths for operators: names for PeerIds, and wall-clock times. */
 import { writeHostPort } from '../../base/options/values.ts'
 import type { MemberEvent, MemberRecord, Path } from './core/types.ts'
-import { type Clock, wallOf } from '../../base/clock.ts'
+import { type Clock, wallOf } from '../../base/time/clock.ts'
 import type { MemberEventView, MemberRecordView, PathView } from './views.ts'
 
 interface ViewDeps {

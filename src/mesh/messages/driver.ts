@@ -15,7 +15,7 @@ import {
   type Outgoing,
   priorityOf,
 } from './core/types.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { isUnknownProtocol, type PeerStreams } from '../../base/streams/streams.ts'
 import {
@@ -29,7 +29,7 @@ import {
   type MessagesFrame,
 } from './wire/codec.ts'
 import { PeerChannels } from '../transport/peer-channels.ts'
-import { MachineTimer } from '../../base/machine-timer.ts'
+import { MachineTimer } from '../../base/time/machine-timer.ts'
 
 /** The result of a handler. */
 export interface Answer {

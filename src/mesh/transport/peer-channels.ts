@@ -7,7 +7,7 @@
  * channel recovers.
  */
 import { LruMap } from '../../base/core/lru-map.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { ByteStream, PeerStreams } from '../../base/streams/streams.ts'
 import { closeWithFarSide, openWithin } from '../../base/streams/stream-lifetime.ts'

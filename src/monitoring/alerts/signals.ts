@@ -5,7 +5,7 @@
 import type { Signal } from './core/alert-book.ts'
 import { Ring } from '../../base/core/ring.ts'
 import type { NodeInspection, NodeListener } from '../inspection.ts'
-import { wallOf } from '../../base/clock.ts'
+import { wallOf } from '../../base/time/clock.ts'
 import type { GroupView } from '../../coordination/views.ts'
 import type { MonitoredStatus } from '../status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'

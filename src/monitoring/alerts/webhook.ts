@@ -4,7 +4,7 @@
  * reason and not repeated. Receivers recognise repetitions by `id`.
  */
 import type { AlertReceiver } from './receiver-option.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { AlertView } from './views.ts'
 import { type Notice, requestOf, takesSeveral } from './formats.ts'

@@ -7,7 +7,7 @@
  * place; it never holds the node back.
  */
 import { errorMessage } from '../../base/errors.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { EventView, LogLineLevel, MonitorLine } from './views.ts'
 import { ReaderQueue } from './event-stream.ts'

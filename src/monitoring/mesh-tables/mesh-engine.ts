@@ -7,7 +7,7 @@ import type { EngineProcesses } from '../../engines/processes/engine-processes.t
 import { RemoteEngine } from '../../engines/processes/remote-engine.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 import type { NodeInspection } from '../inspection.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Access, EngineRequest, QueryEngine } from '../../engines/engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'

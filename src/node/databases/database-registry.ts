@@ -5,7 +5,7 @@
  */
 import type { ConfigFile } from '../config/config-file.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import type { DatabaseEntry, RegistryProgress, RegistryView } from './views.ts'

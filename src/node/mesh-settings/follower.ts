@@ -12,7 +12,7 @@ import {
 import type { Random } from '../../base/core/random.ts'
 import { MeshError } from '../../base/errors.ts'
 import { shownSetting } from './apply-settings.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Coordination } from '../../coordination/coordination.ts'
 import type { Log } from '../../base/log.ts'
 import { decodeSetting, SETTING_PREFIX } from './wire/mesh-settings.ts'

@@ -10,7 +10,7 @@ import {
 } from './core/records.ts'
 import type { SettingState } from './core/settings.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Coordination } from '../../coordination/coordination.ts'
 import type { Log } from '../../base/log.ts'
 import {

@@ -1,7 +1,7 @@
 /** Reads and changes the agreed plan of the rolling restart, and follows its changes. */
 import { currentNode, type RestartPlan } from './core/plan.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Coordination } from '../../coordination/coordination.ts'
 import type { Log } from '../../base/log.ts'
 import {

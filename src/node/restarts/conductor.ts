@@ -5,10 +5,10 @@
 import type { RestartPlan } from './core/plan.ts'
 import { type NodeReport, type RestartEffect, RestartMachine } from './core/restart-machine.ts'
 import { MeshError } from '../../base/errors.ts'
-import { type Clock, pause } from '../../base/clock.ts'
+import { type Clock, pause } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { RESTART_KEY } from './wire/restart-plan.ts'
-import { MachineTimer } from '../../base/machine-timer.ts'
+import { MachineTimer } from '../../base/time/machine-timer.ts'
 import type { AgreedPlan } from './agreed-plan.ts'
 
 const storeAgainMs = 500

@@ -6,7 +6,7 @@
 import { runShellCommand } from '../../base/process/shell-command.ts'
 import type { NodeReport } from './core/restart-machine.ts'
 import { errorMessage, MeshError } from '../../base/errors.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 
 /** Maximum duration of an upgrade command. */

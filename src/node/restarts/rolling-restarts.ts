@@ -4,7 +4,7 @@ import { cancelPlan, type RestartCandidate, restartOrder, type RestartPlan } fro
 import type { NodeReport } from './core/restart-machine.ts'
 import type { MemberState } from '../../mesh/membership/core/types.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import { RESTART_NODES_MAX, signRestart } from './wire/restart-plan.ts'
 import type { RestartQuestion } from './wire/restarts.ts'
 import type { RollingRestartView } from './views.ts'

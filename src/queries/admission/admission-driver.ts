@@ -9,8 +9,8 @@ import type {
   ShedReason,
 } from './core/admission.ts'
 import type { Priority } from '../../base/core/priority.ts'
-import type { Clock } from '../../base/clock.ts'
-import { MachineTimer } from '../../base/machine-timer.ts'
+import type { Clock } from '../../base/time/clock.ts'
+import { MachineTimer } from '../../base/time/machine-timer.ts'
 import { ServiceWatch } from '../routing/service-times.ts'
 
 export interface EnterOptions {

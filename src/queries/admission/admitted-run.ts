@@ -3,7 +3,7 @@
  * the end of its batches, and gives it back however it ends.
  */
 import { queryKind } from './core/query-kind.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import type { TraceSpan } from '../../base/tracing.ts'

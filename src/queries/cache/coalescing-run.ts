@@ -8,7 +8,7 @@
  * run; then they are cut off. The execution is cancelled when its last reader leaves.
  */
 import { MeshError } from '../../base/errors.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { EngineBatch, EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { done, type Reader, type Start, type Step } from './reader.ts'
 

@@ -7,7 +7,7 @@
  * executions on that database to new readers.
  */
 import { type Priority, PRIORITIES } from '../../base/core/priority.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import {
   type CoalescingCounters,

@@ -3,7 +3,7 @@
  * was committed since, so callers that come while a question is under way share the next one, like
  * a group commit. One connection thus serves any number of reads.
  */
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 

@@ -11,7 +11,7 @@ import type { CachedResult, ResultCache } from './core/result-cache.ts'
 import { resultKey } from './core/result-key.ts'
 import { mayBeVolatile } from '../../sql/volatile-sql.ts'
 import type { Priority } from '../../base/core/priority.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import {
   ALL_FORMATS,
   type EngineBatch,
@@ -23,7 +23,7 @@ import type { QueryValue } from '../../query-protocol/core/query-value.ts'
 import type { QueryCoalescer } from './coalescing.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import { DataVersions, type DataVersionsParts } from './data-versions.ts'
-import { MachineTimer } from '../../base/machine-timer.ts'
+import { MachineTimer } from '../../base/time/machine-timer.ts'
 
 export interface SharedReadsParts {
   readonly cache: ResultCache

@@ -2,7 +2,7 @@
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
 import { Ring } from '../../base/core/ring.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { SpanAttributes, SpanKind, TraceSpan, Tracing } from '../../base/tracing.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import { spanForm } from '../../query-protocol/span-form.ts'

@@ -4,7 +4,7 @@
  */
 import { toRequest } from '../../client/request.ts'
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 import type { QueryRecord } from './views.ts'
 

@@ -1,6 +1,6 @@
 /** Keeps the slow queries that ended on this node lately, and logs them. */
 import { Ring } from '../../base/core/ring.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import type { QueryRecord, SlowQueryView } from './views.ts'

@@ -1,6 +1,6 @@
 /** Answers a query on the local node, and counts it until its batches end or its caller leaves. */
 import type { LoadDigest } from '../../mesh/membership/core/types.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'

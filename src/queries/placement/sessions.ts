@@ -9,7 +9,7 @@ import { affinityKeyOf, type SessionAffinity, sessionKeyOf } from '../routing/co
 import type { PeerView } from '../routing/core/types.ts'
 import type { RouteHints } from '../../sql/hints.ts'
 import type { WarmPlaces } from '../routing/core/feedback/warm-peers.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 
 export interface SessionsParts {

@@ -7,7 +7,7 @@
  * - Any request waits while every copy that could answer restarts, and for a moment after the
  *   connection to the last copy broke.
  */
-import { type Clock, pause } from '../../base/clock.ts'
+import { type Clock, pause } from '../../base/time/clock.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Database } from '../../databases/database.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'

@@ -2,7 +2,7 @@
  * The router's view of this node and of every peer that serves a database: the copy as its owner
  * knows it, the way there, the load, and the experience from earlier queries.
  */
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { RemoteCopy } from '../../databases/database.ts'
 import type { Databases } from '../../databases/databases.ts'
 import type { TwoHopRoute } from '../../mesh/latency/core/two-hop.ts'

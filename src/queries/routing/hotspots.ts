@@ -6,9 +6,9 @@ import {
   type HotspotSubject,
 } from './core/hotspots.ts'
 import type { Random } from '../../base/core/random.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { RoutingEventView } from './views.ts'
-import { MachineTimer } from '../../base/machine-timer.ts'
+import { MachineTimer } from '../../base/time/machine-timer.ts'
 
 export interface HotspotDriverParts {
   readonly options?: Readonly<Partial<HotspotOptions>>

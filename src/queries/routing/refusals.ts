@@ -5,7 +5,7 @@
  */
 import type { PeerRefusal } from './core/types.ts'
 import type { MeshError } from '../../base/errors.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 
 const REMEMBERED_MS = 10_000
 

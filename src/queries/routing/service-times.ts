@@ -6,7 +6,7 @@ import { ServiceTimes, type RunningQuery } from '../../mesh/load/core/service-ti
 import { type AwayChange, type ElsewhereInput, ServiceComparison } from './core/comparison.ts'
 import { parseRoutingOptions, type RoutingOptions } from './core/options.ts'
 import type { Comparison } from './core/types.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { AttemptEnd } from '../placement/peer-attempt.ts'
 

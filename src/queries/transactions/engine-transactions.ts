@@ -1,6 +1,6 @@
 /** Time limits for the begin and commit of an engine, and the errors of transactions. */
 import { MeshError, notStarted } from '../../base/errors.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { EngineTransaction, QueryEngine } from '../../engines/engine.ts'
 
 /** Twice as long as clients wait for a commit. */

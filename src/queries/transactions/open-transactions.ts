@@ -21,7 +21,7 @@ import { encodeColumnsHeader } from '../../query-protocol/results/columns-format
 import type { QueryGateDriver, Ticket } from '../admission/admission-driver.ts'
 import { executeGated } from '../admission/admitted-run.ts'
 import type { EngineUses } from '../../databases/local/uses.ts'
-import { MachineTimer } from '../../base/machine-timer.ts'
+import { MachineTimer } from '../../base/time/machine-timer.ts'
 import {
   beginWithin,
   commitWithin,

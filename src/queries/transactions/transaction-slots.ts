@@ -9,7 +9,7 @@
 import { QueryGate } from '../admission/core/admission.ts'
 import type { Priority } from '../../base/core/priority.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import { QueryGateDriver, type Ticket } from '../admission/admission-driver.ts'
 
 /** Shorter than the idle time of transactions, so that the ones that hold the places survive. */

@@ -1,7 +1,7 @@
 /** A bulk stream at the client: receives the batches of one query at a time, and grants credit. */
 import { buffersMade } from '../../base/process/buffer-collection.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { Timer } from '../../base/clock.ts'
+import type { Timer } from '../../base/time/clock.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import { FRAME_BYTES_MAX, FrameReader, FrameWriter } from '../../base/streams/framing.ts'
 import type { Frame } from '../wire/generated/query.ts'

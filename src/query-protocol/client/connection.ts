@@ -1,7 +1,7 @@
 /** The multiplexed stream to one target, with its queries by id and its pool of bulk streams. */
 import type { LoadDigest } from '../../mesh/membership/core/types.ts'
 import { MeshError, notStarted, toMeshError } from '../../base/errors.ts'
-import type { Timer } from '../../base/clock.ts'
+import type { Timer } from '../../base/time/clock.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import { FRAME_BYTES_MAX, FrameReader, FrameWriter } from '../../base/streams/framing.ts'
 import type { Failure, Frame, Hello, Response } from '../wire/generated/query.ts'
@@ -14,7 +14,7 @@ import {
   SESSION_TOKEN_BYTES,
 } from '../wire/messages.ts'
 import { decodeFailure } from '../wire/failures.ts'
-import { Alarm } from '../../base/alarm.ts'
+import { Alarm } from '../../base/time/alarm.ts'
 import { BulkPool } from './bulk-pool.ts'
 import type { ClientDeps } from './options.ts'
 import type { ClientQuery, QueryConnection } from './query.ts'

@@ -3,10 +3,10 @@
  * which stays open; a few bulk streams beside it carry large results. The client neither retries
  * nor fails over: only the router knows which queries may run twice.
  */
-import { systemClock } from '../../base/system-clock.ts'
+import { systemClock } from '../../base/time/system-clock.ts'
 import type { LoadDigest } from '../../mesh/membership/core/types.ts'
 import { MeshError, notStarted, toMeshError } from '../../base/errors.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { ClientConnection } from './connection.ts'
 import { CLIENT_LIMITS, type ClientLimits, type ClientDeps } from './options.ts'

@@ -1,6 +1,6 @@
 /** One query at the client, from the request to its last batch, across its streams. */
 import { MeshError } from '../../base/errors.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { EngineBatch } from '../results/encoded-result.ts'
 import type { Batch, End, Response } from '../wire/generated/query.ts'
 import { decodeFormat, decodeTrailer } from '../wire/messages.ts'

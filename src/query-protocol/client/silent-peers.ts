@@ -6,7 +6,7 @@
  * A busy process takes longer. So a response to any query counts as well, and a peer with slow
  * pings gets a longer timeout: failing over would only add to the load.
  */
-import type { Clock, Timer } from '../../base/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 
 export interface SilentPeersDeps {
   /** Resolves when the peer responds; rejects after some seconds without a response. */

@@ -4,9 +4,9 @@
  * one query of a session.
  */
 import { randomBytes } from 'node:crypto'
-import { systemClock } from '../../base/system-clock.ts'
+import { systemClock } from '../../base/time/system-clock.ts'
 import { MeshError, errorMessage } from '../../base/errors.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import type { Attach, Frame } from '../wire/generated/query.ts'

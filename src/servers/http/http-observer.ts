@@ -1,7 +1,7 @@
 /** Events that the HTTP server reports for its metrics. */
 import type { FastifyReply, FastifyRequest } from 'fastify'
 import type { ErrorCode } from '../../base/errors.ts'
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 import { isEventStream } from './responses/open-responses.ts'
 
 /** Requests that hold a slot while they run. */

@@ -2,7 +2,7 @@
  * Counts wrong tokens and passwords by address. After ten within a minute, an address has to wait
  * for the rest of the minute.
  */
-import type { Clock } from '../../base/clock.ts'
+import type { Clock } from '../../base/time/clock.ts'
 
 export const WRONG_GUESSES_MAX = 10
 export const GUESS_WINDOW_MS = 60_000

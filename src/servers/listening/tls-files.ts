@@ -1,7 +1,7 @@
 /** Loads a TLS certificate and its key, and refuses a wrong pair before a port opens. */
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto'
 import { createSecureContext } from 'node:tls'
-import { systemClock } from '../../base/system-clock.ts'
+import { systemClock } from '../../base/time/system-clock.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import { readOptionFile, readSecretFile } from './option-files.ts'

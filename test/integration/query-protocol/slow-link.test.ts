@@ -1,7 +1,7 @@
 /** Results over a link of 4 MB/s: what goes over it, and what comes out. */
 import { createHash } from 'node:crypto'
 import { afterEach, describe, expect, it } from 'vitest'
-import { systemClock } from '../../../src/base/system-clock.ts'
+import { systemClock } from '../../../src/base/time/system-clock.ts'
 import type { CompressionMode } from '../../../src/query-protocol/core/compression-choice.ts'
 import type { EngineBatch } from '../../../src/query-protocol/results/encoded-result.ts'
 import { Compression } from '../../../src/query-protocol/compression.ts'

@@ -2,7 +2,7 @@
  * Simulates a machine: a clock that runs slightly too fast or too slow, a wall clock that jumps,
  * and a process that can be suspended or killed at any moment.
  */
-import type { Clock, Timer } from '../../../src/base/clock.ts'
+import type { Clock, Timer } from '../../../src/base/time/clock.ts'
 import type { World } from './world.ts'
 
 /** Minimum lateness of timers, as in Node. No machine may count on less. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { type Clock, wallOf } from '../../../src/base/clock.ts'
+import { type Clock, wallOf } from '../../../src/base/time/clock.ts'
 
 /** The wall clock is whole milliseconds, and time passes between two readings. */
 class CutClock implements Clock {

@@ -1,5 +1,5 @@
 /** Caches the reading of the host's disks and interfaces, so that scrapes do not wait for it. */
-import type { Clock } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import type { HostTraffic } from './host-traffic.ts'
 

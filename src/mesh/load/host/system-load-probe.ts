@@ -4,7 +4,7 @@
  * and one below its quota is loaded on a busy host.
  */
 import type { LoadReading } from '../core/types.ts'
-import { type TimerDelays, watchTimerDelays } from '../../../base/system-clock.ts'
+import { type TimerDelays, watchTimerDelays } from '../../../base/time/system-clock.ts'
 import { readCgroup, type CgroupReading } from './cgroup.ts'
 import { busyPercent, readHostCpu, type CpuTicks } from './host-cpu.ts'
 import { type HostMemory, readHostMemory } from './host-memory.ts'

@@ -1,6 +1,6 @@
 /** Joins the nodes of the same cluster that answer on the local network. */
 import type { FoundNode, LocalNetwork } from '../../transport/libp2p/local-network.ts'
-import type { Clock, Timer } from '../../../base/clock.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 
 /** Most nodes being joined at the same time. Others are found again later. */

@@ -14,7 +14,7 @@ import {
   OPEN_INVITATIONS_MAX,
 } from './core/invitations.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { Clock } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import { defaultClusterLabel } from '../../transport/cluster.ts'
 import {
@@ -24,7 +24,7 @@ import {
 } from './wire/invitation.ts'
 import type { InvitationView } from './views.ts'
 import { writeHostPort } from '../../../base/options/values.ts'
-import { MachineTimer } from '../../../base/machine-timer.ts'
+import { MachineTimer } from '../../../base/time/machine-timer.ts'
 import { isLoopback } from '../../transport/sockets.ts'
 
 interface InvitationServiceDeps {

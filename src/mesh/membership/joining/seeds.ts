@@ -13,7 +13,7 @@
  */
 import { MeshError, errorMessage } from '../../../base/errors.ts'
 import type { Random } from '../../../base/core/random.ts'
-import type { Clock, Timer } from '../../../base/clock.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import { addressTarget, type JoinTarget } from './target.ts'
 import { type HostPort, readHostPort, writeHostPort } from '../../../base/options/values.ts'

@@ -19,7 +19,7 @@ import {
 import type { Mesh } from '../../transport/libp2p/mesh.ts'
 import { type Random, randomInteger } from '../../../base/core/random.ts'
 import { MeshError, errorMessage } from '../../../base/errors.ts'
-import type { Clock, Timer } from '../../../base/clock.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { KeysMemberView, KeysView } from './views.ts'
 import {
   decodeKeysAnswer,

@@ -13,7 +13,7 @@ import type {
 import type { Membership } from '../core/membership.ts'
 import type { MemberEvent } from '../core/types.ts'
 import { MeshError } from '../../../base/errors.ts'
-import { type Clock, type Timer, wallOf } from '../../../base/clock.ts'
+import { type Clock, type Timer, wallOf } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import type {
   PartitionEventView,
@@ -21,7 +21,7 @@ import type {
   PartitionStatusView,
   QuorumStatusView,
 } from './views.ts'
-import { MachineTimer } from '../../../base/machine-timer.ts'
+import { MachineTimer } from '../../../base/time/machine-timer.ts'
 
 /** Delay of the census after an event, so that one census covers a whole burst. */
 const censusDelayMs = 20

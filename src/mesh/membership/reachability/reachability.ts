@@ -5,7 +5,7 @@
  */
 import type { Mesh } from '../../transport/libp2p/mesh.ts'
 import type { Member, Path, PathFinding } from '../core/types.ts'
-import type { Clock } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { DegradedPathView, MeshReachabilityView, PathView } from '../views.ts'
 import {
   decodeReachability,

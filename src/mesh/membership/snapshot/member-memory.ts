@@ -6,7 +6,7 @@ import {
   type SnapshotMember,
 } from './member-snapshot.ts'
 import type { Member } from '../core/types.ts'
-import type { Clock } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 
 export interface MemberMemoryDeps {
   /** Null when the data folder has no snapshot. */

@@ -5,7 +5,7 @@
  */
 import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Clock, Timer } from '../../../base/clock.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import { cleanShownName } from '../../../base/name-forms.ts'
 import { isMissing, writeFileAtomically } from '../../../base/files/atomic-write.ts'

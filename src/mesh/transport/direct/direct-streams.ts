@@ -12,7 +12,7 @@
  */
 import type { Connection } from '@libp2p/interface'
 import type { Socket } from 'node:net'
-import type { Clock } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
 import { SocketByteStream } from '../../../base/streams/socket-byte-stream.ts'

@@ -5,7 +5,7 @@
  * reconnects to it.
  */
 import type { Connection } from '@libp2p/interface'
-import type { Clock } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import { GOSSIP_PROTOCOL_PREFIX } from './gossip.ts'
 
 /** Time between the first two attempts. It doubles with each, as a member may never gossip. */

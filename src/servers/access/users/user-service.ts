@@ -13,7 +13,7 @@ import { compareUsers, recordsOf, USER_ROUNDS_MAX, type UserDifference } from '.
 import { mergeUsers, type UserRecord } from './core/users.ts'
 import { type Random, randomInteger } from '../../../base/core/random.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { Clock, Timer } from '../../../base/clock.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { Coordination } from '../../../coordination/coordination.ts'
 import type { Log } from '../../../base/log.ts'
 import {

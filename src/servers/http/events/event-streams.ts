@@ -1,6 +1,6 @@
 /** Open event streams (server-sent events). All share one timer for heartbeats and live states. */
 import { Readable } from 'node:stream'
-import type { Clock, Timer } from '../../../base/clock.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import type { LiveStateView } from '../../../monitoring/live-views.ts'
 import type { EventFeed, FeedItem } from './event-feed.ts'

@@ -5,7 +5,7 @@
  */
 import type { EventEmitter } from 'node:events'
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import type { Clock, Timer } from '../../../base/clock.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import type { CloseReason, HttpObserver } from '../http-observer.ts'
 import { isLoopback, sourceOf } from '../../listening/client-address.ts'

@@ -5,7 +5,7 @@
  * lock out the others. Sessions stay valid, because their signatures cannot be guessed.
  */
 import { MeshError } from '../../../base/errors.ts'
-import type { Clock } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import type { HttpObserver } from '../http-observer.ts'
 import { isLoopback, sourceOf } from '../../listening/client-address.ts'

@@ -1,6 +1,6 @@
 /** Tracks responses in progress, so that a stopping node lets clients read them to the end. */
 import type { ServerResponse } from 'node:http'
-import type { Clock } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 
 type Response = Pick<ServerResponse, 'getHeader' | 'once'>
 

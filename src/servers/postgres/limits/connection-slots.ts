@@ -3,7 +3,7 @@
  * are full, the oldest login is closed, so a flood closes its own connections first. A session is
  * never closed for another: without a free slot, the new session is refused.
  */
-import type { Clock, Timer } from '../../../base/clock.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
 import { ReadProgress, type ReadSocket } from '../../listening/read-progress.ts'
 
 const LOGINS_MAX = 1_000

@@ -6,7 +6,7 @@ import type {
 } from '../../../engines/postgres/links/server-link.ts'
 import { MessageReader, readError } from '../../../engines/postgres/wire/message-reader.ts'
 import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
-import type { Clock } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import { readText } from '../wire/client-messages.ts'
 
 const ANSWER_TIMEOUT_MS = 5_000

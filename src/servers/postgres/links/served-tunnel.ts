@@ -9,7 +9,7 @@ import type {
   ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
 import { MeshError, toMeshError } from '../../../base/errors.ts'
-import type { Clock } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
 import { closeWithFarSide } from '../../../base/streams/stream-lifetime.ts'
 import {

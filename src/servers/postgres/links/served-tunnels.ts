@@ -1,7 +1,7 @@
 /** Lets sessions at peers borrow connections to the local PostgreSQL servers, if permitted. */
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import { type MeshError, notStarted, toMeshError } from '../../../base/errors.ts'
-import type { Clock } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
 import type { QueryEngine } from '../../../engines/engine.ts'
 import type { TakeBody } from '../wire/tunnel-frames.ts'

@@ -2,7 +2,7 @@
  * Connects a PostgreSQL client's session with the server that the placement chooses: a connection
  * from the pool of the local engine, or a tunnel to a peer.
  */
-import type { Clock } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
 import type { Databases } from '../../../databases/databases.ts'
 import type { Access } from '../../../engines/engine.ts'

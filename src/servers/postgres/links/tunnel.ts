@@ -10,7 +10,7 @@ import {
   type ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { Clock, Timer } from '../../../base/clock.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
 import {
   readFailure,

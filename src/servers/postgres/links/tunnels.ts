@@ -1,7 +1,7 @@
 /** Streams to the PostgreSQL servers of peers. Idle streams are pooled for the next session. */
 import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
-import type { Clock, Timer } from '../../../base/clock.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { PeerStreams } from '../../../base/streams/streams.ts'
 import { type TakeBody, TUNNEL_PROTOCOL } from '../wire/tunnel-frames.ts'
 import { Tunnel } from './tunnel.ts'

@@ -4,7 +4,7 @@
  * no statement is classified.
  */
 import { checkAccess, type ClientRights } from '../../../query-protocol/core/client-rights.ts'
-import type { Clock } from '../../../base/clock.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { Access } from '../../../engines/engine.ts'
 import type { LinkSource } from './link-source.ts'
 import { allowsWrites, beginsReadOnly, splitStatements, stepOf } from './statement-access.ts'

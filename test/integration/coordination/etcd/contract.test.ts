@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe } from 'vitest'
 import { openEtcd } from '../../../../src/coordination/etcd/open-etcd.ts'
 import { readEtcdUrl, type EtcdTarget } from '../../../../src/coordination/etcd/target.ts'
-import { systemClock as clock } from '../../../../src/base/system-clock.ts'
+import { systemClock as clock } from '../../../../src/base/time/system-clock.ts'
 import { coordinationContract } from '../../../contract/coordination.ts'
 import { silentLog } from '../../../support/log.ts'
 import { etcdBin, TestEtcd } from '../../../support/processes/etcd.ts'

@@ -1,7 +1,7 @@
 /** Plans of slow queries from a PostgreSQL server, where `EXPLAIN` must run nothing. */
 import { expect, it } from 'vitest'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
-import { systemClock } from '../../../../src/base/system-clock.ts'
+import { systemClock } from '../../../../src/base/time/system-clock.ts'
 import { QueryGate } from '../../../../src/queries/admission/core/admission.ts'
 import { QueryGateDriver } from '../../../../src/queries/admission/admission-driver.ts'
 import { StatementPlans } from '../../../../src/queries/log/statement-plans.ts'

@@ -1,10 +1,10 @@
 /** Real meshes on loopback for these tests, ended after each. */
 import { generateKeyPair } from '@libp2p/crypto/keys'
-import { systemClock } from '../../../../src/base/system-clock.ts'
+import { systemClock } from '../../../../src/base/time/system-clock.ts'
 import { createMesh, type Mesh } from '../../../../src/mesh/transport/libp2p/mesh.ts'
 import type { MeshOptions } from '../../../../src/mesh/transport/libp2p/network.ts'
 import { createRandom } from '../../../../src/base/core/random.ts'
-import type { Clock } from '../../../../src/base/clock.ts'
+import type { Clock } from '../../../../src/base/time/clock.ts'
 import { silentLog } from '../../../support/log.ts'
 
 export interface Rig {

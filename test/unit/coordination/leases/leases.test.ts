@@ -3,7 +3,7 @@ import { Leases } from '../../../../src/coordination/leases/leases.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 import { createRecordingLog } from '../../../support/log.ts'
 import { MemoryCoordination } from '../../../support/memory-coordination.ts'
-import { pause } from '../../../../src/base/clock.ts'
+import { pause } from '../../../../src/base/time/clock.ts'
 import type { Coordination } from '../../../../src/coordination/coordination.ts'
 
 let clock: VirtualClock

@@ -7,7 +7,7 @@
  * streams stays while the peer answers on it, because closing it would end their queries.
  */
 import type { Connection } from '@libp2p/interface'
-import type { Clock, Timer } from '../../../../base/clock.ts'
+import type { Clock, Timer } from '../../../../base/time/clock.ts'
 import type { MeshCounters } from '../counters.ts'
 import { toError } from '../../../../base/errors.ts'
 

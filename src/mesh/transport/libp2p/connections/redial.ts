@@ -4,7 +4,7 @@
  * bounded number of dials at once.
  */
 import type { Random } from '../../../../base/core/random.ts'
-import type { Clock, Timer } from '../../../../base/clock.ts'
+import type { Clock, Timer } from '../../../../base/time/clock.ts'
 import type { Log } from '../../../../base/log.ts'
 import { toError } from '../../../../base/errors.ts'
 import { choosePeers } from './choose-peers.ts'

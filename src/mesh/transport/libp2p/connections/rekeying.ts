@@ -5,7 +5,7 @@
  * reason.
  */
 import type { Connection } from '@libp2p/interface'
-import type { Clock, Timer } from '../../../../base/clock.ts'
+import type { Clock, Timer } from '../../../../base/time/clock.ts'
 import type { Log } from '../../../../base/log.ts'
 import { closeConnection, type ConnectionTable } from './connection-table.ts'
 

@@ -1,5 +1,5 @@
 /** Refuses denied peers, and counts and reports inbound connections that fail their handshake. */
-import type { Clock } from '../../../../base/clock.ts'
+import type { Clock } from '../../../../base/time/clock.ts'
 import type { Log } from '../../../../base/log.ts'
 import type { MeshCounters } from '../counters.ts'
 import { isSettledInvitation } from './invitations.ts'

@@ -11,7 +11,7 @@
  *    sides were seen to end.
  */
 import type { Stream } from '@libp2p/interface'
-import type { Clock, Timer } from '../../../../base/clock.ts'
+import type { Clock, Timer } from '../../../../base/time/clock.ts'
 import type { ByteStream, StreamRemote } from '../../../../base/streams/streams.ts'
 import { unreachable } from '../errors.ts'
 import { toError } from '../../../../base/errors.ts'

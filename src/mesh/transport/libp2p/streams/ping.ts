@@ -6,11 +6,11 @@
  */
 import { randomBytes } from 'node:crypto'
 import { MeshError, toError } from '../../../../base/errors.ts'
-import type { Clock, Timer } from '../../../../base/clock.ts'
+import type { Clock, Timer } from '../../../../base/time/clock.ts'
 import type { ByteStream } from '../../../../base/streams/streams.ts'
 import type { MeshCounters } from '../counters.ts'
 import { unreachable } from '../errors.ts'
-import { withDeadline } from '../../../../base/with-deadline.ts'
+import { withDeadline } from '../../../../base/time/with-deadline.ts'
 import { unlessAborted } from '../../../../base/unless-aborted.ts'
 
 export const PING_PROTOCOL = '/ipfs/ping/1.0.0'

@@ -5,11 +5,11 @@
  */
 import { pipe } from 'it-pipe'
 import { MeshError, toError } from '../../../../base/errors.ts'
-import type { Clock } from '../../../../base/clock.ts'
+import type { Clock } from '../../../../base/time/clock.ts'
 import type { ByteStream } from '../../../../base/streams/streams.ts'
 import type { MeshCounters } from '../counters.ts'
 import { unreachable } from '../errors.ts'
-import { withDeadline } from '../../../../base/with-deadline.ts'
+import { withDeadline } from '../../../../base/time/with-deadline.ts'
 
 const lengthBytes = 4
 

@@ -6,7 +6,7 @@ import { MeshError, toError } from '../../../../base/errors.ts'
 import { notRunning, unreachable } from '../errors.ts'
 import type { MeshDeps } from '../network.ts'
 import { Libp2pByteStream } from './byte-stream.ts'
-import { withDeadline } from '../../../../base/with-deadline.ts'
+import { withDeadline } from '../../../../base/time/with-deadline.ts'
 import { type RequestHandler, type RequestOptions, sendRequest, serveRequest } from './request.ts'
 
 /** Maximum streams of one protocol that this node opens on one connection. */

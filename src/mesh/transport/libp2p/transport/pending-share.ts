@@ -6,7 +6,7 @@
  */
 import { Socket } from 'node:net'
 import type { MultiaddrConnection } from '@libp2p/interface'
-import type { Clock } from '../../../../base/clock.ts'
+import type { Clock } from '../../../../base/time/clock.ts'
 
 export interface PendingShareOptions {
   readonly clock: Clock

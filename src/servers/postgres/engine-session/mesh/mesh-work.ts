@@ -1,7 +1,7 @@
 /** Does the work of a session: runs its queries in the mesh, and holds their results. */
 import { toRequest } from '../../../../client/request.ts'
 import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
-import type { Timer } from '../../../../base/clock.ts'
+import type { Timer } from '../../../../base/time/clock.ts'
 import { decodeDescription, toDescription } from '../../../../query-protocol/description.ts'
 import type { QueryResponse } from '../../../../query-protocol/types.ts'
 import type { QueryRequest } from '../../../../query-protocol/wire/types.ts'

@@ -1,6 +1,6 @@
 import type { Clock } from './clock.ts'
-import { toError } from './errors.ts'
-import { unlessAborted } from './unless-aborted.ts'
+import { toError } from '../errors.ts'
+import { unlessAborted } from '../unless-aborted.ts'
 
 export interface Deadline {
   readonly clock: Clock

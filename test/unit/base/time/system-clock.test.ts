@@ -1,6 +1,6 @@
 import { performance } from 'node:perf_hooks'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
-import { systemClock, watchTimerDelays } from '../../../src/base/system-clock.ts'
+import { systemClock, watchTimerDelays } from '../../../../src/base/time/system-clock.ts'
 
 let nowMs = 0
 beforeEach(() => {

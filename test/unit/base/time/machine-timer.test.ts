@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { MachineTimer } from '../../../src/base/machine-timer.ts'
-import { VirtualClock } from '../../support/clock.ts'
+import { MachineTimer } from '../../../../src/base/time/machine-timer.ts'
+import { VirtualClock } from '../../../support/clock.ts'
 
 describe('MachineTimer', () => {
   it('calls the machine at its next deadline, and again at the one it names then', () => {
