@@ -11,7 +11,7 @@ import { ReadRun } from './connections/read-run.ts'
 import { parameterTypes, parameterValues } from './parameters.ts'
 import type { ResultDescription } from './wire/message-reader.ts'
 import { encodeNothing, ResultEncoder } from './results/result-encoder.ts'
-import { ResultStream } from './results/result-stream.ts'
+import { ResultStream } from '../result-stream.ts'
 import {
   hasLateTimes,
   ServerRowsBatches,

@@ -10,7 +10,7 @@ import { PostgresTransaction } from './connections/engine-transaction.ts'
 import type { TimelineCheck } from './connections/timeline-check.ts'
 import type { StatementRun } from './connections/query-run.ts'
 import type { TransactionStatement } from './connections/transaction-statement.ts'
-import { ResultStream } from './results/result-stream.ts'
+import { ResultStream } from '../result-stream.ts'
 import type { startStatement } from './results/statement-start.ts'
 import {
   isConnectionLost,

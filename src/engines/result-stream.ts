@@ -1,5 +1,5 @@
-import type { EngineBatch } from '../../../query-protocol/results/encoded-result.ts'
-import type { EncodedStart, ResultEncoder } from './result-encoder.ts'
+import type { EngineBatch } from '../query-protocol/results/encoded-result.ts'
+import type { EncodedStart, ResultEncoder } from './postgres/results/result-encoder.ts'
 
 export interface ResultStreamDeps {
   readonly start: EncodedStart
