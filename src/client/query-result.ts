@@ -1,5 +1,6 @@
 /** Decodes a response into batches, rows or an Arrow stream. */
 import { MeshError } from '../base/errors.ts'
+import { setField } from '../query-protocol/core/query-value.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryTrailer, RouteReport } from '../query-protocol/wire/types.ts'
 import { createResultDecoder, toArrowStream } from '../query-protocol/results/decoder.ts'
@@ -86,16 +87,4 @@ export function uniqueNames(columns: readonly ResultColumn[]): string[] {
     seen.add(unique)
     return unique
   })
-}
-
-/** Plain assignment to a column named `__proto__` would set the prototype. */
-function setField(row: Record<string, ResultValue>, name: string, value: ResultValue): void {
-  if (name === '__proto__')
-    Object.defineProperty(row, name, {
-      value,
-      enumerable: true,
-      configurable: true,
-      writable: true,
-    })
-  else row[name] = value
 }

@@ -19,3 +19,28 @@ export function transactionBusyError(): MeshError {
     'the result of the statement before is still being read',
   )
 }
+
+export function replicaError(database: string): MeshError {
+  return new MeshError('ERR_NOT_PRIMARY', `This node serves ${database} as a replica.`, {
+    details: { database, started: 'no' },
+  })
+}
+
+export function readOnlyTransactionError(
+  details: Readonly<Record<string, string>>,
+  cause?: unknown,
+): MeshError {
+  return new MeshError('ERR_READ_ONLY', 'the transaction only reads, and the statement writes', {
+    details,
+    nextStep: 'Begin a transaction that is not read-only.',
+    cause,
+  })
+}
+
+export function abortedError(): MeshError {
+  return new MeshError(
+    'ERR_TRANSACTION_ABORTED',
+    'a statement of the transaction failed, so that nothing of it will be kept',
+    { details: { started: 'no' } },
+  )
+}

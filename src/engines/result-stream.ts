@@ -1,10 +1,9 @@
 import type { EngineBatch } from '../query-protocol/results/encoded-result.ts'
-import type { EncodedStart, ResultEncoder } from './postgres/results/result-encoder.ts'
 
 export interface ResultStreamDeps {
-  readonly start: EncodedStart
+  readonly start: { readonly first: EngineBatch | null; readonly complete: boolean }
   /** Encodes the batches after the first. */
-  readonly encoder: Pick<ResultEncoder, 'next'>
+  readonly encoder: { next(): Promise<EngineBatch | null> }
   /** Runs after the last batch; its failure fails the result. */
   readonly finish: () => Promise<void>
   /** Runs when the reader abandons the result. */

@@ -61,3 +61,8 @@ export const BULK_WAITERS_MAX = 1024
  * Query streams of one connection: the multiplexed one, the bulk streams, and some replacements.
  */
 export const STREAMS_PER_CONNECTION_MAX = 2 * BULK_STREAMS_MAX + 4
+
+/** Returns the credit that a batch or a fragment costs. Client and server must agree on it. */
+export function creditOfBatch(dataBytes: number): number {
+  return Math.max(BATCH_CREDIT_BYTES_MIN, dataBytes)
+}

@@ -14,7 +14,8 @@ import {
   readOnlyError,
 } from '../engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
-import { cancelledError } from '../engine-errors.ts'
+import { cancelledError, readOnlyTransactionError, replicaError } from '../engine-errors.ts'
+import { ResultStream } from '../result-stream.ts'
 import { ConnectionPool } from './connections/connection-pool.ts'
 import type { EngineConnection } from './connections/engine-connection.ts'
 import { engineThreads } from './connections/engine-threads.ts'
@@ -24,10 +25,9 @@ import { type CallerRules, useCallerRules } from './connections/caller-rules.ts'
 import type { TableDigest, TableReport } from '../file-tables.ts'
 import type { DuckDbEngine, DuckDbOptions } from './duckdb-options.ts'
 import { bindParameters } from './parameters/bind-parameters.ts'
-import { BatchStream } from './results/batch-stream.ts'
 import { findFailureReason } from './results/failure-reason.ts'
 import { OpenResult, StreamBrokenError } from './results/open-result.ts'
-import { ResultEncoder } from './results/result-encoder.ts'
+import { type EncodedStart, ResultEncoder } from './results/result-encoder.ts'
 import {
   isInterrupt,
   isReadOnlyViolation,
@@ -39,8 +39,6 @@ import { isShort, type StatementClassifier } from './statements/classifier.ts'
 import { describeStatement } from './statements/description.ts'
 import { checkStatementType, leavesConnectionState } from './statements/statement-policy.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
-
-export type { DuckDbEngine, DuckDbOptions }
 
 interface Execution {
   readonly access: Access
@@ -164,14 +162,10 @@ export class Engine implements DuckDbEngine {
       if (access === 'read' && this.#writeRefusal === null) await run.begin()
       const result = await this.#open(run, request, isWhole, onBegun)
       const encoder = new ResultEncoder(result, run)
-      const { format, header, first, complete } = await encoder.start()
+      const start = await encoder.start()
       // The response does not wait for the connection's release.
-      if (complete) void run.end()
-      return {
-        format,
-        header,
-        batches: new BatchStream(run, first, complete ? null : encoder, fail),
-      }
+      if (start.complete) void run.end()
+      return resultOf(run, start, encoder, fail)
     } catch (error) {
       throw await fail(error)
     } finally {
@@ -233,10 +227,7 @@ export class Engine implements DuckDbEngine {
     const { access, references } = inspection
     if (references !== null) checkTables?.(references)
     if (access === 'write' && transactionAccess === 'read')
-      throw new MeshError('ERR_READ_ONLY', 'the transaction only reads, and the statement writes', {
-        details: { started: 'no' },
-        nextStep: 'Begin a transaction that is not read-only.',
-      })
+      throw readOnlyTransactionError({ started: 'no' })
     const fail = (error: unknown): Promise<MeshError> => {
       statement.fail()
       return this.#fail(statement, request, error)
@@ -245,14 +236,10 @@ export class Engine implements DuckDbEngine {
       if (inspection.isDescription === true) return await this.#describe(statement, request.sql)
       const result = await this.#open(statement, request, access === 'write')
       const encoder = new ResultEncoder(result, statement)
-      const { format, header, first, complete } = await encoder.start()
-      if (complete) await statement.end()
+      const start = await encoder.start()
+      if (start.complete) await statement.end()
       else statement.markStreaming()
-      return {
-        format,
-        header,
-        batches: new BatchStream(statement, first, complete ? null : encoder, fail),
-      }
+      return resultOf(statement, start, encoder, fail)
     } catch (error) {
       throw await fail(error)
     } finally {
@@ -361,10 +348,7 @@ export class Engine implements DuckDbEngine {
 
   /** Returns the error for a refused write. The write has changed nothing. */
   #refuseWrite(): MeshError {
-    if (this.isReadOnly) return readOnlyError(this)
-    return new MeshError('ERR_NOT_PRIMARY', `This node serves ${this.database} as a replica.`, {
-      details: { database: this.database, started: 'no' },
-    })
+    return this.isReadOnly ? readOnlyError(this) : replicaError(this.database)
   }
 
   /** Closes when the last query and transaction has ended. Refuses new ones. */
@@ -381,4 +365,27 @@ export class Engine implements DuckDbEngine {
     duckdb.close_sync(this.#instance)
     this.#log.info({ database: this.database }, `Database ${this.database} is closed.`)
   }
+}
+
+/** Builds the result of a started statement. Its batches end the run, however they end. */
+function resultOf(
+  run: Pick<QueryRun, 'end'>,
+  start: EncodedStart,
+  encoder: ResultEncoder,
+  fail: (error: unknown) => Promise<Error>,
+): EngineResult {
+  const batches = new ResultStream({
+    start,
+    encoder,
+    finish: () => run.end(),
+    leave: () => {
+      encoder.close()
+      return run.end()
+    },
+    fail: (error) => {
+      encoder.close()
+      return fail(error)
+    },
+  })
+  return { format: start.format, header: start.header, batches }
 }

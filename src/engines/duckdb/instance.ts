@@ -5,7 +5,7 @@ import type duckdb from '@duckdb/node-bindings'
 import { STREAMING_BUFFER } from './connections/engine-connection.ts'
 import { CALLER_SETTINGS } from './connections/caller-rules.ts'
 import { pathError } from './database-path.ts'
-import type { DuckDbOptions } from './duckdb-engine.ts'
+import type { DuckDbOptions } from './duckdb-options.ts'
 import { runStatement } from './raw-database.ts'
 import { sqlString } from '../../sql/quoting.ts'
 

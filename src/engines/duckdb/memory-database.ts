@@ -3,7 +3,8 @@
  * write them, and are sandboxed like those of any other database.
  */
 import duckdb from '@duckdb/node-bindings'
-import { Engine, type DuckDbOptions } from './duckdb-engine.ts'
+import { Engine } from './duckdb-engine.ts'
+import type { DuckDbOptions } from './duckdb-options.ts'
 import { applySandbox, configuration } from './instance.ts'
 import type { MemoryContent, OwnStatement } from './memory-content.ts'
 import { openDatabase, runStatement } from './raw-database.ts'

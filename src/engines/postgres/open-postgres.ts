@@ -1,6 +1,7 @@
 /** Opens a database of a PostgreSQL server. */
 import { parseConnectionTarget } from './connections/connection-target.ts'
-import { Engine, type PostgresEngine, type PostgresOptions } from './postgres-engine.ts'
+import { Engine } from './postgres-engine.ts'
+import type { PostgresEngine, PostgresOptions } from './engine-options.ts'
 
 /**
  * Opens the engine even when the server does not answer yet: it is then not ready, and goes on

@@ -25,21 +25,14 @@ import { ResultStream } from '../result-stream.ts'
 import { startStatement } from './results/statement-start.ts'
 import { ServerRowsHeaders } from './results/server-rows-result.ts'
 import { TypeCatalog } from './results/type-catalog.ts'
-import {
-  isConnectionLost,
-  isMisjudged,
-  meshErrorOf,
-  replicaError,
-  unreachableError,
-} from './server-error.ts'
+import { isConnectionLost, isMisjudged, meshErrorOf, unreachableError } from './server-error.ts'
+import { replicaError } from '../engine-errors.ts'
 import { codeOf } from './error-fields.ts'
 import { ServerPositions } from './server-positions.ts'
 import { ServerWatch } from './server-watch.ts'
 import { StatementClassifier, type Inspection } from './statements/classifier.ts'
 import { isDoneByFirstRow } from './statements/statement-policy.ts'
 import { Transactions } from './transactions.ts'
-
-export type { PostgresEngine, PostgresOptions } from './engine-options.ts'
 
 const POLL_INTERVAL_MS = 1_000
 const WATCH_TIMEOUT_MS = 5_000

@@ -4,7 +4,7 @@
  */
 import { MeshError, errorMessage } from '../../base/errors.ts'
 import { codeOf, refusalStepFor, serverDetails, stepFor } from './error-fields.ts'
-import { cancelledError } from '../engine-errors.ts'
+import { cancelledError, readOnlyTransactionError, abortedError } from '../engine-errors.ts'
 
 export interface FailedRun {
   readonly sql: string
@@ -67,12 +67,6 @@ export function unreachableError(
       ...refusalStepFor(cause),
     },
   )
-}
-
-export function replicaError(database: string): MeshError {
-  return new MeshError('ERR_NOT_PRIMARY', `This node serves ${database} as a replica.`, {
-    details: { database, started: 'no' },
-  })
 }
 
 /** Translates the error of a failed run into the one that its caller gets. */
@@ -191,25 +185,6 @@ export function transactionErrorOf(error: unknown, run: FailedRun): MeshError {
       return readOnlyTransactionError({ kind: '25006' }, error)
   }
   return meshErrorOf(error, run)
-}
-
-export function readOnlyTransactionError(
-  details: Readonly<Record<string, string>>,
-  cause?: unknown,
-): MeshError {
-  return new MeshError('ERR_READ_ONLY', 'the transaction only reads, and the statement writes', {
-    details,
-    nextStep: 'Begin a transaction that is not read-only.',
-    cause,
-  })
-}
-
-export function abortedError(): MeshError {
-  return new MeshError(
-    'ERR_TRANSACTION_ABORTED',
-    'a statement of the transaction failed, so that nothing of it will be kept',
-    { details: { started: 'no' } },
-  )
 }
 
 /**

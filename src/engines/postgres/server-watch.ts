@@ -8,7 +8,7 @@ import { Freshness } from './core/freshness.ts'
 import type { ServerReport } from '../../mesh/membership/core/types.ts'
 import { readPosition } from '../../query-protocol/core/position.ts'
 import type { AskedPosition, DatabaseRole } from '../engine.ts'
-import { isConnectionLost } from './server-error.ts'
+import { isConnectionLost, textOf } from './server-error.ts'
 import { codeOf } from './error-fields.ts'
 import {
   type PrimaryReading,
@@ -236,7 +236,7 @@ export class ServerWatch {
         this.#reportsHistory = false
         this.#deps.log.debug(
           { database: this.#deps.database, err: error },
-          `The server of ${this.#deps.database} does not tell its history: ${messageOf(error)}`,
+          `The server of ${this.#deps.database} does not report its timeline: ${textOf(error)}`,
         )
       }
     return readServer((await this.#ask(client, READING_QUERY, []))[0] ?? [])
@@ -270,7 +270,7 @@ export class ServerWatch {
     client?.end().catch((failure: unknown) => {
       this.#deps.log.debug({ err: failure }, 'A lost connection could not be ended.')
     })
-    const failure = messageOf(error)
+    const failure = textOf(error)
     const message = `The server of ${this.#deps.database} ${this.#state.ready ? 'is lost' : 'does not answer'}: ${failure}`
     // Warn once for each reason, since the retries never end.
     if (this.#state.ready || failure !== this.#failure)
@@ -316,7 +316,7 @@ export class ServerWatch {
     } catch (error) {
       this.#deps.log.debug(
         { database: this.#deps.database, err: error },
-        `The catalogue of ${this.#deps.database} did not answer: ${messageOf(error)}`,
+        `The catalog of ${this.#deps.database} did not answer: ${textOf(error)}`,
       )
       return null
     }
@@ -384,12 +384,4 @@ function isSameHistory(one: ServerState, other: ServerState): boolean {
     one.report?.state === other.report?.state &&
     one.report?.startedUs === other.report?.startedUs
   )
-}
-
-function messageOf(error: unknown): string {
-  return error instanceof AggregateError && error.errors.length > 0
-    ? messageOf(error.errors[0])
-    : error instanceof Error
-      ? error.message
-      : String(error)
 }

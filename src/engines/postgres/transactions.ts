@@ -12,12 +12,8 @@ import type { StatementRun } from './connections/query-run.ts'
 import type { TransactionStatement } from './connections/transaction-statement.ts'
 import { ResultStream } from '../result-stream.ts'
 import type { startStatement } from './results/statement-start.ts'
-import {
-  isConnectionLost,
-  meshErrorOf,
-  readOnlyTransactionError,
-  transactionErrorOf,
-} from './server-error.ts'
+import { isConnectionLost, meshErrorOf, transactionErrorOf } from './server-error.ts'
+import { readOnlyTransactionError } from '../engine-errors.ts'
 import type { ServerPositions } from './server-positions.ts'
 import { changesData, type Inspection, type StatementClassifier } from './statements/classifier.ts'
 import { checkBehindPooler } from './statements/statement-policy.ts'

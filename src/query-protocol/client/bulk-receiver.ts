@@ -9,8 +9,7 @@ import { decodeFrame, encodeFrame, QUERY_WIRE_VERSION } from '../wire/messages.t
 import { decodeFailure } from '../wire/failures.ts'
 import type { BulkDeps } from './options.ts'
 import type { ClientQuery, QueryBulkStream } from './query.ts'
-import { TURN_BYTES_MAX } from '../limits.ts'
-import { creditOfBatch } from '../batch-credit.ts'
+import { TURN_BYTES_MAX, creditOfBatch } from '../limits.ts'
 import { closeWithFarSide } from '../../base/streams/stream-lifetime.ts'
 import { TurnBound } from '../../base/streams/turn-bound.ts'
 

@@ -4,8 +4,8 @@
  */
 import type { TimeUnit } from './column-field.ts'
 
-const DATE_INFINITY = 0x7fff_ffff
-const TIMESTAMP_INFINITY = 0x7fff_ffff_ffff_ffffn
+export const DATE_INFINITY = 0x7fff_ffff
+export const TIMESTAMP_INFINITY = 0x7fff_ffff_ffff_ffffn
 const PER_SECOND: Readonly<Record<TimeUnit, bigint>> = {
   second: 1n,
   millisecond: 1_000n,

@@ -98,11 +98,27 @@ export const FIELD_DEPTH_MAX = 64
 /** Maximum rows of a batch, and items of its nested columns, whose offsets are 32-bit. */
 export const ITEMS_MAX = 0x7fff_fff0
 /** Maximum rows of a column whose rows take no bytes, so that a few bytes cannot claim billions. */
-export const EMPTY_ITEMS_MAX = 1 << 24
+const EMPTY_ITEMS_MAX = 1 << 24
 
 /** Whether a column may have this many rows, which depends on whether its rows take bytes. */
 export function isPlausibleLength(field: ColumnField, length: number): boolean {
   const takesBytes =
     field.layout.kind !== 'null' && (field.layout.kind !== 'struct' || field.children.length > 0)
   return length <= (takesBytes ? ITEMS_MAX : EMPTY_ITEMS_MAX)
+}
+
+/** Builds a text or blob column from the bytes of its values. */
+export function variableWidthColumn(
+  base: Omit<ColumnData, 'data'>,
+  parts: ReadonlyArray<Uint8Array | null>,
+): ColumnData {
+  const offsets = new Int32Array(parts.length + 1)
+  parts.forEach((part, row) => {
+    offsets[row + 1] = (offsets[row] as number) + (part?.length ?? 0)
+  })
+  const data = new Uint8Array(offsets[parts.length] as number)
+  parts.forEach((part, row) => {
+    if (part !== null) data.set(part, offsets[row])
+  })
+  return { ...base, offsets, data }
 }

@@ -1,7 +1,12 @@
 /** Encodes rows of plain values as an engine's result, for engines without columns of their own. */
 import { MeshError } from '../../base/errors.ts'
 import type { EngineBatch, EngineResult } from './encoded-result.ts'
-import type { ColumnData, ColumnField, Layout } from './column-field.ts'
+import {
+  type ColumnData,
+  type ColumnField,
+  variableWidthColumn,
+  type Layout,
+} from './column-field.ts'
 import { encodeColumnsBatch, encodeColumnsHeader } from './columns-format.ts'
 import type { ResultValue } from './types.ts'
 
@@ -123,7 +128,7 @@ function columnOf(column: RowsColumn, values: readonly RowsValue[]): ColumnData 
     return { ...base, data: new Uint8Array(data.buffer) }
   }
   const parts = (convert: (value: RowsValue) => Uint8Array | null): ColumnData =>
-    joined(
+    variableWidthColumn(
       base,
       values.map((value) => (value === null ? null : (convert(value) ?? refuse(value)))),
     )
@@ -165,18 +170,6 @@ function bits(values: readonly RowsValue[], isSet: (value: RowsValue) => boolean
   for (const [row, value] of values.entries())
     if (isSet(value)) packed[row >> 3] = (packed[row >> 3] as number) | (1 << (row & 7))
   return packed
-}
-
-function joined(
-  base: Omit<ColumnData, 'data'>,
-  parts: ReadonlyArray<Uint8Array | null>,
-): ColumnData {
-  const offsets = new Int32Array(parts.length + 1)
-  for (const [row, part] of parts.entries())
-    offsets[row + 1] = (offsets[row] as number) + (part?.length ?? 0)
-  const data = new Uint8Array(offsets[parts.length] as number)
-  for (const [row, part] of parts.entries()) if (part !== null) data.set(part, offsets[row])
-  return { ...base, offsets, data }
 }
 
 function describe(value: unknown): string {

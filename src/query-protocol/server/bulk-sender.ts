@@ -12,8 +12,8 @@ import {
   BULK_SEND_BYTES,
   FRAGMENT_ALONE_BYTES,
   FRAGMENT_BYTES,
+  creditOfBatch,
 } from '../limits.ts'
-import { creditOfBatch } from '../batch-credit.ts'
 import type { ServerContext } from './context.ts'
 
 export class BulkSender {

@@ -28,8 +28,8 @@ import { closeWithFarSide } from '../../base/streams/stream-lifetime.ts'
 import type { QueryHandler } from '../types.ts'
 import { BulkSender } from './bulk-sender.ts'
 import type { QueryServerCounters, ServerContext } from './context.ts'
-import { refuseSession } from './refused-session.ts'
 import { ServerSession } from './session.ts'
+import { encodeFailure } from '../wire/failures.ts'
 
 export interface QueryServerOptions {
   readonly handler: QueryHandler
@@ -358,4 +358,38 @@ function tooManyClients(clients: number): MeshError {
       details: { started: 'no', reason: 'clients' },
     },
   )
+}
+
+/** The session closes after this time. The client's next stream may then find a free slot. */
+const REFUSED_SESSION_MS = 1_000
+
+/**
+ * Serves a client above the connection limit with a session that refuses every request with the
+ * reason. A closed connection would look like a node that is gone.
+ */
+function refuseSession(
+  { clock, counters, log }: ServerContext,
+  stream: ByteStream,
+  writer: FrameWriter,
+  reason: MeshError,
+): StreamHandler {
+  const timer = clock.setTimer(REFUSED_SESSION_MS, () => {
+    stream.close().catch((error: unknown) => {
+      log?.debug({ error: String(error) }, 'closing a refused session failed')
+    })
+  })
+  return {
+    onFrame: ({ request }) => {
+      if (request !== undefined) {
+        counters.requestsRefused++
+        writer.push(encodeFailure(request.id, reason, false))
+        writer.flush()
+      }
+      return true
+    },
+    onClosed: () => {
+      timer.cancel()
+    },
+    onUnblocked: () => undefined,
+  }
 }

@@ -190,7 +190,7 @@ describe('queries over the local socket', () => {
     await client.close()
   })
 
-  it('tell the limit to a program that finds no place, and let the command line in', async () => {
+  it('report the limit to a program that finds no slot, and let the command line in', async () => {
     const server = new QueryServer({
       handler: () => Promise.resolve(respond(batchesOf(1, 1))),
       localClientsMax: 2,
@@ -216,7 +216,7 @@ describe('queries over the local socket', () => {
     const command = join(COMMAND_LINE_QUERY_PROTOCOL)
     expect(await ask(command)).toBe(1)
     await clients[0]?.close()
-    // A place is free now, or as soon as the session that refuses ends.
+    // A slot is free now, or as soon as the session that refuses ends.
     while ((await ask(third).catch(() => 0)) === 0)
       await new Promise((resolve) => {
         setTimeout(resolve, 20)

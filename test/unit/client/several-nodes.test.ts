@@ -109,7 +109,7 @@ describe('a client of several nodes', () => {
     expect(taken()).toEqual(['a?', 'a SELECT 1'])
   })
 
-  it('tells of a loss first when the statement may have run, and why it was not read again', async () => {
+  it('reports the loss first when the statement may have run, and why it was not read again', async () => {
     const { open, rules, answer } = setUp()
     const nodes = await open()
     rules.set('a', () => Promise.reject(lost('unknown')))

@@ -8,12 +8,17 @@
  * so that callers need not know the kinds.
  */
 import type duckdb from '@duckdb/node-bindings'
-import { MeshError } from '../../../base/errors.ts'
+import type { MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Access, EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import type { OpenResult } from '../results/open-result.ts'
-import { cancelledError, transactionEndedError, transactionBusyError } from '../../engine-errors.ts'
+import {
+  cancelledError,
+  transactionEndedError,
+  transactionBusyError,
+  abortedError,
+} from '../../engine-errors.ts'
 import type { EngineConnection } from './engine-connection.ts'
 import type { EngineThreads } from './engine-threads.ts'
 import { interruptible } from './interruptible.ts'
@@ -278,12 +283,4 @@ export class TransactionStatement {
       }, ABANDON_GRACE_MS)
     if (this.#calls === 0) void this.end()
   }
-}
-
-function abortedError(): MeshError {
-  return new MeshError(
-    'ERR_TRANSACTION_ABORTED',
-    'a statement of the transaction failed, so that nothing of it will be kept',
-    { details: { started: 'no' } },
-  )
 }

@@ -12,8 +12,7 @@ import { BoolBuilder, DecimalBuilder, FixedBuilder, NullBuilder } from './fixed-
 import { ArrayBuilder, ListBuilder, StructBuilder, UnionBuilder } from './nested-builders.ts'
 import type { EngineField } from './result-fields.ts'
 import { StringBuilder } from './string-builder.ts'
-import { EnumBuilder, TextBuilder } from './text-builders.ts'
-import { variantText } from './variant-text.ts'
+import { EnumBuilder, TextBuilder, variantText } from './text-builders.ts'
 
 export function createColumnBuilder(field: EngineField): ColumnBuilder {
   const { layout, type } = field

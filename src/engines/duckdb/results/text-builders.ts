@@ -1,6 +1,13 @@
 /** Values that travel as text though the engine stores them otherwise. */
 import duckdb from '@duckdb/node-bindings'
-import { DuckDBTypeId, DuckDBVector, type DuckDBEnumType } from '@duckdb/node-api'
+import {
+  DuckDBTypeId,
+  DuckDBVector,
+  type DuckDBEnumType,
+  DuckDBListValue,
+  DuckDBStructValue,
+  DuckDBVariantValue,
+} from '@duckdb/node-api'
 import { PositionedBuilder, rowAt, validityOf } from './buffer-builder.ts'
 import { isPresent, rowsEnd, type Rows } from './growing-buffers.ts'
 
@@ -77,4 +84,32 @@ export class TextBuilder extends PositionedBuilder {
   estimateBytes(_vector: duckdb.Vector, rows: Rows): number {
     return rows.count * 40
   }
+}
+
+/** Renders a VARIANT as JSON. Values without a JSON form become the engine's text. */
+export function variantText(value: unknown): string {
+  return JSON.stringify(plain(value))
+}
+
+function plain(value: unknown): unknown {
+  if (value instanceof DuckDBVariantValue) return plain(value.value)
+  if (value instanceof DuckDBListValue) return value.items.map(plain)
+  if (value instanceof DuckDBStructValue)
+    return Object.fromEntries(
+      Object.entries(value.entries).map(([name, entry]) => [name, plain(entry)]),
+    )
+  if (
+    value === null ||
+    typeof value === 'boolean' ||
+    typeof value === 'string' ||
+    (typeof value === 'number' && Number.isFinite(value))
+  )
+    return value
+  if (
+    typeof value === 'bigint' &&
+    value >= Number.MIN_SAFE_INTEGER &&
+    value <= Number.MAX_SAFE_INTEGER
+  )
+    return Number(value)
+  return String(value)
 }

@@ -58,7 +58,10 @@ export class ReferenceReader {
     this.#readsCatalog ||=
       schema.toLowerCase() === 'information_schema' || CATALOG_TABLE.test(name.toLowerCase())
     // DuckDB joins the parts of a qualified name, so that orders.csv is a file as well.
-    if (/[./\\]/.test(catalog + schema) || (schema !== 'main' && schema !== '' && isEnding(name)))
+    if (
+      /[./\\]/.test(catalog + schema) ||
+      (schema !== 'main' && schema !== '' && FILE_ENDING.test(name))
+    )
       this.#file ??= [catalog, schema, name].filter((part) => part !== '').join('.')
   }
 
@@ -80,10 +83,6 @@ export class ReferenceReader {
       else this.#computesName = true
     }
   }
-}
-
-function isEnding(name: string): boolean {
-  return FILE_ENDING.test(name)
 }
 
 function textOf(value: unknown): string {

@@ -30,7 +30,7 @@ export interface FoundServer {
   readonly refusesOptions: boolean
 }
 
-export const CONNECTIONS_MAX_DEFAULT = 10
+const CONNECTIONS_MAX_DEFAULT = 10
 const CONNECTIONS_MAX = 1000
 /** `ssl` is JDBC's; libpq takes its `true` for `require`, too. */
 const SSL_VALUES: Readonly<Record<string, string>> = {

@@ -8,13 +8,14 @@
 import { MeshError } from '../../../base/errors.ts'
 import type { Access, EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
-import { abortedError, isConnectionLost, textOf, transactionErrorOf } from '../server-error.ts'
+import { isConnectionLost, textOf, transactionErrorOf } from '../server-error.ts'
 import type { PositionReader } from '../server-positions.ts'
-import { commitOn, cut, GRACE_MS, limitOf, type RunClient } from './query-run.ts'
+import { commitOn, cut, GRACE_MS, type RunClient } from './query-run.ts'
+import { limitOf } from '../wire/server-session.ts'
 import { clearSession } from './mesh-client.ts'
 import { Savepoints, type StatementTraits } from '../statements/statement-traits.ts'
 import { TransactionStatement } from './transaction-statement.ts'
-import { cancelledError, transactionBusyError } from '../../engine-errors.ts'
+import { cancelledError, transactionBusyError, abortedError } from '../../engine-errors.ts'
 
 export interface PostgresTransactionDeps {
   readonly on: RunClient

@@ -12,6 +12,7 @@ import { POSITION_QUERY, type PositionReader } from '../server-positions.ts'
 import { asText, clearSession } from './mesh-client.ts'
 import { typedCursor } from './typed-cursor.ts'
 import { cancelledError } from '../../engine-errors.ts'
+import { limitOf } from '../wire/server-session.ts'
 
 export interface RunClient {
   /** False behind a pooler, where the session may be another one for each transaction. */
@@ -317,9 +318,4 @@ export function readCursor(
       resolve({ columns: result?.fields ?? [], rows, isLast, count: result?.rowCount ?? null })
     })
   })
-}
-
-/** Rounds a timeout up to whole milliseconds, at least 1, because 0 turns it off. */
-export function limitOf(timeoutMs: number): number {
-  return Math.min(Math.max(1, Math.ceil(timeoutMs)), 0x7fff_ffff)
 }

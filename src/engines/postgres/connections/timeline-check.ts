@@ -5,7 +5,7 @@
  */
 import type { Access, PrimaryState } from '../../engine.ts'
 import type { PostgresFailover } from '../failover.ts'
-import { replicaError } from '../server-error.ts'
+import { replicaError } from '../../engine-errors.ts'
 import { TIMELINE_QUERY } from '../server-reading.ts'
 import type { ClientPool, PooledConnection, PoolUse } from './client-pool.ts'
 

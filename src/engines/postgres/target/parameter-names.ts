@@ -58,7 +58,7 @@ export const IGNORED: ReadonlySet<string> = new Set([
   'encoding',
 ])
 
-export const SSL_MODES = [
+const SSL_MODES = [
   'disable',
   'allow',
   'prefer',
@@ -69,7 +69,7 @@ export const SSL_MODES = [
 ] as const
 export type SslMode = (typeof SSL_MODES)[number]
 
-export const SESSION_ATTRIBUTES = [
+const SESSION_ATTRIBUTES = [
   'any',
   'read-write',
   'read-only',

@@ -92,9 +92,3 @@ export function readError(body: Buffer): pg.DatabaseError {
   }
   return error
 }
-
-/** Rows that a command counts, by its tag such as `INSERT 0 5`; null when it counts none. */
-export function readCount(body: Buffer): number | null {
-  const match = / (\d+)$/.exec(body.toString('latin1', 0, body.length - 1))
-  return match === null ? null : Number(match[1])
-}

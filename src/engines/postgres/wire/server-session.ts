@@ -265,6 +265,6 @@ function isOutdated(error: Error): boolean {
 }
 
 /** Rounds a timeout up to whole milliseconds, at least 1, because 0 turns it off. */
-function limitOf(timeoutMs: number): number {
+export function limitOf(timeoutMs: number): number {
   return Math.min(Math.max(1, Math.ceil(timeoutMs)), 0x7fff_ffff)
 }

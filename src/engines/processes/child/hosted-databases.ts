@@ -2,7 +2,7 @@
 import { stat } from 'node:fs/promises'
 import { MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
-import type { DuckDbEngine } from '../../duckdb/duckdb-engine.ts'
+import type { DuckDbEngine } from '../../duckdb/duckdb-options.ts'
 import { openDuckDb } from '../../duckdb/open-duckdb.ts'
 import { type Classifier, createClassifier } from '../../duckdb/statements/classifier.ts'
 import type { Classified, EngineCommands, ToEngine } from '../messages.ts'

@@ -1,5 +1,5 @@
 /** Converts PostgreSQL's text values to columns. */
-import type { ColumnData, ColumnField } from '../column-field.ts'
+import { type ColumnData, type ColumnField, variableWidthColumn } from '../column-field.ts'
 import { dimensionsOf, parseArrayLiteral, type ArrayItem } from './array-literal.ts'
 import { daysOf, microsOfDay, microsOfTimestamp } from './temporal-text.ts'
 
@@ -90,31 +90,16 @@ function scalars(field: ColumnField, values: Texts): ColumnData {
     case 'timestamp':
       return fill(new BigInt64Array(values.length), microsOfTimestamp)
     case 'binary':
-      return joined(
+      return variableWidthColumn(
         base,
         values.map((value) => (value === null ? null : bytesOf(value))),
       )
     default:
-      return joined(
+      return variableWidthColumn(
         base,
         values.map((value) => (value === null ? null : Buffer.from(value, 'utf8'))),
       )
   }
-}
-
-function joined(
-  base: Omit<ColumnData, 'data'>,
-  parts: ReadonlyArray<Uint8Array | null>,
-): ColumnData {
-  const offsets = new Int32Array(parts.length + 1)
-  parts.forEach((part, row) => {
-    offsets[row + 1] = (offsets[row] as number) + (part?.length ?? 0)
-  })
-  const data = new Uint8Array(offsets[parts.length] as number)
-  parts.forEach((part, row) => {
-    if (part !== null) data.set(part, offsets[row])
-  })
-  return { ...base, offsets, data }
 }
 
 function bytesOf(text: string): Uint8Array {

@@ -1,7 +1,6 @@
 /** Parses PostgreSQL's ISO dates and times into the counts that columns hold. */
+import { DATE_INFINITY, TIMESTAMP_INFINITY } from '../calendar.ts'
 
-const DATE_INFINITY = 0x7fff_ffff
-const TIMESTAMP_INFINITY = 0x7fff_ffff_ffff_ffffn
 const MICROS_PER_DAY = 86_400_000_000n
 
 const DATE = /^(\d{4,})-(\d\d)-(\d\d)( BC)?$/

@@ -4,7 +4,7 @@ import {
   createClassifier,
   type Classifier,
 } from '../../../../src/engines/duckdb/statements/classifier.ts'
-import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-engine.ts'
+import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-options.ts'
 import { collect, run } from '../../../contract/query-engine.ts'
 import { openEngine, prepareFile, temporaryFolder } from './fixtures.ts'
 
@@ -116,11 +116,14 @@ describe('classify', () => {
       ['delays', 'flights'],
     ],
     ['CREATE TABLE t AS SELECT * FROM flights', []],
-  ])('tells the tables that a statement reads, once it is classified: %s', async (sql, tables) => {
-    expect(engine.tablesOf?.(sql)).toEqual([])
-    await engine.classify(sql)
-    expect([...(engine.tablesOf?.(sql) ?? [])].sort()).toEqual(tables)
-  })
+  ])(
+    'reports the tables that a statement reads, once it is classified: %s',
+    async (sql, tables) => {
+      expect(engine.tablesOf?.(sql)).toEqual([])
+      await engine.classify(sql)
+      expect([...(engine.tablesOf?.(sql) ?? [])].sort()).toEqual(tables)
+    },
+  )
 
   it('reads the definition of a changed macro again', async () => {
     await expect(engine.classify('SELECT plus(3, 4)')).resolves.toBe('read')

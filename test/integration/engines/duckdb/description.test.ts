@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-engine.ts'
+import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-options.ts'
 import { decodeDescription, toDescription } from '../../../../src/query-protocol/description.ts'
 import { collect } from '../../../support/collect.ts'
 import { openEngine, prepareFile, temporaryFolder } from './fixtures.ts'

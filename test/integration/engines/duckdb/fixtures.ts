@@ -2,7 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { DuckDBInstance } from '@duckdb/node-api'
-import type { DuckDbEngine, DuckDbOptions } from '../../../../src/engines/duckdb/duckdb-engine.ts'
+import type { DuckDbEngine, DuckDbOptions } from '../../../../src/engines/duckdb/duckdb-options.ts'
 import { openDuckDb } from '../../../../src/engines/duckdb/open-duckdb.ts'
 import { silentLog } from '../../../support/log.ts'
 

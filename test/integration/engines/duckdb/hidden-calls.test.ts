@@ -1,7 +1,7 @@
 /** Comments, strings and spaces hide nothing from the classifier that the engine would run. */
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-engine.ts'
+import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-options.ts'
 import { collect, run } from '../../../contract/query-engine.ts'
 import { openEngine, prepareFile, temporaryFolder } from './fixtures.ts'
 

@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import { DuckDBInstance, type DuckDBConnection } from '@duckdb/node-api'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-engine.ts'
+import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-options.ts'
 import {
   typed,
   type PlainValue,
@@ -56,7 +56,7 @@ async function read(
   return { columns, rows: (await collect(result)).rows }
 }
 
-/** As they reach a peer. */
+/** Returns the parameters as a peer decodes them. */
 function hopped(parameters: readonly QueryValue[]): readonly QueryValue[] {
   const frame = decodeFrame(encodeRequest(1, request({ parameters }), 5000, 0))
   const decoded = frame?.request === undefined ? null : decodeRequest(frame.request)

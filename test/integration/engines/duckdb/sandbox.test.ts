@@ -2,7 +2,7 @@ import { existsSync, readdirSync } from 'node:fs'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-engine.ts'
+import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-options.ts'
 import { collect, run } from '../../../contract/query-engine.ts'
 import { openEngine, prepareFile, temporaryFolder } from './fixtures.ts'
 

@@ -2,7 +2,7 @@
 import { join } from 'node:path'
 import { DuckDBInstance, type DuckDBConnection } from '@duckdb/node-api'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-engine.ts'
+import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-options.ts'
 import { createResultDecoder } from '../../../../src/query-protocol/results/decoder.ts'
 import { toJson, toText } from '../../../../src/query-protocol/results/value-text.ts'
 import { run } from '../../../contract/query-engine.ts'

@@ -1,6 +1,6 @@
 /** URLs with several hosts, and the settings of sessions that a URL has. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { PostgresEngine } from '../../../../src/engines/postgres/postgres-engine.ts'
+import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
 import { collect, run } from '../../../contract/query-engine.ts'
 import { silentLog } from '../../../support/log.ts'

@@ -6,7 +6,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import type { PostgresEngine } from '../../../../src/engines/postgres/postgres-engine.ts'
+import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
 import { collect, run } from '../../../contract/query-engine.ts'
 import { silentLog } from '../../../support/log.ts'
@@ -154,7 +154,7 @@ describe.skipIf(postgresBin === null)(
       ).toContain('no line of')
     })
 
-    it('takes its password and place from a service file', async () => {
+    it('takes its password and address from a service file', async () => {
       const path = join(folder, 'services.conf')
       await writeFile(
         path,

@@ -47,7 +47,7 @@ describe.skipIf(postgresBin === null)('PostgreSQL that fails over', () => {
   it('shows the lag of the replica', async () => {
     const [, pg2, entry] = nodes
     await until(
-      'the lag to be told',
+      'the lag to be reported',
       async () => typeof (await seen(entry, 'pg2'))?.lagMs === 'number',
     )
     expect((await seen(entry, 'pg1'))?.lagMs).toBeNull()

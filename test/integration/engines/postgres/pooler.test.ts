@@ -1,7 +1,7 @@
 /** PgBouncer between a node and its server: what works in session and in transaction mode. */
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { PostgresEngine } from '../../../../src/engines/postgres/postgres-engine.ts'
+import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
 import { loadNodeConfiguration } from '../../../../src/node/config/options.ts'
 import { checkStart, type StartProblem } from '../../../../src/node/check-start.ts'
@@ -30,7 +30,7 @@ describe.skipIf(postgresBin === null || pgbouncerBin === null).each(['session', 
       await server.sql('CREATE TABLE notes (id int PRIMARY KEY, at timestamptz)')
       bouncer = await TestBouncer.start(server, [
         `pool_mode = ${mode}`,
-        // As PgBouncer is installed: it refuses settings that it does not know.
+        // By default PgBouncer refuses settings that it does not know.
         'ignore_startup_parameters =',
       ])
       engine = await openPostgres({

@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
-import type { PostgresEngine } from '../../../../src/engines/postgres/postgres-engine.ts'
+import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
 import type { EngineRequest } from '../../../../src/engines/engine.ts'
 import { silentLog } from '../../../support/log.ts'
 import { until } from '../../../support/processes/nodes.ts'
@@ -88,7 +88,7 @@ describe.skipIf(postgresBin === null)('positions of writes', () => {
     })
   })
 
-  it('tell after a promotion whether the new primary has the write', async () => {
+  it('show after a promotion whether the new primary has the write', async () => {
     const received = (await write(primary, 'INSERT INTO notes VALUES (6)')) as string
     await replica.awaitPosition?.(received, never)
     await servers[1].sql('ALTER SYSTEM RESET primary_conninfo')

@@ -1,6 +1,6 @@
 /** Reads with prepared statements, directly and behind PgBouncer. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { PostgresEngine } from '../../../../src/engines/postgres/postgres-engine.ts'
+import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
 import type { QueryValue } from '../../../../src/query-protocol/core/query-value.ts'
 import type { ResultValue } from '../../../../src/query-protocol/results/types.ts'

@@ -42,7 +42,7 @@ describe.skipIf(postgresBin === null)('errors of a PostgreSQL server', () => {
     }
   })
 
-  it('point at the place in the text that was sent', async () => {
+  it('point at the position in the text that was sent', async () => {
     const sql = "SELECT '😀',\n  nowhere FROM people"
     const { stderr } = await entry.rdb(['db:query', 'users', sql])
     expect(stderr).toMatch(/^line 2: {3}nowhere FROM people\n {10}\^/m)

@@ -3,7 +3,7 @@
  * a server that goes and comes back.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { PostgresEngine } from '../../../../src/engines/postgres/postgres-engine.ts'
+import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
 import { collect, run } from '../../../contract/query-engine.ts'
 import { silentLog } from '../../../support/log.ts'
@@ -104,7 +104,7 @@ describe.skipIf(postgresBin === null)('PostgreSQL, a primary and its replica', (
     ]) {
       expect([sql, await onPrimary.classify(sql)]).toEqual([sql, 'read'])
     }
-    // The catalogue does not look into views; the server finds out, and the engine remembers it.
+    // The catalog does not look into views; the server finds out, and the engine remembers it.
     expect(await onPrimary.classify('SELECT * FROM hidden')).toBe('read')
     await expect(run(onPrimary, 'SELECT * FROM hidden')).rejects.toMatchObject({
       code: 'ERR_SQL',
@@ -330,7 +330,7 @@ describe.skipIf(postgresBin === null)('PostgreSQL, a primary and its replica', (
       (await outcomes).map((outcome) =>
         outcome.status === 'rejected' ? (outcome.reason as { code: string }).code : 'answered',
       ),
-      // The insert had no commit yet, so that nothing of it is kept.
+      // The insert had no commit yet, so it is rolled back.
     ).toEqual(['ERR_NOT_SERVING', 'ERR_NOT_SERVING'])
     await until('it to be known', () => !onPrimary.isReady())
     expect(onPrimary.lagMs()).toBeNull()

@@ -62,7 +62,7 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
       addresses = []
       for (const node of nodes) {
         await node.ready()
-        addresses.push(await until('the address', async () => (await node.status()).postgres))
+        addresses.push(await until('the listener', async () => (await node.status()).postgres))
       }
       await mesh.untilAllSee(nodes)
     }, 60_000)
@@ -94,7 +94,7 @@ describe.skipIf(postgresBin === null || !existsSync('/usr/bin/psql'))(
         ).toEqual(['set'])
     })
 
-    it('tell where they run, and go where they are told', async () => {
+    it('report where they run, and follow route hints', async () => {
       const [, beside, entry] = addresses as [string, string, string]
       const isReplica = 'SELECT pg_is_in_recovery()'
       // However busy the host of the test is.

@@ -1,6 +1,6 @@
 /** What transactions of several statements meet at a real server, beyond the contract. */
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
-import type { PostgresEngine } from '../../../../src/engines/postgres/postgres-engine.ts'
+import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
 import type { EngineTransaction } from '../../../../src/engines/engine.ts'
 import { collect, run } from '../../../contract/query-engine.ts'

@@ -1,6 +1,6 @@
 /** Every type there and back, against what the server itself says the value is. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { PostgresEngine } from '../../../../src/engines/postgres/postgres-engine.ts'
+import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
 import {
   typed,

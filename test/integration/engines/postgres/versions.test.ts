@@ -1,9 +1,9 @@
 /**
- * Kept results and commits that do not come through the mesh: by an application at the server
+ * Cached results and commits that do not come through the mesh: by an application at the server
  * itself, and by replication.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { PostgresEngine } from '../../../../src/engines/postgres/postgres-engine.ts'
+import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
 import { ResultCache } from '../../../../src/queries/cache/core/result-cache.ts'
 import { SharedReads } from '../../../../src/queries/cache/shared-reads.ts'
@@ -19,7 +19,7 @@ describe.skipIf(postgresBin === null)('cached results of a PostgreSQL server', (
   let primary: TestServer
   let replica: TestServer
   const engines: PostgresEngine[] = []
-  // Never looks by itself in the time of a test: a change is to be seen because a read comes.
+  // The watch never polls during a test, so only a read can reveal a change.
   const open = async (server: TestServer): Promise<PostgresEngine> => {
     const engine = await openPostgres({
       database: 'numbers',
@@ -74,7 +74,7 @@ describe.skipIf(postgresBin === null)('cached results of a PostgreSQL server', (
       expect([await read(), await read()]).toEqual([`engine ${count}`, `cache ${count}`])
     }
     await primary.sql('DELETE FROM numbers WHERE n = 0')
-    // Who only reads, and who gives up, changes nothing that a read sees.
+    // Reads and rolled-back transactions change nothing that a read sees.
     expect([await read(), await read()]).toEqual(['engine 10', 'cache 10'])
     await primary.sql('BEGIN; SELECT count(*) FROM numbers; COMMIT')
     expect(await read()).toBe('cache 10')

@@ -77,8 +77,8 @@ describe('errors of the server', () => {
   })
 
   it('tell a read that turned out to write from everything else', () => {
-    const told = meshErrorOf(failure('25006'), read)
-    expect([isMisjudged(told), told.details['started']]).toEqual([true, 'no'])
+    const error = meshErrorOf(failure('25006'), read)
+    expect([isMisjudged(error), error.details['started']]).toEqual([true, 'no'])
     expect(isMisjudged(meshErrorOf(failure('42703'), read))).toBe(false)
   })
 

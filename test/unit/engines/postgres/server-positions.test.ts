@@ -17,7 +17,7 @@ class FakeServer {
   historyFile: string | null = null
   questions = 0
   polls = 0
-  /** The state that the watch finds when it is told to look. */
+  /** The state that the watch finds at its next poll. */
   next: ServerState | null = null
 
   query(text: string): Promise<Array<Array<string | null>>> {
@@ -62,7 +62,7 @@ describe('the position of a write', () => {
     )
   })
 
-  it('is read only if it is wanted, and the server tells its history', () => {
+  it('is read only if it is wanted, and the server reports its timeline', () => {
     expect(positions.reader(false)).toBeUndefined()
     expect(positions.reader(true)?.([])).toBeNull()
     server.state = { ...server.state, history: null }

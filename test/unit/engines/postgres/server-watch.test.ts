@@ -3,7 +3,7 @@ import { ServerWatch, type WatchClient } from '../../../../src/engines/postgres/
 import type { AskedPosition } from '../../../../src/engines/engine.ts'
 import { silentLog } from '../../../support/log.ts'
 
-/** A server that answers as told. */
+/** A fake server whose responses the test sets. */
 class FakeServer {
   isUp = true
   tellsHistory = true
@@ -40,7 +40,7 @@ describe('the watch over a server', () => {
   let watch: ServerWatch
   let position: AskedPosition | null
   let isPrimaryMissing: boolean
-  const line = ['77', '2', '1000']
+  const lineage = ['77', '2', '1000']
   beforeEach(() => {
     vi.useFakeTimers()
     position = null
@@ -65,7 +65,7 @@ describe('the watch over a server', () => {
   })
 
   it('notices a promotion at the next turn, once', async () => {
-    server.row.push(...line)
+    server.row.push(...lineage)
     await watch.start()
     expect(watch.state).toMatchObject({ ready: true, role: 'replica', history: '77/2' })
     server.row = ['f', null, null, null, 'f', null, '77', '3', '1000']
@@ -82,7 +82,7 @@ describe('the watch over a server', () => {
     expect(server.connections).toBe(1)
   })
 
-  it('looks every 100 ms while the database has no primary, and less often after 5 minutes', async () => {
+  it('polls every 100 ms while the database has no primary, and less often after 5 minutes', async () => {
     await watch.start()
     isPrimaryMissing = true
     await vi.advanceTimersByTimeAsync(500)
@@ -96,7 +96,7 @@ describe('the watch over a server', () => {
   })
 
   it('a replica ages when the primary has written more than it receives', async () => {
-    server.row = ['t', '0/10', '0/10', null, 't', null, ...line]
+    server.row = ['t', '0/10', '0/10', null, 't', null, ...lineage]
     await watch.start()
     expect(watch.lagMs()).toBe(0)
     position = { position: '77/2/0/10', ageMs: 3 }
@@ -106,14 +106,14 @@ describe('the watch over a server', () => {
     await vi.advanceTimersByTimeAsync(5000)
     expect(watch.lagMs()).toBe(5003)
     expect(watch.state.isOrphaned).toBe(true)
-    server.row = ['t', '0/20', '0/20', null, 't', null, ...line]
+    server.row = ['t', '0/20', '0/20', null, 't', null, ...lineage]
     await vi.advanceTimersByTimeAsync(500)
     expect(watch.lagMs()).toBe(3)
     expect(watch.state.isOrphaned).toBe(false)
   })
 
   it('a replica ages while it receives an older timeline than that of the primary', async () => {
-    server.row = ['t', '0/20', '0/20', null, 't', '100', ...line]
+    server.row = ['t', '0/20', '0/20', null, 't', '100', ...lineage]
     position = { position: '77/2/0/20', ageMs: 0 }
     await watch.start()
     await vi.advanceTimersByTimeAsync(1000)
@@ -154,7 +154,7 @@ describe('the watch over a server', () => {
   })
 
   it('a lost connection is noticed at once; the server is tried every 100 ms, then less often', async () => {
-    server.row = ['f', null, null, null, 'f', null, ...line]
+    server.row = ['f', null, null, null, 'f', null, ...lineage]
     await watch.start()
     server.isUp = false
     server.drop()

@@ -4,7 +4,7 @@ import { chmod, symlink, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
-import type { DuckDbEngine } from '../../../../../src/engines/duckdb/duckdb-engine.ts'
+import type { DuckDbEngine } from '../../../../../src/engines/duckdb/duckdb-options.ts'
 import { openEngine } from '../../duckdb/fixtures.ts'
 import { DataFolder, rows } from './data-folder.ts'
 

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path'
 import type {
   DuckDbEngine,
   DuckDbOptions,
-} from '../../../../../src/engines/duckdb/duckdb-engine.ts'
+} from '../../../../../src/engines/duckdb/duckdb-options.ts'
 import { collect, run } from '../../../../contract/query-engine.ts'
 import { openEngine, temporaryFolder } from '../../duckdb/fixtures.ts'
 

@@ -64,7 +64,7 @@ describe('the URL of a PostgreSQL database', () => {
     })
     expect(parseConnectionTarget('users', 'postgres://?service=shop').shown).toBe('service shop')
     expect(parseConnectionTarget('users', 'postgres://h/d?pool=5').unknown).toEqual(['pool'])
-    for (const [url, told] of [
+    for (const [url, message] of [
       ['postgres://h/d?sslmod=verify-full', 'sslmod'],
       ['postgres://h/d?sslmode=on', 'sslmode'],
       ['postgres://h:port/d', 'host'],
@@ -72,7 +72,7 @@ describe('the URL of a PostgreSQL database', () => {
       ['postgres://h/d?user=%zz', 'percent'],
       ['postgres://h/d?target_session_attrs=master', 'target_session_attrs'],
     ] as const)
-      expect(() => parseConnectionTarget('users', url), url).toThrow(told)
+      expect(() => parseConnectionTarget('users', url), url).toThrow(message)
   })
 
   it('is refused with a password, without a database, and with an odd pool, and is not repeated', () => {

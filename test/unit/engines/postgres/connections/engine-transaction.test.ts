@@ -98,7 +98,7 @@ describe('a commit without a response', () => {
     const { client, caller, released, begun } = setup(/COMMIT/)
     const committing = (await begun).commit()
     committing.catch(() => undefined)
-    // Whoever waited for it is gone, which changes nothing.
+    // The caller has stopped waiting, which changes nothing.
     caller.abort()
     await vi.advanceTimersByTimeAsync(29_999)
     expect([client.isCut, released]).toEqual([false, []])

@@ -12,7 +12,7 @@ const factsOf = (sql: string): unknown => {
 const many = (count: number, item: (index: number) => string): string =>
   Array.from({ length: count }, (_, index) => item(index)).join(', ')
 
-// As the parser's thread does: see parser-worker.ts.
+// Turn off the optimizing compiler, like parser-worker.ts.
 setFlagsFromString('--wasm-tier-up-filter=0')
 
 describe('a long statement', () => {

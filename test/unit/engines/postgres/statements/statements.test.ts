@@ -53,7 +53,7 @@ describe('statements for PostgreSQL', () => {
       expect([sql, (await known.inspect(sql)).access]).toEqual([sql, access])
   })
 
-  it('what the catalogue was asked about is known until it is forgotten', async () => {
+  it('what the catalog was asked about is known until it is forgotten', async () => {
     asked.length = 0
     await known.inspect('SELECT once(), once() FROM t')
     await known.inspect('SELECT once() FROM u')
@@ -63,7 +63,7 @@ describe('statements for PostgreSQL', () => {
     expect(asked).toEqual([['once'], ['once']])
   })
 
-  it('without a catalogue only the usual functions are reads', async () => {
+  it('without a catalog only the usual functions are reads', async () => {
     expect((await alone.inspect('SELECT count(*), pg_catalog.lower(a) FROM t')).access).toBe('read')
     expect((await alone.inspect('SELECT mine(a) FROM t')).access).toBe('write')
     expect((await alone.inspect('SELECT other.count(a) FROM t')).access).toBe('write')

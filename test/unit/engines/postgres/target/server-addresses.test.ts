@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { endpointsOf } from '../../../../../src/engines/postgres/target/server-addresses.ts'
 import { serviceIn } from '../../../../../src/engines/postgres/target/service-file.ts'
 
-describe('the places of a PostgreSQL server', () => {
+describe('the endpoints of a PostgreSQL server', () => {
   const ways = (parameters: Record<string, string>): unknown[] =>
     endpointsOf(parameters).map(({ host, port, tls }) => [host, port, tls !== null])
 

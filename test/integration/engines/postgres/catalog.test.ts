@@ -1,6 +1,6 @@
 /** Every table and view of the server's own schemas, as people and their tools read them. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import type { PostgresEngine } from '../../../../src/engines/postgres/postgres-engine.ts'
+import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
 import { ALL_FORMATS } from '../../../../src/query-protocol/results/encoded-result.ts'
 import { typed } from '../../../../src/query-protocol/core/query-value.ts'
@@ -8,7 +8,7 @@ import { collect, run } from '../../../contract/query-engine.ts'
 import { silentLog } from '../../../support/log.ts'
 import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
 
-describe.skipIf(postgresBin === null)('the catalogue of a PostgreSQL server', () => {
+describe.skipIf(postgresBin === null)('the catalog of a PostgreSQL server', () => {
   let server: TestServer
   let engine: PostgresEngine
   beforeAll(async () => {
