@@ -15,9 +15,10 @@ import { MessageMemory } from './limits/message-memory.ts'
 import { ConnectionSlots } from './limits/connection-slots.ts'
 import type { LoginRules } from './login/login-machine.ts'
 import { databaseRefusal, type PostgresUsers } from './login/users.ts'
-import { openSession } from './open-session.ts'
-import type { Login } from './session.ts'
+import type { Login, ClientSession, SessionDeps } from './session.ts'
 import { TlsUpgrade } from './tls-upgrade.ts'
+import { EngineSession } from './engine-session/engine-session.ts'
+import { RoutedSession } from './settings/routed-session.ts'
 
 const NONCE_BYTES = 18
 
@@ -168,4 +169,14 @@ export class Clients {
 
 function applicationOf({ settings }: Login): string {
   return settings.get('application_name') ?? ''
+}
+
+/**
+ * Opens the kind of session that fits the database.
+ * @throws SettingError on a wrong setting in the startup packet
+ */
+function openSession(deps: SessionDeps): ClientSession {
+  return deps.inspection.postgresServers.serves(deps.login.database)
+    ? new RoutedSession(deps)
+    : new EngineSession(deps)
 }

@@ -7,7 +7,7 @@ import { isLoopback } from '../../listening/client-address.ts'
 import { readSecretFile } from '../../listening/option-files.ts'
 import { loadTls, type LoadedTls } from '../../listening/tls-files.ts'
 
-export const TOKEN_CHARACTERS_MIN = 16
+const TOKEN_CHARACTERS_MIN = 16
 const tokenCharactersMax = 4_096
 
 export interface Protection {

@@ -88,7 +88,7 @@ export const STATUS_OF: Readonly<Record<ErrorCode, number>> = {
   ERR_INTERNAL: 500,
 }
 
-export const PROBLEM_TYPE = 'application/problem+json; charset=utf-8'
+const PROBLEM_TYPE = 'application/problem+json; charset=utf-8'
 /** Default of the Retry-After header. */
 const retryAfterSeconds = 1
 

@@ -7,7 +7,7 @@ import {
   toJson,
   toText,
 } from '../../../query-protocol/results/value-text.ts'
-import { FirstRows } from './first-rows.ts'
+import { FirstRows } from './bounded-result.ts'
 import { problemOf } from './problem.ts'
 
 /** `elapsedMs` returns the time since the request arrived. */

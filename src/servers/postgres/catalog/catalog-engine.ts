@@ -10,11 +10,18 @@ import { encodeArrowSchema } from '../../../query-protocol/results/arrow-schema.
 import type { ColumnField } from '../../../query-protocol/results/column-field.ts'
 import { encodeColumnsHeader } from '../../../query-protocol/results/columns-format.ts'
 import { createResultDecoder, decodeFields } from '../../../query-protocol/results/decoder.ts'
-import { changeStatements, openingContent } from './catalog-database.ts'
 import { hasPublicSchema, OBJECTS_QUERY, readObjects } from './engine-objects.ts'
-import type { CatalogRows } from './server-tables.ts'
+import {
+  type CatalogRows,
+  createStatements,
+  deleteStatements,
+  insertStatements,
+  serverRows,
+} from './server-tables.ts'
 import { readDatabase } from './user-objects.ts'
 import { userRows } from './user-rows.ts'
+import type { MemoryContent, OwnStatement } from '../../../engines/duckdb/memory-content.ts'
+import { functionStatements } from './functions.ts'
 
 /** The list of tables is cached this long, as clients send several queries in a row. */
 const CACHED_MS = 1_000
@@ -147,4 +154,23 @@ function nameServerTypes({ format, header }: EngineResult): Uint8Array {
 function serverType(sqlType: string): string {
   if (sqlType === 'UINTEGER') return 'oid'
   return sqlType.startsWith('ENUM') ? '"char"' : sqlType
+}
+
+/** Returns the statements that create the catalogue's database in memory. */
+function openingContent(rows: CatalogRows): MemoryContent {
+  return {
+    statements: [
+      ...createStatements(),
+      ...insertStatements(serverRows()),
+      ...functionStatements(),
+      ...insertStatements(rows),
+    ],
+    files: [],
+    folders: [],
+  }
+}
+
+/** Returns the statements that replace the rows about user objects. */
+function changeStatements(rows: CatalogRows): OwnStatement[] {
+  return [...deleteStatements(rows), ...insertStatements(rows)]
 }

@@ -25,7 +25,7 @@ export const OWNER_ID = 10
 /** First object id of user objects; built-in objects have smaller ones. */
 export const FIRST_USER_ID = 16384
 
-export const SERVER_RELATIONS: readonly ServerRelation[] = linesOf(RELATIONS).map((fields) => {
+const SERVER_RELATIONS: readonly ServerRelation[] = linesOf(RELATIONS).map((fields) => {
   const [name = '', id, kind = '', columns = ''] = fields
   return {
     name,

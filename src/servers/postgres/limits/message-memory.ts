@@ -4,7 +4,7 @@
  * holds the most is disconnected.
  */
 
-export const MESSAGE_MEMORY_BYTES = 256 << 20
+const MESSAGE_MEMORY_BYTES = 256 << 20
 /** Smaller amounts are not worth counting. */
 const COUNTED_BYTES = 64 << 10
 

@@ -194,7 +194,7 @@ export class Tunnel implements TunnelHandler, Asking {
     const link = this.#link
     this.#link = null
     this.#handleIdle(this)
-    const message = `the way to the PostgreSQL server broke: ${cause?.message ?? 'it was closed'}`
+    const message = `the tunnel to the PostgreSQL server broke: ${cause?.message ?? 'it was closed'}`
     const details = { started: 'no' }
     request?.answer.reject(
       cause instanceof MeshError

@@ -21,12 +21,6 @@ export interface PostgresUsers {
   observe?(listener: { handleRightsChanged(user: string): void }): () => void
 }
 
-export const NO_USERS: PostgresUsers = {
-  isEmpty: true,
-  verifierOf: () => null,
-  rightsOf: () => null,
-}
-
 /** Returns the error for a user who may not use the session's database, or null. */
 export function databaseRefusal(users: PostgresUsers, login: Login): ReportFields | null {
   const rights = users.rightsOf(login.user)

@@ -102,7 +102,7 @@ export class SessionTracker {
         this.#isAsking = false
         if (state === null) {
           // The session cannot move.
-          this.#pin = 'a state that the server does not tell'
+          this.#pin = 'a state that the server does not report'
           link.settings = null
           return
         }

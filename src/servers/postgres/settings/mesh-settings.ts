@@ -15,7 +15,7 @@ import { fixed, flag } from './value-forms.ts'
 export const MESH_PREFIX = 'reedbase.'
 
 const ROWS: ReadonlyArray<readonly [string, string, Parameter['form'], string]> = [
-  ['explain', 'off', flag, 'Tells in a notice where each query ran, and why.'],
+  ['explain', 'off', flag, 'Reports in a notice where each query ran, and why.'],
   ['last_route', '', fixed, 'Where the last query ran, and why.'],
   ['max_staleness', '', staleness, 'Reads only copies that are known to be this fresh, as 5s.'],
   ['node', '', fixed, 'Name of the node that this session is connected to.'],
@@ -109,7 +109,7 @@ export function withComments(hints: Partial<RouteHints>, sql: string): Partial<R
 }
 
 /** Describes a route in one line: `db2 (0.4 ms away): Local CPU 95% exceeds threshold 80%`. */
-export function describeRoute({
+function describeRoute({
   decision,
   executedBy,
   latencyMs,

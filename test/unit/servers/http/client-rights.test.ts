@@ -48,7 +48,7 @@ describe('a token that is limited to one database', () => {
   })
 
   it.each(['/metrics', '/api/v1/status', '/api/v1/events', '/api/v1/history', '/api/v1/live'])(
-    'does not read %s, which tells about all',
+    'does not read %s, which reveals all databases',
     async (url) => {
       expect(await get(url)).toMatchObject({
         status: 403,

@@ -63,7 +63,7 @@ export interface FakeNode {
   isDraining: boolean
   /** Answers the next queries. */
   answer: (request: QueryRequest, signal: AbortSignal) => Promise<QueryResponse>
-  readonly tell: Required<Pick<NodeListener, 'handleEvent' | 'handleQuery' | 'handleReading'>>
+  readonly report: Required<Pick<NodeListener, 'handleEvent' | 'handleQuery' | 'handleReading'>>
   readonly ended: Array<() => Promise<void> | void>
 }
 
@@ -126,7 +126,7 @@ export function fakeNode(http: object = {}): FakeNode {
           ],
         ),
       ),
-    tell: {
+    report: {
       handleEvent: (event) => {
         for (const observer of observers) observer.handleEvent?.(event)
       },

@@ -105,7 +105,7 @@ export function isUserName(value: unknown): value is string {
   return typeof value === 'string' && labelForm.test(value)
 }
 
-export function isUserAccess(value: unknown): value is UserAccess {
+function isUserAccess(value: unknown): value is UserAccess {
   const { verifier, databases, writes } = fieldsOf(value)
   return isVerifier(verifier) && isAllowedDatabases(databases) && typeof writes === 'boolean'
 }

@@ -59,7 +59,7 @@ export function mentionsPostgres(sql: string): boolean {
 }
 
 /** Returns the values that differ between sessions, as SQL. */
-export function sessionConstants({ user, database, version }: SessionFacts): Map<string, string> {
+function sessionConstants({ user, database, version }: SessionFacts): Map<string, string> {
   const name = sqlString(user)
   return new Map([
     ['current_user', name],

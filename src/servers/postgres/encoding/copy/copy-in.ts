@@ -1,4 +1,6 @@
 /** COPY FROM STDIN: inserts rows a few thousand at a time, so that memory stays bounded. */
+import { sqlIdentifier } from '../../../../sql/quoting.ts'
+import { readToEnd } from '../../engine-session/mesh/waiting-batches.ts'
 import type { PlainValue, QueryValue } from '../../../../query-protocol/core/query-value.ts'
 import { MeshError } from '../../../../base/errors.ts'
 import { decodeFields } from '../../../../query-protocol/results/decoder.ts'
@@ -10,7 +12,7 @@ import { ZoneOffsets } from '../zone-offsets.ts'
 import { BinaryRecords } from './binary-records.ts'
 import type { CopyFormat } from './copy-format.ts'
 import type { CopySession, RunQuery } from './copy-out.ts'
-import { type CopyStatement, quoteName } from './copy-statement.ts'
+import type { CopyStatement } from './copy-statement.ts'
 import type { CopyRecord, RecordReader } from './record-reader.ts'
 import { type TextField, TextRecords, unescapeText } from './text-records.ts'
 
@@ -33,7 +35,7 @@ export async function openCopyIn(
   session: Pick<CopySession, 'timeZone'>,
 ): Promise<CopyIn> {
   if (source.kind !== 'table') throw new SessionError('42601', 'cannot copy into a query')
-  const names = source.columns.length === 0 ? '*' : source.columns.map(quoteName).join(', ')
+  const names = source.columns.length === 0 ? '*' : source.columns.map(sqlIdentifier).join(', ')
   const {
     format: encoding,
     header,
@@ -44,11 +46,6 @@ export async function openCopyIn(
     return { name: field.name, type: typeOfField(field), values: [] }
   })
   return new CopyIn(source.name, columns, format, run, new ZoneOffsets(session.timeZone))
-}
-
-async function readToEnd(batches: AsyncIterable<unknown>): Promise<void> {
-  const iterator = batches[Symbol.asyncIterator]()
-  while ((await iterator.next()).done !== true);
 }
 
 /** Matches dates outside the years 0 to 9999, which the engine cannot parse from text. */
@@ -187,7 +184,7 @@ export class CopyIn {
     this.#waitingRows = 0
     this.#waitingBytes = 0
     if (rows === 0) return
-    const names = this.#columns.map(({ name }) => quoteName(name)).join(', ')
+    const names = this.#columns.map(({ name }) => sqlIdentifier(name)).join(', ')
     const lists = this.#columns.map(takeList)
     const values = lists.map((list, index) => {
       const parameter = `$${index + 1}`

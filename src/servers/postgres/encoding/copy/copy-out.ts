@@ -1,4 +1,6 @@
 /** COPY TO STDOUT: the rows of a query as lines of text or CSV, or in PostgreSQL's binary form. */
+import { sqlIdentifier } from '../../../../sql/quoting.ts'
+import { readToEnd } from '../../engine-session/mesh/waiting-batches.ts'
 import { buffersMade } from '../../../../base/process/buffer-collection.ts'
 import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
 import type { EngineBatch } from '../../../../query-protocol/results/encoded-result.ts'
@@ -9,7 +11,7 @@ import { decodeColumns, decodeFields } from '../../../../query-protocol/results/
 import { type EncodedRows, RowEncoder } from '../row-encoder.ts'
 import { firstWord } from '../../../../sql/statements.ts'
 import type { CopyFormat } from './copy-format.ts'
-import { type CopyStatement, quoteName } from './copy-statement.ts'
+import type { CopyStatement } from './copy-statement.ts'
 import { lineQuery } from './line-query.ts'
 import { LineWriter } from './line-writer.ts'
 import { TupleWriter } from './tuple-writer.ts'
@@ -98,7 +100,7 @@ function tableQuery({
   name,
   columns,
 }: Extract<CopyStatement['source'], { readonly kind: 'table' }>): string {
-  return `SELECT ${columns.length === 0 ? '*' : columns.map(quoteName).join(', ')} FROM ${name}`
+  return `SELECT ${columns.length === 0 ? '*' : columns.map(sqlIdentifier).join(', ')} FROM ${name}`
 }
 
 /** Whether the query can be used as a subquery. In doubt it runs unchanged. */
@@ -111,8 +113,7 @@ async function fieldsOf(sql: string, run: RunQuery): Promise<ColumnField[]> {
   const { format, header, batches } = await run(`SELECT * FROM (${sql}\n) LIMIT 0`, [])
   const fields = decodeFields(format, header)
   // Read to the end, so that a transaction takes its next statement.
-  const iterator = batches[Symbol.asyncIterator]()
-  while ((await iterator.next()).done !== true);
+  await readToEnd(batches)
   return fields
 }
 

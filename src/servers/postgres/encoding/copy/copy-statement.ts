@@ -1,7 +1,7 @@
 /** Reads COPY statements, in today's syntax and in the one before PostgreSQL 9.0. */
 import { SqlLexer } from '../../../../sql/lexer.ts'
 import type { SqlToken } from '../../../../sql/outline.ts'
-import { stringValue } from '../../../../sql/quoting.ts'
+import { sqlIdentifier, stringValue } from '../../../../sql/quoting.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
 import { type CopyFormat, copyFormat, type OptionValue } from './copy-format.ts'
 
@@ -74,7 +74,7 @@ class CopyReader {
     const parts = [this.#name()]
     while (this.#take('.')) parts.push(this.#name())
     const columns = this.#take('(') ? this.#names() : []
-    return { kind: 'table', name: parts.map(quoteName).join('.'), columns }
+    return { kind: 'table', name: parts.map(sqlIdentifier).join('.'), columns }
   }
 
   /** Reads `(FORMAT csv, HEADER, FORCE_QUOTE (a, b))`, after its opening parenthesis. */
@@ -168,8 +168,4 @@ class CopyReader {
       { position: this.#start },
     )
   }
-}
-
-export function quoteName(name: string): string {
-  return `"${name.replaceAll('"', '""')}"`
 }

@@ -2,11 +2,12 @@
  * Lets DuckDB write the lines of COPY itself. Each row becomes one text, so that the node passes on
  * what the engine wrote without looking at a value.
  */
+import { sqlString } from '../../../../sql/quoting.ts'
 import type { ColumnField } from '../../../../query-protocol/results/column-field.ts'
 import type { CopyFormat } from './copy-format.ts'
 
 /** Placeholder before each line, where the node writes the length of the message. */
-export const MESSAGE_HEAD = 'd0000'
+const MESSAGE_HEAD = 'd0000'
 
 /** Returns the query for the lines of `sql`; null if the engine cannot format a column's type. */
 export function lineQuery(
@@ -26,9 +27,9 @@ export function lineQuery(
         ? quoted(written, format, { isForced, isSingle })
         : written
     // concat() leaves nulls out.
-    parts.push(format.nullText === '' ? text : `coalesce(${text}, ${literal(format.nullText)})`)
+    parts.push(format.nullText === '' ? text : `coalesce(${text}, ${sqlString(format.nullText)})`)
   }
-  const line = parts.join(`, ${literal(format.delimiter)}, `)
+  const line = parts.join(`, ${sqlString(format.delimiter)}, `)
   const names = fields.map((_, index) => `c${index}`).join(', ')
   // The newline after `sql` ends a trailing comment.
   return `SELECT concat('${MESSAGE_HEAD}', ${line}, chr(10)) FROM (${sql}\n) AS t(${names})`
@@ -106,10 +107,10 @@ function quoted(
   if (format.kind === 'text') return escaped(text, format.delimiter)
   const { delimiter, quote, escape, nullText } = format
   const doubled = escape === quote ? text : replaced(text, escape, escape + escape)
-  const inQuotes = `concat(${literal(quote)}, ${replaced(doubled, quote, escape + quote)}, ${literal(quote)})`
+  const inQuotes = `concat(${sqlString(quote)}, ${replaced(doubled, quote, escape + quote)}, ${sqlString(quote)})`
   if (isForced) return `CASE WHEN ${text} IS NOT NULL THEN ${inQuotes} END`
   const reasons = [delimiter, quote, '\n', '\r'].map((mark) => contains(text, mark))
-  reasons.push(`${text} = ${literal(nullText)}`)
+  reasons.push(`${text} = ${sqlString(nullText)}`)
   // Quote `\.`, which would end the data if it stood alone on a line.
   if (isSingle) reasons.push(`${text} = '\\.'`)
   return `CASE WHEN ${reasons.join(' OR ')} THEN ${inQuotes} ELSE ${text} END`
@@ -138,13 +139,9 @@ function escaped(text: string, delimiter: string): string {
 }
 
 function contains(text: string, mark: string): string {
-  return `contains(${text}, ${literal(mark)})`
+  return `contains(${text}, ${sqlString(mark)})`
 }
 
 function replaced(text: string, mark: string, written: string): string {
-  return `replace(${text}, ${literal(mark)}, ${literal(written)})`
-}
-
-function literal(text: string): string {
-  return `'${text.replaceAll("'", "''")}'`
+  return `replace(${text}, ${sqlString(mark)}, ${sqlString(written)})`
 }

@@ -1,14 +1,12 @@
 /** DECLARE, FETCH, MOVE and CLOSE. A cursor is a portal with a name. */
 import type { RowColumn } from '../../wire/server-messages.ts'
 import { SessionError } from '../session-error.ts'
-import type { Command } from '../statements/commands.ts'
+import type { CommandOf } from '../statements/commands.ts'
 import { readStatements } from '../statements/statements.ts'
 import { Portal, prepared, withFormats } from './portal.ts'
 import type { SessionState } from './session-state.ts'
 import { open, sendRows } from './statement-runner.ts'
 import type { Steps } from './work.ts'
-
-type CommandOf<Kind extends Command['kind']> = Extract<Command, { readonly kind: Kind }>
 
 /** @throws SessionError, MeshError */
 export function* declare(state: SessionState, command: CommandOf<'declare'>): Steps<void> {

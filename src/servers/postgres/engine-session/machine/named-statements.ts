@@ -2,12 +2,10 @@
 import { SqlLexer } from '../../../../sql/lexer.ts'
 import { replaceParameters } from '../../../../sql/parameters.ts'
 import { SessionError } from '../session-error.ts'
-import type { Command } from '../statements/commands.ts'
+import type { CommandOf } from '../statements/commands.ts'
 import { readStatements } from '../statements/statements.ts'
 import { Portal, prepared } from './portal.ts'
 import type { SessionState } from './session-state.ts'
-
-type CommandOf<Kind extends Command['kind']> = Extract<Command, { readonly kind: Kind }>
 
 /** @throws SessionError */
 export function prepareNamed(state: SessionState, command: CommandOf<'prepare'>): void {

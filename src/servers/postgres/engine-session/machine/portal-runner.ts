@@ -1,7 +1,7 @@
 /** Describes and runs portals, of queries and of commands that the session answers itself. */
 import type { RowColumn } from '../../wire/server-messages.ts'
 import type { SettingAnswer } from '../../settings/session-settings.ts'
-import type { Command } from '../statements/commands.ts'
+import type { QueryCommand } from '../statements/commands.ts'
 import { copy } from './copy.ts'
 import { executedPortal } from './named-statements.ts'
 import { fetchedColumns, fetchRows } from './cursors.ts'
@@ -11,8 +11,6 @@ import type { SessionState } from './session-state.ts'
 import { cannotRunAgain, columnsOf, runQuery, sendRows } from './statement-runner.ts'
 import { TextRows } from './text-rows.ts'
 import type { Steps } from './work.ts'
-
-type QueryCommand = Extract<Command, { readonly kind: 'query' }>
 
 /** Stands for a SHOW that the engine answers, such as DuckDB's SHOW TABLES. */
 const SHOW_QUERY: QueryCommand = {

@@ -1,5 +1,5 @@
 /** Answers the commands that change the session rather than the data. */
-import type { Command } from '../statements/commands.ts'
+import type { Command, CommandOf } from '../statements/commands.ts'
 import { closeCursor, declare } from './cursors.ts'
 import { deallocate, prepareNamed } from './named-statements.ts'
 import { SessionError } from '../session-error.ts'
@@ -41,10 +41,7 @@ export function* runCommand(state: SessionState, command: SessionCommand): Steps
   }
 }
 
-function* discard(
-  state: SessionState,
-  { what }: Extract<Command, { readonly kind: 'discard' }>,
-): Steps<void> {
+function* discard(state: SessionState, { what }: CommandOf<'discard'>): Steps<void> {
   if (what === 'ALL') {
     if (state.block.isExplicit)
       throw new SessionError('25001', 'DISCARD ALL cannot run inside a transaction block')
@@ -57,10 +54,7 @@ function* discard(
 
 const SAVEPOINT_TAGS = { set: 'SAVEPOINT', release: 'RELEASE', rollback: 'ROLLBACK' } as const
 
-function* endBlock(
-  state: SessionState,
-  { isCommit, isChained }: Extract<Command, { readonly kind: 'end' }>,
-): Steps<void> {
+function* endBlock(state: SessionState, { isCommit, isChained }: CommandOf<'end'>): Steps<void> {
   const { block, out } = state
   if (!block.isExplicit) {
     if (isChained)

@@ -1,13 +1,11 @@
 /** Finds the types of a statement's parameters and columns before it runs. */
 import { MeshError } from '../../../../base/errors.ts'
 import { TYPE_IDS } from '../../encoding/types.ts'
-import type { Command } from '../statements/commands.ts'
+import type { QueryCommand } from '../statements/commands.ts'
 import type { Statement } from '../statements/statements.ts'
 import type { PreparedStatement } from './portal.ts'
 import type { SessionState } from './session-state.ts'
 import { type Description, perform, type Steps } from './work.ts'
-
-type QueryCommand = Extract<Command, { readonly kind: 'query' }>
 
 /** The columns are null for a statement without rows. @throws MeshError */
 export function* describe(state: SessionState, prepared: PreparedStatement): Steps<Description> {

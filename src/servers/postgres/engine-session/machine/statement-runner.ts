@@ -3,7 +3,7 @@ import type { RowColumn } from '../../wire/server-messages.ts'
 import { MeshError } from '../../../../base/errors.ts'
 import { TYPE_IDS } from '../../encoding/types.ts'
 import { readParameter } from '../../encoding/parameters.ts'
-import type { Command } from '../statements/commands.ts'
+import { CHANGES, type QueryCommand } from '../statements/commands.ts'
 import { type Portal, type Rows, withFormats } from './portal.ts'
 import { describe } from './statement-description.ts'
 import { countOf } from '../mesh/result-cursor.ts'
@@ -11,8 +11,6 @@ import { SessionError } from '../session-error.ts'
 import type { SessionState } from './session-state.ts'
 import type { Statement } from '../statements/statements.ts'
 import { type Fetched, type Opened, perform, type Steps } from './work.ts'
-
-type QueryCommand = Extract<Command, { readonly kind: 'query' }>
 
 /** The rows of a query that runs in the mesh. */
 class QueryRows implements Rows {
@@ -151,8 +149,6 @@ function* openTyped(state: SessionState, portal: Portal, cursor: number): Steps<
   })
   return yield* perform({ kind: 'open', cursor, sql, parameters: typed })
 }
-
-const CHANGES: ReadonlySet<string> = new Set(['INSERT', 'UPDATE', 'DELETE', 'MERGE'])
 
 function tagOf({ tag }: QueryCommand, rows: number): string {
   if (tag === 'INSERT') return `INSERT 0 ${rows}`

@@ -1,5 +1,6 @@
 /** A transaction of an engine, as a session holds it. */
 import { randomBytes } from 'node:crypto'
+import { readToEnd } from './waiting-batches.ts'
 import type { EngineBatch } from '../../../../query-protocol/results/encoded-result.ts'
 import { transactionLoss } from '../../../../query-protocol/transaction-loss.ts'
 import type { QueryResponse } from '../../../../query-protocol/types.ts'
@@ -57,8 +58,7 @@ export class MeshTransaction {
     const transaction = { id: this.#id, step }
     try {
       const { batches } = await this.#send({ ...request, transaction }, signal)
-      const ending = batches[Symbol.asyncIterator]()
-      while ((await ending.next()).done !== true);
+      await readToEnd(batches)
     } catch (error) {
       // A failed rollback is harmless: the node rolls back once the lease is closed.
       if (step === 'commit') throw transactionLoss(error, step)

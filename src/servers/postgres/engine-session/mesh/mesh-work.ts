@@ -1,4 +1,5 @@
 /** Does the work of a session: runs its queries in the mesh, and holds their results. */
+import { readToEnd } from './waiting-batches.ts'
 import { toRequest } from '../../../../client/request.ts'
 import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
 import type { Timer } from '../../../../base/time/clock.ts'
@@ -8,8 +9,7 @@ import type { QueryRequest } from '../../../../query-protocol/wire/types.ts'
 import type { RowColumn } from '../../wire/server-messages.ts'
 import { TIMEOUT_MS_MAX } from '../../../../query-protocol/wire/messages.ts'
 import type { ColumnField } from '../../../../query-protocol/results/column-field.ts'
-import { openCatalog } from '../../catalog/catalog.ts'
-import { withClientPosition } from '../../catalog/error-position.ts'
+import { openCatalog, withClientPosition } from '../../catalog/catalog.ts'
 import { toListText } from '../../catalog/rewriting/operators.ts'
 import type { Catalog, StatementPlan } from '../../catalog/types.ts'
 import { type CopyIn, openCopyIn } from '../../encoding/copy/copy-in.ts'
@@ -111,8 +111,7 @@ export class MeshWork {
   async #describe(sql: string): Promise<Description> {
     const response = await this.#run(sql, [], toDescription)
     const { parameters, columns } = decodeDescription(response)
-    const batches = response.batches[Symbol.asyncIterator]()
-    while ((await batches.next()).done !== true);
+    await readToEnd(response.batches)
     return {
       parameters: parameters.map((field) => typeOfField(field).typeId),
       columns: columnsOf(columns),

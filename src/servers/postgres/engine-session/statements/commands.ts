@@ -52,6 +52,9 @@ export type Command =
   | { readonly kind: 'setting' }
   | { readonly kind: 'unlisten' }
 
+export type CommandOf<Kind extends Command['kind']> = Extract<Command, { readonly kind: Kind }>
+export type QueryCommand = CommandOf<'query'>
+
 export type SavepointStep = 'set' | 'release' | 'rollback'
 
 /**
@@ -295,7 +298,7 @@ const READS: ReadonlySet<string> = new Set([
   'PIVOT',
   'UNPIVOT',
 ])
-const CHANGES: ReadonlySet<string> = new Set(['INSERT', 'UPDATE', 'DELETE', 'MERGE'])
+export const CHANGES: ReadonlySet<string> = new Set(['INSERT', 'UPDATE', 'DELETE', 'MERGE'])
 /** Words between CREATE, ALTER or DROP and the kind of object. */
 const MODIFIERS: ReadonlySet<string> = new Set([
   'OR',

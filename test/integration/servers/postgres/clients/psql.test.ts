@@ -25,7 +25,7 @@ const DESCRIPTIONS = [
   '\\d orders',
   '\\d unpaid',
 ]
-/** Commands whose output tells of the server's own objects. */
+/** Commands whose output shows the server's own objects. */
 const LISTS = ['\\l', '\\du', '\\df', '\\ds', '\\dT', '\\dp', '\\dt+', '\\d+ orders', '\\conninfo']
 const RARE = [
   ...['\\da', '\\db', '\\dc', '\\dC', '\\dd', '\\dD', '\\ddp', '\\dE', '\\des', '\\deu', '\\dew'],

@@ -39,7 +39,7 @@ afterAll(async () => {
   await sample.stop()
 })
 
-/** By his rights, or because they make his transactions read-only. */
+/** A write is refused by the user's rights, or by the read-only transaction that they cause. */
 const REFUSED = { code: expect.stringMatching(/^(42501|25006)$/) as string }
 const count = 'SELECT count(*)::int AS count FROM customers'
 

@@ -1,4 +1,4 @@
-/** What belongs to a session: it works within a transaction, and nobody else ever meets it. */
+/** Session state works within a transaction, and no other session ever sees it. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { PostgresEngine } from '../../../../../src/engines/postgres/engine-options.ts'
 import { openPostgres } from '../../../../../src/engines/postgres/open-postgres.ts'
@@ -16,7 +16,7 @@ describe.skipIf(postgresBin === null)('sessions of a PostgreSQL server', () => {
   beforeAll(async () => {
     server = await TestServer.create()
     await server.sql('CREATE TABLE notes (id int PRIMARY KEY)')
-    // Two connections, of which one may have a transaction: whatever is left is met.
+    // Two connections, of which one may have a transaction: any leftover state shows up.
     engine = await openPostgres({
       database: 'd',
       url: server.url('postgres', '?connections=2'),
@@ -34,7 +34,7 @@ describe.skipIf(postgresBin === null)('sessions of a PostgreSQL server', () => {
   const locks = (): Promise<string> =>
     server.sql("SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'")
 
-  it('are not to be had outside a transaction, and the reason is told', async () => {
+  it('are refused outside a transaction, with the reason', async () => {
     for (const [sql, what] of [
       ['SELECT pg_advisory_lock(1)', 'pg_advisory_lock'],
       ['SELECT pg_try_advisory_lock_shared(1, 2)', 'pg_try_advisory_lock_shared'],
@@ -135,7 +135,7 @@ describe.skipIf(postgresBin === null)('sessions of a PostgreSQL server', () => {
       'both to be kept',
       async () => (await server.sql('SELECT count(*) FROM notes WHERE id >= 1000000')) === '200000',
     )
-    // A function that writes goes on with each row that is read: half of its work is not kept.
+    // A function that writes goes on with each row that is read: partial work is not committed.
     await server.sql(
       'CREATE FUNCTION drop_note(int) RETURNS text VOLATILE LANGUAGE sql AS $$DELETE FROM notes WHERE id = $1 RETURNING repeat($q$x$q$, 1000)$$',
     )

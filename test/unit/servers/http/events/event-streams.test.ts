@@ -37,7 +37,7 @@ const state: LiveStateView = {
   hasQuorum: true,
 }
 
-interface Told {
+interface SentEvent {
   readonly event: string
   readonly id: string | undefined
   readonly data: unknown
@@ -48,7 +48,7 @@ function read(body: Readable): string {
   return (body.read() as Buffer | null)?.toString('utf8') ?? ''
 }
 
-function parse(text: string): Told[] {
+function parse(text: string): SentEvent[] {
   return text
     .split('\n\n')
     .filter((block) => block.includes('event: '))
@@ -96,10 +96,10 @@ function setUp(): SetUp {
 describe('an event stream', () => {
   it('sends new events with their name and id', () => {
     const { node, open } = setUp()
-    node.tell.handleEvent(event('before'))
+    node.report.handleEvent(event('before'))
     const body = open()
-    node.tell.handleEvent(event('after'))
-    node.tell.handleQuery(queryRecord(7))
+    node.report.handleEvent(event('after'))
+    node.report.handleQuery(queryRecord(7))
     expect(parse(read(body))).toEqual([
       { event: 'mesh', id: expect.stringMatching(/^[a-z0-9]+-2$/) as string, data: event('after') },
     ])
@@ -111,7 +111,7 @@ describe('an event stream', () => {
 
   it('resumes after the last event that the client received', () => {
     const { node, open } = setUp()
-    for (const reason of ['one', 'two', 'three']) node.tell.handleEvent(event(reason))
+    for (const reason of ['one', 'two', 'three']) node.report.handleEvent(event(reason))
     const [first] = parse(read(open({ recent: 3 })))
     expect(
       parse(read(open({ lastId: first?.id ?? '' }))).map(({ data }) => (data as EventView).reason),
@@ -122,10 +122,10 @@ describe('an event stream', () => {
 
   it('reports lost events, also after a restart of the node', () => {
     const { node, open } = setUp()
-    node.tell.handleEvent(event('first'))
+    node.report.handleEvent(event('first'))
     const [first] = parse(read(open({ recent: 1 })))
     for (let index = 0; index <= FEED_ITEMS_MAX; index++)
-      node.tell.handleEvent(event(String(index)))
+      node.report.handleEvent(event(String(index)))
     const resumed = parse(read(open({ lastId: first?.id ?? '' })))
     expect(resumed[0]).toEqual({ event: 'lost', id: undefined, data: {} })
     expect(resumed).toHaveLength(1 + FEED_ITEMS_MAX)
@@ -140,7 +140,7 @@ describe('an event stream', () => {
 
   it('starts with recent events on request', () => {
     const { node, open } = setUp()
-    for (const reason of ['one', 'two', 'three']) node.tell.handleEvent(event(reason))
+    for (const reason of ['one', 'two', 'three']) node.report.handleEvent(event(reason))
     expect(parse(read(open({ recent: 2 }))).map(({ data }) => (data as EventView).reason)).toEqual([
       'two',
       'three',
@@ -184,12 +184,12 @@ describe('an event stream', () => {
     })
     const large = event('x'.repeat(1 << 20))
     for (let sent = 0; sent <= EVENT_BYTES_MAX / (1 << 20); sent++) {
-      node.tell.handleEvent(large)
+      node.report.handleEvent(large)
       read(other)
     }
     expect((await failed).message).toContain('too slowly')
     expect(node.log.lines).toEqual(['warn Closed an event stream: its client reads too slowly'])
-    node.tell.handleEvent(event('small'))
+    node.report.handleEvent(event('small'))
     expect(parse(read(other))).toHaveLength(1)
   })
 
@@ -215,10 +215,10 @@ describe('the event feed', () => {
   it('limits the queries per second, and counts the skipped ones', () => {
     const { node, feed } = setUp()
     for (let index = 0; index < FEED_QUERIES_PER_SECOND + 23; index++)
-      node.tell.handleQuery(queryRecord(index))
+      node.report.handleQuery(queryRecord(index))
     expect(feed.last(FEED_ITEMS_MAX)).toHaveLength(FEED_QUERIES_PER_SECOND)
     node.clock.advance(1_000)
-    node.tell.handleQuery(queryRecord(500))
+    node.report.handleQuery(queryRecord(500))
     expect(feed.last(2).map(({ kind, data }) => [kind, kind === 'skipped' ? data : null])).toEqual([
       ['skipped', { queries: 23 }],
       ['query', null],
@@ -261,7 +261,7 @@ describe('GET /api/v1/events', () => {
   it('returns a stream, or a list to clients that accept JSON', async () => {
     const node = fakeNode()
     const { app, close } = await fakeApp(node)
-    node.tell.handleEvent(event('kept'))
+    node.report.handleEvent(event('kept'))
     const stream = app.inject({
       url: '/api/v1/events?state=1&recent=5',
       headers: { host: 'localhost', 'last-event-id': '' },
@@ -279,7 +279,7 @@ describe('GET /api/v1/events', () => {
       'cache-control': 'no-store',
       'x-accel-buffering': 'no',
     })
-    expect(parse(body).map((told) => told.event)).toEqual(['mesh', 'state', 'end'])
+    expect(parse(body).map((sent) => sent.event)).toEqual(['mesh', 'state', 'end'])
   })
 })
 

@@ -93,7 +93,7 @@ describe('the live state', () => {
     ])
   })
 
-  it('tells whose copies differ from which', () => {
+  it('reports whose copies differ from which', () => {
     const contents = ['near', 'a', 'b'].map((node) => ({
       digest: node,
       isMissing: false,
@@ -141,7 +141,7 @@ describe('the live state', () => {
       partition: { partition: 'p', sinceWallMs: 0, reachable: 2, away: 2, lost: 3 },
       quorum: { ...healthyStatus.quorum, hasQuorum: false },
     }
-    node.tell.handleQuery(queryRecord(1))
+    node.report.handleQuery(queryRecord(1))
     expect(live.view()).toMatchObject({
       partition: { reachable: 2, away: 2, sinceWallMs: 0 },
       hasQuorum: false,
@@ -162,13 +162,13 @@ describe('the live state', () => {
     expect(live.history()).toEqual({ stepMs: 10_000, points: [] })
     const startWallMs = node.clock.wallMs()
     for (let second = 0; second < 1_000; second++) {
-      // What the node tells of itself, which a drill makes more of.
+      // The load that the node reports, which a drill raises.
       node.status = {
         ...healthyStatus,
         load: { ...healthyStatus.load, cpuPercent: second / 20, drill: true },
       }
-      if (second === 984) node.tell.handleQuery(queryRecord(1, { decision: 'forward' }))
-      node.tell.handleReading(reading)
+      if (second === 984) node.report.handleQuery(queryRecord(1, { decision: 'forward' }))
+      node.report.handleReading(reading)
       node.clock.advance(1_000)
     }
     const { points } = live.history()

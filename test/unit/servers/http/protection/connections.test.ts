@@ -115,7 +115,7 @@ describe('a connection without room', () => {
     expect([destroyed(sockets), next.isDestroyed]).toEqual([[false, true, true], false])
   })
 
-  it('takes the place of a closed one', () => {
+  it('takes the slot of a closed one', () => {
     const { open, ends, connections } = setUp()
     for (let i = 0; i < 10; i++) open().destroy()
     expect([ends, connections.size]).toEqual([[], 0])

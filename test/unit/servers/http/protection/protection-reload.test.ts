@@ -26,7 +26,7 @@ afterEach(async () => {
   await rm(dataDir, { recursive: true })
 })
 
-it('tells which files have changed, and applies them', async () => {
+it('reports which files have changed, and applies them', async () => {
   const deps = { dataDir, log: createRecordingLog() }
   const write = async (name: string, text: string): Promise<void> => {
     await writeFile(join(dataDir, name), text, { mode: 0o600 })

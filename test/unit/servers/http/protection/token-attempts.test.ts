@@ -11,7 +11,7 @@ import { VirtualClock } from '../../../../support/clock.ts'
 function setUp() {
   const clock = new VirtualClock()
   const warned: object[] = []
-  const told: string[] = []
+  const reported: string[] = []
   const attempts = new TokenAttempts({
     clock,
     log: {
@@ -21,7 +21,7 @@ function setUp() {
     },
     observer: {
       handleToken: (outcome) => {
-        told.push(outcome)
+        reported.push(outcome)
       },
     },
   })
@@ -38,18 +38,18 @@ function setUp() {
   }
   const wrong = (address: string, times: number): string[] =>
     Array.from({ length: times }, () => show(address, false))
-  return { clock, warned, told, attempts, show, wrong }
+  return { clock, warned, reported, attempts, show, wrong }
 }
 
 describe('wrong tokens', () => {
   it('throttle their address after ten in a minute, even for the right token', () => {
-    const { clock, show, wrong, told } = setUp()
+    const { clock, show, wrong, reported } = setUp()
     expect(new Set(wrong('10.0.0.1', WRONG_GUESSES_MAX))).toEqual(new Set(['ERR_TOKEN']))
     clock.advance(20_500)
     expect(wrong('10.0.0.1', 1)).toEqual(['throttled 40'])
     expect(show('10.0.0.1', true)).toBe('throttled 40')
     expect(show('10.0.0.2', true)).toBe('taken')
-    expect(told.filter((outcome) => outcome === 'throttled')).toHaveLength(2)
+    expect(reported.filter((outcome) => outcome === 'throttled')).toHaveLength(2)
     clock.advance(GUESS_WINDOW_MS - 20_501)
     expect(show('10.0.0.1', true)).toBe('throttled 1')
     clock.advance(1)
@@ -58,11 +58,11 @@ describe('wrong tokens', () => {
   })
 
   it("from loopback don't throttle the right token, since a proxy may share the address", () => {
-    const { show, wrong, told } = setUp()
+    const { show, wrong, reported } = setUp()
     wrong('127.0.0.1', WRONG_GUESSES_MAX)
     expect(wrong('127.0.0.1', 1)).toEqual(['throttled 60'])
     expect(show('127.0.0.1', true)).toBe('taken')
-    expect(told.at(-1)).toBe('throttled')
+    expect(reported.at(-1)).toBe('throttled')
   })
 
   it('count together for a /64 network, and for both forms of an IPv4 address', () => {
@@ -100,12 +100,12 @@ describe('wrong tokens', () => {
   })
 
   it("don't include other errors", () => {
-    const { attempts, told } = setUp()
+    const { attempts, reported } = setUp()
     expect(() => {
       attempts.judge('10.0.0.1', () => {
         throw new MeshError('ERR_CROSS_SITE', 'elsewhere')
       })
     }).toThrow('elsewhere')
-    expect([told, attempts.addresses]).toEqual([[], 0])
+    expect([reported, attempts.addresses]).toEqual([[], 0])
   })
 })

@@ -127,7 +127,7 @@ describe('a statement of a PostgreSQL client', () => {
     expect(plan(sql)).toEqual({ kind: 'catalog', sql: expected })
   })
 
-  it('tells which parameters are arrays', () => {
+  it('finds which parameters are arrays', () => {
     expect(plan('SELECT a FROM t WHERE id = ANY ($1) AND b <> ALL($2) AND c = $3')).toEqual({
       kind: 'mesh',
       sql: 'SELECT a FROM t WHERE list_contains($1, id ) AND (NOT list_contains($2, b )) AND c = $3',
@@ -136,7 +136,7 @@ describe('a statement of a PostgreSQL client', () => {
     expect(toListText('{1,NULL,"a{b",{2}}')).toBe('[1,NULL,"a{b",[2]]')
   })
 
-  it('finds places of errors in the statement of the client', () => {
+  it('finds positions of errors in the statement of the client', () => {
     const sql = "SELECT 'é', count(*), nope FROM public.t WHERE also"
     const planned = planStatement(sql, parseSync(sql), session)
     for (const word of ['SELECT', 'nope', 'FROM', 'WHERE', 'also'])

@@ -24,7 +24,7 @@ function create(max: number) {
   return { clock, slots, enter }
 }
 
-describe('places for clients', () => {
+describe('slots for clients', () => {
   it('are limited, and half of them are for others than the largest program', () => {
     const { enter, slots } = create(6)
     expect([1, 2, 3, 4].map(() => enter('leaky'))).toEqual([true, true, true, false])

@@ -120,7 +120,7 @@ describe('a client', () => {
     ])
   })
 
-  it('with a newer protocol, or options of one, is told what this server knows', () => {
+  it('with a newer protocol, or options of one, learns what this server supports', () => {
     const parameters = { user: 'ann', '_pq_.later': 'on' }
     expect(run(new LoginMachine(open), startup(9, parameters))).toEqual([
       `v\0\0\0\x17\0\0\0\x02\0\0\0\x01_pq_.later\0${AUTHENTICATED}`,

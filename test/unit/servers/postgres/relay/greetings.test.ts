@@ -46,7 +46,7 @@ describe('a login while all connections are in use', () => {
     expect((await login(null)).greeting).toEqual({ TimeZone: 'UTC', application_name: '' })
   })
 
-  it('still tells why there is no connection', async () => {
+  it('still reports why there is no connection', async () => {
     const { login } = open()
     await login({ TimeZone: 'UTC' })
     await expect(login(new Error('no server'))).rejects.toThrow('no server')

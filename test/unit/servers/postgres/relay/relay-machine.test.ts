@@ -36,7 +36,7 @@ class Session {
   }
 
   /** Answers the question for the session's state. */
-  tell(state: {
+  answerState(state: {
     readonly settings?: Readonly<Record<string, string>>
     readonly prepared?: readonly string[]
     readonly pin?: string
@@ -187,7 +187,7 @@ describe('DEALLOCATE and DISCARD', () => {
     expect(session.client('Q DEALLOCATE a')).toEqual(['P a SELECT 1', 'S', 'Q DEALLOCATE a'])
     expect(session.server('1', 'Z I', 'C DEALLOCATE', 'Z I')).toEqual(['C DEALLOCATE', 'Z I'])
     expect(session.next()[0]).toContain('pg_prepared_statements')
-    expect(session.tell({})).toEqual([])
+    expect(session.answerState({})).toEqual([])
     session.attach(newLink())
     expect(session.client('B a', 'S')).toEqual(['B a', 'S'])
   })
@@ -221,7 +221,7 @@ describe('DEALLOCATE and DISCARD', () => {
     session.client('Q DISCARD ALL')
     session.server('C DISCARD ALL', 'Z I')
     session.next()
-    session.tell({})
+    session.answerState({})
     expect(session.client('B a', 'S')).toEqual(['B a', 'S'])
   })
 })
@@ -234,7 +234,7 @@ describe('settings', () => {
     expect(session.machine.isIdle).toBe(true)
     session.next()
     expect(session.machine.isReady).toBe(false)
-    expect(session.tell({ settings: { search_path: 'sales' } })).toEqual([])
+    expect(session.answerState({ settings: { search_path: 'sales' } })).toEqual([])
     expect(session.next()).toEqual([])
     expect(session.machine.isReady).toBe(true)
     const [setUp] = session.attach(newLink())
@@ -253,7 +253,7 @@ describe('settings', () => {
     first.client('Q SET a.b = 1')
     first.server('C SET', 'Z I')
     expect(first.next()[0]).toContain("ARRAY[E'a.b']")
-    first.tell({ settings: { 'a.b': '1' } })
+    first.answerState({ settings: { 'a.b': '1' } })
     expect(new Session().attach(link)).toEqual(['Q SET SESSION AUTHORIZATION DEFAULT; RESET ALL'])
   })
 
@@ -289,7 +289,7 @@ describe('settings', () => {
     session.client('Q RESET ALL')
     session.server('S TimeZone=UTC', 'C RESET', 'Z I')
     session.next()
-    session.tell({})
+    session.answerState({})
     expect(session.next()[0]).toContain('Asia/Tokyo')
   })
 
@@ -313,7 +313,7 @@ describe('settings', () => {
     session.client('Q LISTEN news')
     session.server('C LISTEN', 'Z I')
     session.next()
-    session.tell({ pin: 'LISTEN' })
+    session.answerState({ pin: 'LISTEN' })
     expect(session.machine.pin).toBe('LISTEN')
   })
 })
@@ -409,7 +409,7 @@ describe('a lost connection', () => {
     expect(session.machine.handleLost()).toEqual({ ended: 0, isOpen: false, isCopying: false })
   })
 
-  it('tells which batches the client waits for', () => {
+  it('reports which batches the client waits for', () => {
     const session = attached()
     session.client('Q SELECT 1', 'B a', 'S', 'B a')
     expect(session.machine.handleLost()).toEqual({ ended: 2, isOpen: true, isCopying: false })

@@ -41,7 +41,7 @@ function shown({ sql, access, rows, durationMs, outcome, code }: StatementRun): 
 }
 
 describe('statements of a relayed session', () => {
-  it('are told with their text each time they run', () => {
+  it('are reported with their text each time they run', () => {
     const session = new Session()
     session.client('P a SELECT 1', 'S')
     expect(session.server('1', 'Z I')).toEqual([])
@@ -71,7 +71,7 @@ describe('statements of a relayed session', () => {
     ])
   })
 
-  it('have the SQLSTATE of their error, and those that the server skips are not told', () => {
+  it('have the SQLSTATE of their error, and those that the server skips are not reported', () => {
     const session = new Session()
     session.client('P a SELECT 1/0', 'B a', 'E', 'P b SELECT 2', 'B b', 'E', 'S', 'Q SELECT 3')
     expect(session.server('1', '2', 'E ERROR 22012', 'Z I')).toEqual([
@@ -80,7 +80,7 @@ describe('statements of a relayed session', () => {
     expect(session.server('C SELECT 1', 'Z I')).toEqual(['SELECT 3: read, 1 rows, 5 ms, ok'])
   })
 
-  it('are told when the server refuses to prepare them', () => {
+  it('are reported when the server refuses to prepare them', () => {
     const session = new Session()
     session.client('P a SELEC 1', 'S')
     expect(session.server('E ERROR 42601', 'Z I')).toEqual([

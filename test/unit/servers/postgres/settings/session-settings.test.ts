@@ -187,7 +187,7 @@ describe('what the session can do here', () => {
     )
   }
 
-  it('is told as PostgreSQL would', () => {
+  it('is reported as PostgreSQL would', () => {
     expect(states({ isStandby: false, isReadOnly: false })).toEqual(['off', 'off', 'off'])
     expect(states({ isStandby: true, isReadOnly: false })).toEqual(['on', 'off', 'on'])
     expect(states({ isStandby: false, isReadOnly: true })).toEqual(['off', 'on', 'on'])
@@ -216,15 +216,15 @@ describe('reedbase settings', () => {
     expect(settings.hintsOf('SELECT 1')).toEqual({})
   })
 
-  it('tell where a query ran', () => {
+  it('report where a query ran', () => {
     const settings = open()
     expect(show(settings, 'reedbase.last_route')).toBe('')
     expect(settings.handleRoute(route)).toBeNull()
-    const told =
+    const described =
       'db2 (0.4 ms away): Local CPU 95% exceeds threshold 80%; db3 failed with ERR_DRAINING'
-    expect(show(settings, 'reedbase.last_route')).toBe(told)
+    expect(show(settings, 'reedbase.last_route')).toBe(described)
     settings.handle('SET reedbase.explain = on')
-    expect(settings.handleRoute(route)).toMatchObject({ S: 'NOTICE', M: `ran on ${told}` })
+    expect(settings.handleRoute(route)).toMatchObject({ S: 'NOTICE', M: `ran on ${described}` })
     expect(show(settings, 'reedbase.node')).toBe('db1')
   })
 })

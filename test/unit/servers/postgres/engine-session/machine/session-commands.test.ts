@@ -140,7 +140,7 @@ describe('commands of a session', () => {
     expect(run('execute a')).toEqual(['ErrorResponse 26000', 'ReadyForQuery I'])
   })
 
-  it('explains a mistake in a command with its place', () => {
+  it('explains a mistake in a command with its position', () => {
     const { run } = open()
     for (const sql of ['begin now', 'fetch 1 2 x', 'declare x', 'savepoint', 'commit prepared 1'])
       expect(run(sql), sql).toEqual(['ErrorResponse 42601', 'ReadyForQuery I'])
