@@ -7,7 +7,7 @@ import { drawTable, isFitting, type TableColumn } from './table.ts'
 
 const columns: readonly TableColumn[] = [
   { title: 'Node' },
-  { title: 'Zone', priority: 2 },
+  { title: 'Place', priority: 2 },
   { title: 'Latency', align: 'right', priority: 6 },
   { title: 'CPU', align: 'right', priority: 4 },
   { title: 'Memory', align: 'right', priority: 3 },

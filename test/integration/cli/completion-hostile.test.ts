@@ -1,6 +1,6 @@
 /**
- * Completion by the real shells of what a hostile member might call itself, offered by an `rdb`
- * that lets it through: it stands there and is never run.
+ * Real shells complete hostile member names from an `rdb` that does not filter them. Each name is
+ * inserted as text and never run.
  */
 import { execFileSync } from 'node:child_process'
 import { access, chmod, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'

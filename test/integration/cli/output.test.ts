@@ -20,12 +20,12 @@ beforeAll(async () => {
   mesh = await TestMesh.create()
   node = await mesh.start('local1')
   await node.ready()
-  // Where the machine is busy, its own load would be a warning.
+  // Pin the load: a busy machine would add an overload warning.
   await node.drill(5, 5)
 })
 afterAll(() => mesh.stop())
 
-/** By a shell, as a user would redirect it. */
+/** Runs the command through a shell, with a redirection as a user would write it. */
 async function shell(
   command: string,
 ): Promise<{ readonly code: number | null; readonly stderr: string }> {

@@ -14,7 +14,7 @@ import { isInstalled, Terminal } from '../../support/processes/terminal.ts'
 const rdbPath = fileURLToPath(new URL('../../../bin/rdb.js', import.meta.url))
 const missing = ['tmux', 'bash', 'zsh', 'fish'].filter((program) => !isInstalled(program))
 const has = (program: string): boolean => !missing.includes(program)
-// What is not tested is said, also where only failures are shown.
+// Report skipped tests, even with a reporter that shows only failures.
 if (missing.length > 0)
   process.stderr.write(
     `SKIPPED: tests in a terminal need ${missing.join(', ')}, which ${missing.length === 1 ? 'is' : 'are'} not installed\n`,
@@ -28,7 +28,7 @@ beforeAll(async () => {
   mesh = await TestMesh.create()
   node = await mesh.start('local1')
   await node.ready()
-  // So that the load of this machine says nothing of its own.
+  // Pin the load, so that a busy machine adds no warning.
   await node.drill(10, 10)
   const bin = join(mesh.folder, 'bin')
   await mkdir(bin)

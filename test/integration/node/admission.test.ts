@@ -1,6 +1,6 @@
 /**
- * Lists of peers on a running mesh: what a node refuses, it refuses at once, and the rest of the
- * mesh does not hear of it.
+ * Allow and deny lists on a running mesh: a node blocks a peer at once, and the rest of the mesh is
+ * not affected.
  */
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { MemberView } from '../../../src/mesh/membership/views.ts'
@@ -28,14 +28,16 @@ async function counter(node: NodeProcess, name: string): Promise<number> {
   return (await node.status()).counters[name] ?? 0
 }
 
-// The first, since the log tells of who is refused once a minute.
+// This test runs first, because a node logs refusals only once a minute.
 it('keeps clusters with the same key and different labels apart', async () => {
   const other = await mesh.start('other', {
     seeds: [one.runtime?.tcpMultiaddrs[0] ?? ''],
     args: ['--cluster', 'staging'],
   })
   await other.ready()
-  await until('the other to be told', async () => (await other.log()).includes('another cluster'))
+  await until('the other node to log the refusal', async () =>
+    (await other.log()).includes('another cluster'),
+  )
   expect((await one.members()).map(({ record }) => record.name).toSorted()).toEqual([
     'one',
     'three',
@@ -82,7 +84,7 @@ it('disconnects a denied peer from this node alone, until the peer is taken off 
     statusReason: 'denied by the peer lists of this node',
   })
   expect((await one.rdb(['members'])).stdout).toMatch(/two .*denied here/)
-  // The third was told nothing of it by the first, and finds the denied one well.
+  // The list does not spread: the third node still sees the denied one as healthy.
   expect((await three.members()).find(({ record }) => record.name === 'two')).toMatchObject({
     state: 'alive',
     denied: false,
@@ -94,7 +96,7 @@ it('disconnects a denied peer from this node alone, until the peer is taken off 
     ),
   ).toEqual([])
 
-  // It holds over a restart.
+  // The list survives a restart.
   one.child.kill('SIGTERM')
   await one.exited
   one = await mesh.start('one', { seeds: [three.runtime?.tcpMultiaddrs[0] ?? ''] })

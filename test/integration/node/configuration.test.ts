@@ -23,9 +23,9 @@ import {
 } from '../../support/processes/nodes.ts'
 
 let mesh: TestMesh
-/** In the foreground. */
+/** A node that runs in the foreground. */
 let other: NodeProcess
-/** In the background, on a folder of its own. */
+/** Data folder of the node that runs in the background. */
 let dataDir = ''
 let client: Client
 /** A start whose HTTP port is taken, which runs beside the other tests. */

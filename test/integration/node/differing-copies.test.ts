@@ -1,4 +1,4 @@
-/** What operators see when a file is replaced on one node only. With real processes. */
+/** Tests with real processes what operators see when a file is replaced on one node only. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'

@@ -1,4 +1,4 @@
-/** What a node and its mesh notice of the processes in which DuckDB runs. With real processes. */
+/** Tests how a node and its mesh react to events in DuckDB's engine processes. */
 import { readFileSync, readdirSync } from 'node:fs'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'

@@ -17,7 +17,7 @@ beforeAll(async () => {
     args: ['--datacenter', 'eu', '--overload-dwell', '0ms'],
   })
   one = nodes[0] as NodeProcess
-  // So that the load of the machine that runs the tests decides nothing.
+  // Pin the loads, so that a busy test machine does not affect routing.
   for (const [index, node] of nodes.entries()) await node.drill(index === 0 ? 95 : 10, 10)
   await until('both peers to be known as quiet', async () => {
     const { candidates } = await explain()

@@ -1,4 +1,4 @@
-/** What goes wrong, with real processes: each case of the failure table in docs/ARCHITECTURE.md. */
+/** Runs each case of the failure table in docs/ARCHITECTURE.md with real processes. */
 import { createSocket } from 'node:dgram'
 import { connect as connectTcp } from 'node:net'
 import { randomBytes } from 'node:crypto'
@@ -21,14 +21,14 @@ const slowSql =
 const endlessSql = 'SELECT range AS n, range * 3 AS m FROM range(2000000000)'
 
 /**
- * Where the machine is busy, round trips that are long for a while make nobody unhealthy, and none
- * is suspected for a late answer.
+ * Tolerant limits for a busy machine: slow round trips and late answers make no node unhealthy or
+ * suspect.
  */
 const patient = ['--latency-threshold', '60s', '--membership-ack-timeout-floor', '200ms']
 const args = ['--drain', '2s', '--membership-preset', 'local', '--overload-dwell', '0s', ...patient]
 
-// One mesh for all tests; a newcomer takes the place of whom a test has ended, under a name of its
-// own. The first of them lives on.
+// All tests share one mesh. A new node with a new name replaces each node that a test ends. The
+// first node always stays.
 let mesh: TestMesh
 let up: NodeProcess[]
 let newcomers = 0
@@ -103,7 +103,7 @@ function forwardedTo(stderr: string): string | undefined {
   return /forwarded to (\S+)/i.exec(stderr)?.[1]
 }
 
-/** Which peer runs a query now, as its own status says. */
+/** Returns the peer that is running a query, according to its own status. */
 async function busyPeer(nodes: readonly NodeProcess[]): Promise<NodeProcess> {
   return await until('a peer to run the query', async () => {
     for (const node of nodes) if ((await node.status()).load.inFlight > 0) return node

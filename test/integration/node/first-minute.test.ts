@@ -1,5 +1,5 @@
 /**
- * What a newcomer types, in an empty folder with the package installed. The commands run in a
+ * Runs a new user's first commands in an empty folder with the package installed. They run in a
  * shell, which finds `rdb` as after a global installation.
  */
 import { execFile } from 'node:child_process'
@@ -69,7 +69,7 @@ it('gets the first answer of a second node with three commands, in 5 s', async (
     const before = slowdown()
     const startedMs = performance.now()
     const output = await type(line, cwd)
-    // The time of other programs is no waiting for these.
+    // Do not count the time that other programs use the processors.
     const tookMs = performance.now() - startedMs
     waitsMs.push(tookMs / ((before + slowdown()) / 2))
     return output

@@ -1,4 +1,4 @@
-/** Strangers make noise on a node's port; the mesh goes on as if nothing had been. */
+/** Floods a node's port with garbage and checks that the mesh keeps working. */
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -76,7 +76,7 @@ it('keeps all members alive under 50,000 junk datagrams and 100 connections a se
     expect([reason, counters[`datagramsDropped${reason}`]]).not.toEqual([reason, 0])
   for (const reason of ['Junk', 'Key'])
     expect([reason, counters[`meshRefused${reason}`]]).not.toEqual([reason, 0])
-  // However many knock, the log says so once a minute.
+  // The log reports the flood once a minute, however large it is.
   expect(
     (await victim.log()).split('\n').filter((text) => text.includes('Refused inbound connections')),
   ).toHaveLength(1)

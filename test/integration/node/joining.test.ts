@@ -1,6 +1,6 @@
 /**
- * A node whose seed accepts the connection and then says nothing: it is not alone yet, but its
- * doors are open.
+ * A node whose seed accepts the connection and then stays silent is still joining, but its servers
+ * already listen.
  */
 import { createServer, type Server, type Socket } from 'node:net'
 import type { AddressInfo } from 'node:net'

@@ -92,8 +92,7 @@ it('keeps all members through a rotation, admits a joiner with the old key meanw
     ['two', true],
   ])
 
-  // Who comes back with the old one still in its ring, and in use, learns of the choice and of the
-  // removal.
+  // A node that returns with the old key still in use learns of the new key and of the removal.
   five.child.kill('SIGTERM')
   await five.exited
   const lines = [
@@ -108,10 +107,12 @@ it('keeps all members through a rotation, admits a joiner with the old key meanw
   again.child.kill('SIGTERM')
   await again.exited
 
-  // Who holds nothing but the old key is kept out, and told what to do.
+  // A node with only the old key is refused, and logs the next step.
   const late = await mesh.start('late', { seeds: [seed] })
   await late.ready()
-  await until('the late one to be told', async () => (await late.log()).includes('ERR_CLUSTER_KEY'))
+  await until('the late node to log the refusal', async () =>
+    (await late.log()).includes('ERR_CLUSTER_KEY'),
+  )
   expect(await late.log()).toMatch(
     /the keys may have been rotated.*|Run rdb invite on a node of the mesh/,
   )

@@ -448,7 +448,7 @@ describe('a strategy of the program', () => {
     const seeds = b.tcpMultiaddrs.slice(0, 1)
     await start('c', { seeds, databases: { numbers: join(folder, 'numbers') } })
     const entry = await start('entry', { seeds, ...settings }, additions)
-    // So that the load of the machine that runs the tests decides nothing.
+    // Pin the loads, so that a busy test machine does not affect routing.
     for (const name of ['b', 'c'])
       await callControlOnce(
         { dataDir: join(folder, name) },
@@ -520,7 +520,7 @@ describe('a strategy of the program', () => {
     await expect(entry.query('SELECT 1', { database: 'numbers' })).rejects.toMatchObject({
       code: 'ERR_INTERNAL',
       message: expect.stringMatching(
-        /^the strategy nearest ranked \[7, 8\] of \d candidates for \d places$/,
+        /^the strategy nearest ranked \[7, 8\] of \d candidates for \d positions$/,
       ) as string,
     })
   })

@@ -1,6 +1,6 @@
 /**
- * What operators see and do, with real processes: a crash with its story, distances, paths, and
- * members taken off.
+ * Tests the operator's commands with real processes: a crash and its events, distances, paths, and
+ * removed members.
  */
 import { createSocket } from 'node:dgram'
 import { connect, createServer, type Socket } from 'node:net'
@@ -40,7 +40,7 @@ const ofParis = { args: ['--datacenter', 'paris'] }
 const stateAt = async (node: NodeProcess, name: string): Promise<MemberView | undefined> =>
   (await node.members()).find((member) => member.name === name)
 
-/** Of the test that runs. */
+/** Commands that the current test has started. */
 const commands: RunningCommand[] = []
 beforeAll(async () => {
   mesh = await TestMesh.create()
@@ -50,8 +50,8 @@ beforeAll(async () => {
     NodeProcess,
   ]
 })
-// One mesh for all tests: whom the one before has ended comes back. None is killed three times,
-// since then it would be flapping.
+// All tests share one mesh, and each restarts the nodes that the previous test ended. No node is
+// killed three times, because it would count as flapping.
 beforeEach(async () => {
   if (!two.hasExited && !three.hasExited) return
   ;[two, three] = (await Promise.all(
@@ -73,8 +73,8 @@ async function comeBack(node: NodeProcess): Promise<NodeProcess> {
   return again
 }
 
-/** A door that lets TCP through and swallows datagrams, as a firewall does. */
-class TcpOnlyDoor {
+/** A proxy that forwards TCP and drops datagrams, as a firewall does. */
+class TcpOnlyProxy {
   readonly port: number
   targetPort = 0
   readonly #close: () => void
@@ -84,11 +84,11 @@ class TcpOnlyDoor {
     this.#close = close
   }
 
-  static async open(): Promise<TcpOnlyDoor> {
+  static async open(): Promise<TcpOnlyProxy> {
     const sockets = new Set<Socket>()
-    let door: TcpOnlyDoor | null = null
+    let proxy: TcpOnlyProxy | null = null
     const server = createServer((inside) => {
-      const outside = connect(door?.targetPort ?? 0, '127.0.0.1')
+      const outside = connect(proxy?.targetPort ?? 0, '127.0.0.1')
       for (const [from, to] of [
         [inside, outside],
         [outside, inside],
@@ -109,12 +109,12 @@ class TcpOnlyDoor {
     await new Promise<void>((resolve) => {
       swallower.bind(port, '127.0.0.1', resolve)
     })
-    door = new TcpOnlyDoor(port, () => {
+    proxy = new TcpOnlyProxy(port, () => {
       server.close()
       swallower.close()
       for (const socket of sockets) socket.destroy()
     })
-    return door
+    return proxy
   }
 
   close(): void {
@@ -167,8 +167,7 @@ describe('operators', () => {
     expect(status.stdout).toMatch(
       /\nHealth: .+\nAlerts: .+\nProbes: .+\nSuspicions: .+\nTopology: .+\nGossip: .+\nDatagrams: .+\n$/,
     )
-    // What is measured under these names is kept by dashboards and alerts; a name may be added,
-    // none may change.
+    // Dashboards and alerts depend on these names: a name may be added, but none may change.
     const { counters, localHealth } = await one.json<NodeStatusView>(['status'])
     expect(Object.keys(counters)).toEqual(
       expect.arrayContaining([
@@ -222,7 +221,7 @@ describe('operators', () => {
   })
 
   it('see which members cannot reach another one by datagrams', async () => {
-    const door = await TcpOnlyDoor.open()
+    const proxy = await TcpOnlyProxy.open()
     const ownMesh = await TestMesh.create()
     try {
       // A finding takes a number of pings: here they come faster.
@@ -230,11 +229,11 @@ describe('operators', () => {
       const own = await ownMesh.start('db1', { args })
       const seeds = (await own.ready()).tcpMultiaddrs.slice(0, 1)
       const [four] = await Promise.all([
-        ownMesh.start('db4', { seeds, args: [...args, '--advertise', `127.0.0.1:${door.port}`] }),
+        ownMesh.start('db4', { seeds, args: [...args, '--advertise', `127.0.0.1:${proxy.port}`] }),
         ownMesh.start('db2', { seeds, args }),
       ])
       const { udp } = await four.ready()
-      door.targetPort = Number(udp.slice(udp.lastIndexOf(':') + 1))
+      proxy.targetPort = Number(udp.slice(udp.lastIndexOf(':') + 1))
       const seen = await until(
         'the path to be found degraded',
         async () => {
@@ -253,19 +252,19 @@ describe('operators', () => {
       expect(seen.paths[0]).toMatchObject({
         name: 'db4',
         state: 'alive',
-        udp: `127.0.0.1:${door.port}`,
+        udp: `127.0.0.1:${proxy.port}`,
       })
       expect(seen.mesh?.degraded.filter(({ from, to }) => from !== 'db4' && to !== 'db4')).toEqual(
         [],
       )
       expect((await own.rdb(['reachability'])).stdout).toContain(
-        `db4 sends datagrams, but does not answer those of db1. Open port ${door.port}/udp on db4 for db1.\n`,
+        `db4 sends datagrams, but does not answer those of db1. Open port ${proxy.port}/udp on db4 for db1.\n`,
       )
       expect((await own.rdb(['members'])).stdout).toMatch(/db4 .* does not hear this node +│\n/)
       // On a busy host db4 may be suspected first, and that is the news then.
       expect(await own.log()).toMatch(/"type":"(?:path-degraded|member-suspected)"/)
     } finally {
-      door.close()
+      proxy.close()
       await ownMesh.stop()
     }
   }, 90_000)
@@ -331,7 +330,7 @@ describe('operators', () => {
 
     const toldBefore = (await one.log()).length
     three.child.kill('SIGKILL')
-    const failed = await until('the crash to be told', () =>
+    const failed = await until('the crash to be reported', () =>
       linesOf<EventView>(watchJson).find(
         (event): event is MemberEventView => event.type === 'member-failed',
       ),

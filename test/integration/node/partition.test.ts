@@ -9,7 +9,7 @@ import type { EventView } from '../../../src/monitoring/events/views.ts'
 const quick = ['--membership-preset', 'local', '--seed-retry-max', '1s', '--cpu-threshold', '100']
 const names = ['local1', 'remote1', 'remote2', 'remote3', 'remote4'] as const
 
-// One mesh for both tests: whom the first has stopped goes on, and the second ends them.
+// Both tests share one mesh. The first resumes the nodes that it stopped; the second ends them.
 let mesh: TestMesh
 let nodes: [NodeProcess, NodeProcess, ...NodeProcess[]]
 beforeAll(async () => {

@@ -1,6 +1,6 @@
 /**
  * The query plane between processes: who takes a query, what a slow, sick or dead peer does to it,
- * and what a session sees. Engines are told what to do, so that nothing here rests on how fast this
+ * and what a session sees. Engines are scripted, so that nothing here rests on how fast this
  * machine is.
  *
  * `entry` has copies of `d` and `e` and hedges nothing; `gateway` has no copy, and hedges. `p1` has
@@ -40,7 +40,7 @@ beforeAll(async () => {
   ])
   await mesh.settle()
 })
-// A test that fails leaves nobody held for those behind it.
+// Release held engines, so that a failed test does not block the following ones.
 afterEach(async () => {
   await Promise.allSettled(
     mesh.nodes
@@ -64,8 +64,7 @@ const remote = { preferRemote: true }
 
 describe('strategies', () => {
   it('can differ between the databases of a node', async () => {
-    // Newcomers lose some of their turns, so the turns are not told here, only that everybody has
-    // some.
+    // New peers lose some of their turns, so check only that every peer gets some queries.
     const turns = await inTurn(30, () => entry.ask('SELECT * FROM turns', { route: remote }))
     expect(new Set(turns)).toEqual(new Set(['p1', 'p2', 'p3']))
     expect((await entry.ask('SELECT * FROM turns', { route: remote })).route.strategy).toBe(
@@ -94,7 +93,7 @@ describe('strategies', () => {
     const { candidates, strategy, executedBy } = route as unknown as Answer['route']
     const scores = new Map(candidates.map(({ name, score }) => [name, score ?? NaN]))
     expect([strategy, executedBy.name]).toEqual(['least-connections', 'p3'])
-    // As low is enough: what p3 has just answered may still be in the last that it reported.
+    // An equally low value suffices: p3's last load report may still count its latest query.
     expect(scores.get('p3')).toBeLessThanOrEqual(
       Math.min(scores.get('p1') ?? NaN, scores.get('p2') ?? NaN),
     )

@@ -49,7 +49,7 @@ async function untilRemembered(node: NodeProcess, others: readonly NodeProcess[]
   })
 }
 
-/** Without any seed; on the port of its last life unless told otherwise. */
+/** Restarts a node without a seed, by default on its previous port. */
 async function restart(node: NodeProcess, port = portOf(node)): Promise<NodeProcess> {
   const again = await mesh.start(node.name, { args: [...quick, '--listen', `127.0.0.1:${port}`] })
   await again.ready()
@@ -61,7 +61,7 @@ describe('a node without seeds', () => {
   it.each(['SIGKILL', 'SIGTERM'] as const)(
     'rejoins after %s, on another port too',
     async (signal) => {
-      // Who is told to stop writes it down at once.
+      // A node that is stopped gracefully saves its members at once.
       if (signal === 'SIGKILL') await untilRemembered(third, [first, second])
       await end(third, signal)
       third = await restart(third, '0')
@@ -123,7 +123,7 @@ describe('two members with the same name', () => {
         ({ record, name }) => record.peerId === younger.runtime?.peerId && name === 'local1',
       ),
     )
-    await until('its end to be told', async () =>
+    await until('its end to be reported', async () =>
       (await other.meshEvents()).some(({ type }) => type === 'name-conflict-ended'),
     )
     first = await restart(older)

@@ -1,6 +1,6 @@
 /**
- * A node that is slower than the others, as it learns from what they tell: its clients are answered
- * elsewhere until it is well again.
+ * A node learns from its peers' reports that it is slower than they are, and forwards its clients'
+ * queries until it has recovered.
  */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { type Answer, EngineMesh, type EngineNode } from '../../support/processes/engine-mesh.ts'

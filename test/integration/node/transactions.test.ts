@@ -47,7 +47,7 @@ beforeAll(async () => {
   })
   await Promise.all([entry.ready(), impatient.ready()])
   await mesh.untilAllSee([primary, entry, impatient])
-  // So that the load of the machine that runs the tests decides nothing.
+  // Pin the loads, so that a busy test machine does not affect routing.
   for (const node of [primary, entry, impatient]) await node.drill(5, 5)
   client = await connect({ dataDir: entry.dataDir })
   atPrimary = await connect({ dataDir: primary.dataDir })
@@ -65,7 +65,7 @@ const rowsOf = async (
   sql: string,
   parameters: readonly number[] = [],
 ): Promise<unknown[]> => await collect((await asked.query(sql, { parameters })).rows())
-/** As somebody else sees them, at the primary itself. */
+/** Reads the rows as another client sees them, at the primary. */
 async function amounts(): Promise<unknown[]> {
   const rows = await collect(
     (await atPrimary.query('SELECT amount FROM accounts ORDER BY id', { database: 'bank' })).rows(),

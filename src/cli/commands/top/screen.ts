@@ -123,7 +123,7 @@ const nodeColumns: readonly NodeColumn[] = [
     priority: 2.5,
     span: ({ lossPercent }) => ({ text: formatPercent(lossPercent) }),
   },
-  { title: 'Zone', priority: 1, span: ({ place }) => ({ text: visible(place) }) },
+  { title: 'Place', priority: 1, span: ({ place }) => ({ text: visible(place) }) },
   {
     title: 'Databases',
     priority: 4,

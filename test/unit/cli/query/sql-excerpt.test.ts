@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { displayWidth } from '../../../../src/cli/output/display-width.ts'
 import { sqlExcerpt } from '../../../../src/cli/query/sql-excerpt.ts'
 
-/** What stands above the caret. */
+/** Returns the text above the caret. */
 function pointedAt(excerpt: string): string {
   const [line = '', caret = ''] = excerpt.split('\n')
   let column = 0

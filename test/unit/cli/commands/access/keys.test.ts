@@ -124,7 +124,7 @@ describe('key rotation', () => {
       }),
     ]).run('keys:install')
     expect(code).toBe(3)
-    // What lies behind it is for --json.
+    // Only --json shows the rest of the problem.
     expect(stdout).toMatch(/did not confirm: no answer +│/)
     expect(stderr).toContain('not on three (ERR_KEYS_INCOMPLETE)')
   })

@@ -123,7 +123,7 @@ describe('db:explain-route', () => {
         'Shared load: 75% of such reads go to peers, the others stay',
         'Strategy: nearest',
         '┌───────────────────┬────────────┬─────────┬─────┬────────┬───────────┬───────┬───────────┬──────────────────────────────────────────────────────────────────────┐',
-        '│ Node              │ Zone       │ Latency │ CPU │ Memory │ In flight │ Score │ Verdict   │ Why                                                                  │',
+        '│ Node              │ Place      │ Latency │ CPU │ Memory │ In flight │ Score │ Verdict   │ Why                                                                  │',
         '├───────────────────┼────────────┼─────────┼─────┼────────┼───────────┼───────┼───────────┼──────────────────────────────────────────────────────────────────────┤',
         '│ local1 (local)    │ eu-west/r1 │       – │ 85% │    40% │        12 │     – │ fallback  │ Local CPU 85% exceeds threshold 80%; it runs here if no peer answers │',
         '│ remote1 (primary) │ eu-west/r1 │    45ms │ 21% │    40% │         1 │  90.8 │ chosen    │ First by nearest                                                     │',
@@ -139,7 +139,7 @@ describe('db:explain-route', () => {
 
   it.each([
     [200, /│ Verdict +│ Why +│/],
-    [80, /│ Node +│ Zone +│ Latency │ CPU │ Memory │ Score │ Verdict +│\n/],
+    [80, /│ Node +│ Place +│ Latency │ CPU │ Memory │ Score │ Verdict +│\n/],
     [42, /│ Node +│ Verdict +│\n/],
   ])(
     'keeps its table to %d columns, with the reasons below where they have no room',
