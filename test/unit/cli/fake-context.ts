@@ -1,6 +1,6 @@
 /**
- * A process in memory: what a command writes, reads and is answered, without sockets, files or
- * time.
+ * A fake process that scripts a command's input and answers, and records its output. It uses no
+ * sockets, files or real time.
  */
 import { resolve } from 'node:path'
 import type {
@@ -42,18 +42,16 @@ export interface FakeOptions {
     target: { readonly dataDir: string },
     signal?: AbortSignal,
   ) => unknown
-  /**
-   * Asked again and again while a command waits for the node's end; it is gone at once by default.
-   */
+  /** Polled while a command waits for the node's end. By default the node is gone at once. */
   readonly isGone?: () => boolean
   /** The node restarts. */
   readonly isReturning?: boolean
   /** The node was killed rather than stopped. */
   readonly wasKilled?: boolean
-  /** Time that passes between two looks at the clock. 10 by default. */
+  /** Time that passes between two readings of the clock. 10 by default. */
   readonly clockStepMs?: number
   readonly messages?: ClientMessages
-  /** Before there is a client. */
+  /** Applies while the client connects. */
   readonly connect?: () => void
   readonly query?: (sql: string, options: QueryOptions) => Promise<QueryResult>
   readonly node?: LazyModules['node']
@@ -120,7 +118,7 @@ export class FakeProcess {
         },
       },
       wallMs: () => Date.UTC(2026, 0, 1, 12, 0, 10),
-      // Each look at the clock is later, so that spans are known.
+      // Each reading advances the clock by a fixed step, so that durations are predictable.
       nowMs: () => (this.#nowMs += this.#options.clockStepMs ?? 10),
       onHangUp: (handler) => {
         this.hangUp = handler

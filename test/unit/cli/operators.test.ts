@@ -334,7 +334,7 @@ describe('reachability', () => {
       ].join('\n'),
     )
     expect(process.requests).toEqual([{ method: 'reachability', mesh: true }])
-    // One that finds it so may be the cause itself.
+    // A single member that reports the problem may itself be the cause.
     const [single] = degraded
     expect(
       await text(

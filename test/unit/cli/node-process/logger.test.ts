@@ -12,9 +12,7 @@ afterAll(() => {
   rmSync(folder, { recursive: true })
 })
 
-/**
- * What is written by the time that the call returns, as it must be before a process ends at once.
- */
+/** Returns the text written when the call returns: a process may end right after it. */
 async function logged(options: Pick<LoggerOptions, 'format' | 'isTerminal'>): Promise<string> {
   const path = join(folder, `${options.format}-${options.isTerminal}`)
   const fd = openSync(path, 'w')

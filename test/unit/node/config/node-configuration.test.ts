@@ -108,7 +108,7 @@ describe('settings that override the file', () => {
     expect(() => withText('colour: red\n')).toThrow(
       expect.objectContaining({ code: 'ERR_OPTION_UNKNOWN' }),
     )
-    // No line of a file that is not written.
+    // The error has no line number, because the text is not in the file.
     expect(() => withText('rack: r2\npingInterval: 1s\n')).toThrow(
       expect.objectContaining({
         message: expect.stringMatching(

@@ -151,7 +151,7 @@ function fingerprintIn(text: string): string {
   return /[0-9a-f]{16}/.exec(text)?.[0] ?? 'none'
 }
 
-/** Beside which no node runs. */
+/** A process without a running node. */
 function stopped(): FakeProcess {
   return new FakeProcess({
     control: () => {

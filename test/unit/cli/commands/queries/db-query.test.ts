@@ -450,7 +450,7 @@ describe('db:query input', () => {
     expect(process.connects).toMatchObject([
       { dataDir: '/srv/d', node: 'h:1', keyringDir: '/srv/d', timeoutMs: 120_000 },
     ])
-    // Less the time of connecting: two looks at the fake clock.
+    // Connecting reads the fake clock twice, and that time is subtracted.
     expect(process.queries[0]).toMatchObject({
       sql: 'SELECT ?',
       options: {
@@ -685,7 +685,7 @@ describe('db:query progress', () => {
       const { promise, resolve } = Promise.withResolvers<ReturnType<typeof fakeResult>>()
       const process = new FakeProcess({ terminal: true, query: () => promise })
       const outcome = process.run('db:query', 'users', 'SELECT 1')
-      // The fake clock moves 10 ms a look, so 60 ticks show the line.
+      // The fake clock advances 10 ms per reading, so 60 ticks show the line.
       await vi.advanceTimersByTimeAsync(60 * 200)
       expect(process.stderr.text()).toMatch(/\r\u001b\[K5\d\dms, no rows yet, Ctrl-C cancels/)
       resolve(people())
