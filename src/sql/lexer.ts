@@ -60,7 +60,7 @@ const ASCII_CLASSES = Uint8Array.from({ length: 128 }, (_, code) => {
 })
 
 export class SqlLexer {
-  /** Null before the first token and after the last. */
+  /** The kind of the current token; null before the first token and after the last. */
   kind: TokenKind | null = null
   /** UTF-16 positions of the token. */
   start = 0

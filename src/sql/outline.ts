@@ -10,7 +10,9 @@ import { hasUnicodeSpace } from './unicode-spaces.ts'
 
 export interface SqlToken {
   readonly kind: 'word' | 'name' | 'value' | 'mark'
-  /** A word in upper case, a name without its quotes, a mark, operator or `$1`; empty for a value. */
+  /**
+   * A word in upper case, a name without its quotes, a mark, operator or `$1`; empty for a value.
+   */
   readonly text: string
   /** UTF-16 positions in the statement. */
   readonly start: number

@@ -26,7 +26,8 @@ export function blankUnicodeSpaces(sql: string): string {
     const { 0: text, index } = stop
     const isTag = text.length > 1 && text.startsWith('$') && text.endsWith('$')
     if (isTag || text === "'" || text === '"') {
-      // The last dollar of a tag counts twice: it may begin the closing tag, or the next opening one.
+      // The last dollar of a tag counts twice: it may begin the closing tag, or the next opening
+      // one.
       const shared = isTag ? 1 : 0
       const close = sql.indexOf(text, STOP.lastIndex - shared)
       if (close < 0) break

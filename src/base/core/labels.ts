@@ -23,7 +23,7 @@ export function readLabel(text: string): Label | null {
   return keyForm.test(key) && valueForm.test(value) ? [key, value] : null
 }
 
-export function writeLabel([key, value]: Label): string {
+function writeLabel([key, value]: Label): string {
   return value === '' ? key : `${key}=${value}`
 }
 

@@ -1,12 +1,12 @@
 /** Flattens nested counters: `datagrams.dropped.forged` becomes `datagramsDroppedForged`. */
-export function flattenCounters(parts: object): Record<string, number> {
+export function flattenCounters(nested: object): Record<string, number> {
   const flat: Record<string, number> = {}
   const visit = (prefix: string, value: unknown): void => {
     if (typeof value === 'number') flat[prefix] = value
     else if (typeof value === 'object' && value !== null)
       for (const [name, inner] of Object.entries(value)) visit(join(prefix, name), inner)
   }
-  visit('', parts)
+  visit('', nested)
   return flat
 }
 

@@ -18,7 +18,7 @@ import type { LoadView } from './views.ts'
 interface LoadSnapshot extends Counted {
   readonly peers: readonly MemberView[]
   readonly load: LoadView
-  /** Null before the first reading. */
+  /** The latest reading; null before the first. */
   readonly reading: LoadReading | null
   readonly host: HostTraffic | null
 }

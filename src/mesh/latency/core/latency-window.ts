@@ -32,7 +32,7 @@ export interface LatencySummary {
   readonly lastCheckMs: number
 }
 
-export const latencyWindowSize = 100
+const latencyWindowSize = 100
 /**
  * RFC 6298 §2: SRTT ← 7/8 · SRTT + 1/8 · R. Extension: the first eight samples count alike, since
  * the very first is taken while both ends are busy connecting.

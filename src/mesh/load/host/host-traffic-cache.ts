@@ -6,7 +6,7 @@ import type { HostTraffic } from './host-traffic.ts'
 /** Minimum time between two readings. */
 const READING_MS = 15_000
 
-/** Returns a function that waits only for the first reading. It returns null if a reading failed. */
+/** Returns a function that waits only for the first reading, and returns null after a failure. */
 export function cachedHostTraffic(
   read: () => Promise<HostTraffic>,
   { clock, log }: { readonly clock: Clock; readonly log: Log },

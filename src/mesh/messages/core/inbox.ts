@@ -1,6 +1,6 @@
 /**
- * The receiving side of messages: joins parts, drops repetitions, and passes the messages of a queue
- * to their handlers one after the other. Requests begin in order, but run at the same time.
+ * The receiving side of messages: joins parts, drops repetitions, and passes the messages of a
+ * queue to their handlers one after the other. Requests begin in order, but run at the same time.
  *
  * The sequences of a queue always rise, and a sender repeats messages in order. So the highest
  * sequence that arrived tells which messages are repetitions, for as long as the sender's process

@@ -18,8 +18,8 @@ export const QUEUED_MAX = 16_384
 export const QUEUED_BYTES_MAX = 16 << 20
 
 /**
- * Maximum messages of one queue that the receiver holds without having handled them. The others wait
- * at the sender, so that a slow handler does not fill the receiver's memory.
+ * Maximum messages of one queue that the receiver holds without having handled them. The others
+ * wait at the sender, so that a slow handler does not fill the receiver's memory.
  */
 export const UNHANDLED_MAX = 1_024
 /** Maximum body bytes of a queue's unhandled messages. A single message may be larger. */
