@@ -1,6 +1,6 @@
+/** The files and columns of the history in the data folder. The mesh tables use the same list. */
 import { sqlString } from '../../../sql/quoting.ts'
 
-/** The files and columns of the history in the data folder. The mesh tables use the same list. */
 export type TableName = 'latency' | 'load' | 'p2p'
 
 /** `type` is the name of a DuckDB type. */

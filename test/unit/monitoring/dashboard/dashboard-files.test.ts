@@ -1,3 +1,4 @@
+import { readdir, readFile } from 'node:fs/promises'
 import { describe, expect, it } from 'vitest'
 import { dashboardFiles } from '../../../../src/monitoring/dashboard/dashboard-files.ts'
 
@@ -40,6 +41,19 @@ describe('the files of the dashboard', () => {
         expect(files.has(new URL(name, `http://node${path}`).pathname), `${name} of ${path}`).toBe(
           true,
         )
+    }
+  })
+
+  it('import only types from outside the page, because nothing else is served', async () => {
+    const page = new URL('../../../../src/monitoring/dashboard/page/', import.meta.url)
+    const names = (await readdir(page, { recursive: true })).filter((name) => name.endsWith('.ts'))
+    expect(names).toContain('app.ts')
+    for (const name of names) {
+      const file = new URL(name, page)
+      const source = await readFile(file, 'utf8')
+      const imports = source.matchAll(/^(?:import|export) (?!type )[^']*?from '(\.[^']+)'/gm)
+      for (const [, path = ''] of imports)
+        expect(new URL(path, file).href, `${path} in ${name}`).toContain(page.href)
     }
   })
 })

@@ -1,11 +1,11 @@
 /** The page of a node: why and since when it is in its state, where it runs, and its databases. */
-import { versionText } from '../../../../../base/core/version-text.ts'
-import type { MemberView, MemberRecordView } from '../../../../../mesh/membership/views.ts'
+import type { MemberRecordView, MemberView } from '../../../../../mesh/membership/views.ts'
 import type { EventView } from '../../../../events/views.ts'
 import type { LiveMemberView, LiveStateView } from '../../../../live-views.ts'
 import { conditionOf, conditionWord } from '../../state/condition.ts'
 import type { DashboardState } from '../../state/dashboard-state.ts'
 import { hrefOf } from '../../state/route.ts'
+import { asSentence } from '../../state/sentence.ts'
 import { FactSheet, TextTable } from './changing-parts.ts'
 import { conditionMark, element, emptyNote, setText } from '../elements.ts'
 import { eventItem } from '../events-view.ts'
@@ -19,7 +19,6 @@ import {
   formatSpan,
   UNKNOWN,
 } from '../format.ts'
-import { asSentence } from '../../state/sentence.ts'
 
 const nearestShown = 4
 const eventsShown = 20
@@ -160,7 +159,7 @@ function factsOf(
     ['Queries in flight', String(inFlight ?? UNKNOWN)],
     ['Place', formatPlace(place)],
     ['Coordination', voteText(member)],
-    ['Version', versionText(record?.softwareVersion ?? '', record?.softwareBuild)],
+    ['Version', record === undefined ? '' : versionText(record)],
     ['Labels', record === undefined ? '' : labelsText(record)],
     [
       'Clock',
@@ -234,4 +233,9 @@ function labelsText({ labels = {} }: Pick<MemberRecordView, 'labels'>): string {
   return Object.entries(labels)
     .map(([key, value]) => (value === '' ? key : `${key}=${value}`))
     .join(', ')
+}
+
+/** Returns "0.3.0+ebb01667" like base/core/version-text.ts, which the browser cannot load. */
+function versionText({ softwareVersion, softwareBuild }: MemberRecordView): string {
+  return softwareBuild === undefined ? softwareVersion : `${softwareVersion}+${softwareBuild}`
 }
