@@ -88,21 +88,23 @@ describe('docs/ARCHITECTURE.md', () => {
         .map((entry) => entry.parentPath.slice(join(root, 'src').length + 1))
         .filter((path) => path !== ''),
     )
-    // Deeper ones are told of by their parent's line.
+    // The line of a parent describes its deeper folders.
     const deepest = [...source].map((path) => path.split('/').slice(0, 2).join('/'))
     const onDisk = new Set([...deepest, ...deepest.map((path) => path.split('/')[0] ?? '')])
     expect(shown.toSorted()).toEqual([...onDisk].toSorted())
   })
 
-  it('names only files that exist', async () => {
-    const named = [
-      ...(await read('docs/ARCHITECTURE.md')).matchAll(
-        /`((?:core|ports|wire|adapters|query|client|node|operations|cli|test)\/[\w/.-]+)`/g,
-      ),
-    ].map(([, path]) => path ?? '')
+  it('names source files from the root, where their existence is checked', async () => {
+    const page = await read('docs/ARCHITECTURE.md')
+    const named = page.match(/(?<=`)[\w-]+\/[\w/.-]+\.ts(?=`)/g) ?? []
     expect(named.length).toBeGreaterThan(8)
-    expect(
-      named.filter((path) => !existsSync(join(root, 'src', path)) && !existsSync(join(root, path))),
-    ).toEqual([])
+    expect(named.filter((path) => !path.startsWith('src/'))).toEqual([])
+  })
+
+  it('lists the top-level folders in the order that lint holds', async () => {
+    const listed = (await read('docs/ARCHITECTURE.md')).match(/(?<=^ {2})[\w-]+(?=\/ )/gm)
+    const [, held = ''] =
+      /const folders = \[(.*?)\]/s.exec(await read('.dependency-cruiser.js')) ?? []
+    expect(listed).toEqual(held.match(/[\w-]+/g))
   })
 })

@@ -98,7 +98,7 @@ export const FIELD_DEPTH_MAX = 64
 /** Maximum rows of a batch, and items of its nested columns, whose offsets are 32-bit. */
 export const ITEMS_MAX = 0x7fff_fff0
 /** Maximum rows of a column whose rows take no bytes, so that a few bytes cannot claim billions. */
-const EMPTY_ITEMS_MAX = 1 << 24
+export const EMPTY_ITEMS_MAX = 1 << 24
 
 /** Whether a column may have this many rows, which depends on whether its rows take bytes. */
 export function isPlausibleLength(field: ColumnField, length: number): boolean {
