@@ -11,11 +11,11 @@ import { QUERY_PROTOCOL } from '../query-protocol/types.ts'
 import { type Closers, openPlane, type Stoppable } from '../base/closers.ts'
 import { DatabaseStrategies } from './routing/database-strategies.ts'
 import { HotspotDriver } from './routing/hotspots.ts'
-import { gateCounters } from './admission/admission-driver.ts'
-import { QueryLog, type QueryLogParts } from './log/query-log.ts'
+import { admissionCounters } from './admission/admission-driver.ts'
+import { QueryLog, type QueryLogDeps } from './log/query-log.ts'
 import type { QueryRecord, SlowQueryView } from './log/views.ts'
 import { type QuerySum, RelayedQueries } from './log/relayed-queries.ts'
-import { SlowQueries, type SlowQueriesParts } from './log/slow-queries.ts'
+import { SlowQueries, type SlowQueriesDeps } from './log/slow-queries.ts'
 import type { RoutingDeps, RoutingPlane } from './routing/open-routing.ts'
 import { OwnQueries } from './own-queries.ts'
 import { canRelieve } from './placement/placement.ts'
@@ -34,8 +34,8 @@ import { UnservedClassifier } from './placement/unserved-classifier.ts'
 export interface QueriesDeps extends Omit<RoutingDeps, 'options' | 'memberViews'> {
   readonly options: QueriesOptions &
     DatabasesOptions & {
-      readonly queryLog: QueryLogParts['mode']
-      readonly slowQueries: SlowQueriesParts['limits']
+      readonly queryLog: QueryLogDeps['mode']
+      readonly slowQueries: SlowQueriesDeps['limits']
     }
   /** What the program that runs the node adds to the options. */
   readonly plugins: {
@@ -92,7 +92,7 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
       },
     })
     const slowQueries = openSlowQueries(deps)
-    const logParts = {
+    const logDeps = {
       clock,
       mode: options.queryLog,
       self: membership.self,
@@ -104,10 +104,10 @@ export async function openQueries(deps: QueriesDeps): Promise<Queries> {
       },
       tracing: plugins.tracing,
       defer: setImmediate,
-    } satisfies QueryLogParts
-    const queryLog = new QueryLog(logParts)
+    } satisfies QueryLogDeps
+    const queryLog = new QueryLog(logDeps)
     const relayed = new RelayedQueries({
-      ...logParts,
+      ...logDeps,
       keep: (query) => queryLog.keep(query),
       onSum: onQuerySum,
       inFlightChanged: (inFlight) => load.monitor.setRelayed(inFlight),
@@ -145,19 +145,26 @@ function openSlowQueries({
   onSlowQuery,
   membership,
   engines: { engines, uses },
-  routing: { gate },
+  routing: { admission },
   clock,
   log,
 }: QueriesDeps): SlowQueries {
   const { self } = membership
-  const plans = new StatementPlans({ self, engines, gate, uses, clock, mode: options.queryLog })
+  const plans = new StatementPlans({
+    self,
+    engines,
+    admission,
+    uses,
+    clock,
+    mode: options.queryLog,
+  })
   const slowQueries = new SlowQueries({
     clock,
     log,
     mode: options.queryLog,
     limits: options.slowQueries,
     planOf: (query, request) => plans.planOf(query, request),
-    onKept: onSlowQuery,
+    onRecorded: onSlowQuery,
   })
   for (const { name, slowQueries: limits } of options.databases) slowQueries.setLimits(name, limits)
   return slowQueries
@@ -169,9 +176,9 @@ function openPlacement(
 ): Pick<Queries, 'service' | 'strategies' | 'forget' | 'counters'> {
   const { options, databases, clock } = deps
   const { engines } = deps.engines
-  const { gate } = deps.routing
+  const { admission } = deps.routing
   closers.add('queue', () => {
-    gate.close(notStarted('ERR_DRAINING', 'the node has stopped'))
+    admission.close(notStarted('ERR_DRAINING', 'the node has stopped'))
   })
   const unserved = openClassifier(deps)
   closers.add('classifier', () => unserved.close())
@@ -215,10 +222,10 @@ function openPlacement(
       queries: service.counters,
       transactions: service.transactionCounters,
       hotspots: hotspots.counters,
-      queue: gateCounters(gate),
+      queue: admissionCounters(admission),
       sharedReads: sharedReads.counters,
       returning: waits.counters,
-      ...gate.services.counters,
+      ...admission.services.counters,
     }),
   }
 }
@@ -262,10 +269,10 @@ function openStrategies({ options, plugins, random }: QueriesDeps): DatabaseStra
 function localDeps({ options, clock, random, ...deps }: QueriesDeps) {
   const { engines, uses } = deps.engines
   const { monitor } = deps.load
-  const { gate, experience } = deps.routing
+  const { admission, experience } = deps.routing
   return {
     engines,
-    gate,
+    admission,
     uses,
     clock,
     random,
@@ -285,7 +292,7 @@ function localDeps({ options, clock, random, ...deps }: QueriesDeps) {
       affinity: experience.affinity,
       readYourWritesMs: options.readYourWritesMs,
       isTableAffine: options.tableAffinity,
-      warmPlaces: experience.warmPlaces,
+      warmPeers: experience.warmPeers,
       clock,
     }),
   } satisfies Partial<QueryServiceDeps>
@@ -294,7 +301,7 @@ function localDeps({ options, clock, random, ...deps }: QueriesDeps) {
 /** What the query service needs to reach peers. */
 function peerDeps({ membership, latency, routing, clock }: QueriesDeps) {
   const { connections, directory, experience, refusals } = routing
-  const { services } = routing.gate
+  const { services } = routing.admission
   const { twoHop, health } = latency
   return {
     self: membership.self,

@@ -17,7 +17,7 @@ import type { QueryHandler, QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
 import { encodeValue } from '../query-protocol/wire/values.ts'
 
-export interface OwnQueriesParts {
+export interface OwnQueriesDeps {
   readonly handler: QueryHandler
   readonly clock: Clock
   readonly log: Log
@@ -30,13 +30,13 @@ export const OWN_QUERIES_MAX = 10_000
 const self: StreamRemote = { kind: 'local-client' }
 
 export class OwnQueries {
-  readonly #parts: OwnQueriesParts
+  readonly #deps: OwnQueriesDeps
   readonly #running = new Set<OwnQuery>()
   #isDraining = false
   #onIdle: (() => void) | null = null
 
-  constructor(parts: OwnQueriesParts) {
-    this.#parts = parts
+  constructor(deps: OwnQueriesDeps) {
+    this.#deps = deps
   }
 
   /** Queries whose result has not ended. */
@@ -85,7 +85,7 @@ export class OwnQueries {
         'ERR_OVERLOADED',
         `${OWN_QUERIES_MAX} queries of this program are running, which is the limit`,
       )
-    const query = new OwnQuery(this.#parts, request, signal, () => {
+    const query = new OwnQuery(this.#deps, request, signal, () => {
       this.#running.delete(query)
       if (this.#running.size === 0) this.#onIdle?.()
     })
@@ -98,7 +98,7 @@ export class OwnQueries {
     this.#isDraining = true
     if (this.#running.size > 0) {
       await new Promise<void>((resolve) => {
-        const timer = this.#parts.clock.setTimer(boundMs, resolve)
+        const timer = this.#deps.clock.setTimer(boundMs, resolve)
         this.#onIdle = () => {
           timer.cancel()
           resolve()
@@ -114,7 +114,7 @@ export class OwnQueries {
 
 /** Ends for its reader as soon as it is stopped, without waiting for the engine. */
 class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
-  readonly #parts: OwnQueriesParts
+  readonly #deps: OwnQueriesDeps
   readonly #request: QueryRequest
   readonly #controller = new AbortController()
   readonly #timer: Timer
@@ -131,17 +131,17 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
   }
 
   constructor(
-    parts: OwnQueriesParts,
+    deps: OwnQueriesDeps,
     request: QueryRequest,
     signal: AbortSignal | undefined,
     onEnded: () => void,
   ) {
-    this.#parts = parts
+    this.#deps = deps
     this.#request = request
     this.#signal = signal
     this.#onEnded = onEnded
     const { timeoutMs } = request
-    this.#timer = parts.clock.setTimer(timeoutMs, () => {
+    this.#timer = deps.clock.setTimer(timeoutMs, () => {
       const message = `the deadline passed after ${Math.round(timeoutMs)} ms`
       this.stop(new MeshError('ERR_QUERY_TIMEOUT', message))
     })
@@ -151,7 +151,7 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
   /** @throws MeshError */
   async start(rights: ClientRights | null = null): Promise<QueryResponse> {
     const { signal } = this.#controller
-    const answering = this.#parts.handler(this.#request, { remote: self, signal, rights })
+    const answering = this.#deps.handler(this.#request, { remote: self, signal, rights })
     try {
       const response = await this.#unlessStopped(answering)
       this.#batches = response.batches[Symbol.asyncIterator]()
@@ -221,7 +221,7 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
     this.#end()
     const failure = toMeshError(error)
     if (failure.code === 'ERR_INTERNAL')
-      this.#parts.log.error(
+      this.#deps.log.error(
         { err: failure.cause ?? failure },
         'a query failed because of a bug in this program',
       )
@@ -230,7 +230,7 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
 
   #release(batches: AsyncIterator<EngineBatch>): void {
     batches.return?.().catch((error: unknown) => {
-      this.#parts.log.debug({ err: error }, 'releasing a result failed')
+      this.#deps.log.debug({ err: error }, 'releasing a result failed')
     })
   }
 

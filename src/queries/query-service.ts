@@ -14,17 +14,17 @@ import { onlyDatabase } from './only-database.ts'
 import type { ExplainRequest, QueryHandler, QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../query-protocol/wire/types.ts'
 import type { ExplainView } from './routing/views.ts'
-import type { QueryGateDriver } from './admission/admission-driver.ts'
-import { executeGated } from './admission/admitted-run.ts'
+import type { AdmissionDriver } from './admission/admission-driver.ts'
+import { executeAdmitted } from './admission/admitted-run.ts'
 import type { EngineUses } from '../databases/local/uses.ts'
 import { isAfterWrite } from './placement/own-writes.ts'
 import type { HotspotDriver } from './routing/hotspots.ts'
-import { type LocalRunParts, runLocally } from './placement/local-run.ts'
+import { type LocalRunDeps, runLocally } from './placement/local-run.ts'
 import { type PlacedRequest, Placement, type PlacementDeps } from './placement/placement.ts'
 import { explainRoute } from './routing/route-explainer.ts'
 import { Transactions } from './transactions/transactions.ts'
 
-export interface QueryServiceDeps extends PlacementDeps, LocalRunParts {
+export interface QueryServiceDeps extends PlacementDeps, LocalRunDeps {
   /** The open engines, on which transactions begin. */
   readonly engines: ReadonlyMap<string, QueryEngine>
   /** Whether this node has a direct path to a member, for relaying. */
@@ -33,7 +33,7 @@ export interface QueryServiceDeps extends PlacementDeps, LocalRunParts {
   /** For a database without a local copy: `read` when that is certain, otherwise `unknown`. */
   readonly classifyUnserved: (database: string, sql: string) => Promise<'read' | 'unknown'>
   readonly hotspots: HotspotDriver
-  readonly gate: QueryGateDriver
+  readonly admission: AdmissionDriver
   /** Needed where databases can be unregistered while the node runs. */
   readonly uses?: EngineUses
   /** Bounds of open transactions. */
@@ -263,7 +263,7 @@ export class QueryService {
       if (!isRead) sessions.handleQuery(request, session, self.peerId)
     }
     const start = (own: AbortSignal): Promise<EngineResult> =>
-      executeGated(this.#deps, engine, { ...request, deadlineMs, signal: own, watch })
+      executeAdmitted(this.#deps, engine, { ...request, deadlineMs, signal: own, watch })
     noteWrite()
     this.#countRunning(1)
     return await runLocally(this.#deps, {

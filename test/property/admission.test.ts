@@ -6,7 +6,7 @@ import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ConcurrencyLimit } from '../../src/queries/admission/core/concurrency-limit.ts'
 import { parseAdmissionOptions } from '../../src/queries/admission/core/options.ts'
-import { QueryGate, type GateEffect } from '../../src/queries/admission/core/admission.ts'
+import { Admission, type AdmissionEffect } from '../../src/queries/admission/core/admission.ts'
 import { PRIORITIES } from '../../src/base/core/priority.ts'
 
 const SEED = 20_260_102
@@ -27,7 +27,7 @@ interface Waiting {
 }
 
 /** One list, searched and sorted afresh for every question. */
-class DumbGate {
+class NaiveAdmission {
   waiting: Waiting[] = []
   running: string[] = []
 
@@ -82,7 +82,7 @@ class DumbGate {
 }
 
 /** Which of several expire first at one moment is nobody's concern. */
-function texts(effects: readonly GateEffect[]): string[] {
+function texts(effects: readonly AdmissionEffect[]): string[] {
   return effects.map(({ kind, id }) => `${kind} ${id}`)
 }
 
@@ -106,18 +106,18 @@ describe('the gate', () => {
       fc.property(
         fc.array(fc.tuple(fc.integer({ min: 0, max: 60 }), anyStep), { maxLength: 80 }),
         (steps) => {
-          const gate = new QueryGate(options)
-          const dumb = new DumbGate()
+          const admission = new Admission(options)
+          const dumb = new NaiveAdmission()
           let nowMs = 0
           let sequence = 0
           for (const [elapsedMs, step] of steps) {
             nowMs += elapsedMs
-            let effects: GateEffect[] = []
+            let effects: AdmissionEffect[] = []
             let expected: string[] = []
             if (step.verb === 'arrive') {
               const id = `q${sequence++}`
               const deadlineMs = nowMs + step.withinMs
-              effects = gate.arrive(nowMs, {
+              effects = admission.arrive(nowMs, {
                 id,
                 priority: PRIORITIES[step.rank] as (typeof PRIORITIES)[number],
                 deadlineMs,
@@ -125,30 +125,32 @@ describe('the gate', () => {
               expected = dumb.arrive(nowMs, { id, rank: step.rank, arrivedMs: nowMs, deadlineMs })
             } else if (step.verb === 'finish') {
               const id = dumb.running[step.index] ?? 'nobody'
-              effects = gate.finish(nowMs, { id, outcome: 'completed', serviceMs: 1 })
+              effects = admission.finish(nowMs, { id, outcome: 'completed', serviceMs: 1 })
               expected = dumb.finish(nowMs, id)
             } else if (step.verb === 'cancel') {
               const id = dumb.waiting[step.index]?.id ?? 'nobody'
-              effects = gate.cancel(nowMs, id)
+              effects = admission.cancel(nowMs, id)
               expected = dumb.cancel(nowMs, id)
             } else {
-              effects = gate.handleTimeout(nowMs)
+              effects = admission.handleTimeout(nowMs)
               expected = dumb.expire(nowMs)
             }
             expect(texts(effects).sort()).toEqual(expected.sort())
-            expect(gate.running).toBe(dumb.running.length)
-            expect(gate.waitingTotal).toBe(dumb.waiting.length)
-            expect(PRIORITIES.map((priority) => gate.waiting[priority])).toEqual(
+            expect(admission.running).toBe(dumb.running.length)
+            expect(admission.waitingTotal).toBe(dumb.waiting.length)
+            expect(PRIORITIES.map((priority) => admission.waiting[priority])).toEqual(
               [0, 1, 2, 3].map((rank) => dumb.waiting.filter((each) => each.rank === rank).length),
             )
-            expect(gate.nextDeadlineMs()).toBe(
+            expect(admission.nextDeadlineMs()).toBe(
               dumb.waiting.length === 0
                 ? null
                 : Math.min(...dumb.waiting.map(({ deadlineMs }) => deadlineMs)),
             )
-            const { started, shed, expired } = gate.counters
+            const { started, shed, expired } = admission.counters
             const shedTotal = PRIORITIES.reduce((sum, priority) => sum + shed[priority], 0)
-            expect(started + shedTotal + expired + gate.waitingTotal).toBeLessThanOrEqual(sequence)
+            expect(started + shedTotal + expired + admission.waitingTotal).toBeLessThanOrEqual(
+              sequence,
+            )
           }
         },
       ),
@@ -168,7 +170,7 @@ describe('the gate', () => {
           { maxLength: 200 },
         ),
         (steps) => {
-          const gate = new QueryGate({
+          const admission = new Admission({
             limitMin: 1,
             limitInitial: 3,
             limitMax: 12,
@@ -179,14 +181,14 @@ describe('the gate', () => {
           const running: string[] = []
           let nowMs = 0
           let sequence = 0
-          const perform = (effects: readonly GateEffect[]): void => {
+          const perform = (effects: readonly AdmissionEffect[]): void => {
             for (const { kind, id } of effects) if (kind === 'start') running.push(id)
           }
           for (const { serviceMs, arrivals, elapsedMs } of steps) {
             nowMs += elapsedMs
             for (let arrival = 0; arrival < arrivals; arrival++)
               perform(
-                gate.arrive(nowMs, {
+                admission.arrive(nowMs, {
                   id: `q${sequence++}`,
                   priority: 'normal',
                   deadlineMs: Infinity,
@@ -194,10 +196,11 @@ describe('the gate', () => {
               )
             const ended = running.shift()
             if (ended !== undefined)
-              perform(gate.finish(nowMs, { id: ended, outcome: 'completed', serviceMs }))
-            expect(running.length).toBe(gate.running)
-            expect(gate.running).toBeLessThanOrEqual(12)
-            if (gate.waitingTotal > 0) expect(gate.running).toBeGreaterThanOrEqual(gate.limit)
+              perform(admission.finish(nowMs, { id: ended, outcome: 'completed', serviceMs }))
+            expect(running.length).toBe(admission.running)
+            expect(admission.running).toBeLessThanOrEqual(12)
+            if (admission.waitingTotal > 0)
+              expect(admission.running).toBeGreaterThanOrEqual(admission.limit)
           }
         },
       ),

@@ -117,7 +117,7 @@ export const lossCase: RoutingBench = {
     { figure: 'errors', title: 'errors', show: plain(0) },
     { figure: 'forwarded', title: 'forwarded', show: plain(0) },
     { figure: 'failovers', title: 'failovers', show: plain(0) },
-    { figure: 'limit', title: 'places at the end', show: plain(1) },
+    { figure: 'limit', title: 'slots at the end', show: plain(1) },
   ],
   configurations: (isShort) =>
     Object.entries(plans).map(([name, plan]): Configuration => ({

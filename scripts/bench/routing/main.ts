@@ -87,9 +87,9 @@ async function main(): Promise<number> {
       new Map([...runs].map(([configuration, figures]) => [configuration, figures[index] ?? {}])),
     ),
   )
-  const verdicts = bench.verdicts(medians).flatMap((verdict, place) => {
+  const verdicts = bench.verdicts(medians).flatMap((verdict, index) => {
     if (Number.isNaN(verdict.measured)) return []
-    const each = bySeed.map((all) => all[place]?.measured ?? NaN)
+    const each = bySeed.map((all) => all[index]?.measured ?? NaN)
     return [
       {
         ...verdict,

@@ -15,7 +15,7 @@ import { CpuBoundEngine } from './engines.ts'
 import { type BenchEngine, SimulatedNode, type Surroundings } from './simulated-node.ts'
 import { VirtualTime } from './virtual-time.ts'
 
-export interface SimulatedMeshInit {
+export interface SimulatedMeshDeps {
   readonly seed: number
   readonly nodes: ReadonlyArray<{
     readonly site?: Site
@@ -53,7 +53,7 @@ export class SimulatedMesh implements Surroundings {
     loadIntervalMs,
     digests = true,
     carryCpuMs = 0,
-  }: SimulatedMeshInit) {
+  }: SimulatedMeshDeps) {
     this.random = createRandom(seed)
     this.#hasDigests = digests
     this.#carryCpuMs = carryCpuMs

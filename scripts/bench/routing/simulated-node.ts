@@ -7,7 +7,7 @@
  * members are alive. Load and latencies come in where node.ts lets them in: snapshots by gossip,
  * digests on datagrams and on the answers of queries, round trips of datagrams and pings.
  */
-import { QueryGate } from '../../../src/queries/admission/core/admission.ts'
+import { Admission } from '../../../src/queries/admission/core/admission.ts'
 import { ResultCache } from '../../../src/queries/cache/core/result-cache.ts'
 import { PeerLatencies } from '../../../src/mesh/latency/core/peer-latencies.ts'
 import { peerStatus, type StatusThresholds } from '../../../src/mesh/latency/core/peer-status.ts'
@@ -28,7 +28,7 @@ import { LatencyDriver } from '../../../src/mesh/latency/latency-driver.ts'
 import { LoadDriver } from '../../../src/mesh/load/load-driver.ts'
 import type { NodeOptions } from '../../../src/node/config/options.ts'
 import { PeerExperience } from '../../../src/queries/routing/experience.ts'
-import { QueryGateDriver } from '../../../src/queries/admission/admission-driver.ts'
+import { AdmissionDriver } from '../../../src/queries/admission/admission-driver.ts'
 import { QueryService } from '../../../src/queries/query-service.ts'
 import { Sessions } from '../../../src/queries/placement/sessions.ts'
 import { SharedReads } from '../../../src/queries/cache/shared-reads.ts'
@@ -54,7 +54,7 @@ export interface Surroundings {
   ping(from: SimulatedNode, toPeerId: string): Promise<number>
 }
 
-export interface SimulatedNodeInit {
+export interface SimulatedNodeDeps {
   readonly peerId: string
   readonly site: Site
   /** Null: an entry without a copy. */
@@ -81,12 +81,12 @@ export class SimulatedNode {
   readonly #latencies: PeerLatencies
   readonly #latencyDriver: LatencyDriver
   readonly #loadDriver: LoadDriver
-  readonly #gate: QueryGateDriver
+  readonly #admission: AdmissionDriver
   readonly #peers = new Map<string, SimulatedNode>()
   /** Queries dispatched to a peer whose answer has not ended (QueryConnections.inFlight). */
   readonly #inFlightTo = new Map<string, number>()
 
-  constructor({ peerId, site, engine, options, time, random, surroundings }: SimulatedNodeInit) {
+  constructor({ peerId, site, engine, options, time, random, surroundings }: SimulatedNodeDeps) {
     this.peerId = peerId
     this.site = site
     this.engine = engine
@@ -148,7 +148,7 @@ export class SimulatedNode {
       publish: (snapshot) => {
         surroundings.publish(this, snapshot)
       },
-      serviceTimesMs: () => this.#gate.services.expected(this.#gate.queueRatio),
+      serviceTimesMs: () => this.#admission.services.expected(this.#admission.queueRatio),
       onDigest: (digest) => {
         this.datagramLoad = digest
       },
@@ -156,7 +156,7 @@ export class SimulatedNode {
         this.experience.handleLoopDelay(delayMs)
       },
     })
-    this.#gate = new QueryGateDriver(new QueryGate({ limitMax: options.inFlightMax }), time)
+    this.#admission = new AdmissionDriver(new Admission({ limitMax: options.inFlightMax }), time)
     const byName = new StrategySet({ random })
     const standard = byName.get(options.strategy)
     this.service = new QueryService({
@@ -188,11 +188,11 @@ export class SimulatedNode {
       onDelivered: () => undefined,
       onDispatch: (to, request) => {
         this.experience.handleDispatch(to)
-        this.#gate.services.handleDispatch(request)
+        this.#admission.services.handleDispatch(request)
       },
       onOutcome: (to, attempt) => {
         this.experience.handleOutcome(to, attempt)
-        this.#gate.services.handleOutcome(attempt)
+        this.#admission.services.handleOutcome(attempt)
       },
       requestProbes: (candidates) => {
         this.experience.requestProbes(candidates)
@@ -217,11 +217,11 @@ export class SimulatedNode {
       sessions: new Sessions({
         affinity: this.experience.affinity,
         readYourWritesMs: options.readYourWritesMs,
-        warmPlaces: this.experience.warmPlaces,
+        warmPeers: this.experience.warmPeers,
         clock: time,
       }),
       strategies: () => ({ standard, byName }),
-      gate: this.#gate,
+      admission: this.#admission,
       routing: parseRoutingOptions({
         failoverMax: options.failoverMax,
         staleAfterMs: 3 * options.loadIntervalMs,
@@ -265,11 +265,11 @@ export class SimulatedNode {
 
   /** Running and waiting here. */
   get queriesHere(): number {
-    return this.#gate.running + this.#gate.waitingTotal
+    return this.#admission.running + this.#admission.waitingTotal
   }
 
   get limit(): number {
-    return this.#gate.limit
+    return this.#admission.limit
   }
 
   #countInFlight(peerId: string, change: 1 | -1): void {
@@ -283,7 +283,7 @@ export class SimulatedNode {
 
   #localView(isForwarded: boolean): LocalView {
     const { monitor } = this
-    const { running, waitingTotal, limit } = this.#gate
+    const { running, waitingTotal, limit } = this.#admission
     const isQueueing = waitingTotal > (isForwarded ? limit : 0)
     return {
       peerId: this.peerId,
@@ -308,7 +308,7 @@ export class SimulatedNode {
       ...(isForwarded
         ? {}
         : {
-            comparison: this.#gate.services.compare(DATABASE, this.#gate.queueRatio, () =>
+            comparison: this.#admission.services.compare(DATABASE, this.#admission.queueRatio, () =>
               this.#elsewhere(),
             ),
           }),

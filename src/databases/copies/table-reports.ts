@@ -12,25 +12,25 @@ import { listText } from '../../base/list-text.ts'
  */
 export async function tableReports(
   database: string,
-  parts: {
+  deps: {
     readonly engines: ReadonlyMap<string, QueryEngine>
     readonly nodes: (database: string) => NodesView
     readonly differences: () => readonly TableDifferenceView[]
     readonly self: () => { readonly name: string }
   },
 ): Promise<readonly TableReport[]> {
-  const engine = parts.engines.get(database)
+  const engine = deps.engines.get(database)
   if (engine !== undefined) {
     const reports = (await engine.tables?.()) ?? []
-    const differences = parts.differences().filter((difference) => difference.database === database)
+    const differences = deps.differences().filter((difference) => difference.database === database)
     return reports.map((report) => {
       const found = differences.find(({ table }) => table === report.name)
-      return found === undefined || isOutdated(found, report, parts.self().name)
+      return found === undefined || isOutdated(found, report, deps.self().name)
         ? report
         : { ...report, notices: [...report.notices, differenceNotice(found)] }
     })
   }
-  const others = parts.nodes(database).nodes.map(({ name }) => name)
+  const others = deps.nodes(database).nodes.map(({ name }) => name)
   throw new MeshError('ERR_NOT_SERVING', `this node does not serve ${database}`, {
     nextStep: `Run the command on ${others.length === 1 ? '' : 'one of '}${listText(others)}.`,
   })

@@ -2,10 +2,10 @@
 import { MeshError } from '../../base/errors.ts'
 import type {
   Finish,
-  GateCounters,
-  GateEffect,
-  QueryGate,
-  QueuePlace,
+  AdmissionCounters,
+  AdmissionEffect,
+  Admission,
+  QueuePosition,
   ShedReason,
 } from './core/admission.ts'
 import type { Priority } from '../../base/core/priority.ts'
@@ -13,7 +13,7 @@ import type { Clock } from '../../base/time/clock.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 import { ServiceWatch } from '../routing/service-times.ts'
 
-export interface EnterOptions {
+export interface WaitLimits {
   readonly signal: AbortSignal
   /** Monotonic. */
   readonly deadlineMs: number
@@ -55,89 +55,89 @@ export class Ticket {
   }
 }
 
-export class QueryGateDriver {
+export class AdmissionDriver {
   /** Service times of the queries that the gate admits. */
   readonly services: ServiceWatch
-  readonly #gate: QueryGate
+  readonly #admission: Admission
   readonly #clock: Clock
   readonly #timer: MachineTimer
   readonly #waiters = new Map<string, Waiter>()
   readonly #finished: Finished = (finish) => {
-    this.#perform(this.#gate.finish(this.#clock.nowMs(), finish))
+    this.#perform(this.#admission.finish(this.#clock.nowMs(), finish))
   }
   #sequence = 0
   #closedFor: MeshError | null = null
 
-  constructor(gate: QueryGate, clock: Clock, services = new ServiceWatch(clock)) {
-    this.#gate = gate
+  constructor(admission: Admission, clock: Clock, services = new ServiceWatch(clock)) {
+    this.#admission = admission
     this.#clock = clock
     this.services = services
-    this.#timer = new MachineTimer(clock, gate, (nowMs) => {
-      this.#perform(gate.handleTimeout(nowMs))
+    this.#timer = new MachineTimer(clock, admission, (nowMs) => {
+      this.#perform(admission.handleTimeout(nowMs))
     })
   }
 
   get running(): number {
-    return this.#gate.running
+    return this.#admission.running
   }
 
-  /** Admitted without a free place; see `QueryGate.admit`. */
+  /** Admitted without a free place; see `Admission.admit`. */
   get admitted(): number {
-    return this.#gate.admitted
+    return this.#admission.admitted
   }
 
   get waitingTotal(): number {
-    return this.#gate.waitingTotal
+    return this.#admission.waitingTotal
   }
 
   get waiting(): Readonly<Record<Priority, number>> {
-    return this.#gate.waiting
+    return this.#admission.waiting
   }
 
   get limit(): number {
-    return this.#gate.limit
+    return this.#admission.limit
   }
 
   /** Waiting queries for each place. */
   get queueRatio(): number {
-    return this.#gate.waitingTotal / this.#gate.limit
+    return this.#admission.waitingTotal / this.#admission.limit
   }
 
-  placeOf(priority: Priority): QueuePlace {
-    return this.#gate.placeOf(priority)
+  positionOf(priority: Priority): QueuePosition {
+    return this.#admission.positionOf(priority)
   }
 
-  get counters(): GateCounters {
-    return this.#gate.counters
+  get counters(): AdmissionCounters {
+    return this.#admission.counters
   }
 
   /** Null when no place is free. The hot path: no promise, no timer. */
   tryEnter(priority: Priority): Ticket | null {
-    if (!this.#gate.hasPlace || this.#closedFor !== null) return null
+    if (!this.#admission.hasFreeSlot || this.#closedFor !== null) return null
     const id = String(this.#sequence++)
-    this.#gate.arrive(this.#clock.nowMs(), { id, priority, deadlineMs: Infinity })
+    this.#admission.arrive(this.#clock.nowMs(), { id, priority, deadlineMs: Infinity })
     return new Ticket(id, this.#finished)
   }
 
   /**
-   * Returns a ticket even when no place is free; see `QueryGate.admit`.
+   * Returns a ticket even when no place is free; see `Admission.admit`.
    * @throws MeshError the reason given to `close`
    */
   admit(): Ticket {
     if (this.#closedFor !== null) throw this.#closedFor
     const id = String(this.#sequence++)
-    this.#gate.admit(id)
+    this.#admission.admit(id)
     return new Ticket(id, this.#finished)
   }
 
   /**
-   * Waits for a place.
+   * Waits for a slot.
    *
    * @throws MeshError ERR_OVERLOADED when the queue is full or a query of a higher priority took
    * the place, ERR_QUERY_TIMEOUT when the deadline passes first, both with details.started `no`;
    * the signal's reason; the reason given to `close`
    */
-  async enter(priority: Priority, { signal, deadlineMs }: EnterOptions): Promise<Ticket> {
+  async enter(priority: Priority, { signal, deadlineMs }: WaitLimits): Promise<Ticket> {
     signal.throwIfAborted()
     if (this.#closedFor !== null) throw this.#closedFor
     const nowMs = this.#clock.nowMs()
@@ -146,13 +146,13 @@ export class QueryGateDriver {
     const id = String(this.#sequence++)
     const onAbort = (): void => {
       this.#settle(id)?.refuse(signal.reason)
-      this.#perform(this.#gate.cancel(this.#clock.nowMs(), id))
+      this.#perform(this.#admission.cancel(this.#clock.nowMs(), id))
     }
     try {
       return await new Promise<Ticket>((admit, refuse) => {
         this.#waiters.set(id, { query: { priority, enteredMs: nowMs, admit, refuse } })
         signal.addEventListener('abort', onAbort, { once: true })
-        this.#perform(this.#gate.arrive(nowMs, { id, priority, deadlineMs }))
+        this.#perform(this.#admission.arrive(nowMs, { id, priority, deadlineMs }))
       })
     } finally {
       signal.removeEventListener('abort', onAbort)
@@ -165,11 +165,11 @@ export class QueryGateDriver {
     this.#timer.stop()
     for (const id of [...this.#waiters.keys()]) {
       this.#settle(id)?.refuse(reason)
-      this.#gate.cancel(this.#clock.nowMs(), id)
+      this.#admission.cancel(this.#clock.nowMs(), id)
     }
   }
 
-  #perform(effects: readonly GateEffect[]): void {
+  #perform(effects: readonly AdmissionEffect[]): void {
     for (const effect of effects) {
       const waiter = this.#settle(effect.id)
       switch (effect.kind) {
@@ -207,7 +207,7 @@ export class QueryGateDriver {
   }
 
   #overloaded(reason: ShedReason, priority: Priority): MeshError {
-    const { running, waitingTotal, waiting } = this.#gate
+    const { running, waitingTotal, waiting } = this.#admission
     const why = {
       'class-full': `${waiting[priority]} of priority ${priority} are waiting`,
       'queue-full': `${waitingTotal} are waiting, none with a lower priority`,
@@ -220,9 +220,9 @@ export class QueryGateDriver {
 }
 
 /** Counters for the status of the node. */
-export function gateCounters(gate: QueryGateDriver): Readonly<Record<string, number>> {
-  const { started, shed, aged, expired } = gate.counters
-  const { running, admitted, waitingTotal: waiting, limit } = gate
+export function admissionCounters(admission: AdmissionDriver): Readonly<Record<string, number>> {
+  const { started, shed, aged, expired } = admission.counters
+  const { running, admitted, waitingTotal: waiting, limit } = admission
   return {
     started,
     shedCritical: shed.critical,

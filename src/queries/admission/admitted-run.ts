@@ -1,5 +1,5 @@
 /**
- * Runs one query on an engine. The query holds a place at the gate from the start of the engine to
+ * Runs one query on an engine. The query holds a slot at the gate from the start of the engine to
  * the end of its batches, and gives it back however it ends.
  */
 import { queryKind } from './core/query-kind.ts'
@@ -10,17 +10,17 @@ import type { TraceSpan } from '../../base/tracing.ts'
 import { type BatchObserver, PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryWatch } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
-import type { QueryGateDriver, Ticket } from './admission-driver.ts'
+import type { AdmissionDriver, Ticket } from './admission-driver.ts'
 import type { ServiceRun } from '../routing/service-times.ts'
 import type { EngineUses } from '../../databases/local/uses.ts'
 
-export interface GatedEngineParts {
-  readonly gate: Pick<QueryGateDriver, 'tryEnter' | 'enter' | 'admit' | 'services'>
+export interface AdmittedRunDeps {
+  readonly admission: Pick<AdmissionDriver, 'tryEnter' | 'enter' | 'admit' | 'services'>
   readonly clock: Clock
   readonly uses?: EngineUses
 }
 
-export interface GatedRequest extends Pick<
+export interface AdmittedRequest extends Pick<
   QueryRequest,
   | 'sql'
   | 'parameters'
@@ -38,7 +38,7 @@ export interface GatedRequest extends Pick<
 }
 
 /** An engine, or one of its transactions. */
-type GatedEngine = Pick<QueryEngine, 'database' | 'execute'> &
+type Executor = Pick<QueryEngine, 'database' | 'execute'> &
   Partial<Pick<QueryEngine, 'kind' | 'isPrivate'>>
 
 /** OpenTelemetry's names for systems, where they differ from the engine's kind. */
@@ -47,14 +47,14 @@ const systemNames: Readonly<Record<string, string>> = { postgres: 'postgresql' }
 /**
  * @throws MeshError ERR_OVERLOADED, ERR_QUERY_TIMEOUT before it starts, and what the engine throws
  */
-export async function executeGated(
-  parts: GatedEngineParts,
-  engine: GatedEngine,
-  request: GatedRequest,
+export async function executeAdmitted(
+  deps: AdmittedRunDeps,
+  engine: Executor,
+  request: AdmittedRequest,
 ): Promise<EngineResult> {
   const { sql, parameters, deadlineMs, signal, formats, after, transaction, timeZone } = request
   const { dividesIntegers } = request
-  const run = new EngineRun(parts, engine, request)
+  const run = new EngineRun(deps, engine, request)
   try {
     if (!run.tryEnter()) await run.enter()
     const result = await engine.execute({
@@ -65,7 +65,7 @@ export async function executeGated(
       timeZone,
       dividesIntegers,
       wantsPosition: after !== undefined && transaction === undefined,
-      timeoutMs: Math.max(1, deadlineMs - parts.clock.nowMs()),
+      timeoutMs: Math.max(1, deadlineMs - deps.clock.nowMs()),
     })
     run.handleAnswer()
     return { ...result, batches: new PassedBatches(result.batches, run) }
@@ -77,9 +77,9 @@ export async function executeGated(
 }
 
 class EngineRun implements BatchObserver {
-  readonly #parts: GatedEngineParts
-  readonly #engine: GatedEngine
-  readonly #request: GatedRequest
+  readonly #deps: AdmittedRunDeps
+  readonly #engine: Executor
+  readonly #request: AdmittedRequest
   readonly #span: TraceSpan | null
   #ticket: Ticket | null = null
   #service: ServiceRun | null = null
@@ -91,8 +91,8 @@ class EngineRun implements BatchObserver {
     this.#end('cancelled')
   }
 
-  constructor(parts: GatedEngineParts, engine: GatedEngine, request: GatedRequest) {
-    this.#parts = parts
+  constructor(deps: AdmittedRunDeps, engine: Executor, request: AdmittedRequest) {
+    this.#deps = deps
     this.#engine = engine
     this.#request = request
     const { database, kind = '' } = engine
@@ -102,21 +102,21 @@ class EngineRun implements BatchObserver {
         'db.namespace': database,
       }) ?? null
     // A queued query counts too, so that the engine stays open for it.
-    parts.uses?.handleStart(database, 'queries')
+    deps.uses?.handleStart(database, 'queries')
   }
 
   /** False when the query has to wait at the gate. The hot path needs no promise. */
   tryEnter(): boolean {
-    const { gate } = this.#parts
+    const { admission } = this.#deps
     const { transaction, priority } = this.#request
     // A private engine has the tables that explain an overload: they must not queue behind it. A
     // transaction may hold the locks that all the running queries wait for.
     if (this.#engine.isPrivate === true) return true
-    return this.#start(transaction === undefined ? gate.tryEnter(priority) : gate.admit())
+    return this.#start(transaction === undefined ? admission.tryEnter(priority) : admission.admit())
   }
 
   async enter(): Promise<void> {
-    this.#start(await this.#parts.gate.enter(this.#request.priority, this.#request))
+    this.#start(await this.#deps.admission.enter(this.#request.priority, this.#request))
   }
 
   #start(ticket: Ticket | null): boolean {
@@ -125,8 +125,8 @@ class EngineRun implements BatchObserver {
     const { access, transaction } = this.#request
     // Writes and transactions may wait for locks, which would happen on every node.
     if (access === 'read' && transaction === undefined)
-      this.#service = this.#parts.gate.services.start(this.#engine.database)
-    this.#sinceMs = this.#parts.clock.nowMs()
+      this.#service = this.#deps.admission.services.start(this.#engine.database)
+    this.#sinceMs = this.#deps.clock.nowMs()
     return true
   }
 
@@ -141,7 +141,7 @@ class EngineRun implements BatchObserver {
 
   handleAsked(): void {
     this.#service?.asked()
-    this.#sinceMs ??= this.#parts.clock.nowMs()
+    this.#sinceMs ??= this.#deps.clock.nowMs()
   }
 
   handleBatch(): void {
@@ -157,7 +157,7 @@ class EngineRun implements BatchObserver {
   explain(error: unknown): unknown {
     const explained = this.#request.signal.aborted
       ? error
-      : (this.#parts.uses?.explain(this.#engine.database, error) ?? error)
+      : (this.#deps.uses?.explain(this.#engine.database, error) ?? error)
     this.#span?.end(explained)
     return explained
   }
@@ -168,7 +168,7 @@ class EngineRun implements BatchObserver {
   }
 
   #rest(): void {
-    if (this.#sinceMs !== null) this.#serviceMs += this.#parts.clock.nowMs() - this.#sinceMs
+    if (this.#sinceMs !== null) this.#serviceMs += this.#deps.clock.nowMs() - this.#sinceMs
     this.#sinceMs = null
   }
 
@@ -182,6 +182,6 @@ class EngineRun implements BatchObserver {
     const ended = signal.aborted ? 'cancelled' : outcome
     this.#service?.end(ended, this.#serviceMs)
     this.#ticket?.finish(ended, this.#serviceMs, queryKind(database, sql))
-    this.#parts.uses?.handleEnd(database, 'queries')
+    this.#deps.uses?.handleEnd(database, 'queries')
   }
 }

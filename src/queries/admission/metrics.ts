@@ -28,14 +28,14 @@ export const admissionMetrics: Metrics<Counted & { readonly load: LoadView }> = 
     'Queries started before ones of a higher priority because of their waiting time.',
   ),
   counted('queue_expired', 'queueExpired', 'Queries whose deadline passed in the queue.'),
-  held('queries_running', 'queueRunning', 'Running queries that occupy a place.'),
+  held('queries_running', 'queueRunning', 'Running queries that occupy a slot.'),
   held(
     'queries_admitted',
     'queueAdmitted',
-    'Running queries without a place, such as statements of transactions.',
+    'Running queries without a slot, such as statements of transactions.',
   ),
-  held('queries_waiting', 'queueWaiting', 'Queries waiting for a place.'),
-  held('queue_limit', 'queueLimit', 'Current number of places.'),
+  held('queries_waiting', 'queueWaiting', 'Queries waiting for a slot.'),
+  held('queue_limit', 'queueLimit', 'Current number of slots.'),
   gauge(
     'queries_in_flight',
     'Running and waiting queries, as reported to other nodes.',

@@ -42,7 +42,7 @@ export function isOfStarter(error: unknown): boolean {
   return error instanceof MeshError && ofStarter.has(error.code)
 }
 
-interface SharedRunParts {
+interface SharedRunDeps {
   readonly clock: Clock
   readonly limits: CoalescingLimits
   /** Bytes held by all runs. */
@@ -53,7 +53,7 @@ interface SharedRunParts {
 }
 
 export class SharedRun {
-  readonly #parts: SharedRunParts
+  readonly #deps: SharedRunDeps
   readonly #controller = new AbortController()
   readonly #readers = new Set<Reader>()
   #opening: Promise<EngineResult> | null = null
@@ -70,9 +70,9 @@ export class SharedRun {
   #stallLeftMs: number
   #stall: { readonly timer: Timer; readonly sinceMs: number } | null = null
 
-  constructor(parts: SharedRunParts) {
-    this.#parts = parts
-    this.#stallLeftMs = parts.limits.stallMs
+  constructor(deps: SharedRunDeps) {
+    this.#deps = deps
+    this.#stallLeftMs = deps.limits.stallMs
   }
 
   get isOpened(): boolean {
@@ -94,7 +94,7 @@ export class SharedRun {
   close(): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.#parts.onClosed()
+    this.#deps.onClosed()
     this.#trim()
   }
 
@@ -189,7 +189,7 @@ export class SharedRun {
 
   /** Returns true if another batch may be held. Detaches or cuts off slow readers if necessary. */
   #makeRoom(): boolean {
-    const { clock, counters } = this.#parts
+    const { clock, counters } = this.#deps
     if (!this.#isFull()) return true
     this.close()
     for (const reader of [...this.#readers]) {
@@ -230,12 +230,12 @@ export class SharedRun {
   #detach(reader: Reader, counter: 'detached' | 'retriedAlone'): void {
     this.leave(reader, undefined)
     reader.detach()
-    this.#parts.counters[counter]++
+    this.#deps.counters[counter]++
   }
 
   #endStall(): void {
     if (this.#stall === null) return
-    const waitedMs = this.#parts.clock.nowMs() - this.#stall.sinceMs
+    const waitedMs = this.#deps.clock.nowMs() - this.#stall.sinceMs
     this.#stallLeftMs = Math.max(0, this.#stallLeftMs - waitedMs)
     this.#stall.timer.cancel()
     this.#stall = null
@@ -243,7 +243,7 @@ export class SharedRun {
 
   /** One batch may always be held, however large it is. */
   #isFull(): boolean {
-    const { limits, held } = this.#parts
+    const { limits, held } = this.#deps
     const leftBytes = limits.bufferTotalBytesMax - held.bytes + this.#heldBytes
     return this.#buffer.length > 0 && this.#heldBytes >= Math.min(limits.bufferBytesMax, leftBytes)
   }
@@ -264,7 +264,7 @@ export class SharedRun {
 
   #hold(change: number): void {
     this.#heldBytes += change
-    this.#parts.held.bytes += change
+    this.#deps.held.bytes += change
   }
 
   /** Ignores errors: the aborted signal has already told the engine to stop. */

@@ -7,7 +7,7 @@ import type { Clock } from '../../base/time/clock.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 
-export interface DataVersionsParts {
+export interface DataVersionsDeps {
   readonly engines: ReadonlyMap<string, Pick<QueryEngine, 'dataVersion'>>
   /** Called before the callers continue. */
   readonly onVersion: (database: string, version: string) => void
@@ -25,14 +25,14 @@ interface Question {
 }
 
 export class DataVersions {
-  readonly #parts: DataVersionsParts
+  readonly #deps: DataVersionsDeps
   /** One under way for each database. */
   readonly #questions = new Map<string, Question>()
   #asked = 0
   #unknown = 0
 
-  constructor(parts: DataVersionsParts) {
-    this.#parts = parts
+  constructor(deps: DataVersionsDeps) {
+    this.#deps = deps
   }
 
   get counters(): { readonly versionsAsked: number; readonly versionsUnknown: number } {
@@ -41,7 +41,7 @@ export class DataVersions {
 
   /** Whether the engine can name versions. */
   isNamed(database: string): boolean {
-    return this.#parts.engines.get(database)?.dataVersion !== undefined
+    return this.#deps.engines.get(database)?.dataVersion !== undefined
   }
 
   /**
@@ -68,7 +68,7 @@ export class DataVersions {
     const { promise, resolve } = Promise.withResolvers<string | null>()
     const question: Question = { isOverdue: false, next: null }
     this.#questions.set(database, question)
-    const timer = this.#parts.clock.setTimer(VERSION_WAIT_MS_MAX, () => {
+    const timer = this.#deps.clock.setTimer(VERSION_WAIT_MS_MAX, () => {
       question.isOverdue = true
       this.#unknown++
       resolve(null)
@@ -80,7 +80,7 @@ export class DataVersions {
       // Too late: callers may have seen newer commits already.
       if (question.isOverdue) return
       if (version === null) this.#unknown++
-      else this.#parts.onVersion(database, version)
+      else this.#deps.onVersion(database, version)
       resolve(version)
       const { next } = question
       if (next !== null && next.waiting > 0) void this.#ask(database).then(next.answer.resolve)
@@ -90,7 +90,7 @@ export class DataVersions {
 
   async #answer(database: string): Promise<string | null> {
     try {
-      return (await this.#parts.engines.get(database)?.dataVersion?.()) ?? null
+      return (await this.#deps.engines.get(database)?.dataVersion?.()) ?? null
     } catch {
       // The program's own engine may throw. Its queries will show what is wrong with it.
       return null

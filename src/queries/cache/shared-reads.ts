@@ -22,15 +22,15 @@ import {
 import type { QueryValue } from '../../query-protocol/core/query-value.ts'
 import type { QueryCoalescer } from './coalescing.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
-import { DataVersions, type DataVersionsParts } from './data-versions.ts'
+import { DataVersions, type DataVersionsDeps } from './data-versions.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 
-export interface SharedReadsParts {
+export interface SharedReadsDeps {
   readonly cache: ResultCache
   /** Null if coalescing is off. */
   readonly coalescer: QueryCoalescer | null
   /** Asked for the versions of their data, if they report any. */
-  readonly engines?: DataVersionsParts['engines']
+  readonly engines?: DataVersionsDeps['engines']
   readonly clock: Clock
 }
 
@@ -50,27 +50,27 @@ export interface SharedRead {
 export type AnsweredBy = 'engine' | 'another-run' | 'cache'
 
 export class SharedReads {
-  readonly #parts: SharedReadsParts
+  readonly #deps: SharedReadsDeps
   readonly #timer: MachineTimer
   readonly #versions: DataVersions
 
-  constructor(parts: SharedReadsParts) {
-    this.#parts = parts
+  constructor(deps: SharedReadsDeps) {
+    this.#deps = deps
     this.#versions = new DataVersions({
-      engines: parts.engines ?? new Map(),
-      clock: parts.clock,
+      engines: deps.engines ?? new Map(),
+      clock: deps.clock,
       onVersion: (database, version) => {
         this.#handleVersion(database, version)
       },
     })
     // Drop old results on time, not at the next lookup.
-    this.#timer = new MachineTimer(parts.clock, parts.cache, (nowMs) => {
-      parts.cache.handleTimeout(nowMs)
+    this.#timer = new MachineTimer(deps.clock, deps.cache, (nowMs) => {
+      deps.cache.handleTimeout(nowMs)
     })
   }
 
   get counters(): Readonly<Record<string, number>> {
-    const { cache, coalescer } = this.#parts
+    const { cache, coalescer } = this.#deps
     return {
       ...cache.counters,
       cachedResults: cache.size,
@@ -85,7 +85,7 @@ export class SharedReads {
    * ERR_QUERY_BROKEN for a reader that fell too far behind those it shared with
    */
   async execute(read: SharedRead): Promise<EngineResult & { readonly answeredBy: AnsweredBy }> {
-    const { cache, coalescer, clock } = this.#parts
+    const { cache, coalescer, clock } = this.#deps
     const { database, priority, signal, start } = read
     const key = this.#keyOf(read)
     if (key === null) return { ...(await start(signal)), answeredBy: 'engine' }
@@ -144,7 +144,7 @@ export class SharedReads {
   look(
     read: Pick<SharedRead, 'database' | 'sql' | 'parameters' | 'priority'>,
   ): 'held' | 'under-way' | null {
-    const { cache, coalescer, clock } = this.#parts
+    const { cache, coalescer, clock } = this.#deps
     // Whatever formats the reader will take.
     const keys = [undefined, ALL_FORMATS]
       .map((formats) => this.#keyOf({ ...read, formats }))
@@ -164,7 +164,7 @@ export class SharedReads {
     timeZone = '',
     dividesIntegers = false,
   }: Omit<SharedRead, 'priority' | 'signal' | 'start'>): string | null {
-    const { cache, coalescer } = this.#parts
+    const { cache, coalescer } = this.#deps
     return (cache.isOn || coalescer !== null) && !mayBeVolatile(sql)
       ? resultKey({
           database,
@@ -199,8 +199,8 @@ export class SharedReads {
 
   /** The data changed in another way than by a write through this node. */
   #handleVersion(database: string, version: string): void {
-    if (!this.#parts.cache.handleVersion(this.#parts.clock.nowMs(), database, version)) return
-    this.#parts.coalescer?.handleWrite(database)
+    if (!this.#deps.cache.handleVersion(this.#deps.clock.nowMs(), database, version)) return
+    this.#deps.coalescer?.handleWrite(database)
     this.#timer.rearm()
   }
 
@@ -210,8 +210,8 @@ export class SharedReads {
 
   /** Call it when a write has ended on any node, even if it failed. */
   handleWrite(database: string): void {
-    this.#parts.cache.handleWrite(this.#parts.clock.nowMs(), database)
-    this.#parts.coalescer?.handleWrite(database)
+    this.#deps.cache.handleWrite(this.#deps.clock.nowMs(), database)
+    this.#deps.coalescer?.handleWrite(database)
     this.#timer.rearm()
   }
 }

@@ -19,7 +19,7 @@ import type { QueryDecision, QueryRecord } from './views.ts'
 /** Number of records kept. */
 export const QUERY_LOG_SIZE = 1_000
 
-export interface QueryLogParts {
+export interface QueryLogDeps {
   readonly clock: Clock
   readonly mode: 'full' | 'redacted' | 'off'
   readonly self: { readonly peerId: string; readonly name: string }
@@ -38,7 +38,7 @@ export interface QueryLogParts {
 }
 
 export class QueryLog {
-  readonly #parts: QueryLogParts
+  readonly #deps: QueryLogDeps
   readonly #records = new Ring<QueryRecord | RelayedQuery>(QUERY_LOG_SIZE)
   /**
    * Queries that have ended and have no record yet. Records and their observers take 0.2 ms on a
@@ -47,14 +47,14 @@ export class QueryLog {
   #ended: WatchedQuery[] = []
   #nextId = 1
 
-  constructor(parts: QueryLogParts) {
-    this.#parts = parts
+  constructor(deps: QueryLogDeps) {
+    this.#deps = deps
   }
 
   /** Oldest first. Empty with the mode `off`. */
   recent(): QueryRecord[] {
     this.#recordEnded()
-    const { clock } = this.#parts
+    const { clock } = this.#deps
     return this.#records
       .list()
       .map((query) => (query instanceof RelayedQuery ? query.toRecord(clock) : query))
@@ -62,7 +62,7 @@ export class QueryLog {
 
   /** Keeps a query whose record is made when somebody reads it. Returns its number. */
   keep(query: RelayedQuery): number {
-    if (this.#parts.mode !== 'off') this.#records.push(query)
+    if (this.#deps.mode !== 'off') this.#records.push(query)
     return this.#nextId++
   }
 
@@ -74,7 +74,7 @@ export class QueryLog {
     return async (request, context) => {
       if (request.transaction !== undefined && request.transaction.step !== 'statement')
         return await handler(request, context)
-      const query = new WatchedQuery(this.#parts, request, {
+      const query = new WatchedQuery(this.#deps, request, {
         caller: callerOf(context.rights),
         onEnd: this.#handleEnd,
       })
@@ -121,13 +121,13 @@ export class QueryLog {
 
   readonly #handleEnd = (query: WatchedQuery): void => {
     if (this.#ended.push(query) > 1) return
-    const { defer } = this.#parts
+    const { defer } = this.#deps
     if (defer === undefined) this.#recordEnded()
     else defer(this.#recordEnded)
   }
 
   readonly #recordEnded = (): void => {
-    const { mode, onEnd } = this.#parts
+    const { mode, onEnd } = this.#deps
     const ended = this.#ended
     this.#ended = []
     for (const query of ended) {
@@ -155,7 +155,7 @@ interface QueryEnd {
 
 class WatchedQuery implements QueryWatch {
   readonly request: QueryRequest
-  readonly #parts: QueryLogParts
+  readonly #deps: QueryLogDeps
   readonly #caller: Caller | null
   readonly #onEnd: (query: WatchedQuery) => void
   readonly #startedMs: number
@@ -177,20 +177,20 @@ class WatchedQuery implements QueryWatch {
   #pausedMs = 0
 
   constructor(
-    parts: QueryLogParts,
+    deps: QueryLogDeps,
     request: QueryRequest,
     {
       caller,
       onEnd,
     }: { readonly caller: Caller | null; readonly onEnd: (query: WatchedQuery) => void },
   ) {
-    this.#parts = parts
+    this.#deps = deps
     this.request = request
     this.#caller = caller
     this.#onEnd = onEnd
-    this.#startedMs = parts.clock.nowMs()
-    this.#startedWallMs = parts.clock.wallMs()
-    this.span = parts.tracing === undefined ? null : startSpan(parts.tracing, request, parts.mode)
+    this.#startedMs = deps.clock.nowMs()
+    this.#startedWallMs = deps.clock.wallMs()
+    this.span = deps.tracing === undefined ? null : startSpan(deps.tracing, request, deps.mode)
     this.#access = request.access
     this.#priority = request.priority
   }
@@ -231,7 +231,7 @@ class WatchedQuery implements QueryWatch {
   }
 
   answered({ route }: QueryResponse): void {
-    const nowMs = this.#parts.clock.nowMs()
+    const nowMs = this.#deps.clock.nowMs()
     this.#firstAnswerMs = nowMs - this.#startedMs
     this.#pausedSinceMs = nowMs
     this.#route = route
@@ -241,13 +241,13 @@ class WatchedQuery implements QueryWatch {
 
   handleAsked(): void {
     if (this.#pausedSinceMs === null) return
-    this.#pausedMs += this.#parts.clock.nowMs() - this.#pausedSinceMs
+    this.#pausedMs += this.#deps.clock.nowMs() - this.#pausedSinceMs
     this.#pausedSinceMs = null
   }
 
   handleBatch(rows: number): void {
     this.#rows += rows
-    this.#pausedSinceMs = this.#parts.clock.nowMs()
+    this.#pausedSinceMs = this.#deps.clock.nowMs()
   }
 
   fail(error: unknown, signal: AbortSignal): void {
@@ -272,7 +272,7 @@ class WatchedQuery implements QueryWatch {
   ): void {
     if (this.#end !== null) return
     this.handleAsked()
-    const durationMs = this.#parts.clock.nowMs() - this.#startedMs
+    const durationMs = this.#deps.clock.nowMs() - this.#startedMs
     this.#end = { outcome, code, engineMs, durationMs }
     this.#endSpan(outcome, error)
     this.#onEnd(this)
@@ -281,7 +281,7 @@ class WatchedQuery implements QueryWatch {
   /** Call it when the query has ended. */
   record(id: number): QueryRecord {
     const { outcome, code, engineMs, durationMs } = this.#end as QueryEnd
-    const { mode, self, nameOf } = this.#parts
+    const { mode, self, nameOf } = this.#deps
     const { database, sql, visited } = this.request
     const [entry] = visited
     const route = this.#route
@@ -315,7 +315,7 @@ class WatchedQuery implements QueryWatch {
       outcome,
       code,
       traceId: this.span?.traceId ?? null,
-      isSlow: this.#parts.isSlow(database, { waitedMs: durationMs - this.#pausedMs, rows }),
+      isSlow: this.#deps.isSlow(database, { waitedMs: durationMs - this.#pausedMs, rows }),
     }
     return this.#caller === null ? record : { ...record, ...this.#caller }
   }
@@ -335,11 +335,7 @@ class WatchedQuery implements QueryWatch {
   }
 }
 
-function startSpan(
-  tracing: Tracing,
-  request: QueryRequest,
-  mode: QueryLogParts['mode'],
-): TraceSpan {
+function startSpan(tracing: Tracing, request: QueryRequest, mode: QueryLogDeps['mode']): TraceSpan {
   const { name, attributes } = spanForm(request)
   const { sql, transaction, visited, traceparent: parent = '' } = request
   return tracing.start(name, {

@@ -10,7 +10,7 @@ import type { QueryRecord } from './views.ts'
 
 export const LOGGED_SQL_CHARS_MAX = 1_000
 /** Listeners get records of this many statements a second; of the others, their sums. */
-export const TOLD_PER_SECOND = 100
+export const REPORTED_PER_SECOND = 100
 /** Durations that are kept for the listeners at most. */
 const SUMMED_MAX = 1_000
 
@@ -45,7 +45,7 @@ export interface QuerySum extends Pick<
   readonly rows: number
 }
 
-export interface RelayedQueriesParts {
+export interface RelayedQueriesDeps {
   readonly clock: Clock
   readonly mode: 'full' | 'redacted' | 'off'
   readonly self: { readonly peerId: string }
@@ -67,47 +67,47 @@ interface OpenSum extends QuerySum {
 }
 
 export class RelayedQueries {
-  readonly #parts: RelayedQueriesParts
-  #told = 0
+  readonly #deps: RelayedQueriesDeps
+  #reported = 0
   #sums: OpenSum[] = []
   #inFlight = 0
 
-  constructor(parts: RelayedQueriesParts) {
-    this.#parts = parts
+  constructor(deps: RelayedQueriesDeps) {
+    this.#deps = deps
   }
 
   follow(session: RelayedSession): FollowedSession {
     return new FollowedSession(session, {
       countRunning: (change) => {
         this.#inFlight += change
-        this.#parts.inFlightChanged(this.#inFlight)
+        this.#deps.inFlightChanged(this.#inFlight)
       },
-      isHere: ({ executedBy }) => executedBy.peerId === this.#parts.self.peerId,
+      isHere: ({ executedBy }) => executedBy.peerId === this.#deps.self.peerId,
       handleEnd: (query) => this.#handleEnd(query),
     })
   }
 
   /** Tells the listeners what they have not been told yet. Called once a second. */
   flush(): void {
-    this.#told = 0
+    this.#reported = 0
     const sums = this.#sums
     this.#sums = []
-    for (const sum of sums) this.#parts.onSum(sum)
+    for (const sum of sums) this.#deps.onSum(sum)
   }
 
   #handleEnd(query: RelayedQuery): void {
-    const { mode, isSlow, keep, clock, onEnd } = this.#parts
+    const { mode, isSlow, keep, clock, onEnd } = this.#deps
     const { run } = query
     const { sql } = run
     if (mode !== 'full') run.sql = ''
     else if (sql.length > LOGGED_SQL_CHARS_MAX) run.sql = copied(sql.slice(0, LOGGED_SQL_CHARS_MAX))
     query.id = keep(query)
     query.isSlow = isSlow(query.database, { waitedMs: run.durationMs, rows: run.rows })
-    if (run.outcome === 'ok' && !query.isSlow && this.#told >= TOLD_PER_SECOND) {
+    if (run.outcome === 'ok' && !query.isSlow && this.#reported >= REPORTED_PER_SECOND) {
       this.#add(query)
       return
     }
-    this.#told++
+    this.#reported++
     onEnd(query.toRecord(clock), toRequest(sql, { database: query.database }))
   }
 
@@ -128,12 +128,12 @@ export class RelayedQueries {
     sum.rows += rows
     sum.durationsMs.push(durationMs)
     if (sum.durationsMs.length < SUMMED_MAX) return
-    this.#parts.onSum(sum)
+    this.#deps.onSum(sum)
     this.#sums.splice(this.#sums.indexOf(sum), 1)
   }
 }
 
-interface FollowedParts {
+interface FollowedDeps {
   readonly countRunning: (change: 1 | -1) => void
   readonly isHere: (route: RouteReport) => boolean
   readonly handleEnd: (query: RelayedQuery) => void
@@ -142,30 +142,30 @@ interface FollowedParts {
 /** Gets the statements of one session. */
 export class FollowedSession {
   readonly #session: RelayedSession
-  readonly #parts: FollowedParts
+  readonly #deps: FollowedDeps
   #isCounted = false
 
-  constructor(session: RelayedSession, parts: FollowedParts) {
+  constructor(session: RelayedSession, deps: FollowedDeps) {
     this.#session = session
-    this.#parts = parts
+    this.#deps = deps
   }
 
   /** The session has something to do. */
   handleBusy(): void {
     const { route } = this.#session
-    if (this.#isCounted || route === null || !this.#parts.isHere(route)) return
+    if (this.#isCounted || route === null || !this.#deps.isHere(route)) return
     this.#isCounted = true
-    this.#parts.countRunning(1)
+    this.#deps.countRunning(1)
   }
 
   handleQuiet(): void {
     if (!this.#isCounted) return
     this.#isCounted = false
-    this.#parts.countRunning(-1)
+    this.#deps.countRunning(-1)
   }
 
   handleEnd(run: StatementRun): void {
-    this.#parts.handleEnd(new RelayedQuery(this.#session, run))
+    this.#deps.handleEnd(new RelayedQuery(this.#session, run))
   }
 }
 

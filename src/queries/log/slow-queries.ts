@@ -14,7 +14,7 @@ export const SLOW_QUERIES_MAX = 1_000
  * a sample shows why, and the others still count as slow in the query log.
  */
 const BURST_MAX = 100
-const KEPT_EACH_MS = 10_000
+const REFILL_EACH_MS = 10_000
 const LINES_PER_MINUTE = 10
 const MINUTE_MS = 60_000
 const LOGGED_SQL_CHARS_MAX = 200
@@ -29,7 +29,7 @@ export interface SlowLimits {
 /** Answer of `EXPLAIN` for a statement, or the reason why there is none. */
 export type Plan = Pick<SlowQueryView, 'plan' | 'planProblem'>
 
-export interface SlowQueriesParts {
+export interface SlowQueriesDeps {
   readonly clock: Clock
   readonly log: Log
   readonly mode: 'full' | 'redacted' | 'off'
@@ -37,22 +37,22 @@ export interface SlowQueriesParts {
   /** Never rejects. */
   readonly planOf: (record: QueryRecord, request: QueryRequest) => Promise<Plan>
   /** Called when the plan of a kept query is known. */
-  readonly onKept: (query: SlowQueryView) => void
+  readonly onRecorded: (query: SlowQueryView) => void
 }
 
 export class SlowQueries {
-  readonly #parts: SlowQueriesParts
+  readonly #deps: SlowQueriesDeps
   readonly #ofDatabase = new Map<string, Readonly<Partial<SlowLimits>>>()
-  #kept = new Ring<SlowQueryView>(SLOW_QUERIES_MAX)
-  #places = BURST_MAX
-  #placesAtMs: number
+  #recent = new Ring<SlowQueryView>(SLOW_QUERIES_MAX)
+  #tokens = BURST_MAX
+  #tokensAtMs: number
   #minuteAtMs = -Infinity
   #lines = 0
   #unlogged = 0
 
-  constructor(parts: SlowQueriesParts) {
-    this.#parts = parts
-    this.#placesAtMs = parts.clock.nowMs()
+  constructor(deps: SlowQueriesDeps) {
+    this.#deps = deps
+    this.#tokensAtMs = deps.clock.nowMs()
   }
 
   /** Limits that a database has for itself. */
@@ -62,51 +62,51 @@ export class SlowQueries {
 
   /** Oldest first. Empty with the mode `off`. */
   recent(): SlowQueryView[] {
-    return this.#kept.list()
+    return this.#recent.list()
   }
 
   /** Queries about the mesh itself are never slow: they would hide those of its databases. */
   isSlow(database: string, { waitedMs, rows }: { waitedMs: number; rows: number }): boolean {
     if (database === MESH_DATABASE) return false
-    const { limits } = this.#parts
+    const { limits } = this.#deps
     const own = this.#ofDatabase.get(database)
     return waitedMs >= (own?.afterMs ?? limits.afterMs) || rows >= (own?.rows ?? limits.rows)
   }
 
   handleSlow(record: QueryRecord, request: QueryRequest): void {
-    if (this.#parts.mode === 'off') return
+    if (this.#deps.mode === 'off') return
     this.#log(record)
-    if (!this.#takePlace()) return
-    void this.#parts.planOf(record, request).then((plan) => {
+    if (!this.#takeToken()) return
+    void this.#deps.planOf(record, request).then((plan) => {
       const query = { ...record, ...plan }
-      this.#kept.push(query)
-      this.#parts.onKept(query)
+      this.#recent.push(query)
+      this.#deps.onRecorded(query)
     })
   }
 
   /** Adds slow queries of earlier runs, the oldest first, before those of this one. */
   restore(earlier: readonly SlowQueryView[]): void {
-    const isRedacted = this.#parts.mode === 'redacted'
+    const isRedacted = this.#deps.mode === 'redacted'
     const all = [
       // Texts may have been kept before they were redacted.
       ...earlier.map((query) => (isRedacted ? { ...query, sql: '', plan: null } : query)),
-      ...this.#kept.list(),
+      ...this.#recent.list(),
     ]
-    this.#kept = new Ring(SLOW_QUERIES_MAX)
-    for (const query of all) this.#kept.push(query)
+    this.#recent = new Ring(SLOW_QUERIES_MAX)
+    for (const query of all) this.#recent.push(query)
   }
 
-  #takePlace(): boolean {
-    const nowMs = this.#parts.clock.nowMs()
-    this.#places = Math.min(BURST_MAX, this.#places + (nowMs - this.#placesAtMs) / KEPT_EACH_MS)
-    this.#placesAtMs = nowMs
-    if (this.#places < 1) return false
-    this.#places--
+  #takeToken(): boolean {
+    const nowMs = this.#deps.clock.nowMs()
+    this.#tokens = Math.min(BURST_MAX, this.#tokens + (nowMs - this.#tokensAtMs) / REFILL_EACH_MS)
+    this.#tokensAtMs = nowMs
+    if (this.#tokens < 1) return false
+    this.#tokens--
     return true
   }
 
   #log({ sql, ...record }: QueryRecord): void {
-    const { clock, log } = this.#parts
+    const { clock, log } = this.#deps
     if (clock.nowMs() - this.#minuteAtMs >= MINUTE_MS) {
       if (this.#unlogged > 0)
         log.warn({ queries: this.#unlogged }, `${this.#unlogged} more slow queries were not logged`)
@@ -120,11 +120,11 @@ export class SlowQueries {
     }
     this.#lines++
     const { database, durationMs, rows, executedBy, outcome, traceId } = record
-    const place = executedBy === null ? 'no node' : executedBy.name
+    const node = executedBy === null ? 'no node' : executedBy.name
     const text = sql.replaceAll(/\s+/g, ' ').slice(0, LOGGED_SQL_CHARS_MAX)
     log.warn(
       { database, durationMs, rows, outcome, traceId },
-      `slow query on ${database}: ${formatDuration(durationMs)}, ${rows} ${rows === 1 ? 'row' : 'rows'}, ran on ${place}${text === '' ? '' : `: ${text}`}`,
+      `slow query on ${database}: ${formatDuration(durationMs)}, ${rows} ${rows === 1 ? 'row' : 'rows'}, ran on ${node}${text === '' ? '' : `: ${text}`}`,
     )
   }
 }

@@ -8,7 +8,7 @@ import type { QueryEngine } from '../../engines/engine.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { firstWord } from '../../sql/statements.ts'
 import type { QueryRecord } from './views.ts'
-import { executeGated, type GatedEngineParts } from '../admission/admitted-run.ts'
+import { executeAdmitted, type AdmittedRunDeps } from '../admission/admitted-run.ts'
 import type { Plan } from './slow-queries.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { cancelledError } from '../../engines/engine-errors.ts'
@@ -17,7 +17,7 @@ export const PLAN_CHARS_MAX = 10_000
 const PLAN_TIMEOUT_MS = 10_000
 const WAITING_MAX = 16
 const PLANS_MAX = 64
-const PLAN_KEPT_MS = 600_000
+const PLAN_CACHED_MS = 600_000
 const ENGINES = ['duckdb', 'postgres']
 /**
  * The first word of a statement that has a plan, after comments and parentheses. After others, such
@@ -25,29 +25,29 @@ const ENGINES = ['duckdb', 'postgres']
  */
 const EXPLAINABLE = 'SELECT WITH FROM VALUES TABLE INSERT UPDATE DELETE MERGE'.split(' ')
 
-export interface StatementPlansParts extends GatedEngineParts {
+export interface StatementPlansDeps extends AdmittedRunDeps {
   readonly self: { readonly peerId: string }
   readonly engines: ReadonlyMap<string, QueryEngine>
   readonly mode: 'full' | 'redacted' | 'off'
 }
 
-interface KeptPlan {
+interface CachedPlan {
   readonly plan: Promise<Plan>
   readonly untilMs: number
 }
 
 export class StatementPlans {
-  readonly #parts: StatementPlansParts
+  readonly #deps: StatementPlansDeps
   readonly #queue = new Semaphore({ slots: 1, waitingMax: WAITING_MAX, abortError: cancelledError })
-  readonly #kept = new RecentMap<string, KeptPlan>(PLANS_MAX)
+  readonly #cached = new RecentMap<string, CachedPlan>(PLANS_MAX)
 
-  constructor(parts: StatementPlansParts) {
-    this.#parts = parts
+  constructor(deps: StatementPlansDeps) {
+    this.#deps = deps
   }
 
   /** Never rejects. */
   async planOf({ executedBy, decision }: QueryRecord, request: QueryRequest): Promise<Plan> {
-    const { self, engines, mode, clock } = this.#parts
+    const { self, engines, mode, clock } = this.#deps
     const { database, sql } = request
     const engine = engines.get(database)
     if (mode !== 'full') return noPlan('A plan shows values, and queryLog is redacted.')
@@ -61,17 +61,17 @@ export class StatementPlans {
     if (!EXPLAINABLE.includes(firstWord(sql, engine.kind === 'postgres' ? 'postgres' : 'duckdb')))
       return noPlan('EXPLAIN takes only queries and changes of rows.')
     const key = `${database}\n${sql}`
-    const kept = this.#kept.get(key)
-    if (kept !== undefined && clock.nowMs() < kept.untilMs) return await kept.plan
+    const cached = this.#cached.get(key)
+    if (cached !== undefined && clock.nowMs() < cached.untilMs) return await cached.plan
     const plan = this.#explain(engine, request).catch((error: unknown) =>
       noPlan(`EXPLAIN failed: ${error instanceof Error ? error.message : String(error)}`),
     )
-    this.#kept.set(key, { plan, untilMs: clock.nowMs() + PLAN_KEPT_MS })
+    this.#cached.set(key, { plan, untilMs: clock.nowMs() + PLAN_CACHED_MS })
     return await plan
   }
 
   async #explain(engine: QueryEngine, { sql, parameters }: QueryRequest): Promise<Plan> {
-    const { clock } = this.#parts
+    const { clock } = this.#deps
     const timeout = new AbortController()
     const timer = clock.setTimer(PLAN_TIMEOUT_MS, () => timeout.abort())
     const { signal } = timeout
@@ -79,7 +79,7 @@ export class StatementPlans {
       return await this.#queue.run(async () => {
         // Refuses whatever is not one whole statement.
         await engine.classify(sql, signal)
-        const result = await executeGated(this.#parts, engine, {
+        const result = await executeAdmitted(this.#deps, engine, {
           sql: `EXPLAIN ${sql}`,
           parameters,
           access: 'unknown',

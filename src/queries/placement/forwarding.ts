@@ -16,9 +16,9 @@ import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
 import type { FailedAttempt, QueryRequest } from '../../query-protocol/wire/types.ts'
 import { copyBehind } from './own-writes.ts'
 import { describeFailed, type Exhausted, isBreak } from './exhausted-error.ts'
-import { askPeer, type PeerAttemptParts, type PeerPlace } from './peer-attempt.ts'
+import { askPeer, type PeerAttemptDeps, type PeerTarget } from './peer-attempt.ts'
 
-export interface ForwardingParts extends PeerAttemptParts, SilentPeersDeps {
+export interface ForwardingDeps extends PeerAttemptDeps, SilentPeersDeps {
   readonly peerName: (peerId: string) => string
   /** The relay of the two-hop route to a peer; null when the direct connection is better. */
   readonly routeTo: (peerId: string) => { readonly via: string } | null
@@ -41,14 +41,14 @@ export interface ForwardInput {
   readonly watch?: QueryWatch | undefined
   /** Replaces the way a peer is asked, for the begin of a transaction. */
   readonly ask?: (
-    place: PeerPlace,
+    target: PeerTarget,
     request: QueryRequest,
     signals: { readonly signal: AbortSignal; readonly controller: AbortController },
   ) => Promise<QueryResponse>
 }
 
 export type Forwarded =
-  | (PeerPlace & {
+  | (PeerTarget & {
       readonly kind: 'answered'
       readonly response: QueryResponse
       readonly failed: readonly FailedAttempt[]
@@ -79,7 +79,7 @@ interface Step {
   readonly lastResort: boolean
 }
 
-interface Attempt extends Step, PeerPlace {
+interface Attempt extends Step, PeerTarget {
   readonly isHedge: boolean
   readonly controller: AbortController
   readonly settled: Promise<Settled>
@@ -107,7 +107,7 @@ interface Walk {
 }
 
 export class Forwarding {
-  readonly #parts: ForwardingParts
+  readonly #deps: ForwardingDeps
   /** Attempts that wait for a first row, by peer: if the peer fails, they end at once. */
   readonly #waiting = new Map<string, Set<AbortController>>()
   readonly #silent: SilentPeers
@@ -124,9 +124,9 @@ export class Forwarding {
     twoHop: 0,
   }
 
-  constructor(parts: ForwardingParts) {
-    this.#parts = parts
-    this.#silent = new SilentPeers(parts)
+  constructor(deps: ForwardingDeps) {
+    this.#deps = deps
+    this.#silent = new SilentPeers(deps)
   }
 
   /** Moves the queries that wait for this peer's first row on to the next peer. */
@@ -135,7 +135,7 @@ export class Forwarding {
       attempt.abort(
         new MeshError(
           'ERR_PEER_UNREACHABLE',
-          `${this.#parts.peerName(peerId)} failed while the query waited for its first row`,
+          `${this.#deps.peerName(peerId)} failed while the query waited for its first row`,
           { details: { started: 'unknown' } },
         ),
       )
@@ -147,7 +147,7 @@ export class Forwarding {
    * engine answers
    */
   async along(input: ForwardInput): Promise<Forwarded> {
-    const { clock, retryBudget, hedging } = this.#parts
+    const { clock, retryBudget, hedging } = this.#deps
     const { request, hasNoBetter: lastResort } = input
     const chain = request.access === 'read' ? this.#silentLast(input.chain) : input.chain
     const isHedged = request.access === 'read' && request.transaction === undefined
@@ -207,14 +207,14 @@ export class Forwarding {
   }
 
   #mayRetry(): boolean {
-    const mayRetry = this.#parts.retryBudget.tryRetry(this.#parts.clock.nowMs())
+    const mayRetry = this.#deps.retryBudget.tryRetry(this.#deps.clock.nowMs())
     this.counters[mayRetry ? 'failovers' : 'retryBudgetExhausted']++
     return mayRetry
   }
 
   #silentLast(chain: readonly string[]): readonly string[] {
     const isSilent = (peerId: string): boolean =>
-      this.#silent.isSilent(this.#parts.routeTo(peerId)?.via ?? peerId)
+      this.#silent.isSilent(this.#deps.routeTo(peerId)?.via ?? peerId)
     return chain.some(isSilent)
       ? [...chain.filter((peerId) => !isSilent(peerId)), ...chain.filter(isSilent)]
       : chain
@@ -227,7 +227,7 @@ export class Forwarding {
   #leaveSilent(walk: Walk): boolean {
     const { silenced, running, steps, failed, input } = walk
     for (const { peerId } of silenced) {
-      const name = this.#parts.peerName(peerId)
+      const name = this.#deps.peerName(peerId)
       failed.push({ peerId, name, code: 'ERR_PEER_UNREACHABLE', message: silenceOf(name) })
     }
     for (const attempt of silenced.splice(0)) attempt.isSilent = true
@@ -242,7 +242,7 @@ export class Forwarding {
     walk.hedgeDelayMs = null
     const [next] = walk.steps
     if (next === undefined || next.lastResort) return
-    if (!this.#parts.hedging.tryHedge()) {
+    if (!this.#deps.hedging.tryHedge()) {
       this.counters.hedgesThrottled++
       return
     }
@@ -256,7 +256,7 @@ export class Forwarding {
     const { input, steps, failed } = walk
     const { request, signal, asksAgain } = input
     const { peerId, lastResort } = attempt
-    const name = this.#parts.peerName(peerId)
+    const name = this.#deps.peerName(peerId)
     const isFinal = signal.aborted || copyBehind(error) !== null
     if (!(error instanceof MeshError) || !movesOn.has(error.code) || isFinal) throw error
     const { code, message, details } = error
@@ -294,7 +294,7 @@ export class Forwarding {
           resolve(null)
         }
         for (const { settled } of running) void settled.then(resolve)
-        if (hedgeDelayMs !== null) timer = this.#parts.clock.setTimer(hedgeDelayMs, walk.wake)
+        if (hedgeDelayMs !== null) timer = this.#deps.clock.setTimer(hedgeDelayMs, walk.wake)
       })
     } finally {
       ;(timer as Timer | null)?.cancel()
@@ -304,7 +304,7 @@ export class Forwarding {
   /** @throws MeshError ERR_QUERY_TIMEOUT */
   #start(walk: Walk, step: Step, isHedge: boolean): void {
     const { input, running, failed } = walk
-    const { clock, peerName, routeTo } = this.#parts
+    const { clock, peerName, routeTo } = this.#deps
     const { peerId, lastResort } = step
     const timeoutMs = Math.floor(input.deadlineMs - clock.nowMs())
     if (timeoutMs <= 0)
@@ -362,7 +362,7 @@ export class Forwarding {
       } else if (walk.steps.length > 0 || walk.input.mayStay)
         // Two peers must not begin one transaction.
         controller.abort(
-          new MeshError('ERR_PEER_UNREACHABLE', silenceOf(this.#parts.peerName(peerId)), {
+          new MeshError('ERR_PEER_UNREACHABLE', silenceOf(this.#deps.peerName(peerId)), {
             details: { started: 'unknown' },
           }),
         )
@@ -374,17 +374,17 @@ export class Forwarding {
 
   async #ask(
     { signal, ask }: ForwardInput,
-    place: PeerPlace,
+    target: PeerTarget,
     request: QueryRequest,
     controller: AbortController,
   ): Promise<QueryResponse> {
-    const { peerId } = place
+    const { peerId } = target
     const waiting = this.#waiting.get(peerId) ?? new Set()
     this.#waiting.set(peerId, waiting.add(controller))
     try {
       return await (ask === undefined
-        ? askPeer(this.#parts, place, request, { signal, controller })
-        : ask(place, request, { signal, controller }))
+        ? askPeer(this.#deps, target, request, { signal, controller })
+        : ask(target, request, { signal, controller }))
     } finally {
       waiting.delete(controller)
       if (waiting.size === 0) this.#waiting.delete(peerId)

@@ -6,7 +6,7 @@ import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryTrailer, RouteReport } from '../../query-protocol/wire/types.ts'
 
-export interface LocalRunParts {
+export interface LocalRunDeps {
   readonly clock: Clock
   readonly localLoad: () => LoadDigest
 }
@@ -23,7 +23,7 @@ export interface LocalRunInput {
 }
 
 export async function runLocally(
-  { clock, localLoad }: LocalRunParts,
+  { clock, localLoad }: LocalRunDeps,
   { execute, route, signal, position: reached, release }: LocalRunInput,
 ): Promise<QueryResponse> {
   const startedMs = clock.nowMs()

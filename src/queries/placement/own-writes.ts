@@ -14,7 +14,7 @@ import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { ANSWER_MS, PRIMARY_WAIT_MS } from './waits.ts'
 import type { Sessions } from './sessions.ts'
 
-export interface OwnWritesParts {
+export interface OwnWritesDeps {
   readonly sessions: Pick<Sessions, 'positionOf' | 'handlePosition'>
   readonly clock: Clock
 }
@@ -42,7 +42,7 @@ const nobody: ReadonlySet<string> = new Set([
 ])
 
 export class OwnWrites {
-  readonly #parts: OwnWritesParts
+  readonly #deps: OwnWritesDeps
   readonly counters = {
     /** Attempts at a copy that did not have the session's last write. */
     copiesBehind: 0,
@@ -50,8 +50,8 @@ export class OwnWrites {
     writesLost: 0,
   }
 
-  constructor(parts: OwnWritesParts) {
-    this.#parts = parts
+  constructor(deps: OwnWritesDeps) {
+    this.#deps = deps
   }
 
   /** @throws MeshError ERR_WRITE_LOST, ERR_TOO_STALE, and what `place` throws */
@@ -66,7 +66,7 @@ export class OwnWrites {
     const { request, hints } = query
     const { database } = request
     const { session } = hints
-    const known = session === null ? null : this.#parts.sessions.positionOf(database, session)
+    const known = session === null ? null : this.#deps.sessions.positionOf(database, session)
     const given = request.after ?? ''
     const after = known === null ? given : laterPosition(known, given)
     try {
@@ -88,7 +88,7 @@ export class OwnWrites {
     const batches = new PassedBatches(response.batches, {
       handleCompleted: () => {
         const position = response.trailer()?.position
-        if (position !== undefined) this.#parts.sessions.handlePosition(database, session, position)
+        if (position !== undefined) this.#deps.sessions.handlePosition(database, session, position)
       },
     })
     return { ...response, batches }
@@ -103,7 +103,7 @@ export class OwnWrites {
   ): string | null {
     if (!(error instanceof MeshError) || error.code !== 'ERR_WRITE_LOST' || session === null)
       return null
-    const { sessions } = this.#parts
+    const { sessions } = this.#deps
     const known = sessions.positionOf(database, session)
     const { position } = error.details
     if (typeof position === 'string') sessions.handlePosition(database, session, position)
@@ -111,7 +111,7 @@ export class OwnWrites {
   }
 
   async #placeOnCopy(query: SessionQuery, after: string): Promise<QueryResponse> {
-    const { clock } = this.#parts
+    const { clock } = this.#deps
     const { hints, signal, place } = query
     const request = { ...query.request, after }
     let roundStartedMs = clock.nowMs()

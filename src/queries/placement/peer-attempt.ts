@@ -19,13 +19,13 @@ export interface AttemptEnd {
 }
 
 /** A peer, and the way to it. */
-export interface PeerPlace {
+export interface PeerTarget {
   readonly peerId: string
   /** PeerId of the relay on a two-hop route; null for a direct connection. */
   readonly via: string | null
 }
 
-export interface PeerAttemptParts {
+export interface PeerAttemptDeps {
   readonly self: { readonly peerId: string }
   /** Sends a query to a member. */
   readonly forward: (
@@ -49,8 +49,8 @@ export interface PeerAttemptParts {
 
 /** Sends a request to the peer, through the relay if there is one. */
 export function sendTo(
-  { self, forward }: Pick<PeerAttemptParts, 'self' | 'forward'>,
-  { peerId, via }: PeerPlace,
+  { self, forward }: Pick<PeerAttemptDeps, 'self' | 'forward'>,
+  { peerId, via }: PeerTarget,
   request: QueryRequest,
   signal: AbortSignal,
 ): Promise<QueryResponse> {
@@ -72,12 +72,12 @@ const WHY_UNREADY_TIMEOUT_MS = 1_000
  * if it gives no reason in time. Never rejects.
  */
 export async function askWhyUnready(
-  parts: Pick<PeerAttemptParts, 'self' | 'forward' | 'clock'>,
+  deps: Pick<PeerAttemptDeps, 'self' | 'forward' | 'clock'>,
   peerId: string,
   { transaction: _, ...request }: QueryRequest,
 ): Promise<string | null> {
   const stop = new AbortController()
-  const timer = parts.clock.setTimer(WHY_UNREADY_TIMEOUT_MS, () => {
+  const timer = deps.clock.setTimer(WHY_UNREADY_TIMEOUT_MS, () => {
     stop.abort()
   })
   // Any statement gets the refusal; this one does no harm if the copy has become ready.
@@ -89,7 +89,7 @@ export async function askWhyUnready(
     timeoutMs: WHY_UNREADY_TIMEOUT_MS,
   }
   try {
-    await sendTo(parts, { peerId, via: null }, probe, stop.signal)
+    await sendTo(deps, { peerId, via: null }, probe, stop.signal)
     return null
   } catch (error) {
     return error instanceof MeshError && error.code === 'ERR_NOT_SERVING' ? error.message : null
@@ -101,13 +101,13 @@ export async function askWhyUnready(
 
 /** `signal` is the caller's; `controller` cancels this attempt alone. */
 export async function askPeer(
-  parts: PeerAttemptParts,
-  place: PeerPlace,
+  deps: PeerAttemptDeps,
+  target: PeerTarget,
   request: QueryRequest,
   { signal, controller }: { readonly signal: AbortSignal; readonly controller: AbortController },
 ): Promise<QueryResponse> {
-  const { clock, onDispatch, onOutcome, onDelivered } = parts
-  const { peerId } = place
+  const { clock, onDispatch, onOutcome, onDelivered } = deps
+  const { peerId } = target
   const { database, access } = request
   const abort = (): void => controller.abort(signal.reason)
   if (signal.aborted) abort()
@@ -116,7 +116,7 @@ export async function askPeer(
   const elapsedMs = (): number => clock.nowMs() - startedMs
   onDispatch(peerId, request)
   try {
-    const response = await sendTo(parts, place, request, controller.signal)
+    const response = await sendTo(deps, target, request, controller.signal)
     let bytes = 0
     let roundTripMs = 0
     const batches = new PassedBatches(response.batches, {

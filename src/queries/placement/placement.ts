@@ -25,20 +25,15 @@ import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { unsupportedError } from '../transactions/engine-transactions.ts'
 import { exhaustedError } from './exhausted-error.ts'
-import {
-  type Forwarded,
-  Forwarding,
-  type ForwardingParts,
-  type ForwardInput,
-} from './forwarding.ts'
+import { type Forwarded, Forwarding, type ForwardingDeps, type ForwardInput } from './forwarding.ts'
 import { copiesWith, isAfterWrite, NONE_LACKING, OwnWrites } from './own-writes.ts'
 import type { Databases } from '../../databases/databases.ts'
 import { askWhyUnready } from './peer-attempt.ts'
-import { type Sessions, withPlace } from './sessions.ts'
+import { type Sessions, withTarget } from './sessions.ts'
 import type { SharedReads } from '../cache/shared-reads.ts'
 import type { Waits } from './waits.ts'
 
-export interface PlacementDeps extends ForwardingParts {
+export interface PlacementDeps extends ForwardingDeps {
   readonly self: { readonly peerId: string; readonly name: string }
   /** Absent: peers may do everything. */
   readonly permissions?: Pick<PeerPermissions, 'check'>
@@ -239,7 +234,7 @@ export class Placement {
   /** Adds the node that the session or its tables prefer. Only the entry node knows them. */
   #withSession({ request: { database, visited }, hints, tables }: PlacedRequest): RouteHints {
     if (visited.length > 0) return hints
-    return withPlace(hints, this.#deps.sessions.placeOf(database, hints.session, tables))
+    return withTarget(hints, this.#deps.sessions.targetOf(database, hints.session, tables))
   }
 
   #placeWaiting(

@@ -8,23 +8,23 @@ import { laterPosition } from '../../query-protocol/core/position.ts'
 import { affinityKeyOf, type SessionAffinity, sessionKeyOf } from '../routing/core/affinity.ts'
 import type { PeerView } from '../routing/core/types.ts'
 import type { RouteHints } from '../../sql/hints.ts'
-import type { WarmPlaces } from '../routing/core/feedback/warm-peers.ts'
+import type { WarmPeers } from '../routing/core/feedback/warm-peers.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 
-export interface SessionsParts {
+export interface SessionsDeps {
   readonly affinity: SessionAffinity
   /** For how long after a write the session reads where it wrote. */
   readonly readYourWritesMs: number
   /** Whether forwarded reads of one table go to one peer, which then has the table in memory. */
   readonly isTableAffine?: boolean
   /** Which peers have read which tables for this node. Absent: unknown. */
-  readonly warmPlaces?: WarmPlaces
+  readonly warmPeers?: WarmPeers
   readonly clock: Clock
 }
 
 /** The node that a query is kept to. */
-export interface KeptTo {
+export interface SessionTarget {
   /**
    * `written`: there or nowhere, until the session's write is old. `session`: there while the node
    * is healthy. `tables`: there first, if the query leaves this node.
@@ -39,7 +39,7 @@ export interface KeptTo {
 const WRITERS_MAX = 10_000
 
 export class Sessions {
-  readonly #parts: SessionsParts
+  readonly #deps: SessionsDeps
   /** The last write of each session, oldest first. */
   readonly #writes = new Map<string, { readonly peerId: string; readonly untilMs: number }>()
 
@@ -48,8 +48,8 @@ export class Sessions {
   /** Databases whose engines tell positions. */
   readonly #positioned = new Set<string>()
 
-  constructor(parts: SessionsParts) {
-    this.#parts = parts
+  constructor(deps: SessionsDeps) {
+    this.#deps = deps
   }
 
   get writers(): number {
@@ -57,8 +57,12 @@ export class Sessions {
   }
 
   /** Returns the place of a query, or null if it may run anywhere. Changes nothing. */
-  placeOf(database: string, session: string | null, tables: readonly string[]): KeptTo | null {
-    const { affinity, isTableAffine, clock } = this.#parts
+  targetOf(
+    database: string,
+    session: string | null,
+    tables: readonly string[],
+  ): SessionTarget | null {
+    const { affinity, isTableAffine, clock } = this.#deps
     const nowMs = clock.nowMs()
     if (session === null) {
       if (isTableAffine !== true || tables.length === 0) return null
@@ -86,7 +90,7 @@ export class Sessions {
     peerId: string,
   ): void {
     if (session === null) return
-    const { affinity, readYourWritesMs, clock } = this.#parts
+    const { affinity, readYourWritesMs, clock } = this.#deps
     const nowMs = clock.nowMs()
     const key = keyOf(database, session)
     if (access === 'read') {
@@ -126,9 +130,9 @@ export class Sessions {
     peerId: string,
     session: string | null = null,
   ): void {
-    const { affinity, isTableAffine, warmPlaces, clock } = this.#parts
+    const { affinity, isTableAffine, warmPeers, clock } = this.#deps
     const nowMs = clock.nowMs()
-    warmPlaces?.handleRead(nowMs, database, tables, peerId)
+    warmPeers?.handleRead(nowMs, database, tables, peerId)
     if (session === null && isTableAffine === true && tables.length > 0)
       affinity.bind(nowMs, tablesKeyOf(database, tables), peerId)
   }
@@ -139,22 +143,22 @@ export class Sessions {
     database: string,
     tables: readonly string[],
   ): readonly PeerView[] {
-    const { warmPlaces, clock } = this.#parts
+    const { warmPeers, clock } = this.#deps
     const warmth =
-      tables.length === 0 ? null : (warmPlaces?.warmth(clock.nowMs(), database, tables) ?? null)
+      tables.length === 0 ? null : (warmPeers?.warmth(clock.nowMs(), database, tables) ?? null)
     return warmth === null
       ? peers
       : peers.map((peer) => ({ ...peer, warmTables: warmth.get(peer.peerId) ?? 0 }))
   }
 }
 
-export function withPlace(
+export function withTarget(
   hints: RouteHints,
-  place: Pick<KeptTo, 'why' | 'peerId'> | null,
+  target: Pick<SessionTarget, 'why' | 'peerId'> | null,
 ): RouteHints {
-  if (place === null) return hints
+  if (target === null) return hints
   const hint = { written: 'pinnedTo', session: 'stickTo', tables: 'warmAt' } as const
-  return { ...hints, [hint[place.why]]: place.peerId }
+  return { ...hints, [hint[target.why]]: target.peerId }
 }
 
 function keyOf(database: string, session: string): string {

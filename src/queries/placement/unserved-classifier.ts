@@ -19,7 +19,7 @@ interface Classifier {
 
 type Dialect = 'duckdb' | 'postgres'
 
-export interface UnservedClassifierParts {
+export interface UnservedClassifierDeps {
   /** Kinds of engines that serve the database, by the records of the members. */
   readonly kindsOf: (database: string) => Iterable<string>
   /** Called by the first query that needs the parser. Most nodes need none. */
@@ -28,24 +28,24 @@ export interface UnservedClassifierParts {
 
 const STATEMENTS_MAX = 1_024
 /** Maximum length of a remembered statement. Longer ones are classified each time. */
-const KEPT_CHARACTERS_MAX = 8_192
+const CACHED_CHARACTERS_MAX = 8_192
 
 export class UnservedClassifier {
-  readonly #parts: UnservedClassifierParts
+  readonly #deps: UnservedClassifierDeps
   readonly #known: Readonly<Record<Dialect, LruMap<Access>>> = {
     duckdb: new LruMap(STATEMENTS_MAX),
     postgres: new LruMap(STATEMENTS_MAX),
   }
   readonly #classifiers = new Map<Dialect, Promise<Classifier>>()
 
-  constructor(parts: UnservedClassifierParts) {
-    this.#parts = parts
+  constructor(deps: UnservedClassifierDeps) {
+    this.#deps = deps
   }
 
   /** If the copies have several kinds of engines, all parsers must agree on a read. */
   readonly classify = async (database: string, sql: string): Promise<'read' | 'unknown'> => {
     const dialects = new Set(
-      Array.from(this.#parts.kindsOf(database), (kind): Dialect =>
+      Array.from(this.#deps.kindsOf(database), (kind): Dialect =>
         kind === 'postgres' ? 'postgres' : 'duckdb',
       ),
     )
@@ -72,14 +72,14 @@ export class UnservedClassifier {
     const known = this.#known[dialect].get(sql)
     if (known !== undefined) return known
     const access = await (await this.#classifier(dialect)).classify(sql)
-    if (sql.length <= KEPT_CHARACTERS_MAX) this.#known[dialect].set(sql, access)
+    if (sql.length <= CACHED_CHARACTERS_MAX) this.#known[dialect].set(sql, access)
     return access
   }
 
   #classifier(dialect: Dialect): Promise<Classifier> {
     const known = this.#classifiers.get(dialect)
     if (known !== undefined) return known
-    const creating = this.#parts.create[dialect]().catch((error: unknown) => {
+    const creating = this.#deps.create[dialect]().catch((error: unknown) => {
       this.#classifiers.delete(dialect)
       throw error
     })

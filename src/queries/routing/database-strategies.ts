@@ -3,7 +3,7 @@ import { type StrategyFactory, StrategySet } from './core/strategies/registry.ts
 import type { RoutingStrategy } from './core/strategies/strategy.ts'
 import type { Random } from '../../base/core/random.ts'
 
-export interface DatabaseStrategiesInit {
+export interface DatabaseStrategiesDeps {
   /** Name of the strategy for all other databases. */
   readonly standard: string
   /** Names of strategies, by database. */
@@ -22,18 +22,18 @@ interface Choice {
 }
 
 export class DatabaseStrategies {
-  readonly #init: DatabaseStrategiesInit
+  readonly #deps: DatabaseStrategiesDeps
   readonly #ofDatabase: Map<string, string>
   readonly #choices = new Map<string, Choice>()
   #standard: string
 
   /** @throws MeshError ERR_OPTION_INVALID for a strategy that does not exist */
-  constructor(init: DatabaseStrategiesInit) {
-    this.#init = init
-    this.#standard = init.standard
-    this.#ofDatabase = new Map(init.ofDatabase)
+  constructor(deps: DatabaseStrategiesDeps) {
+    this.#deps = deps
+    this.#standard = deps.standard
+    this.#ofDatabase = new Map(deps.ofDatabase)
     const names = this.#make('')
-    for (const name of init.ofDatabase.values()) names.byName.get(name)
+    for (const name of deps.ofDatabase.values()) names.byName.get(name)
   }
 
   of(database: string): Choice {
@@ -79,7 +79,7 @@ export class DatabaseStrategies {
   }
 
   #make(database: string): Choice {
-    const { custom = {}, random } = this.#init
+    const { custom = {}, random } = this.#deps
     const byName = new StrategySet({ custom, random })
     return { standard: byName.get(this.nameOf(database)), byName }
   }

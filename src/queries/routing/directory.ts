@@ -10,7 +10,7 @@ import type { PeerHealth } from '../../mesh/latency/peer-health.ts'
 import type { LoadMonitor } from '../../mesh/load/core/load-monitor.ts'
 import { type PeerLoads, serviceMsOf } from '../../mesh/load/core/peer-loads.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
-import type { QueryGateDriver } from '../admission/admission-driver.ts'
+import type { AdmissionDriver } from '../admission/admission-driver.ts'
 import type { ElsewhereInput } from './core/comparison.ts'
 import { excessRatio } from './core/load-sharing.ts'
 import type { LocalView, PeerFeedback, PeerView } from './core/types.ts'
@@ -22,8 +22,8 @@ export interface PeerDirectoryDeps {
   readonly health: PeerHealth
   readonly monitor: LoadMonitor
   readonly loads: PeerLoads
-  readonly gate: Pick<
-    QueryGateDriver,
+  readonly admission: Pick<
+    AdmissionDriver,
     'running' | 'waitingTotal' | 'limit' | 'queueRatio' | 'services'
   >
   /** Queries sent from here to a peer that have not finished. */
@@ -46,8 +46,8 @@ export class PeerDirectory {
    * `isForwarded`: for a query that another node sent here, which may queue before it is refused.
    */
   localView(database: string, isForwarded = false): LocalView {
-    const { membership, monitor, databases, gate } = this.#deps
-    const { running, waitingTotal, limit } = gate
+    const { membership, monitor, databases, admission } = this.#deps
+    const { running, waitingTotal, limit } = admission
     const { selfState, self } = membership.members
     const { peerId, datacenter, rack, labels } = self.record
     const isQueueing = waitingTotal > (isForwarded ? limit : 0)
@@ -82,7 +82,7 @@ export class PeerDirectory {
       ...(isForwarded
         ? {}
         : {
-            comparison: gate.services.compare(database, gate.queueRatio, () =>
+            comparison: admission.services.compare(database, admission.queueRatio, () =>
               this.#elsewhere(database),
             ),
           }),

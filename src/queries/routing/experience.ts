@@ -6,7 +6,7 @@ import { SessionAffinity } from './core/affinity.ts'
 import { FeedbackBook } from './core/feedback/feedback.ts'
 import { type OutlierEffect, Outliers } from './core/feedback/outliers.ts'
 import type { PeerFeedback } from './core/types.ts'
-import { WarmPlaces } from './core/feedback/warm-peers.ts'
+import { WarmPeers } from './core/feedback/warm-peers.ts'
 import type { Random } from '../../base/core/random.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -16,7 +16,7 @@ import type { AttemptOutcome } from '../placement/peer-attempt.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 import type { RoutingMachineOptions } from './options.ts'
 
-export interface PeerExperienceParts {
+export interface PeerExperienceDeps {
   readonly nameOf: (peerId: string) => string
   readonly publish: (event: RoutingEventView) => void
   /** Queries in flight at the peer, as it last reported; null when it never has. */
@@ -33,23 +33,23 @@ export interface PeerExperienceParts {
 
 export class PeerExperience {
   readonly affinity: SessionAffinity
-  readonly warmPlaces = new WarmPlaces()
-  readonly #parts: PeerExperienceParts
+  readonly warmPeers = new WarmPeers()
+  readonly #deps: PeerExperienceDeps
   readonly #feedback: FeedbackBook
   readonly #outliers: Outliers
   readonly #timer: MachineTimer
   readonly #probeTimer: MachineTimer
 
-  constructor(parts: PeerExperienceParts) {
-    this.#parts = parts
-    const { affinity, feedback = {}, outliers } = parts.options ?? {}
+  constructor(deps: PeerExperienceDeps) {
+    this.#deps = deps
+    const { affinity, feedback = {}, outliers } = deps.options ?? {}
     this.affinity = new SessionAffinity(affinity)
     this.#outliers = new Outliers(outliers)
-    this.#feedback = new FeedbackBook(feedback, parts.random)
-    this.#probeTimer = new MachineTimer(parts.clock, this.#feedback, (nowMs) => {
+    this.#feedback = new FeedbackBook(feedback, deps.random)
+    this.#probeTimer = new MachineTimer(deps.clock, this.#feedback, (nowMs) => {
       this.#feedback.handleTimeout(nowMs)
     })
-    this.#timer = new MachineTimer(parts.clock, this.#outliers, (nowMs) => {
+    this.#timer = new MachineTimer(deps.clock, this.#outliers, (nowMs) => {
       this.#perform(nowMs, this.#outliers.handleTimeout(nowMs))
     })
   }
@@ -59,33 +59,33 @@ export class PeerExperience {
   }
 
   feedback(peerId: string): PeerFeedback | null {
-    return this.#feedback.feedback(this.#parts.clock.nowMs(), peerId)
+    return this.#feedback.feedback(this.#deps.clock.nowMs(), peerId)
   }
 
   /** A member that is up serves these databases. `isNew`: it has just joined. */
   handleServing(peerId: string, databases: readonly string[], isNew: boolean): void {
-    const nowMs = this.#parts.clock.nowMs()
+    const nowMs = this.#deps.clock.nowMs()
     if (isNew) this.#feedback.handleAppeared(nowMs, peerId)
     this.#perform(nowMs, this.#outliers.setServed(nowMs, peerId, [...new Set(databases)]))
   }
 
   handleGone(peerId: string): void {
-    const nowMs = this.#parts.clock.nowMs()
+    const nowMs = this.#deps.clock.nowMs()
     this.#feedback.remove(nowMs, peerId)
     this.affinity.handlePeerDown(nowMs, peerId)
-    this.warmPlaces.handlePeerDown(nowMs, peerId)
+    this.warmPeers.handlePeerDown(nowMs, peerId)
     this.#perform(nowMs, this.#outliers.remove(nowMs, peerId))
   }
 
   /** Probes a few candidates for strategies that need it. The query does not wait for them. */
   requestProbes(candidates: ReadonlyArray<{ readonly peerId: string }>): void {
-    for (const { peerId } of this.#feedback.requestProbes(this.#parts.clock.nowMs(), candidates))
+    for (const { peerId } of this.#feedback.requestProbes(this.#deps.clock.nowMs(), candidates))
       void this.#probe(peerId)
     this.#probeTimer.rearm()
   }
 
   handleDispatch(peerId: string): void {
-    this.#feedback.handleDispatch(this.#parts.clock.nowMs(), peerId)
+    this.#feedback.handleDispatch(this.#deps.clock.nowMs(), peerId)
   }
 
   handleOutcome(
@@ -96,15 +96,15 @@ export class PeerExperience {
       firstRowMs: durationMs,
     }: { readonly database: string; readonly outcome: AttemptOutcome; readonly firstRowMs: number },
   ): void {
-    const nowMs = this.#parts.clock.nowMs()
+    const nowMs = this.#deps.clock.nowMs()
     this.#feedback.handleOutcome(nowMs, peerId, { outcome, durationMs })
     // An answer is as good as a probe: it brings the peer's load, and shows how long a query takes
     // there once the round trip is subtracted.
-    const inFlight = outcome === 'answered' ? this.#parts.inFlightAt(peerId) : null
+    const inFlight = outcome === 'answered' ? this.#deps.inFlightAt(peerId) : null
     if (inFlight !== null)
       this.#feedback.handleProbe(nowMs, peerId, {
         inFlight,
-        latencyMs: Math.max(0, durationMs - (this.#parts.roundTripMs(peerId) ?? 0)),
+        latencyMs: Math.max(0, durationMs - (this.#deps.roundTripMs(peerId) ?? 0)),
       })
     this.#perform(
       nowMs,
@@ -114,7 +114,7 @@ export class PeerExperience {
 
   /** A busy event loop here makes every peer look slower. */
   handleLoopDelay(delayMs: number): void {
-    this.#feedback.handleLoopDelay(this.#parts.clock.nowMs(), delayMs)
+    this.#feedback.handleLoopDelay(this.#deps.clock.nowMs(), delayMs)
   }
 
   stop(): void {
@@ -124,7 +124,7 @@ export class PeerExperience {
 
   /** A ping is enough: it shows that the load in the last datagram still holds. */
   async #probe(peerId: string): Promise<void> {
-    const { ping, inFlightAt, clock, log } = this.#parts
+    const { ping, inFlightAt, clock, log } = this.#deps
     try {
       const roundTripMs = await ping(peerId)
       const nowMs = clock.nowMs()
@@ -141,7 +141,7 @@ export class PeerExperience {
   }
 
   #perform(nowMs: number, effects: readonly OutlierEffect[]): void {
-    const { nameOf, publish, clock } = this.#parts
+    const { nameOf, publish, clock } = this.#deps
     for (const effect of effects) {
       const { peerId } = effect
       const name = nameOf(peerId)

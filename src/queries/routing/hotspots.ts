@@ -10,7 +10,7 @@ import type { Clock } from '../../base/time/clock.ts'
 import type { RoutingEventView } from './views.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 
-export interface HotspotDriverParts {
+export interface HotspotDriverDeps {
   readonly options?: Readonly<Partial<HotspotOptions>>
   /** Number of healthy copies of a database on other nodes. */
   readonly otherCopies: (database: string) => number
@@ -27,17 +27,17 @@ export interface Hotspot {
 }
 
 export class HotspotDriver {
-  readonly #parts: HotspotDriverParts
+  readonly #deps: HotspotDriverDeps
   readonly #hotspots: Hotspots
   readonly #timer: MachineTimer
   #detected = 0
   #moved = 0
 
-  constructor(parts: HotspotDriverParts) {
-    this.#parts = parts
-    this.#hotspots = new Hotspots(parts.options)
-    this.#timer = new MachineTimer(parts.clock, this.#hotspots, (nowMs) => {
-      this.#tell(this.#hotspots.handleTimeout(nowMs))
+  constructor(deps: HotspotDriverDeps) {
+    this.#deps = deps
+    this.#hotspots = new Hotspots(deps.options)
+    this.#timer = new MachineTimer(deps.clock, this.#hotspots, (nowMs) => {
+      this.#report(this.#hotspots.handleTimeout(nowMs))
     })
   }
 
@@ -47,8 +47,8 @@ export class HotspotDriver {
 
   /** Counts a query at its entry node. Returns true if it should run at another copy. */
   handleQuery(database: string, tables: readonly string[]): boolean {
-    const { clock, random } = this.#parts
-    this.#tell(this.#hotspots.handleQuery(clock.nowMs(), { database, tables: [...tables] }))
+    const { clock, random } = this.#deps
+    this.#report(this.#hotspots.handleQuery(clock.nowMs(), { database, tables: [...tables] }))
     const share = this.shareToMove(database, tables)
     const isMoved = share > 0 && random() < share
     if (isMoved) this.#moved++
@@ -61,7 +61,7 @@ export class HotspotDriver {
       this.#hotspots.isHot(database, table),
     )
     if (hot.length === 0) return 0
-    const copies = this.#parts.otherCopies(database)
+    const copies = this.#deps.otherCopies(database)
     return Math.max(...hot.map((table) => this.#hotspots.shareToMove(database, table, copies)))
   }
 
@@ -80,8 +80,8 @@ export class HotspotDriver {
     this.#timer.stop()
   }
 
-  #tell(effects: readonly HotspotEffect[]): void {
-    const { clock, publish } = this.#parts
+  #report(effects: readonly HotspotEffect[]): void {
+    const { clock, publish } = this.#deps
     const window = `the last ${Number((this.#hotspots.options.windowMs / 1_000).toFixed(1))} s`
     for (const { kind, subject, ratePerSecond } of effects) {
       const rate = `${Math.round(ratePerSecond)} queries/s over ${window}`
@@ -105,7 +105,7 @@ export class HotspotDriver {
 
   /** Only queries of hot tables and databases move. A hot node is only reported. */
   #isRelieved(subject: HotspotSubject): boolean {
-    return subject.scope === 'table' && this.#parts.otherCopies(subject.database) > 0
+    return subject.scope === 'table' && this.#deps.otherCopies(subject.database) > 0
   }
 }
 

@@ -11,8 +11,8 @@ import type { MemberViews } from '../../mesh/member-views.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import { QueryConnections } from '../../query-protocol/client/connections.ts'
 import { Compression } from '../../query-protocol/compression.ts'
-import { QueryGateDriver } from '../admission/admission-driver.ts'
-import { QueryGate } from '../admission/core/admission.ts'
+import { AdmissionDriver } from '../admission/admission-driver.ts'
+import { Admission } from '../admission/core/admission.ts'
 import type { QueriesOptions } from '../options.ts'
 import { PeerDirectory } from './directory.ts'
 import { PeerExperience } from './experience.ts'
@@ -33,7 +33,7 @@ export interface RoutingDeps extends PlaneDeps {
 
 export interface RoutingPlane extends Stoppable {
   readonly directory: PeerDirectory
-  readonly gate: QueryGateDriver
+  readonly admission: AdmissionDriver
   readonly experience: PeerExperience
   readonly connections: QueryConnections
   readonly compression: Compression
@@ -45,9 +45,9 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
   const { options, membership, load, latency, memberViews, databases, clock, log } = deps
   return await openPlane(log, (closers) => {
     const services = new ServiceWatch(clock, options.routing.decision, log)
-    const gate = new QueryGateDriver(new QueryGate(options.routing.gate), clock, services)
+    const admission = new AdmissionDriver(new Admission(options.routing.gate), clock, services)
     load.reportFrom({
-      serviceTimesMs: () => services.expected(gate.queueRatio),
+      serviceTimesMs: () => services.expected(admission.queueRatio),
       overloadConsequence: (database) => overloadConsequence(memberViews.list(), database),
     })
     const compression = new Compression(
@@ -71,7 +71,7 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
       health: latency.health,
       monitor: load.monitor,
       loads: load.peers,
-      gate,
+      admission,
       inFlightTo: (peerId) => connections.inFlight(peerId),
       feedback: (peerId) => experience.feedback(peerId),
       routeTo: (peerId) => latency.twoHop.routeTo(peerId),
@@ -80,7 +80,7 @@ export async function openRouting(deps: RoutingDeps): Promise<RoutingPlane> {
     })
     return {
       directory,
-      gate,
+      admission,
       experience,
       connections,
       compression,

@@ -5,7 +5,7 @@
  */
 import { decide } from './core/decide.ts'
 import type { RoutingOptions } from './core/options.ts'
-import type { Decision, LocalView, PeerView } from './core/types.ts'
+import type { Decision, LocalView, PeerView, Site } from './core/types.ts'
 import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
 import type { RouteHints } from '../../sql/hints.ts'
 import { lowest } from './core/strategies/choices.ts'
@@ -19,11 +19,11 @@ import { didYouMean } from '../../base/options/suggestion.ts'
 import { formatDuration } from '../../base/duration-text.ts'
 import type { Databases } from '../../databases/databases.ts'
 import type { HotspotDriver } from './hotspots.ts'
-import type { QueryGateDriver } from '../admission/admission-driver.ts'
-import { type Sessions, withPlace } from '../placement/sessions.ts'
+import type { AdmissionDriver } from '../admission/admission-driver.ts'
+import { type Sessions, withTarget } from '../placement/sessions.ts'
 import type { SharedReads } from '../cache/shared-reads.ts'
 
-export interface RouteExplainerParts {
+export interface RouteExplainerDeps {
   readonly self: { readonly peerId: string; readonly name: string }
   readonly clock: Pick<Clock, 'nowMs'>
   readonly peerViews: (database: string) => PeerView[]
@@ -37,10 +37,10 @@ export interface RouteExplainerParts {
     readonly standard: RoutingStrategy
     readonly byName: StrategySet
   }
-  readonly sessions: Pick<Sessions, 'placeOf'> & Partial<Pick<Sessions, 'warmed'>>
+  readonly sessions: Pick<Sessions, 'targetOf'> & Partial<Pick<Sessions, 'warmed'>>
   readonly hotspots: Pick<HotspotDriver, 'shareToMove' | 'hotOf'>
   readonly sharedReads?: Pick<SharedReads, 'look'>
-  readonly gate: Pick<QueryGateDriver, 'placeOf'>
+  readonly admission: Pick<AdmissionDriver, 'positionOf'>
   readonly routing: RoutingOptions
 }
 
@@ -59,56 +59,56 @@ export interface ExplainInput {
 const candidatesMax = 1_000
 
 /** @throws MeshError ERR_OPTION_INVALID for a strategy that does not exist */
-export function explainRoute(parts: RouteExplainerParts, input: ExplainInput): ExplainView {
+export function explainRoute(deps: RouteExplainerDeps, input: ExplainInput): ExplainView {
   const { database, sql, parameters, access, tables, priority, hints: given, local } = input
-  const hotspotRatio = parts.hotspots.shareToMove(database, tables)
+  const hotspotRatio = deps.hotspots.shareToMove(database, tables)
   const spread = hotspotRatio > 0 && !given.localOnly ? { ...given, preferRemote: true } : given
-  const place = parts.sessions.placeOf(database, given.session, tables)
-  const hints = withPlace(spread, place)
-  const views = parts.peerViews(database)
-  const peers = parts.sessions.warmed?.(views, database, tables) ?? views
-  const { standard, byName } = parts.strategies(database)
+  const keptTo = deps.sessions.targetOf(database, given.session, tables)
+  const hints = withTarget(spread, keptTo)
+  const views = deps.peerViews(database)
+  const peers = deps.sessions.warmed?.(views, database, tables) ?? views
+  const { standard, byName } = deps.strategies(database)
   const decision = decide({
-    nowMs: parts.clock.nowMs(),
+    nowMs: deps.clock.nowMs(),
     request: { database, access, priority, forwarded: false, lastResort: false, hints },
     local,
     peers: () => peers,
     // Below every share, so that this query is one that leaves.
     random: () => 0,
-    options: parts.routing,
+    options: deps.routing,
     strategy: withoutTurns(standard),
     strategies: { get: (name) => withoutTurns(byName.get(name)) },
     explain: true,
   })
-  const refusal = parts.refusalOf(access)
-  const candidates = explainCandidates(parts, input, { decision, peers, hints, refusal })
+  const refusal = deps.refusalOf(access)
+  const candidates = explainCandidates(deps, input, { decision, peers, hints, refusal })
   const runsHere =
     refusal === null && (decision.kind === 'local' || decision.kind === 'local-overloaded')
   // A bound on staleness excludes shared results: their age is unknown.
   const shared =
     runsHere && access === 'read' && hints.maxStalenessMs === null
-      ? (parts.sharedReads?.look({ database, sql, parameters, priority }) ?? null)
+      ? (deps.sharedReads?.look({ database, sql, parameters, priority }) ?? null)
       : null
   const isUnknown = decision.kind === 'refuse' && decision.code === 'ERR_DATABASE_UNKNOWN'
-  const suggestion = isUnknown ? didYouMean(database, parts.databases.names()) : ''
+  const suggestion = isUnknown ? didYouMean(database, deps.databases.names()) : ''
   return {
     database,
     access,
     tables,
     priority,
     session: given.session,
-    node: parts.self,
+    node: deps.self,
     decision: refusal === null ? decision.kind : 'refuse',
     code: refusal?.code ?? (decision.kind === 'refuse' ? decision.code : null),
     reason: refusal?.message ?? `${decision.explanation.reason}${suggestion}`,
     strategy: decision.explanation.strategy,
-    target: refusal === null ? targetOf(parts, decision) : null,
+    target: refusal === null ? targetOf(deps, decision) : null,
     forwardedRatio: decision.explanation.share?.forwardedRatio ?? null,
     hotspotRatio,
-    hotspots: parts.hotspots.hotOf(database, tables),
-    keptTo: place === null ? null : { ...place, name: parts.peerName(place.peerId) },
+    hotspots: deps.hotspots.hotOf(database, tables),
+    keptTo: keptTo === null ? null : { ...keptTo, name: deps.peerName(keptTo.peerId) },
     shared,
-    queue: runsHere && shared === null ? parts.gate.placeOf(priority) : null,
+    queue: runsHere && shared === null ? deps.admission.positionOf(priority) : null,
     candidates: candidates.slice(0, candidatesMax),
     omitted: Math.max(0, candidates.length - candidatesMax),
   }
@@ -134,7 +134,7 @@ function withoutTurns(strategy: RoutingStrategy): RoutingStrategy {
 }
 
 function targetOf(
-  { self, peerName, routeTo }: RouteExplainerParts,
+  { self, peerName, routeTo }: RouteExplainerDeps,
   decision: Decision,
 ): ExplainView['target'] {
   switch (decision.kind) {
@@ -164,31 +164,31 @@ interface Judged {
 }
 
 function explainCandidates(
-  parts: RouteExplainerParts,
+  deps: RouteExplainerDeps,
   input: ExplainInput,
   judged: Judged,
 ): ExplainCandidateView[] {
   const { decision, peers } = judged
-  const places = new Map(
+  const positions = new Map(
     decision.kind === 'forward' ? decision.chain.map((peerId, index) => [peerId, index]) : [],
   )
   const views = new Map(peers.map((peer) => [peer.peerId, peer]))
   return [
-    localCandidate(parts, input, judged),
+    localCandidate(deps, input, judged),
     ...decision.explanation.candidates.map((candidate): ExplainCandidateView => {
       const peer = views.get(candidate.peerId) as PeerView
-      const route = parts.routeTo(candidate.peerId)
+      const route = deps.routeTo(candidate.peerId)
       return {
         ...candidate,
         isLocal: false,
-        place: placeOf(peer.site),
+        place: siteText(peer.site),
         role: peer.role ?? '',
-        via: route === null ? null : parts.peerName(route.via),
+        via: route === null ? null : deps.peerName(route.via),
         reason: reasonOf(candidate, peer, {
           ...judged,
           database: input.database,
-          parts,
-          position: places.get(candidate.peerId) ?? null,
+          deps,
+          position: positions.get(candidate.peerId) ?? null,
         }),
       }
     }),
@@ -196,7 +196,7 @@ function explainCandidates(
 }
 
 function localCandidate(
-  { self }: RouteExplainerParts,
+  { self }: RouteExplainerDeps,
   { local }: ExplainInput,
   { decision, refusal }: Judged,
 ): ExplainCandidateView {
@@ -207,7 +207,7 @@ function localCandidate(
   return {
     ...self,
     isLocal: true,
-    place: placeOf(local.site),
+    place: siteText(local.site),
     role: local.role ?? '',
     via: null,
     latencyMs: null,
@@ -224,7 +224,7 @@ function reasonOf(
   { verdict, score, cpuPercent, memoryPercent }: CandidateExplanation,
   peer: PeerView,
   {
-    parts,
+    deps,
     database,
     decision,
     hints,
@@ -232,7 +232,7 @@ function reasonOf(
     refusal,
   }: Judged &
     Pick<ExplainInput, 'database'> & {
-      readonly parts: RouteExplainerParts
+      readonly deps: RouteExplainerDeps
       readonly position: number | null
     },
 ): string {
@@ -284,7 +284,7 @@ function reasonOf(
     case 'forbidden':
       return peer.refusal?.reason ?? 'It forbids queries of this node'
     case 'pinned-elsewhere':
-      return `Its session wrote at ${hints.pinnedTo === null ? 'another node' : parts.peerName(hints.pinnedTo)}`
+      return `Its session wrote at ${hints.pinnedTo === null ? 'another node' : deps.peerName(hints.pinnedTo)}`
   }
 }
 
@@ -292,12 +292,6 @@ function percentText(percent: number | null): string {
   return percent === null ? 'unknown' : `${Math.round(percent)}%`
 }
 
-function placeOf({
-  datacenter,
-  rack,
-}: {
-  readonly datacenter: string
-  readonly rack: string
-}): string {
+function siteText({ datacenter, rack }: Site): string {
   return rack === '' ? datacenter : `${datacenter}/${rack}`
 }

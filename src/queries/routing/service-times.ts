@@ -17,7 +17,7 @@ interface Watched {
 
 /** Bounds the map, because queries may name databases that nobody serves. */
 const DATABASES_MAX = 256
-const TOLD_EVERY_MS = 1_000
+const REPORTS_READ_EVERY_MS = 1_000
 const NOTHING: Comparison = Object.freeze({
   hereMs: null,
   elsewhereMs: null,
@@ -87,14 +87,14 @@ export class ServiceWatch {
   ): Comparison {
     const nowMs = this.#clock.nowMs()
     const known = this.#databases.get(database)
-    const told =
-      known === undefined || nowMs - known.comparison.reportedAtMs >= TOLD_EVERY_MS
+    const reports =
+      known === undefined || nowMs - known.comparison.reportedAtMs >= REPORTS_READ_EVERY_MS
         ? elsewhere()
         : null
     // Do not let names that nobody serves push out real databases.
-    if (known === undefined && told?.length === 0) return NOTHING
+    if (known === undefined && reports?.length === 0) return NOTHING
     const { times, comparison } = known ?? this.#watched(database)
-    if (told !== null) comparison.handleElsewhere(nowMs, told)
+    if (reports !== null) comparison.handleElsewhere(nowMs, reports)
     times.handleTime(nowMs)
     const ms = times.expectedMs(nowMs)
     const here = {
@@ -104,11 +104,11 @@ export class ServiceWatch {
       startedAtMs: times.startedAtMs,
     }
     const change = comparison.handleHere(nowMs, here)
-    if (change !== null) this.#tell(database, change)
+    if (change !== null) this.#report(database, change)
     return comparison.comparison(nowMs, here)
   }
 
-  #tell(database: string, { kind, ...figures }: AwayChange): void {
+  #report(database: string, { kind, ...figures }: AwayChange): void {
     if (kind === 'begins') {
       this.#slowHereEntered++
       this.#log?.warn(

@@ -1,5 +1,5 @@
 /** What a node reports about the copies of a database and the route of a query, over control. */
-import type { QueuePlace } from '../admission/core/admission.ts'
+import type { QueuePosition } from '../admission/core/admission.ts'
 import type { Decision } from './core/types.ts'
 import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
 import type { Priority } from '../../base/core/priority.ts'
@@ -59,7 +59,7 @@ export interface ExplainView {
   /** How a read that stays here would be shared: by a cached result or a running identical read. */
   readonly shared: 'held' | 'under-way' | null
   /** Place in the queue of this node, if the query would run here on its own. */
-  readonly queue: QueuePlace | null
+  readonly queue: QueuePosition | null
   /** This node, the chosen peer, its successors, and the rest by score. */
   readonly candidates: readonly ExplainCandidateView[]
   /** Number of further candidates. */

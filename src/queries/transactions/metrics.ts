@@ -27,7 +27,7 @@ export const transactionMetrics: Metrics<Counted> = [
     'Transactions refused because too many are open.',
   ),
   held('transactions_open', 'transactionsOpen', 'Open transactions on this node.'),
-  held('transactions_waiting', 'transactionsWaiting', 'Transactions that wait for a place here.'),
+  held('transactions_waiting', 'transactionsWaiting', 'Transactions that wait for a slot here.'),
   held(
     'transactions_pinned',
     'transactionsPinned',

@@ -18,8 +18,8 @@ import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 import { encodeColumnsHeader } from '../../query-protocol/results/columns-format.ts'
-import type { QueryGateDriver, Ticket } from '../admission/admission-driver.ts'
-import { executeGated } from '../admission/admitted-run.ts'
+import type { AdmissionDriver, Ticket } from '../admission/admission-driver.ts'
+import { executeAdmitted } from '../admission/admitted-run.ts'
 import type { EngineUses } from '../../databases/local/uses.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 import {
@@ -30,13 +30,13 @@ import {
   unsupportedError,
   withConsequence,
 } from './engine-transactions.ts'
-import { type LocalRunParts, runLocally } from '../placement/local-run.ts'
-import { TransactionPlaces } from './transaction-slots.ts'
+import { type LocalRunDeps, runLocally } from '../placement/local-run.ts'
+import { TransactionSlots } from './transaction-slots.ts'
 
-export interface OpenTransactionsParts extends LocalRunParts {
+export interface OpenTransactionsDeps extends LocalRunDeps {
   readonly table: TransactionTable
   readonly engines: ReadonlyMap<string, QueryEngine>
-  readonly gate: QueryGateDriver
+  readonly admission: AdmissionDriver
   /** Needed where databases can be unregistered while the node runs. */
   readonly uses?: EngineUses
   /** Why a node in a minority partition must refuse the request; null when it may run it. */
@@ -58,7 +58,7 @@ interface BeginContext extends StepContext {
 
 interface Open {
   readonly id: string
-  readonly leavePlace: () => void
+  readonly releaseSlot: () => void
   readonly database: string
   readonly access: 'read' | 'write'
   readonly session: string | null
@@ -75,24 +75,24 @@ interface Open {
 const BEGIN_TIMEOUT_MS = 20_000
 
 export class OpenTransactions {
-  readonly #parts: OpenTransactionsParts
+  readonly #deps: OpenTransactionsDeps
   readonly #open = new Map<string, Open>()
   /** Null when no transaction may be open here. */
-  readonly #places: TransactionPlaces | null
+  readonly #slots: TransactionSlots | null
   readonly #timer: MachineTimer
 
-  constructor(parts: OpenTransactionsParts) {
-    this.#parts = parts
-    const { openMax } = parts.table.options
-    this.#places = openMax === 0 ? null : new TransactionPlaces(parts.clock, openMax)
-    this.#timer = new MachineTimer(parts.clock, parts.table, (nowMs) => {
+  constructor(deps: OpenTransactionsDeps) {
+    this.#deps = deps
+    const { openMax } = deps.table.options
+    this.#slots = openMax === 0 ? null : new TransactionSlots(deps.clock, openMax)
+    this.#timer = new MachineTimer(deps.clock, deps.table, (nowMs) => {
       this.#handleTimeout(nowMs)
     })
   }
 
   get counters(): TransactionCounters & { readonly open: number; readonly waiting: number } {
-    const { table } = this.#parts
-    return { open: table.open, waiting: this.#places?.waiting ?? 0, ...table.counters }
+    const { table } = this.#deps
+    return { open: table.open, waiting: this.#slots?.waiting ?? 0, ...table.counters }
   }
 
   /**
@@ -102,7 +102,7 @@ export class OpenTransactions {
    * `QueryEngine.begin`
    */
   async begin(id: string, request: QueryRequest, context: BeginContext): Promise<QueryResponse> {
-    const { uses } = this.#parts
+    const { uses } = this.#deps
     uses?.handleStart(request.database, 'transactions')
     try {
       return this.#lease(await this.#beginAtEngine(id, request, context), context)
@@ -113,14 +113,14 @@ export class OpenTransactions {
   }
 
   async #beginAtEngine(id: string, request: QueryRequest, context: BeginContext): Promise<Open> {
-    const { table, engines } = this.#parts
+    const { table, engines } = this.#deps
     const { database, access, priority, visited, lastResort } = request
     const { signal, deadlineMs } = context
     const engine = engines.get(database)
     if (engine === undefined) throw notStarted('ERR_NOT_SERVING', `${database} is not served here`)
     if (engine.begin === undefined) throw unsupportedError(engine)
-    if (this.#places === null) this.#register(id)
-    const leavePlace = await this.#places?.enter(
+    if (this.#slots === null) this.#register(id)
+    const releaseSlot = await this.#slots?.enter(
       database,
       engine.transactionsMax ?? table.options.openMax,
       {
@@ -131,23 +131,23 @@ export class OpenTransactions {
       },
     )
     try {
-      return await this.#beginInPlace(id, request, context, {
+      return await this.#beginInSlot(id, request, context, {
         begin: engine.begin.bind(engine),
-        leavePlace: leavePlace ?? (() => undefined),
+        releaseSlot: releaseSlot ?? (() => undefined),
       })
     } catch (error) {
-      leavePlace?.()
+      releaseSlot?.()
       throw error
     }
   }
 
-  async #beginInPlace(
+  async #beginInSlot(
     id: string,
     request: QueryRequest,
     { signal, deadlineMs, session }: BeginContext,
-    { begin, leavePlace }: { begin: NonNullable<QueryEngine['begin']>; leavePlace: () => void },
+    { begin, releaseSlot }: { begin: NonNullable<QueryEngine['begin']>; releaseSlot: () => void },
   ): Promise<Open> {
-    const { table, clock } = this.#parts
+    const { table, clock } = this.#deps
     const { database } = request
     const boundMs = Math.min(deadlineMs, clock.nowMs() + BEGIN_TIMEOUT_MS)
     const ticket = await this.#enter(request, signal, deadlineMs, boundMs)
@@ -172,7 +172,7 @@ export class OpenTransactions {
       // The reader of the lease may be gone before it ends.
       lease.promise.catch(() => undefined)
       const state = { lease, ending: null, isLeft: false }
-      const open: Open = { id, leavePlace, database, access, session, transaction, ...state }
+      const open: Open = { id, releaseSlot, database, access, session, transaction, ...state }
       this.#open.set(id, open)
       void loss.promise.then((error) => this.#rollBack(open, 'lost', error))
       table.handleFinish(clock.nowMs(), id)
@@ -217,7 +217,7 @@ export class OpenTransactions {
    * any query
    */
   async execute(id: string, request: QueryRequest, context: StepContext): Promise<QueryResponse> {
-    const { table, gate, clock, countRunning, refusalOf } = this.#parts
+    const { table, admission, clock, countRunning, refusalOf } = this.#deps
     const { signal, deadlineMs, route } = context
     const open = this.#find(id)
     const { database, transaction } = open
@@ -225,13 +225,13 @@ export class OpenTransactions {
     if (refusal !== null) throw refusal
     table.handleStart(clock.nowMs(), id)
     countRunning(1)
-    return await runLocally(this.#parts, {
+    return await runLocally(this.#deps, {
       route,
       signal,
       execute: async () => {
         try {
-          const result = await executeGated(
-            { gate, clock },
+          const result = await executeAdmitted(
+            { admission, clock },
             { database, execute: (asked) => transaction.execute(asked) },
             { ...request, deadlineMs, signal },
           )
@@ -253,7 +253,7 @@ export class OpenTransactions {
 
   /** @throws MeshError as `EngineTransaction.commit` */
   async commit(id: string, { route }: StepContext): Promise<QueryResponse> {
-    const { table, gate, clock, refusalOf, onWritten } = this.#parts
+    const { table, admission, clock, refusalOf, onWritten } = this.#deps
     const open = this.#find(id)
     const refusal = refusalOf(open.access)
     if (refusal !== null) {
@@ -261,7 +261,7 @@ export class OpenTransactions {
       throw refusal
     }
     table.handleStart(clock.nowMs(), id)
-    const ticket = gate.admit()
+    const ticket = admission.admit()
     const startedMs = clock.nowMs()
     // From now on neither the client's departure nor a timeout changes the outcome.
     const committing = commitWithin(clock, open.transaction)
@@ -302,7 +302,7 @@ export class OpenTransactions {
 
   /** @throws MeshError ERR_OVERLOADED, ERR_PROTOCOL */
   #register(id: string): void {
-    const { table, clock } = this.#parts
+    const { table, clock } = this.#deps
     const refusal = table.begin(clock.nowMs(), id)
     if (refusal === 'full')
       throw new MeshError(
@@ -322,15 +322,16 @@ export class OpenTransactions {
     deadlineMs: number,
     boundMs: number,
   ): Promise<Ticket> {
-    const { gate } = this.#parts
+    const { admission } = this.#deps
     try {
       return (
-        gate.tryEnter(priority) ?? (await gate.enter(priority, { signal, deadlineMs: boundMs }))
+        admission.tryEnter(priority) ??
+        (await admission.enter(priority, { signal, deadlineMs: boundMs }))
       )
     } catch (error) {
       const isLate = error instanceof MeshError && error.code === 'ERR_QUERY_TIMEOUT'
       if (!isLate || boundMs >= deadlineMs) throw error
-      throw new MeshError('ERR_OVERLOADED', `no place became free for ${BEGIN_TIMEOUT_MS} ms`, {
+      throw new MeshError('ERR_OVERLOADED', `no slot became free for ${BEGIN_TIMEOUT_MS} ms`, {
         details: { started: 'no', reason: 'transactions' },
       })
     }
@@ -343,7 +344,7 @@ export class OpenTransactions {
   }
 
   #handleTimeout(nowMs: number): void {
-    const { table } = this.#parts
+    const { table } = this.#deps
     for (const { id, reason } of table.handleTimeout(nowMs)) {
       const open = this.#open.get(id)
       // A transaction that its engine has yet to begin ends by the bound of the begin.
@@ -366,15 +367,15 @@ export class OpenTransactions {
 
   #settle(open: Open, end: TransactionEnd, error: MeshError | null): void {
     this.#open.delete(open.id)
-    open.leavePlace()
-    this.#parts.uses?.handleEnd(open.database, 'transactions')
+    open.releaseSlot()
+    this.#deps.uses?.handleEnd(open.database, 'transactions')
     this.#forget(open.id, end)
     if (error === null) open.lease.resolve()
     else open.lease.reject(error)
   }
 
   #forget(id: string, end: TransactionEnd): void {
-    this.#parts.table.end(this.#parts.clock.nowMs(), id, end)
+    this.#deps.table.end(this.#deps.clock.nowMs(), id, end)
     this.#timer.rearm()
   }
 
@@ -389,7 +390,7 @@ export class OpenTransactions {
       trailer: () => ({
         rows: 0,
         engineMs: 0,
-        load: this.#parts.localLoad(),
+        load: this.#deps.localLoad(),
         ...(position === null ? {} : { position }),
       }),
     }

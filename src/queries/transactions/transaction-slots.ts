@@ -6,16 +6,16 @@
  * A begin waits until its deadline while its line moves. If no place becomes free for a while, it
  * is refused: the places may be held by transactions that wait for this very begin.
  */
-import { QueryGate } from '../admission/core/admission.ts'
+import { Admission } from '../admission/core/admission.ts'
 import type { Priority } from '../../base/core/priority.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
-import { QueryGateDriver, type Ticket } from '../admission/admission-driver.ts'
+import { AdmissionDriver, type Ticket } from '../admission/admission-driver.ts'
 
 /** Shorter than the idle time of transactions, so that the ones that hold the places survive. */
 export const STANDSTILL_MS = 20_000
 
-export interface PlaceRequest {
+export interface SlotRequest {
   readonly priority: Priority
   readonly signal: AbortSignal
   /** Monotonic. */
@@ -24,43 +24,43 @@ export interface PlaceRequest {
   readonly mayWait: boolean
 }
 
-interface Line {
-  readonly gate: QueryGateDriver
+interface Queue {
+  readonly admission: AdmissionDriver
   /** Time at which the last place became free. */
   freedMs: number
 }
 
-export class TransactionPlaces {
+export class TransactionSlots {
   readonly #clock: Clock
   readonly #openMax: number
-  readonly #node: Line
-  readonly #databases = new Map<string, Line>()
+  readonly #node: Queue
+  readonly #databases = new Map<string, Queue>()
 
   /** `openMax` must be at least 1. */
   constructor(clock: Clock, openMax: number) {
     this.#clock = clock
     this.#openMax = openMax
-    this.#node = this.#line(openMax)
+    this.#node = this.#queue(openMax)
   }
 
-  /** Begins that wait for a place. */
+  /** Begins that wait for a slot. */
   get waiting(): number {
-    let waiting = this.#node.gate.waitingTotal
-    for (const { gate } of this.#databases.values()) waiting += gate.waitingTotal
+    let waiting = this.#node.admission.waitingTotal
+    for (const { admission } of this.#databases.values()) waiting += admission.waitingTotal
     return waiting
   }
 
   /**
-   * Waits for a place, and returns the function that frees it. `databaseMax`: transactions that the
+   * Waits for a slot, and returns the function that frees it. `databaseMax`: transactions that the
    * engine of the database can hold.
    * @throws MeshError ERR_OVERLOADED, ERR_QUERY_TIMEOUT; the signal's reason
    */
-  async enter(database: string, databaseMax: number, request: PlaceRequest): Promise<() => void> {
+  async enter(database: string, databaseMax: number, request: SlotRequest): Promise<() => void> {
     if (databaseMax >= this.#openMax) return await this.#take(this.#node, request)
     const known = this.#databases.get(database)
-    const line = known?.gate.limit === databaseMax ? known : this.#line(databaseMax)
-    this.#databases.set(database, line)
-    const leave = await this.#take(line, request)
+    const queue = known?.admission.limit === databaseMax ? known : this.#queue(databaseMax)
+    this.#databases.set(database, queue)
+    const leave = await this.#take(queue, request)
     try {
       const leaveNode = await this.#take(this.#node, request)
       return () => {
@@ -73,49 +73,52 @@ export class TransactionPlaces {
     }
   }
 
-  #line(limit: number): Line {
-    const gate = new QueryGate({ limitMin: limit, limitInitial: limit, limitMax: limit })
-    return { gate: new QueryGateDriver(gate, this.#clock), freedMs: -Infinity }
+  #queue(limit: number): Queue {
+    const admission = new Admission({ limitMin: limit, limitInitial: limit, limitMax: limit })
+    return { admission: new AdmissionDriver(admission, this.#clock), freedMs: -Infinity }
   }
 
-  async #take(line: Line, request: PlaceRequest): Promise<() => void> {
-    const ticket = line.gate.tryEnter(request.priority) ?? (await this.#wait(line, request))
+  async #take(queue: Queue, request: SlotRequest): Promise<() => void> {
+    const ticket = queue.admission.tryEnter(request.priority) ?? (await this.#wait(queue, request))
     return () => {
-      line.freedMs = this.#clock.nowMs()
+      queue.freedMs = this.#clock.nowMs()
       // A failed run teaches the gate nothing, and its limit is fixed.
       ticket.finish('failed', 0)
     }
   }
 
   async #wait(
-    line: Line,
-    { priority, signal, deadlineMs, mayWait }: PlaceRequest,
+    queue: Queue,
+    { priority, signal, deadlineMs, mayWait }: SlotRequest,
   ): Promise<Ticket> {
-    const { gate } = line
-    if (!mayWait) throw overloadedError(gate, '')
+    const { admission } = queue
+    if (!mayWait) throw overloadedError(admission, '')
     const standstill = new AbortController()
     let timer: Timer | null = null
     const watch = (sinceMs: number): void => {
       timer = this.#clock.setTimer(sinceMs + STANDSTILL_MS - this.#clock.nowMs(), () => {
-        if (line.freedMs > sinceMs) watch(line.freedMs)
-        else standstill.abort(overloadedError(gate, `, and none has ended for ${STANDSTILL_MS} ms`))
+        if (queue.freedMs > sinceMs) watch(queue.freedMs)
+        else
+          standstill.abort(
+            overloadedError(admission, `, and none has ended for ${STANDSTILL_MS} ms`),
+          )
       })
     }
     watch(this.#clock.nowMs())
     try {
       const left = AbortSignal.any([signal, standstill.signal])
-      return await gate.enter(priority, { signal: left, deadlineMs })
+      return await admission.enter(priority, { signal: left, deadlineMs })
     } catch (error) {
-      const isLineFull = error instanceof MeshError && error.code === 'ERR_OVERLOADED'
-      if (!isLineFull || standstill.signal.aborted) throw error
-      throw overloadedError(gate, `, and ${gate.waitingTotal} wait for a place`)
+      const isQueueFull = error instanceof MeshError && error.code === 'ERR_OVERLOADED'
+      if (!isQueueFull || standstill.signal.aborted) throw error
+      throw overloadedError(admission, `, and ${admission.waitingTotal} wait for a slot`)
     } finally {
       ;(timer as Timer | null)?.cancel()
     }
   }
 }
 
-function overloadedError({ running }: QueryGateDriver, because: string): MeshError {
+function overloadedError({ running }: AdmissionDriver, because: string): MeshError {
   return new MeshError(
     'ERR_OVERLOADED',
     `${running} transactions are open here, which is the limit${because}`,

@@ -19,21 +19,21 @@ import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport, TransactionStep } from '../../query-protocol/wire/types.ts'
 import { TransactionTable } from './core/transaction-table.ts'
 import type { TransactionOptions } from './core/options.ts'
-import { OpenTransactions, type OpenTransactionsParts } from './open-transactions.ts'
+import { OpenTransactions, type OpenTransactionsDeps } from './open-transactions.ts'
 import { noSuchTransaction } from './engine-transactions.ts'
-import { type PeerPlace, sendTo } from '../placement/peer-attempt.ts'
+import { type PeerTarget, sendTo } from '../placement/peer-attempt.ts'
 import type { Placement, PlacementDeps } from '../placement/placement.ts'
 
-export interface TransactionsParts
+export interface TransactionsDeps
   extends
-    Omit<OpenTransactionsParts, 'table' | 'onWritten'>,
+    Omit<OpenTransactionsDeps, 'table' | 'onWritten'>,
     Pick<PlacementDeps, 'self' | 'peerName' | 'forward'> {
   readonly placement: Placement
   /** Bounds of the transactions that are open on this node. */
   readonly transactions?: Readonly<Partial<TransactionOptions>>
 }
 
-interface Place extends PeerPlace {
+interface Target extends PeerTarget {
   /** Aborts everything that runs there. */
   readonly lost: AbortController
 }
@@ -45,7 +45,7 @@ interface Pinned {
   readonly access: 'read' | 'write'
   readonly session: string | null
   /** Null: the local node. */
-  readonly place: Place | null
+  readonly target: Target | null
   readonly route: RouteReport | null
 }
 
@@ -61,19 +61,19 @@ const LOSSES_MAX = 256
 const BEGIN_ANSWER_TIMEOUT_MS = 30_000
 
 export class Transactions {
-  readonly #parts: TransactionsParts
+  readonly #deps: TransactionsDeps
   readonly #open: OpenTransactions
   readonly #pinned = new Map<string, Pinned>()
   /** Why the latest transactions were lost, for steps that were on their way at that time. */
   readonly #losses = new Map<string, { readonly owner: StreamRemote; readonly loss: unknown }>()
 
-  constructor(parts: TransactionsParts) {
-    this.#parts = parts
+  constructor(deps: TransactionsDeps) {
+    this.#deps = deps
     this.#open = new OpenTransactions({
-      ...parts,
-      table: new TransactionTable(parts.transactions ?? {}),
+      ...deps,
+      table: new TransactionTable(deps.transactions ?? {}),
       onWritten: (database, session) => {
-        parts.placement.handleWritten(database, session, parts.self.peerId)
+        deps.placement.handleWritten(database, session, deps.self.peerId)
       },
     })
   }
@@ -105,7 +105,7 @@ export class Transactions {
     refuseHints(request.sql)
     const response = await this.#handleStep(id, pinned, step, request, context)
     return step === 'commit'
-      ? this.#parts.placement.learning(response, pinned.database, pinned.session)
+      ? this.#deps.placement.learning(response, pinned.database, pinned.session)
       : response
   }
 
@@ -116,9 +116,9 @@ export class Transactions {
     request: QueryRequest,
     context: Context,
   ): Promise<QueryResponse> {
-    const { place, route } = pinned
-    if (place !== null) return await this.#send(pinned, place, step, request, context.signal)
-    const deadlineMs = this.#parts.clock.nowMs() + request.timeoutMs
+    const { target, route } = pinned
+    if (target !== null) return await this.#send(pinned, target, step, request, context.signal)
+    const deadlineMs = this.#deps.clock.nowMs() + request.timeoutMs
     const here = { signal: context.signal, deadlineMs, route }
     if (step === 'statement') return await this.#open.execute(id, request, here)
     return step === 'commit'
@@ -131,10 +131,10 @@ export class Transactions {
    * here end with its streams.
    */
   handlePeerDown(peerId: string): void {
-    for (const { place } of [...this.#pinned.values()]) {
-      if (place === null || (place.peerId !== peerId && place.via !== peerId)) continue
-      place.lost.abort(
-        new MeshError('ERR_PEER_UNREACHABLE', `${this.#parts.peerName(peerId)} failed`, {
+    for (const { target } of [...this.#pinned.values()]) {
+      if (target === null || (target.peerId !== peerId && target.via !== peerId)) continue
+      target.lost.abort(
+        new MeshError('ERR_PEER_UNREACHABLE', `${this.#deps.peerName(peerId)} failed`, {
           details: { started: 'unknown' },
         }),
       )
@@ -150,7 +150,7 @@ export class Transactions {
     request: QueryRequest,
     { remote, signal }: Context,
   ): Promise<QueryResponse> {
-    const { clock, engines, placement } = this.#parts
+    const { clock, engines, placement } = this.#deps
     const deadlineMs = clock.nowMs() + request.timeoutMs
     this.#checkRoom(id)
     const { database } = request
@@ -160,7 +160,7 @@ export class Transactions {
     const hints = { ...NO_HINTS, ...request.hints }
     const session = request.visited.length > 0 ? null : hints.session
     const begin = { ...request, access, priority: hints.priority ?? request.priority } as const
-    const chosen: { place: Place | null } = { place: null }
+    const chosen: { target: Target | null } = { target: null }
     const response = await placement.place({
       request: begin,
       hints,
@@ -169,18 +169,18 @@ export class Transactions {
       signal,
       deadlineMs,
       ask: async (peer, asked, { controller }) => {
-        const place = { ...peer, lost: new AbortController() }
+        const target = { ...peer, lost: new AbortController() }
         const own = AbortSignal.any([signal, controller.signal])
-        const answer = await this.#askToBegin(place, asked, own).catch((error: unknown) => {
+        const answer = await this.#askToBegin(target, asked, own).catch((error: unknown) => {
           throw controller.signal.aborted ? controller.signal.reason : error
         })
-        chosen.place = place
+        chosen.target = target
         return answer
       },
       runHere: (covered, route) =>
         this.#open.begin(id, covered, { signal, deadlineMs, session, route }),
     })
-    const pinned = { owner: remote, database, access, session, place: chosen.place } as const
+    const pinned = { owner: remote, database, access, session, target: chosen.target } as const
     return this.#pin(id, { ...pinned, route: routeOfStep(response.route) }, response)
   }
 
@@ -197,23 +197,23 @@ export class Transactions {
 
   /** The request's own timeout is that of the whole transaction: too long to wait for an answer. */
   async #askToBegin(
-    place: Place,
+    target: Target,
     request: QueryRequest,
     signal: AbortSignal,
   ): Promise<QueryResponse> {
-    const { lost } = place
+    const { lost } = target
     // Without another copy, wait in the peer's line for as long as that moves.
     const limitMs = request.lastResort ? request.timeoutMs : BEGIN_ANSWER_TIMEOUT_MS
-    const timer = this.#parts.clock.setTimer(limitMs, () => {
+    const timer = this.#deps.clock.setTimer(limitMs, () => {
       lost.abort(
         notStarted(
           'ERR_PEER_UNREACHABLE',
-          `${this.#parts.peerName(place.peerId)} did not answer the begin for ${limitMs} ms`,
+          `${this.#deps.peerName(target.peerId)} did not answer the begin for ${limitMs} ms`,
         ),
       )
     })
     try {
-      return await sendTo(this.#parts, place, request, AbortSignal.any([signal, lost.signal]))
+      return await sendTo(this.#deps, target, request, AbortSignal.any([signal, lost.signal]))
     } catch (error) {
       if (lost.signal.aborted) throw lost.signal.reason
       // A node of an older version takes the begin for a query with a statement it does not allow.
@@ -230,12 +230,12 @@ export class Transactions {
 
   /** Remembers the transaction until its begin ends. */
   #pin(id: string, pinned: Pinned, response: QueryResponse): QueryResponse {
-    const { place, owner } = pinned
+    const { target, owner } = pinned
     this.#pinned.set(id, pinned)
     const batches = new PassedBatches(response.batches, {
       explain: (error) => {
-        const loss = place === null ? error : this.#lossAt(place, error, 'begin')
-        place?.lost.abort(error)
+        const loss = target === null ? error : this.#lossAt(target, error, 'begin')
+        target?.lost.abort(error)
         this.#losses.set(id, { owner, loss })
         const [oldest] = this.#losses.keys()
         if (this.#losses.size > LOSSES_MAX && oldest !== undefined) this.#losses.delete(oldest)
@@ -250,19 +250,19 @@ export class Transactions {
 
   async #send(
     { database, access, session, route }: Pinned,
-    place: Place,
+    target: Target,
     step: TransactionStep['step'],
     request: QueryRequest,
     signal: AbortSignal,
   ): Promise<QueryResponse> {
     const noteCommit = (): void => {
       if (step === 'commit' && access === 'write')
-        this.#parts.placement.handleWritten(database, session, place.peerId)
+        this.#deps.placement.handleWritten(database, session, target.peerId)
     }
-    const explain = (error: unknown): unknown => this.#lossAt(place, error, step)
+    const explain = (error: unknown): unknown => this.#lossAt(target, error, step)
     try {
-      const lifetime = AbortSignal.any([signal, place.lost.signal])
-      const response = await sendTo(this.#parts, place, request, lifetime)
+      const lifetime = AbortSignal.any([signal, target.lost.signal])
+      const response = await sendTo(this.#deps, target, request, lifetime)
       noteCommit()
       const batches = new PassedBatches(response.batches, { explain })
       return { ...response, route, batches }
@@ -274,14 +274,14 @@ export class Transactions {
   }
 
   /** Explains the error of one step. If the way to the node is lost, all steps there end. */
-  #lossAt({ peerId, lost }: Place, error: unknown, step: TransactionStep['step']): unknown {
+  #lossAt({ peerId, lost }: Target, error: unknown, step: TransactionStep['step']): unknown {
     // The caller must learn why the step was aborted, whatever the stream made of it.
     const { aborted, reason } = lost.signal
     const cause: unknown = aborted && reason instanceof MeshError ? reason : error
     const loss = transactionLoss(cause, step)
     if (loss === error || !(loss instanceof MeshError)) return loss
     lost.abort(error)
-    const node = this.#parts.peerName(peerId)
+    const node = this.#deps.peerName(peerId)
     return new MeshError(loss.code, `${node} had the transaction: ${loss.message}`, {
       nextStep: loss.nextStep,
       details: { ...loss.details, node },

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { Hedging, type HedgingOptions } from '../../../src/queries/routing/core/hedging.ts'
 import type { AdmissionOptions } from '../../../src/queries/admission/core/options.ts'
-import { QueryGate } from '../../../src/queries/admission/core/admission.ts'
+import { Admission } from '../../../src/queries/admission/core/admission.ts'
 import { ResultCache } from '../../../src/queries/cache/core/result-cache.ts'
 import { SessionAffinity } from '../../../src/queries/routing/core/affinity.ts'
 import { RetryBudget } from '../../../src/queries/routing/core/retry-budget.ts'
@@ -14,7 +14,7 @@ import { createRandom } from '../../../src/base/core/random.ts'
 import { MeshError, type ErrorCode } from '../../../src/base/errors.ts'
 import { DatabaseStrategies } from '../../../src/queries/routing/database-strategies.ts'
 import { HotspotDriver } from '../../../src/queries/routing/hotspots.ts'
-import { QueryGateDriver } from '../../../src/queries/admission/admission-driver.ts'
+import { AdmissionDriver } from '../../../src/queries/admission/admission-driver.ts'
 import { QueryService } from '../../../src/queries/query-service.ts'
 import { Waits } from '../../../src/queries/placement/waits.ts'
 import { testDatabases } from '../../support/databases.ts'
@@ -83,7 +83,7 @@ interface Setup {
   readonly onInFlight?: (inFlight: number) => void
   readonly localLoad?: () => typeof load
   readonly hedging?: Partial<HedgingOptions>
-  readonly gate?: Partial<AdmissionOptions>
+  readonly admission?: Partial<AdmissionOptions>
   readonly cacheBytes?: number
   readonly custom?: Readonly<Record<string, StrategyFactory>>
   readonly refusalOf?: (access: QueryRequest['access']) => MeshError | null
@@ -102,7 +102,7 @@ function setUp({
   localLoad = () => load,
   refusalOf = () => null,
   hedging = {},
-  gate = {},
+  admission = {},
   cacheBytes = 0,
   custom = {},
   classifyUnserved = (_database, sql) =>
@@ -203,7 +203,7 @@ function setUp({
       coalescer: null,
       clock,
     }),
-    gate: new QueryGateDriver(new QueryGate({ limitMax: 64, ...gate }), clock),
+    admission: new AdmissionDriver(new Admission({ limitMax: 64, ...admission }), clock),
     requestProbes: (candidates) => {
       probed.push(...candidates.map(({ peerId }) => peerId))
     },
@@ -707,7 +707,7 @@ describe('a query whose only copy loses the connection', () => {
   const askOnce = (
     failures: ReadonlyArray<'no' | 'unknown'>,
     sql: string,
-    parts: Pick<Setup, 'classifyUnserved' | 'retryBudget'> = {},
+    deps: Pick<Setup, 'classifyUnserved' | 'retryBudget'> = {},
   ) => {
     const accesses: string[] = []
     const { ask, clock } = setUp({
@@ -722,7 +722,7 @@ describe('a query whose only copy loses the connection', () => {
         },
       },
       reconnects: true,
-      ...parts,
+      ...deps,
     })
     const outcome = ask({ sql }).then(read, ({ code }: MeshError) => code)
     return { outcome, accesses, clock }
@@ -977,13 +977,13 @@ describe('a node in a minority', () => {
 })
 
 describe('a node that runs one query at a time', () => {
-  const onePlace = { limitMax: 1, waitingMax: 1, waitingPerClassMax: 1 }
+  const oneSlot = { limitMax: 1, waitingMax: 1, waitingPerClassMax: 1 }
   const drain = async (response: QueryResponse): Promise<void> => {
     for await (const { rows } of response.batches) expect(rows).toBe(1)
   }
 
   it('queues a second query and refuses a third', async () => {
-    const { service, ask } = setUp({ gate: onePlace })
+    const { service, ask } = setUp({ admission: oneSlot })
     const first = await ask()
     const second = ask()
     await expect(ask()).rejects.toMatchObject({
@@ -997,7 +997,7 @@ describe('a node that runs one query at a time', () => {
   })
 
   it('replaces a waiting query by one of a higher priority', async () => {
-    const { ask } = setUp({ gate: onePlace })
+    const { ask } = setUp({ admission: oneSlot })
     const first = await ask()
     const low = ask({ priority: 'low' })
     const refused = expect(low).rejects.toMatchObject({ code: 'ERR_OVERLOADED' })
@@ -1008,7 +1008,7 @@ describe('a node that runs one query at a time', () => {
   })
 
   it('frees the place of a cancelled query, waiting or running', async () => {
-    const { service, ask } = setUp({ gate: onePlace })
+    const { service, ask } = setUp({ admission: oneSlot })
     const [first, second] = [new AbortController(), new AbortController()]
     await ask({}, first.signal)
     const waiting = ask({}, second.signal)
@@ -1020,7 +1020,7 @@ describe('a node that runs one query at a time', () => {
   })
 
   it('fails a query whose deadline passes while it waits', async () => {
-    const { clock, ask } = setUp({ gate: onePlace })
+    const { clock, ask } = setUp({ admission: oneSlot })
     await ask()
     const late = ask({ timeoutMs: 50 })
     await new Promise((resolve) => {

@@ -20,7 +20,7 @@ import { Deadlines } from '../../../base/core/deadlines.ts'
 import { type Priority, PRIORITIES } from '../../../base/core/priority.ts'
 import { ConcurrencyLimit } from './concurrency-limit.ts'
 import { parseAdmissionOptions, type AdmissionOptions } from './options.ts'
-import { WaitingLine, type WaitingQuery } from './waiting-queue.ts'
+import { WaitingQueue, type WaitingQuery } from './waiting-queue.ts'
 
 const ranks: Readonly<Record<Priority, number>> = { critical: 0, high: 1, normal: 2, low: 3 }
 
@@ -35,7 +35,7 @@ export type ShedReason =
   /** A new query of a higher priority took its room. */
   | 'displaced'
 
-export type GateEffect =
+export type AdmissionEffect =
   | { readonly kind: 'start'; readonly id: string }
   | {
       readonly kind: 'shed'
@@ -63,7 +63,7 @@ export interface Finish {
 }
 
 /** The place in the queue of a query that arrives now. */
-export interface QueuePlace {
+export interface QueuePosition {
   readonly running: number
   readonly limit: number
   /** Place among queries of its priority and above, before ageing; 0 if it would start at once. */
@@ -75,7 +75,7 @@ export interface QueuePlace {
   readonly refusal: Exclude<ShedReason, 'displaced'> | null
 }
 
-export interface GateCounters {
+export interface AdmissionCounters {
   readonly started: number
   readonly shed: Readonly<Record<Priority, number>>
   /** Queries that started before one of a higher class because of their age. */
@@ -83,13 +83,13 @@ export interface GateCounters {
   readonly expired: number
 }
 
-export class QueryGate {
+export class Admission {
   readonly options: AdmissionOptions
   readonly #limit: ConcurrencyLimit
-  readonly #lines: readonly WaitingLine[] = PRIORITIES.map(() => new WaitingLine())
+  readonly #queues: readonly WaitingQueue[] = PRIORITIES.map(() => new WaitingQueue())
   readonly #waiting = new Map<string, WaitingQuery>()
   readonly #running = new Set<string>()
-  /** Queries that run without a place; see `admit`. */
+  /** Queries that run without a slot; see `admit`. */
   readonly #admitted = new Set<string>()
   readonly #deadlines = new Deadlines<string>()
   readonly #shed = { critical: 0, high: 0, normal: 0, low: 0 }
@@ -105,12 +105,12 @@ export class QueryGate {
     this.#limit = new ConcurrencyLimit(this.options)
   }
 
-  /** Queries with a place. */
+  /** Queries with a slot. */
   get running(): number {
     return this.#running.size
   }
 
-  /** Queries that run without a place; see `admit`. */
+  /** Queries that run without a slot; see `admit`. */
   get admitted(): number {
     return this.#admitted.size
   }
@@ -120,7 +120,7 @@ export class QueryGate {
   }
 
   get waiting(): Readonly<Record<Priority, number>> {
-    const [critical = 0, high = 0, normal = 0, low = 0] = this.#lines.map(({ length }) => length)
+    const [critical = 0, high = 0, normal = 0, low = 0] = this.#queues.map(({ length }) => length)
     return { critical, high, normal, low }
   }
 
@@ -128,19 +128,19 @@ export class QueryGate {
     return this.#limit.limit
   }
 
-  /** True if a new query would start at once. No query waits while a place is free. */
-  get hasPlace(): boolean {
+  /** True if a new query would start at once. No query waits while a slot is free. */
+  get hasFreeSlot(): boolean {
     return this.#running.size < this.#limit.limit
   }
 
-  placeOf(priority: Priority): QueuePlace {
+  positionOf(priority: Priority): QueuePosition {
     const rank = ranks[priority]
     const { waitingMax, waitingPerClassMax } = this.options
-    const waiting = this.#line(rank).length
+    const waiting = this.#queue(rank).length
     let ahead = 0
-    for (let higher = 0; higher <= rank; higher++) ahead += this.#line(higher).length
+    for (let higher = 0; higher <= rank; higher++) ahead += this.#queue(higher).length
     const isQueueFull = this.#waiting.size >= waitingMax && this.#youngestBelow(rank) === null
-    const refusal = this.hasPlace
+    const refusal = this.hasFreeSlot
       ? null
       : waiting >= waitingPerClassMax
         ? 'class-full'
@@ -150,14 +150,14 @@ export class QueryGate {
     return {
       running: this.running,
       limit: this.limit,
-      position: this.hasPlace ? 0 : ahead + 1,
+      position: this.hasFreeSlot ? 0 : ahead + 1,
       waiting,
       waitingMax: Math.min(waitingPerClassMax, waitingMax),
       refusal,
     }
   }
 
-  get counters(): GateCounters {
+  get counters(): AdmissionCounters {
     return {
       started: this.#started,
       shed: { ...this.#shed },
@@ -166,23 +166,23 @@ export class QueryGate {
     }
   }
 
-  arrive(nowMs: number, { id, priority, deadlineMs }: Arrival): GateEffect[] {
+  arrive(nowMs: number, { id, priority, deadlineMs }: Arrival): AdmissionEffect[] {
     this.#checkNew(id)
     if (deadlineMs <= nowMs) {
       this.#expired++
       return [{ kind: 'expired', id }]
     }
-    if (this.hasPlace) return [this.#start(id)]
+    if (this.hasFreeSlot) return [this.#start(id)]
     // Remove expired queries before turning one away.
     const effects = this.#expire(nowMs)
     const rank = ranks[priority]
-    const line = this.#line(rank)
-    if (line.length >= this.options.waitingPerClassMax)
+    const queue = this.#queue(rank)
+    if (queue.length >= this.options.waitingPerClassMax)
       return [...effects, this.#turnAway(id, priority, 'class-full')]
     if (this.#waiting.size >= this.options.waitingMax) {
       const displaced = this.#youngestBelow(rank)
       if (displaced === null) return [...effects, this.#turnAway(id, priority, 'queue-full')]
-      this.#leaveLine(displaced)
+      this.#leaveQueue(displaced)
       effects.push(this.#turnAway(displaced.id, displaced.priority, 'displaced'))
     }
     const query: WaitingQuery = {
@@ -194,19 +194,19 @@ export class QueryGate {
       before: null,
       behind: null,
     }
-    line.append(query)
+    queue.append(query)
     this.#waiting.set(id, query)
     if (deadlineMs < Infinity) this.#deadlines.set(id, deadlineMs)
     return effects
   }
 
   /**
-   * Starts a query at once and without a place. Use it for statements of open transactions: queries
+   * Starts a query at once and without a slot. Use it for statements of open transactions: queries
    * with places may be waiting for their locks. The caller bounds their number. The limit learns
    * nothing from their times, much of which is waiting for each other's locks; their load shows in
    * the times of the queries with places.
    */
-  admit(id: string): GateEffect[] {
+  admit(id: string): AdmissionEffect[] {
     this.#checkNew(id)
     this.#admitted.add(id)
     this.#started++
@@ -214,7 +214,7 @@ export class QueryGate {
   }
 
   /** A started query ended. Ignored if the query is not running. */
-  finish(nowMs: number, { id, outcome, serviceMs, kind = '' }: Finish): GateEffect[] {
+  finish(nowMs: number, { id, outcome, serviceMs, kind = '' }: Finish): AdmissionEffect[] {
     if (this.#admitted.delete(id)) return []
     const inFlight = this.#running.size
     if (!this.#running.delete(id)) return []
@@ -223,9 +223,9 @@ export class QueryGate {
   }
 
   /** The caller is gone. A running query keeps its place until `finish`, when the engine stops. */
-  cancel(nowMs: number, id: string): GateEffect[] {
+  cancel(nowMs: number, id: string): AdmissionEffect[] {
     const query = this.#waiting.get(id)
-    if (query !== undefined) this.#leaveLine(query)
+    if (query !== undefined) this.#leaveQueue(query)
     return this.#expire(nowMs)
   }
 
@@ -233,15 +233,15 @@ export class QueryGate {
     return this.#deadlines.nextMs()
   }
 
-  handleTimeout(nowMs: number): GateEffect[] {
+  handleTimeout(nowMs: number): AdmissionEffect[] {
     return this.#expire(nowMs)
   }
 
-  #fill(nowMs: number): GateEffect[] {
+  #fill(nowMs: number): AdmissionEffect[] {
     const effects = this.#expire(nowMs)
-    while (this.#waiting.size > 0 && this.hasPlace) {
+    while (this.#waiting.size > 0 && this.hasFreeSlot) {
       const query = this.#nextToStart(nowMs)
-      this.#leaveLine(query)
+      this.#leaveQueue(query)
       effects.push(this.#start(query.id))
     }
     return effects
@@ -257,7 +257,7 @@ export class QueryGate {
     let bestRank = Infinity
     let unaged: WaitingQuery | null = null
     const isCriticalsTurn = this.#criticalInARow < CRITICAL_IN_A_ROW_MAX
-    for (const { oldest } of this.#lines) {
+    for (const { oldest } of this.#queues) {
       if (oldest === null) continue
       unaged ??= oldest
       const aged =
@@ -284,44 +284,44 @@ export class QueryGate {
       throw new Error(`the query ${id} already waits or runs`)
   }
 
-  #start(id: string): GateEffect {
+  #start(id: string): AdmissionEffect {
     this.#running.add(id)
     this.#started++
     return { kind: 'start', id }
   }
 
-  #turnAway(id: string, priority: Priority, reason: ShedReason): GateEffect {
+  #turnAway(id: string, priority: Priority, reason: ShedReason): AdmissionEffect {
     this.#shed[priority]++
     return { kind: 'shed', id, code: 'ERR_OVERLOADED', reason }
   }
 
   #youngestBelow(rank: number): WaitingQuery | null {
     for (let lower = PRIORITIES.length - 1; lower > rank; lower--) {
-      const { youngest } = this.#line(lower)
+      const { youngest } = this.#queue(lower)
       if (youngest !== null) return youngest
     }
     return null
   }
 
-  #expire(nowMs: number): GateEffect[] {
-    const effects: GateEffect[] = []
+  #expire(nowMs: number): AdmissionEffect[] {
+    const effects: AdmissionEffect[] = []
     for (const id of this.#deadlines.takeAllDue(nowMs)) {
       const query = this.#waiting.get(id)
       if (query === undefined) continue
-      this.#leaveLine(query)
+      this.#leaveQueue(query)
       this.#expired++
       effects.push({ kind: 'expired', id })
     }
     return effects
   }
 
-  #leaveLine(query: WaitingQuery): void {
-    this.#line(query.rank).remove(query)
+  #leaveQueue(query: WaitingQuery): void {
+    this.#queue(query.rank).remove(query)
     this.#waiting.delete(query.id)
     this.#deadlines.delete(query.id)
   }
 
-  #line(rank: number): WaitingLine {
-    return this.#lines[rank] as WaitingLine
+  #queue(rank: number): WaitingQueue {
+    return this.#queues[rank] as WaitingQueue
   }
 }

@@ -13,7 +13,7 @@ export interface WaitingQuery {
   behind: WaitingQuery | null
 }
 
-export class WaitingLine {
+export class WaitingQueue {
   oldest: WaitingQuery | null = null
   youngest: WaitingQuery | null = null
   length = 0

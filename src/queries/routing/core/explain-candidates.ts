@@ -34,11 +34,11 @@ export function explainCandidates(
     const figures = strategy.score(tier, context)
     tier.forEach((peer, index) => scores.set(peer, figures[index] as number))
   }
-  const places = new Map(chain.map((peer, index) => [peer, index]))
+  const positions = new Map(chain.map((peer, index) => [peer, index]))
   return peers
     .toSorted(
       (a, b) =>
-        compare(places.get(a), places.get(b)) ||
+        compare(positions.get(a), positions.get(b)) ||
         compare(scores.get(a), scores.get(b)) ||
         (a.name < b.name ? -1 : 1),
     )
@@ -50,7 +50,7 @@ export function explainCandidates(
       memoryPercent: peer.memoryPercent,
       inFlight: peer.inFlightThere + peer.inFlightFromHere,
       score: scores.get(peer) ?? null,
-      verdict: verdictOf(peer, eligibility, places.get(peer)),
+      verdict: verdictOf(peer, eligibility, positions.get(peer)),
     }))
 }
 
@@ -62,9 +62,9 @@ function compare(a = Infinity, b = Infinity): number {
 function verdictOf(
   peer: PeerView,
   eligibility: Eligibility,
-  place: number | undefined,
+  position: number | undefined,
 ): CandidateExplanation['verdict'] {
-  if (place !== undefined) return place === 0 ? 'chosen' : 'fallback'
+  if (position !== undefined) return position === 0 ? 'chosen' : 'fallback'
   const standing = standingOf(peer, eligibility)
   switch (standing) {
     case 'fresh':

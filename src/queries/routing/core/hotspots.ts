@@ -97,7 +97,7 @@ interface Total {
 
 /** One thirtieth of the window: Space-Saving by subject key. */
 class Bucket {
-  readonly #places = new Map<string, number>()
+  readonly #indices = new Map<string, number>()
   readonly #keys: string[] = []
   readonly #counts: Float64Array
   readonly #errors: Float64Array
@@ -114,9 +114,9 @@ class Bucket {
    * one is evicted.
    */
   increment(key: string): { readonly key: string; readonly guaranteed: number } | null {
-    const place = this.#places.get(key)
-    if (place !== undefined) {
-      this.#counts[place] = (this.#counts[place] as number) + 1
+    const index = this.#indices.get(key)
+    if (index !== undefined) {
+      this.#counts[index] = (this.#counts[index] as number) + 1
       return null
     }
     if (this.#keys.length < this.#counts.length) {
@@ -131,7 +131,7 @@ class Bucket {
       key: this.#keys[least] as string,
       guaranteed: leastCount - (this.#errors[least] as number),
     }
-    this.#places.delete(evicted.key)
+    this.#indices.delete(evicted.key)
     this.#put(key, least, leastCount)
     return evicted
   }
@@ -143,16 +143,16 @@ class Bucket {
   }
 
   clear(): void {
-    this.#places.clear()
+    this.#indices.clear()
     this.#keys.length = 0
     this.arrivals = 0
   }
 
-  #put(key: string, place: number, error: number): void {
-    this.#places.set(key, place)
-    this.#keys[place] = key
-    this.#counts[place] = error + 1
-    this.#errors[place] = error
+  #put(key: string, index: number, error: number): void {
+    this.#indices.set(key, index)
+    this.#keys[index] = key
+    this.#counts[index] = error + 1
+    this.#errors[index] = error
   }
 }
 

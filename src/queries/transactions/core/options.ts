@@ -4,7 +4,7 @@ export const TRANSACTION_OPTIONS = {
   openMax: count(
     32,
     [0, 10_000],
-    'Maximum number of open multi-statement transactions on this node; 0 refuses them. Further ones wait for a place; raise it if they wait long. Each holds an engine connection and its locks.',
+    'Maximum number of open multi-statement transactions on this node; 0 refuses them. Further ones wait for a slot; raise it if they wait long. Each holds an engine connection and its locks.',
   ),
   idleMs: duration(
     30_000,

@@ -67,7 +67,7 @@ export class TransactionTable {
     return { ...this.#counters }
   }
 
-  /** Reserves a place until `end`; call it before the engine begins. Returns null on success. */
+  /** Reserves a slot until `end`; call it before the engine begins. Returns null on success. */
   begin(nowMs: number, id: string): TransactionRefusal | null {
     const refusal = this.#open.has(id) ? 'known' : this.isFull ? 'full' : null
     if (refusal !== null) {

@@ -2,8 +2,8 @@
 import { expect, it } from 'vitest'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
 import { systemClock } from '../../../../src/base/time/system-clock.ts'
-import { QueryGate } from '../../../../src/queries/admission/core/admission.ts'
-import { QueryGateDriver } from '../../../../src/queries/admission/admission-driver.ts'
+import { Admission } from '../../../../src/queries/admission/core/admission.ts'
+import { AdmissionDriver } from '../../../../src/queries/admission/admission-driver.ts'
 import { StatementPlans } from '../../../../src/queries/log/statement-plans.ts'
 import { silentLog } from '../../../support/log.ts'
 import { until } from '../../../support/processes/nodes.ts'
@@ -24,7 +24,7 @@ it.skipIf(postgresBin === null)('plans reads and writes without running them', a
     const plans = new StatementPlans({
       self: { peerId: 'peer-near' },
       engines: new Map([['items', engine]]),
-      gate: new QueryGateDriver(new QueryGate(), systemClock),
+      admission: new AdmissionDriver(new Admission(), systemClock),
       clock: systemClock,
       mode: 'full',
     })

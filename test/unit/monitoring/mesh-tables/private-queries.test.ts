@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import { NO_PLUGINS } from '../../../../src/node/plugins.ts'
-import { executeGated } from '../../../../src/queries/admission/admitted-run.ts'
+import { executeAdmitted } from '../../../../src/queries/admission/admitted-run.ts'
 import { withMeshDatabase } from '../../../../src/node/with-mesh-database.ts'
 import { createRowsResult } from '../../../../src/query-protocol/results/rows-result.ts'
 import { VirtualClock } from '../../../support/clock.ts'
@@ -16,22 +16,22 @@ const request = {
   deadlineMs: 5_000,
   signal,
 } as const
-const fullGate = {
+const fullAdmission = {
   tryEnter: () => null,
   enter: () => Promise.reject(new Error('the lines are full')),
   services: { start: () => null },
-} as unknown as Parameters<typeof executeGated>[0]['gate']
+} as unknown as Parameters<typeof executeAdmitted>[0]['admission']
 
 describe('the private database of a node', () => {
   it('is queried without admission', async () => {
     const execute = (): Promise<ReturnType<typeof createRowsResult>> =>
       Promise.resolve(createRowsResult([{ name: 'n', type: 'double' }], [[1]]))
     await expect(
-      executeGated({ gate: fullGate, clock }, { database: 'users', execute }, request),
+      executeAdmitted({ admission: fullAdmission, clock }, { database: 'users', execute }, request),
     ).rejects.toThrow('the lines are full')
     await expect(
-      executeGated(
-        { gate: fullGate, clock },
+      executeAdmitted(
+        { admission: fullAdmission, clock },
         { database: 'reedbase', isPrivate: true, execute },
         request,
       ),

@@ -6,10 +6,10 @@ import {
 } from '@opentelemetry/sdk-trace'
 import { afterEach, describe, expect, it } from 'vitest'
 import { withClientSpan } from '../../../../src/client/client-span.ts'
-import { QueryGate } from '../../../../src/queries/admission/core/admission.ts'
+import { Admission } from '../../../../src/queries/admission/core/admission.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
-import { QueryGateDriver } from '../../../../src/queries/admission/admission-driver.ts'
-import { executeGated } from '../../../../src/queries/admission/admitted-run.ts'
+import { AdmissionDriver } from '../../../../src/queries/admission/admission-driver.ts'
+import { executeAdmitted } from '../../../../src/queries/admission/admitted-run.ts'
 import { QueryLog } from '../../../../src/queries/log/query-log.ts'
 import { createTracing } from '../../../../src/monitoring/traces/open-telemetry.ts'
 import { tracedLog } from '../../../../src/monitoring/traces/traced-log.ts'
@@ -64,8 +64,8 @@ const answering: QueryHandler = async (asked, { watch }) => {
   watch?.handleDecision('local', 1_500, { reason: 'well', strategy: 'nearest' })
   const clock = new VirtualClock()
   const { batches } = respond(batchesOf(2, 10))
-  const result = await executeGated(
-    { clock, gate: new QueryGateDriver(new QueryGate(), clock) },
+  const result = await executeAdmitted(
+    { clock, admission: new AdmissionDriver(new Admission(), clock) },
     {
       kind: 'postgres',
       database: asked.database,

@@ -1,24 +1,24 @@
 import { describe, expect, it } from 'vitest'
-import { QueryGate } from '../../../../src/queries/admission/core/admission.ts'
+import { Admission } from '../../../../src/queries/admission/core/admission.ts'
 import type { AdmissionOptions } from '../../../../src/queries/admission/core/options.ts'
 import type { Priority } from '../../../../src/base/core/priority.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
-import { QueryGateDriver, type Ticket } from '../../../../src/queries/admission/admission-driver.ts'
+import { AdmissionDriver, type Ticket } from '../../../../src/queries/admission/admission-driver.ts'
 import { turn, VirtualClock } from '../../../support/clock.ts'
 
 function setUp(options: Partial<AdmissionOptions> = {}): {
   clock: VirtualClock
-  driver: QueryGateDriver
+  driver: AdmissionDriver
 } {
   const clock = new VirtualClock()
-  return { clock, driver: new QueryGateDriver(new QueryGate({ limitMax: 1, ...options }), clock) }
+  return { clock, driver: new AdmissionDriver(new Admission({ limitMax: 1, ...options }), clock) }
 }
 
 const never = new AbortController().signal
 
 /** Records what became of an attempt to enter. */
 function enter(
-  driver: QueryGateDriver,
+  driver: AdmissionDriver,
   priority: Priority = 'normal',
   { signal = never, deadlineMs = Infinity } = {},
 ): { ticket: Ticket | null; error: unknown } {
@@ -34,8 +34,8 @@ function enter(
   return outcome
 }
 
-describe('QueryGateDriver', () => {
-  it('returns a ticket while a place is free, and null otherwise', () => {
+describe('AdmissionDriver', () => {
+  it('returns a ticket while a slot is free, and null otherwise', () => {
     const { driver, clock } = setUp()
     const ticket = driver.tryEnter('normal')
     expect(ticket).not.toBeNull()

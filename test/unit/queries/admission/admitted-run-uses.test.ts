@@ -3,22 +3,22 @@
  * for it.
  */
 import { describe, expect, it } from 'vitest'
-import { QueryGate } from '../../../../src/queries/admission/core/admission.ts'
+import { Admission } from '../../../../src/queries/admission/core/admission.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
 import { EngineUses } from '../../../../src/databases/local/uses.ts'
-import { executeGated } from '../../../../src/queries/admission/admitted-run.ts'
-import { QueryGateDriver } from '../../../../src/queries/admission/admission-driver.ts'
+import { executeAdmitted } from '../../../../src/queries/admission/admitted-run.ts'
+import { AdmissionDriver } from '../../../../src/queries/admission/admission-driver.ts'
 import type {
   EngineBatch,
   EngineResult,
 } from '../../../../src/query-protocol/results/encoded-result.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 
-function setUp({ places = 4 }: { readonly places?: number } = {}) {
+function setUp({ slots = 4 }: { readonly slots?: number } = {}) {
   const clock = new VirtualClock()
   const uses = new EngineUses()
-  const gate = new QueryGateDriver(
-    new QueryGate({ limitMax: places, limitInitial: places, limitMin: 1 }),
+  const admission = new AdmissionDriver(
+    new Admission({ limitMax: slots, limitInitial: slots, limitMin: 1 }),
     clock,
   )
   /** What the second pull finds. */
@@ -34,7 +34,7 @@ function setUp({ places = 4 }: { readonly places?: number } = {}) {
   }
   const caller = new AbortController()
   const execute = (of: typeof engine = engine, signal = caller.signal): Promise<EngineResult> =>
-    executeGated({ gate, clock, uses }, of, {
+    executeAdmitted({ admission, clock, uses }, of, {
       sql: 'SELECT 1',
       parameters: [],
       access: 'read',
@@ -56,7 +56,7 @@ describe('a query at an engine', () => {
   })
 
   it('counts while it waits, and not after it has left the queue', async () => {
-    const { uses, engine, execute, caller } = setUp({ places: 1 })
+    const { uses, engine, execute, caller } = setUp({ slots: 1 })
     await execute(engine, new AbortController().signal)
     const waiting = execute()
     await settle()

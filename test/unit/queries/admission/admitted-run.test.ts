@@ -1,8 +1,11 @@
 /** What a node takes for the service times of its database: those that peers can be compared by. */
 import { describe, expect, it } from 'vitest'
-import { QueryGate } from '../../../../src/queries/admission/core/admission.ts'
-import { executeGated, type GatedRequest } from '../../../../src/queries/admission/admitted-run.ts'
-import { QueryGateDriver } from '../../../../src/queries/admission/admission-driver.ts'
+import { Admission } from '../../../../src/queries/admission/core/admission.ts'
+import {
+  executeAdmitted,
+  type AdmittedRequest,
+} from '../../../../src/queries/admission/admitted-run.ts'
+import { AdmissionDriver } from '../../../../src/queries/admission/admission-driver.ts'
 import type {
   EngineBatch,
   EngineResult,
@@ -22,7 +25,7 @@ interface Plan {
 
 function setUp() {
   const clock = new VirtualClock()
-  const gate = new QueryGateDriver(new QueryGate({ limitMax: 64, limitInitial: 64 }), clock)
+  const admission = new AdmissionDriver(new Admission({ limitMax: 64, limitInitial: 64 }), clock)
   let plan: Plan = { answersMs: 0 }
   async function* batches({ pullsMs = [0, 0] }: Plan): AsyncGenerator<EngineBatch, void, void> {
     for (const [index, ms] of pullsMs.entries()) {
@@ -39,9 +42,9 @@ function setUp() {
       return Promise.resolve({ format: 'raw', header: new Uint8Array(0), batches: batches(plan) })
     },
   }
-  const execute = (takes: Plan, request: Partial<GatedRequest> = {}): Promise<EngineResult> => {
+  const execute = (takes: Plan, request: Partial<AdmittedRequest> = {}): Promise<EngineResult> => {
     plan = takes
-    return executeGated({ gate, clock }, engine, {
+    return executeAdmitted({ admission, clock }, engine, {
       sql: 'SELECT 1',
       parameters: [],
       access: 'read',
@@ -54,7 +57,7 @@ function setUp() {
   /** Runs twenty to their end, with a reader that takes as long between its pulls. */
   const run = async (
     takes: Plan,
-    request: Partial<GatedRequest> = {},
+    request: Partial<AdmittedRequest> = {},
     readerMs = 0,
   ): Promise<void> => {
     for (let i = 0; i < 20; i++) {
@@ -66,7 +69,7 @@ function setUp() {
       }
     }
   }
-  return { clock, gate, execute, run, told: () => gate.services.expected(0)['d'] }
+  return { clock, admission, execute, run, told: () => admission.services.expected(0)['d'] }
 }
 
 describe('the service times of a database', () => {
@@ -88,11 +91,11 @@ describe('the service times of a database', () => {
     expect(told()).toBeCloseTo(8, 5)
   })
 
-  it.each<[string, Partial<GatedRequest>]>([
+  it.each<[string, Partial<AdmittedRequest>]>([
     ['writes', { access: 'write' }],
     ['reads within transactions', { transaction: { id: '00'.repeat(16), step: 'statement' } }],
   ])('exclude %s, which may wait for locks', async (_what, request) => {
-    const { run, told, execute, gate, clock } = setUp()
+    const { run, told, execute, admission, clock } = setUp()
     await run({ answersMs: 150 }, request)
     expect(told()).toBeUndefined()
     await run({ answersMs: 2 })
@@ -101,13 +104,13 @@ describe('the service times of a database', () => {
     clock.advance(29_000)
     expect(told()).toBeCloseTo(2, 5)
     expect(
-      gate.services.compare('d', 0, () => [{ name: 'replica', expectedMs: 2 }]).forwardedRatio,
+      admission.services.compare('d', 0, () => [{ name: 'replica', expectedMs: 2 }]).forwardedRatio,
     ).toBe(0)
   })
 
   it('grow while reads hang before their header or first rows', async () => {
     for (const hangs of [{ answersMs: Infinity }, { answersMs: 0, pullsMs: [Infinity] }]) {
-      const { run, execute, gate, clock, told } = setUp()
+      const { run, execute, admission, clock, told } = setUp()
       await run({ answersMs: 2 })
       const hang = async (): Promise<void> => {
         void execute(hangs).then(({ batches }) => batches[Symbol.asyncIterator]().next())
@@ -118,23 +121,25 @@ describe('the service times of a database', () => {
       expect(told()).toBeCloseTo(29_000, 5)
       // All leave but for one, which is to see whether it goes better.
       expect(
-        gate.services.compare('d', 0, () => [{ name: 'replica', expectedMs: 2 }]).forwardedRatio,
+        admission.services.compare('d', 0, () => [{ name: 'replica', expectedMs: 2 }])
+          .forwardedRatio,
       ).toBe(0)
       await hang()
       expect(
-        gate.services.compare('d', 0, () => [{ name: 'replica', expectedMs: 2 }]).forwardedRatio,
+        admission.services.compare('d', 0, () => [{ name: 'replica', expectedMs: 2 }])
+          .forwardedRatio,
       ).toBe(1)
     }
   })
 
   it('do not depend on readers that never start', async () => {
-    const { run, execute, gate, clock, told } = setUp()
+    const { run, execute, admission, clock, told } = setUp()
     await run({ answersMs: 2 })
     for (let i = 0; i < 20; i++) await execute({ answersMs: 2 })
     clock.advance(29_000)
     expect(told()).toBeCloseTo(2, 5)
     expect(
-      gate.services.compare('d', 0, () => [{ name: 'replica', expectedMs: 2 }]).forwardedRatio,
+      admission.services.compare('d', 0, () => [{ name: 'replica', expectedMs: 2 }]).forwardedRatio,
     ).toBe(0)
   })
 })

@@ -58,9 +58,9 @@ async function write(shared: SharedReads, database = 'db'): Promise<void> {
 }
 
 async function text({ batches }: EngineResult): Promise<string> {
-  const parts: string[] = []
-  for await (const { bytes } of batches) parts.push(Buffer.from(bytes).toString())
-  return parts.join()
+  const deps: string[] = []
+  for await (const { bytes } of batches) deps.push(Buffer.from(bytes).toString())
+  return deps.join()
 }
 
 describe('caching and sharing of reads', () => {

@@ -4,7 +4,7 @@ import {
   type QuerySum,
   RelayedQueries,
   type StatementRun,
-  TOLD_PER_SECOND,
+  REPORTED_PER_SECOND,
 } from '../../../../src/queries/log/relayed-queries.ts'
 import type { QueryRecord } from '../../../../src/queries/log/views.ts'
 import { localRoute } from '../../../support/query-plane.ts'
@@ -14,7 +14,7 @@ function open(mode: 'full' | 'redacted' | 'off' = 'full') {
   const sums: QuerySum[] = []
   const asked: string[] = []
   const inFlight: number[] = []
-  const parts = {
+  const deps = {
     clock: { nowMs: () => 50, wallMs: () => 1_050, setTimer: () => ({ cancel: () => undefined }) },
     mode,
     self: localRoute().executedBy,
@@ -25,9 +25,9 @@ function open(mode: 'full' | 'redacted' | 'off' = 'full') {
       asked.push(sql)
     },
   }
-  const log = new QueryLog(parts)
+  const log = new QueryLog(deps)
   const relayed = new RelayedQueries({
-    ...parts,
+    ...deps,
     keep: (query) => log.keep(query),
     onSum: (sum) => sums.push(sum),
     inFlightChanged: (count) => inFlight.push(count),
@@ -88,19 +88,19 @@ describe('relayed statements', () => {
 
   it('are summed for listeners beyond a number a second, except slow and failed ones', () => {
     const { told, sums, relayed, client, log } = open()
-    for (let count = 0; count < TOLD_PER_SECOND + 2; count++) client.handleEnd(run())
-    expect(told).toHaveLength(TOLD_PER_SECOND)
+    for (let count = 0; count < REPORTED_PER_SECOND + 2; count++) client.handleEnd(run())
+    expect(told).toHaveLength(REPORTED_PER_SECOND)
     client.handleEnd(run({ durationMs: 1_000 }))
     client.handleEnd(run({ outcome: 'error', code: '23505' }))
-    expect(told.slice(TOLD_PER_SECOND)).toMatchObject([{ isSlow: true }, { code: '23505' }])
+    expect(told.slice(REPORTED_PER_SECOND)).toMatchObject([{ isSlow: true }, { code: '23505' }])
     expect(sums).toEqual([])
     relayed.flush()
     expect(sums).toMatchObject([
       { database: 'store', access: 'read', durationsMs: [2, 2], rows: 6 },
     ])
-    expect(log.recent()).toHaveLength(TOLD_PER_SECOND + 4)
+    expect(log.recent()).toHaveLength(REPORTED_PER_SECOND + 4)
     client.handleEnd(run())
-    expect(told).toHaveLength(TOLD_PER_SECOND + 3)
+    expect(told).toHaveLength(REPORTED_PER_SECOND + 3)
   })
 
   it('keep the beginning of long texts, and pass on the whole for the plan', () => {

@@ -1,12 +1,12 @@
 import { describe, expect, it } from 'vitest'
-import { SlowQueries, type SlowQueriesParts } from '../../../../src/queries/log/slow-queries.ts'
+import { SlowQueries, type SlowQueriesDeps } from '../../../../src/queries/log/slow-queries.ts'
 import type { SlowQueryView } from '../../../../src/queries/log/views.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 import { createRecordingLog } from '../../../support/log.ts'
 import { request } from '../../../support/query-plane.ts'
 import { queryRecord } from '../../monitoring/mesh-tables/query-record.ts'
 
-function slowQueries(parts: Partial<SlowQueriesParts> = {}) {
+function slowQueries(deps: Partial<SlowQueriesDeps> = {}) {
   const clock = new VirtualClock()
   const log = createRecordingLog()
   const kept: SlowQueryView[] = []
@@ -16,10 +16,10 @@ function slowQueries(parts: Partial<SlowQueriesParts> = {}) {
     mode: 'full',
     limits: { afterMs: 1_000, rows: 100 },
     planOf: () => Promise.resolve({ plan: 'SCAN', planProblem: null }),
-    onKept: (query) => {
+    onRecorded: (query) => {
       kept.push(query)
     },
-    ...parts,
+    ...deps,
   })
   const handle = async (count: number, sql = 'SELECT 1'): Promise<void> => {
     for (let id = 1; id <= count; id++)

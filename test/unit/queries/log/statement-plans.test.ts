@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { QueryGate } from '../../../../src/queries/admission/core/admission.ts'
-import { QueryGateDriver } from '../../../../src/queries/admission/admission-driver.ts'
+import { Admission } from '../../../../src/queries/admission/core/admission.ts'
+import { AdmissionDriver } from '../../../../src/queries/admission/admission-driver.ts'
 import { PLAN_CHARS_MAX, StatementPlans } from '../../../../src/queries/log/statement-plans.ts'
 import type { QueryEngine } from '../../../../src/engines/engine.ts'
 import { createRowsResult } from '../../../../src/query-protocol/results/rows-result.ts'
@@ -26,7 +26,7 @@ function plansOf(changes: Partial<QueryEngine> = {}, mode: 'full' | 'redacted' =
   const plans = new StatementPlans({
     self: { peerId: 'peer-near' },
     engines: new Map([['users', engine]]),
-    gate: new QueryGateDriver(new QueryGate(), clock),
+    admission: new AdmissionDriver(new Admission(), clock),
     clock,
     mode,
   })

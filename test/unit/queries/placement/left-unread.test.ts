@@ -3,14 +3,14 @@
  * step that it passes on its way.
  */
 import { describe, expect, it } from 'vitest'
-import { QueryGate } from '../../../../src/queries/admission/core/admission.ts'
+import { Admission } from '../../../../src/queries/admission/core/admission.ts'
 import { ResultCache } from '../../../../src/queries/cache/core/result-cache.ts'
 import { Hedging } from '../../../../src/queries/routing/core/hedging.ts'
 import { RetryBudget } from '../../../../src/queries/routing/core/retry-budget.ts'
 import { Forwarding } from '../../../../src/queries/placement/forwarding.ts'
-import { executeGated } from '../../../../src/queries/admission/admitted-run.ts'
+import { executeAdmitted } from '../../../../src/queries/admission/admitted-run.ts'
 import { runLocally } from '../../../../src/queries/placement/local-run.ts'
-import { QueryGateDriver } from '../../../../src/queries/admission/admission-driver.ts'
+import { AdmissionDriver } from '../../../../src/queries/admission/admission-driver.ts'
 import { SharedReads } from '../../../../src/queries/cache/shared-reads.ts'
 import type {
   EngineBatch,
@@ -56,7 +56,7 @@ const { signal } = new AbortController()
 describe('an abandoned result', () => {
   it('frees its place at the gate', async () => {
     const clock = new VirtualClock()
-    const gate = new QueryGateDriver(new QueryGate(), clock)
+    const admission = new AdmissionDriver(new Admission(), clock)
     const { result, left } = engineResult()
     const asked = {
       sql: 's',
@@ -66,14 +66,14 @@ describe('an abandoned result', () => {
       deadlineMs: 1000,
       signal,
     } as const
-    const gated = await executeGated(
-      { gate, clock },
+    const gated = await executeAdmitted(
+      { admission, clock },
       { database: 'd', execute: () => Promise.resolve(result) },
       asked,
     )
-    expect(gate.running).toBe(1)
+    expect(admission.running).toBe(1)
     await leave(gated)
-    expect([gate.running, left()]).toEqual([0, true])
+    expect([admission.running, left()]).toEqual([0, true])
   })
 
   it('does not count as a running query', async () => {

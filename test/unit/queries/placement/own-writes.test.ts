@@ -67,7 +67,7 @@ describe('a session', () => {
     await ask(() => answer())
     await ask(() => answer(), {}, { session: 'other' })
     expect(asked).toEqual(['', '7/1/0/10', ''])
-    expect(sessions.placeOf('db', 's', [])).toBeNull()
+    expect(sessions.targetOf('db', 's', [])).toBeNull()
   })
 
   it('takes the later of its own position and that of its client', async () => {

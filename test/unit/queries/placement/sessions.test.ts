@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest'
 import { SessionAffinity } from '../../../../src/queries/routing/core/affinity.ts'
 import { NO_HINTS } from '../../../../src/sql/hints.ts'
-import { WarmPlaces } from '../../../../src/queries/routing/core/feedback/warm-peers.ts'
-import { Sessions, withPlace } from '../../../../src/queries/placement/sessions.ts'
+import { WarmPeers } from '../../../../src/queries/routing/core/feedback/warm-peers.ts'
+import { Sessions, withTarget } from '../../../../src/queries/placement/sessions.ts'
 import { peerView } from '../../../contract/strategy.ts'
 import { VirtualClock } from '../../../support/clock.ts'
 
@@ -18,42 +18,50 @@ function setUp(isTableAffine = true) {
 
 describe('sessions', () => {
   it('have no peer before their first query', () => {
-    expect(withPlace(NO_HINTS, setUp().sessions.placeOf('db', 's', []))).toBe(NO_HINTS)
+    expect(withTarget(NO_HINTS, setUp().sessions.targetOf('db', 's', []))).toBe(NO_HINTS)
   })
 
   it('keep their peer, separately for each name and database', () => {
     const { sessions } = setUp()
     sessions.handleQuery({ database: 'db', access: 'read' }, 's', 'a')
-    expect(withPlace(NO_HINTS, sessions.placeOf('db', 's', []))).toEqual({
+    expect(withTarget(NO_HINTS, sessions.targetOf('db', 's', []))).toEqual({
       ...NO_HINTS,
       stickTo: 'a',
     })
-    expect(withPlace(NO_HINTS, sessions.placeOf('db', 't', []))).toBe(NO_HINTS)
-    expect(withPlace(NO_HINTS, sessions.placeOf('other', 's', []))).toBe(NO_HINTS)
+    expect(withTarget(NO_HINTS, sessions.targetOf('db', 't', []))).toBe(NO_HINTS)
+    expect(withTarget(NO_HINTS, sessions.targetOf('other', 's', []))).toBe(NO_HINTS)
   })
 
   it('report their peer and the reason', () => {
     const { clock, sessions } = setUp()
-    expect(sessions.placeOf('db', 's', ['t'])).toBeNull()
+    expect(sessions.targetOf('db', 's', ['t'])).toBeNull()
     sessions.handleTables('db', ['t', 'u'], 'w')
     // A session's place is its own; the tables' is for queries without one.
     expect([
-      sessions.placeOf('db', null, ['u', 't']),
-      sessions.placeOf('db', 's', ['t', 'u']),
-      sessions.placeOf('db', null, ['t']),
+      sessions.targetOf('db', null, ['u', 't']),
+      sessions.targetOf('db', 's', ['t', 'u']),
+      sessions.targetOf('db', null, ['t']),
     ]).toEqual([{ why: 'tables', peerId: 'w', forMs: null }, null, null])
     sessions.handleQuery({ database: 'db', access: 'read' }, 's', 'a')
-    expect(sessions.placeOf('db', 's', ['t'])).toEqual({ why: 'session', peerId: 'a', forMs: null })
+    expect(sessions.targetOf('db', 's', ['t'])).toEqual({
+      why: 'session',
+      peerId: 'a',
+      forMs: null,
+    })
     sessions.handleQuery({ database: 'db', access: 'write' }, 's', 'p')
     clock.advance(2_000)
-    expect(sessions.placeOf('db', 's', ['t'])).toEqual({
+    expect(sessions.targetOf('db', 's', ['t'])).toEqual({
       why: 'written',
       peerId: 'p',
       forMs: 3_000,
     })
     clock.advance(3_000)
-    expect(sessions.placeOf('db', 's', ['t'])).toEqual({ why: 'session', peerId: 'a', forMs: null })
-    expect(setUp(false).sessions.placeOf('db', null, ['t'])).toBeNull()
+    expect(sessions.targetOf('db', 's', ['t'])).toEqual({
+      why: 'session',
+      peerId: 'a',
+      forMs: null,
+    })
+    expect(setUp(false).sessions.targetOf('db', null, ['t'])).toBeNull()
   })
 
   it('lose their peer when it is down, and after an hour', () => {
@@ -61,23 +69,23 @@ describe('sessions', () => {
     sessions.handleQuery({ database: 'db', access: 'read' }, 's', 'a')
     sessions.handleQuery({ database: 'db', access: 'read' }, 't', 'b')
     affinity.handlePeerDown(0, 'a')
-    expect(withPlace(NO_HINTS, sessions.placeOf('db', 's', []))).toBe(NO_HINTS)
+    expect(withTarget(NO_HINTS, sessions.targetOf('db', 's', []))).toBe(NO_HINTS)
     clock.advance(3_600_000)
-    expect(withPlace(NO_HINTS, sessions.placeOf('db', 't', []))).toBe(NO_HINTS)
+    expect(withTarget(NO_HINTS, sessions.targetOf('db', 't', []))).toBe(NO_HINTS)
   })
 
   it('read at the writing node for a while after a write', () => {
     const { clock, sessions } = setUp()
     sessions.handleQuery({ database: 'db', access: 'read' }, 's', 'a')
     sessions.handleQuery({ database: 'db', access: 'write' }, 's', 'p')
-    expect(withPlace(NO_HINTS, sessions.placeOf('db', 's', []))).toEqual({
+    expect(withTarget(NO_HINTS, sessions.targetOf('db', 's', []))).toEqual({
       ...NO_HINTS,
       pinnedTo: 'p',
     })
     clock.advance(4_999)
-    expect(withPlace(NO_HINTS, sessions.placeOf('db', 's', [])).pinnedTo).toBe('p')
+    expect(withTarget(NO_HINTS, sessions.targetOf('db', 's', [])).pinnedTo).toBe('p')
     clock.advance(1)
-    expect(withPlace(NO_HINTS, sessions.placeOf('db', 's', []))).toEqual({
+    expect(withTarget(NO_HINTS, sessions.targetOf('db', 's', []))).toEqual({
       ...NO_HINTS,
       stickTo: 'a',
     })
@@ -89,7 +97,7 @@ describe('sessions', () => {
     expect(sessions.positionOf('db', 's')).toBeNull()
     sessions.handlePosition('db', 's', '7/1/0/10')
     sessions.handlePosition('db', 's', '7/1/0/9')
-    expect(sessions.placeOf('db', 's', [])).toBeNull()
+    expect(sessions.targetOf('db', 's', [])).toBeNull()
     clock.advance(3_600_000)
     expect(sessions.positionOf('db', 's')).toBe('7/1/0/10')
     for (let other = 0; other < 10_000; other++)
@@ -101,7 +109,7 @@ describe('sessions', () => {
     const { sessions } = setUp()
     sessions.handlePosition('db', 'other', '7/1/0/10')
     sessions.handleQuery({ database: 'db', access: 'write' }, 's', 'p')
-    expect(sessions.placeOf('db', 's', [])).toEqual({ why: 'session', peerId: 'p', forMs: null })
+    expect(sessions.targetOf('db', 's', [])).toEqual({ why: 'session', peerId: 'p', forMs: null })
   })
 
   it('prefer peers with warm tables when configured', () => {
@@ -109,10 +117,10 @@ describe('sessions', () => {
       const { sessions } = setUp(isWanted)
       sessions.handleTables('db', ['flights', 'airports'], 'a')
       expect(
-        withPlace(NO_HINTS, sessions.placeOf('db', null, ['airports', 'flights'])).warmAt,
+        withTarget(NO_HINTS, sessions.targetOf('db', null, ['airports', 'flights'])).warmAt,
       ).toBe(isWanted ? 'a' : null)
-      expect(withPlace(NO_HINTS, sessions.placeOf('db', null, ['flights']))).toBe(NO_HINTS)
-      expect(withPlace(NO_HINTS, sessions.placeOf('db', null, []))).toBe(NO_HINTS)
+      expect(withTarget(NO_HINTS, sessions.targetOf('db', null, ['flights']))).toBe(NO_HINTS)
+      expect(withTarget(NO_HINTS, sessions.targetOf('db', null, []))).toBe(NO_HINTS)
     }
   })
 
@@ -121,7 +129,7 @@ describe('sessions', () => {
     for (let session = 0; session < 10_100; session++)
       sessions.handleQuery({ database: 'db', access: 'write' }, `s${session}`, 'p')
     expect(sessions.writers).toBe(10_000)
-    expect(withPlace(NO_HINTS, sessions.placeOf('db', 's0', []))).toBe(NO_HINTS)
+    expect(withTarget(NO_HINTS, sessions.targetOf('db', 's0', []))).toBe(NO_HINTS)
     clock.advance(5_000)
     sessions.handleQuery({ database: 'db', access: 'write' }, 'late', 'p')
     expect(sessions.writers).toBe(1)
@@ -135,7 +143,7 @@ describe('tables that were read at a peer', () => {
       affinity: new SessionAffinity(),
       readYourWritesMs: 5_000,
       isTableAffine: true,
-      warmPlaces: new WarmPlaces(),
+      warmPeers: new WarmPeers(),
       clock,
     })
     const peers = [peerView({ peerId: 'a' }), peerView({ peerId: 'b' })]
@@ -145,8 +153,8 @@ describe('tables that were read at a peer', () => {
       0, 0.5,
     ])
     expect(sessions.warmed(peers, 'db', [])).toBe(peers)
-    expect(sessions.placeOf('db', null, ['t', 'u'])).toBeNull()
+    expect(sessions.targetOf('db', null, ['t', 'u'])).toBeNull()
     sessions.handleTables('db', ['t', 'u'], 'b')
-    expect(sessions.placeOf('db', null, ['t', 'u'])).toMatchObject({ peerId: 'b' })
+    expect(sessions.targetOf('db', null, ['t', 'u'])).toMatchObject({ peerId: 'b' })
   })
 })

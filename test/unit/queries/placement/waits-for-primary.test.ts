@@ -32,7 +32,7 @@ function setUp(primary: string | null = 'a') {
   const wait = new Waits({ databases, retryBudget: new RetryBudget(), clock })
   const attempts: RouteHints[] = []
   const write = (
-    parts: Partial<Parameters<typeof wait.run>[0]> = {},
+    deps: Partial<Parameters<typeof wait.run>[0]> = {},
     error: MeshError = noPrimary(),
   ): Promise<string> =>
     wait.run(
@@ -42,7 +42,7 @@ function setUp(primary: string | null = 'a') {
         lacking: new Set(),
         signal: new AbortController().signal,
         deadlineMs: clock.nowMs() + 30_000,
-        ...parts,
+        ...deps,
       },
       (hints) => {
         attempts.push(hints)

@@ -116,7 +116,7 @@ function setUp({
     monitor,
     loads,
     clock,
-    gate: {
+    admission: {
       running: 0,
       waitingTotal: 0,
       limit: 10,

@@ -5,7 +5,7 @@ import { parseOutlierOptions } from '../../../../src/queries/routing/core/feedba
 import { createRandom } from '../../../../src/base/core/random.ts'
 import {
   PeerExperience,
-  type PeerExperienceParts,
+  type PeerExperienceDeps,
 } from '../../../../src/queries/routing/experience.ts'
 import type { RoutingEventView } from '../../../../src/queries/routing/views.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
@@ -13,7 +13,7 @@ import { silentLog } from '../../../support/log.ts'
 
 function setUp(
   peers: readonly string[] = ['a', 'b', 'c', 'd'],
-  options: PeerExperienceParts['options'] = {},
+  options: PeerExperienceDeps['options'] = {},
 ) {
   const clock = new VirtualClock()
   const events: RoutingEventView[] = []

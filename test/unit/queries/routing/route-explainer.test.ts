@@ -3,15 +3,15 @@ import { type RouteHints, NO_HINTS } from '../../../../src/sql/hints.ts'
 import { parseRoutingOptions } from '../../../../src/queries/routing/core/options.ts'
 import type { LocalView, PeerView } from '../../../../src/queries/routing/core/types.ts'
 import { createRandom } from '../../../../src/base/core/random.ts'
-import { QueryGate } from '../../../../src/queries/admission/core/admission.ts'
+import { Admission } from '../../../../src/queries/admission/core/admission.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
 import { DatabaseStrategies } from '../../../../src/queries/routing/database-strategies.ts'
 import {
   type ExplainInput,
   explainRoute,
-  type RouteExplainerParts,
+  type RouteExplainerDeps,
 } from '../../../../src/queries/routing/route-explainer.ts'
-import type { KeptTo } from '../../../../src/queries/placement/sessions.ts'
+import type { SessionTarget } from '../../../../src/queries/placement/sessions.ts'
 
 const local: LocalView = {
   peerId: 'self',
@@ -54,15 +54,15 @@ const peer = (peerId: string, changes: Partial<PeerView> = {}): PeerView => ({
 interface Setup
   extends
     Partial<Omit<ExplainInput, 'local' | 'hints'>>,
-    Partial<Pick<RouteExplainerParts, 'refusalOf' | 'routeTo'>> {
+    Partial<Pick<RouteExplainerDeps, 'refusalOf' | 'routeTo'>> {
   readonly local?: Partial<LocalView>
   readonly peers?: readonly PeerView[]
   readonly strategy?: string
   readonly hints?: Partial<RouteHints>
   readonly session?: string
   readonly hotspot?: number
-  readonly place?: KeptTo
-  readonly look?: RouteExplainerParts['sharedReads']
+  readonly target?: SessionTarget
+  readonly look?: RouteExplainerDeps['sharedReads']
 }
 
 function setUp({
@@ -71,7 +71,7 @@ function setUp({
   hints = {},
   session,
   hotspot = 0,
-  place,
+  target,
   look,
   refusalOf = () => null,
   routeTo = () => null,
@@ -82,7 +82,7 @@ function setUp({
     ofDatabase: new Map(),
     random: createRandom(3),
   })
-  const parts: RouteExplainerParts = {
+  const deps: RouteExplainerDeps = {
     self: { peerId: 'self', name: 'local1' },
     clock: { nowMs: () => 1_000 },
     peerViews: () => [...peers],
@@ -92,20 +92,20 @@ function setUp({
     refusalOf,
     strategies: (database) => strategies.of(database),
     sessions: {
-      placeOf: (database, name) =>
-        place ??
+      targetOf: (database, name) =>
+        target ??
         (name === null ? null : { why: 'session', peerId: `${database}/${name}`, forMs: null }),
     },
     hotspots: {
       shareToMove: () => hotspot,
       hotOf: () => (hotspot > 0 ? [{ scope: 'table', table: 't', ratePerSecond: 1_200 }] : []),
     },
-    gate: new QueryGate({ limitMax: 3 }),
+    admission: new Admission({ limitMax: 3 }),
     ...(look === undefined ? {} : { sharedReads: look }),
     routing: parseRoutingOptions(),
   }
   const explain = () =>
-    explainRoute(parts, {
+    explainRoute(deps, {
       database: 'db',
       sql: 'SELECT 1',
       parameters: [],
@@ -238,7 +238,7 @@ describe('an explained decision', () => {
 
   it('follows the writes of the session', () => {
     const view = setUp({
-      place: { why: 'written', peerId: 'b', forMs: 3_000 },
+      target: { why: 'written', peerId: 'b', forMs: 3_000 },
       session: 's',
       peers: [peer('a'), peer('b', { latencyMs: 80 })],
     }).explain()
@@ -259,7 +259,7 @@ describe('an explained decision', () => {
 
   it('prefers a peer with warm tables', () => {
     const setup: Setup = {
-      place: { why: 'tables', peerId: 'far', forMs: null },
+      target: { why: 'tables', peerId: 'far', forMs: null },
       peers: [peer('near', { latencyMs: 5 }), peer('far', { latencyMs: 50 })],
     }
     expect(setUp(setup).explain()).toMatchObject({

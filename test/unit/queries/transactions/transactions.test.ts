@@ -8,7 +8,7 @@ import type {
   Transaction,
   TransactionOptions as ClientOptions,
 } from '../../../../src/client/types.ts'
-import { QueryGate } from '../../../../src/queries/admission/core/admission.ts'
+import { Admission } from '../../../../src/queries/admission/core/admission.ts'
 import { ResultCache } from '../../../../src/queries/cache/core/result-cache.ts'
 import { SessionAffinity } from '../../../../src/queries/routing/core/affinity.ts'
 import { Hedging } from '../../../../src/queries/routing/core/hedging.ts'
@@ -20,7 +20,7 @@ import type { TransactionOptions } from '../../../../src/queries/transactions/co
 import { MeshError } from '../../../../src/base/errors.ts'
 import { DatabaseStrategies } from '../../../../src/queries/routing/database-strategies.ts'
 import { HotspotDriver } from '../../../../src/queries/routing/hotspots.ts'
-import { QueryGateDriver } from '../../../../src/queries/admission/admission-driver.ts'
+import { AdmissionDriver } from '../../../../src/queries/admission/admission-driver.ts'
 import { QueryService, type QueryServiceDeps } from '../../../../src/queries/query-service.ts'
 import { Sessions } from '../../../../src/queries/placement/sessions.ts'
 import { SharedReads } from '../../../../src/queries/cache/shared-reads.ts'
@@ -127,7 +127,7 @@ function loggingEngine(log: string[], changes: Partial<QueryEngine> = {}): Query
 
 interface NodeSetup {
   readonly engine?: QueryEngine | null
-  readonly gateLimit?: number
+  readonly admissionLimit?: number
   readonly bounds?: Partial<TransactionOptions>
   readonly routeTo?: QueryServiceDeps['routeTo']
   readonly cacheBytes?: number
@@ -152,7 +152,7 @@ class TestNode {
   readonly service: QueryService
   readonly server: QueryServer
   readonly connections: QueryConnections
-  readonly gate: QueryGateDriver
+  readonly admission: AdmissionDriver
   readonly written: string[] = []
   /** To others, by their names. */
   readonly streams = new Map<string, MemoryByteStream>()
@@ -163,7 +163,7 @@ class TestNode {
     name: string,
     {
       engine = null,
-      gateLimit = 64,
+      admissionLimit = 64,
       bounds = {},
       routeTo = () => null,
       cacheBytes = 0,
@@ -173,7 +173,7 @@ class TestNode {
     this.#mesh = mesh
     this.name = name
     const { clock } = mesh
-    this.gate = new QueryGateDriver(new QueryGate({ limitMax: gateLimit }), clock)
+    this.admission = new AdmissionDriver(new Admission({ limitMax: admissionLimit }), clock)
     this.connections = new QueryConnections({
       clock,
       compression: new Compression('auto', clock),
@@ -264,7 +264,7 @@ class TestNode {
       }),
       strategies: (database) => strategies.of(database),
       sharedReads,
-      gate: this.gate,
+      admission: this.admission,
       transactions: bounds,
       requestProbes: () => undefined,
       routeTo,
@@ -542,7 +542,7 @@ describe('a transaction from a node without a copy', () => {
       'the place of one that is never committed to be free',
       () => there.service.transactionCounters['open'] === 0,
     )
-    expect([there.gate.running, there.gate.admitted]).toEqual([0, 0])
+    expect([there.admission.running, there.admission.admitted]).toEqual([0, 0])
   })
 
   it('is rolled back when its commit cannot be sent', async () => {
@@ -746,12 +746,12 @@ describe('a transaction from a node without a copy', () => {
     })
     mesh.add('other', { engine: loggingEngine([]) })
     const running = client.transaction(({ route }) => Promise.resolve(route))
-    await until('it to be begun', () => there.gate.running === 1)
+    await until('it to be begun', () => there.admission.running === 1)
     expect(there.service.transactionCounters['open']).toBe(1)
     await mesh.clock.pass(20_000)
     await until(
       'its places to be free',
-      () => there.gate.running === 0 && there.service.transactionCounters['open'] === 0,
+      () => there.admission.running === 0 && there.service.transactionCounters['open'] === 0,
     )
     expect(await running).toMatchObject({
       executedBy: { peerId: 'other' },
@@ -1038,7 +1038,7 @@ describe('the gate', () => {
         }
       },
     }
-    const { client, there } = twoNodes({ engine: locking, gateLimit: 2 })
+    const { client, there } = twoNodes({ engine: locking, admissionLimit: 2 })
     const others = there.client()
     const waiting: Array<Promise<unknown>> = []
     await client.transaction(async (transaction) => {
@@ -1051,7 +1051,7 @@ describe('the gate', () => {
         )
       await until(
         'all places to be taken',
-        () => there.gate.running === 2 && there.gate.waitingTotal === 3,
+        () => there.admission.running === 2 && there.admission.waitingTotal === 3,
       )
       expect(await rowsOf(transaction, 'one')).toEqual([{ sql: 't1 one' }])
     })
@@ -1065,7 +1065,7 @@ describe('the gate', () => {
     const committing = Promise.withResolvers<void>()
     const begin = engine.begin as NonNullable<QueryEngine['begin']>
     const { there, client } = twoNodes({
-      gateLimit: 2,
+      admissionLimit: 2,
       engine: {
         ...engine,
         begin: async (options) => ({ ...(await begin(options)), commit: () => committing.promise }),
@@ -1081,25 +1081,25 @@ describe('the gate', () => {
         .catch(() => undefined),
     )
     const committed = client.transaction((transaction) => rowsOf(transaction, 'one'))
-    await until('all to run', () => there.gate.admitted === 4)
+    await until('all to run', () => there.admission.admitted === 4)
     await readAll(
       await others.connections.query(
         '',
         request({ database: 'db', access: 'read', priority: 'low', sql: 'SELECT a' }),
       ),
     )
-    expect(there.gate.running).toBe(0)
+    expect(there.admission.running).toBe(0)
     committing.resolve()
     controller.abort()
     await Promise.all([committed, ...open])
-    await until('all to have ended', () => there.gate.admitted === 0)
+    await until('all to have ended', () => there.admission.admitted === 0)
   })
 
   it('queues the begin of a transaction', async () => {
-    const { client, there, log } = twoNodes({ gateLimit: 1 })
-    const ticket = there.gate.tryEnter('normal')
+    const { client, there, log } = twoNodes({ admissionLimit: 1 })
+    const ticket = there.admission.tryEnter('normal')
     const running = client.transaction((transaction) => rowsOf(transaction, 'one'))
-    await until('it to wait', () => there.gate.waitingTotal === 1)
+    await until('it to wait', () => there.admission.waitingTotal === 1)
     expect(log).toEqual([])
     ticket?.finish('completed', 1)
     await running
@@ -1109,22 +1109,22 @@ describe('the gate', () => {
 
 describe('a transaction that waits to begin', () => {
   it('holds no place, and tries another copy soon', async () => {
-    const { client, mesh, there, log } = twoNodes({ gateLimit: 1 })
-    const ticket = there.gate.tryEnter('normal')
+    const { client, mesh, there, log } = twoNodes({ admissionLimit: 1 })
+    const ticket = there.admission.tryEnter('normal')
     const running = Promise.allSettled(
       [0, 1].map(() => client.transaction((transaction) => rowsOf(transaction, 'one'))),
     )
-    await until('both to wait', () => there.gate.waitingTotal === 2)
+    await until('both to wait', () => there.admission.waitingTotal === 2)
     expect(there.service.transactionCounters).toMatchObject({ open: 0, refused: 0 })
     const other: string[] = []
     mesh.add('other', { engine: loggingEngine(other) })
     const third = client.transaction(({ route }) => Promise.resolve(route))
-    await until('all to wait', () => there.gate.waitingTotal === 3)
+    await until('all to wait', () => there.admission.waitingTotal === 3)
     await mesh.clock.pass(20_000)
     expect(await third).toMatchObject({
       executedBy: { peerId: 'other' },
       failedAttempts: [
-        { peerId: 'primary', code: 'ERR_OVERLOADED', message: 'no place became free for 20000 ms' },
+        { peerId: 'primary', code: 'ERR_OVERLOADED', message: 'no slot became free for 20000 ms' },
       ],
     })
     for (const failed of await running)
@@ -1138,12 +1138,12 @@ describe('a transaction that waits to begin', () => {
   })
 
   it('takes no place of queries before it has one of its own', async () => {
-    const { client, there } = twoNodes({ gateLimit: 1, bounds: { openMax: 1 } })
+    const { client, there } = twoNodes({ admissionLimit: 1, bounds: { openMax: 1 } })
     let second: Promise<unknown> = Promise.resolve()
     await client.transaction(async () => {
       second = client.transaction(() => Promise.resolve())
       await until('it to wait', () => there.service.transactionCounters['waiting'] === 1)
-      expect([there.gate.running, there.gate.waitingTotal]).toEqual([0, 0])
+      expect([there.admission.running, there.admission.waitingTotal]).toEqual([0, 0])
     })
     await second
   })

@@ -33,8 +33,8 @@ export function highLatencies(
   if (times.length < latencyPeersMin) return []
   const outliers: Outlier[] = []
   const descending = times.toSorted((a, b) => b.ms - a.ms)
-  for (const [place, { peerId, ms }] of descending.entries()) {
-    const usualMs = medianOfOthers(descending, place)
+  for (const [position, { peerId, ms }] of descending.entries()) {
+    const usualMs = medianOfOthers(descending, position)
     // The remaining peers are faster.
     if (ms <= latencyFactor * usualMs || ms <= usualMs + latencyMarginMs) break
     outliers.push({
@@ -47,7 +47,8 @@ export function highLatencies(
 
 /** Median of at least two descending times, without the one at `except`. */
 function medianOfOthers(times: ReadonlyArray<{ readonly ms: number }>, except: number): number {
-  const at = (place: number): number => times[place < except ? place : place + 1]?.ms ?? 0
+  const at = (position: number): number =>
+    times[position < except ? position : position + 1]?.ms ?? 0
   const others = times.length - 1
   const middle = others >> 1
   return others % 2 === 1 ? at(middle) : (at(middle - 1) + at(middle)) / 2

@@ -138,9 +138,9 @@ export class ProbePool {
     if (leaving !== undefined) this.#recentSorted.splice(this.#recentSorted.indexOf(leaving), 1)
     this.#recent[this.#recentNext] = inFlight
     this.#recentNext = (this.#recentNext + 1) % recentMax
-    let place = this.#recentSorted.length
-    while (place > 0 && (this.#recentSorted[place - 1] as number) > inFlight) place--
-    this.#recentSorted.splice(place, 0, inFlight)
+    let position = this.#recentSorted.length
+    while (position > 0 && (this.#recentSorted[position - 1] as number) > inFlight) position--
+    this.#recentSorted.splice(position, 0, inFlight)
   }
 }
 

@@ -12,7 +12,7 @@ const warmMs = 600_000
 const tablesMax = 1_000
 const peersMax = 16
 
-export class WarmPlaces {
+export class WarmPeers {
   /** Last read by table and peer; least recently used tables and peers first. */
   readonly #readAtMs = new Map<string, Map<string, number>>()
 

@@ -23,7 +23,7 @@ import {
 import { createFigureStrategy } from './scoring.ts'
 
 export const adaptive = createFigureStrategy('adaptive', (candidates, { options, site }) => {
-  const { load, latency, resource, place } = weightsOf(options)
+  const { load, latency, resource, locality } = weightsOf(options)
   // A local, because reading it from the options would take 5 % of the whole choice.
   const { tieMs } = options
   const latenciesMs = effectiveLatenciesMs(candidates, options.unmeasuredLatencyMs)
@@ -44,7 +44,7 @@ export const adaptive = createFigureStrategy('adaptive', (candidates, { options,
       load * aboveBest(scores[i] as number, leastLoad) +
       latency * aboveBest((latenciesMs[i] as number) + tieMs, leastMs + tieMs) +
       resource * resourceUse(peer) +
-      place * remoteness(peer, site)
+      locality * remoteness(peer, site)
   }
   return scores
 })
@@ -64,13 +64,18 @@ function weightsOf({
   adaptiveLoadWeight: load,
   adaptiveLatencyWeight: latency,
   adaptiveResourceWeight: resource,
-  adaptiveLocalityWeight: place,
+  adaptiveLocalityWeight: locality,
 }: RoutingOptions): {
   readonly load: number
   readonly latency: number
   readonly resource: number
-  readonly place: number
+  readonly locality: number
 } {
-  const sum = load + latency + resource + place
-  return { load: load / sum, latency: latency / sum, resource: resource / sum, place: place / sum }
+  const sum = load + latency + resource + locality
+  return {
+    load: load / sum,
+    latency: latency / sum,
+    resource: resource / sum,
+    locality: locality / sum,
+  }
 }

@@ -100,12 +100,12 @@ export function lowest(scores: ArrayLike<number>, count: number, except: number 
   for (let i = 0; i < scores.length; i++) {
     const score = scores[i] as number
     if ((score >= limit && chosen.length === count) || i === except) continue
-    let place = Math.min(chosen.length, count - 1)
-    while (place > 0 && (scores[chosen[place - 1] as number] as number) > score) {
-      chosen[place] = chosen[place - 1] as number
-      place--
+    let position = Math.min(chosen.length, count - 1)
+    while (position > 0 && (scores[chosen[position - 1] as number] as number) > score) {
+      chosen[position] = chosen[position - 1] as number
+      position--
     }
-    chosen[place] = i
+    chosen[position] = i
     if (chosen.length === count) limit = scores[chosen[count - 1] as number] as number
   }
   return chosen

@@ -78,12 +78,12 @@ export function leftAfter(halfLives: number): number {
   if (halfLives >= afterHalfLives.length) return 0
   // `| 0` yields an integer index; a double from `Math.floor` is converted at each use.
   const whole = halfLives | 0
-  const place = (halfLives - whole) * decaySteps
-  const step = place | 0
+  const position = (halfLives - whole) * decaySteps
+  const step = position | 0
   const before = afterSteps[step] as number
   return (
     (afterHalfLives[whole] as number) *
-    (before + (place - step) * ((afterSteps[step + 1] as number) - before))
+    (before + (position - step) * ((afterSteps[step + 1] as number) - before))
   )
 }
 

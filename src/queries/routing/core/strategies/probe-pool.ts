@@ -119,7 +119,7 @@ const counts = new Uint32Array(countedBelow)
 
 /** The `q`-quantile of whole numbers. Nearly all are small, so counting is faster than sorting. */
 function quantile(figures: Float64Array, q: number): number {
-  const place = Math.max(1, Math.ceil(q * figures.length))
+  const position = Math.max(1, Math.ceil(q * figures.length))
   counts.fill(0)
   for (let i = 0; i < figures.length; i++) {
     const figure = figures[i] as number
@@ -128,9 +128,9 @@ function quantile(figures: Float64Array, q: number): number {
   let below = 0
   for (let figure = 0; figure < countedBelow; figure++) {
     below += counts[figure] as number
-    if (below >= place) return figure
+    if (below >= position) return figure
   }
-  return figures.slice().sort()[place - 1] ?? 0
+  return figures.slice().sort()[position - 1] ?? 0
 }
 
 function inFlightOf({ feedback, inFlightFromHere }: PeerView): number {

@@ -4,7 +4,10 @@
  */
 import { describe, expect, it } from 'vitest'
 import type { AdmissionOptions } from '../../../../../src/queries/admission/core/options.ts'
-import { QueryGate, type GateEffect } from '../../../../../src/queries/admission/core/admission.ts'
+import {
+  Admission,
+  type AdmissionEffect,
+} from '../../../../../src/queries/admission/core/admission.ts'
 import type { Priority } from '../../../../../src/base/core/priority.ts'
 import { createRandom } from '../../../../../src/base/core/random.ts'
 
@@ -27,7 +30,7 @@ interface Outcome {
 }
 
 function simulate(loadFactor: number, options: Partial<AdmissionOptions>): Outcome {
-  const gate = new QueryGate({
+  const admission = new Admission({
     limitMax: 256,
     waitingMax: 512,
     waitingPerClassMax: 256,
@@ -44,7 +47,7 @@ function simulate(loadFactor: number, options: Partial<AdmissionOptions>): Outco
   const durationMs = 30_000
   let due = 0
   let sequence = 0
-  const perform = (nowMs: number, effects: readonly GateEffect[]): void => {
+  const perform = (nowMs: number, effects: readonly AdmissionEffect[]): void => {
     for (const { kind, id } of effects) {
       const query = queries.get(id)
       if (kind !== 'start') queries.delete(id)
@@ -66,7 +69,7 @@ function simulate(loadFactor: number, options: Partial<AdmissionOptions>): Outco
         leftMs: -Math.log(1 - random()) * serviceMs,
         startedMs: 0,
       })
-      perform(nowMs, gate.arrive(nowMs, { id, priority, deadlineMs: nowMs + deadlineMs }))
+      perform(nowMs, admission.arrive(nowMs, { id, priority, deadlineMs: nowMs + deadlineMs }))
     }
     const speed =
       Math.min(1, processors / running.size) / (1 + 0.01 * Math.max(0, running.size - 32))
@@ -78,10 +81,10 @@ function simulate(loadFactor: number, options: Partial<AdmissionOptions>): Outco
       if (nowMs - query.arrivedMs <= deadlineMs) inTime[query.priority]++
       perform(
         nowMs,
-        gate.finish(nowMs, { id, outcome: 'completed', serviceMs: nowMs - query.startedMs }),
+        admission.finish(nowMs, { id, outcome: 'completed', serviceMs: nowMs - query.startedMs }),
       )
     }
-    perform(nowMs, gate.handleTimeout(nowMs))
+    perform(nowMs, admission.handleTimeout(nowMs))
   }
   const share = (priority: Priority): number => inTime[priority] / came[priority]
   const total = inTime.critical + inTime.high + inTime.normal + inTime.low
@@ -93,7 +96,7 @@ function simulate(loadFactor: number, options: Partial<AdmissionOptions>): Outco
       low: share('low'),
     },
     goodput: total / ((durationMs * processors) / serviceMs),
-    limit: gate.limit,
+    limit: admission.limit,
   }
 }
 

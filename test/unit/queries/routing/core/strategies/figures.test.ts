@@ -103,8 +103,8 @@ describe('the share that is left after some half-lives', () => {
   })
 
   it('never grows', () => {
-    for (let place = 1; place <= 5_000; place++)
-      expect(leftAfter(place / 1_000)).toBeLessThan(leftAfter((place - 1) / 1_000))
+    for (let step = 1; step <= 5_000; step++)
+      expect(leftAfter(step / 1_000)).toBeLessThan(leftAfter((step - 1) / 1_000))
   })
 
   it.each([1_074.999, 1_075, 1e300, Infinity])('is 0 after %d', (halfLives) => {

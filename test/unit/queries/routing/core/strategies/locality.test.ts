@@ -18,10 +18,10 @@ const sites = {
   elsewhere: { datacenter: 'south', rack: 'r1' },
 } as const
 
-function at(place: keyof typeof sites, fields: Partial<PeerView> = {}): PeerView {
+function at(siteName: keyof typeof sites, fields: Partial<PeerView> = {}): PeerView {
   return peerView({
-    peerId: place,
-    site: sites[place],
+    peerId: siteName,
+    site: sites[siteName],
     cpuPercent: 10,
     memoryPercent: 10,
     ...fields,
