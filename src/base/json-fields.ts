@@ -11,7 +11,8 @@ export function isListOf<Item>(
 }
 
 /** Parses a JSON object. Other texts yield no fields, and the caller refuses the missing ones. */
-export function parseFields(text: string): Fields {
+export function parseFields(json: string | Uint8Array): Fields {
+  const text = typeof json === 'string' ? json : Buffer.from(json).toString('utf8')
   try {
     return fieldsOf(JSON.parse(text))
   } catch {
@@ -21,4 +22,9 @@ export function parseFields(text: string): Fields {
 
 export function fieldsOf(value: unknown): Fields {
   return typeof value === 'object' && value !== null ? (value as Fields) : {}
+}
+
+/** Whether the value is an object and not a list. */
+export function isMapping(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

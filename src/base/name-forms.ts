@@ -13,6 +13,14 @@ export const softwareVersionForm = /^[0-9A-Za-z][0-9A-Za-z.+_-]{0,63}$/
 /** A member's shown name, with the end of its PeerId when two members have the same name. */
 const shownNameForm = /^[A-Za-z0-9][A-Za-z0-9._~-]{0,79}$/
 
+export function isLabel(value: unknown): value is string {
+  return typeof value === 'string' && labelForm.test(value)
+}
+
+export function isDatabaseName(value: unknown): value is string {
+  return typeof value === 'string' && databaseNameForm.test(value)
+}
+
 /**
  * Replaces invalid characters in a name that a peer sent, because the rest of its answer is usable.
  */

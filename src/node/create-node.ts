@@ -16,6 +16,7 @@ import { type Log, silentLog } from '../base/log.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import { databaseNameForm } from '../base/name-forms.ts'
 import { type OperatedNode, startOperatedNode } from './start-operated-node.ts'
+import { isMapping, type Fields } from '../base/json-fields.ts'
 
 export interface NodeAdditions {
   /** The logger, for example one of pino. By default nothing is logged. */
@@ -29,7 +30,6 @@ export interface NodeAdditions {
   readonly strategies?: Readonly<Record<string, StrategyFactory>>
 }
 
-type Fields = Readonly<Record<string, unknown>>
 type Closable = Pick<QueryEngine, 'close'>
 
 /** Names that a query hint can contain. */
@@ -182,10 +182,6 @@ function pluginDatabase(
 
 function isThreshold(key: string): boolean {
   return Object.hasOwn(DATABASE_THRESHOLDS, key)
-}
-
-function isMapping(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 function isClosable(value: unknown): value is Closable {

@@ -13,9 +13,10 @@ import {
   type AlertRuleName,
 } from '../../src/monitoring/alerts/core/rules.ts'
 import { readDuration } from '../../src/base/options/core/quantity.ts'
-import { loadNodeOptions, parseNodeOptions } from '../../src/node/config/options.ts'
+import { parseNodeOptions } from '../../src/node/config/options.ts'
 import { OPTION_TABLE } from '../../src/node/config/table.ts'
 import { startRdb, until } from '../support/processes/nodes.ts'
+import { loadNodeOptions } from '../support/node-options.ts'
 
 const folderOfDeploy = fileURLToPath(new URL('../../docs/deploy/', import.meta.url))
 const textOf = (name: string): Promise<string> => readFile(`${folderOfDeploy}${name}`, 'utf8')

@@ -242,7 +242,7 @@ describe('membership laws', () => {
                 expect(effect.event.record.peerId).not.toBe('self')
               }
             }
-            expect(machine.memberCount).toBeLessThan(4)
+            expect(machine.members().length).toBeLessThan(4)
             expect(machine.queuedUpdates).toBeLessThanOrEqual(peers.length)
             expect(machine.self.record.incarnation).toBeGreaterThanOrEqual(incarnation)
             incarnation = machine.self.record.incarnation

@@ -7,7 +7,6 @@ import { compareUsers, recordsOf } from '../../src/servers/access/users/core/exc
 import {
   changeUser,
   mergeUsers,
-  NO_USER_RECORDS,
   presentUsers,
   type Users,
 } from '../../src/servers/access/users/core/users.ts'
@@ -20,6 +19,8 @@ import {
   usersDigest,
 } from '../../src/servers/access/users/wire/users.ts'
 import { Network } from './network.ts'
+
+const NO_USER_RECORDS: Users = new Map()
 
 const NODES = 20
 const key = `${'A'.repeat(43)}=`

@@ -1,5 +1,5 @@
 /** Serves `/reedbase/control/1.0`: one call per connection, answered by JSON lines. */
-import { MeshError } from '../errors.ts'
+import { MeshError, errorMessage } from '../errors.ts'
 import type { Clock } from '../time/clock.ts'
 import type { Log } from '../log.ts'
 import type { ByteStream } from '../streams/streams.ts'
@@ -7,6 +7,7 @@ import type { Fields } from './fields.ts'
 import { CONTROL_LINE_BYTES_MAX, type ControlReply } from './wire.ts'
 import { systemClock } from '../time/system-clock.ts'
 import { LineReader } from '../streams/line-reader.ts'
+import { fieldsOf } from '../json-fields.ts'
 
 /**
  * Answers a request. Each item of an async iterable becomes an `event` line; anything else,
@@ -146,8 +147,7 @@ class ControlCall {
  */
 export function parseControlRequest(line: string): Fields {
   try {
-    const parsed: unknown = JSON.parse(line)
-    return typeof parsed === 'object' && parsed !== null ? (parsed as Fields) : {}
+    return fieldsOf(JSON.parse(line))
   } catch (error) {
     throw new MeshError('ERR_PROTOCOL', 'the control request is not JSON', { cause: error })
   }
@@ -178,9 +178,7 @@ function* repliesOf(result: unknown): Generator<ControlReply, void, void> {
 /** Shortens the texts, because they may repeat what the caller sent. */
 function errorReply(reason: unknown): ControlReply {
   const error =
-    reason instanceof MeshError
-      ? reason
-      : new MeshError('ERR_INTERNAL', reason instanceof Error ? reason.message : String(reason))
+    reason instanceof MeshError ? reason : new MeshError('ERR_INTERNAL', errorMessage(reason))
   const details = Object.fromEntries(
     Object.entries(error.details).map(([name, value]) => [
       name,

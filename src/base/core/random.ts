@@ -43,3 +43,8 @@ export function shuffle<T>(random: Random, items: T[]): T[] {
   }
   return items
 }
+
+/** Varies a delay by up to a quarter either way, so that nodes do not act at the same moment. */
+export function jittered(random: Random, delayMs: number): number {
+  return delayMs * (0.75 + 0.5 * random())
+}

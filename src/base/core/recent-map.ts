@@ -10,11 +10,16 @@ export class RecentMap<Key, Value> extends Map<Key, Value> {
   override set(key: Key, value: Value): this {
     this.delete(key)
     super.set(key, value)
-    if (this.size > this.#sizeMax)
-      for (const oldest of this.keys()) {
-        this.delete(oldest)
-        break
-      }
+    dropOldest(this, this.#sizeMax)
     return this
+  }
+}
+
+/** Removes the entries that were added first, until at most `sizeMax` are left. */
+export function dropOldest<Key>(entries: Set<Key> | Map<Key, unknown>, sizeMax: number): void {
+  if (entries.size <= sizeMax) return
+  for (const oldest of entries.keys()) {
+    entries.delete(oldest)
+    if (entries.size <= sizeMax) return
   }
 }

@@ -2,11 +2,13 @@
 import { readFile } from 'node:fs/promises'
 import { MeshError } from '../errors.ts'
 import { isMissing, writeFileAtomically } from './atomic-write.ts'
+import type { Fields } from '../json-fields.ts'
+import { readPrivateFile } from './private-file.ts'
 
 export interface JsonForm<Value> {
   readonly bytesMax: number
   /** Returns null for an invalid value. */
-  readonly read: (fields: Readonly<Record<string, unknown>>) => Value | null
+  readonly read: (fields: Fields) => Value | null
   /** Advice on how to repair a damaged file. */
   readonly nextStep: string
 }
@@ -38,8 +40,19 @@ export async function readJsonFile<Value>(
   return parseJsonFile(path, content, form)
 }
 
-/** @throws MeshError ERR_DATA_DIR_UNUSABLE when the content is damaged */
-export function parseJsonFile<Value>(
+/**
+ * Reads a file with secrets or rights. `what` names it in errors. Returns null without the file.
+ * @throws MeshError ERR_DATA_DIR_UNUSABLE when the file is damaged or readable by others
+ */
+export async function readPrivateJsonFile<Value>(
+  path: string,
+  form: JsonForm<Value> & { readonly what: string },
+): Promise<Value | null> {
+  const content = await readPrivateFile(path, { ...form, code: 'ERR_DATA_DIR_UNUSABLE' })
+  return content === null ? null : parseJsonFile(path, content, form)
+}
+
+function parseJsonFile<Value>(
   path: string,
   content: Buffer,
   { bytesMax, read, nextStep }: JsonForm<Value>,
@@ -50,8 +63,7 @@ export function parseJsonFile<Value>(
   } catch {
     // Invalid JSON is reported like any other damage.
   }
-  const result =
-    typeof value === 'object' && value !== null ? read(value as Record<string, unknown>) : null
+  const result = typeof value === 'object' && value !== null ? read(value as Fields) : null
   if (result !== null) return result
   throw new MeshError('ERR_DATA_DIR_UNUSABLE', `${path} is damaged.`, {
     nextStep,

@@ -27,6 +27,17 @@ export async function pause(clock: Clock, ms: number, signal?: AbortSignal): Pro
   timer.cancel()
 }
 
+/** Waits for the work, at most for `ms`. The work then continues in the background. */
+export async function waitAtMost(clock: Clock, ms: number, work: Promise<unknown>): Promise<void> {
+  const timeIsUp = Promise.withResolvers<void>()
+  const timer = clock.setTimer(ms, timeIsUp.resolve)
+  try {
+    await Promise.race([work, timeIsUp.promise])
+  } finally {
+    timer.cancel()
+  }
+}
+
 /**
  * Jitter between the clocks: the wall clock has whole milliseconds, and the two are read one after
  * the other. A larger difference means that the wall clock was set or has drifted.

@@ -17,6 +17,7 @@ import type {
 } from './commands.ts'
 import type { AgreedValue, ValueChange } from './types.ts'
 import type { Claim, ClaimState, LeaseView } from '../leases/core/types.ts'
+import { dropOldest } from '../../base/core/recent-map.ts'
 
 /** Maximum claims for all leases together. */
 export const CLAIMS_MAX = 16_384
@@ -218,7 +219,7 @@ export class CoordinationState {
   /** Remembers the reply, so that a repeated command gets the same one. */
   #answer(commandId: string, reply: RememberedChange['reply']): CommandReply {
     this.#changes.set(commandId, reply)
-    dropOldest(this.#changes)
+    dropOldest(this.#changes, REMEMBERED_MAX)
     return reply
   }
 }
@@ -229,15 +230,7 @@ function full(reason: string): Applied {
 
 function remember(ids: Set<string>, id: string): void {
   ids.add(id)
-  dropOldest(ids)
-}
-
-function dropOldest(remembered: Set<string> | Map<string, unknown>): void {
-  if (remembered.size <= REMEMBERED_MAX) return
-  for (const oldest of remembered.keys()) {
-    remembered.delete(oldest)
-    return
-  }
+  dropOldest(ids, REMEMBERED_MAX)
 }
 
 function charactersOf({ lease, holder }: Claim): number {

@@ -14,6 +14,7 @@ import {
   runTransaction,
   type StoredKey,
 } from './store.ts'
+import { dropOldest } from '../../base/core/recent-map.ts'
 
 /** Maximum claims of this node whose queue is remembered, and maximum removed claims. */
 const REMEMBERED_MAX = 16_384
@@ -87,7 +88,7 @@ export class EtcdClaims {
       if (!isRefusal(error, 'notFound')) throw this.#explain(error)
     }
     this.#queued.set(id, { queue, waiting: stored })
-    dropOldest(this.#queued)
+    dropOldest(this.#queued, REMEMBERED_MAX)
     return (await this.#readStates([id], signal))[0] as ClaimState
   }
 
@@ -241,13 +242,13 @@ export class EtcdClaims {
     const key = decodeText(result.keys?.[0] ?? '')
     if (!key.endsWith(`/${claimId}`)) return
     this.#queued.set(claimId, { queue: key.slice(0, -claimId.length), waiting: null })
-    dropOldest(this.#queued)
+    dropOldest(this.#queued, REMEMBERED_MAX)
   }
 
   #forget(claimId: string): void {
     this.#queued.delete(claimId)
     this.#removed.add(claimId)
-    dropOldest(this.#removed)
+    dropOldest(this.#removed, REMEMBERED_MAX)
   }
 
   #explain(error: unknown): unknown {
@@ -285,12 +286,4 @@ async function inBatches<Result>(
     results.push(...done.flat())
   }
   return results
-}
-
-function dropOldest(remembered: Set<string> | Map<string, unknown>): void {
-  if (remembered.size <= REMEMBERED_MAX) return
-  for (const oldest of remembered.keys()) {
-    remembered.delete(oldest)
-    return
-  }
 }

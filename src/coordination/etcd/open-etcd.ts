@@ -8,6 +8,7 @@ import { EtcdHttp } from './http.ts'
 import type { EtcdTarget } from './target.ts'
 import { EtcdValues } from './values.ts'
 import { EtcdWatch } from './watch.ts'
+import { Listeners } from '../../base/listeners.ts'
 
 export interface EtcdCoordination extends Coordination {
   readonly status: EtcdStatus
@@ -39,13 +40,9 @@ export async function openEtcd(deps: EtcdDeps): Promise<EtcdCoordination> {
     wallMs: () => clock.wallMs(),
   })
   const values = new EtcdValues(gateway, `${folder}values/`, target.user)
-  const listeners = new Set<CoordinationListener>()
-  const notifyOfClaims = (): void => {
-    for (const listener of listeners) listener.handleClaimsChanged?.()
-  }
-  const notifyOfValues = (): void => {
-    for (const listener of listeners) listener.handleValuesChanged?.()
-  }
+  const listeners = new Listeners<CoordinationListener>(log)
+  const notifyOfClaims = (): void => listeners.notify((one) => one.handleClaimsChanged?.())
+  const notifyOfValues = (): void => listeners.notify((one) => one.handleValuesChanged?.())
   const watch = new EtcdWatch({
     gateway,
     prefix: folder,
@@ -67,12 +64,7 @@ export async function openEtcd(deps: EtcdDeps): Promise<EtcdCoordination> {
     leases: async (signal) => await claims.list(signal),
     values: async (prefix, signal) => await values.list(prefix, signal),
     change: async (change, signal) => await values.change(change, signal),
-    observe: (listener) => {
-      listeners.add(listener)
-      return () => {
-        listeners.delete(listener)
-      }
-    },
+    observe: (listener) => listeners.add(listener),
     get status() {
       return gateway.status
     },

@@ -3,7 +3,7 @@
  * has to change. If the group needs this node's vote, the leader first gives it to another member
  * or makes the group smaller.
  */
-import type { Clock } from '../../base/time/clock.ts'
+import { type Clock, pause } from '../../base/time/clock.ts'
 import type { MeshGroup } from '../group/mesh-group.ts'
 
 /** Maximum time for which a stopping node waits for the group. */
@@ -23,15 +23,13 @@ export async function retire({ group, selfPeerId, clock, ask }: RetirementDeps):
   const isRemoved = (): boolean => group.belonging.group?.voters.includes(selfPeerId) !== true
   if (group.belonging.voter === null) return
   const untilMs = clock.nowMs() + RETIRE_MS
-  const pause = (): Promise<void> =>
-    new Promise((resolve) => void clock.setTimer(CHECK_MS, resolve))
   let isSpared = false
   while (!isSpared && !isRemoved() && clock.nowMs() < untilMs) {
     const { leader } = group
-    if (leader === null) await pause()
+    if (leader === null) await pause(clock, CHECK_MS)
     else if (leader === selfPeerId) isSpared = await group.retire(selfPeerId, RETIRE_MS)
     else isSpared = await ask(leader)
   }
   const isHandedOver = group.handOver()
-  while (isHandedOver && group.isLeading && clock.nowMs() < untilMs) await pause()
+  while (isHandedOver && group.isLeading && clock.nowMs() < untilMs) await pause(clock, CHECK_MS)
 }

@@ -4,7 +4,7 @@
  */
 import type { Configuration, Voter } from '../raft/core/types.ts'
 import { type CurrentVoter, nextVoterStep, type VoterCandidate } from './core/voter-choice.ts'
-import type { Clock, Timer } from '../../base/time/clock.ts'
+import { type Clock, type Timer, pause } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 
 const STEP_INTERVAL_MS = 1_000
@@ -89,7 +89,7 @@ export class VoterManager {
       }
       this.#retiring.add(peerId)
       this.step()
-      await new Promise<void>((resolve) => void clock.setTimer(RETIRE_INTERVAL_MS, resolve))
+      await pause(clock, RETIRE_INTERVAL_MS)
     }
     this.#retiring.delete(peerId)
     return false

@@ -15,6 +15,7 @@ import { LatencyService } from './latency-service.ts'
 import type { PingOptions } from './options.ts'
 import { PeerHealth } from './peer-health.ts'
 import { TwoHopDriver } from './two-hop.ts'
+import { isActive } from '../membership/core/members/member-table.ts'
 
 export interface LatencyDeps extends PlaneDeps, Pick<LatencyDriverDeps, 'onRtt' | 'onLost'> {
   readonly options: PingOptions & {
@@ -120,8 +121,7 @@ function followMembers(
   { driver, service, twoHop }: Pick<LatencyPlane, 'driver' | 'service' | 'twoHop'>,
 ): void {
   mesh.onConnection(({ peerId, kind }) => {
-    const state = members.stateOf(peerId)
-    if (kind === 'opened' && (state === 'alive' || state === 'suspect')) driver.addPeer(peerId)
+    if (kind === 'opened' && isActive({ state: members.stateOf(peerId) })) driver.addPeer(peerId)
   })
   load.reportFrom({
     paths: () => twoHop.vector(),

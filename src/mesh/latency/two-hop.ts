@@ -17,6 +17,7 @@ import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 import type { MembershipPlane } from '../membership/open-membership.ts'
+import { isActive } from '../membership/core/members/member-table.ts'
 
 export interface TwoHopDriverDeps {
   readonly routes: TwoHopRoutes
@@ -183,10 +184,7 @@ export class TwoHopDriver {
 
   /** Suspects count too: other members may still reach them, and then a detour helps most. */
   #isUsable({ state, signed }: Pick<Member, 'state' | 'signed'>): boolean {
-    return (
-      (state === 'alive' || state === 'suspect') &&
-      this.#deps.membership.access.isAllowed(signed.record.peerId)
-    )
+    return isActive({ state }) && this.#deps.membership.access.isAllowed(signed.record.peerId)
   }
 
   /**

@@ -1,3 +1,7 @@
+/** Asks many members at once, for commands that concern the whole mesh. */
+import { errorMessage } from '../../base/errors.ts'
+import type { AllowedMember } from './access/peer-access.ts'
+
 /** Longest fan-out of requests to members. It must end before the CLI's timeout of 10 s. */
 export const ROUND_MS_MAX = 8_000
 export const REQUEST_TIMEOUT_MS = 3_000
@@ -20,4 +24,28 @@ export async function askMembers<Member, Answer>(
   }
   await Promise.all(Array.from({ length: parallelRequestsMax }, work))
   return answers
+}
+
+export interface MemberAnswer<Answer> {
+  readonly member: AllowedMember
+  readonly answer: Answer | null
+  /** Why there is no answer; null when there is one. */
+  readonly problem: string | null
+}
+
+/** Asks the members that are up. Returns an answer or a problem for every member, by name. */
+export async function collectAnswers<Answer>(
+  members: readonly AllowedMember[],
+  ask: (peerId: string, signal: AbortSignal) => Promise<Answer>,
+  problemOf: (error: unknown) => string = errorMessage,
+): Promise<Array<MemberAnswer<Answer>>> {
+  const answers = await askMembers(members, async (member, signal) => {
+    if (!member.isUp) return { member, answer: null, problem: 'down' }
+    try {
+      return { member, answer: await ask(member.peerId, signal), problem: null }
+    } catch (error) {
+      return { member, answer: null, problem: problemOf(error) }
+    }
+  })
+  return answers.sort((one, other) => (one.member.name < other.member.name ? -1 : 1))
 }

@@ -17,6 +17,7 @@ import { withoutDeniedInPacket, withoutDeniedUpdates } from './access/denied-pee
 import { countRecipients, relayVerdict } from './relaying.ts'
 import { permittedUpdates } from './access/removals.ts'
 import { SyncDriver, type SyncDriverDeps } from './sync.ts'
+import { pause } from '../../base/time/clock.ts'
 
 const leaveCheckMs = 20
 /**
@@ -156,9 +157,7 @@ export class MembershipDriver {
   async waitForLeaveSent(timeoutMs: number): Promise<void> {
     const endMs = this.#nowMs + timeoutMs
     while (!this.#membership.isLeaveTransmitted && this.#nowMs < endMs)
-      await new Promise<void>((resolve) => {
-        this.#deps.clock.setTimer(leaveCheckMs, resolve)
-      })
+      await pause(this.#deps.clock, leaveCheckMs)
   }
 
   stop(): void {

@@ -22,6 +22,7 @@ import {
   type MembershipPreset,
   parseMembershipOptions,
 } from './core/options.ts'
+import { isMapping } from '../../base/json-fields.ts'
 
 /** `gpu=a100` in a flag; a mapping or a list in the configuration file. */
 const memberLabel: Form<Label> = {
@@ -137,7 +138,7 @@ export function hostName(): string {
 
 /** Turns the configuration file's mapping into the list that flags give; other values stay. */
 function labelsOfMapping(value: unknown): unknown {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value
+  if (!isMapping(value)) return value
   return Object.entries(value as object).map(([key, item]: [string, unknown]) =>
     item === null || item === '' ? key : `${key}=${String(item)}`,
   )

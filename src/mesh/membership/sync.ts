@@ -8,7 +8,7 @@ import { type SyncAnswer, syncEntriesIn, type SyncRequest } from './core/gossip/
 import { nextSyncMs } from './core/gossip/push-pull.ts'
 import type { Membership } from './core/membership.ts'
 import type { MembershipEffect } from './core/types.ts'
-import { type Random, randomInteger } from '../../base/core/random.ts'
+import { type Random, randomInteger, jittered } from '../../base/core/random.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -218,7 +218,7 @@ export class SyncDriver {
     if (this.#isStopped) return
     const { membership, clock, random } = this.#deps
     this.#timer?.cancel()
-    this.#timer = clock.setTimer(afterMs * (0.75 + 0.5 * random()), () => {
+    this.#timer = clock.setTimer(jittered(random, afterMs), () => {
       const members = membership.countOf('alive') + membership.countOf('suspect') + 1
       this.#arm(nextSyncMs(afterMs, members))
       if (!membership.takeSyncTurn(clock.nowMs())) return

@@ -10,6 +10,7 @@ import { MessageDriver } from './driver.ts'
 import { Handlers } from './handlers.ts'
 import { serveProgram } from './local-programs.ts'
 import { MessageService, type Receiver } from './message-service.ts'
+import { pause } from '../../base/time/clock.ts'
 
 const FOUND_MAX = 1_024
 const DRAIN_CHECK_MS = 10
@@ -94,10 +95,7 @@ export async function openMessages(deps: MessagesDeps): Promise<MessagesPlane> {
             (!driver.isQuiet && forMs < Math.min(boundMs, CONFIRMATION_WAIT_MS))
           )
         }
-        while (isBusy())
-          await new Promise<void>((resolve) => {
-            clock.setTimer(DRAIN_CHECK_MS, resolve)
-          })
+        while (isBusy()) await pause(clock, DRAIN_CHECK_MS)
       },
       counters: () => driver.counters,
     }

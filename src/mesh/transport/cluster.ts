@@ -49,3 +49,8 @@ export function clusterDigest(domain: string, label: string, key: Uint8Array): B
     .update(key)
     .digest()
 }
+
+/** Checks the form only, not whether the text holds a valid key. */
+export function hasPeerIdForm(value: unknown): value is string {
+  return typeof value === 'string' && peerIdPattern.test(value)
+}

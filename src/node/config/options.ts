@@ -76,11 +76,6 @@ export interface NodeConfiguration extends OwnOptions {
 }
 
 /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID, ERR_CONFIG_FILE */
-export function loadNodeOptions(sources: OptionSources): NodeOptions {
-  return loadNodeConfiguration(sources).options
-}
-
-/** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID, ERR_CONFIG_FILE */
 export function loadNodeConfiguration(sources: OptionSources): NodeConfiguration {
   const { flags, env, cwd, defaultName } = sources
   const named = flags['config'] ?? env[CONFIG_ENV]

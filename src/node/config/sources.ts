@@ -10,6 +10,7 @@ import { MeshError } from '../../base/errors.ts'
 import { ROUTING_OPTION_TABLE } from '../../queries/routing/options.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { COMMAND_ENV, CONFIG_ENV, DEBUG_ENV, OPTION_TABLE, type Option } from './table.ts'
+import { isMapping } from '../../base/json-fields.ts'
 
 export interface SourcedValue {
   readonly value: unknown
@@ -162,8 +163,7 @@ function* leaves(
   for (const [key, value] of Object.entries(tree) as Array<[string, unknown]>) {
     const keyPath = [...parents, key]
     if (!groupKeys.has(keyPath.join('.'))) yield [keyPath, value]
-    else if (typeof value === 'object' && value !== null && !Array.isArray(value))
-      yield* leaves(value, keyPath, at)
+    else if (isMapping(value)) yield* leaves(value, keyPath, at)
     else
       throw new MeshError(
         'ERR_OPTION_INVALID',

@@ -7,6 +7,7 @@ import type { DatabaseRegistry, Unregistration } from './database-registry.ts'
 import type { DatabaseRouting } from './database-routing.ts'
 import type { DatabaseEntry, RegistryProgress, RoutingChange } from './views.ts'
 import type { MeshDatabases } from '../mesh-settings/mesh-databases.ts'
+import { isMapping } from '../../base/json-fields.ts'
 
 const textCharactersMax = 4_096
 const settingsMax = 16
@@ -102,7 +103,7 @@ function databaseEntry(value: unknown): DatabaseEntry {
 }
 
 function mappingOf(value: unknown, what: string): Fields {
-  if (typeof value === 'object' && value !== null && !Array.isArray(value)) return value as Fields
+  if (isMapping(value)) return value
   throw invalid(`the ${what} must be a JSON object`)
 }
 

@@ -5,7 +5,7 @@
  */
 import type { ConfigFile } from '../config/config-file.ts'
 import { MeshError } from '../../base/errors.ts'
-import type { Clock } from '../../base/time/clock.ts'
+import { type Clock, waitAtMost } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import type { DatabaseEntry, RegistryProgress, RegistryView } from './views.ts'
@@ -188,12 +188,7 @@ export class DatabaseRegistry {
             running: uses.running(name),
             leftMs: Math.max(0, Math.round(closing.untilMs - clock.nowMs())),
           }
-        await Promise.race([
-          done,
-          new Promise<void>((resolve) => {
-            clock.setTimer(progressMs, resolve)
-          }),
-        ])
+        await waitAtMost(clock, progressMs, done)
       }
     }
     yield { kind: 'done', view: this.#view(name, null, { isSaved: wasInFile && isSaved, ended }) }
@@ -294,10 +289,8 @@ export class DatabaseRegistry {
   /** Returns the number of queries that it cancelled. Never rejects. */
   async #drainAndClose(name: string, engine: QueryEngine): Promise<number> {
     const { uses, options, clock, log } = this.#deps
-    const timeIsUp = Promise.withResolvers<void>()
-    const timer = clock.setTimer(options.drainMs, timeIsUp.resolve)
-    await Promise.race([uses.untilIdle(name), timeIsUp.promise, this.#stop.promise])
-    timer.cancel()
+    const idleOrStopped = Promise.race([uses.untilIdle(name), this.#stop.promise])
+    await waitAtMost(clock, options.drainMs, idleOrStopped)
     const ended = uses.cutOff(name)
     try {
       await engine.close()

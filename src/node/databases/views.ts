@@ -1,4 +1,5 @@
 /** The databases of a running node, as the control protocol shows and changes them. */
+import type { NodesView } from '../../databases/views.ts'
 
 /** A change of routing. Missing keys stay; null restores the node's own value. */
 export interface RoutingChange {
@@ -45,11 +46,7 @@ export interface MeasurementView {
   readonly database: string | null
   readonly databases: readonly string[]
   readonly pingIntervalMs: number
-  readonly thresholds: {
-    readonly cpuPercent: number
-    readonly memoryPercent: number
-    readonly latencyMs: number
-  }
+  readonly thresholds: NodesView['thresholds']
   /** Number of other members whose latency is measured. */
   readonly peers: number
   /** Time of the last measurement of this host's load or of a peer. */

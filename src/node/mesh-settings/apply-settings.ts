@@ -14,6 +14,7 @@ import type { SourcedOptions } from '../config/sources.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { OPTION_TABLE } from '../config/table.ts'
 import { maskPasswords } from '../../base/options/values.ts'
+import { NODE_ROUTING_KEYS } from '../databases/database-routing.ts'
 
 const RULES = 'alerts.rules'
 const rulePrefix = `${RULES}.`
@@ -21,12 +22,7 @@ export const DATABASE_PREFIX = 'databases.'
 
 /** Options that a running node can change at once, and whose values do not depend on the host. */
 const optionKeys: readonly string[] = [
-  'cpuThreshold',
-  'memoryThreshold',
-  'overloadLeaveMargin',
-  'overloadDwell',
-  'strategy',
-  'pingInterval',
+  ...NODE_ROUTING_KEYS,
   ...PEER_OPTION_KEYS,
   'alerts.webhook',
   'alerts.receivers',

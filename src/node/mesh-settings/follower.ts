@@ -12,7 +12,7 @@ import {
 import type { Random } from '../../base/core/random.ts'
 import { MeshError } from '../../base/errors.ts'
 import { shownSetting } from './apply-settings.ts'
-import type { Clock, Timer } from '../../base/time/clock.ts'
+import { type Clock, type Timer, waitAtMost } from '../../base/time/clock.ts'
 import type { Coordination } from '../../coordination/coordination.ts'
 import type { Log } from '../../base/log.ts'
 import { decodeSetting, SETTING_PREFIX } from './wire/mesh-settings.ts'
@@ -148,7 +148,7 @@ export class SettingsFollower {
   async catchUp(version: number): Promise<void> {
     // Ignore errors: the version shows whether the read succeeded.
     const work = (this.version < version ? this.refresh() : this.#reading).catch(() => undefined)
-    await settledWithin(CATCH_UP_MS, work, this.#deps.clock)
+    await waitAtMost(this.#deps.clock, CATCH_UP_MS, work)
   }
 
   async #readInBackground(): Promise<void> {
@@ -237,19 +237,4 @@ export class SettingsFollower {
       )
     }
   }
-}
-
-/** Resolves when the work is done, or after `waitMs`. The work then continues in the background. */
-export async function settledWithin(
-  waitMs: number,
-  work: Promise<void>,
-  clock: Clock,
-): Promise<void> {
-  await new Promise<void>((resolve) => {
-    const timer = clock.setTimer(waitMs, resolve)
-    void work.then(() => {
-      timer.cancel()
-      resolve()
-    })
-  })
 }

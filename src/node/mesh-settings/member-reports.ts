@@ -10,14 +10,13 @@ import {
   encodeSettingsQuestion,
   MESH_SETTINGS_BYTES_MAX,
   MESH_SETTINGS_PROTOCOL,
+  type SettingsAnswer,
 } from './wire/mesh-settings.ts'
-import { askMembers, REQUEST_TIMEOUT_MS } from '../../mesh/membership/ask-members.ts'
+import { REQUEST_TIMEOUT_MS, collectAnswers } from '../../mesh/membership/ask-members.ts'
 import type { SettingsFollower } from './follower.ts'
+import type { AllowedMember } from '../../mesh/membership/access/peer-access.ts'
 
-export interface MemberReport {
-  readonly peerId: string
-  readonly name: string
-  readonly isUp: boolean
+export interface MemberReport extends AllowedMember {
   /** Version of the member's settings; null if it did not answer. */
   readonly version: number | null
   /** States of the settings that do not apply at the member as agreed, by key. */
@@ -28,7 +27,7 @@ export interface MemberReport {
 export interface MemberReportsDeps {
   readonly mesh: Pick<Mesh, 'request' | 'onRequest' | 'hasCurrentKey'>
   /** Members other than this node that have not left. */
-  readonly members: () => ReadonlyArray<Pick<MemberReport, 'peerId' | 'name' | 'isUp'>>
+  readonly members: () => readonly AllowedMember[]
   readonly follower: Pick<SettingsFollower, 'catchUp' | 'version'>
   /** Returns the states of the settings that do not apply at this node as agreed. */
   readonly states: () => ReadonlyMap<string, SettingState>
@@ -52,30 +51,22 @@ export class MemberReports {
 
   /** Asks all members that are up, sorted by name. A member behind `version` catches up first. */
   async ask(version: number): Promise<MemberReport[]> {
-    const reports = await askMembers(this.#deps.members(), async (member, signal) => {
-      const silent = { ...member, version: null, states: new Map<string, SettingState>() }
-      if (!member.isUp) return { ...silent, problem: 'down' }
-      try {
-        return {
-          ...member,
-          ...(await this.#request(member.peerId, version, signal)),
-          problem: null,
-        }
-      } catch (error) {
-        const problem = isUnknownProtocol(error)
+    const answers = await collectAnswers(
+      this.#deps.members(),
+      (peerId, signal) => this.#request(peerId, version, signal),
+      (error) =>
+        isUnknownProtocol(error)
           ? 'runs an older version, which has no settings of the mesh'
-          : errorMessage(error)
-        return { ...silent, problem }
-      }
-    })
-    return reports.sort((one, other) => (one.name < other.name ? -1 : 1))
+          : errorMessage(error),
+    )
+    return answers.map(({ member, answer, problem }) => ({
+      ...member,
+      ...(answer ?? { version: null, states: new Map() }),
+      problem,
+    }))
   }
 
-  async #request(
-    peerId: string,
-    version: number,
-    signal: AbortSignal,
-  ): Promise<Pick<MemberReport, 'version' | 'states'>> {
+  async #request(peerId: string, version: number, signal: AbortSignal): Promise<SettingsAnswer> {
     const bytes = await this.#deps.mesh.request(
       peerId,
       MESH_SETTINGS_PROTOCOL,

@@ -16,12 +16,13 @@ import type { Engines } from '../../databases/local/open-engines.ts'
 import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import { type AllowedMember, allowedMembers } from '../../mesh/membership/access/peer-access.ts'
 import type { SettingsAtStart } from './at-start.ts'
-import { SettingsFollower, settledWithin } from './follower.ts'
+import { SettingsFollower } from './follower.ts'
 import { MemberReports, type MemberReportsDeps } from './member-reports.ts'
 import { problemsOf, ProblemLog, unapplied } from './problems.ts'
 import { MeshDatabases, type MeshDatabasesDeps } from './mesh-databases.ts'
 import { SettingsService, type SettingsServiceDeps } from './settings-service.ts'
 import { settingsSource, type SourceDeps } from './source.ts'
+import { waitAtMost } from '../../base/time/clock.ts'
 
 /** Maximum time that a change waits for databases. They then open in the background. */
 const DATABASES_WAIT_MS = 2_000
@@ -73,7 +74,7 @@ export async function openMeshSettings(deps: MeshSettingsDeps): Promise<MeshSett
       const opening = databases.change(settings).then(() => {
         problems.report(problemsOf(states()))
       })
-      await settledWithin(waitMs, opening, clock)
+      await waitAtMost(clock, waitMs, opening)
     }
     const follower = new SettingsFollower({
       agreement,

@@ -3,8 +3,7 @@ import { join } from 'node:path'
 import type { SettingRecord } from './core/records.ts'
 import type { CachedSettings } from './core/accept-settings.ts'
 import { readSettingRecord } from './wire/mesh-settings.ts'
-import { parseJsonFile, writeJsonFile } from '../../base/files/json-file.ts'
-import { readPrivateFile } from '../../base/files/private-file.ts'
+import { writeJsonFile, readPrivateJsonFile } from '../../base/files/json-file.ts'
 
 export const MESH_SETTINGS_FILE = 'mesh-settings.json'
 /** Maximum size of the file, larger than all settings that nodes can agree on. */
@@ -12,14 +11,8 @@ const bytesMax = 32 << 20
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE when the file is damaged or readable by others */
 export async function loadMeshSettings(folderPath: string): Promise<CachedSettings> {
-  const path = join(folderPath, MESH_SETTINGS_FILE)
-  const bytes = await readPrivateFile(path, {
-    code: 'ERR_DATA_DIR_UNUSABLE',
+  const cached = await readPrivateJsonFile(join(folderPath, MESH_SETTINGS_FILE), {
     what: "The file of the mesh's settings",
-    bytesMax,
-  })
-  if (bytes === null) return { records: new Map(), source: null }
-  return parseJsonFile(path, bytes, {
     bytesMax,
     read: ({ settings, source }) => {
       if (!Array.isArray(settings)) return null
@@ -33,6 +26,7 @@ export async function loadMeshSettings(folderPath: string): Promise<CachedSettin
     },
     nextStep: 'Restore it. Or delete it: the node gets the settings again from the other nodes.',
   })
+  return cached ?? { records: new Map(), source: null }
 }
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */

@@ -17,6 +17,7 @@ import { OwnRestart, type Restarter } from './own-restart.ts'
 import { planEvents } from './plan-events.ts'
 import { RestartPeers } from './restart-peers.ts'
 import { type RestartMember, RollingRestarts } from './rolling-restarts.ts'
+import { waitAtMost } from '../../base/time/clock.ts'
 
 /** Maximum time for the announcement that this node will return. */
 const announceMsMax = 1_000
@@ -159,8 +160,5 @@ async function announce(
     // Ignore errors: older members do not know the question.
     await peers.ask(record.peerId, { ask: 'away', forMs }).catch(() => null)
   })
-  await Promise.race([
-    notified,
-    new Promise<void>((resolve) => clock.setTimer(announceMsMax, resolve)),
-  ])
+  await waitAtMost(clock, announceMsMax, notified)
 }

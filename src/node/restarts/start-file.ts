@@ -5,6 +5,7 @@
  */
 import { join } from 'node:path'
 import { areTexts, readJsonFile, writeJsonFile } from '../../base/files/json-file.ts'
+import type { Fields } from '../../base/json-fields.ts'
 
 const fileName = 'start.json'
 const bytesMax = 1 << 20
@@ -40,14 +41,7 @@ export async function readStartFile(folderPath: string): Promise<StartFile | nul
   })
 }
 
-function asStartFile({
-  args,
-  cwd,
-  env,
-  withheld,
-  logFile,
-  defaultName,
-}: Readonly<Record<string, unknown>>): StartFile | null {
+function asStartFile({ args, cwd, env, withheld, logFile, defaultName }: Fields): StartFile | null {
   return areTexts(args) &&
     areTexts(withheld) &&
     typeof cwd === 'string' &&

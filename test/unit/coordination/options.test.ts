@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { loadNodeOptions } from '../../../src/node/config/options.ts'
+import { loadNodeOptions } from '../../support/node-options.ts'
 
 function read(coordination: string): unknown {
   return loadNodeOptions({ flags: { coordination }, env: {}, cwd: '/etc/mesh' }).coordination

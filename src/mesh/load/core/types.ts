@@ -1,15 +1,10 @@
 /** The load report that a node gossips. */
-export interface LoadSnapshot {
+export interface LoadSnapshot extends LoadReading {
   readonly peerId: string
   /** Unix ms by the reporter's clock; shows how late the snapshot arrives (peer-loads.ts). */
   readonly atWallMs: number
   /** Rises with every change since the reporter's start; orders its reports. */
   readonly sequence: number
-  readonly cpuPercent: number
-  readonly memoryPercent: number
-  readonly memoryBytes: number
-  readonly processCpuPercent: number
-  readonly eventLoopDelayMs: number
   readonly inFlight: number
   readonly overloaded: boolean
   /** True if `rdb drill` pins the load. */

@@ -4,6 +4,7 @@ import type { Form } from '../../../base/options/forms.ts'
 import type { Fields, OptionSpecs } from '../../../base/options/specs.ts'
 import type { MessageRules } from './core/peer-rules.ts'
 import { peerIdPattern } from '../../transport/cluster.ts'
+import { isMapping } from '../../../base/json-fields.ts'
 
 export function readPeerId(value: unknown): string | null {
   return typeof value === 'string' && peerIdPattern.test(value) ? value : null
@@ -38,8 +39,7 @@ const messageRules: Form<MessageRules> = {
   allowed: `${allowedPeers.allowed}; or these by type, such as "jobs.*=none;news=all"`,
   read: (value, folder) => {
     const isText = typeof value === 'string' && value.includes('=')
-    const isMapping = typeof value === 'object' && value !== null && !Array.isArray(value)
-    if (!isText && !isMapping) return allowedPeers.read(value, folder)
+    if (!isText && !isMapping(value)) return allowedPeers.read(value, folder)
     const given: ReadonlyArray<readonly [string, unknown]> = isText
       ? value.split(';').map((rule) => [rule.slice(0, rule.indexOf('=')), afterEquals(rule)])
       : Object.entries(value)

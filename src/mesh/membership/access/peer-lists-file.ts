@@ -1,8 +1,8 @@
 /** `peers.json`: the peers that operators have allowed and denied on the running node. */
 import { join } from 'node:path'
-import { peerIdPattern } from '../../transport/cluster.ts'
-import { areTexts, parseJsonFile, writeJsonFile } from '../../../base/files/json-file.ts'
-import { readPrivateFile } from '../../../base/files/private-file.ts'
+import { hasPeerIdForm } from '../../transport/cluster.ts'
+import { writeJsonFile, readPrivateJsonFile } from '../../../base/files/json-file.ts'
+import { isListOf } from '../../../base/json-fields.ts'
 
 const fileName = 'peers.json'
 /** Most PeerIds in each list. */
@@ -16,17 +16,13 @@ export interface PeerLists {
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE when the file is damaged or readable by others */
 export async function loadPeerLists(folderPath: string): Promise<PeerLists> {
-  const path = join(folderPath, fileName)
-  const bytes = await readPrivateFile(path, {
-    code: 'ERR_DATA_DIR_UNUSABLE',
+  const lists = await readPrivateJsonFile(join(folderPath, fileName), {
     what: 'The lists of peers',
-  })
-  if (bytes === null) return { allow: [], deny: [] }
-  return parseJsonFile(path, bytes, {
-    bytesMax: Infinity,
+    bytesMax: 64 << 10,
     read: ({ allow, deny }) => (isList(allow) && isList(deny) ? { allow, deny } : null),
     nextStep: 'Restore it, or delete it to start with empty lists.',
   })
+  return lists ?? { allow: [], deny: [] }
 }
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
@@ -35,7 +31,5 @@ export async function savePeerLists(folderPath: string, lists: PeerLists): Promi
 }
 
 function isList(value: unknown): value is string[] {
-  return (
-    areTexts(value) && value.length <= peersMax && value.every((item) => peerIdPattern.test(item))
-  )
+  return isListOf(value, hasPeerIdForm, peersMax)
 }

@@ -86,10 +86,6 @@ export class Membership {
     return this.#shared.table.get(peerId)?.state
   }
 
-  get memberCount(): number {
-    return this.#shared.table.size
-  }
-
   /** Number of other members in this state. */
   countOf(state: Exclude<MemberState, 'joining'>): number {
     return this.#shared.table.count(state)

@@ -14,6 +14,7 @@ import { Discovery } from './discovery.ts'
 import { InvitationService } from './invitations.ts'
 import type { JoiningOptions } from './options.ts'
 import { Joiner } from './joiner.ts'
+import { isActive } from '../core/members/member-table.ts'
 
 interface JoiningDeps extends PlaneDeps {
   readonly options: JoiningOptions & TransportOptions
@@ -72,10 +73,7 @@ export function openJoining(deps: JoiningDeps, closers: Closers): Joining {
             return await openLocalNetwork({ clusterKeys, cluster, multiaddrs, onFound, log })
           },
           selfPeerId: mesh.peerId,
-          isMember: (peerId) => {
-            const state = members.stateOf(peerId)
-            return state === 'alive' || state === 'suspect'
-          },
+          isMember: (peerId) => isActive({ state: members.stateOf(peerId) }),
           join: (node) => joiner.joinFound(node),
           clock,
           log,

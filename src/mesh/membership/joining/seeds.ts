@@ -12,11 +12,12 @@
  * never lead to one known node.
  */
 import { MeshError, errorMessage } from '../../../base/errors.ts'
-import type { Random } from '../../../base/core/random.ts'
+import { type Random, jittered } from '../../../base/core/random.ts'
 import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import { addressTarget, type JoinTarget } from './target.ts'
 import { type HostPort, readHostPort, writeHostPort } from '../../../base/options/values.ts'
+import { withDeadline } from '../../../base/time/with-deadline.ts'
 
 const firstRetryMs = 500
 const dialTimeoutMs = 5_000
@@ -156,7 +157,7 @@ export class Seeds {
       others === 0
         ? Math.min(retryMsMax, firstRetryMs * 2 ** Math.min(16, this.#failedRounds))
         : Math.min(visitPauseMsMax, retryMsMax * (1 + others))
-    this.#retry = clock.setTimer(pauseMs * (0.75 + 0.5 * random()), () => {
+    this.#retry = clock.setTimer(jittered(random, pauseMs), () => {
       if (this.#stop.signal.aborted) return
       if (aliveCount() === 0) void this.join()
       else
@@ -198,7 +199,10 @@ export class Seeds {
     const { resolve, random, clock } = this.#deps
     let addresses: readonly string[]
     try {
-      addresses = await within(dialTimeoutMs, clock, resolve(host))
+      // A name server that does not answer must not hold up the other seeds.
+      const timeoutError = (): Error => new Error(`no answer within ${dialTimeoutMs} ms`)
+      const deadline = { clock, timeoutMs: dialTimeoutMs, timeoutError }
+      addresses = await withDeadline(deadline, () => resolve(host))
     } catch (error) {
       this.#logFailure(
         contact,
@@ -255,18 +259,5 @@ export class Seeds {
     if (this.#stop.signal.aborted) return
     const { log, aliveCount } = this.#deps
     log[kind === 'seed' && aliveCount() === 0 ? 'warn' : 'debug'](fields, message)
-  }
-}
-
-/** A name server that does not answer must not hold up the other seeds. */
-async function within<T>(ms: number, clock: Clock, work: Promise<T>): Promise<T> {
-  const { promise: silence, reject } = Promise.withResolvers<never>()
-  const timer = clock.setTimer(ms, () => {
-    reject(new Error(`no answer within ${ms} ms`))
-  })
-  try {
-    return await Promise.race([work, silence])
-  } finally {
-    timer.cancel()
   }
 }

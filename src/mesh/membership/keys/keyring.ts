@@ -17,9 +17,7 @@ import {
   useKey,
 } from './core/ring.ts'
 import type { Mesh } from '../../transport/libp2p/mesh.ts'
-import { type Random, randomInteger } from '../../../base/core/random.ts'
 import { MeshError, errorMessage } from '../../../base/errors.ts'
-import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { KeysMemberView, KeysView } from './views.ts'
 import {
   decodeKeysAnswer,
@@ -32,45 +30,28 @@ import {
   type KeysQuestion,
 } from './wire/keys.ts'
 import type { AllowedMember } from '../access/peer-access.ts'
-import { askMembers, REQUEST_TIMEOUT_MS, ROUND_MS_MAX } from '../ask-members.ts'
+import { REQUEST_TIMEOUT_MS, collectAnswers, type MemberAnswer } from '../ask-members.ts'
 import { joinRings } from '../joining/target.ts'
 import { EMPTY_RING, KeyringStore, type KeyringStoreDeps, RING_BOUNDS } from './keyring-store.ts'
+import { type ComparisonDeps, Comparisons } from '../comparisons.ts'
 
-/** Interval of the comparisons that repair differences missed at the start of a connection. */
-const compareIntervalMs = 30_000
 const emptyQuestion: KeysQuestion = { ring: null, keys: [], wanted: [] }
 
-interface KeyringServiceDeps extends KeyringStoreDeps {
-  readonly self: { readonly peerId: string }
-  readonly mesh: Pick<
-    Mesh,
-    | 'request'
-    | 'onRequest'
-    | 'onConnection'
-    | 'connectedPeers'
-    | 'setClusterKeys'
-    | 'hasCurrentKey'
-    | 'renew'
-  >
+interface KeyringServiceDeps extends KeyringStoreDeps, ComparisonDeps {
+  readonly mesh: ComparisonDeps['mesh'] &
+    Pick<Mesh, 'request' | 'onRequest' | 'setClusterKeys' | 'hasCurrentKey' | 'renew'>
   /** Members other than this node that have not left. */
   readonly members: () => readonly AllowedMember[]
   /** Whether the peer may change the keys of this node. */
   readonly mayChange: (peerId: string) => boolean
-  readonly clock: Clock
-  readonly random: Random
 }
 
-interface MemberAnswer {
-  readonly member: AllowedMember
-  readonly ring: RingSummary | null
-  readonly problem: string | null
-}
+type RingAnswers = ReadonlyArray<MemberAnswer<RingSummary>>
 
 export class KeyringService {
   readonly #deps: KeyringServiceDeps
   readonly #store: KeyringStore
-  #timer: Timer | null = null
-  #isStopped = false
+  readonly #comparisons: Comparisons
   readonly #counters = {
     comparisons: 0,
     comparisonFailures: 0,
@@ -82,6 +63,12 @@ export class KeyringService {
   constructor(deps: KeyringServiceDeps) {
     this.#deps = deps
     this.#store = new KeyringStore(deps)
+    this.#comparisons = new Comparisons(deps, {
+      name: 'keyrings',
+      counters: this.#counters,
+      exists: () => this.#store.ring !== null,
+      reconcile: (peerId, signal) => this.#reconcile(peerId, signal),
+    })
   }
 
   get counters() {
@@ -89,20 +76,15 @@ export class KeyringService {
   }
 
   async start(): Promise<void> {
-    const { mesh, self } = this.#deps
+    const { mesh } = this.#deps
     await mesh.onRequest(KEYS_PROTOCOL, KEYS_MESSAGE_BYTES_MAX, (from, bytes) =>
       this.#answer(from, bytes),
     )
-    mesh.onConnection(({ peerId, kind }) => {
-      // The node with the smaller PeerId starts the comparison.
-      if (kind === 'opened' && self.peerId < peerId) void this.#compare(peerId)
-    })
-    this.#armComparison()
+    this.#comparisons.start()
   }
 
   stop(): void {
-    this.#isStopped = true
-    this.#timer?.cancel()
+    this.#comparisons.stop()
   }
 
   /** This node's keyring; with `ofMesh` also that of every member that answers. */
@@ -242,27 +224,6 @@ export class KeyringService {
     return refused
   }
 
-  #armComparison(): void {
-    const { clock, random, mesh } = this.#deps
-    this.#timer = clock.setTimer(compareIntervalMs * (0.75 + 0.5 * random()), () => {
-      const peers = mesh.connectedPeers()
-      const chosen = peers[randomInteger(random, peers.length)]
-      if (chosen !== undefined) void this.#compare(chosen)
-      if (!this.#isStopped) this.#armComparison()
-    })
-  }
-
-  async #compare(peerId: string): Promise<void> {
-    if (this.#store.ring === null || this.#isStopped) return
-    try {
-      await this.#reconcile(peerId, AbortSignal.timeout(ROUND_MS_MAX))
-      this.#counters.comparisons++
-    } catch (error) {
-      this.#counters.comparisonFailures++
-      this.#deps.log.debug({ peerId, err: error }, 'comparing keyrings failed')
-    }
-  }
-
   /** Gives each side the keys that it lacks. Returns the other's ring after that. */
   async #reconcile(peerId: string, signal: AbortSignal): Promise<RingSummary> {
     const first = await this.#exchange(peerId, { keys: [], wanted: [] }, signal)
@@ -322,38 +283,24 @@ export class KeyringService {
   }
 
   async #reconcileAll(): Promise<KeysView> {
-    return this.#view(await this.#fanOut((peerId, signal) => this.#reconcile(peerId, signal)))
+    const reconcile = this.#reconcile.bind(this)
+    return this.#view(await collectAnswers(this.#deps.members(), reconcile, problemOf))
   }
 
-  async #askAll(): Promise<readonly MemberAnswer[]> {
-    return await this.#fanOut(
-      async (peerId, signal) => (await this.#ask(peerId, emptyQuestion, signal)).ring,
-    )
-  }
-
-  async #fanOut(
-    ask: (peerId: string, signal: AbortSignal) => Promise<RingSummary>,
-  ): Promise<readonly MemberAnswer[]> {
-    const answers = await askMembers(
+  async #askAll(): Promise<RingAnswers> {
+    return await collectAnswers(
       this.#deps.members(),
-      async (member, signal): Promise<MemberAnswer> => {
-        if (!member.isUp) return { member, ring: null, problem: 'down' }
-        try {
-          return { member, ring: await ask(member.peerId, signal), problem: null }
-        } catch (error) {
-          return { member, ring: null, problem: problemOf(error) }
-        }
-      },
+      async (peerId, signal) => (await this.#ask(peerId, emptyQuestion, signal)).ring,
+      problemOf,
     )
-    return answers.sort((one, other) => (one.member.name < other.member.name ? -1 : 1))
   }
 
-  #view(answers: readonly MemberAnswer[]): KeysView {
+  #view(answers: RingAnswers): KeysView {
     const own = this.#store.ring === null ? EMPTY_RING : summarize(this.#store.ring)
     return {
       fingerprints: own.fingerprints,
       removed: own.removed,
-      members: answers.map(({ member: { peerId, name, isUp }, ring, problem }) => ({
+      members: answers.map(({ member: { peerId, name, isUp }, answer: ring, problem }) => ({
         peerId,
         name,
         isUp,

@@ -22,6 +22,7 @@ import type {
   QuorumStatusView,
 } from './views.ts'
 import { MachineTimer } from '../../../base/time/machine-timer.ts'
+import { seconds } from '../core/members/event-reasons.ts'
 
 /** Delay of the census after an event, so that one census covers a whole burst. */
 const censusDelayMs = 20
@@ -249,8 +250,4 @@ function describeEnd({
 
 function partitionName(id: number): string {
   return `partition-${id}`
-}
-
-function seconds(ms: number): string {
-  return `${(ms / 1000).toFixed(1)} s`
 }

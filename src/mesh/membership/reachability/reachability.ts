@@ -18,6 +18,7 @@ import {
 import { askMembers, REQUEST_TIMEOUT_MS, ROUND_MS_MAX } from '../ask-members.ts'
 import { pathView } from '../to-views.ts'
 import { errorMessage } from '../../../base/errors.ts'
+import { isActive } from '../core/members/member-table.ts'
 
 /** Most paths listed, so that the control response stays within its limit of 1 MiB. */
 const pairsMax = 4_096
@@ -154,13 +155,9 @@ export class ReachabilityService {
   #up(): string[] {
     return this.#deps
       .members()
-      .filter(isUp)
+      .filter(isActive)
       .map(({ signed }) => signed.record.peerId)
   }
-}
-
-function isUp({ state }: Pick<PathView, 'state'>): boolean {
-  return state === 'alive' || state === 'suspect'
 }
 
 function isDegraded(finding: PathFinding): boolean {
@@ -169,7 +166,7 @@ function isDegraded(finding: PathFinding): boolean {
 
 /** Sort key of a path. Failed and denied members come last: their paths show nothing. */
 function urgency(path: PathView): number {
-  return isUp(path) && !path.denied ? order.indexOf(path.finding) : order.length
+  return isActive(path) && !path.denied ? order.indexOf(path.finding) : order.length
 }
 
 function unprobed(peerId: string, sinceMs: number): Path {

@@ -5,10 +5,13 @@
  */
 import { readFile, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Clock, Timer } from '../../../base/time/clock.ts'
+import type { Clock } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import { cleanShownName } from '../../../base/name-forms.ts'
 import { isMissing, writeFileAtomically } from '../../../base/files/atomic-write.ts'
+import { isMapping, isListOf } from '../../../base/json-fields.ts'
+import { isCount } from '../wire/decoding.ts'
+import { Alarm } from '../../../base/time/alarm.ts'
 
 const fileName = 'members.json'
 const version = 1
@@ -98,8 +101,7 @@ export interface SnapshotWriterDeps {
 /** Writes the snapshot after changes, at most every 10 s, and at the end. */
 export class SnapshotWriter {
   readonly #deps: SnapshotWriterDeps
-  #timer: Timer | null = null
-  #timerAtMs = Infinity
+  readonly #alarm: Alarm
   /** Time of the last comparison with the written file. */
   #lastCheckMs = -Infinity
   #lastWriteMs = -Infinity
@@ -110,6 +112,10 @@ export class SnapshotWriter {
 
   constructor(deps: SnapshotWriterDeps) {
     this.#deps = deps
+    this.#alarm = new Alarm(deps.clock, () => {
+      this.#writeIfChanged()
+      return null
+    })
   }
 
   /** Schedules a write after a member has joined, changed or gone. */
@@ -120,20 +126,13 @@ export class SnapshotWriter {
   /** Writes the current state, then nothing more. */
   async close(): Promise<void> {
     this.#closed = true
-    this.#timer?.cancel()
+    this.#alarm.cancel()
     await this.#writing
     await this.#write(this.#deps.collect())
   }
 
   #arm(atMs: number): void {
-    if (this.#closed || this.#timerAtMs <= atMs) return
-    this.#timer?.cancel()
-    this.#timerAtMs = atMs
-    this.#timer = this.#deps.clock.setTimer(atMs - this.#deps.clock.nowMs(), () => {
-      this.#timer = null
-      this.#timerAtMs = Infinity
-      this.#writeIfChanged()
-    })
+    if (!this.#closed) this.#alarm.set(atMs)
   }
 
   #writeIfChanged(): void {
@@ -199,12 +198,11 @@ function isFresh({ lastSeenWallMs }: SnapshotMember, wallMs: number): boolean {
 
 function parse(text: string): MemberSnapshot {
   const value = JSON.parse(text) as unknown
-  if (!isObject(value) || value['version'] !== version) throw new Error('it is not of version 1')
+  if (!isMapping(value) || value['version'] !== version) throw new Error('it is not of version 1')
   const { name, nameSinceWallMs, members } = value
-  if (!isShortText(name) || !isTime(nameSinceWallMs))
+  if (!isShortText(name) || !isCount(nameSinceWallMs))
     throw new Error('the name of this node is malformed')
-  if (!Array.isArray(members) || members.length > SNAPSHOT_MEMBERS_MAX || !members.every(isMember))
-    throw new Error('a member is malformed')
+  if (!isListOf(members, isMember, SNAPSHOT_MEMBERS_MAX)) throw new Error('a member is malformed')
   return {
     name,
     nameSinceWallMs,
@@ -213,27 +211,17 @@ function parse(text: string): MemberSnapshot {
 }
 
 function isMember(value: unknown): value is SnapshotMember {
-  if (!isObject(value)) return false
+  if (!isMapping(value)) return false
   const { peerId, name, tcpMultiaddrs, lastSeenWallMs, hasLeft } = value
   return (
     isShortText(peerId) &&
     isShortText(name) &&
-    isTime(lastSeenWallMs) &&
+    isCount(lastSeenWallMs) &&
     typeof hasLeft === 'boolean' &&
-    Array.isArray(tcpMultiaddrs) &&
-    tcpMultiaddrs.length <= addressesMax &&
-    tcpMultiaddrs.every(isShortText)
+    isListOf(tcpMultiaddrs, isShortText, addressesMax)
   )
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null
 }
 
 function isShortText(value: unknown): value is string {
   return typeof value === 'string' && value !== '' && value.length <= charactersMax
-}
-
-function isTime(value: unknown): value is number {
-  return Number.isSafeInteger(value) && (value as number) >= 0
 }

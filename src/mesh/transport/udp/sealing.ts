@@ -44,6 +44,7 @@ import {
   noClusterKey,
 } from './key-agreement.ts'
 import { ReplayWindow } from './replay-window.ts'
+import { dropOldest } from '../../../base/core/recent-map.ts'
 
 const algorithm = 'chacha20-poly1305'
 /** Datagrams under another key after which the peer is assumed to lack the proposed key. */
@@ -150,10 +151,7 @@ export class Sealing {
     this.#byPeerId.delete(peerId)
     this.#byTag.delete(session.tag)
     this.#retired.set(retiredName(session.peer), session)
-    for (const oldest of this.#retired.keys()) {
-      if (this.#retired.size <= this.#retiredMax) break
-      this.#retired.delete(oldest)
-    }
+    dropOldest(this.#retired, this.#retiredMax)
   }
 
   isDenied(peerId: string): boolean {

@@ -19,7 +19,7 @@ import {
 } from '../core/records.ts'
 import type { SettingState } from '../core/settings.ts'
 import type { AgreedValue } from '../../../coordination/coordination.ts'
-import { labelForm } from '../../../base/name-forms.ts'
+import { isLabel } from '../../../base/name-forms.ts'
 import { type Decoded, isCount, refuse } from '../../../mesh/membership/wire/decoding.ts'
 import { isSignedBy, signingKeyOf } from '../../../mesh/membership/wire/signatures.ts'
 import { type Fields, fieldsOf, parseFields } from '../../../base/json-fields.ts'
@@ -126,10 +126,6 @@ export function isAccount(value: unknown): value is string {
   return typeof value === 'string' && /^\P{C}{0,64}$/u.test(value)
 }
 
-function isLabel(value: unknown): value is string {
-  return typeof value === 'string' && labelForm.test(value)
-}
-
 export interface SettingsAnswer {
   readonly version: number
   /** States of the settings that are not applied as agreed, by key. */
@@ -141,7 +137,7 @@ export function encodeSettingsQuestion(version: number): Uint8Array {
 }
 
 export function decodeSettingsQuestion(bytes: Uint8Array): Decoded<number> {
-  const { version } = parseFields(Buffer.from(bytes).toString('utf8'))
+  const { version } = parseFields(bytes)
   return isCount(version) ? { ok: true, value: version } : refuse('without a version')
 }
 
@@ -151,7 +147,7 @@ export function encodeSettingsAnswer({ version, states }: SettingsAnswer): Uint8
 
 /** Decodes an answer. Never throws. */
 export function decodeSettingsAnswer(bytes: Uint8Array): Decoded<SettingsAnswer> {
-  const { version, states } = parseFields(Buffer.from(bytes).toString('utf8'))
+  const { version, states } = parseFields(bytes)
   if (!isCount(version)) return refuse('without a version')
   if (!Array.isArray(states)) return refuse('without a list of states')
   const known = (states as unknown[]).flatMap((item): Array<[string, SettingState]> => {

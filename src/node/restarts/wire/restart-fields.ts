@@ -1,6 +1,4 @@
 /** Checks shared by the messages and the plan of a restart. */
-import { databaseNameForm } from '../../../base/name-forms.ts'
-import { peerIdPattern } from '../../../mesh/transport/cluster.ts'
 
 const TEXT_CHARACTERS_MAX = 2_000
 
@@ -14,12 +12,4 @@ export function cleanText(text: string): string {
 
 export function isPlanId(value: unknown): value is string {
   return typeof value === 'string' && /^[0-9a-f]{16}$/.test(value)
-}
-
-export function isPeerId(value: unknown): value is string {
-  return typeof value === 'string' && peerIdPattern.test(value)
-}
-
-export function isDatabaseName(value: unknown): value is string {
-  return typeof value === 'string' && databaseNameForm.test(value)
 }

@@ -5,12 +5,13 @@
  */
 import { type KeyObject, sign } from 'node:crypto'
 import type { NodeRestart, RestartPlan } from '../core/plan.ts'
-import { cleanShownName } from '../../../base/name-forms.ts'
+import { cleanShownName, isDatabaseName } from '../../../base/name-forms.ts'
 import { isCount } from '../../../mesh/membership/wire/decoding.ts'
 import { isSignedBy } from '../../../mesh/membership/wire/signatures.ts'
-import { cleanText, isDatabaseName, isPeerId, isPlanId } from './restart-fields.ts'
+import { cleanText, isPlanId } from './restart-fields.ts'
 import { fieldsOf, isListOf, parseFields } from '../../../base/json-fields.ts'
 import { UNREADY_MAX } from './restarts.ts'
+import { hasPeerIdForm } from '../../../mesh/transport/cluster.ts'
 
 /** Key of the agreed plan, and name of the lease for the node that carries it out. */
 export const RESTART_KEY = 'reedbase/restart'
@@ -54,7 +55,7 @@ export function decodeRestartPlan(text: string): RestartPlan | null {
   const isValid =
     nodes.length === given.length &&
     isPlanId(id) &&
-    isPeerId(peerId) &&
+    hasPeerIdForm(peerId) &&
     isName(name) &&
     isSignature(signature) &&
     isCount(startedWallMs) &&
@@ -85,7 +86,7 @@ function readNode(value: unknown): NodeRestart | null {
     (known) => known === (fields['state'] ?? 'waiting'),
   )
   const isValid =
-    isPeerId(peerId) &&
+    hasPeerIdForm(peerId) &&
     isName(name) &&
     state !== undefined &&
     (sinceWallMs === null || isCount(sinceWallMs)) &&

@@ -11,8 +11,10 @@
  */
 import type { NodeReport } from '../core/restart-machine.ts'
 import { type Decoded, isCount, refuse } from '../../../mesh/membership/wire/decoding.ts'
-import { cleanText, isDatabaseName, isPeerId, isPlanId } from './restart-fields.ts'
+import { cleanText, isPlanId } from './restart-fields.ts'
 import { isListOf, parseFields } from '../../../base/json-fields.ts'
+import { isDatabaseName } from '../../../base/name-forms.ts'
+import { hasPeerIdForm } from '../../../mesh/transport/cluster.ts'
 
 export const RESTART_PROTOCOL = '/reedbase/restart/1.0'
 /** Maximum size of a question or an answer. */
@@ -43,8 +45,8 @@ export function encodeNodeReport(report: NodeReport): Uint8Array {
 
 /** Decodes a question. Never throws. */
 export function decodeRestartQuestion(bytes: Uint8Array): Decoded<RestartQuestion> {
-  const { ask, plan, by, isUpgrade, forMs, text } = parseFields(Buffer.from(bytes).toString('utf8'))
-  if (ask === 'look' && isPlanId(plan) && isPeerId(by))
+  const { ask, plan, by, isUpgrade, forMs, text } = parseFields(bytes)
+  if (ask === 'look' && isPlanId(plan) && hasPeerIdForm(by))
     return { ok: true, value: { ask, plan, by, isUpgrade: isUpgrade === true } }
   if (ask === 'restart' && isPlanId(plan)) return { ok: true, value: { ask, plan } }
   if (ask === 'away' && isCount(forMs)) return { ok: true, value: { ask, forMs } }
@@ -55,7 +57,7 @@ export function decodeRestartQuestion(bytes: Uint8Array): Decoded<RestartQuestio
 
 /** Decodes a report. Never throws. */
 export function decodeNodeReport(bytes: Uint8Array): Decoded<NodeReport> {
-  const { run, phase, problem, unready } = parseFields(Buffer.from(bytes).toString('utf8'))
+  const { run, phase, problem, unready } = parseFields(bytes)
   if (!isCount(run)) return refuse('without a run')
   if (!isListOf(unready, isDatabaseName, UNREADY_MAX)) return refuse('without a list of databases')
   return {

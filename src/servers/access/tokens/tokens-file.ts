@@ -4,9 +4,9 @@
  */
 import { join } from 'node:path'
 import type { Allowed } from '../../../base/core/allowed.ts'
-import { databaseNameForm, labelForm } from '../../../base/name-forms.ts'
-import { areTexts, parseJsonFile, writeJsonFile } from '../../../base/files/json-file.ts'
-import { readPrivateFile } from '../../../base/files/private-file.ts'
+import { isLabel, isDatabaseName } from '../../../base/name-forms.ts'
+import { writeJsonFile, readPrivateJsonFile } from '../../../base/files/json-file.ts'
+import { fieldsOf, isListOf } from '../../../base/json-fields.ts'
 
 export const HTTP_TOKENS_FILE = 'http-tokens.json'
 export const HTTP_TOKENS_MAX = 100
@@ -23,20 +23,13 @@ export interface HttpToken {
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE when the file is damaged or readable by others */
 export async function loadHttpTokens(folderPath: string): Promise<readonly HttpToken[]> {
-  const path = join(folderPath, HTTP_TOKENS_FILE)
-  const bytes = await readPrivateFile(path, {
-    code: 'ERR_DATA_DIR_UNUSABLE',
+  const stored = await readPrivateJsonFile(join(folderPath, HTTP_TOKENS_FILE), {
     what: 'The file of HTTP tokens',
-  })
-  if (bytes === null) return []
-  return parseJsonFile(path, bytes, {
-    bytesMax: Infinity,
-    read: ({ tokens }) =>
-      Array.isArray(tokens) && tokens.length <= HTTP_TOKENS_MAX && tokens.every(isToken)
-        ? tokens
-        : null,
+    bytesMax: 64 << 10,
+    read: ({ tokens }) => (isListOf(tokens, isToken, HTTP_TOKENS_MAX) ? tokens : null),
     nextStep: 'Restore it, or delete it and create the tokens again with rdb tokens:add.',
   })
+  return stored ?? []
 }
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
@@ -48,23 +41,13 @@ export async function saveHttpTokens(
 }
 
 function isToken(value: unknown): value is HttpToken {
-  if (typeof value !== 'object' || value === null) return false
-  const { name, digest, databases, writes, createdWallMs } = value as Record<string, unknown>
+  const { name, digest, databases, writes, createdWallMs } = fieldsOf(value)
   return (
-    typeof name === 'string' &&
-    labelForm.test(name) &&
+    isLabel(name) &&
     typeof digest === 'string' &&
     /^[0-9a-f]{64}$/.test(digest) &&
-    (databases === 'all' || isDatabaseList(databases)) &&
+    (databases === 'all' || isListOf(databases, isDatabaseName, databasesMax)) &&
     typeof writes === 'boolean' &&
     typeof createdWallMs === 'number'
-  )
-}
-
-function isDatabaseList(value: unknown): boolean {
-  return (
-    areTexts(value) &&
-    value.length <= databasesMax &&
-    value.every((name) => databaseNameForm.test(name))
   )
 }

@@ -7,7 +7,7 @@ import { applyUserCommand, type UserCommand } from './core/commands.ts'
 import { isLater, type UserRecord, type Users, type UserVersion } from './core/users.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { Coordination } from '../../../coordination/coordination.ts'
-import { isUserName } from './wire/users.ts'
+import { isLabel } from '../../../base/name-forms.ts'
 
 const KEY = 'users'
 const ATTEMPTS_MAX = 4
@@ -76,7 +76,7 @@ function knows(users: Users, last: UserVersion): boolean {
 function readLast(text: string): LastChange | null {
   try {
     const { name, version, tag, peerId } = JSON.parse(text) as Partial<LastChange>
-    return isUserName(name) &&
+    return isLabel(name) &&
       typeof version === 'number' &&
       typeof tag === 'string' &&
       typeof peerId === 'string'

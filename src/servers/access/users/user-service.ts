@@ -11,11 +11,8 @@ import type { Mesh } from '../../../mesh/transport/libp2p/mesh.ts'
 import { applyUserCommand, type UserCommand } from './core/commands.ts'
 import { compareUsers, recordsOf, USER_ROUNDS_MAX, type UserDifference } from './core/exchange.ts'
 import { mergeUsers, type UserRecord } from './core/users.ts'
-import { type Random, randomInteger } from '../../../base/core/random.ts'
 import { MeshError } from '../../../base/errors.ts'
-import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { Coordination } from '../../../coordination/coordination.ts'
-import type { Log } from '../../../base/log.ts'
 import {
   decodeUsersAnswer,
   decodeUsersQuestion,
@@ -27,39 +24,23 @@ import {
   type UsersAnswerRefusal,
   type UsersQuestion,
 } from './wire/users.ts'
-import type { UserChangeView, UsersMemberView } from './views.ts'
-import {
-  askMembers,
-  REQUEST_TIMEOUT_MS,
-  ROUND_MS_MAX,
-} from '../../../mesh/membership/ask-members.ts'
+import type { UserChangeView } from './views.ts'
+import { REQUEST_TIMEOUT_MS, collectAnswers } from '../../../mesh/membership/ask-members.ts'
 import { agreeOnChange } from './agreed-change.ts'
 import type { UserStore } from './user-store.ts'
+import { type ComparisonDeps, Comparisons } from '../../../mesh/membership/comparisons.ts'
+import type { AllowedMember } from '../../../mesh/membership/access/peer-access.ts'
 
-/** Interval of the comparisons that repair what the one at the start of a connection missed. */
-const COMPARE_INTERVAL_MS = 30_000
 const NO_DIFFERENCE: UserDifference = { lackedThere: [], lackedHere: [] }
 
-interface UserMember {
-  readonly peerId: string
-  readonly name: string
-  readonly isUp: boolean
-}
-
-export interface UserServiceDeps {
-  readonly self: { readonly peerId: string }
+export interface UserServiceDeps extends ComparisonDeps {
   readonly store: UserStore
-  readonly mesh: Pick<
-    Mesh,
-    'request' | 'onRequest' | 'onConnection' | 'connectedPeers' | 'hasCurrentKey' | 'renew'
-  >
+  readonly mesh: ComparisonDeps['mesh'] &
+    Pick<Mesh, 'request' | 'onRequest' | 'hasCurrentKey' | 'renew'>
   /** Members other than this node that have not left. */
-  readonly members: () => readonly UserMember[]
+  readonly members: () => readonly AllowedMember[]
   /** Whether the peer may change users of this node. */
   readonly mayChange: (peerId: string) => boolean
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
 }
 
 type UserAgreement = Pick<Coordination, 'values' | 'change'> & { readonly isOpen: boolean }
@@ -70,30 +51,29 @@ export class UserService {
   #agreement: UserAgreement | null = null
   /** Settles when every change that the nodes may have agreed on is stored. */
   #committing: Promise<unknown> = Promise.resolve()
-  #timer: Timer | null = null
-  #isStopped = false
+  readonly #comparisons: Comparisons
 
   constructor(deps: UserServiceDeps) {
     this.#deps = deps
+    this.#comparisons = new Comparisons(deps, {
+      name: 'users',
+      counters: this.counters,
+      reconcile: (peerId, signal) => this.#reconcile(peerId, signal),
+    })
   }
 
   /** @param agreement orders changes across nodes, once there is a coordination group */
   async start(agreement: UserAgreement | null = null): Promise<void> {
-    const { mesh, self } = this.#deps
+    const { mesh } = this.#deps
     this.#agreement = agreement
     await mesh.onRequest(USERS_PROTOCOL, USERS_MESSAGE_BYTES_MAX, (from, bytes) =>
       this.#answer(from, bytes),
     )
-    mesh.onConnection(({ peerId, kind }) => {
-      // Only the node with the lower id starts the comparison, which updates both.
-      if (kind === 'opened' && self.peerId < peerId) void this.#compare(peerId)
-    })
-    this.#armComparison()
+    this.#comparisons.start()
   }
 
   stop(): void {
-    this.#isStopped = true
-    this.#timer?.cancel()
+    this.#comparisons.stop()
   }
 
   /**
@@ -111,7 +91,7 @@ export class UserService {
         users: () => store.users,
         store: (record) =>
           store.change((users) => mergeUsers(users, [record], clock.wallMs()).users),
-        learnFrom: (peerId) => this.#compare(peerId),
+        learnFrom: (peerId) => this.#comparisons.compare(peerId),
         handleCommitting: (committing) => {
           this.#committing = Promise.allSettled([this.#committing, committing])
         },
@@ -120,19 +100,13 @@ export class UserService {
     } else await store.change((users) => applyUserCommand(users, command, moment()))
     this.counters.changes++
     log.info({ user: command.name, action: command.action }, 'a user was changed')
-    const members = await askMembers(this.#deps.members(), (member, signal) =>
-      this.#propagate(member, signal),
-    )
-    return { members: members.sort((one, other) => (one.name < other.name ? -1 : 1)) }
-  }
-
-  async #propagate(member: UserMember, signal: AbortSignal): Promise<UsersMemberView> {
-    if (!member.isUp) return { ...member, agrees: false, problem: 'down' }
-    try {
-      await this.#reconcile(member.peerId, signal)
-      return { ...member, agrees: true, problem: null }
-    } catch (error) {
-      return { ...member, agrees: false, problem: (error as Error).message }
+    const answers = await collectAnswers(this.#deps.members(), this.#reconcile.bind(this))
+    return {
+      members: answers.map(({ member, problem }) => ({
+        ...member,
+        agrees: problem === null,
+        problem,
+      })),
     }
   }
 
@@ -184,28 +158,6 @@ export class UserService {
       return error instanceof MeshError && error.code === 'ERR_OVERLOADED' ? 'busy' : 'failed'
     }
     return refused
-  }
-
-  #armComparison(): void {
-    const { clock, random, mesh } = this.#deps
-    this.#timer = clock.setTimer(COMPARE_INTERVAL_MS * (0.75 + 0.5 * random()), () => {
-      const peers = mesh.connectedPeers()
-      const chosen = peers[randomInteger(random, peers.length)]
-      if (chosen !== undefined) void this.#compare(chosen)
-      if (!this.#isStopped) this.#armComparison()
-    })
-  }
-
-  async #compare(peerId: string): Promise<void> {
-    if (this.#isStopped) return
-    try {
-      await this.#reconcile(peerId, AbortSignal.timeout(ROUND_MS_MAX))
-      this.counters.comparisons++
-    } catch (error) {
-      // Members of an earlier version do not know the protocol.
-      this.counters.comparisonFailures++
-      this.#deps.log.debug({ peerId, err: error }, 'comparing users failed')
-    }
   }
 
   /**

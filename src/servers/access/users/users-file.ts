@@ -2,8 +2,7 @@
 import { join } from 'node:path'
 import { REMOVED_USERS_MAX, type Users, USERS_MAX } from './core/users.ts'
 import { readUserRecords } from './wire/users.ts'
-import { parseJsonFile, writeJsonFile } from '../../../base/files/json-file.ts'
-import { readPrivateFile } from '../../../base/files/private-file.ts'
+import { writeJsonFile, readPrivateJsonFile } from '../../../base/files/json-file.ts'
 
 export const USERS_FILE = 'users.json'
 /** Size limit of the file, more than the longest records need. */
@@ -11,19 +10,13 @@ const bytesMax = 8 << 20
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE when the file is damaged or readable by others */
 export async function loadUsers(folderPath: string): Promise<Users> {
-  const path = join(folderPath, USERS_FILE)
-  const bytes = await readPrivateFile(path, {
-    code: 'ERR_DATA_DIR_UNUSABLE',
+  const records = await readPrivateJsonFile(join(folderPath, USERS_FILE), {
     what: 'The file of users',
-    bytesMax,
-  })
-  if (bytes === null) return new Map()
-  const records = parseJsonFile(path, bytes, {
     bytesMax,
     read: ({ users }) => readUserRecords(users, USERS_MAX + REMOVED_USERS_MAX),
     nextStep: 'Restore it. Or delete it: the node gets the users again from the other members.',
   })
-  return new Map(records.map((record) => [record.name, record]))
+  return new Map(records?.map((record) => [record.name, record]))
 }
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */

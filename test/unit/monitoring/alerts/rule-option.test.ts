@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest'
-import { loadNodeOptions, parseNodeOptions } from '../../../../src/node/config/options.ts'
+import { parseNodeOptions } from '../../../../src/node/config/options.ts'
+import { loadNodeOptions } from '../../../support/node-options.ts'
 
 const rulesOf = (tree: object) => parseNodeOptions(tree, '/').alerts.rules
 

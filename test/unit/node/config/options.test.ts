@@ -3,11 +3,8 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { MeshError } from '../../../../src/base/errors.ts'
-import {
-  loadNodeOptions,
-  parseNodeOptions,
-  type NodeOptions,
-} from '../../../../src/node/config/options.ts'
+import { parseNodeOptions, type NodeOptions } from '../../../../src/node/config/options.ts'
+import { loadNodeOptions } from '../../../support/node-options.ts'
 
 let folder = ''
 beforeAll(() => {

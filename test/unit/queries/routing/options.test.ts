@@ -4,13 +4,10 @@ import { join } from 'node:path'
 import { afterAll, describe, expect, it } from 'vitest'
 import { MeshError } from '../../../../src/base/errors.ts'
 import type { NodeSettings } from '../../../../src/node/config/node-settings.ts'
-import {
-  loadNodeOptions,
-  type NodeOptions,
-  parseNodeOptions,
-} from '../../../../src/node/config/options.ts'
+import { type NodeOptions, parseNodeOptions } from '../../../../src/node/config/options.ts'
 import { ROUTING_OPTION_TABLE } from '../../../../src/queries/routing/options.ts'
 import { readDuration } from '../../../../src/base/options/core/quantity.ts'
+import { loadNodeOptions } from '../../../support/node-options.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'reedbase-routing-options-'))
 afterAll(() => {

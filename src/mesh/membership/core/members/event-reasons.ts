@@ -76,7 +76,7 @@ export function failureReason({
     : EVIDENCE_REASONS[evidence]
 }
 
-function seconds(ms: number): string {
+export function seconds(ms: number): string {
   return `${(ms / 1000).toFixed(1)} s`
 }
 

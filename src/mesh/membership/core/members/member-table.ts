@@ -6,7 +6,7 @@
 import { randomInteger, type Random } from '../../../../base/core/random.ts'
 import { hashPeerId } from '../detection/observers.ts'
 import type { Suspicion } from '../detection/suspicion.ts'
-import type { FailedUpdate, Member, SignedLeave, SignedRecord } from '../types.ts'
+import type { FailedUpdate, Member, SignedLeave, SignedRecord, MemberState } from '../types.ts'
 import type { HeldState } from './precedence.ts'
 
 export interface MemberEntry {
@@ -56,8 +56,8 @@ export interface MemberEntry {
 }
 
 /** A suspect counts as active until it is declared failed (SWIM §4.2). */
-export function isActive(entry: MemberEntry): boolean {
-  return entry.state === 'alive' || entry.state === 'suspect'
+export function isActive({ state }: { readonly state: MemberState | undefined }): boolean {
+  return state === 'alive' || state === 'suspect'
 }
 
 export class MemberPool {

@@ -19,6 +19,7 @@ import {
 } from '../core/ring.ts'
 import { type Decoded, isCount, refuse } from '../../wire/decoding.ts'
 import { clusterKeyBytes, keyFingerprint } from '../../../transport/cluster.ts'
+import { type Fields, isListOf, isMapping } from '../../../../base/json-fields.ts'
 
 export const KEYS_PROTOCOL = '/reedbase/keys/1.0'
 /** Size of a request or response of the keys protocol. */
@@ -66,8 +67,6 @@ export function decodeKeysAnswer(bytes: Uint8Array): Decoded<KeysAnswer> {
 
 class Malformed extends Error {}
 
-type Fields = Readonly<Record<string, unknown>>
-
 function encode(message: KeysQuestion | KeysAnswer): Uint8Array {
   const keys = message.keys.map(({ key }) => Buffer.from(key).toString('base64url'))
   return Buffer.from(JSON.stringify({ ...message, keys }))
@@ -76,20 +75,19 @@ function encode(message: KeysQuestion | KeysAnswer): Uint8Array {
 function decode<T>(bytes: Uint8Array, read: (message: Fields) => T): Decoded<T> {
   if (bytes.length > KEYS_MESSAGE_BYTES_MAX) return refuse('too long')
   try {
-    return { ok: true, value: read(fieldsOf(JSON.parse(Buffer.from(bytes).toString('utf8')))) }
+    return { ok: true, value: read(requireFields(JSON.parse(Buffer.from(bytes).toString('utf8')))) }
   } catch (error) {
     return refuse(error instanceof Malformed ? error.message : 'not JSON')
   }
 }
 
-function fieldsOf(value: unknown): Fields {
-  if (typeof value !== 'object' || value === null || Array.isArray(value))
-    throw new Malformed('not an object')
-  return value as Fields
+function requireFields(value: unknown): Fields {
+  if (!isMapping(value)) throw new Malformed('not an object')
+  return value
 }
 
 function readSummary(value: unknown): RingSummary {
-  const { fingerprints, removed, useVersion } = fieldsOf(value)
+  const { fingerprints, removed, useVersion } = requireFields(value)
   if (!isCount(useVersion)) throw new Malformed('useVersion is not a count')
   return {
     fingerprints: readFingerprints(fingerprints, keysMax),
@@ -99,17 +97,11 @@ function readSummary(value: unknown): RingSummary {
 }
 
 function readFingerprints(value: unknown, max: number): string[] {
-  const list = Array.isArray(value) ? (value as unknown[]) : null
   const isFingerprint = (item: unknown): item is string =>
     typeof item === 'string' && /^[0-9a-f]{16}$/.test(item)
-  if (
-    list === null ||
-    list.length > max ||
-    !list.every(isFingerprint) ||
-    new Set(list).size !== list.length
-  )
+  if (!isListOf(value, isFingerprint, max) || new Set(value).size !== value.length)
     throw new Malformed('no list of fingerprints')
-  return list
+  return value
 }
 
 function readKeys(value: unknown): RingKey[] {
@@ -125,13 +117,6 @@ function readKeys(value: unknown): RingKey[] {
 
 function readRefusal(value: unknown): KeysRefusal | null {
   if (value === null) return null
-  const refusals: readonly KeysRefusal[] = [
-    'full',
-    'last',
-    'stranger',
-    'failed',
-    'busy',
-    'forbidden',
-  ]
+  const refusals = ['full', 'last', 'stranger', 'failed', 'busy', 'forbidden'] as const
   return refusals.find((refusal) => refusal === value) ?? 'failed'
 }

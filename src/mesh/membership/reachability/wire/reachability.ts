@@ -6,7 +6,7 @@
  * the response stays small in a mesh of any size.
  */
 import type { PathFinding } from '../../core/types.ts'
-import { peerIdPattern } from '../../../transport/cluster.ts'
+import { hasPeerIdForm } from '../../../transport/cluster.ts'
 import { type Decoded, isCount, refuse } from '../../wire/decoding.ts'
 
 export const REACHABILITY_PROTOCOL = '/reedbase/reachability/1.0'
@@ -68,13 +68,7 @@ export function decodeReachability(bytes: Uint8Array): Decoded<ReachabilityAnswe
   for (const path of paths as readonly unknown[]) {
     const [peerId, findingName, forMs, lostInARow] = Array.isArray(path) ? (path as unknown[]) : []
     const finding = findings.find((known) => known === findingName)
-    if (
-      typeof peerId !== 'string' ||
-      !peerIdPattern.test(peerId) ||
-      finding === undefined ||
-      !isCount(forMs) ||
-      !isCount(lostInARow)
-    )
+    if (!hasPeerIdForm(peerId) || finding === undefined || !isCount(forMs) || !isCount(lostInARow))
       return refuse('a malformed path')
     troubled.push({ peerId, finding, forMs, lostInARow })
   }

@@ -43,8 +43,6 @@ export interface UserRecord extends UserVersion {
 /** Records by name. */
 export type Users = ReadonlyMap<string, UserRecord>
 
-export const NO_USER_RECORDS: Users = new Map()
-
 /** Wall time and random tag of a change. */
 export interface ChangeMoment {
   readonly nowWallMs: number

@@ -25,9 +25,9 @@ import {
   type UsersRefusal,
   type UserVersion,
 } from '../core/users.ts'
-import { databaseNameForm, labelForm } from '../../../../base/name-forms.ts'
+import { isLabel, isDatabaseName } from '../../../../base/name-forms.ts'
 import { type Decoded, isCount, refuse } from '../../../../mesh/membership/wire/decoding.ts'
-import { type Fields, fieldsOf, isListOf } from '../../../../base/json-fields.ts'
+import { type Fields, fieldsOf, isListOf, parseFields } from '../../../../base/json-fields.ts'
 
 export const USERS_PROTOCOL = '/reedbase/users/1.0'
 /** Size limit of a question or answer about users. */
@@ -75,7 +75,7 @@ export function decodeUsersQuestion(bytes: Uint8Array): Decoded<UsersQuestion> {
   const records = readUserRecords(users, USER_RECORDS_MAX)
   if (!isDigest(digest)) return refuse('without a digest')
   if (records === null) return refuse('without a list of users')
-  return isListOf(wanted, isUserName, USER_RECORDS_MAX)
+  return isListOf(wanted, isLabel, USER_RECORDS_MAX)
     ? { ok: true, value: { digest, users: records, wanted } }
     : refuse('without a list of wanted names')
 }
@@ -101,10 +101,6 @@ export function readUserRecords(value: unknown, countMax: number): UserRecord[] 
   return names.size === value.length ? value.map(copyRecord) : null
 }
 
-export function isUserName(value: unknown): value is string {
-  return typeof value === 'string' && labelForm.test(value)
-}
-
 function isUserAccess(value: unknown): value is UserAccess {
   const { verifier, databases, writes } = fieldsOf(value)
   return isVerifier(verifier) && isAllowedDatabases(databases) && typeof writes === 'boolean'
@@ -113,7 +109,7 @@ function isUserAccess(value: unknown): value is UserAccess {
 /** Returns null for a malformed command. */
 export function readUserCommand(value: unknown): UserCommand | null {
   const { action, name, access, verifier } = fieldsOf(value)
-  if (!isUserName(name)) return null
+  if (!isLabel(name)) return null
   if (action === 'remove') return { action, name }
   if (action === 'add' && isUserAccess(access)) return { action, name, access }
   return action === 'password' && isVerifier(verifier) ? { action, name, verifier } : null
@@ -129,9 +125,7 @@ function isUserRecord(value: unknown): value is UserRecord {
 }
 
 function isAllowedDatabases(value: unknown): value is Allowed {
-  const isName = (item: unknown): item is string =>
-    typeof item === 'string' && databaseNameForm.test(item)
-  return value === 'all' || isListOf(value, isName, USER_DATABASES_MAX)
+  return value === 'all' || isListOf(value, isDatabaseName, USER_DATABASES_MAX)
 }
 
 /** Leaves out fields that a later version may add. */
@@ -150,9 +144,7 @@ function readVersions(value: unknown): UserVersion[] | undefined {
 }
 
 function isVersion(name: unknown, version: unknown, tag: unknown): boolean {
-  return (
-    isUserName(name) && isCount(version) && typeof tag === 'string' && /^[0-9a-f]{8}$/.test(tag)
-  )
+  return isLabel(name) && isCount(version) && typeof tag === 'string' && /^[0-9a-f]{8}$/.test(tag)
 }
 
 function readRefusal(value: unknown): UsersAnswerRefusal | null {
@@ -166,11 +158,5 @@ function isDigest(value: unknown): value is string {
 }
 
 function parse(bytes: Uint8Array): Fields {
-  if (bytes.length > USERS_MESSAGE_BYTES_MAX) return {}
-  try {
-    return fieldsOf(JSON.parse(Buffer.from(bytes).toString('utf8')))
-  } catch {
-    // The caller refuses a message without fields.
-    return {}
-  }
+  return bytes.length > USERS_MESSAGE_BYTES_MAX ? {} : parseFields(bytes)
 }

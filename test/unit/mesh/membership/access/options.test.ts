@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
-import { loadNodeOptions, parseNodeOptions } from '../../../../../src/node/config/options.ts'
+import { parseNodeOptions } from '../../../../../src/node/config/options.ts'
+import { loadNodeOptions } from '../../../../support/node-options.ts'
 
 const [a, b] = [
   '12D3KooWQYhTNQdmr3ArTeUHRYzFg94BKyTkoWBDWez9kSCVe2Xo',

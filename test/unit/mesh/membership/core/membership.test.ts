@@ -209,7 +209,7 @@ describe('what is believed', () => {
     ).toEqual([])
     expect([
       machine.member('a')?.state,
-      machine.memberCount,
+      machine.members().length,
       machine.counters.updatesUnproven,
     ]).toEqual(['alive', 1, 4])
   })
@@ -325,7 +325,7 @@ describe('what is believed', () => {
         Array.from({ length: 70 }, (_, i) => recordUpdate(`m${i}`, 1)),
       ),
     )
-    expect([machine.memberCount, machine.counters.updatesMalformed]).toEqual([64, 6])
+    expect([machine.members().length, machine.counters.updatesMalformed]).toEqual([64, 6])
   })
 })
 

@@ -229,7 +229,11 @@ describe('an exchange', () => {
     const { kinds, carried } = exchange(a, b)
     expect(kinds).toEqual(['whole', 'entries'])
     expect([carried[0], carried.length]).toEqual(['a 100 alive', 103])
-    expect([a.memberCount, b.stateOf('a'), a.tableDigest]).toEqual([101, 'alive', b.tableDigest])
+    expect([a.members().length, b.stateOf('a'), a.tableDigest]).toEqual([
+      101,
+      'alive',
+      b.tableDigest,
+    ])
   })
 
   it('repairs a missed leave message and a missed failure', () => {
@@ -327,7 +331,7 @@ describe('bounds', () => {
       expect(
         (answer?.entries ?? []).reduce((sum, { signed: { envelope } }) => sum + envelope.length, 0),
       ).toBeLessThanOrEqual(SYNC_ROWS_BYTES_MAX)
-    expect([a.memberCount, a.tableDigest]).toEqual([301, b.tableDigest])
+    expect([a.members().length, a.tableDigest]).toEqual([301, b.tableDigest])
   })
 
   it('exchanges start at different offsets when not all rows fit', () => {
@@ -344,7 +348,7 @@ describe('bounds', () => {
     const a = machineOf('a', large(names(300)))
     const b = machineOf('b', alive(['c']))
     for (const salt of [1, 2, 3, 4]) exchange(a, b, { salt: (salt * 0x2f123457) >>> 0 })
-    expect(b.memberCount).toBe(302)
+    expect(b.members().length).toBe(302)
   })
 
   it('a request lists no more prints than a message may hold', () => {
@@ -378,7 +382,7 @@ describe('a lasting difference between tables', () => {
     const second = exchange(a, b, { nowMs: 1000, salt: 99 })
     expect([second.carried, second.bytes < 150]).toEqual([[], true])
     expect(exchange(b, a, { nowMs: 2000, salt: 98 }).carried).toEqual([])
-    expect(a.memberCount).toBe(3)
+    expect(a.members().length).toBe(3)
     expect(exchange(a, b, { nowMs: FRUITLESS_MS + 2, salt: 97 }).carried).toEqual(['e 1 alive'])
   })
 

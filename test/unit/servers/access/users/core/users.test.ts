@@ -8,7 +8,6 @@ import {
 import {
   changeUser,
   mergeUsers,
-  NO_USER_RECORDS,
   presentUsers,
   REMOVED_USERS_MAX,
   USER_VERSION_LEAD_MS_MAX,
@@ -16,6 +15,8 @@ import {
   type Users,
   USERS_MAX,
 } from '../../../../../../src/servers/access/users/core/users.ts'
+
+const NO_USER_RECORDS: Users = new Map()
 
 const NOW = 1_000_000
 const access = (verifier: string): UserAccess => ({ verifier, databases: 'all', writes: true })

@@ -1,0 +1,80 @@
+/**
+ * Keeps state that all members share, such as keys and users, the same everywhere. Two members
+ * compare it when they connect, and a random pair does so now and then.
+ */
+import { jittered, type Random, randomInteger } from '../../base/core/random.ts'
+import type { Log } from '../../base/log.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
+import type { Mesh } from '../transport/libp2p/mesh.ts'
+import { ROUND_MS_MAX } from './ask-members.ts'
+
+/** Interval of the comparisons that repair differences missed at the start of a connection. */
+const intervalMs = 30_000
+
+export interface ComparisonDeps {
+  readonly self: { readonly peerId: string }
+  readonly mesh: Pick<Mesh, 'onConnection' | 'connectedPeers'>
+  readonly clock: Clock
+  readonly random: Random
+  readonly log: Log
+}
+
+interface SharedState {
+  /** Names the state in the log. */
+  readonly name: string
+  readonly counters: { comparisons: number; comparisonFailures: number }
+  /** Returns false while this node has nothing to compare. */
+  readonly exists?: () => boolean
+  /** Updates both the local node and the peer. */
+  readonly reconcile: (peerId: string, signal: AbortSignal) => Promise<unknown>
+}
+
+export class Comparisons {
+  readonly #deps: ComparisonDeps
+  readonly #state: SharedState
+  #timer: Timer | null = null
+  #isStopped = false
+
+  constructor(deps: ComparisonDeps, state: SharedState) {
+    this.#deps = deps
+    this.#state = state
+  }
+
+  start(): void {
+    const { mesh, self } = this.#deps
+    mesh.onConnection(({ peerId, kind }) => {
+      // The node with the smaller PeerId starts the comparison.
+      if (kind === 'opened' && self.peerId < peerId) void this.compare(peerId)
+    })
+    this.#arm()
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#timer?.cancel()
+  }
+
+  /** Never rejects. */
+  async compare(peerId: string): Promise<void> {
+    const { name, counters, exists, reconcile } = this.#state
+    if (this.#isStopped || exists?.() === false) return
+    try {
+      await reconcile(peerId, AbortSignal.timeout(ROUND_MS_MAX))
+      counters.comparisons++
+    } catch (error) {
+      // Members of an earlier version may not know the protocol.
+      counters.comparisonFailures++
+      this.#deps.log.debug({ peerId, err: error }, `comparing ${name} failed`)
+    }
+  }
+
+  #arm(): void {
+    const { clock, random, mesh } = this.#deps
+    this.#timer = clock.setTimer(jittered(random, intervalMs), () => {
+      const peers = mesh.connectedPeers()
+      const chosen = peers[randomInteger(random, peers.length)]
+      if (chosen !== undefined) void this.compare(chosen)
+      if (!this.#isStopped) this.#arm()
+    })
+  }
+}
