@@ -11,7 +11,7 @@ import {
   encodeAnnouncement,
   encodePacket,
 } from '../../src/mesh/membership/wire/codec.ts'
-import { decodeLoadSnapshot, encodeLoadSnapshot } from '../../src/mesh/membership/wire/load.ts'
+import { decodeLoadSnapshot, encodeLoadSnapshot } from '../../src/mesh/load/wire/load.ts'
 import { createRecordVerifier } from '../../src/mesh/membership/wire/signatures.ts'
 import {
   decodeFrame,

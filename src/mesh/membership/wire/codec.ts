@@ -18,7 +18,7 @@ import {
 import * as wire from './generated/membership.ts'
 import { COORDINATE_FIELD_BYTES, coordinateFromWire, coordinateToWire } from './coordinate.ts'
 import { contain, count, type DecodedFromOthers, isCount, refuse } from './decoding.ts'
-import { loadDigestFromWire, loadDigestToWire } from './load.ts'
+import { loadDigestFromWire, loadDigestToWire } from '../../load/wire/load.ts'
 import { peerIdOfPublicKey, publicKeyOfPeerId } from './peer-id.ts'
 import { toWire } from './record.ts'
 import { MessageVerifier, type RecordVerifier } from './signatures.ts'

@@ -1,11 +1,8 @@
 import { beforeAll, describe, expect, it } from 'vitest'
 import type { LoadSnapshot } from '../../../../../src/mesh/load/core/types.ts'
 import * as wire from '../../../../../src/mesh/membership/wire/generated/membership.ts'
-import { COPIES_BYTES_MAX } from '../../../../../src/mesh/membership/wire/copy-tables.ts'
-import {
-  decodeLoadSnapshot,
-  encodeLoadSnapshot,
-} from '../../../../../src/mesh/membership/wire/load.ts'
+import { COPIES_BYTES_MAX } from '../../../../../src/mesh/load/wire/copy-tables.ts'
+import { decodeLoadSnapshot, encodeLoadSnapshot } from '../../../../../src/mesh/load/wire/load.ts'
 import { createTestSigner } from '../../../../support/member-records.ts'
 
 let snapshot: LoadSnapshot

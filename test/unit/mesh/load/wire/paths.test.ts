@@ -6,12 +6,12 @@ import {
   decodeLoadSnapshot,
   encodeLoadSnapshot,
   loadSnapshotBytesMax,
-} from '../../../../../src/mesh/membership/wire/load.ts'
+} from '../../../../../src/mesh/load/wire/load.ts'
 import {
   decodePaths,
   encodePaths,
   PATHS_BYTES_MAX,
-} from '../../../../../src/mesh/membership/wire/load.ts'
+} from '../../../../../src/mesh/load/wire/load.ts'
 import { peerIdOfPublicKey } from '../../../../../src/mesh/membership/wire/peer-id.ts'
 
 /** Most of these keys are not on the curve, which is fine because nothing here signs. */

@@ -12,13 +12,17 @@
  * from 0.1 ms to more than 10 minutes, in steps of 13 %.
  */
 import { type PathLatency, VECTOR_PATHS_MAX } from '../../latency/core/two-hop.ts'
-import type { LoadSnapshot, CopyReport } from '../../load/core/types.ts'
-import type { LoadDigest } from '../core/types.ts'
-import * as wire from './generated/membership.ts'
+import type { LoadSnapshot, CopyReport } from '../core/types.ts'
+import type { LoadDigest } from '../../membership/core/types.ts'
+import * as wire from '../../membership/wire/generated/membership.ts'
 import { copiesFromWire, copiesToWire } from './copy-tables.ts'
-import { contain, count, type Decoded, isCount, refuse } from './decoding.ts'
-import { peerIdOfPublicKey, publicKeyBytes, publicKeyOfPeerId } from './peer-id.ts'
-import { databasesFault, recordBounds, toWire } from './record.ts'
+import { contain, count, type Decoded, isCount, refuse } from '../../membership/wire/decoding.ts'
+import {
+  peerIdOfPublicKey,
+  publicKeyBytes,
+  publicKeyOfPeerId,
+} from '../../membership/wire/peer-id.ts'
+import { databasesFault, recordBounds, toWire } from '../../membership/wire/record.ts'
 
 /** Size of a load snapshot. */
 export const loadSnapshotBytesMax = 40 << 10

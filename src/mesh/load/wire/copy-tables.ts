@@ -3,8 +3,8 @@
  * copies of a node together take at most 8 KiB there: small databases come first, and a large one
  * reports as many tables as fit, by name.
  */
-import type { CopyReport } from '../../load/core/types.ts'
-import type * as wire from './generated/membership.ts'
+import type { CopyReport } from '../core/types.ts'
+import type * as wire from '../../membership/wire/generated/membership.ts'
 
 /** Size of all copies in a snapshot. */
 export const COPIES_BYTES_MAX = 8 << 10

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest'
-import { serviceTimeCode, serviceTimeMs } from '../../../../../src/mesh/membership/wire/load.ts'
+import { serviceTimeCode, serviceTimeMs } from '../../../../../src/mesh/load/wire/load.ts'
 
 describe('a service time in a byte', () => {
   it('is accurate to 7 % and monotonic', () => {
