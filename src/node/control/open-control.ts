@@ -246,7 +246,7 @@ function openSettings(
   deps: ControlDeps,
   reloading: Reloading,
 ): {
-  readonly routing: DatabaseRouting
+  readonly databaseRouting: DatabaseRouting
   readonly registry: DatabaseRegistry
 } {
   const {
@@ -270,8 +270,8 @@ function openSettings(
   const config = origin === null ? null : configFileOf(origin, reloading)
   const overriddenBy = origin?.configuration.overriddenBy ?? new Map<string, string>()
   const nodeName = (): string => memberViews.self().name
-  reloading.add(NODE_ROUTING_KEYS, (changed) => routing.prepare(changed))
-  const routing: DatabaseRouting = new DatabaseRouting({
+  reloading.add(NODE_ROUTING_KEYS, (changed) => databaseRouting.prepare(changed))
+  const databaseRouting: DatabaseRouting = new DatabaseRouting({
     options,
     thresholdsOf: plugins.thresholdsOf,
     strategyOf: plugins.strategyOf,
@@ -296,7 +296,7 @@ function openSettings(
     engines,
     engineStates: databases,
     uses,
-    routing,
+    routing: databaseRouting,
     config,
     overriddenBy,
     clock,
@@ -310,5 +310,5 @@ function openSettings(
     databases: () => databaseViews.databasesView(registry.list()),
     isDraining: () => membership.members.selfState === 'left',
   })
-  return { routing, registry }
+  return { databaseRouting, registry }
 }

@@ -14,7 +14,7 @@ const settingsMax = 16
 
 export interface Deps {
   readonly registry: DatabaseRegistry
-  readonly routing: DatabaseRouting
+  readonly databaseRouting: DatabaseRouting
   readonly meshSettings: { readonly databases: Pick<MeshDatabases, 'checkOwn' | 'takeOver'> }
   readonly databaseViews: Pick<DatabaseViews, 'databasesView'>
 }
@@ -25,14 +25,17 @@ export const registryMethods = {
     databaseViews.databasesView(registry.list()),
   ),
   /** A null `database` means the node as a whole. */
-  measurement: method({ database: nullable(databaseName) }, ({ routing }: Deps, { database }) =>
-    routing.measurement(database),
+  measurement: method(
+    { database: nullable(databaseName) },
+    ({ databaseRouting }: Deps, { database }) => databaseRouting.measurement(database),
   ),
   /** A null `change` only shows the routing. */
   'routing-config': method(
     { database: databaseName, change: nullable(routingChange), save },
-    ({ routing }: Deps, { database, change, ...saving }) =>
-      change === null ? routing.view(database) : routing.change(database, change, saving),
+    ({ databaseRouting }: Deps, { database, change, ...saving }) =>
+      change === null
+        ? databaseRouting.view(database)
+        : databaseRouting.change(database, change, saving),
   ),
   /**
    * Streams, because opening an engine may take longer than the timeout of a single response.

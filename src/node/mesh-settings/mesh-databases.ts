@@ -14,7 +14,7 @@ import type { DatabaseRouting } from '../databases/database-routing.ts'
 
 export interface MeshDatabasesDeps {
   readonly registry: Pick<DatabaseRegistry, 'get' | 'register' | 'unregister'>
-  readonly routing: Pick<DatabaseRouting, 'ownOf' | 'share'>
+  readonly databaseRouting: Pick<DatabaseRouting, 'ownOf' | 'share'>
   /** Returns whether an engine of this name is running here. */
   readonly isServed: (name: string) => boolean
 }
@@ -98,7 +98,7 @@ export class MeshDatabases {
     const failed = this.#failures.get(name)
     if (failed !== undefined) return failed
     if (this.#settling.has(name)) return { kind: 'pending' }
-    const own = this.#deps.routing.ownOf(name)
+    const own = this.#deps.databaseRouting.ownOf(name)
     const opened = this.#opened.get(name)
     const path = this.#deps.registry.get(name)?.path
     const shared = Object.entries(DATABASE_THRESHOLDS).filter(
@@ -126,11 +126,11 @@ export class MeshDatabases {
 
   async #reconcile(name: string): Promise<void> {
     if (this.#stopping.signal.aborted) return
-    const { routing } = this.#deps
+    const { databaseRouting } = this.#deps
     try {
       if (this.#opened.has(name) && !this.#isWanted(name)) await this.#close(name)
       const setting = this.#wanted.get(name)
-      routing.share(name, setting?.routing ?? null)
+      databaseRouting.share(name, setting?.routing ?? null)
       if (setting !== undefined && setting.entry !== null && !this.#deps.isServed(name))
         await this.#open(name, setting.entry)
       this.#failures.delete(name)

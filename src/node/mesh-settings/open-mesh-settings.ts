@@ -35,7 +35,7 @@ interface MeshSettingsDeps
     Pick<SettingsAtStart, 'knownSettings'>,
     Pick<SourceDeps, 'options'>,
     Pick<SettingsServiceDeps, 'checkDatabase'>,
-    Pick<MeshDatabasesDeps, 'registry' | 'routing'> {
+    Pick<MeshDatabasesDeps, 'registry' | 'databaseRouting'> {
   readonly identity: Ed25519PrivateKey
   readonly engines: { readonly engines: Pick<Engines['engines'], 'has'> }
   readonly membership: Pick<MembershipPlane, 'self' | 'nameOf'> & {

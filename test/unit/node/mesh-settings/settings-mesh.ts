@@ -104,7 +104,10 @@ export class SettingsMesh {
           ),
       },
       engines: { engines: served },
-      routing: { ownOf: () => ({ thresholds: {}, strategy: null }), share: () => undefined },
+      databaseRouting: {
+        ownOf: () => ({ thresholds: {}, strategy: null }),
+        share: () => undefined,
+      },
       registry: {
         get: () => undefined,
         register: ({ name: database, entry: { path } }) => {
