@@ -1,7 +1,7 @@
 /** Claims names for members as they come and go, and reports conflicts. */
 import type { NameRegistry, NameEffect } from './core/members/names.ts'
 import type { MemberEvent, MemberRecord } from './core/types.ts'
-import type { Clock } from '../../base/time/clock.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { NameConflictEventView } from './views.ts'
 
 /**
@@ -21,7 +21,7 @@ export class NameWatch {
   /** Names reported within the interval, each with the latest effect that waits for its end. */
   readonly #recent = new Map<
     string,
-    { readonly reported: NameEffect; waiting: NameEffect | null }
+    { readonly reported: NameEffect; readonly timer: Timer; waiting: NameEffect | null }
   >()
 
   constructor(deps: NameWatchDeps) {
@@ -43,6 +43,11 @@ export class NameWatch {
     this.#perform(this.#deps.names.forget(this.#deps.clock.nowMs(), peerId))
   }
 
+  /** Drops the reports that wait for the end of their interval. */
+  stop(): void {
+    for (const { timer } of this.#recent.values()) timer.cancel()
+  }
+
   #claim({ peerId, name, nameSinceMs: heldSinceMs }: MemberRecord, isLiving: boolean): void {
     const claim = { peerId, name, heldSinceMs, isLiving }
     this.#perform(this.#deps.names.handleClaim(this.#deps.clock.nowMs(), claim))
@@ -59,10 +64,8 @@ export class NameWatch {
   #report(effect: NameEffect): void {
     const { clock, names, publish } = this.#deps
     const { kind: type, name, keeper } = effect
-    this.#recent.set(name, { reported: effect, waiting: null })
-    clock.setTimer(reportIntervalMs, () => {
-      this.#reportWaiting(name)
-    })
+    const timer = clock.setTimer(reportIntervalMs, () => this.#reportWaiting(name))
+    this.#recent.set(name, { reported: effect, timer, waiting: null })
     const others = type === 'name-conflict' ? effect.others : []
     const reason =
       type === 'name-conflict'

@@ -281,7 +281,7 @@ function watchMembers(
     log,
   })
   closers.add('member snapshot', () => snapshots.close())
-  const nameWatch = new NameWatch({ names, clock, publish })
+  const nameWatch = closers.keep('names', new NameWatch({ names, clock, publish }))
   nameWatch.handleSelf(members.self.record)
   const partitions = createPartitions(deps, { members, driver, listeners })
   closers.keep('partitions', partitions)

@@ -37,17 +37,8 @@ export class Discovery {
 
   /** Resolves when the first query is on its way. */
   async start(): Promise<void> {
-    if (this.#isStopped) return
-    const { keys, open, clock } = this.#deps
-    const current = keys()
-    if (this.#network === null || current !== this.#keys) {
-      const before = await this.#network
-      await before?.stop()
-      this.#keys = current
-      this.#network = open(current, (node) => void this.#handleFound(node))
-      await this.#network
-    }
-    if (!this.#isStopped) this.#timer = clock.setTimer(refreshMs, () => void this.start())
+    await this.#announce()
+    this.#armRefresh()
   }
 
   async stop(): Promise<void> {
@@ -55,6 +46,35 @@ export class Discovery {
     this.#timer?.cancel()
     const network = await this.#network
     await network?.stop()
+  }
+
+  /** Opens the network with the current keys, unless it has them already. */
+  async #announce(): Promise<void> {
+    const { keys, open } = this.#deps
+    const current = keys()
+    if (this.#network !== null && current === this.#keys) return
+    const before = await this.#network
+    await before?.stop()
+    if (this.#isStopped) return
+    this.#keys = current
+    this.#network = open(current, (node) => void this.#handleFound(node))
+    await this.#network
+  }
+
+  #armRefresh(): void {
+    if (this.#isStopped) return
+    this.#timer = this.#deps.clock.setTimer(refreshMs, () => void this.#refresh())
+  }
+
+  /** Never rejects. After a failure, the next refresh opens the network again. */
+  async #refresh(): Promise<void> {
+    try {
+      await this.#announce()
+    } catch (error) {
+      this.#network = null
+      this.#deps.log.warn({ err: error }, 'announcing this node on the local network failed')
+    }
+    this.#armRefresh()
   }
 
   async #handleFound(node: FoundNode): Promise<void> {

@@ -38,7 +38,7 @@ function setUp() {
     }
     watch.handleEvent(event)
   }
-  return { names, events, log, emit, clock }
+  return { watch, names, events, log, emit, clock }
 }
 
 describe('a conflict of names', () => {
@@ -99,6 +99,15 @@ describe('a conflict of names', () => {
     emit(type, '12D3theirs', 50)
     expect([names.keeperOf('db1'), names.isContested('db1')]).toEqual(['12D3self', false])
     if (shown !== null) expect(names.shownName('12D3theirs', 'db1')).toBe(shown)
+  })
+
+  it('is not reported late after the watch has stopped', () => {
+    const { watch, events, emit, clock } = setUp()
+    emit('member-joined', '12D3younger', 200)
+    emit('member-failed', '12D3younger', 200)
+    watch.stop()
+    clock.advance(1_000)
+    expect(events.map(({ type }) => type)).toEqual(['name-conflict'])
   })
 
   it('is suspended while the other member is on probation', () => {

@@ -13,11 +13,13 @@ function setUp() {
   const world = {
     keys: [new Uint8Array(32)] as readonly Uint8Array[],
     found: (_node: FoundNode): void => undefined,
+    canOpen: true,
     join: (): Promise<void> => Promise.resolve(),
   }
   const discovery = new Discovery({
     keys: () => world.keys,
     open: (keys, onFound) => {
+      if (!world.canOpen) return Promise.reject(new Error('no multicast'))
       const network = { keys, isOpen: true }
       networks.push(network)
       world.found = onFound
@@ -81,4 +83,16 @@ it('announces the keys of a rotation, and nothing once it has stopped', async ()
   clock.advance(60_000)
   await turn()
   expect([networks.at(-1)?.isOpen, networks.length, joined]).toEqual([false, 2, []])
+})
+
+it('announces the keys of a rotation at the next refresh when one has failed', async () => {
+  const { discovery, clock, networks, world } = setUp()
+  await discovery.start()
+  world.keys = [new Uint8Array(32).fill(1)]
+  for (const canOpen of [false, true]) {
+    world.canOpen = canOpen
+    clock.advance(30_000)
+    await turn()
+  }
+  expect(networks.map(({ isOpen }) => isOpen)).toEqual([false, true])
 })
