@@ -1,6 +1,6 @@
 /** Random frames, commands, states and saves of coordination, to test their encoding. */
 import fc from 'fast-check'
-import type { Entry, Message, Snapshot } from '../../src/coordination/raft/core/types.ts'
+import type { Entry, Message, Snapshot, Save } from '../../src/coordination/raft/core/types.ts'
 import type {
   Command,
   CommandReply,
@@ -12,7 +12,6 @@ import type {
 } from '../../src/coordination/core/requests.ts'
 import type { Claim, ClaimState } from '../../src/coordination/leases/core/types.ts'
 import type { ConsensusFrame } from '../../src/coordination/wire/frames.ts'
-import type { Save } from '../../src/coordination/wire/log.ts'
 
 const counts = fc.oneof(fc.constantFrom(0, 1, 2 ** 32, 2 ** 53 - 1), fc.maxSafeNat())
 const names = fc.string({ minLength: 1, maxLength: 12 })

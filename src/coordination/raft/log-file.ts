@@ -4,9 +4,9 @@
  */
 import { type FileHandle, mkdir, open, readFile, rename, rm, truncate } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import type { SavedState } from './core/types.ts'
+import type { SavedState, Save } from './core/types.ts'
 import { MeshError } from '../../base/errors.ts'
-import { encodeSave, joinSaves, readLog, type Save } from '../wire/log.ts'
+import { encodeSave, joinSaves, readLog } from '../wire/log.ts'
 import { isMissing, writeFileAtomically } from '../../base/files/atomic-write.ts'
 
 export const COORDINATION_FOLDER = 'coordination'

@@ -7,7 +7,7 @@
  * length and content, both big-endian. The content is a `Save` of coordination.proto.
  */
 import { crc32 } from 'node:zlib'
-import type { Ballot, Entry, SavedState, Snapshot } from '../raft/core/types.ts'
+import type { Ballot, Entry, SavedState, Snapshot, Save } from '../raft/core/types.ts'
 import { contain } from '../../mesh/membership/wire/decoding.ts'
 import * as wire from './generated/coordination.ts'
 import {
@@ -20,15 +20,6 @@ import {
 
 const marker = Buffer.from('RBL1')
 const headBytes = 12
-
-/** The changes of one save. Unchanged parts are null, or an empty list of entries. */
-export interface Save {
-  readonly ballot: Ballot | null
-  /** Replaces the whole log. Only `entries` follow it. */
-  readonly snapshot: Snapshot | null
-  /** Replace all entries with the same or a higher index. */
-  readonly entries: readonly Entry[]
-}
 
 export type ReadLog =
   | {

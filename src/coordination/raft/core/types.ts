@@ -131,16 +131,7 @@ export type ConsensusEffect =
    * Write all parts to disk, sync, then call `handleSaved(number)`. Write saves one after the
    * other; each must be on disk completely or not at all.
    */
-  | {
-      readonly kind: 'save'
-      readonly number: number
-      /** Null if unchanged; always present together with a snapshot. */
-      readonly ballot: Ballot | null
-      /** Replaces the whole log. Only `entries` follow it. */
-      readonly snapshot: Snapshot | null
-      /** Replace all entries with the same or a higher index. */
-      readonly entries: readonly Entry[]
-    }
+  | ({ readonly kind: 'save'; readonly number: number } & Save)
   /** Send the message once the save with this number is on disk, or at once if it is 0. */
   | { readonly kind: 'send'; readonly message: Message; readonly afterSave: number }
   /**
@@ -159,3 +150,13 @@ export type ConsensusEffect =
   | { readonly kind: 'reads-failed' }
   /** `leader` is null while this voter knows none. */
   | { readonly kind: 'leader-changed'; readonly term: number; readonly leader: string | null }
+
+/** The changes of one save. Unchanged parts are null, or an empty list of entries. */
+export interface Save {
+  /** Always present together with a snapshot. */
+  readonly ballot: Ballot | null
+  /** Replaces the whole log. Only `entries` follow it. */
+  readonly snapshot: Snapshot | null
+  /** Replace all entries with the same or a higher index. */
+  readonly entries: readonly Entry[]
+}

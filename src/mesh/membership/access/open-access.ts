@@ -9,7 +9,7 @@ import type { Listeners } from '../../../base/listeners.ts'
 import type { MemberListener } from '../driver.ts'
 import { KeyringService } from '../keys/keyring.ts'
 import type { AccessOptions } from './options.ts'
-import { PeerAccess } from './peer-access.ts'
+import { PeerAccess, allowedMembers } from './peer-access.ts'
 import { PeerPermissions } from './peer-permissions.ts'
 
 export interface AccessControl {
@@ -32,15 +32,7 @@ interface AccessDeps extends PlaneDeps {
 export async function openAccess(deps: AccessDeps, closers: Closers): Promise<AccessControl> {
   const { options, dataDir: folderPath, clock, random, log } = deps
   const { mesh, datagrams, members, nameOf, loaded, listeners } = deps
-  const others = () =>
-    members
-      .members()
-      .filter(({ state }) => state !== 'left')
-      .map(({ signed: { record }, state }) => ({
-        peerId: record.peerId,
-        name: nameOf(record.peerId),
-        isUp: state !== 'failed',
-      }))
+  const others = () => allowedMembers({ members, nameOf, access: { isAllowed: () => true } })
   const shared = { folderPath, mesh, datagrams, log }
   const permissions = new PeerPermissions({
     rules: options.peers,

@@ -3,8 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { ConsensusLog } from '../../../../src/coordination/raft/log-file.ts'
-import type { Entry, SavedState } from '../../../../src/coordination/raft/core/types.ts'
-import type { Save } from '../../../../src/coordination/wire/log.ts'
+import type { Entry, SavedState, Save } from '../../../../src/coordination/raft/core/types.ts'
 
 const start = (index: number): Entry => ({ kind: 'start', index, term: 1 })
 const snapshotAt = (index: number): SavedState['snapshot'] => ({
