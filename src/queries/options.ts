@@ -9,12 +9,12 @@ import {
   type ValuesByKey,
 } from '../base/options/specs.ts'
 import { ADMISSION_OPTIONS } from './admission/core/options.ts'
-import { CACHE_OPTIONS } from './cache/core/options.ts'
+import { CACHE_OPTIONS } from './cache/core/result-cache.ts'
 import { HEDGING_OPTIONS } from './routing/core/hedging.ts'
 import { HOTSPOT_OPTIONS } from './routing/core/hotspots.ts'
 import { ROUTING_OPTIONS } from './routing/core/options.ts'
 import { type RoutingMachineOptions, routingOptionsOf } from './routing/options.ts'
-import { TRANSACTION_OPTIONS } from './transactions/core/options.ts'
+import { TRANSACTION_OPTIONS } from './transactions/core/transaction-table.ts'
 import { COMPRESSION_MODES } from '../query-protocol/core/compression-choice.ts'
 import { STRATEGY_NAMES } from '../query-protocol/core/strategy-names.ts'
 

@@ -1,17 +1,15 @@
 /** One attempt to get the answer of a query from a peer, up to and including its first batch. */
+import type { QueryOutcome } from '../routing/core/feedback/feedback.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 
-/** How an attempt ended, as far as that tells something about the peer. */
-export type AttemptOutcome = 'answered' | 'refused' | 'broken' | 'cancelled'
-
 export interface AttemptEnd {
   readonly database: string
   readonly access: QueryRequest['access']
-  readonly outcome: AttemptOutcome
+  readonly outcome: QueryOutcome
   /** From the dispatch to the first batch, or to the failure. */
   readonly firstRowMs: number
   /** False if the answer is an error. */
@@ -147,7 +145,7 @@ export async function askPeer(
 }
 
 /** A peer that reports a faulty statement has answered: the fault is the client's. */
-function outcomeOf(reason: unknown): AttemptOutcome {
+function outcomeOf(reason: unknown): QueryOutcome {
   if (!(reason instanceof MeshError)) return 'broken'
   switch (reason.code) {
     case 'ERR_QUERY_CANCELLED':

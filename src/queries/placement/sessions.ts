@@ -4,6 +4,7 @@
  * write (own-writes.ts). Engines without positions, such as DuckDB, leave only a time window: for a
  * while after the write, the session reads at the node that took it.
  */
+import { RecentMap } from '../../base/core/recent-map.ts'
 import { laterPosition } from '../../query-protocol/core/position.ts'
 import { affinityKeyOf, type SessionAffinity, sessionKeyOf } from '../routing/core/affinity.ts'
 import type { PeerView } from '../routing/core/types.ts'
@@ -44,7 +45,7 @@ export class Sessions {
   readonly #writes = new Map<string, { readonly peerId: string; readonly untilMs: number }>()
 
   /** Position of the last write of each session, the latest used last. */
-  readonly #positions = new Map<string, string>()
+  readonly #positions = new RecentMap<string, string>(WRITERS_MAX)
   /** Databases whose engines tell positions. */
   readonly #positioned = new Set<string>()
 
@@ -117,10 +118,7 @@ export class Sessions {
     this.#positioned.add(database)
     this.#writes.delete(key)
     const known = this.#positions.get(key)
-    this.#positions.delete(key)
     this.#positions.set(key, known === undefined ? position : laterPosition(known, position))
-    const [oldest] = this.#positions.keys()
-    if (this.#positions.size > WRITERS_MAX && oldest !== undefined) this.#positions.delete(oldest)
   }
 
   /** Records that a peer answered a read of those tables. */

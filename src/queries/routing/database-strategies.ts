@@ -1,4 +1,5 @@
 /** The routing strategy of each database. Every database has its own cursors. */
+import { LruMap } from '../../base/core/lru-map.ts'
 import { type StrategyFactory, StrategySet } from './core/strategies/registry.ts'
 import type { RoutingStrategy } from './core/strategies/strategy.ts'
 import type { Random } from '../../base/core/random.ts'
@@ -24,7 +25,7 @@ interface Choice {
 export class DatabaseStrategies {
   readonly #deps: DatabaseStrategiesDeps
   readonly #ofDatabase: Map<string, string>
-  readonly #choices = new Map<string, Choice>()
+  readonly #choices = new LruMap<Choice>(DATABASES_MAX)
   #standard: string
 
   /** @throws MeshError ERR_OPTION_INVALID for a strategy that does not exist */
@@ -38,14 +39,8 @@ export class DatabaseStrategies {
 
   of(database: string): Choice {
     const known = this.#choices.get(database)
-    if (known !== undefined) {
-      this.#choices.delete(database)
-      this.#choices.set(database, known)
-      return known
-    }
+    if (known !== undefined) return known
     const choice = this.#make(database)
-    const [oldest] = this.#choices.keys()
-    if (this.#choices.size >= DATABASES_MAX && oldest !== undefined) this.#choices.delete(oldest)
     this.#choices.set(database, choice)
     return choice
   }

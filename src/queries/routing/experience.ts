@@ -12,7 +12,7 @@ import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { RoutingEventView } from './views.ts'
 import { formatDuration } from '../../base/duration-text.ts'
-import type { AttemptOutcome } from '../placement/peer-attempt.ts'
+import type { AttemptEnd } from '../placement/peer-attempt.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 import type { RoutingMachineOptions } from './options.ts'
 
@@ -90,25 +90,21 @@ export class PeerExperience {
 
   handleOutcome(
     peerId: string,
-    {
-      database,
-      outcome,
-      firstRowMs: durationMs,
-    }: { readonly database: string; readonly outcome: AttemptOutcome; readonly firstRowMs: number },
+    { database, outcome, firstRowMs }: Pick<AttemptEnd, 'database' | 'outcome' | 'firstRowMs'>,
   ): void {
     const nowMs = this.#deps.clock.nowMs()
-    this.#feedback.handleOutcome(nowMs, peerId, { outcome, durationMs })
+    this.#feedback.handleOutcome(nowMs, peerId, { outcome, durationMs: firstRowMs })
     // An answer is as good as a probe: it brings the peer's load, and shows how long a query takes
     // there once the round trip is subtracted.
     const inFlight = outcome === 'answered' ? this.#deps.inFlightAt(peerId) : null
     if (inFlight !== null)
       this.#feedback.handleProbe(nowMs, peerId, {
         inFlight,
-        latencyMs: Math.max(0, durationMs - (this.#deps.roundTripMs(peerId) ?? 0)),
+        latencyMs: Math.max(0, firstRowMs - (this.#deps.roundTripMs(peerId) ?? 0)),
       })
     this.#perform(
       nowMs,
-      this.#outliers.handleOutcome(nowMs, peerId, { database, outcome, durationMs }),
+      this.#outliers.handleOutcome(nowMs, peerId, { database, outcome, durationMs: firstRowMs }),
     )
   }
 

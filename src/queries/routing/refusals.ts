@@ -34,8 +34,4 @@ export class PeerRefusals {
     this.#refusals.delete(peerId)
     return null
   }
-
-  forget(peerId: string): void {
-    this.#refusals.delete(peerId)
-  }
 }

@@ -4,12 +4,10 @@
  * nearly equal peers.
  */
 import { decide } from './core/decide.ts'
-import type { RoutingOptions } from './core/options.ts'
 import type { Decision, LocalView, PeerView, Site } from './core/types.ts'
 import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
 import type { RouteHints } from '../../sql/hints.ts'
 import { lowest } from './core/strategies/choices.ts'
-import type { StrategySet } from './core/strategies/registry.ts'
 import type { RankContext, Ranking, RoutingStrategy } from './core/strategies/strategy.ts'
 import type { MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -20,28 +18,21 @@ import { formatDuration } from '../../base/duration-text.ts'
 import type { Databases } from '../../databases/databases.ts'
 import type { HotspotDriver } from './hotspots.ts'
 import type { AdmissionDriver } from '../admission/admission-driver.ts'
+import type { PlacementDeps } from '../placement/placement.ts'
 import { type Sessions, withTarget } from '../placement/sessions.ts'
 import type { SharedReads } from '../cache/shared-reads.ts'
 
-export interface RouteExplainerDeps {
-  readonly self: { readonly peerId: string; readonly name: string }
+export interface RouteExplainerDeps extends Pick<
+  PlacementDeps,
+  'self' | 'peerViews' | 'peerName' | 'routeTo' | 'refusalOf' | 'strategies' | 'routing'
+> {
   readonly clock: Pick<Clock, 'nowMs'>
-  readonly peerViews: (database: string) => PeerView[]
-  readonly peerName: (peerId: string) => string
-  /** The names are suggested for a misspelt one. */
+  /** Supplies the names to suggest for a misspelt one. */
   readonly databases: Pick<Databases, 'names'>
-  /** The relay of the two-hop route to a peer; null for a direct connection. */
-  readonly routeTo: (peerId: string) => { readonly via: string } | null
-  readonly refusalOf: (access: ExplainView['access']) => MeshError | null
-  readonly strategies: (database: string) => {
-    readonly standard: RoutingStrategy
-    readonly byName: StrategySet
-  }
   readonly sessions: Pick<Sessions, 'targetOf'> & Partial<Pick<Sessions, 'warmed'>>
   readonly hotspots: Pick<HotspotDriver, 'shareToMove' | 'hotOf'>
   readonly sharedReads?: Pick<SharedReads, 'look'>
   readonly admission: Pick<AdmissionDriver, 'positionOf'>
-  readonly routing: RoutingOptions
 }
 
 export interface ExplainInput {

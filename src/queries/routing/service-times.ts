@@ -2,6 +2,7 @@
  * Compares how long reads of each database take on this node, until their first rows, with the
  * times that peers report and that forwarded reads took there.
  */
+import { RecentMap } from '../../base/core/recent-map.ts'
 import { ServiceTimes, type RunningQuery } from '../../mesh/load/core/service-times.ts'
 import { type AwayChange, type ElsewhereInput, ServiceComparison } from './core/comparison.ts'
 import { parseRoutingOptions, type RoutingOptions } from './core/options.ts'
@@ -31,7 +32,7 @@ export class ServiceWatch {
   readonly #log: Log | null
   #slowHereEntered = 0
   /** Oldest first. */
-  readonly #databases = new Map<string, Watched>()
+  readonly #databases = new RecentMap<string, Watched>(DATABASES_MAX)
 
   constructor(
     clock: Clock,
@@ -121,10 +122,6 @@ export class ServiceWatch {
   #watched(database: string): Watched {
     const known = this.#databases.get(database)
     if (known !== undefined) return known
-    if (this.#databases.size >= DATABASES_MAX) {
-      const oldest = this.#databases.keys().next()
-      if (oldest.done !== true) this.#databases.delete(oldest.value)
-    }
     const watched = { times: new ServiceTimes(), comparison: new ServiceComparison(this.#options) }
     this.#databases.set(database, watched)
     return watched

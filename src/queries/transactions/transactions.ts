@@ -8,6 +8,7 @@
  * transaction. Through it every node on the way learns at once when the sender is gone, and rolls
  * back, or when the node with the transaction is gone, and reports the loss.
  */
+import { RecentMap } from '../../base/core/recent-map.ts'
 import { NO_HINTS } from '../../sql/hints.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
 import { readOnlyError } from '../../engines/engine.ts'
@@ -17,8 +18,7 @@ import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import { transactionLoss } from '../../query-protocol/transaction-loss.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport, TransactionStep } from '../../query-protocol/wire/types.ts'
-import { TransactionTable } from './core/transaction-table.ts'
-import type { TransactionOptions } from './core/options.ts'
+import { TransactionTable, type TransactionOptions } from './core/transaction-table.ts'
 import { OpenTransactions, type OpenTransactionsDeps } from './open-transactions.ts'
 import { noSuchTransaction } from './engine-transactions.ts'
 import { type PeerTarget, sendTo } from '../placement/peer-attempt.ts'
@@ -65,7 +65,7 @@ export class Transactions {
   readonly #open: OpenTransactions
   readonly #pinned = new Map<string, Pinned>()
   /** Why the latest transactions were lost, for steps that were on their way at that time. */
-  readonly #losses = new Map<string, { readonly owner: StreamRemote; readonly loss: unknown }>()
+  readonly #losses = new RecentMap<string, { owner: StreamRemote; loss: unknown }>(LOSSES_MAX)
 
   constructor(deps: TransactionsDeps) {
     this.#deps = deps
@@ -237,8 +237,6 @@ export class Transactions {
         const loss = target === null ? error : this.#lossAt(target, error, 'begin')
         target?.lost.abort(error)
         this.#losses.set(id, { owner, loss })
-        const [oldest] = this.#losses.keys()
-        if (this.#losses.size > LOSSES_MAX && oldest !== undefined) this.#losses.delete(oldest)
         return loss
       },
       handleEnded: () => {

@@ -20,6 +20,7 @@
  * have taken even longer. Otherwise a node on which every query misses its deadline would never
  * notice. Other cancelled and failed queries are ignored.
  */
+import { RecentMap } from '../../../base/core/recent-map.ts'
 import type { AdmissionOptions } from './options.ts'
 
 export interface ServiceSample {
@@ -53,7 +54,7 @@ const serviceMsMin = 0.01
 export class ConcurrencyLimit {
   readonly #options: AdmissionOptions
   /** Baselines by kind, least recently used first. */
-  readonly #baselines = new Map<string, Baseline>()
+  readonly #baselines: RecentMap<string, Baseline>
   /** All kinds together. */
   readonly #common: Baseline = { meanLog: 0, samples: 0, sinceMs: 0, sampledAtMs: 0 }
   #estimate: number
@@ -64,6 +65,7 @@ export class ConcurrencyLimit {
 
   constructor(options: AdmissionOptions) {
     this.#options = options
+    this.#baselines = new RecentMap(options.kindsMax)
     this.#estimate = options.limitInitial
   }
 
@@ -89,25 +91,14 @@ export class ConcurrencyLimit {
       this.#windowSumLog += log - baseline.meanLog
     }
     this.#learn(nowMs, log, this.#common)
-    this.#learn(nowMs, log, this.#baselineOf(kind))
+    const own = known ?? { meanLog: 0, samples: 0, sinceMs: 0, sampledAtMs: 0 }
+    this.#baselines.set(kind, own)
+    this.#learn(nowMs, log, own)
     if (
       this.#windowSamples >= this.#options.windowSamplesMin &&
       nowMs - this.#windowSinceMs >= this.#options.windowMs
     )
       this.#judge()
-  }
-
-  /** Marks the kind as recently used; a new kind may evict the least recently used one. */
-  #baselineOf(kind: string): Baseline {
-    const known = this.#baselines.get(kind)
-    if (known !== undefined) this.#baselines.delete(kind)
-    const baseline = known ?? { meanLog: 0, samples: 0, sinceMs: 0, sampledAtMs: 0 }
-    this.#baselines.set(kind, baseline)
-    if (this.#baselines.size > this.#options.kindsMax) {
-      const oldest = this.#baselines.keys().next()
-      if (oldest.done !== true) this.#baselines.delete(oldest.value)
-    }
-    return baseline
   }
 
   #learn(nowMs: number, log: number, baseline: Baseline): void {

@@ -14,7 +14,30 @@
  * recordings together.
  */
 import { Deadlines } from '../../../base/core/deadlines.ts'
-import { parseCacheOptions, type CacheOptions } from './options.ts'
+import {
+  bytes,
+  completeOptions,
+  count,
+  duration,
+  HOUR_MS,
+} from '../../../base/options/core/ranges.ts'
+
+export const CACHE_OPTIONS = {
+  bytesMax: bytes(
+    0,
+    [0, 1e12],
+    'Memory for cached results; 0KB turns the cache off. Set it when clients repeat the same reads. Results that are still being read take up to as much again.',
+  ),
+  entryBytesMax: bytes(1 << 20, [1, 2 ** 32], 'Largest result that is cached.'),
+  entriesMax: count(10_000, [1, 1_000_000], 'Maximum number of cached results.'),
+  ageMsMax: duration(
+    10_000,
+    [1, 24 * HOUR_MS],
+    'Longest time that a cached result is served. Writes through this node, and changes that PostgreSQL and DuckDB report, drop it sooner. Lower it if data changes unseen, behind a foreign table or in a custom engine.',
+  ),
+}
+
+export type CacheOptions = { readonly [Name in keyof typeof CACHE_OPTIONS]: number }
 
 export interface CachedBatch {
   readonly bytes: Uint8Array
@@ -59,6 +82,8 @@ interface Database {
 const entryOverheadBytes = 512
 const batchOverheadBytes = 128
 
+type RecordingStart = Pick<Recording, 'key' | 'database' | 'generation' | 'format' | 'header'>
+
 /** A result in transit. Its owner adds the batches, then stores or abandons it. */
 export class Recording {
   readonly key: string
@@ -75,19 +100,13 @@ export class Recording {
   countedBytes = 0
   isOpen = true
 
-  constructor(init: {
-    readonly key: string
-    readonly database: string
-    readonly generation: number
-    readonly format: string
-    readonly header: Uint8Array
-  }) {
-    this.key = init.key
-    this.database = init.database
-    this.generation = init.generation
-    this.format = init.format
-    this.header = init.header
-    this.bytes = 2 * init.key.length + init.header.byteLength + entryOverheadBytes
+  constructor(start: RecordingStart) {
+    this.key = start.key
+    this.database = start.database
+    this.generation = start.generation
+    this.format = start.format
+    this.header = start.header
+    this.bytes = 2 * start.key.length + start.header.byteLength + entryOverheadBytes
   }
 }
 
@@ -113,7 +132,7 @@ export class ResultCache {
 
   /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
   constructor(options: Readonly<Partial<CacheOptions>> = {}) {
-    this.options = parseCacheOptions(options)
+    this.options = completeOptions('cache', CACHE_OPTIONS, options)
   }
 
   get isOn(): boolean {
@@ -161,15 +180,9 @@ export class ResultCache {
   }
 
   /** Begins to record a result that started at `generation`; null if it could not be stored. */
-  record(init: {
-    readonly key: string
-    readonly database: string
-    readonly generation: number
-    readonly format: string
-    readonly header: Uint8Array
-  }): Recording | null {
-    if (!this.isOn || this.#countIfOutdated(init)) return null
-    const recording = new Recording(init)
+  record(start: RecordingStart): Recording | null {
+    if (!this.isOn || this.#countIfOutdated(start)) return null
+    const recording = new Recording(start)
     return this.#isTooLarge(recording) ? null : recording
   }
 

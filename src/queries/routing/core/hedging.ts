@@ -59,10 +59,6 @@ export class Hedging {
     return this.options.afterMs > 0
   }
 
-  get tokens(): number {
-    return this.#tokens
-  }
-
   /** Time from the dispatch of a read to its hedge; null without hedging. */
   get delayMs(): number | null {
     return this.isOn ? Math.min(this.options.afterMs, this.#quantileMs) : null

@@ -38,10 +38,6 @@ export class RetryBudget {
     this.#tokens = Math.min(this.options.tokensMax, this.options.perSecond)
   }
 
-  get tokens(): number {
-    return this.#tokens
-  }
-
   recordRequest(nowMs: number): void {
     this.#fill(nowMs, this.options.requestRatio)
   }

@@ -7,7 +7,27 @@
  * statement has its own deadline. The total time is never suspended.
  */
 import { Deadlines } from '../../../base/core/deadlines.ts'
-import { parseTransactionOptions, type TransactionOptions } from './options.ts'
+import { completeOptions, count, duration, HOUR_MS } from '../../../base/options/core/ranges.ts'
+
+export const TRANSACTION_OPTIONS = {
+  openMax: count(
+    32,
+    [0, 10_000],
+    'Maximum number of open multi-statement transactions on this node; 0 refuses them. Further ones wait for a slot; raise it if they wait long. Each holds an engine connection and its locks.',
+  ),
+  idleMs: duration(
+    30_000,
+    [100, HOUR_MS],
+    'Roll back a transaction that runs no statement for this long. Raise it for clients that pause between statements; lower it to free forgotten locks sooner.',
+  ),
+  lifetimeMs: duration(
+    600_000,
+    [100, 24 * HOUR_MS],
+    'Roll back a transaction that stays open for this long, even while a statement runs. Raise it for long batch jobs.',
+  ),
+}
+
+export type TransactionOptions = { readonly [Name in keyof typeof TRANSACTION_OPTIONS]: number }
 
 export type TransactionEnd = 'committed' | 'rolled-back' | 'idle' | 'lifetime' | 'lost'
 
@@ -52,7 +72,7 @@ export class TransactionTable {
 
   /** @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
   constructor(options: Readonly<Partial<TransactionOptions>> = {}) {
-    this.options = parseTransactionOptions(options)
+    this.options = completeOptions('transactions', TRANSACTION_OPTIONS, options)
   }
 
   get open(): number {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { sessionKeyOf } from '../../../../src/queries/routing/core/affinity.ts'
 import { parseFeedbackOptions } from '../../../../src/queries/routing/core/feedback/options.ts'
-import { parseOutlierOptions } from '../../../../src/queries/routing/core/feedback/outlier-options.ts'
+import { parseOutlierOptions } from '../../../../src/queries/routing/core/feedback/outliers.ts'
 import { createRandom } from '../../../../src/base/core/random.ts'
 import {
   PeerExperience,

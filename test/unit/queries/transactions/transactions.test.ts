@@ -16,7 +16,7 @@ import { parseRoutingOptions } from '../../../../src/queries/routing/core/option
 import { RetryBudget } from '../../../../src/queries/routing/core/retry-budget.ts'
 import type { LocalView, PeerView } from '../../../../src/queries/routing/core/types.ts'
 import { createRandom } from '../../../../src/base/core/random.ts'
-import type { TransactionOptions } from '../../../../src/queries/transactions/core/options.ts'
+import type { TransactionOptions } from '../../../../src/queries/transactions/core/transaction-table.ts'
 import { MeshError } from '../../../../src/base/errors.ts'
 import { DatabaseStrategies } from '../../../../src/queries/routing/database-strategies.ts'
 import { HotspotDriver } from '../../../../src/queries/routing/hotspots.ts'

@@ -6,6 +6,7 @@
  * Only queries sent from here count. Reporting what peers read for others would cost more than it
  * gains.
  */
+import { RecentMap } from '../../../../base/core/recent-map.ts'
 import { affinityKeyOf, affinityKeyLengthMax } from '../affinity.ts'
 
 const warmMs = 600_000
@@ -14,11 +15,7 @@ const peersMax = 16
 
 export class WarmPeers {
   /** Last read by table and peer; least recently used tables and peers first. */
-  readonly #readAtMs = new Map<string, Map<string, number>>()
-
-  get tables(): number {
-    return this.#readAtMs.size
-  }
+  readonly #readAtMs = new RecentMap<string, RecentMap<string, number>>(tablesMax)
 
   /** Share, 0–1, of `tables` that each peer read recently; null if no peer read any of them. */
   warmth(
@@ -42,13 +39,8 @@ export class WarmPeers {
     for (const table of tables) {
       const key = affinityKeyOf(database, table)
       if (key.length > affinityKeyLengthMax) continue
-      const peers = this.#readAtMs.get(key) ?? new Map<string, number>()
-      this.#readAtMs.delete(key)
-      this.#readAtMs.set(key, peers)
-      peers.delete(peerId)
-      peers.set(peerId, nowMs)
-      if (peers.size > peersMax) dropFirst(peers)
-      if (this.#readAtMs.size > tablesMax) dropFirst(this.#readAtMs)
+      const peers = this.#readAtMs.get(key) ?? new RecentMap<string, number>(peersMax)
+      this.#readAtMs.set(key, peers.set(peerId, nowMs))
     }
   }
 
@@ -56,9 +48,4 @@ export class WarmPeers {
   handlePeerDown(_nowMs: number, peerId: string): void {
     for (const peers of this.#readAtMs.values()) peers.delete(peerId)
   }
-}
-
-function dropFirst(map: Map<string, unknown>): void {
-  const first = map.keys().next()
-  if (first.done !== true) map.delete(first.value)
 }

@@ -1,6 +1,9 @@
 import { describe, expect, it } from 'vitest'
-import type { CacheOptions } from '../../../../../src/queries/cache/core/options.ts'
-import { ResultCache, type Recording } from '../../../../../src/queries/cache/core/result-cache.ts'
+import {
+  ResultCache,
+  type Recording,
+  type CacheOptions,
+} from '../../../../../src/queries/cache/core/result-cache.ts'
 
 const header = new Uint8Array(10)
 const batch = (byteLength: number): { bytes: Uint8Array; rows: number } => ({

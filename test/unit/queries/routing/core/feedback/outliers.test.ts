@@ -1,10 +1,10 @@
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import type { QueryOutcome } from '../../../../../../src/queries/routing/core/feedback/feedback.ts'
-import type { OutlierOptions } from '../../../../../../src/queries/routing/core/feedback/outlier-options.ts'
 import {
   Outliers,
   type OutlierEffect,
+  type OutlierOptions,
 } from '../../../../../../src/queries/routing/core/feedback/outliers.ts'
 
 /** Peers p0 … that all serve `air`. */

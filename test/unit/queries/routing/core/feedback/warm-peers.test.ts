@@ -45,7 +45,7 @@ describe('peers with warm tables', () => {
     for (let i = 0; i < 999; i++) warm.handleRead(1, 'db', [`t${i}`], 'p')
     warm.handleRead(2, 'db', ['first'], 'p')
     warm.handleRead(3, 'db', ['one more'], 'p')
-    expect(warm.tables).toBe(1_000)
+    expect(warmth(warm, 4, ['t1'])).toEqual({ p: 1 })
     expect(warmth(warm, 4, ['t0'])).toBeNull()
     expect(warmth(warm, 4, ['first'])).toEqual({ p: 1 })
     for (let i = 0; i < 20; i++) warm.handleRead(5, 'db', ['first'], `peer${i}`)
