@@ -16,12 +16,12 @@ export interface Deps {
   readonly servedNodes: (database: string) => NodesView
 }
 
-/** Length of a database name in a control request. */
+/** Maximum length of a database name in a control request. */
 export const databaseCharactersMax = 64
 export const databaseName = nameOf('database', databaseCharactersMax)
 
 export const databaseMethods = {
-  /** Reports on each table that the local node makes of data files. */
+  /** Reports on each file table of the local copy. */
   tables: method(
     { database: databaseName },
     ({ engines, servedNodes, databaseViews, memberViews }: Deps, { database }) =>
@@ -32,7 +32,7 @@ export const databaseMethods = {
         self: () => memberViews.self(),
       }),
   ),
-  /** Lets the server beside this node take the writes of a database. */
+  /** Lets the local server take the writes of a database. */
   'database-promote': method(
     { database: databaseName },
     ({ databases, memberViews }: Deps, { database }) => {

@@ -63,7 +63,7 @@ export class DatabaseViews {
     return this.#deps.databases.all().flatMap((database) => this.#differencesOf(database))
   }
 
-  /** Every database that a member serves, by name. `paths`: those of databases served here. */
+  /** Lists the databases of all members by name. `paths` has the paths of the local copies. */
   databasesView(
     paths: ReadonlyArray<{ readonly name: string; readonly path: string }>,
   ): DatabaseView[] {
@@ -202,7 +202,7 @@ export class DatabaseViews {
   }
 }
 
-/** A server that gets no writes although it calls itself a primary, or has lost its primary. */
+/** Assesses a refused primary or an orphaned replica as degraded; null for other servers. */
 function serverProblem(database: Database, peerId: string, isOrphaned: boolean): Assessment | null {
   const refused = database.refusedPrimary(peerId)
   if (refused === null) return isOrphaned ? orphaned : null
@@ -210,12 +210,12 @@ function serverProblem(database: Database, peerId: string, isOrphaned: boolean):
   return { status: 'degraded', reason }
 }
 
-/** Null for a primary, which follows no other copy. */
+/** Rounds the lag. A primary follows no other copy, so its lag is null. */
 function shownLagMs(role: string, lagMs: number | null): number | null {
   return role === 'primary' || lagMs === null ? null : Math.round(lagMs)
 }
 
-/** Null if the copy answers and follows its primary, or cannot tell what is wrong. */
+/** Says what is wrong with a copy; null if it is healthy or its engine gives no reason. */
 export function copyProblem(
   engine: Pick<QueryEngine, 'isReady' | 'refusal' | 'failover'>,
 ): CopyProblemView | null {

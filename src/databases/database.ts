@@ -32,20 +32,20 @@ import { Writer } from './writer/writer.ts'
 const UNREADY_REASONS_CACHED_MS = 1_000
 const UNREADY_COPIES_ASKED_MAX = 3
 
-/** What all databases of a node share. */
+/** Dependencies that all databases of a node share. */
 export interface DatabaseDeps {
   readonly self: { readonly peerId: string; readonly name: string }
   readonly members: Pick<Membership, 'members' | 'member' | 'selfState'>
   /** False for a member that the peer lists of this node deny. */
   readonly isAllowed: (peerId: string) => boolean
   readonly loads: Pick<PeerLoads, 'get'>
-  /** The health of a member for queries on a database, on the way that they take. */
+  /** The health of a member for queries on a database, over the route that they take. */
   readonly statusOf: (member: Pick<Member, 'state' | 'signed'>, database: string) => PeerStatus
   /** Asks a peer's primary for its position. Never rejects. */
   readonly askPosition: (primary: PrimaryInUse, database: string) => Promise<AskedPosition | null>
   /** Time between two load reports. */
   readonly reportIntervalMs: number
-  /** Until then this node has yet to measure the members that it met at its start. */
+  /** End of the start-up phase, in which this node measures the members that it has met. */
   readonly startingUntilMs: number
   readonly total: { waitingWrites: number }
   /** Called when the local copy or the choice of the primary has changed by itself. */
@@ -58,7 +58,7 @@ export interface DatabaseDeps {
 export interface RemoteCopy {
   readonly peerId: string
   readonly member: Member
-  /** What the peer announces. */
+  /** The copy as the peer's record announces it. */
   readonly offer: DatabaseOffer
   /** A member on probation counts as suspect: it answers again, and may be the only primary. */
   readonly state: MemberState
@@ -69,7 +69,7 @@ export interface RemoteCopy {
   readonly lagMs: number | null
   /** The copy no longer follows the primary, so that it misses what was written since. */
   readonly isOrphaned: boolean
-  /** Whether the copy can tell which writes it has. */
+  /** Whether the copy knows which writes it has. */
   readonly hasPositions: boolean
 }
 
@@ -79,7 +79,7 @@ export class Database {
   readonly #writer: Writer
   readonly #waitingWrites: WaitingWrites
   readonly #tables: TableComparison
-  /** The members whose last record offered a copy, also failed ones, until they are forgotten. */
+  /** PeerIds of members whose last record offered a copy. Failed ones stay until forgotten. */
   readonly #holders = new Set<string>()
   /** The members with a copy that left in order to restart. */
   readonly #returning = new Map<string, ExpectedReturn>()
@@ -214,7 +214,7 @@ export class Database {
     return this.#writer.refused(peerId)
   }
 
-  /** All such servers, except a local one that only waits for this node's start. */
+  /** Lists the refused primaries, except a local server that only waits for this node's start. */
   refusedPrimaries(): Array<RefusedPrimary & { readonly peerId: string }> {
     return this.#writer.refusedPrimaries()
   }
@@ -250,9 +250,9 @@ export class Database {
     return await askPosition(primary, this.name)
   }
 
-  // What `Databases` reads to announce and to save
+  // The state that `Databases` announces and saves
 
-  /** What the record of this node says of the local copy; null if nothing. */
+  /** The local copy as this node's record announces it; null if it is absent or private. */
   get offer(): DatabaseOffer | null {
     return this.#local?.offer(this.primary) ?? null
   }
@@ -261,7 +261,7 @@ export class Database {
     return this.#tables.report
   }
 
-  /** What the node keeps over its restart. */
+  /** The choice of the primary, to be saved across restarts. */
   get memory(): PrimaryMemory | null {
     return this.#writer.memory
   }

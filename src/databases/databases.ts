@@ -1,6 +1,6 @@
 /**
- * The owners of all databases of the mesh. It passes each the news about its copies, and tells the
- * mesh what the local copies can do: whether each is ready, primary or replica, and how far behind.
+ * The owners of all databases of the mesh. This class passes membership changes and load reports on
+ * to them, and announces the readiness, role and lag of each local copy.
  */
 import type { Timer } from '../base/time/clock.ts'
 import { Listeners } from '../base/listeners.ts'
@@ -16,9 +16,9 @@ import type { PrimaryMemories } from './writer/primaries-file.ts'
 const STARTING_MS = 5_000
 
 export interface DatabasesListener {
-  /** A local copy was added or removed, or what the record of this node says of it has changed. */
+  /** A local copy was added or removed, or its announced state has changed. */
   handleOffers?(offers: readonly DatabaseOffer[]): void
-  /** Peers should get a load report now: it names other ready copies, or quite another lag. */
+  /** Peers should get a load report now: the ready copies have changed, or a lag has by much. */
   handleReadiness?(): void
 }
 
@@ -49,7 +49,7 @@ export class Databases {
   #isStopped = false
   #isRefusing = false
   #hasLags = false
-  /** What was last announced, reported and saved, as texts to compare. */
+  /** The last announced, reported and saved states, as texts for comparison. */
   #announced: string
   #reported: string | null = ''
   #saved: string
@@ -231,7 +231,8 @@ export class Databases {
   }
 
   #settle(): void {
-    // The membership stops later, and a save after `stop` could outlive the lock of the data folder.
+    // The membership stops later, and a save after `stop` could outlive the lock of the data
+    // folder.
     if (this.#isStopped) return
     for (const database of this.#byName.values()) database.settle()
     this.#dropUnused()
@@ -268,7 +269,7 @@ export class Databases {
   }
 }
 
-/** Below a second all lags are alike. */
+/** Classes a lag by powers of two. All lags below a second share one class. */
 function sizeOf(lagMs: number): number {
   return Math.floor(Math.log2(Math.max(1, lagMs / 1_000)))
 }

@@ -20,7 +20,7 @@ export interface DatabaseOptions {
   readonly path: string
   /** Always `replica` for PostgreSQL, whose server knows its role. */
   readonly role: 'primary' | 'replica'
-  /** Null leaves it to the engine. */
+  /** Null leaves the number of threads to the engine. */
   readonly threads: number | null
   readonly memoryBytes: number | null
   /** Null: the node's strategy. */
@@ -245,7 +245,7 @@ function isMapping(value: unknown): value is Mapping {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
-/** Checks what only all databases together show. @throws MeshError ERR_OPTION_INVALID */
+/** Checks the list of databases as a whole. @throws MeshError ERR_OPTION_INVALID */
 export function checkDatabases(
   databases: readonly DatabaseOptions[],
   nodeThresholds: LoadThresholds,

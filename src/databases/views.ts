@@ -41,14 +41,14 @@ export interface DatabaseView {
 export interface TableDifferenceView {
   readonly database: string
   readonly table: string
-  /** Nodes by what they have of the table. */
+  /** The nodes, grouped by their content of the table. */
   readonly contents: ReadonlyArray<{
     /** First characters of the digest; null while it is unknown, and without the table. */
     readonly digest: string | null
     readonly isMissing: boolean
     readonly nodes: readonly string[]
   }>
-  /** Two of the copies have differed since then, or longer. */
+  /** Time since which two of the copies are known to differ. */
   readonly sinceWallMs: number
   /** One sentence for people. */
   readonly summary: string

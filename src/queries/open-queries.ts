@@ -37,7 +37,7 @@ export interface QueriesDeps extends Omit<RoutingDeps, 'options' | 'memberViews'
       readonly queryLog: QueryLogDeps['mode']
       readonly slowQueries: SlowQueriesDeps['limits']
     }
-  /** What the program that runs the node adds to the options. */
+  /** Strategies and tracing from the program that runs the node. */
   readonly plugins: {
     readonly strategies: Readonly<Record<string, StrategyFactory>>
     readonly strategy: string | null
@@ -265,7 +265,7 @@ function openStrategies({ options, plugins, random }: QueriesDeps): DatabaseStra
   })
 }
 
-/** What the query service needs to run queries on the local node. */
+/** Collects the query service's dependencies for running queries on the local node. */
 function localDeps({ options, clock, random, ...deps }: QueriesDeps) {
   const { engines, uses } = deps.engines
   const { monitor } = deps.load
@@ -298,7 +298,7 @@ function localDeps({ options, clock, random, ...deps }: QueriesDeps) {
   } satisfies Partial<QueryServiceDeps>
 }
 
-/** What the query service needs to reach peers. */
+/** Collects the query service's dependencies for reaching peers. */
 function peerDeps({ membership, latency, routing, clock }: QueriesDeps) {
   const { connections, directory, experience, refusals } = routing
   const { services } = routing.admission
@@ -320,7 +320,7 @@ function peerDeps({ membership, latency, routing, clock }: QueriesDeps) {
       } catch (error) {
         if (error instanceof MeshError && error.code === 'ERR_FORBIDDEN') {
           const to = request.finalPeerId === '' ? peerId : request.finalPeerId
-          // The peer forbids it to the relay, not to this node: take another way.
+          // The peer denies the relay, not this node, so take another route.
           if (to !== peerId && error.details['peerId'] === peerId)
             twoHop.handleRouteDown(to, peerId)
           else if (request.visited.length === 1) refusals.handleRefusal(to, error)

@@ -30,7 +30,7 @@ export const QUERIES_OPTION_SPECS = {
     field: 'readYourWritesMs',
     form: inRange({ unit: 'ms', min: 0, max: HOUR_MS }),
     default: '5s',
-    help: 'After a write, send the reads of the same session to the node that took it for this long. Raise it above the replication lag of your copies. PostgreSQL needs it only where a server does not tell its position.',
+    help: 'After a write, send the reads of the same session to the node that took it for this long. Raise it above the replication lag of your copies. PostgreSQL needs it only where a server does not report its position.',
   },
   tableAffinity: {
     form: onOff,

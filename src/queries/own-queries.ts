@@ -23,7 +23,7 @@ export interface OwnQueriesDeps {
   readonly log: Log
 }
 
-/** Queries of the program at a time. */
+/** Maximum number of the program's concurrent queries. */
 export const OWN_QUERIES_MAX = 10_000
 
 /** One object for all queries, so that each can continue the program's transactions. */
@@ -112,7 +112,7 @@ export class OwnQueries {
   }
 }
 
-/** Ends for its reader as soon as it is stopped, without waiting for the engine. */
+/** A running query. Stopping it fails its reader at once, without waiting for the engine. */
 class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
   readonly #deps: OwnQueriesDeps
   readonly #request: QueryRequest

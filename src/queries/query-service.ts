@@ -30,7 +30,7 @@ export interface QueryServiceDeps extends PlacementDeps, LocalRunDeps {
   /** Whether this node has a direct path to a member, for relaying. */
   readonly isReachable: (peerId: string) => boolean
   readonly inFlightChanged: (inFlight: number) => void
-  /** For a database without a local copy: `read` when that is certain, otherwise `unknown`. */
+  /** Classifies a statement without a local copy: `read` if certain, otherwise `unknown`. */
   readonly classifyUnserved: (database: string, sql: string) => Promise<'read' | 'unknown'>
   readonly hotspots: HotspotDriver
   readonly admission: AdmissionDriver
@@ -62,7 +62,7 @@ export class QueryService {
     })
   }
 
-  /** For sessions that speak a database's own protocol. */
+  /** The placement, for sessions that speak a database's own protocol. */
   get placement(): Placement {
     return this.#placement
   }
@@ -89,7 +89,7 @@ export class QueryService {
   }
 
   /**
-   * Tells where such a query would run now. Runs, counts and changes nothing.
+   * Explains where a query would run now. Runs, counts and changes nothing.
    * @throws MeshError ERR_SQL, ERR_READ_ONLY, ERR_OPTION_INVALID
    */
   async explain(request: ExplainRequest, signal: AbortSignal): Promise<ExplainView> {
@@ -272,7 +272,7 @@ export class QueryService {
       position,
       execute: () => {
         // A bound on staleness excludes shared results: their age is unknown. Whether they have the
-        // session's write is known only if the engine tells the version of its data.
+        // session's write is known only if the engine reports the version of its data.
         const isBound =
           hints.maxStalenessMs !== null || (isAfterWrite(after) && engine.dataVersion === undefined)
         if (sharedReads === undefined || (isRead && isBound)) return start(signal)

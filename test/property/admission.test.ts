@@ -1,5 +1,5 @@
 /**
- * The gate against a deliberately dumb one, and the bounds of its limit, for any sequence of
+ * Admission against a naive model, and the bounds of its limit, for any sequence of
  * inputs.
  */
 import fc from 'fast-check'
@@ -100,7 +100,7 @@ const anyStep = fc.oneof(
   { weight: 1, arbitrary: fc.record({ verb: fc.constant('timeout' as const) }) },
 )
 
-describe('the gate', () => {
+describe('admission', () => {
   it('does what the dumb one does', () => {
     fc.assert(
       fc.property(
@@ -158,7 +158,7 @@ describe('the gate', () => {
     )
   })
 
-  it('keeps everybody waiting only while no place is free, whatever its limit does', () => {
+  it('keeps everybody waiting only while no slot is free, whatever its limit does', () => {
     fc.assert(
       fc.property(
         fc.array(
@@ -210,7 +210,7 @@ describe('the gate', () => {
 })
 
 describe('the limit', () => {
-  it('stays between its bounds, whatever it is told', () => {
+  it('stays between its bounds, whatever samples it gets', () => {
     const sample = fc.record({
       kind: fc.constantFrom('a', 'b', 'c'),
       outcome: fc.constantFrom('completed' as const, 'failed' as const, 'cancelled' as const),

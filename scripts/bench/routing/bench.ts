@@ -41,7 +41,7 @@ export interface Verdict {
   readonly measured: number
   readonly bound: { readonly atLeast: number } | { readonly atMost: number }
   readonly show: (value: number) => string
-  /** False: told, but --check does not hinge on it. */
+  /** If false, the figure is reported, but --check does not hinge on it. */
   readonly isRequired: boolean
 }
 

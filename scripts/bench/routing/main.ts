@@ -68,7 +68,7 @@ async function main(): Promise<number> {
   const runs = new Map<string, Figures[]>(
     configurations.map((configuration) => [configuration.name, []]),
   )
-  // Seed by seed, so that an interrupted run has told something of every configuration.
+  // Seed by seed, so that an interrupted run has figures for every configuration.
   for (const seed of seeds) {
     for (const configuration of configurations) {
       const startedMs = performance.now()

@@ -1,8 +1,8 @@
 /**
  * The baselines: a balancer as there are many, which knows nothing but whom it has sent what. It
  * takes the next server (round robin), or the one with fewest of its queries under way (least
- * connections, the first of equals from a random start), and the query runs there at once: no gate,
- * no ejection, no retries, no news of anybody's load.
+ * connections, the first of equals from a random start), and the query runs there at once: no
+ * admission, no ejection, no retries, no news of anybody's load.
  */
 import type { Random } from '../../../src/base/core/random.ts'
 import type { SimulatedMesh } from './simulated-mesh.ts'

@@ -1,6 +1,6 @@
 /**
  * A node as src/node/node.ts composes it, on virtual time: the query plane's own classes
- * (QueryService with Forwarding, PeerExperience, the gate, the load and latency drivers) over a
+ * (QueryService with Forwarding, PeerExperience, admission, the load and latency drivers) over a
  * network that is a delay. What is not there: membership, keys, two-hop routes, sessions' clients.
  *
  * Views of self and peers are those of PeerDirectory.localView and #peerView, line by line; all
@@ -316,12 +316,12 @@ export class SimulatedNode {
   }
 
   #elsewhere(): ElsewhereInput[] {
-    const told: ElsewhereInput[] = []
+    const reported: ElsewhereInput[] = []
     for (const { name, status, ready, serviceMs = null, latencyMs } of this.#peerViews()) {
       if (status !== 'unhealthy' && ready && serviceMs !== null)
-        told.push({ name, expectedMs: serviceMs + (latencyMs ?? 0) })
+        reported.push({ name, expectedMs: serviceMs + (latencyMs ?? 0) })
     }
-    return told
+    return reported
   }
 
   #peerViews(): PeerView[] {

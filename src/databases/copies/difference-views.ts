@@ -21,7 +21,7 @@ export function differenceView(
   }
 }
 
-/** Says of a table where it differs: `has other rows or columns on two than on one`. */
+/** Describes where a table differs: `has other rows or columns on two than on one`. */
 export function contentsText(contents: TableDifferenceView['contents']): string {
   const missing = contents.filter(({ isMissing }) => isMissing).flatMap(({ nodes }) => nodes)
   const [most, ...others] = contents.filter(({ digest }) => digest !== null)
@@ -36,7 +36,7 @@ export function contentsText(contents: TableDifferenceView['contents']): string 
   return parts.join(', and ')
 }
 
-/** What a node has otherwise than others, in one database. */
+/** The tables of one database in which a node differs from other nodes. */
 export interface CopyDifferences {
   readonly tables: readonly string[]
   /** Nodes with another content of these tables. */

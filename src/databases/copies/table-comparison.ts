@@ -10,7 +10,7 @@ import { CopyComparison, type TableDifference } from './core/copy-comparison.ts'
 
 /** Load reports during which both copies must have kept their contents. */
 const HELD_REPORTS = 4
-/** Enough to tell two contents apart, and short in each load report. */
+/** Digests are cut to this length, which distinguishes contents and keeps load reports short. */
 const DIGEST_CHARACTERS = 6
 
 export interface TableComparisonDeps {
@@ -55,7 +55,7 @@ export class TableComparison {
     this.#comparison.forget(peerId)
   }
 
-  /** Call it once in each interval. */
+  /** Updates the differences and the local report. Call it once in each report interval. */
   compare(): void {
     this.#differences = this.#comparison.differences()
     const engine = this.#deps.engine()
@@ -79,7 +79,7 @@ export class TableComparison {
       this.handleReport(self.peerId, this.#report)
     } catch (error) {
       this.#report = null
-      log.debug({ database, err: error }, `${database} did not tell the digests of its tables`)
+      log.debug({ database, err: error }, `${database} did not report the digests of its tables`)
     } finally {
       this.#isAsking = false
     }

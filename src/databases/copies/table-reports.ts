@@ -6,7 +6,7 @@ import { contentsText } from './difference-views.ts'
 import { listText } from '../../base/list-text.ts'
 
 /**
- * What the local node knows of the tables of a database, and where other nodes have other content.
+ * Reports the tables of the local copy, with a notice on each that differs on other nodes.
  * Empty for an engine that does not report its tables.
  * @throws MeshError ERR_DATABASE_UNKNOWN, ERR_NOT_SERVING
  */

@@ -3,8 +3,8 @@ import type { QueryEngine } from '../../engines/engine.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 
 /**
- * Waits until the engine has the write that the query must see. Returns the position to tell the
- * caller; undefined if its own is still valid.
+ * Waits until the engine has the write that the query must see. Returns the caller's new position,
+ * or undefined if `after` is still valid.
  * @throws MeshError ERR_TOO_STALE with `peerId` in `details.copy`; ERR_WRITE_LOST
  */
 export async function awaitWrite(

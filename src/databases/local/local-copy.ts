@@ -37,7 +37,7 @@ export class LocalCopy {
     return this.engine.failover?.isOrphaned() === true
   }
 
-  /** What the record of this node says of the copy; null for a private one. */
+  /** Describes the copy for this node's record; null for a private copy. */
   offer(inUse: PrimaryInUse | null): DatabaseOffer | null {
     if (this.isPrivate) return null
     const { database: name, role, kind: engine, failover } = this.engine

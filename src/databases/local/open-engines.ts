@@ -19,7 +19,7 @@ import { EngineProcesses } from '../../engines/processes/engine-processes.ts'
 import { RemoteEngine } from '../../engines/processes/remote-engine.ts'
 import { EngineUses } from './uses.ts'
 
-/** Share of the memory of the cgroup or host. The application on the same host deps the rest. */
+/** An engine's default share of the cgroup's or host's memory. The application needs the rest. */
 const memoryShareDefault = 0.25
 
 export interface EnginesDeps extends PlaneDeps {
@@ -27,7 +27,7 @@ export interface EnginesDeps extends PlaneDeps {
     readonly inFlightMax: number
     readonly transactionsMax: number
   }
-  /** Databases with engines of the program that runs the node. */
+  /** Databases with custom engines, supplied by the program that runs the node. */
   readonly plugins: {
     readonly databases: ReadonlyArray<{
       readonly name: string
@@ -39,7 +39,7 @@ export interface EnginesDeps extends PlaneDeps {
 export interface Engines extends Stoppable {
   /** Engines by database name. Only the registry adds and removes them. */
   readonly engines: Map<string, QueryEngine>
-  /** What the first record of this node says of them. */
+  /** The local copies as this node's first record announces them. */
   readonly offers: readonly DatabaseOffer[]
   readonly uses: EngineUses
   readonly processes: EngineProcesses
@@ -98,7 +98,7 @@ async function openDatabase(
   processes: EngineProcesses,
 ): Promise<QueryEngine> {
   if (isUrl(path)) {
-    // The library is large, so load it only when a database deps it.
+    // The library is large, so load it only when a database needs it.
     const { openPostgres } = await import('../../engines/postgres/open-postgres.ts')
     return await openPostgres({ database: name, url: path, log })
   }
@@ -109,7 +109,7 @@ async function openDatabase(
     role,
     threads: threads ?? availableParallelism(),
     memoryLimitBytes: memoryBytes ?? grantedMemoryBytes() * memoryShareDefault,
-    // A folder of its own: databases may be named like other files in the data folder.
+    // Spill into a subfolder: databases may be named like other files in the data folder.
     tempDir: join(dataDir, 'spill'),
     cacheDir: join(dataDir, 'table-cache'),
     cacheBytesMax: options.tableCacheBytes,

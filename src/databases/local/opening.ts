@@ -13,7 +13,7 @@ import type { QueryEngine } from '../../engines/engine.ts'
 export const START_OPEN_TIMEOUT_MS = 300_000
 export const REGISTER_OPEN_TIMEOUT_MS = 60_000
 const warnAfterMs = 10_000
-/** Files and engines share 16 threads. */
+/** Bounds the abandoned open calls, because files and engines share 16 threads. */
 const abandonedMax = 4
 
 export interface EngineOpening {

@@ -6,7 +6,7 @@ export type EngineUse = 'queries' | 'transactions'
 interface Uses {
   queries: number
   transactions: number
-  /** Resolve when the last use ends. */
+  /** Callbacks to run when the last use ends. */
   waiting: Array<() => void>
   /** The engine closes although it is in use. */
   isCutOff: boolean
@@ -19,7 +19,7 @@ export class EngineUses {
     return this.#uses.get(database)?.transactions ?? 0
   }
 
-  /** Queries and transactions together. */
+  /** Counts the running queries and open transactions. */
   running(database: string): number {
     const { queries = 0, transactions = 0 } = this.#uses.get(database) ?? {}
     return queries + transactions
@@ -34,7 +34,7 @@ export class EngineUses {
     uses[use]++
   }
 
-  /** Call it once for each start. */
+  /** Call it once for each `handleStart`. */
   handleEnd(database: string, use: EngineUse): void {
     const uses = this.#uses.get(database)
     if (uses === undefined) return
@@ -44,7 +44,7 @@ export class EngineUses {
     for (const resolve of uses.waiting.splice(0)) resolve()
   }
 
-  /** Marks what still uses the engine, which is about to close, and returns how many there are. */
+  /** Marks the remaining uses of an engine that is about to close, and returns their number. */
   cutOff(database: string): number {
     const running = this.running(database)
     const uses = this.#uses.get(database)
@@ -52,9 +52,7 @@ export class EngineUses {
     return running
   }
 
-  /**
-   * A closing engine reports a cancellation, which the client did not ask for: names the reason.
-   */
+  /** Replaces the cancellation that a closing engine reports by an error that names the cause. */
   explain(database: string, error: unknown): unknown {
     if (
       this.#uses.get(database)?.isCutOff !== true ||

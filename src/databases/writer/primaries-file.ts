@@ -13,7 +13,7 @@ const bytesMax = 4 << 20
 
 export type PrimaryMemories = ReadonlyMap<string, PrimaryMemory>
 
-/** Empty without a file, or with a warning for a damaged one. Never throws. */
+/** Returns an empty map if the file is missing, or damaged, which it logs. Never throws. */
 export async function loadPrimaryMemories(folderPath: string, log: Log): Promise<PrimaryMemories> {
   try {
     const databases = await readJsonFile(join(folderPath, fileName), {

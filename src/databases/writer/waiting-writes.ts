@@ -2,7 +2,7 @@
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import { MeshError } from '../../base/errors.ts'
 
-/** Waiting writes of all databases together: more than clients have under way. */
+/** Bounds the waiting writes of all databases together. Clients rarely have as many. */
 const WAITING_MAX = 10_000
 const POLL_INTERVAL_MS = 20
 

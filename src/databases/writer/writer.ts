@@ -18,7 +18,7 @@ interface NamedNode {
 export interface WriterDeps {
   readonly database: string
   readonly self: NamedNode
-  /** What the last run of this node knew. */
+  /** The choice that the last run of this node saved. */
   readonly memory: PrimaryMemory | null
   readonly isReady: (peerId: string) => boolean
   /** Called when a timeout has changed the choice. */

@@ -15,7 +15,7 @@ import { ServiceWatch } from '../routing/service-times.ts'
 
 export interface WaitLimits {
   readonly signal: AbortSignal
-  /** Monotonic. */
+  /** Latest useful start, on the monotonic clock. */
   readonly deadlineMs: number
 }
 
@@ -27,7 +27,7 @@ interface WaitingQuery {
 }
 
 /**
- * V8 keeps what was in a Map alive for long after it was deleted (query/server/query-table.ts). So
+ * V8 keeps what was in a Map alive for long after it was deleted (see query-table.ts). So
  * an entry that leaves lets go of its query.
  */
 interface Waiter {
@@ -36,7 +36,7 @@ interface Waiter {
 
 type Finished = (finish: Finish) => void
 
-/** A place in the gate. Its holder must finish it; further calls have no effect. */
+/** The right to run one query. Its holder must call `finish`; further calls have no effect. */
 export class Ticket {
   readonly #id: string
   readonly #finished: Finished
@@ -48,7 +48,7 @@ export class Ticket {
 
   /**
    * `serviceMs`: the engine's time, without waits for a slow reader. `kind`: see
-   * core/admission/query-kind.ts.
+   * core/query-kind.ts.
    */
   finish(outcome: Finish['outcome'], serviceMs: number, kind?: string): void {
     this.#finished({ id: this.#id, outcome, serviceMs, ...(kind === undefined ? {} : { kind }) })
@@ -56,7 +56,7 @@ export class Ticket {
 }
 
 export class AdmissionDriver {
-  /** Service times of the queries that the gate admits. */
+  /** Service times of the admitted queries. */
   readonly services: ServiceWatch
   readonly #admission: Admission
   readonly #clock: Clock
@@ -81,7 +81,7 @@ export class AdmissionDriver {
     return this.#admission.running
   }
 
-  /** Admitted without a free place; see `Admission.admit`. */
+  /** Queries that run without a slot; see `Admission.admit`. */
   get admitted(): number {
     return this.#admission.admitted
   }
@@ -98,7 +98,7 @@ export class AdmissionDriver {
     return this.#admission.limit
   }
 
-  /** Waiting queries for each place. */
+  /** Waiting queries per slot. */
   get queueRatio(): number {
     return this.#admission.waitingTotal / this.#admission.limit
   }
@@ -111,7 +111,7 @@ export class AdmissionDriver {
     return this.#admission.counters
   }
 
-  /** Null when no place is free. The hot path: no promise, no timer. */
+  /** Returns null if no slot is free. This is the hot path: it needs no promise and no timer. */
   tryEnter(priority: Priority): Ticket | null {
     if (!this.#admission.hasFreeSlot || this.#closedFor !== null) return null
     const id = String(this.#sequence++)
@@ -120,7 +120,7 @@ export class AdmissionDriver {
   }
 
   /**
-   * Returns a ticket even when no place is free; see `Admission.admit`.
+   * Returns a ticket even when no slot is free; see `Admission.admit`.
    * @throws MeshError the reason given to `close`
    */
   admit(): Ticket {
@@ -133,9 +133,9 @@ export class AdmissionDriver {
   /**
    * Waits for a slot.
    *
-   * @throws MeshError ERR_OVERLOADED when the queue is full or a query of a higher priority took
-   * the place, ERR_QUERY_TIMEOUT when the deadline passes first, both with details.started `no`;
-   * the signal's reason; the reason given to `close`
+   * @throws MeshError ERR_OVERLOADED when the queue is full or a query of a higher priority
+   * displaced this one, ERR_QUERY_TIMEOUT when the deadline passes first, both with details.started
+   * `no`; the signal's reason; the reason given to `close`
    */
   async enter(priority: Priority, { signal, deadlineMs }: WaitLimits): Promise<Ticket> {
     signal.throwIfAborted()

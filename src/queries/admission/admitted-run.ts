@@ -1,5 +1,5 @@
 /**
- * Runs one query on an engine. The query holds a slot at the gate from the start of the engine to
+ * Runs one query on an engine. The query holds an admission slot from the start of the engine to
  * the end of its batches, and gives it back however it ends.
  */
 import { queryKind } from './core/query-kind.ts'
@@ -84,7 +84,7 @@ class EngineRun implements BatchObserver {
   #ticket: Ticket | null = null
   #service: ServiceRun | null = null
   #isEnded = false
-  /** Since when the engine works; null while it waits for the reader. */
+  /** Start of the engine's current work; null while it waits for the reader. */
   #sinceMs: number | null = null
   #serviceMs = 0
   readonly #onAbort = (): void => {
@@ -105,7 +105,7 @@ class EngineRun implements BatchObserver {
     deps.uses?.handleStart(database, 'queries')
   }
 
-  /** False when the query has to wait at the gate. The hot path needs no promise. */
+  /** False when the query has to wait for a slot. The hot path needs no promise. */
   tryEnter(): boolean {
     const { admission } = this.#deps
     const { transaction, priority } = this.#request
@@ -130,7 +130,7 @@ class EngineRun implements BatchObserver {
     return true
   }
 
-  /** From now on an abort frees the place, even if the reader keeps the batches. */
+  /** From now on an abort frees the slot, even if the reader keeps the batches. */
   handleAnswer(): void {
     this.#rest()
     this.#service?.answered()

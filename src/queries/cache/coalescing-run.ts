@@ -48,7 +48,7 @@ interface SharedRunDeps {
   /** Bytes held by all runs. */
   readonly held: { bytes: number }
   readonly counters: CoalescingCounters
-  /** No reader can join any more. */
+  /** Called when no more readers can join. */
   readonly onClosed: () => void
 }
 

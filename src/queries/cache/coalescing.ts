@@ -1,6 +1,6 @@
 /**
  * Lets identical reads share one execution. The first read runs, and those that arrive meanwhile
- * read the same result. The caller's key (core/cache/result-key.ts) tells which reads are
+ * read the same result. The caller's key (core/result-key.ts) decides which reads are
  * identical: callers that may not see the same data must not have the same key.
  *
  * No read joins an execution that started before a write it may know of: `handleWrite` closes the
@@ -39,7 +39,7 @@ export interface CoalescedRead {
 }
 
 export interface CoalescedResult extends EngineResult {
-  /** The execution of another caller answers. */
+  /** True if the result comes from another caller's execution. */
   readonly isShared: boolean
 }
 
@@ -104,7 +104,7 @@ export class QueryCoalescer {
     }
   }
 
-  /** Whether such a read could join a running execution. */
+  /** Whether a read with this key and priority could join a running execution. */
   isJoinable(key: string, priority: Priority): boolean {
     const running = this.#joinable.get(key)
     if (running === undefined) return false

@@ -14,11 +14,11 @@ export interface DataVersionsDeps {
   readonly clock: Clock
 }
 
-/** After this time it is better to run the read itself. */
+/** Timeout for a version check. After it, running the read is faster than waiting. */
 export const VERSION_WAIT_MS_MAX = 1000
 
 interface Question {
-  /** Unanswered after `VERSION_WAIT_MS_MAX`. */
+  /** True if the question is still unanswered after `VERSION_WAIT_MS_MAX`. */
   isOverdue: boolean
   /** The next question, for callers that came after this one was asked. */
   next: { readonly answer: PromiseWithResolvers<string | null>; waiting: number } | null
@@ -26,7 +26,7 @@ interface Question {
 
 export class DataVersions {
   readonly #deps: DataVersionsDeps
-  /** One under way for each database. */
+  /** The pending question of each database. */
   readonly #questions = new Map<string, Question>()
   #asked = 0
   #unknown = 0
@@ -39,7 +39,7 @@ export class DataVersions {
     return { versionsAsked: this.#asked, versionsUnknown: this.#unknown }
   }
 
-  /** Whether the engine can name versions. */
+  /** Whether the engine reports versions of its data. */
   isNamed(database: string): boolean {
     return this.#deps.engines.get(database)?.dataVersion !== undefined
   }

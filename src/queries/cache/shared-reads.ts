@@ -29,7 +29,7 @@ export interface SharedReadsDeps {
   readonly cache: ResultCache
   /** Null if coalescing is off. */
   readonly coalescer: QueryCoalescer | null
-  /** Asked for the versions of their data, if they report any. */
+  /** The engines to ask for the versions of their data. */
   readonly engines?: DataVersionsDeps['engines']
   readonly clock: Clock
 }
@@ -138,14 +138,14 @@ export class SharedReads {
   }
 
   /**
-   * What such a read would share now. Changes nothing, and does not ask the engine for its version,
-   * so a held result may turn out to be outdated.
+   * Finds what a read would share now: a cached result or a running execution. Changes nothing, and
+   * does not ask the engine for its version, so a held result may turn out to be outdated.
    */
   look(
     read: Pick<SharedRead, 'database' | 'sql' | 'parameters' | 'priority'>,
   ): 'held' | 'under-way' | null {
     const { cache, coalescer, clock } = this.#deps
-    // Whatever formats the reader will take.
+    // The reader's formats are unknown, so try both keys.
     const keys = [undefined, ALL_FORMATS]
       .map((formats) => this.#keyOf({ ...read, formats }))
       .filter((key) => key !== null)

@@ -31,9 +31,9 @@ export interface QueryLogDeps {
     database: string,
     facts: { readonly waitedMs: number; readonly rows: number },
   ) => boolean
-  /** Absent: nothing is traced. */
+  /** Without it, nothing is traced. */
   readonly tracing?: Tracing | undefined
-  /** Runs the task soon. Absent: at once. */
+  /** Runs a task soon. Without it, tasks run at once. */
   readonly defer?: (task: () => void) => void
 }
 
@@ -51,7 +51,7 @@ export class QueryLog {
     this.#deps = deps
   }
 
-  /** Oldest first. Empty with the mode `off`. */
+  /** Returns the records, oldest first; none with the mode `off`. */
   recent(): QueryRecord[] {
     this.#recordEnded()
     const { clock } = this.#deps
@@ -172,7 +172,7 @@ class WatchedQuery implements QueryWatch {
   #route: RouteReport | null = null
   #end: QueryEnd | null = null
   #rows = 0
-  /** Since when the client reads nothing; null while it waits for an answer. */
+  /** Start of the client's pause in reading; null while it waits for an answer. */
   #pausedSinceMs: number | null = null
   #pausedMs = 0
 
@@ -278,7 +278,7 @@ class WatchedQuery implements QueryWatch {
     this.#onEnd(this)
   }
 
-  /** Call it when the query has ended. */
+  /** Builds the record. The query must have ended. */
   record(id: number): QueryRecord {
     const { outcome, code, engineMs, durationMs } = this.#end as QueryEnd
     const { mode, self, nameOf } = this.#deps
@@ -353,7 +353,7 @@ function startSpan(tracing: Tracing, request: QueryRequest, mode: QueryLogDeps['
 /**
  * Adds the observer to a context. A spread would evaluate the getter of `signal`, which creates an
  * AbortController on first use; and an object literal with a getter outlives minor collections with
- * its whole query (query/server/served-query.ts).
+ * its whole query (see served-query.ts).
  */
 class WatchedContext implements QueryContext {
   readonly remote: QueryContext['remote']

@@ -9,9 +9,9 @@ import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.
 import type { QueryRecord } from './views.ts'
 
 export const LOGGED_SQL_CHARS_MAX = 1_000
-/** Listeners get records of this many statements a second; of the others, their sums. */
+/** Listeners get a record for this many statements a second, and sums for the rest. */
 export const REPORTED_PER_SECOND = 100
-/** Durations that are kept for the listeners at most. */
+/** A sum is reported as soon as it holds this many durations. */
 const SUMMED_MAX = 1_000
 
 export interface StatementRun {
@@ -57,7 +57,7 @@ export interface RelayedQueriesDeps {
   readonly keep: (query: RelayedQuery) => number
   readonly onEnd: (record: QueryRecord, request: QueryRequest) => void
   readonly onSum: (sum: QuerySum) => void
-  /** Statements under way on this node's own servers. */
+  /** Called with the number of statements that run on this node's own servers. */
   readonly inFlightChanged: (inFlight: number) => void
 }
 
@@ -87,7 +87,7 @@ export class RelayedQueries {
     })
   }
 
-  /** Tells the listeners what they have not been told yet. Called once a second. */
+  /** Reports the pending sums to the listeners. Called once a second. */
   flush(): void {
     this.#reported = 0
     const sums = this.#sums
@@ -150,7 +150,7 @@ export class FollowedSession {
     this.#deps = deps
   }
 
-  /** The session has something to do. */
+  /** Counts the session as a running query, if it runs on the local server. */
   handleBusy(): void {
     const { route } = this.#session
     if (this.#isCounted || route === null || !this.#deps.isHere(route)) return
@@ -169,7 +169,7 @@ export class FollowedSession {
   }
 }
 
-/** Has what a record needs, by reference. */
+/** A finished statement. It only refers to its facts, and builds its record on demand. */
 export class RelayedQuery {
   readonly run: StatementRun
   readonly database: string
@@ -220,7 +220,7 @@ export class RelayedQuery {
   }
 }
 
-/** A slice would keep the whole text in memory. */
+/** Copies a text, because a slice would keep the whole original in memory. */
 function copied(text: string): string {
   return Buffer.from(text).toString()
 }

@@ -10,8 +10,8 @@ import { formatDuration } from '../../base/duration-text.ts'
 /** Number of slow queries kept in memory. */
 export const SLOW_QUERIES_MAX = 1_000
 /**
- * Bounds the slow queries that are kept: a burst, then some each minute. When every query is slow,
- * a sample shows why, and the others still count as slow in the query log.
+ * A token bucket bounds the recorded slow queries: a burst, then one every 10 s. When every query
+ * is slow, a sample shows why, and the others still count as slow in the query log.
  */
 const BURST_MAX = 100
 const REFILL_EACH_MS = 10_000
@@ -36,7 +36,7 @@ export interface SlowQueriesDeps {
   readonly limits: SlowLimits
   /** Never rejects. */
   readonly planOf: (record: QueryRecord, request: QueryRequest) => Promise<Plan>
-  /** Called when the plan of a kept query is known. */
+  /** Called when the plan of a recorded query is known. */
   readonly onRecorded: (query: SlowQueryView) => void
 }
 
@@ -55,12 +55,12 @@ export class SlowQueries {
     this.#tokensAtMs = deps.clock.nowMs()
   }
 
-  /** Limits that a database has for itself. */
+  /** Sets a database's own limits. */
   setLimits(database: string, limits: Readonly<Partial<SlowLimits>>): void {
     this.#ofDatabase.set(database, limits)
   }
 
-  /** Oldest first. Empty with the mode `off`. */
+  /** Returns the slow queries, oldest first; none with the mode `off`. */
   recent(): SlowQueryView[] {
     return this.#recent.list()
   }
@@ -88,7 +88,7 @@ export class SlowQueries {
   restore(earlier: readonly SlowQueryView[]): void {
     const isRedacted = this.#deps.mode === 'redacted'
     const all = [
-      // Texts may have been kept before they were redacted.
+      // Texts may have been stored before redaction was turned on.
       ...earlier.map((query) => (isRedacted ? { ...query, sql: '', plan: null } : query)),
       ...this.#recent.list(),
     ]

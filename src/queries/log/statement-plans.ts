@@ -1,6 +1,7 @@
 /**
- * Takes the plans of slow queries by `EXPLAIN`, which runs nothing. One at a time and with the
- * lowest priority, so that plans never slow queries down, and once in ten minutes for a statement.
+ * Takes the plans of slow queries by `EXPLAIN`, which runs nothing. Plans are taken one at a time
+ * and with the lowest priority, so that they never slow queries down, and are cached for ten
+ * minutes.
  */
 import { ClientQueryResult } from '../../client/query-result.ts'
 import { RecentMap } from '../../base/core/recent-map.ts'

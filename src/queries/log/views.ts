@@ -8,9 +8,9 @@ export interface QueryRecord {
   /** Counts from 1 since the node's start. */
   readonly id: number
   readonly startedWallMs: number
-  /** From arrival to end. */
+  /** Time from the query's arrival to its end. */
   readonly durationMs: number
-  /** From arrival to the first answer, before any row; null without an answer. */
+  /** Time from arrival to the first answer, before any row; null without an answer. */
   readonly firstAnswerMs: number | null
   readonly database: string
   /** The first 1,000 characters; empty when texts are not kept. */
@@ -48,7 +48,7 @@ export interface QueryRecord {
   readonly traceId: string | null
   /** Name of the client's token or user; absent for a client without one. */
   readonly client?: string
-  /** What the program calls itself (`application_name`); absent if it does not. */
+  /** The client's `application_name`; absent if it set none. */
   readonly application?: string
   /** The client waited longer, or got more rows, than the options for slow queries allow. */
   readonly isSlow: boolean
@@ -58,6 +58,6 @@ export interface QueryRecord {
 export interface SlowQueryView extends QueryRecord {
   /** Output of `EXPLAIN`; null without one. */
   readonly plan: string | null
-  /** Why there is no plan; null with one. */
+  /** The reason why there is no plan; null if there is one. */
   readonly planProblem: string | null
 }

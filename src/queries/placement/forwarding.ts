@@ -34,7 +34,7 @@ export interface ForwardInput {
   readonly deadlineMs: number
   /** Ask the peers that refused because of their load once more, after all others have failed. */
   readonly asksAgain: boolean
-  /** No other place exists for the query: the first peer must take it, even if overloaded. */
+  /** No other node can run the query: the first peer must take it, even if overloaded. */
   readonly hasNoBetter: boolean
   /** The query can run on the local node if no peer answers. */
   readonly mayStay: boolean

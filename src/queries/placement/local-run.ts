@@ -18,7 +18,7 @@ export interface LocalRunInput {
   readonly signal: AbortSignal
   /** Position for the caller, unless the query writes. */
   readonly position?: string | undefined
-  /** Called once, at the end. */
+  /** Called once when the query has ended. */
   readonly release: () => void
 }
 

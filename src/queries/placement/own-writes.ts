@@ -29,7 +29,10 @@ export interface SessionQuery {
 }
 
 export const NONE_LACKING: ReadonlySet<string> = new Set()
-/** Between two rounds over the copies: during a failover one may be about to become the primary. */
+/**
+ * Pause between two rounds over the copies: during a failover one may be about to become the
+ * primary.
+ */
 const PAUSE_MS = 100
 
 /** Errors that mean that no further copy can take the query. */
@@ -46,7 +49,7 @@ export class OwnWrites {
   readonly counters = {
     /** Attempts at a copy that did not have the session's last write. */
     copiesBehind: 0,
-    /** Losses that a session was told of. */
+    /** Lost writes that were reported to their session. */
     writesLost: 0,
   }
 

@@ -10,13 +10,13 @@ export interface AttemptEnd {
   readonly database: string
   readonly access: QueryRequest['access']
   readonly outcome: QueryOutcome
-  /** From the dispatch to the first batch, or to the failure. */
+  /** Time from the dispatch to the first batch, or to the failure. */
   readonly firstRowMs: number
   /** False if the answer is an error. */
   readonly hasResult: boolean
 }
 
-/** A peer, and the way to it. */
+/** A peer, and the route to it. */
 export interface PeerTarget {
   readonly peerId: string
   /** PeerId of the relay on a two-hop route; null for a direct connection. */
@@ -35,8 +35,8 @@ export interface PeerAttemptDeps {
   /** Called once for each dispatch. */
   readonly onOutcome: (peerId: string, attempt: AttemptEnd) => void
   /**
-   * Called when the answer has ended or was abandoned. Both times start at the dispatch and end at
-   * the first batch, and at the end.
+   * Called when the answer has ended or was abandoned. Both times start at the dispatch:
+   * `roundTripMs` ends at the first batch, and `durationMs` at the last.
    */
   readonly onDelivered: (
     peerId: string,

@@ -35,7 +35,7 @@ import type { Waits } from './waits.ts'
 
 export interface PlacementDeps extends ForwardingDeps {
   readonly self: { readonly peerId: string; readonly name: string }
-  /** Absent: peers may do everything. */
+  /** Without permissions, peers may do everything. */
   readonly permissions?: Pick<PeerPermissions, 'check'>
   readonly databases: Pick<Databases, 'get' | 'names'>
   readonly localView: (database: string, isForwarded?: boolean) => LocalView
@@ -51,9 +51,9 @@ export interface PlacementDeps extends ForwardingDeps {
   /** Probes a few of the candidates, for a strategy that uses probes. */
   readonly requestProbes: (candidates: readonly PeerView[]) => void
   readonly sessions: Sessions
-  /** Absent: a request that finds no primary, or no copy, fails at once. */
+  /** Without waits, a request that finds no primary, or no copy, fails at once. */
   readonly waits?: Waits
-  /** Absent: every read runs on its own. */
+  /** Without shared reads, every read runs on its own. */
   readonly sharedReads?: SharedReads
   readonly random: Random
 }
@@ -99,7 +99,7 @@ export interface ConnectRequest<Connection> {
 
 /** One try to place a request. */
 interface Round extends PlacedRequest {
-  /** Set at the entry node if the client named a session. */
+  /** The session that the client named; null except at the entry node. */
   readonly session: string | null
   /** PeerIds of the copies that do not have what the request must see. */
   readonly lacking: ReadonlySet<string>
@@ -378,7 +378,7 @@ export class Placement {
     // A node in a minority partition still answers questions about itself.
     const isPrivate = this.#engineOf(request.database)?.isPrivate === true
     const refusal = isPrivate ? null : refusalOf(request.access)
-    // A replica there still tells the sender of a write that it is a replica, so that the policy of
+    // A replica in a minority still refuses a forwarded write as a replica, so that the policy of
     // the primary decides.
     if (refusal === null || (kind === 'refuse' && request.visited.length > 0)) return
     this.#count(request, 'refused')

@@ -15,28 +15,28 @@ import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 
 export interface SessionsDeps {
   readonly affinity: SessionAffinity
-  /** For how long after a write the session reads where it wrote. */
+  /** Time after a write during which the session reads from the node that took it. */
   readonly readYourWritesMs: number
   /** Whether forwarded reads of one table go to one peer, which then has the table in memory. */
   readonly isTableAffine?: boolean
-  /** Which peers have read which tables for this node. Absent: unknown. */
+  /** Remembers which peers have read which tables for this node. */
   readonly warmPeers?: WarmPeers
   readonly clock: Clock
 }
 
-/** The node that a query is kept to. */
+/** The node that a query's session or tables prefer. */
 export interface SessionTarget {
   /**
-   * `written`: there or nowhere, until the session's write is old. `session`: there while the node
-   * is healthy. `tables`: there first, if the query leaves this node.
+   * `written`: the query must run on that node until the session's write is old. `session`: it runs
+   * there while the node is healthy. `tables`: that node comes first if the query is forwarded.
    */
   readonly why: 'written' | 'session' | 'tables'
   readonly peerId: string
-  /** Time left; null if time does not end it. */
+  /** Time until the preference ends; null if it has no time limit. */
   readonly forMs: number | null
 }
 
-/** Sessions that wrote recently. Above this number the oldest is forgotten. */
+/** Maximum number of remembered sessions that wrote. The oldest is forgotten first. */
 const WRITERS_MAX = 10_000
 
 export class Sessions {
@@ -46,7 +46,7 @@ export class Sessions {
 
   /** Position of the last write of each session, the latest used last. */
   readonly #positions = new RecentMap<string, string>(WRITERS_MAX)
-  /** Databases whose engines tell positions. */
+  /** Databases whose engines report positions. */
   readonly #positioned = new Set<string>()
 
   constructor(deps: SessionsDeps) {
@@ -57,7 +57,7 @@ export class Sessions {
     return this.#writes.size
   }
 
-  /** Returns the place of a query, or null if it may run anywhere. Changes nothing. */
+  /** Returns the target of a query, or null if it may run anywhere. Changes nothing. */
   targetOf(
     database: string,
     session: string | null,

@@ -3,11 +3,11 @@
  * another peer. It uses the parser of the engine that the copies have, without a catalogue. If it
  * is not sure, the access stays unknown, and the peer decides.
  *
- * For custom engines it uses DuckDB's parser, which has the wider dialect. What that takes for a
- * read must not write in a custom engine.
+ * For custom engines it uses DuckDB's parser, which has the wider dialect. A statement that it
+ * classifies as a read must not write in a custom engine.
  *
  * DuckDB's parser is in an engine process. Asking it for each query would take longer than to
- * forward the query, so answers are kept.
+ * forward the query, so answers are cached.
  */
 import { LruMap } from '../../base/core/lru-map.ts'
 import type { Access } from '../../engines/engine.ts'

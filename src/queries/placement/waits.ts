@@ -20,7 +20,7 @@ import { ExhaustedError } from './exhausted-error.ts'
 export const PRIMARY_WAIT_MS = 60_000
 /** Time reserved before the client's deadline, so that the error still reaches it. */
 export const ANSWER_MS = 100
-/** Requests that wait for a returning copy: more than clients usually have under way. */
+/** Bounds the requests that wait for a returning copy. Clients rarely have as many. */
 const WAITING_MAX = 10_000
 const RETURN_POLL_MS = 50
 

@@ -1,6 +1,6 @@
 /**
  * The router's view of this node and of every peer that serves a database: the copy as its owner
- * knows it, the way there, the load, and the experience from earlier queries.
+ * knows it, the route to it, the load, and the experience from earlier queries.
  */
 import type { Clock } from '../../base/time/clock.ts'
 import type { RemoteCopy } from '../../databases/database.ts'
@@ -42,9 +42,7 @@ export class PeerDirectory {
     this.#deps = deps
   }
 
-  /**
-   * `isForwarded`: for a query that another node sent here, which may queue before it is refused.
-   */
+  /** `isForwarded`: a peer sent the query, which may then queue before it is refused. */
   localView(database: string, isForwarded = false): LocalView {
     const { membership, monitor, databases, admission } = this.#deps
     const { running, waitingTotal, limit } = admission
@@ -69,7 +67,7 @@ export class PeerDirectory {
       cpuPercent: monitor.cpuPercent,
       memoryPercent: monitor.memoryPercent,
       inFlight: running + waitingTotal,
-      // The gate refuses queries, because a more urgent one may take another's place there.
+      // Leave refusals to admission, where a more urgent query may displace another.
       inFlightMax: Infinity,
       excessRatio: Math.max(
         excessRatio(monitor, load.thresholds),

@@ -10,7 +10,8 @@ import { findHintComments } from '../../sql/hint-comments.ts'
 export function withoutLabels(request: QueryRequest, hints: RouteHints): QueryRequest {
   if (hints.labels === null) return request
   let { sql } = request
-  // Makes ordinary comments of them, of the same length, so that positions in errors stay true.
+  // Turn hint comments into ordinary ones of the same length, so that positions in errors stay
+  // true.
   for (const at of findHintComments(sql).starts)
     sql = `${sql.slice(0, at + 2)} ${sql.slice(at + 3)}`
   return { ...request, sql, hints: { ...hints, labels: null } }

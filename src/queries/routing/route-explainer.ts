@@ -46,7 +46,7 @@ export interface ExplainInput {
   readonly local: LocalView
 }
 
-/** Candidates in the answer, which must fit one line of the control protocol. */
+/** Bounds the candidates in the answer, which must fit one line of the control protocol. */
 const candidatesMax = 1_000
 
 /** @throws MeshError ERR_OPTION_INVALID for a strategy that does not exist */
@@ -248,7 +248,7 @@ function reasonOf(
       return `It is overloaded: CPU ${percentText(cpuPercent)}, memory ${percentText(memoryPercent)}`
     case 'stale-load':
       return peer.loadAgeMs === null
-        ? 'It has not told its load yet'
+        ? 'It has not reported its load yet'
         : `Its load figures are ${formatDuration(peer.loadAgeMs)} old`
     case 'too-many-in-flight':
       return `${peer.inFlightFromHere} queries from here are under way there`

@@ -31,7 +31,7 @@ export class ServiceWatch {
   readonly #options: RoutingOptions
   readonly #log: Log | null
   #slowHereEntered = 0
-  /** Oldest first. */
+  /** The watched databases, oldest first. */
   readonly #databases = new RecentMap<string, Watched>(DATABASES_MAX)
 
   constructor(
@@ -51,7 +51,7 @@ export class ServiceWatch {
     return { slowHereEntered: this.#slowHereEntered, slowHere }
   }
 
-  /** Call it for reads outside transactions. */
+  /** Starts to time a read. Call it only outside transactions. */
   start(database: string): ServiceRun {
     const watched = this.#watched(database)
     return new ServiceRun(watched, watched.times.handleStart(this.#clock.nowMs()), this.#clock)
@@ -68,7 +68,7 @@ export class ServiceWatch {
       this.#databases.get(database)?.comparison.handleAnswer(this.#clock.nowMs(), firstRowMs)
   }
 
-  /** Expected time of a new query, by database. `queueRatio`: waiting queries for each place. */
+  /** Expected time of a new query, by database. `queueRatio`: waiting queries per slot. */
   expected(queueRatio: number): Readonly<Record<string, number>> {
     const nowMs = this.#clock.nowMs()
     const expected: Record<string, number> = {}
@@ -80,7 +80,7 @@ export class ServiceWatch {
     return expected
   }
 
-  /** Calls `elsewhere` about once a second. */
+  /** Compares the local time with that of the peers. Calls `elsewhere` about once a second. */
   compare(
     database: string,
     queueRatio: number,

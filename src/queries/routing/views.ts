@@ -1,4 +1,4 @@
-/** What a node reports about the copies of a database and the route of a query, over control. */
+/** The route of a query and the router's events, as operators see them. */
 import type { QueuePosition } from '../admission/core/admission.ts'
 import type { Decision } from './core/types.ts'
 import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
@@ -25,7 +25,8 @@ export interface ExplainView {
     readonly peerId: string
     readonly name: string
     readonly latencyMs: number | null
-    /** Name of the relay on a two-hop route. */ readonly via: string | null
+    /** Name of the relay on a two-hop route. */
+    readonly via: string | null
   } | null
   /**
    * Share of such reads, from 0 to 1, that goes to peers at this load. Null if load is not shared.
@@ -46,7 +47,7 @@ export interface ExplainView {
     readonly ratePerSecond: number
   }>
   /**
-   * The node that the query is kept to, or null. `written`: the session wrote there, and reads only
+   * The node that the query prefers, or null. `written`: the session wrote there, and reads only
    * there for `forMs`. `session`: the session reads there while that node is healthy. `tables`:
    * that node has the tables in memory, and comes first among the peers.
    */
@@ -58,7 +59,7 @@ export interface ExplainView {
   } | null
   /** How a read that stays here would be shared: by a cached result or a running identical read. */
   readonly shared: 'held' | 'under-way' | null
-  /** Place in the queue of this node, if the query would run here on its own. */
+  /** Position in the queue of this node, if the query would run here on its own. */
   readonly queue: QueuePosition | null
   /** This node, the chosen peer, its successors, and the rest by score. */
   readonly candidates: readonly ExplainCandidateView[]

@@ -3,7 +3,7 @@ import { MeshError, notStarted } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { EngineTransaction, QueryEngine } from '../../engines/engine.ts'
 
-/** Twice as long as clients wait for a commit. */
+/** Timeout for a commit: twice as long as clients wait for it. */
 const COMMIT_TIMEOUT_MS = 60_000
 
 /** Errors of a statement that change nothing about its transaction. */
@@ -46,7 +46,7 @@ export async function beginWithin(
   }
 }
 
-/** An engine that never answers must not hold its place for ever. */
+/** Commits with a timeout, so that an engine that never answers cannot hold a slot for ever. */
 export async function commitWithin(clock: Clock, transaction: EngineTransaction): Promise<void> {
   const late = Promise.withResolvers<never>()
   const timer = clock.setTimer(COMMIT_TIMEOUT_MS, () => {
@@ -79,7 +79,7 @@ export function goneError(): MeshError {
   return new MeshError('ERR_TRANSACTION_LOST', 'the caller that began the transaction is gone')
 }
 
-/** Adds to the error of a statement that the earlier statements were not kept either. */
+/** Adds to the error of a statement that the earlier statements were rolled back too. */
 export function withConsequence(error: unknown): unknown {
   if (!(error instanceof MeshError)) return error
   const { savepoint } = error.details

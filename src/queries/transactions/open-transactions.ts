@@ -3,9 +3,9 @@
  * the answer to its begin stays open at the client or peer. When that side is gone, the transaction
  * is rolled back.
  *
- * Statements do not wait at the gate: their transaction may hold the locks that all the running
+ * Statements do not wait for admission: their transaction may hold the locks that all the running
  * queries wait for, and each would wait for the other. The number of open transactions is bounded
- * instead: a begin waits for one of their places, then at the gate like any query.
+ * instead: a begin waits for a transaction slot, then for admission like any query.
  */
 import type {
   TransactionCounters,
@@ -71,7 +71,7 @@ interface Open {
   isLeft: boolean
 }
 
-/** At the gate and the engine together. After this time another copy is worth a try. */
+/** Timeout for admission plus the engine's BEGIN. After it, another copy is worth a try. */
 const BEGIN_TIMEOUT_MS = 20_000
 
 export class OpenTransactions {

@@ -1,10 +1,10 @@
 /**
- * The places of open transactions on this node, and the lines in front of them: one for each
+ * The slots of open transactions on this node, and the queues in front of them: one for each
  * database, whose engine may hold fewer transactions than the node, then one for the node. A begin
  * waits here before it takes anything that queries need, so that neither waits for the other.
  *
- * A begin waits until its deadline while its line moves. If no place becomes free for a while, it
- * is refused: the places may be held by transactions that wait for this very begin.
+ * A begin waits until its deadline while its queue moves. If no slot becomes free for a while, it
+ * is refused: the slots may be held by transactions that wait for this very begin.
  */
 import { Admission } from '../admission/core/admission.ts'
 import type { Priority } from '../../base/core/priority.ts'
@@ -12,21 +12,24 @@ import { MeshError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import { AdmissionDriver, type Ticket } from '../admission/admission-driver.ts'
 
-/** Shorter than the idle time of transactions, so that the ones that hold the places survive. */
+/**
+ * Time without a freed slot after which a begin is refused. It is shorter than the idle timeout, so
+ * that the transactions that hold the slots survive.
+ */
 export const STANDSTILL_MS = 20_000
 
 export interface SlotRequest {
   readonly priority: Priority
   readonly signal: AbortSignal
-  /** Monotonic. */
+  /** Latest useful start, on the monotonic clock. */
   readonly deadlineMs: number
-  /** False: another copy may have a free place, so refuse instead of waiting. */
+  /** If false, refuse instead of waiting, because another copy may have a free slot. */
   readonly mayWait: boolean
 }
 
 interface Queue {
   readonly admission: AdmissionDriver
-  /** Time at which the last place became free. */
+  /** Time at which the last slot became free. */
   freedMs: number
 }
 
@@ -82,7 +85,7 @@ export class TransactionSlots {
     const ticket = queue.admission.tryEnter(request.priority) ?? (await this.#wait(queue, request))
     return () => {
       queue.freedMs = this.#clock.nowMs()
-      // A failed run teaches the gate nothing, and its limit is fixed.
+      // The limit is fixed, and admission learns nothing from a failed run.
       ticket.finish('failed', 0)
     }
   }

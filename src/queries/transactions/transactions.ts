@@ -1,8 +1,8 @@
 /**
  * Transactions at the node where they enter the mesh. The begin is placed like a query: at the
- * primary for writing, by the strategy for reading. Every further step goes to the same node by the
- * same way, because one connection of one engine holds the transaction. Steps are never retried,
- * hedged, cached or shared.
+ * primary for writing, by the strategy for reading. Every further step goes to the same node over
+ * the same route, because one connection of one engine holds the transaction. Steps are never
+ * retried, hedged, cached or shared.
  *
  * The begin stays open beside the steps, as a query without rows that lasts as long as the
  * transaction. Through it every node on the way learns at once when the sender is gone, and rolls
@@ -34,7 +34,7 @@ export interface TransactionsDeps
 }
 
 interface Target extends PeerTarget {
-  /** Aborts everything that runs there. */
+  /** Aborts all steps at the target when it is lost. */
   readonly lost: AbortController
 }
 
@@ -44,7 +44,7 @@ interface Pinned {
   readonly database: string
   readonly access: 'read' | 'write'
   readonly session: string | null
-  /** Null: the local node. */
+  /** The peer that runs the transaction; null for the local node. */
   readonly target: Target | null
   readonly route: RouteReport | null
 }
@@ -54,10 +54,10 @@ interface Context {
   readonly signal: AbortSignal
 }
 
-/** Transactions that entered at this node. The nodes that run them have bounds of their own. */
+/** Bounds the transactions that entered here. The nodes that run them have bounds of their own. */
 const PINNED_MAX = 4_096
 const LOSSES_MAX = 256
-/** Longer than the node that runs the transaction takes to give up; see open-transactions.ts. */
+/** Timeout for a peer's answer to a begin; longer than the peer's own `BEGIN_TIMEOUT_MS`. */
 const BEGIN_ANSWER_TIMEOUT_MS = 30_000
 
 export class Transactions {
@@ -202,7 +202,7 @@ export class Transactions {
     signal: AbortSignal,
   ): Promise<QueryResponse> {
     const { lost } = target
-    // Without another copy, wait in the peer's line for as long as that moves.
+    // Without another copy, wait in the peer's queue for as long as that moves.
     const limitMs = request.lastResort ? request.timeoutMs : BEGIN_ANSWER_TIMEOUT_MS
     const timer = this.#deps.clock.setTimer(limitMs, () => {
       lost.abort(
@@ -271,7 +271,7 @@ export class Transactions {
     }
   }
 
-  /** Explains the error of one step. If the way to the node is lost, all steps there end. */
+  /** Explains the error of one step. If the route to the node is lost, all steps there end. */
   #lossAt({ peerId, lost }: Target, error: unknown, step: TransactionStep['step']): unknown {
     // The caller must learn why the step was aborted, whatever the stream made of it.
     const { aborted, reason } = lost.signal

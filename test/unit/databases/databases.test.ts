@@ -40,7 +40,7 @@ function setUp() {
   const ready: Array<readonly string[]> = []
   const lags: Array<Readonly<Record<string, number>>> = []
   const offers: Array<readonly DatabaseOffer[]> = []
-  const told = { readiness: 0 }
+  const reported = { readiness: 0 }
   const { databases } = testDatabases({
     engines: [server.engine('pg'), fakeEngine({ database: 'files' })],
     monitor: {
@@ -55,20 +55,25 @@ function setUp() {
       offers.push(next)
     },
     handleReadiness: () => {
-      told.readiness++
+      reported.readiness++
     },
   })
-  return { server, databases, ready, lags, offers, told }
+  return { server, databases, ready, lags, offers, reported }
 }
 
 describe('the states of the local copies', () => {
   it('are published at the start with known lags', () => {
-    const { ready, lags, offers, told } = setUp()
-    expect([ready, lags, offers, told.readiness]).toEqual([[['pg', 'files']], [{ pg: 40 }], [], 0])
+    const { ready, lags, offers, reported } = setUp()
+    expect([ready, lags, offers, reported.readiness]).toEqual([
+      [['pg', 'files']],
+      [{ pg: 40 }],
+      [],
+      0,
+    ])
   })
 
   it('change the member record once when a server is promoted', () => {
-    const { server, offers, told } = setUp()
+    const { server, offers, reported } = setUp()
     server.change({ role: 'primary', lagMs: 0 })
     server.change({})
     expect(offers).toEqual([
@@ -77,45 +82,45 @@ describe('the states of the local copies', () => {
         { name: 'files', role: 'replica', engine: 'test' },
       ],
     ])
-    expect(told.readiness).toBe(0)
+    expect(reported.readiness).toBe(0)
   })
 
   it('are published when a server goes down and recovers', () => {
-    const { server, ready, lags, told } = setUp()
+    const { server, ready, lags, reported } = setUp()
     server.change({ ready: false, lagMs: null })
-    expect([ready.at(-1), lags.at(-1), told.readiness]).toEqual([['files'], {}, 1])
+    expect([ready.at(-1), lags.at(-1), reported.readiness]).toEqual([['files'], {}, 1])
     server.change({ ready: true })
-    expect([ready.at(-1), told.readiness]).toEqual([['pg', 'files'], 2])
+    expect([ready.at(-1), reported.readiness]).toEqual([['pg', 'files'], 2])
   })
 
   it('are not ready in a minority that refuses queries', () => {
-    const { databases, ready, told } = setUp()
+    const { databases, ready, reported } = setUp()
     databases.setRefusing(true)
-    expect([ready.at(-1), told.readiness]).toEqual([[], 1])
+    expect([ready.at(-1), reported.readiness]).toEqual([[], 1])
     databases.setRefusing(false)
     expect(ready.at(-1)).toEqual(['pg', 'files'])
   })
 
   it('include lag changes that the engine does not announce, until the node stops', async () => {
-    const { server, databases, lags, told } = setUp()
+    const { server, databases, lags, reported } = setUp()
     server.lagMs = 900
     databases.refresh()
-    expect([lags.at(-1), told.readiness]).toEqual([{ pg: 900 }, 0])
+    expect([lags.at(-1), reported.readiness]).toEqual([{ pg: 900 }, 0])
     await databases.stop()
     expect(server.listeners.size).toBe(0)
   })
 
   it('are reported again, once, for a new member if there is a lag to hear', () => {
-    const { server, databases, told } = setUp()
+    const { server, databases, reported } = setUp()
     databases.handleNewMember()
     databases.refresh()
     databases.refresh()
-    expect(told.readiness).toBe(1)
+    expect(reported.readiness).toBe(1)
     server.lagMs = null
     databases.refresh()
     databases.handleNewMember()
     databases.refresh()
-    expect(told.readiness).toBe(2)
+    expect(reported.readiness).toBe(2)
   })
 })
 
@@ -123,7 +128,7 @@ describe('engines added and removed at run time', () => {
   function changing() {
     const offers: string[][] = []
     const ready: string[][] = []
-    let told = 0
+    let reported = 0
     const { databases } = testDatabases({
       announce: (next) => {
         offers.push(next.map(({ name, role }) => `${name} ${role}`))
@@ -136,18 +141,18 @@ describe('engines added and removed at run time', () => {
     })
     databases.listeners.add({
       handleReadiness: () => {
-        told++
+        reported++
       },
     })
-    return { databases, offers, ready, told: () => told }
+    return { databases, offers, ready, reported: () => reported }
   }
 
   it('are announced and withdrawn', () => {
-    const { databases, offers, ready, told } = changing()
+    const { databases, offers, ready, reported } = changing()
     const engine = new Server().engine('pg')
     databases.handleAdded(engine)
     databases.handleRemoved(engine)
-    expect([offers, ready, told()]).toEqual([[['pg replica'], []], [[], ['pg'], []], 2])
+    expect([offers, ready, reported()]).toEqual([[['pg replica'], []], [[], ['pg'], []], 2])
   })
 
   it('are watched until they are removed', () => {

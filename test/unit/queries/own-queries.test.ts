@@ -37,7 +37,7 @@ function response(
   }
 }
 
-/** Batches that come when they are told to; `left` counts who was released. */
+/** Batches that come on demand; `left` counts who was released. */
 function slowResponse() {
   const { header } = createRowsResult([{ name: 'n', type: 'bigint' }], [])
   const seen = { left: 0, asked: 0 }

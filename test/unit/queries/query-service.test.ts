@@ -1007,7 +1007,7 @@ describe('a node that runs one query at a time', () => {
     await drain(await critical)
   })
 
-  it('frees the place of a cancelled query, waiting or running', async () => {
+  it('frees the slot of a cancelled query, waiting or running', async () => {
     const { service, ask } = setUp({ admission: oneSlot })
     const [first, second] = [new AbortController(), new AbortController()]
     await ask({}, first.signal)

@@ -11,7 +11,7 @@ import type { CopyReport } from '../../../mesh/load/core/types.ts'
 
 /** Copies with the same content of a table. */
 export interface TableContent {
-  /** Null while unknown, and when the copies lack the table. */
+  /** Null while the digest is unknown, and when the copies lack the table. */
   readonly digest: string | null
   readonly isMissing: boolean
   readonly peerIds: readonly string[]
@@ -20,13 +20,13 @@ export interface TableContent {
 export interface TableDifference {
   readonly database: string
   readonly table: string
-  /** At least two; the one that most copies have comes first. */
+  /** At least two contents, the most common first. */
   readonly contents: readonly TableContent[]
-  /** Two of the copies have differed since then, or longer. */
+  /** Time since which two of the copies are known to differ. */
   readonly sinceMs: number
 }
 
-/** Differences reported for a database; a copy of other data differs in every table. */
+/** Bounds the differences of a database: a copy of unrelated data differs in every table. */
 export const DIFFERENCES_MAX = 20
 
 interface Copy {
@@ -82,7 +82,7 @@ export class CopyComparison {
     this.#copies.delete(peerId)
   }
 
-  /** The first `DIFFERENCES_MAX`, by name of the table. */
+  /** Returns up to `DIFFERENCES_MAX` differences, sorted by table name. */
   differences(): TableDifference[] {
     if (this.#copies.size < 2) return []
     const copies = [...this.#copies]
@@ -131,7 +131,7 @@ export class CopyComparison {
   }
 }
 
-/** Empty when the report has no room for the table. */
+/** Returns what a copy has of a table; empty if the table was cut from its report. */
 function holdingOf(name: string, peerId: string, copy: Copy): Holding[] {
   const { tables, isWhole, namesSinceMs, reportedAtMs: untilMs } = copy
   const table = tables.get(name)

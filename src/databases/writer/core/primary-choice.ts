@@ -4,11 +4,12 @@
  *
  * A server that calls itself a primary proves little: it may be the old primary after a failover, a
  * copy restored from a backup, or another system behind a wrong address. So the **primary in use**
- * keeps the writes. Another server takes over only if this node, or a member that told it, has seen
- * it as a replica of the same system, and if it has a higher timeline, which PostgreSQL starts with
- * each promotion. All other servers that call themselves primary are refused, with the reason.
+ * keeps the writes. Another server takes over only if this node, or a member that reported to it,
+ * has seen it as a replica of the same system, and if it has a higher timeline, which PostgreSQL
+ * starts with each promotion. All other servers that call themselves primary are refused, with the
+ * reason.
  *
- * Every member tells which primary it knows, so that newcomers learn of failovers they have not
+ * Every member announces which primary it knows, so that newcomers learn of failovers they have not
  * seen. Two such claims are ordered by `isNewer`, in the same way everywhere, so that all members
  * end with the same one. What a node knows survives its restart (`memory`). A node that starts does
  * not write to its own server before it has heard the others, or waited for them for
@@ -21,7 +22,7 @@ import type { ServerReport, PrimaryInUse } from '../../../mesh/membership/core/t
 export interface CopyReport {
   readonly peerId: string
   readonly name: string
-  /** Null while its server does not answer, and when it does not tell. */
+  /** Null while the member's server does not answer or does not report its state. */
   readonly server: ServerReport | null
   /** The primary in use, as far as that member knows. */
   readonly inUse: PrimaryInUse | null
@@ -30,24 +31,24 @@ export interface CopyReport {
 export type Refusal =
   /** This node has just started, and has not heard the others yet. */
   | 'starting'
-  /** Its timeline is older than that of the primary in use. */
+  /** The server's timeline is older than that of the primary in use. */
   | 'replaced'
-  /** It has the timeline of the primary in use, but is another server. */
+  /** The server has the timeline of the primary in use, but is another server. */
   | 'twin'
-  /** It was never seen as a replica of the primary in use. */
+  /** The server was never seen as a replica of the primary in use. */
   | 'stranger'
-  /** It belongs to another system. */
+  /** The server belongs to another system. */
   | 'other-system'
 
 /** A server that was seen as a replica. */
 export interface SeenReplica {
   readonly peerId: string
   readonly startedUs: number
-  /** False when it only replayed. */
+  /** False if the server only replayed an archive and never streamed from a primary. */
   readonly hadReceiver: boolean
 }
 
-/** What a node keeps over its restart. */
+/** The state that a node saves across restarts. */
 export interface PrimaryMemory {
   readonly inUse: PrimaryInUse
   /** Replicas of the same system, at most one a member. */
@@ -61,9 +62,9 @@ export const START_HOLD_MS = 5_000
 interface Copy {
   readonly peerId: string
   readonly name: string
-  /** As it last told. */
+  /** The last report of the server, also while it is down. */
   readonly server: ServerReport | null
-  /** Its node is in the mesh, and its server answers. */
+  /** True if the copy's node is in the mesh and its server answers. */
   readonly isUp: boolean
   readonly isPresent: boolean
 }
@@ -74,7 +75,7 @@ export class PrimaryChoice {
   #inUse: PrimaryInUse | null
   readonly #replicas: Map<string, SeenReplica>
   readonly #companions: Set<string>
-  /** The local server gets no write before; Infinity until this node has joined, null after. */
+  /** End of the hold on local writes: Infinity until this node has joined, null once over. */
   #heldUntilMs: number | null = Infinity
   #hasHeardOthers = false
 
@@ -123,7 +124,7 @@ export class PrimaryChoice {
     return copy?.isUp === true && isPrimary(copy) && this.refusalOf(peerId) === null
   }
 
-  /** Its node is in the mesh, and its server answers. */
+  /** True if the copy's node is in the mesh and its server answers. */
   isUp(peerId: string): boolean {
     return this.#copies.get(peerId)?.isUp === true
   }
@@ -132,7 +133,7 @@ export class PrimaryChoice {
     return this.#copies.get(peerId)?.name ?? null
   }
 
-  /** A copy's state, the local one's too, and what its member knows. */
+  /** Takes the state of a local or remote copy, and the primary that its member knows. */
   handleCopy(nowMs: number, { peerId, name, server, inUse }: CopyReport): void {
     const known = this.#copies.get(peerId)?.server ?? null
     const isUp = server !== null
@@ -204,7 +205,7 @@ export class PrimaryChoice {
     if (server?.state !== 'primary') return
     const inUse = this.#inUse
     if (inUse === null) {
-      // Other members choose their own server, and tell.
+      // Other members choose their own server, and announce it.
       if (peerId === this.#selfPeerId && this.#heldUntilMs === null) this.#take(nowMs, copy, server)
       return
     }
@@ -222,7 +223,7 @@ export class PrimaryChoice {
     }
   }
 
-  /** The copy's server is the one in use, or stands at its place. */
+  /** Whether the copy's server is the primary in use, possibly behind another node. */
   #isInUse({ peerId, name, server }: Copy): boolean {
     const inUse = this.#inUse as PrimaryInUse
     if (peerId === inUse.peerId || this.#companions.has(peerId)) return true
@@ -289,7 +290,7 @@ function isPrimary({ server }: Copy): boolean {
   return server?.state === 'primary'
 }
 
-/** Orders what members know in the same way everywhere. */
+/** Orders two claims about the primary, in the same way on every node. */
 export function isNewer(one: PrimaryInUse, other: PrimaryInUse): boolean {
   if (one.term !== other.term) return one.term > other.term
   if (one.foundedMs !== other.foundedMs) return one.foundedMs < other.foundedMs

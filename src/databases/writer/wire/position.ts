@@ -7,10 +7,10 @@ import { readPosition } from '../../../query-protocol/core/position.ts'
 import { databaseNameForm } from '../../../base/name-forms.ts'
 
 export const POSITION_PROTOCOL = '/reedbase/position/1.0'
-/** Size of a request and of a response. */
+/** Maximum size of a request and of a response. */
 export const POSITION_BYTES_MAX = 128
 
-/** Null for what is no name of a database. */
+/** Returns null if the request is not a valid database name. */
 export function decodePositionRequest(bytes: Uint8Array): string | null {
   const name = Buffer.from(bytes).toString('latin1')
   return databaseNameForm.test(name) ? name : null

@@ -1,15 +1,15 @@
 /**
  * Decides which queries run now, which wait and which are turned away. A node that runs everything
- * at once runs everything slowly, so it has as many places as run well (concurrency-limit.ts) and a
- * line for each priority.
+ * at once runs everything slowly, so it has as many slots as queries run well
+ * (concurrency-limit.ts) and a queue for each priority.
  *
- * A free place goes to the oldest query of the highest class. **Ageing**: each `agingMs` of waiting
+ * A free slot goes to the oldest query of the highest class. **Ageing**: each `agingMs` of waiting
  * raises a query by one class, up to the second one, so that low priorities start eventually. The
- * oldest query of a line is also its most aged one, so four heads are compared and no query ever
- * changes lines.
+ * oldest query of a queue is also its most aged one, so four heads are compared and no query ever
+ * changes queues.
  *
- * **Shedding**: each line and all lines together are bounded. If they are full, a new query takes
- * the room of the youngest query in the lowest class below its own, or is turned away. The original
+ * **Shedding**: each queue and all queues together are bounded. If they are full, a new query
+ * displaces the youngest query in the lowest class below its own, or is turned away. The original
  * class counts here, not the aged one; otherwise long waits would make all queries alike, and a new
  * critical one could displace nobody. A query that waits past its deadline never starts.
  *
@@ -28,11 +28,11 @@ const ranks: Readonly<Record<Priority, number>> = { critical: 0, high: 1, normal
 const CRITICAL_IN_A_ROW_MAX = 7
 
 export type ShedReason =
-  /** The line of its priority is full. */
+  /** The queue of the query's priority is full. */
   | 'class-full'
-  /** All lines together are full, and no query of a lower priority waits. */
+  /** All queues together are full, and no query of a lower priority waits. */
   | 'queue-full'
-  /** A new query of a higher priority took its room. */
+  /** A new query of a higher priority displaced the query. */
   | 'displaced'
 
 export type AdmissionEffect =
@@ -62,16 +62,18 @@ export interface Finish {
   readonly kind?: string
 }
 
-/** The place in the queue of a query that arrives now. */
+/** The state of the queue for a query that arrives now. */
 export interface QueuePosition {
   readonly running: number
   readonly limit: number
-  /** Place among queries of its priority and above, before ageing; 0 if it would start at once. */
+  /**
+   * Position among queries of its priority and above, before ageing; 0 if it would start at once.
+   */
   readonly position: number
   /** Waiting queries of its priority. */
   readonly waiting: number
   readonly waitingMax: number
-  /** Why it would be turned away; null if it would not. */
+  /** Why the query would be turned away; null if it would not. */
   readonly refusal: Exclude<ShedReason, 'displaced'> | null
 }
 
@@ -202,9 +204,9 @@ export class Admission {
 
   /**
    * Starts a query at once and without a slot. Use it for statements of open transactions: queries
-   * with places may be waiting for their locks. The caller bounds their number. The limit learns
+   * with slots may be waiting for their locks. The caller bounds their number. The limit learns
    * nothing from their times, much of which is waiting for each other's locks; their load shows in
-   * the times of the queries with places.
+   * the times of the queries with slots.
    */
   admit(id: string): AdmissionEffect[] {
     this.#checkNew(id)
@@ -222,7 +224,7 @@ export class Admission {
     return this.#fill(nowMs)
   }
 
-  /** The caller is gone. A running query keeps its place until `finish`, when the engine stops. */
+  /** The caller is gone. A running query keeps its slot until `finish`, when the engine stops. */
   cancel(nowMs: number, id: string): AdmissionEffect[] {
     const query = this.#waiting.get(id)
     if (query !== undefined) this.#leaveQueue(query)
@@ -248,9 +250,9 @@ export class Admission {
   }
 
   /**
-   * The first arrival of the highest class after ageing; at least one query must wait. No query
-   * ages into the critical class, or lasting overload would make all alike. So that critical
-   * queries starve no others, one place in `CRITICAL_IN_A_ROW_MAX` + 1 goes to a fully aged query.
+   * Picks the oldest query of the highest class after ageing; at least one query must wait. No
+   * query ages into the critical class, or lasting overload would make all alike. So that critical
+   * queries starve no others, one slot in `CRITICAL_IN_A_ROW_MAX` + 1 goes to a fully aged query.
    */
   #nextToStart(nowMs: number): WaitingQuery {
     let best: WaitingQuery | null = null

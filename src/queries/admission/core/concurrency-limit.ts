@@ -43,7 +43,7 @@ interface Baseline {
 const gradientMin = 0.5
 /** Samples of a kind needed to trust its long-term time. */
 const baselineSamplesMin = 3
-/** A plain mean is used until both have passed. Ten windows are Gradient2's warm-up. */
+/** A baseline is a plain mean for this many samples and windows (Gradient2's warm-up). */
 const warmUpSamples = 10
 const warmUpWindows = 10
 /** A long-term time far above the current one falls faster than its memory allows (Gradient2). */
@@ -55,7 +55,7 @@ export class ConcurrencyLimit {
   readonly #options: AdmissionOptions
   /** Baselines by kind, least recently used first. */
   readonly #baselines: RecentMap<string, Baseline>
-  /** All kinds together. */
+  /** The baseline of all kinds together. */
   readonly #common: Baseline = { meanLog: 0, samples: 0, sinceMs: 0, sampledAtMs: 0 }
   #estimate: number
   #windowSinceMs: number | null = null

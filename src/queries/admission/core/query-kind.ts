@@ -14,7 +14,7 @@ export function queryKind(database: string, sql: string): string {
   return kind
 }
 
-/** The same statement often comes many times in a row. */
+/** Caches the last result, because a statement often comes many times in a row. */
 let last = { database: '', sql: '', kind: ':' }
 
 function findKind(database: string, sql: string): string {

@@ -1,13 +1,13 @@
-/** A first-in, first-out line as a doubly linked list, from which any query can leave in O(1). */
+/** A first-in, first-out queue as a doubly linked list, from which any query can leave in O(1). */
 import type { Priority } from '../../../base/core/priority.ts'
 
 export interface WaitingQuery {
   readonly id: string
   readonly priority: Priority
-  /** 0 is critical. */
+  /** Rank of the priority; 0 is critical. */
   readonly rank: number
   readonly arrivedMs: number
-  /** Order of arrival over all lines. */
+  /** Order of arrival over all queues. */
   readonly sequence: number
   before: WaitingQuery | null
   behind: WaitingQuery | null
@@ -26,7 +26,7 @@ export class WaitingQueue {
     this.length++
   }
 
-  /** `query` must be in this line. */
+  /** `query` must be in this queue. */
   remove(query: WaitingQuery): void {
     if (query.before === null) this.oldest = query.behind
     else query.before.behind = query.behind

@@ -28,11 +28,11 @@ export interface Tiers {
 export interface Eligibility {
   readonly isWrite: boolean
   readonly pinnedTo: string | null
-  /** Null for writes, which have one place. */
+  /** The wanted zone. Null for writes, which have only one target. */
   readonly zone: string | null
-  /** Null for writes. */
+  /** The wanted labels; null for writes. */
   readonly labels: readonly WantedLabel[] | null
-  /** Null for writes. */
+  /** The allowed lag; null for writes. */
   readonly maxStalenessMs: number | null
   /** Service time, round trip included, from which a peer is slow; Infinity if not compared. */
   readonly slowFromMs: number

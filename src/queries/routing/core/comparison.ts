@@ -13,7 +13,7 @@
  * - the share grows with the ratio and by at most `slowSharePerSecond`, so that its effect on the
  *   load is seen before more reads leave. A share that follows a continuous figure at a bounded
  *   rate settles, whereas a switch oscillates, with any hysteresis. Only a slowdown that this node
- *   notices in its own queries (load/service-times.ts) makes all reads leave at once.
+ *   notices in its own queries (see `ServiceTimes`) makes all reads leave at once.
  *
  * While all reads leave, one at a time stays to check this node: at once after a fast one, and ever
  * more rarely after slow ones. A read that still runs counts as slow.

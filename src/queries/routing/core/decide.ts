@@ -17,7 +17,7 @@
  * refuses a share of forwarded reads that grows with its excess: the sender chose by old figures
  * and moves on to its next peer or runs the query itself. Refusing all of them above the threshold
  * would make the senders alternate between flooding this node and leaving it idle. If the sender
- * has no better place, it marks the query as a last resort, and the query runs.
+ * has no better target, it marks the query as a last resort, and the query runs.
  */
 import type { Random } from '../../../base/core/random.ts'
 import {
@@ -214,7 +214,7 @@ function describeRelief({ name, serviceMs }: PeerView, { comparison }: LocalView
   return `${name} is overloaded too, but needs ${Math.round(serviceMs ?? 0)} ms for a query that takes ${Math.round(comparison?.hereMs ?? 0)} ms here`
 }
 
-/** The peer of a hint, if it is healthy. Writes have one place and follow no such hint. */
+/** The peer of a hint, if it is healthy. Writes have one target and follow no such hint. */
 function healthyPeer(
   { fresh, stale }: Tiers,
   { access }: RouteRequest,

@@ -11,7 +11,10 @@ import type { RankContext, RoutingStrategy } from './strategies/strategy.ts'
 import type { LocalView, PeerView, RouteRequest } from './types.ts'
 import type { CandidateExplanation } from '../../../query-protocol/core/route-explanation.ts'
 
-/** In the order of `chain`, then by score, then by name. Peers that are not needed are `spare`. */
+/**
+ * Sorts in the order of `chain`, then by score, then by name. Peers that are not needed are
+ * `spare`.
+ */
 export function explainCandidates(
   peers: readonly PeerView[],
   chain: readonly PeerView[],

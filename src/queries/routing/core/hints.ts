@@ -1,4 +1,4 @@
-/** Checks of a query's routing hints against where a copy stands. */
+/** Matches a query's routing hints against a node's zone and labels. */
 import { readWantedLabel, type WantedLabel } from '../../../base/core/labels.ts'
 import type { Site } from './types.ts'
 import type { RouteHints } from '../../../sql/hints.ts'

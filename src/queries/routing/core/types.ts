@@ -13,7 +13,7 @@ export interface RouteRequest {
   readonly priority: Priority
   /** Another node forwarded this query: run it or refuse it (hop limit 1). */
   readonly forwarded: boolean
-  /** The forwarding node has no better place, so overload is no reason to refuse. */
+  /** The forwarding node has no better target, so overload is no reason to refuse. */
   readonly lastResort: boolean
   readonly hints: RouteHints
 }

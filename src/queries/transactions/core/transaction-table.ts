@@ -111,7 +111,7 @@ export class TransactionTable {
     this.#handleRunning(nowMs, id, -1)
   }
 
-  /** The transaction ended or could not begin: frees its place. Later calls are ignored. */
+  /** The transaction ended or could not begin: frees its slot. Later calls are ignored. */
   end(_nowMs: number, id: string, end: TransactionEnd): void {
     if (!this.#open.delete(id)) return
     this.#deadlines.delete(id)

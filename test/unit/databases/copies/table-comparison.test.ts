@@ -24,7 +24,7 @@ beforeEach(() => {
 })
 
 describe('the copies of the mesh', () => {
-  it('are compared by what engines and load reports tell', async () => {
+  it('are compared by what engines and load reports say', async () => {
     for (let report = 0; report < 6; report++) {
       databases.handleTableReports('far', [
         { database: 'shop', tables: orders('BBBBBB'), isWhole: true },

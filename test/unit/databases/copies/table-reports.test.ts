@@ -24,7 +24,7 @@ describe('the reports about tables', () => {
     expect(await tableReports('postgres', { engines, ...mesh })).toEqual([])
   })
 
-  it('tell which tables other nodes have otherwise', async () => {
+  it('report which tables differ on other nodes', async () => {
     const users = { tables: () => Promise.resolve([report, { ...report, name: 'prices' }]) }
     const reports = await tableReports('users', {
       ...mesh,
@@ -50,7 +50,7 @@ describe('the reports about tables', () => {
     [null, 1],
     ['changed since', 0],
   ])(
-    'tell so only while the local table is the one that was compared: %s',
+    'report a difference only while the local table is the one that was compared: %s',
     async (digest, count) => {
       const users = { tables: () => Promise.resolve([{ ...report, digest }]) }
       const engines = new Map([['users', users as unknown as QueryEngine]])

@@ -19,17 +19,17 @@ const server = (state: ServerReport['state'], timeline: number, startedUs = 1): 
   startedUs,
 })
 
-function engineOf(report: ServerReport): { engine: QueryEngine; told: PrimaryState[] } {
-  const told: PrimaryState[] = []
+function engineOf(report: ServerReport): { engine: QueryEngine; reported: PrimaryState[] } {
+  const reported: PrimaryState[] = []
   const failover = {
     report: () => report,
     isOrphaned: () => false,
     stalenessMs: () => null,
     position: () => Promise.resolve(null),
-    handlePrimary: (state: PrimaryState) => told.push(state),
+    handlePrimary: (state: PrimaryState) => reported.push(state),
     followPosition: () => undefined,
   }
-  return { engine: fakeEngine({ database: 'users', failover }), told }
+  return { engine: fakeEngine({ database: 'users', failover }), reported }
 }
 
 function offers(report: ServerReport, inUse: CopyServer['inUse'] = null) {
@@ -40,23 +40,23 @@ function offers(report: ServerReport, inUse: CopyServer['inUse'] = null) {
 
 describe('the primaries that a node knows', () => {
   it('tell the engine that its server was replaced, and log a second primary once', () => {
-    const { engine, told } = engineOf(server('primary', 1))
+    const { engine, reported } = engineOf(server('primary', 1))
     const log = createRecordingLog()
     const { databases, setMember } = testDatabases({ engines: [engine], log })
     const users = databases.get('users')
-    expect(told.at(-1)?.refusal).toContain('just started')
+    expect(reported.at(-1)?.refusal).toContain('just started')
     databases.handleJoined()
-    expect(told.at(-1)).toMatchObject({ refusal: null, isUp: true })
+    expect(reported.at(-1)).toMatchObject({ refusal: null, isUp: true })
     const inUse = { ...users.primary, timeline: 2, peerId: 'b', name: 'b' }
     for (let times = 0; times < 2; times++)
       setMember('b', offers(server('primary', 2, 2), inUse as CopyServer['inUse']))
-    expect(told.at(-1)?.refusal).toContain('the server of b has replaced it')
+    expect(reported.at(-1)?.refusal).toContain('the server of b has replaced it')
     expect(users.refusedPrimaries()).toMatchObject([{ peerId: 'self' }])
     expect(
       log.lines.filter((line) => JSON.stringify(line).includes('and gets no writes')),
     ).toHaveLength(1)
     databases.get('users').promoteLocal()
-    expect(told.at(-1)?.refusal).toBeNull()
+    expect(reported.at(-1)?.refusal).toBeNull()
     expect(users.refusedPrimary('b')?.refusal).toBe('stranger')
   })
 

@@ -1,5 +1,5 @@
 /**
- * Whom an engine that is to be closed waits for: those who run on it, and those who wait in line
+ * A closing engine waits for the queries that run on it, and for those that wait in the queue
  * for it.
  */
 import { describe, expect, it } from 'vitest'

@@ -69,40 +69,40 @@ function setUp() {
       }
     }
   }
-  return { clock, admission, execute, run, told: () => admission.services.expected(0)['d'] }
+  return { clock, admission, execute, run, reported: () => admission.services.expected(0)['d'] }
 }
 
 describe('the service times of a database', () => {
   it('are measured up to the first rows', async () => {
-    const { run, told } = setUp()
+    const { run, reported } = setUp()
     await run({ answersMs: 5, pullsMs: [0, 400, 400, 0] })
-    expect(told()).toBeCloseTo(5, 5)
+    expect(reported()).toBeCloseTo(5, 5)
   })
 
   it('exclude the time until the reader asks for rows', async () => {
-    const { run, told } = setUp()
+    const { run, reported } = setUp()
     await run({ answersMs: 5, pullsMs: [20, 400, 0] }, {}, 1_000)
-    expect(told()).toBeCloseTo(25, 5)
+    expect(reported()).toBeCloseTo(25, 5)
   })
 
   it('are measured to the end of a result without rows', async () => {
-    const { run, told } = setUp()
+    const { run, reported } = setUp()
     await run({ answersMs: 5, pullsMs: [3] })
-    expect(told()).toBeCloseTo(8, 5)
+    expect(reported()).toBeCloseTo(8, 5)
   })
 
   it.each<[string, Partial<AdmittedRequest>]>([
     ['writes', { access: 'write' }],
     ['reads within transactions', { transaction: { id: '00'.repeat(16), step: 'statement' } }],
   ])('exclude %s, which may wait for locks', async (_what, request) => {
-    const { run, told, execute, admission, clock } = setUp()
+    const { run, reported, execute, admission, clock } = setUp()
     await run({ answersMs: 150 }, request)
-    expect(told()).toBeUndefined()
+    expect(reported()).toBeUndefined()
     await run({ answersMs: 2 })
     // Nor do those that hang make it slow.
     for (let i = 0; i < 12; i++) void execute({ answersMs: Infinity }, request)
     clock.advance(29_000)
-    expect(told()).toBeCloseTo(2, 5)
+    expect(reported()).toBeCloseTo(2, 5)
     expect(
       admission.services.compare('d', 0, () => [{ name: 'replica', expectedMs: 2 }]).forwardedRatio,
     ).toBe(0)
@@ -110,7 +110,7 @@ describe('the service times of a database', () => {
 
   it('grow while reads hang before their header or first rows', async () => {
     for (const hangs of [{ answersMs: Infinity }, { answersMs: 0, pullsMs: [Infinity] }]) {
-      const { run, execute, admission, clock, told } = setUp()
+      const { run, execute, admission, clock, reported } = setUp()
       await run({ answersMs: 2 })
       const hang = async (): Promise<void> => {
         void execute(hangs).then(({ batches }) => batches[Symbol.asyncIterator]().next())
@@ -118,7 +118,7 @@ describe('the service times of a database', () => {
       }
       for (let i = 0; i < 12; i++) await hang()
       clock.advance(29_000)
-      expect(told()).toBeCloseTo(29_000, 5)
+      expect(reported()).toBeCloseTo(29_000, 5)
       // All leave but for one, which is to see whether it goes better.
       expect(
         admission.services.compare('d', 0, () => [{ name: 'replica', expectedMs: 2 }])
@@ -133,11 +133,11 @@ describe('the service times of a database', () => {
   })
 
   it('do not depend on readers that never start', async () => {
-    const { run, execute, admission, clock, told } = setUp()
+    const { run, execute, admission, clock, reported } = setUp()
     await run({ answersMs: 2 })
     for (let i = 0; i < 20; i++) await execute({ answersMs: 2 })
     clock.advance(29_000)
-    expect(told()).toBeCloseTo(2, 5)
+    expect(reported()).toBeCloseTo(2, 5)
     expect(
       admission.services.compare('d', 0, () => [{ name: 'replica', expectedMs: 2 }]).forwardedRatio,
     ).toBe(0)

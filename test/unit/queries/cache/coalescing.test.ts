@@ -12,7 +12,7 @@ import {
 } from '../../../../src/queries/cache/coalescing.ts'
 import { turn, VirtualClock } from '../../../support/clock.ts'
 
-/** An execution that the test drives: it opens, delivers and fails when told. */
+/** An execution that the test drives: it opens, delivers and fails on demand. */
 class Execution {
   readonly signal: AbortSignal
   pulled = 0

@@ -4,7 +4,7 @@ import { settle, VirtualClock } from '../../../support/clock.ts'
 
 function setUp() {
   const answers: Array<(version: string | null) => void> = []
-  const told: string[] = []
+  const reported: string[] = []
   const clock = new VirtualClock()
   const versions = new DataVersions({
     engines: new Map([
@@ -22,13 +22,13 @@ function setUp() {
     ]),
     clock,
     onVersion: (database, version) => {
-      told.push(`${database} ${version}`)
+      reported.push(`${database} ${version}`)
     },
   })
   return {
     answers,
     clock,
-    told,
+    reported,
     versions,
     current: (database: string, signal = new AbortController().signal) =>
       versions.current(database, signal),
@@ -44,11 +44,11 @@ describe('versions of the data', () => {
   })
 
   it('are never older than the request; concurrent requests share the next call', async () => {
-    const { answers, told, versions, current } = setUp()
+    const { answers, reported, versions, current } = setUp()
     const heard: string[] = []
     const ask = (who: string): void => {
       void current('db').then((version) => {
-        heard.push(`${who} ${version}, told ${told.length}`)
+        heard.push(`${who} ${version}, reported ${reported.length}`)
       })
     }
     ask('first')
@@ -57,45 +57,45 @@ describe('versions of the data', () => {
     expect(answers).toHaveLength(1)
     answers[0]?.('v1')
     await settle(5)
-    expect(heard).toEqual(['first v1, told 1'])
+    expect(heard).toEqual(['first v1, reported 1'])
     expect(answers).toHaveLength(2)
     ask('fourth')
     answers[1]?.('v2')
     await settle(5)
-    expect(heard).toEqual(['first v1, told 1', 'second v2, told 2', 'third v2, told 2'])
+    expect(heard).toEqual(['first v1, reported 1', 'second v2, reported 2', 'third v2, reported 2'])
     answers[2]?.('v2')
     await settle(5)
-    expect(heard.at(-1)).toBe('fourth v2, told 3')
+    expect(heard.at(-1)).toBe('fourth v2, reported 3')
     ask('later')
     expect(answers).toHaveLength(4)
     expect(versions.counters).toEqual({ versionsAsked: 4, versionsUnknown: 0 })
   })
 
   it('are unknown when the engine returns null or throws', async () => {
-    const { answers, told, versions, current } = setUp()
+    const { answers, reported, versions, current } = setUp()
     const asked = current('db')
     answers[0]?.(null)
     await expect(asked).resolves.toBeNull()
     await expect(current('broken')).resolves.toBeNull()
     await expect(current('silent')).resolves.toBeNull()
-    expect(told).toEqual([])
+    expect(reported).toEqual([])
     expect(versions.counters).toEqual({ versionsAsked: 3, versionsUnknown: 3 })
   })
 
   it('time out after a second, and are not requested again until the engine responds', async () => {
-    const { answers, clock, told, versions, current } = setUp()
+    const { answers, clock, reported, versions, current } = setUp()
     const [first, second] = [current('db'), current('db')]
     clock.advance(1000)
     await expect(Promise.all([first, second, current('db')])).resolves.toEqual([null, null, null])
     expect([answers.length, clock.pending]).toEqual([1, 0])
-    // Of a moment long ago: nobody is told.
+    // The moment is long past, so nothing is reported.
     answers[0]?.('v1')
     await settle(5)
-    expect(told).toEqual([])
+    expect(reported).toEqual([])
     const later = current('db')
     answers[1]?.('v2')
     await expect(later).resolves.toBe('v2')
-    expect([told, clock.pending, versions.counters]).toEqual([
+    expect([reported, clock.pending, versions.counters]).toEqual([
       ['db v2'],
       0,
       { versionsAsked: 2, versionsUnknown: 1 },

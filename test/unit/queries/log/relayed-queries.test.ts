@@ -10,7 +10,7 @@ import type { QueryRecord } from '../../../../src/queries/log/views.ts'
 import { localRoute } from '../../../support/query-plane.ts'
 
 function open(mode: 'full' | 'redacted' | 'off' = 'full') {
-  const told: QueryRecord[] = []
+  const reported: QueryRecord[] = []
   const sums: QuerySum[] = []
   const asked: string[] = []
   const inFlight: number[] = []
@@ -21,7 +21,7 @@ function open(mode: 'full' | 'redacted' | 'off' = 'full') {
     nameOf: (peerId: string) => peerId,
     isSlow: (_: string, { waitedMs }: { waitedMs: number }) => waitedMs >= 1_000,
     onEnd: (record: QueryRecord, { sql }: { sql: string }) => {
-      told.push(record)
+      reported.push(record)
       asked.push(sql)
     },
   }
@@ -38,7 +38,7 @@ function open(mode: 'full' | 'redacted' | 'off' = 'full') {
     route: localRoute(),
     application: 'shop',
   }
-  return { told, sums, asked, inFlight, log, relayed, session, client: relayed.follow(session) }
+  return { reported, sums, asked, inFlight, log, relayed, session, client: relayed.follow(session) }
 }
 
 function run(changes: Partial<StatementRun> = {}): StatementRun {
@@ -56,10 +56,10 @@ function run(changes: Partial<StatementRun> = {}): StatementRun {
 
 describe('relayed statements', () => {
   it('are in the query log with their client and route', () => {
-    const { log, client, session, told } = open()
+    const { log, client, session, reported } = open()
     client.handleEnd(run())
     session.application = 'other'
-    expect(log.recent()).toEqual(told)
+    expect(log.recent()).toEqual(reported)
     expect(log.recent()).toMatchObject([
       {
         id: 1,
@@ -83,16 +83,16 @@ describe('relayed statements', () => {
     const off = open('off')
     off.client.handleEnd(run())
     expect(off.log.recent()).toEqual([])
-    expect(off.told).toMatchObject([{ sql: '', rows: 3 }])
+    expect(off.reported).toMatchObject([{ sql: '', rows: 3 }])
   })
 
   it('are summed for listeners beyond a number a second, except slow and failed ones', () => {
-    const { told, sums, relayed, client, log } = open()
+    const { reported, sums, relayed, client, log } = open()
     for (let count = 0; count < REPORTED_PER_SECOND + 2; count++) client.handleEnd(run())
-    expect(told).toHaveLength(REPORTED_PER_SECOND)
+    expect(reported).toHaveLength(REPORTED_PER_SECOND)
     client.handleEnd(run({ durationMs: 1_000 }))
     client.handleEnd(run({ outcome: 'error', code: '23505' }))
-    expect(told.slice(REPORTED_PER_SECOND)).toMatchObject([{ isSlow: true }, { code: '23505' }])
+    expect(reported.slice(REPORTED_PER_SECOND)).toMatchObject([{ isSlow: true }, { code: '23505' }])
     expect(sums).toEqual([])
     relayed.flush()
     expect(sums).toMatchObject([
@@ -100,7 +100,7 @@ describe('relayed statements', () => {
     ])
     expect(log.recent()).toHaveLength(REPORTED_PER_SECOND + 4)
     client.handleEnd(run())
-    expect(told).toHaveLength(REPORTED_PER_SECOND + 3)
+    expect(reported).toHaveLength(REPORTED_PER_SECOND + 3)
   })
 
   it('keep the beginning of long texts, and pass on the whole for the plan', () => {

@@ -29,7 +29,7 @@ function setUp(hedging: Partial<HedgingOptions> = {}) {
   const delivered: object[] = []
   const routes = new Map<string, { via: string }>()
   const outcomes: string[] = []
-  const told: object[] = []
+  const reported: object[] = []
   const aborted: string[] = []
   const pings: string[] = []
   /** Peers that answer no ping before they are resumed. */
@@ -62,11 +62,11 @@ function setUp(hedging: Partial<HedgingOptions> = {}) {
     },
     onDispatch: (peerId, { database, access }) => {
       asked.push(peerId)
-      told.push({ peerId, database, access })
+      reported.push({ peerId, database, access })
     },
     onOutcome: (peerId, { outcome, firstRowMs, ...attempt }) => {
       outcomes.push(`${peerId} ${outcome} ${firstRowMs}`)
-      told.push({ peerId, outcome, ...attempt })
+      reported.push({ peerId, outcome, ...attempt })
     },
     forward: (peerId, { finalPeerId, lastResort }, { signal }) =>
       new Promise((resolve, reject) => {
@@ -110,7 +110,7 @@ function setUp(hedging: Partial<HedgingOptions> = {}) {
     delivered,
     routes,
     outcomes,
-    told,
+    reported,
     aborted,
     pings,
     hung,
@@ -397,7 +397,7 @@ describe('feedback of an attempt', () => {
   })
 
   it('names the database and the access', async () => {
-    const { told, along, at } = setUp()
+    const { reported, along, at } = setUp()
     const first = along({ chain: ['a'] })
     await settle()
     at('a').fails('ERR_SQL')
@@ -406,7 +406,7 @@ describe('feedback of an attempt', () => {
     await settle()
     at('b').answers()
     await second
-    expect(told).toEqual([
+    expect(reported).toEqual([
       { peerId: 'a', database: 'd', access: 'read' },
       { peerId: 'a', database: 'd', access: 'read', outcome: 'answered', hasResult: false },
       { peerId: 'b', database: 'users', access: 'write' },

@@ -54,7 +54,7 @@ async function leave({ batches }: Pick<EngineResult, 'batches'>): Promise<void> 
 const { signal } = new AbortController()
 
 describe('an abandoned result', () => {
-  it('frees its place at the gate', async () => {
+  it('frees its admission slot', async () => {
     const clock = new VirtualClock()
     const admission = new AdmissionDriver(new Admission(), clock)
     const { result, left } = engineResult()
@@ -66,13 +66,13 @@ describe('an abandoned result', () => {
       deadlineMs: 1000,
       signal,
     } as const
-    const gated = await executeAdmitted(
+    const admitted = await executeAdmitted(
       { admission, clock },
       { database: 'd', execute: () => Promise.resolve(result) },
       asked,
     )
     expect(admission.running).toBe(1)
-    await leave(gated)
+    await leave(admitted)
     expect([admission.running, left()]).toEqual([0, true])
   })
 

@@ -115,14 +115,14 @@ describe('a session', () => {
       await new Promise<void>((resolve) => clock.setTimer(250, resolve))
       return lacks('copy')
     }
-    const told = ask(place).then(
+    const reported = ask(place).then(
       () => null,
       (error: unknown) => ({ error, atMs: clock.nowMs() }),
     )
     const deadlineMs = clock.nowMs() + 30_000
     await settle(3)
     await clock.pass(31_000)
-    const { error, atMs } = (await told) ?? { error: null, atMs: Infinity }
+    const { error, atMs } = (await reported) ?? { error: null, atMs: Infinity }
     expect(error).toMatchObject({ code: 'ERR_TOO_STALE' })
     expect(atMs).toBeLessThanOrEqual(deadlineMs - 100)
   })
@@ -164,7 +164,7 @@ describe('other queries', () => {
 })
 
 describe('an engine', () => {
-  it('tells a changed position, and is named when it lacks the write', async () => {
+  it('reports a changed position, and is named when it lacks the write', async () => {
     const engine = fakeEngine({
       awaitPosition: (position) =>
         Promise.resolve().then(() =>

@@ -36,7 +36,7 @@ describe('sessions', () => {
     const { clock, sessions } = setUp()
     expect(sessions.targetOf('db', 's', ['t'])).toBeNull()
     sessions.handleTables('db', ['t', 'u'], 'w')
-    // A session's place is its own; the tables' is for queries without one.
+    // A session has its own target; that of the tables is for queries without a session.
     expect([
       sessions.targetOf('db', null, ['u', 't']),
       sessions.targetOf('db', 's', ['t', 'u']),

@@ -1,5 +1,5 @@
 /**
- * What the router is told of this node and its peers, by the thresholds that hold for the database.
+ * The router's view of this node and its peers, by the thresholds that hold for the database.
  */
 import { describe, expect, it } from 'vitest'
 import { PeerLatencies } from '../../../../src/mesh/latency/core/peer-latencies.ts'

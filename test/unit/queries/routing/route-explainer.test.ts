@@ -360,7 +360,7 @@ describe('an explained decision', () => {
       'It is overloaded: CPU 93%, memory 5%',
       { local: { ...overloaded, excessRatio: 1 } },
     ],
-    ['stale-load', { loadAgeMs: null }, 'It has not told its load yet', { local: {} }],
+    ['stale-load', { loadAgeMs: null }, 'It has not reported its load yet', { local: {} }],
     ['stale-load', { loadAgeMs: 600_000 }, 'Its load figures are 10m 0s old', { local: {} }],
     [
       'too-many-in-flight',

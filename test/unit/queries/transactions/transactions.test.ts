@@ -539,7 +539,7 @@ describe('a transaction from a node without a copy', () => {
     expect(there.service.transactionCounters).toMatchObject({ open: 1 })
     mesh.clock.advance(60_000)
     await until(
-      'the place of one that is never committed to be free',
+      'the slot of one that is never committed to be free',
       () => there.service.transactionCounters['open'] === 0,
     )
     expect([there.admission.running, there.admission.admitted]).toEqual([0, 0])
@@ -750,7 +750,7 @@ describe('a transaction from a node without a copy', () => {
     expect(there.service.transactionCounters['open']).toBe(1)
     await mesh.clock.pass(20_000)
     await until(
-      'its places to be free',
+      'its slots to be free',
       () => there.admission.running === 0 && there.service.transactionCounters['open'] === 0,
     )
     expect(await running).toMatchObject({
@@ -780,7 +780,7 @@ describe('a transaction from a node without a copy', () => {
       client.transaction(async (transaction) => {
         await rowsOf(transaction, 'one')
         lose(new MeshError('ERR_TRANSACTION_LOST', 'the connection broke'))
-        await until('the place to be free', () => there.service.transactionCounters['open'] === 0)
+        await until('the slot to be free', () => there.service.transactionCounters['open'] === 0)
         expect(log.at(-1)).toBe('t1 rollback')
         await settle()
         await rowsOf(transaction, 'two')
@@ -994,7 +994,7 @@ describe('limits of transactions', () => {
     expect(there.service.transactionCounters).toMatchObject({ begun: 3, committed: 3, waiting: 0 })
   })
 
-  it('send a reading transaction to another copy while all places are taken', async () => {
+  it('send a reading transaction to another copy while all slots are taken', async () => {
     const { client, mesh } = twoNodes({ bounds: { openMax: 1 } })
     await client.transaction(async () => {
       mesh.add('other', { engine: loggingEngine([], { role: 'replica' }) })
@@ -1013,7 +1013,7 @@ describe('limits of transactions', () => {
   })
 })
 
-describe('the gate', () => {
+describe('admission', () => {
   it('admits statements of an open transaction before queries that may wait for its locks', async () => {
     const log: string[] = []
     const free = Promise.withResolvers<void>()
@@ -1050,7 +1050,7 @@ describe('the gate', () => {
           ),
         )
       await until(
-        'all places to be taken',
+        'all slots to be taken',
         () => there.admission.running === 2 && there.admission.waitingTotal === 3,
       )
       expect(await rowsOf(transaction, 'one')).toEqual([{ sql: 't1 one' }])
@@ -1108,7 +1108,7 @@ describe('the gate', () => {
 })
 
 describe('a transaction that waits to begin', () => {
-  it('holds no place, and tries another copy soon', async () => {
+  it('holds no slot, and tries another copy soon', async () => {
     const { client, mesh, there, log } = twoNodes({ admissionLimit: 1 })
     const ticket = there.admission.tryEnter('normal')
     const running = Promise.allSettled(
@@ -1137,7 +1137,7 @@ describe('a transaction that waits to begin', () => {
     ])
   })
 
-  it('takes no place of queries before it has one of its own', async () => {
+  it('takes no slot of queries before it has one of its own', async () => {
     const { client, there } = twoNodes({ admissionLimit: 1, bounds: { openMax: 1 } })
     let second: Promise<unknown> = Promise.resolve()
     await client.transaction(async () => {

@@ -351,7 +351,7 @@ export class Outliers {
     return effects
   }
 
-  /** Worst peers first, as many as the share allows. */
+  /** Ejects the worst peers first, as many as the share allows. */
   #ejectBySuccessRate(nowMs: number): OutlierEffect[] {
     const rates = [...this.#peers]
       .filter(
@@ -364,7 +364,7 @@ export class Outliers {
     )
   }
 
-  /** Slowest peers first, as many as the share allows. */
+  /** Ejects the slowest peers first, as many as the share allows. */
   #ejectByLatency(nowMs: number): OutlierEffect[] {
     return [...this.#answers].flatMap(([database, byPeer]) => {
       const times = [...byPeer]
@@ -455,7 +455,10 @@ interface Outlier {
   readonly detail: string
 }
 
-/** Worst first: more than `successDeviations` standard deviations below the mean. */
+/**
+ * Finds, worst first, the peers whose success rate is more than `successDeviations` standard
+ * deviations below the mean.
+ */
 function lowSuccessRates(
   rates: ReadonlyArray<{ readonly peerId: string; readonly rate: number }>,
   { successPeersMin, successDeviations }: OutlierOptions,
@@ -472,7 +475,10 @@ function lowSuccessRates(
     }))
 }
 
-/** Slowest first: above the median of the others by `latencyFactor` and by `latencyMarginMs`. */
+/**
+ * Finds, slowest first, the peers whose latency is above the median of the others by
+ * `latencyFactor` and by `latencyMarginMs`.
+ */
 function highLatencies(
   database: string,
   times: ReadonlyArray<{ readonly peerId: string; readonly ms: number }>,

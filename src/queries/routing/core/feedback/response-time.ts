@@ -21,9 +21,9 @@ type EstimateOptions = Pick<
 
 export class ResponseTime {
   readonly #options: EstimateOptions
-  /** Includes penalties; as the last outcome left it. */
+  /** The estimate at the last outcome, with penalties. */
   #estimateMs: number | null = null
-  /** Answers only, so that penalties do not compound. */
+  /** The estimate from answers only, so that penalties do not compound. */
   #answeredMs: number | null = null
   #atMs = -Infinity
 
@@ -31,7 +31,7 @@ export class ResponseTime {
     this.#options = options
   }
 
-  /** Decayed to `nowMs`; null before the first outcome. */
+  /** Returns the estimate, decayed to `nowMs`; null before the first outcome. */
   estimateMs(nowMs: number): number | null {
     return this.#estimateMs === null ? null : this.#estimateMs * this.#share(nowMs)
   }

@@ -15,8 +15,8 @@ const takeWarm = createIndexColumn()
 export type Pool = Uint32Array
 
 /**
- * Chooses the first place by `drawn`, default `scores`; the others follow by `scores`. A peer that
- * is still warming up takes part with the probability of its warmth.
+ * Chooses the first candidate by `drawn`, default `scores`; the others follow by `scores`. A peer
+ * that is still warming up takes part with the probability of its warmth.
  */
 export function rankByScore(
   candidates: readonly PeerView[],

@@ -47,7 +47,7 @@ function rank(candidates: readonly PeerView[], context: RankContext): Ranking {
       ? peakEwma.rank(candidates, { ...context, places: 1 }).order
       : []
   const scores = figuresOf(candidates, probed, context.options)
-  // Peers with a probe come first. If they fill all places, the others need no figure.
+  // Peers with a probe come first. If they fill the whole ranking, the others need no figure.
   if (probed.length < context.places) addUnprobed(scores, candidates, context)
   return ranking(byPeakEwma ?? best(pool, scores, context.random), scores, context.places)
 }

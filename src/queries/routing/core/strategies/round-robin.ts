@@ -1,6 +1,6 @@
 /**
- * Takes the peers in turn, whatever their load: the plain yardstick. The cursor is a slot in the
- * list, not a peer, so it costs no memory; a changed list may cost one turn. The turn of a peer
+ * Takes the peers in turn, whatever their load: the plain yardstick. The cursor is an index into
+ * the list, not a peer, so it costs no memory; a changed list may cost one turn. The turn of a peer
  * that is still warming up is skipped with the probability that its warmth leaves.
  */
 import { randomInteger, type Random } from '../../../../base/core/random.ts'

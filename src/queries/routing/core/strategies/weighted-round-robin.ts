@@ -75,7 +75,7 @@ export function createWeightedRoundRobin(): RoutingStrategy & { readonly size: n
   }
 }
 
-/** A column. */
+/** Returns a column (columns.ts) with the weight of each candidate. */
 function weightsOf(candidates: readonly PeerView[]): Float64Array {
   const weights = takeWeights(candidates.length)
   let sum = 0

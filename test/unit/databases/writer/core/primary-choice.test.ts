@@ -9,7 +9,7 @@ import type { ServerReport } from '../../../../../src/mesh/membership/core/types
 
 type State = ServerReport['state']
 
-/** A server as its node tells of it. `start` identifies the run of its process. */
+/** A server as its node reports it. `start` identifies the run of its process. */
 function server(state: State, timeline: number, start: number, system = 'prod'): ServerReport {
   return { state, timeline, startedUs: start, system }
 }
@@ -249,7 +249,7 @@ describe('servers at one address', () => {
     expect(mesh.writers).toEqual(['a: b', 'b: b'])
   })
 
-  it('judges no server that does not tell its history', () => {
+  it('judges no server that does not report its history', () => {
     const node = new PrimaryChoice('a')
     node.handleCopy(1, { peerId: 'a', name: 'a', server: null, inUse: null })
     node.handleCopy(1, { peerId: 'b', name: 'b', server: null, inUse: null })

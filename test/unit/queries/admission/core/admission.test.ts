@@ -42,7 +42,7 @@ function drain(admission: Admission, nowMs: number, running: string): string[] {
   return order
 }
 
-describe('places', () => {
+describe('slots', () => {
   it('go to new queries while free, and then to waiting ones', () => {
     const admission = admissionOf({ limitMax: 2, limitMin: 2 })
     expect(arrive(admission, 0, 'a', 'normal')).toEqual([{ kind: 'start', id: 'a' }])
@@ -91,7 +91,7 @@ describe('places', () => {
       }
     }
     readsOf(100)
-    // More of them than there are places, slower by the minute.
+    // More of them than there are slots, slower by the minute.
     for (let round = 1; round < 40; round++) {
       for (let i = 0; i < 24; i++)
         expect(admission.admit(`statement ${i}`)).toEqual([{ kind: 'start', id: `statement ${i}` }])
@@ -172,7 +172,7 @@ describe('ageing', () => {
     expect(drain(admission, 60_000, 'first')).toEqual(['c0', 'c1', 'low'])
   })
 
-  it('gives one place in eight to aged queries while critical ones wait', () => {
+  it('gives one slot in eight to aged queries while critical ones wait', () => {
     const admission = admissionOf()
     arrive(admission, 0, 'first', 'normal')
     for (const low of ['l1', 'l2']) arrive(admission, 0, low, 'low')
@@ -288,7 +288,7 @@ describe('cancel', () => {
     expect(admission.nextDeadlineMs()).toBeNull()
   })
 
-  it('keeps the place of a running query until it finishes', () => {
+  it('keeps the slot of a running query until it finishes', () => {
     const admission = admissionOf()
     arrive(admission, 0, 'a', 'normal')
     arrive(admission, 0, 'b', 'normal')

@@ -1,5 +1,5 @@
 /**
- * A host of 16 processors that loses speed beyond 32 queries at once, before and behind a gate.
+ * A host of 16 processors that loses speed beyond 32 queries at once, with and without admission.
  * Service times vary exponentially.
  */
 import { describe, expect, it } from 'vitest'
@@ -100,7 +100,7 @@ function simulate(loadFactor: number, options: Partial<AdmissionOptions>): Outco
   }
 }
 
-describe('a host behind the gate', () => {
+describe('a host with admission', () => {
   it('answers all queries below its capacity, even with varying service times', () => {
     const { answered, limit } = simulate(0.8, {})
     expect(Math.min(...Object.values(answered))).toBeGreaterThan(0.99)

@@ -15,20 +15,22 @@ function setUp(options: Partial<RoutingOptions> = {}): ServiceComparison {
   return new ServiceComparison(parseRoutingOptions(options))
 }
 
-/** Decisions every 100 ms, with what the others tell each second; answers the share in the end. */
+/**
+ * Decisions every 100 ms, with what the others report each second; answers the share in the end.
+ */
 function follow(
   comparison: ServiceComparison,
   {
     fromMs = 0,
     forMs,
     hereMs,
-    told,
+    reported,
     isSlowed = false,
   }: {
     readonly fromMs?: number
     readonly forMs: number
     readonly hereMs: number | null
-    readonly told: readonly number[]
+    readonly reported: readonly number[]
     readonly isSlowed?: boolean
   },
 ): number {
@@ -37,7 +39,7 @@ function follow(
     if ((nowMs - fromMs) % 1_000 === 0)
       comparison.handleElsewhere(
         nowMs,
-        told.map((expectedMs, index) => ({ name: `node${index + 2}`, expectedMs })),
+        reported.map((expectedMs, index) => ({ name: `node${index + 2}`, expectedMs })),
       )
     comparison.handleHere(nowMs, here)
   }
@@ -57,36 +59,35 @@ describe('the share that leaves a slow node', () => {
     ['nothing where nobody else tells', 800, [], 0],
     ['nothing for one peer that is fast among others that are not', 800, [10, 700, 800, 900], 0],
     ['all where half of the others are fast', 800, [50, 50, 800, 900], 1],
-  ])('%s', (_what, hereMs, told, expected) => {
-    expect(follow(setUp(), { forMs: 10_000, hereMs, told })).toBeCloseTo(expected, 5)
+  ])('%s', (_what, hereMs, reported, expected) => {
+    expect(follow(setUp(), { forMs: 10_000, hereMs, reported })).toBeCloseTo(expected, 5)
   })
 
   it('rises and falls by a fifth in a second', () => {
     const comparison = setUp()
-    expect(follow(comparison, { forMs: 2_000, hereMs: 800, told: [50] })).toBeCloseTo(0.4, 5)
-    expect(follow(comparison, { fromMs: 2_100, forMs: 900, hereMs: 60, told: [50] })).toBeCloseTo(
-      0.2,
-      5,
-    )
+    expect(follow(comparison, { forMs: 2_000, hereMs: 800, reported: [50] })).toBeCloseTo(0.4, 5)
+    expect(
+      follow(comparison, { fromMs: 2_100, forMs: 900, hereMs: 60, reported: [50] }),
+    ).toBeCloseTo(0.2, 5)
   })
 
   it('does not rise during a time without queries', () => {
     const comparison = setUp()
-    follow(comparison, { forMs: 0, hereMs: 800, told: [50] })
+    follow(comparison, { forMs: 0, hereMs: 800, reported: [50] })
     comparison.handleElsewhere(600_000, [{ name: 'node2', expectedMs: 50 }])
     comparison.handleHere(600_000, { ...busy, expectedMs: 800 })
     expect(comparison.comparison(600_000, busy).forwardedRatio).toBeCloseTo(0.2, 5)
   })
 
   it('is everything at once when only the local node has become slower', () => {
-    expect(follow(setUp(), { forMs: 0, hereMs: 350, told: [167], isSlowed: true })).toBe(1)
-    expect(follow(setUp(), { forMs: 0, hereMs: 350, told: [300], isSlowed: true })).toBe(0)
-    expect(follow(setUp(), { forMs: 10_000, hereMs: 350, told: [167] })).toBe(0)
+    expect(follow(setUp(), { forMs: 0, hereMs: 350, reported: [167], isSlowed: true })).toBe(1)
+    expect(follow(setUp(), { forMs: 0, hereMs: 350, reported: [300], isSlowed: true })).toBe(0)
+    expect(follow(setUp(), { forMs: 10_000, hereMs: 350, reported: [167] })).toBe(0)
   })
 
   it('ignores outdated figures', () => {
     const comparison = setUp()
-    follow(comparison, { forMs: 10_000, hereMs: 800, told: [50] })
+    follow(comparison, { forMs: 10_000, hereMs: 800, reported: [50] })
     for (let nowMs = 10_100; nowMs < 30_000; nowMs += 100)
       comparison.handleHere(nowMs, { ...busy, expectedMs: 800 })
     expect(comparison.comparison(30_000, busy)).toMatchObject({
@@ -109,13 +110,13 @@ describe('the share that leaves a slow node', () => {
 describe('queries that differ from those of other nodes', () => {
   it('return when they take as long at the peers', () => {
     const comparison = setUp()
-    expect(follow(comparison, { forMs: 3_000, hereMs: 800, told: [50] })).toBeGreaterThan(0.5)
+    expect(follow(comparison, { forMs: 3_000, hereMs: 800, reported: [50] })).toBeGreaterThan(0.5)
     comparison.handleDispatch(2_200)
     for (let i = 0; i < 8; i++) comparison.handleAnswer(3_000 + i, 790)
-    expect(follow(comparison, { fromMs: 3_100, forMs: 5_000, hereMs: 800, told: [50] })).toBe(0)
+    expect(follow(comparison, { fromMs: 3_100, forMs: 5_000, hereMs: 800, reported: [50] })).toBe(0)
     // And stay, as long as that is remembered where nobody asks.
     expect(
-      follow(comparison, { fromMs: 130_000, forMs: 5_000, hereMs: 800, told: [50] }),
+      follow(comparison, { fromMs: 130_000, forMs: 5_000, hereMs: 800, reported: [50] }),
     ).toBeGreaterThan(0)
   })
 
@@ -129,13 +130,13 @@ describe('queries that differ from those of other nodes', () => {
       forMs,
       takesMs,
       hereMs = 800,
-      told = 50,
+      reported = 50,
     }: {
       readonly fromMs: number
       readonly forMs: number
       readonly takesMs: (nth: number, nowMs: number) => number
       readonly hereMs?: number
-      readonly told?: number
+      readonly reported?: number
     },
   ): number[] {
     const leftMs: number[] = []
@@ -147,7 +148,7 @@ describe('queries that differ from those of other nodes', () => {
         else answers.push({ atMs, tookMs })
       }
       if ((nowMs - fromMs) % 1_000 === 0)
-        comparison.handleElsewhere(nowMs, [{ name: 'node2', expectedMs: told }])
+        comparison.handleElsewhere(nowMs, [{ name: 'node2', expectedMs: reported }])
       comparison.handleHere(nowMs, here)
       // Without chance: every one of as many.
       const { forwardedRatio } = comparison.comparison(nowMs, here)
@@ -201,21 +202,21 @@ describe('queries that differ from those of other nodes', () => {
   it('keep leaving when the peers are as fast as reported', () => {
     const comparison = setUp()
     for (let i = 0; i < 20; i++) comparison.handleAnswer(i, 55)
-    expect(follow(comparison, { forMs: 10_000, hereMs: 800, told: [50] })).toBe(1)
+    expect(follow(comparison, { forMs: 10_000, hereMs: 800, reported: [50] })).toBe(1)
   })
 
   it('need enough samples', () => {
     const comparison = setUp()
     for (let i = 0; i < 7; i++) comparison.handleAnswer(i, 790)
     for (const ms of [NaN, -1, Infinity]) comparison.handleAnswer(10, ms)
-    expect(follow(comparison, { forMs: 10_000, hereMs: 800, told: [50] })).toBe(1)
+    expect(follow(comparison, { forMs: 10_000, hereMs: 800, reported: [50] })).toBe(1)
   })
 })
 
 describe('a node that all reads leave', () => {
   function left(): ServiceComparison {
     const comparison = setUp()
-    follow(comparison, { forMs: 10_000, hereMs: 800, told: [50] })
+    follow(comparison, { forMs: 10_000, hereMs: 800, reported: [50] })
     return comparison
   }
 
@@ -275,18 +276,18 @@ describe('a node whose reads leave', () => {
       readonly hereMs: (nowMs: number) => number
     },
   ): string[] {
-    const told: string[] = []
+    const reported: string[] = []
     for (let nowMs = fromMs; nowMs < fromMs + forMs; nowMs += 100) {
       if (nowMs % 1_000 === 0)
         comparison.handleElsewhere(nowMs, [{ name: 'node2', expectedMs: 50 }])
       const change = comparison.handleHere(nowMs, { ...busy, expectedMs: hereMs(nowMs) })
       if (change !== null)
-        told.push(
+        reported.push(
           `${change.kind} at ${nowMs}: ${change.hereMs} against ${change.elsewhereMs} of ${change.elsewhereName}`,
         )
       if (change !== null) expect(comparison.isAway).toBe(change.kind === 'begins')
     }
-    return told
+    return reported
   }
 
   it('is reported once when half of them leave, and once when none do', () => {
@@ -326,13 +327,13 @@ describe('two groups of nodes, whose times grow with their load', () => {
       const fastLoad = Math.min(0.98, load + (load * share * slow) / fast)
       const [slowMs, fastMs] = [100 / speed / (1 - slowLoad), 100 / (1 - fastLoad)]
       comparisons.forEach((comparison, index) => {
-        const told = [
+        const reported = [
           ...Array.from({ length: slow - 1 }, () => slowMs),
           ...Array.from({ length: fast }, () => fastMs),
         ]
         comparison.handleElsewhere(
           second * 1_000,
-          told.map((expectedMs) => ({ name: 'x', expectedMs })),
+          reported.map((expectedMs) => ({ name: 'x', expectedMs })),
         )
         comparison.handleHere(second * 1_000, { ...busy, expectedMs: slowMs })
         if (index === 0) taken.push(comparison.comparison(second * 1_000, busy).forwardedRatio)

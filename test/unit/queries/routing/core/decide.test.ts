@@ -630,7 +630,7 @@ describe('copies when all are overloaded', () => {
     const emptier = { ...busy, serviceMs: 900, inFlightThere: 29 }
     expect(outcome(ask(queueing, [emptier]))).toBe('forward busy')
     expect(outcome(ask(queueing, [{ ...emptier, inFlightThere: 30 }]))).toBe('local-overloaded')
-    // Sent since it told.
+    // Sent since its last report.
     expect(outcome(ask(queueing, [{ ...emptier, inFlightFromHere: 30 }]))).toBe('local-overloaded')
     expect(outcome(ask(queueing, [{ ...emptier, serviceMs: 1_100, inFlightThere: 0 }]))).toBe(
       'local-overloaded',

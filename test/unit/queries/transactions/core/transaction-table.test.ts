@@ -37,7 +37,7 @@ describe('open transactions', () => {
     expect(table.handleTimeout(5_999)).toEqual([])
     expect(table.handleTimeout(6_000)).toEqual([{ kind: 'roll-back', id: 'a', reason: 'idle' }])
     expect(table.handleTimeout(9_000)).toEqual([])
-    // Until its owner has rolled it back it has its place.
+    // Until its owner has rolled it back it has its slot.
     expect(table.open).toBe(1)
     table.end(9_000, 'a', 'idle')
     expect([table.open, table.counters.idle, table.nextDeadlineMs()]).toEqual([0, 1, null])

@@ -103,7 +103,7 @@ describe('locality', () => {
     expect(elsewhere).toBeGreaterThan(0.45)
   })
 
-  it('chooses the place with the most idle capacity when all fill up', () => {
+  it('chooses the level with the most idle capacity when all fill up', () => {
     const { rack } = shares([
       at('rack', { cpuPercent: 99 }),
       at('datacenter', { cpuPercent: 100 }),
