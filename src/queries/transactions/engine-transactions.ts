@@ -1,4 +1,5 @@
 /** Time limits for the begin and commit of an engine, and the errors of transactions. */
+import { unlessAborted } from '../../base/unless-aborted.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { EngineTransaction, QueryEngine } from '../../engines/engine.ts'
@@ -22,18 +23,12 @@ export async function beginWithin(
 ): Promise<EngineTransaction> {
   const late = new AbortController()
   const life = AbortSignal.any([signal, late.signal])
-  const left = Promise.withResolvers<never>()
-  const onAbort = (): void => {
-    left.reject(life.reason)
-  }
-  if (life.aborted) onAbort()
-  life.addEventListener('abort', onAbort, { once: true })
   const timer = clock.setTimer(Math.max(0, boundMs - clock.nowMs()), () => {
     late.abort(notStarted('ERR_NOT_SERVING', 'the engine did not begin the transaction in time'))
   })
   const beginning = begin(life)
   try {
-    return await Promise.race([beginning, left.promise])
+    return await unlessAborted(beginning, life)
   } catch (error) {
     beginning.then(
       (transaction) => transaction.rollback(),
@@ -42,7 +37,6 @@ export async function beginWithin(
     throw error
   } finally {
     timer.cancel()
-    life.removeEventListener('abort', onAbort)
   }
 }
 
