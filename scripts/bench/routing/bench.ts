@@ -1,11 +1,10 @@
 /**
- * What a routing bench is: one run under one seed in one configuration, and the targets of the
- * medians.
+ * The shape of a routing bench: a run for one seed and configuration, and targets for the medians.
  */
 import type { StrategyName } from '../../../src/query-protocol/core/strategy-names.ts'
 import type { PlainStrategy } from './plain-balancer.ts'
 
-/** Who decides, and where the clients are. */
+/** The router or baseline that decides, and the nodes that have clients. */
 export interface Routing {
   /**
    * `mesh`: every node has a copy, and clients. `gateway`: they all ask one node without a copy.
@@ -37,7 +36,7 @@ export interface Configuration {
 export interface Verdict {
   readonly target: string
   readonly configuration: string
-  /** NaN where what it is held against was not run. */
+  /** NaN if the baseline was not run. */
   readonly measured: number
   readonly bound: { readonly atLeast: number } | { readonly atMost: number }
   readonly show: (value: number) => string
@@ -54,7 +53,7 @@ export interface RoutingBench {
   readonly summary: string
   readonly columns: readonly Column[]
   readonly configurations: (isShort: boolean) => readonly Configuration[]
-  /** Of one seed's figures, or of the medians over all. */
+  /** Judges one seed's figures, or the medians over all seeds. */
   readonly verdicts: (figures: ReadonlyMap<string, Figures>) => readonly Verdict[]
 }
 

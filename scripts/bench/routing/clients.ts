@@ -12,9 +12,9 @@ import type { SimulatedNode } from './simulated-node.ts'
 
 export interface Sample {
   readonly startedMs: number
-  /** Infinity: an error. */
+  /** Infinity if the query failed. */
   readonly tookMs: number
-  /** Where it ran; null: nowhere. */
+  /** The node that ran the query; null if none did. */
   readonly peerId: string | null
 }
 
@@ -22,7 +22,7 @@ const TIMEOUT_MS = 30_000
 
 export class Clients {
   readonly samples: Sample[] = []
-  /** By error code. */
+  /** Failed queries by error code. */
   readonly errors: Record<string, number> = {}
   readonly #mesh: SimulatedMesh
   readonly #hints: QueryRequest['hints']
@@ -88,7 +88,7 @@ export class Clients {
     const repeat = async (entry: SimulatedNode): Promise<void> => {
       while (time.nowMs() < untilMs) {
         const isAnswered = await this.#ask(entry)
-        // Who is refused tries again, but not at once.
+        // A refused client tries again after a pause.
         if (!isAnswered)
           await new Promise<void>((resolve) => {
             time.setTimer(10, resolve)

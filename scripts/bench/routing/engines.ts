@@ -64,9 +64,9 @@ abstract class TimedEngine implements QueryEngine {
     return Promise.resolve()
   }
 
-  /** 0–100, since the last call. */
+  /** CPU use in percent since the last call. */
   abstract readCpuPercent(): number
-  /** Answers how to stop it. */
+  /** Returns the function that stops the work. */
   protected abstract work(ms: number, done: () => void): () => void
 }
 
@@ -84,7 +84,7 @@ export class SleepingEngine extends TimedEngine {
 }
 
 interface Job {
-  /** On the engine's own measure of work done for each. */
+  /** The job's end, on the engine's measure of work done per job. */
   endsAt: number
   done: () => void
 }
@@ -167,7 +167,7 @@ export class CpuBoundEngine extends TimedEngine {
   }
 }
 
-/** With a median of `medianMs`; `sigma` 0 is constant. */
+/** Draws times with a median of `medianMs`; with `sigma` 0 they are constant. */
 export function lognormal(random: Random, medianMs: number, sigma: number): number {
   if (sigma === 0) return medianMs
   const radius = Math.sqrt(-2 * Math.log(1 - random()))

@@ -4,7 +4,7 @@
  * peers. The busiest peer's share is taken over windows, since a herd that moves on is not seen in
  * a sum.
  *
- * What a random choice gives is in the table: no strategy can be held to less than chance.
+ * The table also shows a random choice, which is the best that a strategy can be held to.
  */
 import {
   type StrategyName,
@@ -102,7 +102,7 @@ export async function runHerd(
   }
 }
 
-/** The busiest's share, in multiples of the mean. */
+/** The busiest peer's share, in multiples of the mean. */
 function busiestOver(
   samples: ReadonlyArray<{ readonly peerId: string | null }>,
   targets: readonly string[],

@@ -1,7 +1,7 @@
 /**
- * Where a router has nothing to win: four alike nodes that are all out of CPU. Clients in a closed
- * loop, as many at each node; whoever answers slowly is asked slowly. What counts is how many
- * queries are done in all, beside round robin's.
+ * Measures what routing costs when it cannot help: four equal nodes are all out of CPU. Each has
+ * as many clients in a closed loop, so a slow node gets fewer queries. The figure is the total
+ * throughput, compared with that of round robin.
  */
 import {
   type Configuration,
@@ -23,7 +23,7 @@ const CORES = 2
 const MEDIAN_MS = 50
 const SIGMA = 0.4
 const CLIENTS = 128
-/** At each of both ends; measured by bench:hop as CPU for each request. */
+/** CPU time of a hop at each end, as bench:hop measures it per request. */
 const CARRY_CPU_MS = 0.1
 const SETTLED_MS = 40_000
 const WARM_UP_MS = 15_000

@@ -1,5 +1,5 @@
 /**
- * The baselines: a balancer as there are many, which knows nothing but whom it has sent what. It
+ * The baselines: a plain load balancer, which knows only where it has sent its queries. It
  * takes the next server (round robin), or the one with fewest of its queries under way (least
  * connections, the first of equals from a random start), and the query runs there at once: no
  * admission, no ejection, no retries, no news of anybody's load.
@@ -26,7 +26,7 @@ export class PlainBalancer {
     this.#cursor = Math.floor(random() * this.#servers.length)
   }
 
-  /** Answers where it ran. */
+  /** Returns the node that ran the query. */
   async run(entry: SimulatedNode): Promise<string> {
     const server = this.#choose()
     this.#inFlight.set(server, (this.#inFlight.get(server) ?? 0) + 1)

@@ -23,7 +23,7 @@ export interface SimulatedMeshDeps {
   }>
   readonly strategy?: StrategyName
   readonly hedgeAfterMs?: number
-  /** Default: that of a node. */
+  /** Defaults to a real node's value. */
   readonly loadIntervalMs?: number
   /** False: load travels by snapshots alone, neither on answers nor on datagrams. */
   readonly digests?: boolean
@@ -33,7 +33,7 @@ export interface SimulatedMeshDeps {
 
 const ONE_WAY_MS = 0.25
 const JITTER_MS = 0.1
-/** Until a snapshot has reached everybody by gossip. */
+/** Time until gossip has carried a snapshot to every node. */
 const GOSSIP_MS = 10
 const RACK: Site = { datacenter: 'default', rack: 'default' }
 
@@ -78,7 +78,7 @@ export class SimulatedMesh implements Surroundings {
     )
     this.#byId = new Map(this.nodes.map((node) => [node.peerId, node]))
     for (const node of this.nodes) {
-      // In an order of its own for each, as members are met.
+      // Each node meets the members in its own order.
       node.meet(shuffle(this.random, [...this.nodes]))
       // Nodes are not started all at once.
       this.time.setTimer(this.random() * options.loadIntervalMs, () => {
@@ -106,7 +106,7 @@ export class SimulatedMesh implements Surroundings {
         signal.removeEventListener('abort', onAbort)
         return true
       }
-      // As ClientQuery: the caller hears at once, the answering side when the word has come there.
+      // Like ClientQuery: the caller fails at once, and the peer cancels after the network delay.
       const stop = (error: MeshError): void => {
         if (!end()) return
         this.time.setTimer(this.#oneWayMs(), () => {
@@ -131,7 +131,7 @@ export class SimulatedMesh implements Surroundings {
         this.#serve(to, from.peerId, request, controller.signal).then(
           (response) => {
             this.time.setTimer(this.#oneWayMs(), () => {
-              // As ClientConnection: a small answer comes with its end, which carries the load.
+              // Like ClientConnection: a small answer comes with its end, which carries the load.
               const load = response.trailer()?.load ?? null
               if (load !== null && this.#hasDigests && !isOver) from.handleDigest(toPeerId, load)
               if (end()) resolve(response)
@@ -147,7 +147,7 @@ export class SimulatedMesh implements Surroundings {
     })
   }
 
-  /** For a baseline: the way there, the work, the way back. */
+  /** Runs a baseline's query: the network delay, the engine, and the delay back. */
   async carry(from: SimulatedNode, to: SimulatedNode, work: () => Promise<void>): Promise<void> {
     if (from !== to) {
       this.#spend(from)

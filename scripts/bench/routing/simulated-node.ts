@@ -1,7 +1,7 @@
 /**
  * A node as src/node/node.ts composes it, on virtual time: the query plane's own classes
  * (QueryService with Forwarding, PeerExperience, admission, the load and latency drivers) over a
- * network that is a delay. What is not there: membership, keys, two-hop routes, sessions' clients.
+ * network that is a delay. Membership, keys, two-hop routes and sessions are left out.
  *
  * Views of self and peers are those of PeerDirectory.localView and #peerView, line by line; all
  * members are alive. Load and latencies come in where node.ts lets them in: snapshots by gossip,
@@ -41,7 +41,7 @@ import { silentLog } from '../../../test/support/log.ts'
 
 export type BenchEngine = SleepingEngine | CpuBoundEngine
 
-/** What a node asks of the mesh around it. */
+/** The simulated mesh, as a node uses it. */
 export interface Surroundings {
   send(
     from: SimulatedNode,
@@ -57,7 +57,7 @@ export interface Surroundings {
 export interface SimulatedNodeDeps {
   readonly peerId: string
   readonly site: Site
-  /** Null: an entry without a copy. */
+  /** Null for an entry node without a copy. */
   readonly engine: BenchEngine | null
   readonly options: NodeOptions
   readonly time: VirtualTime
@@ -74,7 +74,7 @@ export class SimulatedNode {
   readonly loads = new PeerLoads()
   readonly service: QueryService
   readonly experience: PeerExperience
-  /** What rides on this node's datagrams. */
+  /** The load digest that this node's datagrams carry. */
   datagramLoad: LoadDigest
   readonly #time: VirtualTime
   readonly #thresholds: StatusThresholds
@@ -229,7 +229,7 @@ export class SimulatedNode {
     })
   }
 
-  /** As when they join: measured from now on, and given little at first (slow start). */
+  /** Adds peers as if they had joined: they are measured from now on, and start slowly. */
   meet(peers: readonly SimulatedNode[]): void {
     for (const peer of peers) {
       if (peer === this) continue
@@ -246,7 +246,7 @@ export class SimulatedNode {
     })
   }
 
-  /** As `rdb drill`. */
+  /** Pins the load, as `rdb drill` does. */
   drill(cpuPercent: number, forMs: number): void {
     this.#loadDriver.startDrill({ cpuPercent, memoryPercent: null, forMs })
   }
@@ -263,7 +263,7 @@ export class SimulatedNode {
     this.loads.handleSnapshot(this.#time.nowMs(), snapshot)
   }
 
-  /** Running and waiting here. */
+  /** Queries that run or wait here. */
   get queriesHere(): number {
     return this.#admission.running + this.#admission.waitingTotal
   }

@@ -10,7 +10,7 @@ interface Event {
   callback: (() => void) | null
 }
 
-/** Some fixed day, for what shows Unix time. */
+/** A fixed start of the wall clock. */
 const WALL_OFFSET_MS = 1_750_000_000_000
 
 export class VirtualTime implements Clock {
@@ -35,7 +35,7 @@ export class VirtualTime implements Clock {
     }
   }
 
-  /** What broke in a promise that nobody waits for ends the run. */
+  /** The error of a promise that nobody awaits; it ends the run. */
   fail(error: unknown): void {
     this.#failure ??= error
   }
@@ -50,7 +50,7 @@ export class VirtualTime implements Clock {
   }
 }
 
-/** After all promises that can settle without time passing. */
+/** Waits for all promises that can settle without time passing. */
 function atRest(): Promise<void> {
   return new Promise((resolve) => {
     setImmediate(resolve)
