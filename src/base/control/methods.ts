@@ -47,7 +47,10 @@ export function findMethod<Deps>(table: ControlTable<Deps>, name: unknown): Cont
 }
 
 /** Answers each request with the method of the table that it names. */
-export function controlHandler<Deps>(table: ControlTable<NoInfer<Deps>>, deps: Deps): ControlHandler {
+export function controlHandler<Deps>(
+  table: ControlTable<NoInfer<Deps>>,
+  deps: Deps,
+): ControlHandler {
   return (request, signal) => findMethod(table, request['method']).run(deps, request, signal)
 }
 
