@@ -516,7 +516,7 @@ paths:
     get:
       tags: [views]
       operationId: getHistory
-      summary: Recorded figures of a time range, for charts, from the tables on disk.
+      summary: Recorded figures of a time range, for charts, from the history on disk.
       description: |
         The range is divided into equal steps of at least a minute, at most as many as `points`. In a mesh with more than 5 peers, the lines are the
         median, the 95th percentile and the highest of all, this node, and `peer`. A value is null where nothing was recorded.
@@ -566,7 +566,7 @@ paths:
       operationId: getHistoryEvents
       summary: What happened in a time range, as marks for charts.
       description:
-        The latest 2,000 events of this run and of earlier ones, if the node keeps tables on disk.
+        The latest 2,000 events of this run and of earlier ones, if the node keeps history on disk.
       parameters:
         - {
             name: from,
@@ -1838,7 +1838,7 @@ components:
             additionalProperties: false
         problem:
           type: [string, 'null']
-          description: Why there are no lines; null if the node keeps tables on disk.
+          description: Why there are no lines; null if the node keeps history on disk.
       additionalProperties: false
     LiveHistory:
       type: object

@@ -27,6 +27,7 @@ import type { PrimaryMemory } from './writer/core/primary-choice.ts'
 import type { RefusedPrimary } from './writer/refused-primary.ts'
 import { WaitingWrites } from './writer/waiting-writes.ts'
 import { Writer } from './writer/writer.ts'
+import { isActive } from '../mesh/membership/core/members/member-table.ts'
 
 /** A database that is down may be asked for by thousands of queries a second. */
 const UNREADY_REASONS_CACHED_MS = 1_000
@@ -127,7 +128,7 @@ export class Database {
   remoteEngineKinds(): Set<string> {
     return new Set(
       this.candidates()
-        .filter(({ member: { state }, ready }) => ready && isLive(state))
+        .filter(({ member, ready }) => ready && isActive(member))
         .map(({ offer }) => offer.engine),
     )
   }
@@ -196,7 +197,7 @@ export class Database {
       (copy) =>
         copy.role === 'primary' &&
         copy.ready &&
-        isLive(copy.state) &&
+        isActive(copy) &&
         this.#deps.statusOf({ ...copy.member, state: copy.state }, this.name) !== 'unhealthy',
     )
   }
@@ -367,8 +368,4 @@ export class Database {
     }
     return copies
   }
-}
-
-function isLive(state: MemberState): boolean {
-  return state === 'alive' || state === 'suspect'
 }

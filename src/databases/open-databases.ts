@@ -1,4 +1,4 @@
-/** Opens the owners of the databases, and connects them to the membership and load reports. */
+/** Opens the owners of the databases, and connects them to membership and load reports. */
 import type { PlaneDeps } from '../base/plane.ts'
 import type { LatencyPlane } from '../mesh/latency/open-latency.ts'
 import type { LoadPlane } from '../mesh/load/open-load.ts'

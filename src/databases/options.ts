@@ -13,6 +13,7 @@ import type { TableSettings } from '../engines/file-tables.ts'
 import { didYouMean } from '../base/options/suggestion.ts'
 import { tables, unknownTableSettings } from '../engines/files/table-options.ts'
 import { maskPasswords } from '../base/options/values.ts'
+import { isMapping } from '../base/json-fields.ts'
 
 export interface DatabaseOptions {
   readonly name: string
@@ -239,10 +240,6 @@ function databasesOfMapping(value: unknown, { at, unknown }: MappingContext): re
       )
     return { name, ...settings }
   })
-}
-
-function isMapping(value: unknown): value is Mapping {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 /** Checks the list of databases as a whole. @throws MeshError ERR_OPTION_INVALID */

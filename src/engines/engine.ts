@@ -48,28 +48,28 @@ export function readOnlyError({
   )
 }
 
-/** What a node tells the engine of a server that fails over by itself. */
+/** The mesh's choice of the primary, for the engine of a server that fails over by itself. */
 export interface PrimaryState {
   /**
    * Why the local server gets no write although it calls itself a primary; null when it may get
    * some.
    */
   readonly refusal: string | null
-  /** The line of history of the primary in use; null while none is known. */
+  /** The system and timeline of the primary in use; null while none is known. */
   readonly inUse: { readonly system: string; readonly timeline: number } | null
   /** False while the database has no primary that works. */
   readonly isUp: boolean
 }
 
-/** `position` is `SYSTEM/TIMELINE/LSN`; `ageMs` the time since it was asked for. */
+/** A position of the primary as `SYSTEM/TIMELINE/LSN`, and the time since its request. */
 export interface AskedPosition {
   readonly position: string
   readonly ageMs: number
 }
 
-/** For engines whose copies are servers that fail over by themselves. */
+/** The capabilities of engines whose copies are servers that fail over by themselves. */
 export interface FailoverServer {
-  /** What the server says of itself; null while it does not answer or tell. */
+  /** The server's own report; null while it does not answer or refuses the question. */
   report(): ServerReport | null
   /** True for a replica that has lost its primary, and for a primary that was replaced. */
   isOrphaned(): boolean
@@ -98,13 +98,13 @@ export interface QueryEngine {
   readonly isPrivate?: boolean
   isReady(): boolean
   /**
-   * Why `isReady()` is false, for whoever asks: a wrong password of a database server, for one.
+   * Why `isReady()` is false, such as a wrong password of a database server.
    * Null while it is ready, or when the reason is unknown.
    */
   refusal?(): MeshError | null
   /**
-   * Calls back when `role`, `isReady()` or what `failover` tells has changed. Returns a function
-   * that ends this. Absent when they never change before `close`.
+   * Calls back when `role`, `isReady()` or the state of `failover` has changed. Returns a function
+   * that unsubscribes. Absent when they never change before `close`.
    */
   onChange?(listener: () => void): () => void
   /**
@@ -137,7 +137,7 @@ export interface QueryEngine {
    * statistics, not for access control.
    */
   tablesOf?(sql: string): readonly string[]
-  /** Tables and what is known of their files. Absent when the engine cannot tell. */
+  /** Tables and what is known of their files. Absent when the engine does not report them. */
   tables?(): Promise<readonly TableReport[]>
   /**
    * The tables with the digests that are known already. Null when no table is known, or when the
@@ -201,8 +201,8 @@ export interface EngineTransaction {
   /** Position of the commit, as `EngineResult.position`. */
   position?(): string | null
   /**
-   * Also ends a running statement. Resolves when the connection is free. Never rejects, and does
-   * nothing after the end.
+   * Rolls back, and ends a running statement. Resolves when the connection is free. Never rejects,
+   * and does nothing after the end.
    */
   rollback(): Promise<void>
 }

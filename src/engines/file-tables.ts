@@ -34,7 +34,7 @@ export interface TableNotice {
 
 export interface TableColumn {
   readonly name: string
-  /** As DuckDB writes it. */
+  /** The type as DuckDB writes it. */
   readonly type: string
 }
 
@@ -63,5 +63,5 @@ export interface TableReport {
   readonly digest: string | null
 }
 
-/** What tells a table from its copies on other nodes. */
+/** The digest by which nodes compare their copies of a table. */
 export type TableDigest = Pick<TableReport, 'name' | 'digest'>

@@ -1,4 +1,4 @@
-/** What the history, the alerts and the mesh tables read from a running node. */
+/** The view of a running node for the history, the alerts and the mesh tables. */
 import type { Clock } from '../base/time/clock.ts'
 import type { Log } from '../base/log.ts'
 import type { Configured } from '../base/options/reload.ts'

@@ -4,7 +4,6 @@
  */
 import { relayDecision } from '../mesh/latency/core/relay-decision.ts'
 import { checkAccess, checkDatabase } from '../query-protocol/core/client-rights.ts'
-import type { RouteHints } from '../sql/hints.ts'
 import type { TransactionOptions } from './transactions/core/transaction-table.ts'
 import { MeshError, notStarted } from '../base/errors.ts'
 import { type QueryEngine, readOnlyError } from '../engines/engine.ts'

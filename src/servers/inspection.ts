@@ -1,4 +1,4 @@
-/** What every server for clients needs from the running node. */
+/** The parts of the running node that every server for clients uses. */
 import type { ClientRights } from '../query-protocol/core/client-rights.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'

@@ -2,7 +2,7 @@
 import fc from 'fast-check'
 import { anyCommand, anyFrame, anyState } from '../support/coordination-samples.ts'
 import { createTestRecord, createTestSigner } from '../support/member-records.ts'
-import { type Codec, CODECS, type MessageKind, PROTOCOLS } from './internals.ts'
+import { type Codec, type CODECS, type MessageKind, PROTOCOLS } from './internals.ts'
 
 export const VERIFIER =
   'SCRAM-SHA-256$4096:n7GwBOFEQZObBggxD9dW2g==$WCAKbuhVOS0vIit9CvZw0zX5+7K7cqJCs8sxosDuzkM=:nrLKx91qy55/LNCr6Ffh6MAPPx3PuUPpx3e0psKvI9Q='

@@ -7,6 +7,7 @@ import type { PrimaryMemory, SeenReplica } from './core/primary-choice.ts'
 import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
 import type { Log } from '../../base/log.ts'
 import { areTexts, readJsonFile, writeJsonFile } from '../../base/files/json-file.ts'
+import { isMapping } from '../../base/json-fields.ts'
 
 const fileName = 'primaries.json'
 const bytesMax = 4 << 20
@@ -19,7 +20,7 @@ export async function loadPrimaryMemories(folderPath: string, log: Log): Promise
     const databases = await readJsonFile(join(folderPath, fileName), {
       bytesMax,
       read: ({ databases: known }) =>
-        isObject(known) && Object.values(known).every(isMemory)
+        isMapping(known) && Object.values(known).every(isMemory)
           ? (known as Record<string, PrimaryMemory>)
           : null,
       nextStep: 'Delete it; the other members know the primaries, too.',
@@ -40,7 +41,7 @@ export async function savePrimaryMemories(
 }
 
 function isMemory(value: unknown): value is PrimaryMemory {
-  if (!isObject(value)) return false
+  if (!isMapping(value)) return false
   const { inUse, replicas, companions } = value
   return (
     isPrimary(inUse) && Array.isArray(replicas) && replicas.every(isReplica) && areTexts(companions)
@@ -49,7 +50,7 @@ function isMemory(value: unknown): value is PrimaryMemory {
 
 function isPrimary(value: unknown): value is PrimaryInUse {
   return (
-    isObject(value) &&
+    isMapping(value) &&
     areTexts([value['system'], value['peerId'], value['name']]) &&
     ['timeline', 'sinceMs', 'foundedMs', 'term'].every((name) => Number.isSafeInteger(value[name]))
   )
@@ -57,13 +58,9 @@ function isPrimary(value: unknown): value is PrimaryInUse {
 
 function isReplica(value: unknown): value is SeenReplica {
   return (
-    isObject(value) &&
+    isMapping(value) &&
     typeof value['peerId'] === 'string' &&
     Number.isSafeInteger(value['startedUs']) &&
     typeof value['hadReceiver'] === 'boolean'
   )
-}
-
-function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

@@ -5,6 +5,7 @@
 import type { TableSettings } from '../file-tables.ts'
 import { choice, type Form, inRange, onOff, readSettings, text } from '../../base/options/forms.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
+import { isMapping } from '../../base/json-fields.ts'
 
 type Mapping = Readonly<Record<string, unknown>>
 
@@ -104,8 +105,4 @@ export function unknownTableSettings(
       .filter((key) => !TABLE_SETTINGS.includes(key))
       .map((key) => ({ keyPath: [name, key], hint: didYouMean(key, TABLE_SETTINGS) })),
   )
-}
-
-function isMapping(value: unknown): value is Mapping {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

@@ -4,7 +4,7 @@ import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import type { LogStream } from '../../monitoring/events/log-stream.ts'
 import type { Queries } from '../../queries/open-queries.ts'
 
-/** Members that miss the farewell find out by probing, so do not wait for them long. */
+/** Members that miss the leave message find out by probing, so do not wait for them long. */
 const farewellTimeoutMs = 1_500
 /** Maximum time to notify `rdb monitor` clients of the shutdown. */
 const monitorEndMs = 500

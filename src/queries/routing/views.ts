@@ -4,7 +4,7 @@ import type { Decision } from './core/types.ts'
 import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
 import type { Priority } from '../../base/core/priority.ts'
 
-/** Where a query would run if it were sent now. */
+/** The route that a query would take if it were sent now. */
 export interface ExplainView {
   readonly database: string
   /** `unknown` if this node cannot tell. The node that runs the query then decides. */

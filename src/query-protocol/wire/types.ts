@@ -67,7 +67,7 @@ export interface FailedAttempt {
   readonly message: string
 }
 
-/** Where the query ran and why, as reported by the entry node. */
+/** The entry node's report of where the query ran and why. */
 export interface RouteReport {
   readonly decision: 'local' | 'forward' | 'local-overloaded'
   readonly executedBy: { readonly peerId: string; readonly name: string }

@@ -143,7 +143,7 @@ function resourceReasons({
       ),
     )
   if (recordingProblem !== null)
-    reasons.push(warn('tables', `cannot write the tables on disk: ${recordingProblem.code}`))
+    reasons.push(warn('tables', `cannot write the history: ${recordingProblem.code}`))
   for (const { severity, rule, state, isDrill } of alerts)
     if (state === 'firing' && !isDrill)
       reasons.push(warn('alerts', `the ${severity} alert ${rule} is firing`))

@@ -11,7 +11,7 @@ import { startInBackground } from './measurement.ts'
 
 const databasesShown = 5
 
-/** @throws MeshError ERR_START_FAILED with the end of the node's log, or any error of `rdb start` */
+/** @throws MeshError ERR_START_FAILED with the end of the log, or any error of `rdb start` */
 export async function startBackground(
   { flags, defaultName, notes }: StartPlan,
   context: CliContext,

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { MeshError } from '../../../base/errors.ts'
 import type { ConnectionParameters } from './connection-uri.ts'
 
-/** Where Debian's libpq looks for the file of the whole system, unless PGSYSCONFDIR says so. */
+/** The folder of the system's service file in Debian's libpq, unless PGSYSCONFDIR is set. */
 const SYSTEM_FOLDER = '/etc/postgresql-common'
 
 /** The first file that has the service counts. @throws MeshError ERR_DATABASE_PATH */

@@ -4,13 +4,16 @@ import { method } from '../../../base/control/methods.ts'
 import { fingerprintStart } from '../keys/control.ts'
 import { INVITATION_MS_MAX, INVITATION_MS_MIN } from './core/invitations.ts'
 import type { InvitationService } from './invitations.ts'
-import type { Joiner } from './joiner.ts'
+import type { JoinView } from './views.ts'
 
 /** Twice the length of an invitation with 8 long host names. */
 const targetCharactersMax = 4_096
 
 export interface Deps {
-  readonly membership: { readonly invitations: InvitationService; readonly joiner: Joiner }
+  readonly membership: {
+    readonly invitations: InvitationService
+    readonly joiner: { join(to: string): Promise<JoinView> }
+  }
 }
 
 export const joiningMethods = {

@@ -276,7 +276,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
         const failedMs = inspection.clock.nowMs() - (this.#failedAtMs ?? -Infinity)
         if (signal.aborted || failedMs > RECOVERY_MS) throw error
       }
-      await sleep(RETRY_MS, undefined, { signal }).catch(() => undefined) // `take` reports the abort.
+      // The next `take` reports an abort.
+      await sleep(RETRY_MS, undefined, { signal }).catch(() => undefined)
     }
     this.#search = null
     const first = this.#machine.attach(this.#link.state)
