@@ -29,6 +29,7 @@ import {
   TIME_UNITS,
 } from './column-field.ts'
 import { garbled } from './flatbuffer.ts'
+import { ByteWriter } from '../../base/byte-writer.ts'
 
 const VERSION = 1
 
@@ -64,62 +65,6 @@ const SIMPLE_CODES = new Map(SIMPLE.map((layout, code) => [codeOf(layout), code]
 const CODE_DECIMAL = 64
 const CODE_FIXED_LIST = 65
 
-class Writer {
-  #bytes: Uint8Array
-  #length = 0
-
-  constructor(bytesGuess: number) {
-    this.#bytes = new Uint8Array(bytesGuess)
-  }
-
-  #grow(more: number): void {
-    if (this.#length + more <= this.#bytes.length) return
-    const grown = new Uint8Array(Math.max(this.#bytes.length * 2, this.#length + more))
-    grown.set(this.#bytes.subarray(0, this.#length))
-    this.#bytes = grown
-  }
-
-  varint(value: number): void {
-    this.#grow(5)
-    let rest = value
-    while (rest > 127) {
-      this.#bytes[this.#length++] = (rest & 127) | 128
-      rest >>>= 7
-    }
-    this.#bytes[this.#length++] = rest
-  }
-
-  bytes(bytes: Uint8Array): void {
-    this.#grow(bytes.length)
-    this.#bytes.set(bytes, this.#length)
-    this.#length += bytes.length
-  }
-
-  text(text: string): void {
-    const room = text.length * 3
-    this.#grow(room + 5)
-    // Nearly all names are short, so that their length fits into one byte and they are encoded in
-    // place.
-    const { written } = encoder.encodeInto(
-      text,
-      this.#bytes.subarray(this.#length + 1, this.#length + 1 + room),
-    )
-    if (written < 128) {
-      this.#bytes[this.#length] = written
-      this.#length += 1 + written
-      return
-    }
-    const encoded = encoder.encode(text)
-    this.varint(encoded.length)
-    this.bytes(encoded)
-  }
-
-  finish(): Uint8Array {
-    return this.#bytes.subarray(0, this.#length)
-  }
-}
-
-const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
 class Reader {
@@ -163,17 +108,17 @@ class Reader {
 }
 
 export function encodeColumnsHeader(fields: readonly ColumnField[]): Uint8Array {
-  const writer = new Writer(64 + fields.length * 32)
+  const writer = new ByteWriter(64 + fields.length * 32)
   writer.varint(VERSION)
   writeFields(writer, fields)
-  return writer.finish()
+  return new Uint8Array(writer.bytes.subarray(0, writer.at))
 }
 
-function writeFields(writer: Writer, fields: readonly ColumnField[]): void {
+function writeFields(writer: ByteWriter, fields: readonly ColumnField[]): void {
   writer.varint(fields.length)
   for (const { name, sqlType, layout, children } of fields) {
-    writer.text(name)
-    writer.text(sqlType)
+    writer.sizedText(name)
+    writer.sizedText(sqlType)
     if (layout.kind === 'decimal') {
       writer.varint(CODE_DECIMAL)
       writer.varint(layout.precision)
@@ -228,24 +173,24 @@ export function encodeColumnsBatch(
   columns: readonly ColumnData[],
   rows: number,
 ): Uint8Array {
-  const writer = new Writer(256)
+  const writer = new ByteWriter(256)
   writer.varint(rows)
   const visit = (field: ColumnField, column: ColumnData): void => {
     const { length, validity, offsets } = column
     writer.varint(validity === null ? 0 : 1)
-    if (validity !== null) writer.bytes(validity.subarray(0, (length + 7) >> 3))
+    if (validity !== null) writer.append(validity.subarray(0, (length + 7) >> 3))
     if (hasOffsets(field.layout)) {
       const positions = offsets as Int32Array
       for (let i = 0; i < length; i++)
         writer.varint((positions[i + 1] as number) - (positions[i] as number))
     }
     const dataBytes = dataLength(field, column)
-    if (dataBytes !== null) writer.bytes((column.data as Uint8Array).subarray(0, dataBytes))
+    if (dataBytes !== null) writer.append((column.data as Uint8Array).subarray(0, dataBytes))
     for (let i = 0; i < field.children.length; i++)
       visit(field.children[i] as ColumnField, column.children[i] as ColumnData)
   }
   for (let i = 0; i < fields.length; i++) visit(fields[i] as ColumnField, columns[i] as ColumnData)
-  return writer.finish()
+  return new Uint8Array(writer.bytes.subarray(0, writer.at))
 }
 
 /** @throws MeshError ERR_PROTOCOL */

@@ -18,6 +18,7 @@ import {
   type PlainValue,
   type QueryValue,
 } from '../core/query-value.ts'
+import { ByteWriter } from '../../base/byte-writer.ts'
 
 /** Append only. A receiver refuses requests with unknown tags. */
 const tag = {
@@ -48,7 +49,7 @@ export class UnencodableValue extends Error {}
 
 /** @throws UnencodableValue */
 export function encodeCompound(value: QueryValue): Uint8Array<ArrayBuffer> {
-  const writer = new CompoundWriter()
+  const writer = new CompoundWriter(256)
   writer.value(value, 0)
   return writer.finish()
 }
@@ -60,14 +61,12 @@ export function decodeCompound(bytes: Uint8Array): QueryValue | undefined {
   return value === undefined || !reader.isAtEnd ? undefined : value
 }
 
-class CompoundWriter {
-  #buffer = Buffer.allocUnsafe(256)
-  #at = 0
+class CompoundWriter extends ByteWriter {
   #count = 0
   #inTyped = false
 
   finish(): Uint8Array<ArrayBuffer> {
-    return new Uint8Array(this.#buffer.subarray(0, this.#at))
+    return new Uint8Array(this.bytes.subarray(0, this.at))
   }
 
   value(value: unknown, depth: number): void {
@@ -75,8 +74,8 @@ class CompoundWriter {
       throw new UnencodableValue(`nests deeper than ${VALUE_DEPTH_MAX} levels`)
     if (++this.#count > VALUE_COUNT_MAX)
       throw new UnencodableValue(`holds more than ${VALUE_COUNT_MAX} values`)
-    if (value === null) this.#byte(tag.null)
-    else if (typeof value === 'boolean') this.#byte(value ? tag.true : tag.false)
+    if (value === null) this.byte(tag.null)
+    else if (typeof value === 'boolean') this.byte(value ? tag.true : tag.false)
     else if (typeof value === 'number') this.#number(value)
     else if (typeof value === 'bigint') this.#integer(value)
     else if (typeof value === 'string') this.#text(tag.text, value)
@@ -84,16 +83,16 @@ class CompoundWriter {
     else if (value instanceof Date) this.#date(value)
     else if (value instanceof TypedValue) this.#typed(value, depth)
     else if (Array.isArray(value)) {
-      this.#byte(tag.list)
-      this.#varint(value.length)
+      this.byte(tag.list)
+      this.varint(value.length)
       // Loop by index, so that a hole in the array is refused as undefined instead of skipped.
       for (let i = 0; i < value.length; i++) this.value(value[i], depth + 1)
     } else if (isStruct(value)) {
       const fields = Object.entries(value)
-      this.#byte(tag.struct)
-      this.#varint(fields.length)
+      this.byte(tag.struct)
+      this.varint(fields.length)
       for (const [name, field] of fields) {
-        this.#characters(name)
+        this.sizedText(name)
         this.value(field, depth + 1)
       }
     } else
@@ -104,18 +103,18 @@ class CompoundWriter {
 
   #number(value: number): void {
     if (Number.isSafeInteger(value) && !Object.is(value, -0)) {
-      this.#byte(tag.whole)
+      this.byte(tag.whole)
       this.#zigzag(BigInt(value))
       return
     }
-    this.#byte(tag.double)
+    this.byte(tag.double)
     this.#double(value)
   }
 
   #integer(value: bigint): void {
     if (value < integerMin || value > integerMax)
       throw new UnencodableValue('holds an integer of more than 128 bits')
-    this.#byte(tag.integer)
+    this.byte(tag.integer)
     this.#zigzag(value)
   }
 
@@ -123,7 +122,7 @@ class CompoundWriter {
     if (this.#inTyped)
       throw new UnencodableValue('holds a Date within typed(); write it as ISO text there')
     if (Number.isNaN(value.getTime())) throw new UnencodableValue('holds an invalid Date')
-    this.#byte(tag.date)
+    this.byte(tag.date)
     this.#double(value.getTime())
   }
 
@@ -139,62 +138,35 @@ class CompoundWriter {
   }
 
   #text(kind: number, text: string): void {
-    this.#byte(kind)
-    this.#characters(text)
-  }
-
-  #characters(text: string): void {
-    const bytes = Buffer.byteLength(text, 'utf8')
-    this.#varint(bytes)
-    this.#reserve(bytes)
-    this.#at += this.#buffer.write(text, this.#at, 'utf8')
+    this.byte(kind)
+    this.sizedText(text)
   }
 
   #blob(blob: Uint8Array): void {
-    this.#byte(tag.blob)
-    this.#varint(blob.length)
-    this.#reserve(blob.length)
-    this.#buffer.set(blob, this.#at)
-    this.#at += blob.length
-  }
-
-  #byte(byte: number): void {
-    this.#reserve(1)
-    this.#buffer[this.#at++] = byte
+    this.byte(tag.blob)
+    this.varint(blob.length)
+    this.append(blob)
   }
 
   #double(value: number): void {
-    this.#reserve(8)
-    this.#at = this.#buffer.writeDoubleLE(value, this.#at)
-  }
-
-  #varint(value: number): void {
-    this.#reserve(5)
-    let rest = value
-    while (rest > 127) {
-      this.#buffer[this.#at++] = (rest & 127) | 128
-      rest >>>= 7
-    }
-    this.#buffer[this.#at++] = rest
+    this.room(8)
+    this.at = this.bytes.writeDoubleLE(value, this.at)
   }
 
   #zigzag(value: bigint): void {
     let rest = value < 0n ? (-value << 1n) - 1n : value << 1n
-    this.#reserve(integerBytesMax)
+    this.room(integerBytesMax)
     while (rest > 127n) {
-      this.#buffer[this.#at++] = Number(rest & 127n) | 128
+      this.bytes[this.at++] = Number(rest & 127n) | 128
       rest >>= 7n
     }
-    this.#buffer[this.#at++] = Number(rest)
+    this.bytes[this.at++] = Number(rest)
   }
 
-  #reserve(bytes: number): void {
-    const needed = this.#at + bytes
-    if (needed <= this.#buffer.length) return
-    if (needed > bytesMax) throw new UnencodableValue(`takes more than ${bytesMax} bytes`)
-    const grown = Buffer.allocUnsafe(Math.max(2 * this.#buffer.length, needed))
-    this.#buffer.copy(grown, 0, 0, this.#at)
-    this.#buffer = grown
+  override room(bytes: number): void {
+    if (this.at + bytes > Math.max(this.bytes.length, bytesMax))
+      throw new UnencodableValue(`takes more than ${bytesMax} bytes`)
+    super.room(bytes)
   }
 }
 

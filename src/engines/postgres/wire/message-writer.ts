@@ -18,14 +18,14 @@ export class MessageWriter extends MessageBuffer {
     this.text(name)
     this.text(sql)
     const known = types.some((type) => type !== 0) ? types : []
-    this.int16(known.length)
-    for (const type of known) this.int32(type)
+    this.out.int16(known.length)
+    for (const type of known) this.out.int32(type)
     return this.end(start)
   }
 
   describeStatement(name: string): this {
     const start = this.begin('D')
-    this.int8('S'.charCodeAt(0))
+    this.out.byte('S'.charCodeAt(0))
     this.text(name)
     return this.end(start)
   }
@@ -36,12 +36,13 @@ export class MessageWriter extends MessageBuffer {
     this.text('')
     this.text(name)
     const hasBinary = values.some((value) => typeof value === 'object' && value !== null)
-    this.int16(hasBinary ? values.length : 0)
+    this.out.int16(hasBinary ? values.length : 0)
     if (hasBinary)
-      for (const value of values) this.int16(typeof value === 'object' && value !== null ? 1 : 0)
-    this.int16(values.length)
+      for (const value of values)
+        this.out.int16(typeof value === 'object' && value !== null ? 1 : 0)
+    this.out.int16(values.length)
     for (const value of values) this.value(value)
-    this.int16(0)
+    this.out.int16(0)
     return this.end(start)
   }
 
@@ -49,13 +50,13 @@ export class MessageWriter extends MessageBuffer {
   execute(): this {
     const start = this.begin('E')
     this.text('')
-    this.int32(0)
+    this.out.int32(0)
     return this.end(start)
   }
 
   closeStatement(name: string): this {
     const start = this.begin('C')
-    this.int8('S'.charCodeAt(0))
+    this.out.byte('S'.charCodeAt(0))
     this.text(name)
     return this.end(start)
   }

@@ -1,6 +1,6 @@
 /** Writes lists as arrays of one dimension. */
 import type { ColumnData, ColumnField } from '../../../query-protocol/results/column-field.ts'
-import type { ByteWriter } from './byte-writer.ts'
+import type { ByteWriter } from '../../../base/byte-writer.ts'
 import type { RowWriter } from './row-writer.ts'
 import { TYPE_IDS, type TypeName } from './types.ts'
 

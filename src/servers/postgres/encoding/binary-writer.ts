@@ -5,7 +5,7 @@ import type {
   TimeUnit,
 } from '../../../query-protocol/results/column-field.ts'
 import { createValueReader } from '../../../query-protocol/results/column-values.ts'
-import type { ByteWriter } from './byte-writer.ts'
+import type { ByteWriter } from '../../../base/byte-writer.ts'
 import type { RowWriter, WriterDeps } from './row-writer.ts'
 import { parseInterval } from './interval.ts'
 import { writeNumeric } from './numeric.ts'

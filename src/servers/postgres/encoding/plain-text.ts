@@ -7,7 +7,7 @@ import type {
 } from '../../../query-protocol/results/column-field.ts'
 import { createValueReader } from '../../../query-protocol/results/column-values.ts'
 import { shortestFloat } from '../../../query-protocol/results/printed-numbers.ts'
-import type { ByteWriter } from './byte-writer.ts'
+import type { ByteWriter } from '../../../base/byte-writer.ts'
 import type { RowWriter, WriterDeps } from './row-writer.ts'
 import { intervalText, parseInterval } from './interval.ts'
 import { splitMicros, type TemporalWriter } from './temporal-writer.ts'

@@ -4,12 +4,15 @@ import type { QueryResponse } from '../../../query-protocol/types.ts'
 import type { RowColumn } from '../wire/server-messages.ts'
 import type { ColumnData, ColumnField } from '../../../query-protocol/results/column-field.ts'
 import { decodeColumns, decodeFields } from '../../../query-protocol/results/decoder.ts'
-import { ByteWriter } from './byte-writer.ts'
+import { ByteWriter } from '../../../base/byte-writer.ts'
 import { createColumnWriter } from './column-writer.ts'
 import { TemporalWriter } from './temporal-writer.ts'
 import { typeOfField } from './types.ts'
 import { ZoneOffsets } from './zone-offsets.ts'
 import { BackendMessage } from '../../../engines/postgres/wire/message-types.ts'
+
+const FIRST_BYTES = 16 << 10
+const REUSED_BYTES_MAX = 4 << 20
 
 export interface EncodedRows {
   /** Whole DataRow messages. */
@@ -30,7 +33,7 @@ export class RowEncoder {
   readonly #fields: readonly ColumnField[]
   readonly #isBinary: (column: number) => boolean
   readonly #zone: ZoneOffsets
-  readonly #out = new ByteWriter()
+  readonly #out = new ByteWriter(FIRST_BYTES, REUSED_BYTES_MAX)
   readonly #temporal = new TemporalWriter(this.#out)
 
   /** `formats` are as in Bind: none for text, one for all columns, or one for each; 1 is binary. */

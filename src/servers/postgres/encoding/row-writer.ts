@@ -1,5 +1,5 @@
 /** Types shared by the writers of column values. */
-import type { ByteWriter } from './byte-writer.ts'
+import type { ByteWriter } from '../../../base/byte-writer.ts'
 import type { TemporalWriter } from './temporal-writer.ts'
 import type { ZoneOffsets } from './zone-offsets.ts'
 

@@ -1,6 +1,6 @@
 /** Writes dates and timestamps as PostgreSQL does with `DateStyle = ISO`. */
 import { dateText } from '../../../query-protocol/results/calendar.ts'
-import type { ByteWriter } from './byte-writer.ts'
+import type { ByteWriter } from '../../../base/byte-writer.ts'
 import type { ZoneOffsets } from './zone-offsets.ts'
 
 const SECONDS_PER_DAY = 86_400

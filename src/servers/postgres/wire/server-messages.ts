@@ -16,8 +16,8 @@ export type ReportFields = Readonly<Record<string, string | undefined>>
 export class ServerMessages extends MessageBuffer {
   authentication(code: number, data: Buffer = Buffer.alloc(0)): this {
     const start = this.begin('R')
-    this.int32(code)
-    this.bytes(data)
+    this.out.int32(code)
+    this.out.append(data)
     return this.end(start)
   }
 
@@ -30,16 +30,16 @@ export class ServerMessages extends MessageBuffer {
 
   backendKey(processId: number, key: Buffer): this {
     const start = this.begin('K')
-    this.int32(processId)
-    this.bytes(key)
+    this.out.int32(processId)
+    this.out.append(key)
     return this.end(start)
   }
 
   /** Lists the options that the server does not know, by names that begin with `_pq_.`. */
   negotiateVersion(minor: number, unknownOptions: readonly string[]): this {
     const start = this.begin('v')
-    this.int32(minor)
-    this.int32(unknownOptions.length)
+    this.out.int32(minor)
+    this.out.int32(unknownOptions.length)
     for (const option of unknownOptions) this.text(option)
     return this.end(start)
   }
@@ -47,22 +47,22 @@ export class ServerMessages extends MessageBuffer {
   /** Reports the status: `I` idle, `T` in a transaction, `E` in a failed transaction. */
   readyForQuery(transaction: 'I' | 'T' | 'E'): this {
     const start = this.begin('Z')
-    this.int8(transaction.charCodeAt(0))
+    this.out.byte(transaction.charCodeAt(0))
     return this.end(start)
   }
 
   rowDescription(columns: readonly RowColumn[]): this {
     const start = this.begin('T')
-    this.int16(columns.length)
+    this.out.int16(columns.length)
     for (const { name, typeId, typeBytes, typeModifier, isBinary } of columns) {
       this.text(name)
       // The source table and column are unknown.
-      this.int32(0)
-      this.int16(0)
-      this.int32(typeId)
-      this.int16(typeBytes)
-      this.int32(typeModifier)
-      this.int16(isBinary ? 1 : 0)
+      this.out.int32(0)
+      this.out.int16(0)
+      this.out.int32(typeId)
+      this.out.int16(typeBytes)
+      this.out.int32(typeModifier)
+      this.out.int16(isBinary ? 1 : 0)
     }
     return this.end(start)
   }
@@ -70,7 +70,7 @@ export class ServerMessages extends MessageBuffer {
   /** Writes a row. The values are already in the client's format, text or binary. */
   dataRow(values: ReadonlyArray<Buffer | string | null>): this {
     const start = this.begin('D')
-    this.int16(values.length)
+    this.out.int16(values.length)
     for (const value of values) this.value(value)
     return this.end(start)
   }
@@ -99,29 +99,29 @@ export class ServerMessages extends MessageBuffer {
 
   parameterDescription(typeIds: readonly number[]): this {
     const start = this.begin('t')
-    this.int16(typeIds.length)
-    for (const typeId of typeIds) this.int32(typeId)
+    this.out.int16(typeIds.length)
+    for (const typeId of typeIds) this.out.int32(typeId)
     return this.end(start)
   }
 
   /** Writes CopyInResponse (`G`) or CopyOutResponse (`H`). */
   copyResponse(direction: 'G' | 'H', isBinary: boolean, columns: number): this {
     const start = this.begin(direction)
-    this.bytes(Buffer.of(isBinary ? 1 : 0))
-    this.int16(columns)
-    for (let column = 0; column < columns; column++) this.int16(isBinary ? 1 : 0)
+    this.out.append(Buffer.of(isBinary ? 1 : 0))
+    this.out.int16(columns)
+    for (let column = 0; column < columns; column++) this.out.int16(isBinary ? 1 : 0)
     return this.end(start)
   }
 
   copyData(data: Buffer): this {
     const start = this.begin('d')
-    this.bytes(data)
+    this.out.append(data)
     return this.end(start)
   }
 
   /** Appends complete messages. */
   raw(messages: Buffer): this {
-    this.bytes(messages)
+    this.out.append(messages)
     return this
   }
 
@@ -129,10 +129,10 @@ export class ServerMessages extends MessageBuffer {
     const start = this.begin(type)
     for (const [letter, value] of Object.entries(fields)) {
       if (value === undefined) continue
-      this.int8(letter.charCodeAt(0))
+      this.out.byte(letter.charCodeAt(0))
       this.text(value)
     }
-    this.int8(0)
+    this.out.byte(0)
     return this.end(start)
   }
 

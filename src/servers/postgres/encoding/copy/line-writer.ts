@@ -2,6 +2,7 @@
 import { TEXT_ESCAPES } from './line-query.ts'
 import type { CopyFormat } from './copy-format.ts'
 import { BackendMessage } from '../../../../engines/postgres/wire/message-types.ts'
+import { ByteWriter } from '../../../../base/byte-writer.ts'
 
 const NEWLINE = 0x0a
 /** Type, length and number of values of a DataRow message. */
@@ -16,8 +17,7 @@ export class LineWriter {
   readonly #escape: number
   /** Maps a byte to its escape letter (text format), to 1 if it needs quotes (CSV), or to 0. */
   readonly #marks = new Uint8Array(256)
-  #bytes = Buffer.allocUnsafe(64 << 10)
-  #length = 0
+  readonly #out = new ByteWriter(64 << 10)
 
   constructor(names: readonly string[], format: CopyFormat) {
     const { forceQuote } = format
@@ -38,47 +38,42 @@ export class LineWriter {
 
   /** Converts DataRow messages, whose values must all be text, to CopyData messages. */
   lines(rows: Buffer): Buffer {
+    const out = this.#out
     for (let at = 0; at < rows.length;) {
       const columns = rows.readUInt16BE(at + ROW_HEAD_BYTES - 2)
-      const start = this.#begin()
+      out.byte(BackendMessage.copyData)
+      const start = out.at
+      out.int32(0)
       at += ROW_HEAD_BYTES
       for (let column = 0; column < columns; column++) {
         const length = rows.readInt32BE(at)
         at += 4
-        this.#room(1)
-        if (column > 0) this.#bytes[this.#length++] = this.#delimiter
+        if (column > 0) out.byte(this.#delimiter)
         if (length < 0) {
-          this.#room(this.#nullText.length)
-          this.#length += this.#nullText.copy(this.#bytes, this.#length)
+          out.copy(this.#nullText, 0, this.#nullText.length)
           continue
         }
         this.#value(rows, at, at + length, this.#isForced[column] === true, columns === 1)
         at += length
       }
-      this.#end(start)
+      out.byte(NEWLINE)
+      out.putInt32(out.at - start, start)
     }
-    return this.#take()
+    return out.take()
   }
 
   #value(source: Buffer, start: number, end: number, isForced: boolean, isSingle: boolean): void {
     // Each byte may be escaped, quotes surround them, and a delimiter or newline follows.
-    this.#room(2 * (end - start) + 4)
+    this.#out.room(2 * (end - start) + 4)
     if (this.#format.kind === 'text') this.#escaped(source, start, end)
     else if (isForced || this.#needsQuotes(source, start, end, isSingle))
       this.#quoted(source, start, end)
-    else this.#plain(source, start, end)
-  }
-
-  #plain(source: Buffer, start: number, end: number): void {
-    const bytes = this.#bytes
-    let to = this.#length
-    for (let at = start; at < end; at++) bytes[to++] = source[at] as number
-    this.#length = to
+    else this.#out.copy(source, start, end)
   }
 
   #escaped(source: Buffer, start: number, end: number): void {
-    const [bytes, marks] = [this.#bytes, this.#marks]
-    let to = this.#length
+    const [bytes, marks] = [this.#out.bytes, this.#marks]
+    let to = this.#out.at
     for (let at = start; at < end; at++) {
       const byte = source[at] as number
       const letter = marks[byte] as number
@@ -88,7 +83,7 @@ export class LineWriter {
         bytes[to++] = letter
       }
     }
-    this.#length = to
+    this.#out.at = to
   }
 
   #needsQuotes(source: Buffer, start: number, end: number, isSingle: boolean): boolean {
@@ -103,8 +98,8 @@ export class LineWriter {
   }
 
   #quoted(source: Buffer, start: number, end: number): void {
-    const bytes = this.#bytes
-    let to = this.#length
+    const bytes = this.#out.bytes
+    let to = this.#out.at
     bytes[to++] = this.#quote
     for (let at = start; at < end; at++) {
       const byte = source[at] as number
@@ -112,33 +107,6 @@ export class LineWriter {
       bytes[to++] = byte
     }
     bytes[to++] = this.#quote
-    this.#length = to
-  }
-
-  #begin(): number {
-    this.#room(8)
-    this.#bytes[this.#length] = BackendMessage.copyData
-    this.#length += 5
-    return this.#length - 4
-  }
-
-  #end(start: number): void {
-    this.#room(1)
-    this.#bytes[this.#length++] = NEWLINE
-    this.#bytes.writeInt32BE(this.#length - start, start)
-  }
-
-  #room(bytes: number): void {
-    const needed = this.#length + bytes
-    if (needed <= this.#bytes.length) return
-    const grown = Buffer.allocUnsafe(2 * needed)
-    this.#bytes.copy(grown, 0, 0, this.#length)
-    this.#bytes = grown
-  }
-
-  #take(): Buffer {
-    const taken = Buffer.from(this.#bytes.subarray(0, this.#length))
-    this.#length = 0
-    return taken
+    this.#out.at = to
   }
 }

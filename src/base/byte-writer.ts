@@ -1,21 +1,27 @@
 /** Appends values to a growing buffer, without creating a string for each. */
 
-const FIRST_BYTES = 16 << 10
-/** A buffer that has grown beyond this size is not reused. */
-const REUSED_BYTES_MAX = 4 << 20
 const ZERO = 0x30
 const MINUS = 0x2d
 const BILLION = 1_000_000_000
 
 export class ByteWriter {
-  bytes = Buffer.allocUnsafe(FIRST_BYTES)
+  bytes: Buffer
   at = 0
+  readonly #firstBytes: number
+  readonly #reusedBytesMax: number
+
+  /** `take` does not reuse a buffer that has grown beyond `reusedBytesMax`. */
+  constructor(firstBytes: number, reusedBytesMax = Infinity) {
+    this.bytes = Buffer.allocUnsafe(firstBytes)
+    this.#firstBytes = firstBytes
+    this.#reusedBytesMax = reusedBytesMax
+  }
 
   /** Makes room for this many more bytes. Must be called before writing to `bytes` directly. */
   room(bytes: number): void {
     const needed = this.at + bytes
     if (needed <= this.bytes.length) return
-    const grown = Buffer.allocUnsafe(2 * needed)
+    const grown = Buffer.allocUnsafe(Math.max(needed, 2 * this.bytes.length))
     this.bytes.copy(grown, 0, 0, this.at)
     this.bytes = grown
   }
@@ -58,9 +64,34 @@ export class ByteWriter {
     this.bytes[this.at++] = value
   }
 
+  /** Writes a value below 2^32 as LEB128. */
+  varint(value: number): void {
+    this.room(5)
+    let rest = value
+    while (rest > 127) {
+      this.bytes[this.at++] = (rest & 127) | 128
+      rest >>>= 7
+    }
+    this.bytes[this.at++] = rest
+  }
+
+  /** Writes UTF-8 after its length, which is a varint. */
+  sizedText(text: string): void {
+    const length = Buffer.byteLength(text)
+    this.varint(length)
+    this.room(length)
+    this.at += this.bytes.write(text, this.at)
+  }
+
   text(text: string): void {
     this.room(3 * text.length)
     this.at += this.bytes.write(text, this.at)
+  }
+
+  append(source: Uint8Array): void {
+    this.room(source.length)
+    this.bytes.set(source, this.at)
+    this.at += source.length
   }
 
   copy(source: Uint8Array, start: number, end: number): void {
@@ -103,12 +134,13 @@ export class ByteWriter {
     this.at += count
   }
 
-  /** Returns a copy of the bytes written since the last call. */
+  /** Returns the bytes written since the last call, in memory of their own. */
   take(): Buffer {
-    const taken = Buffer.from(this.bytes.subarray(0, this.at))
+    const written = this.bytes.subarray(0, this.at)
     this.at = 0
-    if (this.bytes.length > REUSED_BYTES_MAX) this.bytes = Buffer.allocUnsafe(FIRST_BYTES)
-    return taken
+    if (this.bytes.length <= this.#reusedBytesMax) return Buffer.from(written)
+    this.bytes = Buffer.allocUnsafe(this.#firstBytes)
+    return written
   }
 }
 
