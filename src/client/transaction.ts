@@ -5,7 +5,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import { MeshError, notStarted } from '../base/errors.ts'
-import type { EngineBatch } from '../query-protocol/results/encoded-result.ts'
+import { type EngineBatch, readToEnd } from '../query-protocol/results/encoded-result.ts'
 import { PassedBatches } from '../query-protocol/passed-batches.ts'
 import { transactionLoss } from '../query-protocol/transaction-loss.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
@@ -146,8 +146,7 @@ class OpenTransaction implements Transaction {
     // Whatever the outcome, the program can't use the transaction any more.
     this.#over = endedError()
     try {
-      const batches = (await committing).batches[Symbol.asyncIterator]()
-      while ((await batches.next()).done !== true);
+      await readToEnd((await committing).batches)
     } catch (error) {
       throw transactionLoss(error, 'commit')
     } finally {

@@ -38,9 +38,8 @@ export function readOnlyTransactionError(
 }
 
 export function abortedError(): MeshError {
-  return new MeshError(
+  return notStarted(
     'ERR_TRANSACTION_ABORTED',
     'a statement of the transaction failed, so that nothing of it will be kept',
-    { details: { started: 'no' } },
   )
 }

@@ -15,7 +15,7 @@ import {
 } from '../engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { cancelledError, readOnlyTransactionError, replicaError } from '../engine-errors.ts'
-import { ResultStream } from '../result-stream.ts'
+import { type EncodedStart, streamResult } from '../result-stream.ts'
 import { ConnectionPool } from './connections/connection-pool.ts'
 import type { EngineConnection } from './connections/engine-connection.ts'
 import { engineThreads } from './connections/engine-threads.ts'
@@ -27,7 +27,7 @@ import type { DuckDbEngine, DuckDbOptions } from './duckdb-options.ts'
 import { bindParameters } from './parameters/bind-parameters.ts'
 import { findFailureReason } from './results/failure-reason.ts'
 import { OpenResult, StreamBrokenError } from './results/open-result.ts'
-import { type EncodedStart, ResultEncoder } from './results/result-encoder.ts'
+import { ResultEncoder } from './results/result-encoder.ts'
 import {
   isInterrupt,
   isReadOnlyViolation,
@@ -374,7 +374,7 @@ function resultOf(
   encoder: ResultEncoder,
   fail: (error: unknown) => Promise<Error>,
 ): EngineResult {
-  const batches = new ResultStream({
+  return streamResult({
     start,
     encoder,
     finish: () => run.end(),
@@ -387,5 +387,4 @@ function resultOf(
       return fail(error)
     },
   })
-  return { format: start.format, header: start.header, batches }
 }

@@ -21,7 +21,7 @@ import type { PostgresEngine, PostgresOptions } from './engine-options.ts'
 import { PostgresFailover } from './failover.ts'
 import { parameterTypes, parameterValues } from './parameters.ts'
 import { type FailedRead, Reads } from './reads.ts'
-import { ResultStream } from '../result-stream.ts'
+import { streamResult } from '../result-stream.ts'
 import { startStatement } from './results/statement-start.ts'
 import { ServerRowsHeaders } from './results/server-rows-result.ts'
 import { TypeCatalog } from './results/type-catalog.ts'
@@ -226,18 +226,14 @@ export class Engine implements PostgresEngine {
       const { start, encoder } = await this.#start(run, request, inspection)
       delivered = true
       if (isDoneByFirstRow(inspection.facts)) run.commitOnEnd()
-      return {
-        format: start.format,
-        header: start.header,
-        batches: new ResultStream({
-          start,
-          encoder,
-          finish: () => this.#finish(run as QueryRun),
-          leave: () => (run as QueryRun).end(),
-          fail,
-        }),
-        position: () => run?.position ?? null,
-      }
+      const result = streamResult({
+        start,
+        encoder,
+        finish: () => this.#finish(run as QueryRun),
+        leave: () => (run as QueryRun).end(),
+        fail,
+      })
+      return { ...result, position: () => run?.position ?? null }
     } catch (error) {
       throw await fail(error)
     }

@@ -11,7 +11,7 @@ import { ReadRun } from './connections/read-run.ts'
 import { parameterTypes, parameterValues } from './parameters.ts'
 import type { ResultDescription } from './wire/message-reader.ts'
 import { encodeNothing, ResultEncoder } from './results/result-encoder.ts'
-import { ResultStream } from '../result-stream.ts'
+import { streamResult, SMALL_RESULT_BYTES_MAX } from '../result-stream.ts'
 import {
   hasLateTimes,
   ServerRowsBatches,
@@ -40,9 +40,6 @@ export interface FailedRead {
   readonly isOverdue: boolean
 }
 
-/** A result up to this size is waited for, so that it goes as one message. */
-const SMALL_RESULT_BYTES_MAX = 64 << 10
-
 const noPosition = (): null => null
 
 export class Reads {
@@ -67,6 +64,7 @@ export class Reads {
     }
     try {
       run = await this.#start(request)
+      // Wait for all of a small result, so that it goes as one message.
       if (!run.hasEnded) await run.wait(SMALL_RESULT_BYTES_MAX)
       const description = run.description as ResultDescription
       if (takesServerRows(request.formats)) {
@@ -126,21 +124,17 @@ export class Reads {
     })
     const start = columns.length === 0 ? encodeNothing() : await encoder.start()
     if (columns.length === 0) run.leave()
-    return {
-      format: start.format,
-      header: start.header,
-      batches: new ResultStream({
-        start,
-        encoder,
-        finish: () => Promise.resolve(),
-        leave: () => {
-          run.leave()
-          return Promise.resolve()
-        },
-        fail,
-      }),
-      position: noPosition,
-    }
+    const result = streamResult({
+      start,
+      encoder,
+      finish: () => Promise.resolve(),
+      leave: () => {
+        run.leave()
+        return Promise.resolve()
+      },
+      fail,
+    })
+    return { ...result, position: noPosition }
   }
 }
 

@@ -10,7 +10,7 @@ import { PostgresTransaction } from './connections/engine-transaction.ts'
 import type { TimelineCheck } from './connections/timeline-check.ts'
 import type { StatementRun } from './connections/query-run.ts'
 import type { TransactionStatement } from './connections/transaction-statement.ts'
-import { ResultStream } from '../result-stream.ts'
+import { streamResult } from '../result-stream.ts'
 import type { startStatement } from './results/statement-start.ts'
 import { isConnectionLost, meshErrorOf, transactionErrorOf } from './server-error.ts'
 import { readOnlyTransactionError } from '../engine-errors.ts'
@@ -42,8 +42,6 @@ export interface TransactionsDeps {
   /** Clears the catalog caches. */
   readonly forget: () => void
 }
-
-const NOT_STARTED = { started: 'no' } as const
 
 export class Transactions {
   readonly #deps: TransactionsDeps
@@ -128,7 +126,7 @@ export class Transactions {
     const inspection = await this.#deps.classifier.inspect(request.sql, true)
     if (isPooled) checkBehindPooler(inspection.facts)
     if (transactionAccess === 'read' && changesData(inspection))
-      throw readOnlyTransactionError(NOT_STARTED)
+      throw readOnlyTransactionError({ started: 'no' })
     const fail = async (error: unknown): Promise<MeshError> => {
       const isOverdue = performance.now() - startedMs >= timeoutMs
       statement.fail()
@@ -155,17 +153,13 @@ export class Transactions {
       const { start, encoder } = await this.#deps.start(run, request, inspection)
       if (start.complete) await statement.end()
       else statement.markStreaming()
-      return {
-        format: start.format,
-        header: start.header,
-        batches: new ResultStream({
-          start,
-          encoder,
-          finish: () => this.#deps.finish(run),
-          leave: () => statement.end(),
-          fail,
-        }),
-      }
+      return streamResult({
+        start,
+        encoder,
+        finish: () => this.#deps.finish(run),
+        leave: () => statement.end(),
+        fail,
+      })
     } catch (error) {
       throw await fail(error)
     }

@@ -2,7 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { MeshError } from '../../base/errors.ts'
 import type { BeginOptions, EngineRequest, EngineTransaction } from '../engine.ts'
-import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
+import { type EngineResult, readToEnd } from '../../query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, TransactionStep } from '../../query-protocol/wire/types.ts'
 import { TRANSACTION_ID_BYTES } from '../../query-protocol/wire/messages.ts'
@@ -59,7 +59,7 @@ export class RemoteTransaction implements EngineTransaction {
   async commit(): Promise<void> {
     this.#checkOpen()
     try {
-      await drain(await this.#step('commit', {}, noSignal))
+      await readToEnd((await this.#step('commit', {}, noSignal)).batches)
     } catch (error) {
       if (error instanceof MeshError && isBreak(error) && error.details['started'] !== 'no')
         throw new MeshError('ERR_QUERY_AMBIGUOUS', 'the engine process ended during the commit', {
@@ -72,7 +72,7 @@ export class RemoteTransaction implements EngineTransaction {
   async rollback(): Promise<void> {
     if (this.#isEnded) return
     try {
-      await drain(await this.#step('rollback', {}, noSignal))
+      await readToEnd((await this.#step('rollback', {}, noSignal)).batches)
     } catch {
       // The engine process rolls back any transaction that it has lost track of.
     }
@@ -90,7 +90,7 @@ export class RemoteTransaction implements EngineTransaction {
   /** Watches the response to `begin`, which ends with the transaction or fails with its process. */
   async #watch(lease: QueryResponse, onLost: BeginOptions['onLost']): Promise<void> {
     try {
-      await drain(lease)
+      await readToEnd(lease.batches)
     } catch (error) {
       if (error instanceof MeshError && isBreak(error))
         onLost?.(
@@ -111,9 +111,4 @@ export class RemoteTransaction implements EngineTransaction {
 /** Whether the connection to the process broke, as opposed to an error that the engine reports. */
 export function isBreak({ code }: MeshError): boolean {
   return code === 'ERR_PEER_UNREACHABLE' || code === 'ERR_QUERY_BROKEN'
-}
-
-async function drain({ batches }: EngineResult): Promise<void> {
-  const iterator = batches[Symbol.asyncIterator]()
-  while ((await iterator.next()).done !== true);
 }

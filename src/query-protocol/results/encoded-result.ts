@@ -40,3 +40,9 @@ export interface EngineResult {
    */
   position?(): string | null
 }
+
+/** Reads and discards a result's batches, so that its query ends normally. */
+export async function readToEnd(batches: AsyncIterable<unknown>): Promise<void> {
+  const iterator = batches[Symbol.asyncIterator]()
+  while ((await iterator.next()).done !== true);
+}

@@ -4,7 +4,7 @@
  */
 import type { LoadDigest } from '../../mesh/membership/core/types.ts'
 import type { Priority } from '../../base/core/priority.ts'
-import { MeshError } from '../../base/errors.ts'
+import { MeshError, notStarted } from '../../base/errors.ts'
 import { type EngineBatch, RESULT_FORMATS, type ResultFormat } from '../results/encoded-result.ts'
 import type { QueryValue } from '../core/query-value.ts'
 import { Frame, type End, type Load, type Request, type Value } from './generated/query.ts'
@@ -81,10 +81,9 @@ export function encodeRequest(
       `the statement has ${parameters.length} parameters; at most ${parametersMax} fit a request`,
     )
   if (visited.length > visitedMax)
-    throw new MeshError(
+    throw notStarted(
       'ERR_PROTOCOL',
       `the query has been through ${visited.length} nodes; at most ${visitedMax} fit a request`,
-      { details: { started: 'no' } },
     )
   // Encode the values before the writer starts: one may be invalid, and a getter of the caller's
   // object may send another query.

@@ -3,22 +3,20 @@ import { setImmediate as nextTurn } from 'node:timers/promises'
 import duckdb from '@duckdb/node-bindings'
 import type { EngineBatch } from '../../../query-protocol/results/encoded-result.ts'
 import { encodeArrowBatch } from '../../../query-protocol/results/arrow-batch.ts'
-import { encodeArrowSchema } from '../../../query-protocol/results/arrow-schema.ts'
-import {
-  encodeColumnsBatch,
-  encodeColumnsHeader,
-} from '../../../query-protocol/results/columns-format.ts'
 import { buffersMade } from '../../../base/process/buffer-collection.ts'
 import type { ColumnBuilder } from './buffer-builder.ts'
 import { createColumnBuilder } from './column-builder.ts'
 import { AHEAD_BYTES_MAX, emptyChunk } from './open-result.ts'
 import { resultFields, type EngineField } from './result-fields.ts'
+import {
+  arrowStart,
+  BATCH_BYTES_TARGET,
+  type EncodedStart,
+  encodeWhole,
+  SMALL_RESULT_BYTES_MAX,
+} from '../../result-stream.ts'
 
-/** Size at which a batch is sent. Converting it blocks the event loop for about 5 ms. */
-export const BATCH_BYTES_TARGET = 256 * 1024
 export const BATCH_ROWS_MAX = 65_536
-/** A complete result up to this size uses the `columns` format, which is smaller and faster. */
-export const SMALL_RESULT_BYTES_MAX = 64 * 1024
 
 export interface ChunkSource {
   /** Returns the next chunk, or null at the end. */
@@ -27,15 +25,6 @@ export interface ChunkSource {
   fetchAhead(): void
   /** Reports the estimated size of a chunk. */
   handleChunk(bytes: number): void
-}
-
-export interface EncodedStart {
-  readonly format: 'arrow' | 'columns'
-  readonly header: Uint8Array
-  /** Null when the result has no rows. */
-  readonly first: EngineBatch | null
-  /** True if `first` is the whole result. */
-  readonly complete: boolean
 }
 
 interface OpenChunk {
@@ -71,17 +60,10 @@ export class ResultEncoder {
     const bytes = this.#bytes()
     if (this.#ended && bytes <= SMALL_RESULT_BYTES_MAX) {
       const rows = this.#rows
-      const first =
-        rows === 0 ? null : { bytes: encodeColumnsBatch(this.#fields, this.#take(), rows), rows }
-      return { format: 'columns', header: encodeColumnsHeader(this.#fields), first, complete: true }
+      return encodeWhole(this.#fields, this.#take(), rows)
     }
     this.#isLarge = true
-    return {
-      format: 'arrow',
-      header: encodeArrowSchema(this.#fields),
-      first: await this.next(),
-      complete: false,
-    }
+    return arrowStart(this.#fields, await this.next())
   }
 
   /** The next batch as Arrow; null at the end. */

@@ -5,12 +5,12 @@
  *
  * The server gets its own idle and statement timeouts, in case the node hangs.
  */
-import { MeshError } from '../../../base/errors.ts'
+import { MeshError, notStarted } from '../../../base/errors.ts'
 import type { Access, EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import { isConnectionLost, textOf, transactionErrorOf } from '../server-error.ts'
 import type { PositionReader } from '../server-positions.ts'
-import { commitOn, cut, GRACE_MS, type RunClient } from './query-run.ts'
+import { commitOn, cut, GRACE_MS, type RunClient, succeedsInGrace } from './query-run.ts'
 import { limitOf } from '../wire/server-session.ts'
 import { clearSession } from './mesh-client.ts'
 import { Savepoints, type StatementTraits } from '../statements/statement-traits.ts'
@@ -102,10 +102,9 @@ export class PostgresTransaction implements EngineTransaction {
           stop: signal,
           graceMs: 0,
           unanswered: () =>
-            new MeshError(
+            notStarted(
               'ERR_NOT_SERVING',
               'the database server did not answer the begin of the transaction',
-              { details: { started: 'no' } },
             ),
         },
       )
@@ -178,10 +177,9 @@ export class PostgresTransaction implements EngineTransaction {
   /** Throws unless a statement may start. The caller must start it in the same event loop turn. */
   #checkIdle(isReturnToSavepoint = false): void {
     if (this.#ending !== null || this.#isLost)
-      throw new MeshError(
+      throw notStarted(
         'ERR_TRANSACTION_LOST',
         this.#isLost ? 'the connection to the database server broke' : 'the transaction has ended',
-        { details: { started: 'no' } },
       )
     if (this.#isBroken && !isReturnToSavepoint) throw this.#withSavepoint(abortedError())
     if (this.#statement !== null) throw transactionBusyError()
@@ -256,13 +254,13 @@ export class PostgresTransaction implements EngineTransaction {
     const statement = this.#statement
     const isDone =
       !this.#isLost &&
-      (await this.#inGrace(async () => {
+      (await succeedsInGrace(async () => {
         if (statement !== null) {
           statement.interrupt()
           await statement.ended
         }
         await client.query('ROLLBACK')
-      }))
+      }, this.#lost))
     if (isDone) await this.#clearAndRelease()
     else this.#release('broken')
   }
@@ -278,9 +276,9 @@ export class PostgresTransaction implements EngineTransaction {
       !this.#wasInterrupted &&
       // A read is expected to leave nothing behind, and its connection is not cleared.
       (access === 'write' || !this.#hasSessionState) &&
-      (await this.#inGrace(async () => {
+      (await succeedsInGrace(async () => {
         if (access === 'write') await clearSession(client)
-      }))
+      }, this.#lost))
     this.#release(isClean ? 'clean' : 'broken')
   }
 
@@ -326,26 +324,5 @@ export class PostgresTransaction implements EngineTransaction {
   #release(state: 'clean' | 'broken'): void {
     this.#deps.on.client.removeListener('end', this.#onLost)
     this.#deps.release(this.#isLost ? 'broken' : state)
-  }
-
-  /**
-   * Returns whether the work succeeded within the grace period, and before the connection closed.
-   */
-  async #inGrace(work: () => Promise<void>): Promise<boolean> {
-    const { promise: tooLate, resolve } = Promise.withResolvers<boolean>()
-    const timer = setTimeout(() => {
-      resolve(false)
-    }, GRACE_MS)
-    // A failure needs no report: the caller drops the connection.
-    const isDone = await Promise.race([
-      work().then(
-        () => true,
-        () => false,
-      ),
-      tooLate,
-      this.#lost.then(() => false),
-    ])
-    clearTimeout(timer)
-    return isDone
   }
 }

@@ -171,17 +171,9 @@ export class QueryRun {
     // Behind a pooler the setting would affect other clients; the node enforces the deadline.
     if (timeoutMs !== null && isDirect !== false)
       await this.#call(() => client.query(`SET statement_timeout = ${limitOf(timeoutMs)}`))
-    // The simple protocol would take several statements.
-    const query: pg.QueryArrayConfig & { queryMode: 'extended' } = {
-      text: sql,
-      values,
-      rowMode: 'array',
-      types: asText,
-      queryMode: 'extended',
-    }
     await this.#call(() => {
       this.#mayBeCommitted = true
-      return client.query(query)
+      return client.query(singleStatement(sql, values))
     })
   }
 
@@ -218,26 +210,8 @@ export class QueryRun {
     })
   }
 
-  /**
-   * Returns whether the work succeeded within the grace period, and before the connection closed.
-   */
-  async #inGrace(work: () => Promise<void>): Promise<boolean> {
-    const { promise: tooLate, resolve } = Promise.withResolvers<boolean>()
-    const timer = setTimeout(() => {
-      cut(this.#deps.on.client)
-      resolve(false)
-    }, GRACE_MS)
-    // A failed query rejects for its own caller; here it only matters that it has ended.
-    const done = await Promise.race([
-      work().then(
-        () => true,
-        () => false,
-      ),
-      tooLate,
-      this.#lost.then(() => false),
-    ])
-    clearTimeout(timer)
-    return done
+  #inGrace(work: () => Promise<void>): Promise<boolean> {
+    return succeedsInGrace(work, this.#lost, () => cut(this.#deps.on.client))
   }
 
   /**
@@ -288,6 +262,38 @@ export async function commitOn(
 
 function textQuery(text: string): pg.QueryArrayConfig {
   return { text, rowMode: 'array', types: asText }
+}
+
+/** Asks for the extended protocol, because the simple one would take several statements. */
+export function singleStatement(
+  sql: string,
+  values: unknown[],
+): pg.QueryArrayConfig & { queryMode: 'extended' } {
+  return { ...textQuery(sql), values, queryMode: 'extended' }
+}
+
+/** Returns whether the work succeeded within the grace period, and before the connection closed. */
+export async function succeedsInGrace(
+  work: () => Promise<void>,
+  lost: Promise<void>,
+  onTooLate?: () => void,
+): Promise<boolean> {
+  const { promise: tooLate, resolve } = Promise.withResolvers<boolean>()
+  const timer = setTimeout(() => {
+    onTooLate?.()
+    resolve(false)
+  }, GRACE_MS)
+  // A failure needs no report: the caller drops the connection.
+  const isDone = await Promise.race([
+    work().then(
+      () => true,
+      () => false,
+    ),
+    tooLate,
+    lost.then(() => false),
+  ])
+  clearTimeout(timer)
+  return isDone
 }
 
 /** Destroys the client's socket, which fails its running query. */

@@ -1,8 +1,14 @@
 /** One statement of a transaction: runs it, reads its rows, and stops it when its reader leaves. */
 import type pg from 'pg'
 import type Cursor from 'pg-cursor'
-import { asText } from './mesh-client.ts'
-import { cut, GRACE_MS, readCursor, type RowsRead, type TextRow } from './query-run.ts'
+import {
+  cut,
+  GRACE_MS,
+  readCursor,
+  type RowsRead,
+  type TextRow,
+  singleStatement,
+} from './query-run.ts'
 import { typedCursor } from './typed-cursor.ts'
 import { cancelledError } from '../../engine-errors.ts'
 
@@ -70,15 +76,7 @@ export class TransactionStatement {
   }
 
   async runAlone(sql: string, values: unknown[]): Promise<void> {
-    // The simple protocol would take several statements.
-    const query: pg.QueryArrayConfig & { queryMode: 'extended' } = {
-      text: sql,
-      values,
-      rowMode: 'array',
-      types: asText,
-      queryMode: 'extended',
-    }
-    await this.#call(() => this.#deps.client.query(query))
+    await this.#call(() => this.#deps.client.query(singleStatement(sql, values)))
   }
 
   /** Marks the first rows as delivered: from now on, abandoning the result is harmless. */

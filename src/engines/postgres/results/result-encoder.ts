@@ -4,12 +4,7 @@
  */
 import type { EngineBatch } from '../../../query-protocol/results/encoded-result.ts'
 import { encodeArrowBatch } from '../../../query-protocol/results/arrow-batch.ts'
-import { encodeArrowSchema } from '../../../query-protocol/results/arrow-schema.ts'
 import type { ColumnData, ColumnField } from '../../../query-protocol/results/column-field.ts'
-import {
-  encodeColumnsBatch,
-  encodeColumnsHeader,
-} from '../../../query-protocol/results/columns-format.ts'
 import type { RowsRead, TextRow } from '../connections/query-run.ts'
 import {
   dimensionsOf,
@@ -18,11 +13,15 @@ import {
 import { columnDataOf } from '../../../query-protocol/results/postgres/column-data.ts'
 import { convertColumn } from '../../../query-protocol/results/postgres/server-rows.ts'
 import { fieldOf, type DescribedColumn, type PostgresType } from './type-catalog.ts'
+import {
+  arrowStart,
+  BATCH_BYTES_TARGET,
+  type EncodedStart,
+  encodeWhole,
+  SMALL_RESULT_BYTES_MAX,
+} from '../../result-stream.ts'
 
-const BATCH_BYTES_TARGET = 256 * 1024
 const BATCH_ROWS_MAX = 16_384
-/** A complete result up to this size uses the `columns` format, which is smaller and faster. */
-const SMALL_RESULT_BYTES_MAX = 64 * 1024
 /** Rows in the first read, when their size is still unknown. */
 const ROWS_FIRST = 32
 /** Each read asks for at most this multiple of the last, because rows may get longer. */
@@ -33,15 +32,6 @@ const VALUE_BYTES = 4
 export interface EncoderDeps {
   readonly read: (rowsMax: number) => Promise<RowsRead>
   readonly typesOf: (columns: readonly DescribedColumn[]) => Promise<readonly PostgresType[]>
-}
-
-export interface EncodedStart {
-  readonly format: 'arrow' | 'columns' | 'postgres'
-  readonly header: Uint8Array
-  /** Null when the result has no rows. */
-  readonly first: EngineBatch | null
-  /** True if `first` is the whole result. */
-  readonly complete: boolean
 }
 
 export class ResultEncoder {
@@ -80,18 +70,9 @@ export class ResultEncoder {
     )
     if (this.#ended && this.#bytes <= SMALL_RESULT_BYTES_MAX) {
       const rows = this.#rows.length
-      const first =
-        rows === 0
-          ? null
-          : { bytes: encodeColumnsBatch(this.#fields, this.#columns(this.#take(rows)), rows), rows }
-      return { format: 'columns', header: encodeColumnsHeader(this.#fields), first, complete: true }
+      return encodeWhole(this.#fields, this.#columns(this.#take(rows)), rows)
     }
-    return {
-      format: 'arrow',
-      header: encodeArrowSchema(this.#fields),
-      first: await this.next(),
-      complete: false,
-    }
+    return arrowStart(this.#fields, await this.next())
   }
 
   /** The next batch as Arrow; null at the end. @throws MeshError ERR_SQL; the server's error */
@@ -167,27 +148,15 @@ export class ResultEncoder {
 
 /** Encodes the row count of a write that returns no rows, in the same form as DuckDB. */
 export function encodeCount(count: number): EncodedStart {
-  const fields: ColumnField[] = [
-    {
-      name: 'Count',
-      sqlType: 'bigint',
-      layout: { kind: 'int', bits: 64, signed: true },
-      children: [],
-    },
-  ]
-  const bytes = encodeColumnsBatch(
-    fields,
-    [columnDataOf(fields[0] as ColumnField, [String(count)])],
-    1,
-  )
-  return {
-    format: 'columns',
-    header: encodeColumnsHeader(fields),
-    first: { bytes, rows: 1 },
-    complete: true,
+  const field: ColumnField = {
+    name: 'Count',
+    sqlType: 'bigint',
+    layout: { kind: 'int', bits: 64, signed: true },
+    children: [],
   }
+  return encodeWhole([field], [columnDataOf(field, [String(count)])], 1)
 }
 
 export function encodeNothing(): EncodedStart {
-  return { format: 'columns', header: encodeColumnsHeader([]), first: null, complete: true }
+  return encodeWhole([], [], 0)
 }

@@ -5,8 +5,8 @@ import { locateRows } from '../../../query-protocol/results/postgres/server-rows
 import type { ResultDescription } from '../wire/message-reader.ts'
 import type { ReadRun } from '../connections/read-run.ts'
 import { type DescribedColumn, fieldOf, type TypeCatalog } from './type-catalog.ts'
+import { BATCH_BYTES_TARGET } from '../../result-stream.ts'
 
-const BATCH_BYTES_TARGET = 256 << 10
 /** OIDs of the timestamp types. */
 const TIMESTAMP = 1114
 const TIMESTAMPTZ = 1184

@@ -4,7 +4,8 @@ import type { StatementRun } from '../connections/query-run.ts'
 import type { BoundParameters } from '../parameters.ts'
 import type { Inspection } from '../statements/classifier.ts'
 import { mayReturnRows } from '../statements/statement-policy.ts'
-import { encodeCount, encodeNothing, type EncodedStart, ResultEncoder } from './result-encoder.ts'
+import { encodeCount, encodeNothing, ResultEncoder } from './result-encoder.ts'
+import type { EncodedStart } from '../../result-stream.ts'
 import type { TypeCatalog } from './type-catalog.ts'
 
 interface StartContext {

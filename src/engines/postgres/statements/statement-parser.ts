@@ -4,7 +4,7 @@
  * the thread is replaced after an overflow. It also keeps slow parses off the event loop.
  */
 import { Worker } from 'node:worker_threads'
-import { MeshError } from '../../../base/errors.ts'
+import { MeshError, notStarted } from '../../../base/errors.ts'
 import { locationAt } from '../error-fields.ts'
 import type { ParserAnswer, ParserReply, ParserRequest } from './parser-worker.ts'
 import type { StatementFacts } from './statement-facts.ts'
@@ -52,11 +52,7 @@ export class StatementParser {
   #ask(sql: string, wantsTree: boolean): Promise<ParserAnswer> {
     if (this.#closed) throw closedError()
     if (this.#waiting.size >= WAITING_MAX)
-      throw new MeshError(
-        'ERR_OVERLOADED',
-        `${this.#waiting.size} statements wait for the parser.`,
-        { details: { started: 'no' } },
-      )
+      throw notStarted('ERR_OVERLOADED', `${this.#waiting.size} statements wait for the parser.`)
     return new Promise((resolve, reject) => {
       const id = this.#nextId++
       this.#waiting.set(id, { resolve, reject })

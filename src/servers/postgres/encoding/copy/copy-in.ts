@@ -1,6 +1,5 @@
 /** COPY FROM STDIN: inserts rows a few thousand at a time, so that memory stays bounded. */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
-import { readToEnd } from '../../engine-session/mesh/waiting-batches.ts'
 import type { PlainValue, QueryValue } from '../../../../query-protocol/core/query-value.ts'
 import { MeshError } from '../../../../base/errors.ts'
 import { decodeFields } from '../../../../query-protocol/results/decoder.ts'
@@ -15,6 +14,7 @@ import type { CopySession, RunQuery } from './copy-out.ts'
 import type { CopyStatement } from './copy-statement.ts'
 import type { CopyRecord, RecordReader } from './record-reader.ts'
 import { type TextField, TextRecords, unescapeText } from './text-records.ts'
+import { readToEnd } from '../../../../query-protocol/results/encoded-result.ts'
 
 const ROWS_MAX = 4_096
 const BYTES_MAX = 1 << 20

@@ -1,9 +1,8 @@
 /** COPY TO STDOUT: the rows of a query as lines of text or CSV, or in PostgreSQL's binary form. */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
-import { readToEnd } from '../../engine-session/mesh/waiting-batches.ts'
 import { buffersMade } from '../../../../base/process/buffer-collection.ts'
 import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
-import type { EngineBatch } from '../../../../query-protocol/results/encoded-result.ts'
+import { type EngineBatch, readToEnd } from '../../../../query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../../../query-protocol/types.ts'
 import { ServerMessages } from '../../wire/server-messages.ts'
 import type { ColumnField } from '../../../../query-protocol/results/column-field.ts'

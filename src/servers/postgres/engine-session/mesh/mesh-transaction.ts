@@ -1,7 +1,6 @@
 /** A transaction of an engine, as a session holds it. */
 import { randomBytes } from 'node:crypto'
-import { readToEnd } from './waiting-batches.ts'
-import type { EngineBatch } from '../../../../query-protocol/results/encoded-result.ts'
+import { type EngineBatch, readToEnd } from '../../../../query-protocol/results/encoded-result.ts'
 import { transactionLoss } from '../../../../query-protocol/transaction-loss.ts'
 import type { QueryResponse } from '../../../../query-protocol/types.ts'
 import type { QueryRequest } from '../../../../query-protocol/wire/types.ts'

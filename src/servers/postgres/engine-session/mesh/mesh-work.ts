@@ -1,5 +1,4 @@
 /** Does the work of a session: runs its queries in the mesh, and holds their results. */
-import { readToEnd } from './waiting-batches.ts'
 import { toRequest } from '../../../../client/request.ts'
 import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
 import type { Timer } from '../../../../base/time/clock.ts'
@@ -22,6 +21,7 @@ import { SessionError } from '../session-error.ts'
 import { MeshTransaction, type SendRequest } from './mesh-transaction.ts'
 import { SessionCopy } from './session-copy.ts'
 import { ResultCursor } from './result-cursor.ts'
+import { readToEnd } from '../../../../query-protocol/results/encoded-result.ts'
 
 type WorkOf<Kind extends Work['kind']> = Extract<Work, { readonly kind: Kind }>
 

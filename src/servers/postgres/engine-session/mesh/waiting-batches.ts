@@ -77,12 +77,6 @@ export class WaitingBatches {
   }
 }
 
-/** Reads and discards a result's batches, so that its query ends normally. */
-export async function readToEnd(batches: AsyncIterable<unknown>): Promise<void> {
-  const iterator = batches[Symbol.asyncIterator]()
-  while ((await iterator.next()).done !== true);
-}
-
 function tooLarge(): SessionError {
   return new SessionError('54000', 'the rest of an open result is too large to be kept', {
     detail: 'A transaction that has written runs one statement at a time.',
