@@ -8,12 +8,13 @@ import { MeshError } from '../base/errors.ts'
 import { PassedBatches } from '../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
+import { RecentMap } from '../base/core/recent-map.ts'
 
 /** Above this number the session that wrote longest ago is forgotten. */
 const SESSIONS_MAX = 10_000
 
 export class SessionPositions {
-  readonly #positions = new Map<string, string>()
+  readonly #positions = new RecentMap<string, string>(SESSIONS_MAX)
 
   /**
    * Sends a request with its session's position, and records the new one.
@@ -48,9 +49,6 @@ export class SessionPositions {
   #learn(key: string, position: unknown): void {
     if (typeof position !== 'string') return
     const known = this.#positions.get(key) ?? ''
-    this.#positions.delete(key)
     this.#positions.set(key, laterPosition(known, position))
-    const [oldest] = this.#positions.keys()
-    if (this.#positions.size > SESSIONS_MAX && oldest !== undefined) this.#positions.delete(oldest)
   }
 }

@@ -1,6 +1,7 @@
 /** The tables and columns of a database, for completion and `.tables`. */
 import type { Client, QueryOptions } from '../../client/types.ts'
 import type { TableReport } from '../../engines/file-tables.ts'
+import { sqlIdentifier } from '../../sql/quoting.ts'
 
 export interface CatalogTable {
   /** Includes the schema, unless that is `main` or `public`. */
@@ -127,9 +128,7 @@ using variadic when where window with`.split(/\s+/),
 
 /** Quotes a name that SQL would otherwise change or misread. */
 function quoted(name: string): string {
-  return /^[a-z_][a-z0-9_]*$/.test(name) && !RESERVED.has(name)
-    ? name
-    : `"${name.replaceAll('"', '""')}"`
+  return /^[a-z_][a-z0-9_]*$/.test(name) && !RESERVED.has(name) ? name : sqlIdentifier(name)
 }
 
 export function findTable(

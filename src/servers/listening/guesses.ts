@@ -3,6 +3,7 @@
  * for the rest of the minute.
  */
 import type { Clock } from '../../base/time/clock.ts'
+import { RecentMap } from '../../base/core/recent-map.ts'
 
 export const WRONG_GUESSES_MAX = 10
 export const GUESS_WINDOW_MS = 60_000
@@ -12,7 +13,9 @@ export const GUESS_ADDRESSES_MAX = 1_024
 export class Guesses {
   readonly #clock: Pick<Clock, 'nowMs'>
   /** Wrong guesses by client address, oldest window first. */
-  readonly #guesses = new Map<string, { readonly sinceMs: number; wrong: number }>()
+  readonly #guesses = new RecentMap<string, { readonly sinceMs: number; wrong: number }>(
+    GUESS_ADDRESSES_MAX,
+  )
 
   constructor(clock: Pick<Clock, 'nowMs'>) {
     this.#clock = clock
@@ -34,13 +37,8 @@ export class Guesses {
   handleWrong(address: string): void {
     if (this.waitMs(address) !== null) return
     const guesses = this.#guesses.get(address)
-    if (guesses !== undefined) {
-      guesses.wrong++
-      return
-    }
-    const [oldest] = this.#guesses.keys()
-    if (this.#guesses.size >= GUESS_ADDRESSES_MAX && oldest !== undefined)
-      this.#guesses.delete(oldest)
-    this.#guesses.set(address, { sinceMs: this.#clock.nowMs(), wrong: 1 })
+    if (guesses === undefined)
+      this.#guesses.set(address, { sinceMs: this.#clock.nowMs(), wrong: 1 })
+    else guesses.wrong++
   }
 }

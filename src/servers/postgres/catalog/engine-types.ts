@@ -1,5 +1,5 @@
 /** Types of PostgreSQL for the columns of tables, by the names that DuckDB gives their types. */
-import { SERVER_TYPES, type ServerType } from './server-types.ts'
+import { type ServerType, typeNamed } from './server-types.ts'
 
 export interface ColumnType {
   readonly type: ServerType
@@ -37,8 +37,6 @@ const NAMES: Readonly<Record<string, string>> = {
   JSON: 'json',
 }
 
-const types = new Map(SERVER_TYPES.map((type) => [type.name, type]))
-
 export function columnTypeOf(engineType: string): ColumnType {
   const array = /^(.*)\[\d*\]$/s.exec(engineType)
   if (array !== null) {
@@ -58,8 +56,4 @@ export function columnTypeOf(engineType: string): ColumnType {
 
 function plain(name: string): ColumnType {
   return { type: typeNamed(name), modifier: -1 }
-}
-
-function typeNamed(name: string): ServerType {
-  return types.get(name) as ServerType
 }

@@ -1,9 +1,10 @@
 /** Names and definitions of constraints, as PostgreSQL gives and writes them. */
 import type { EngineObject } from './engine-objects.ts'
+import { sqlIdentifier } from '../../../sql/quoting.ts'
 
 /** Puts quotes around a name that needs them. Keywords are not looked up. */
 export function quoteName(name: string): string {
-  return /^[a-z_][a-z0-9_$]*$/.test(name) ? name : `"${name.replaceAll('"', '""')}"`
+  return /^[a-z_][a-z0-9_$]*$/.test(name) ? name : sqlIdentifier(name)
 }
 
 /** DuckDB names a key `orders_id_pkey` where PostgreSQL names it `orders_pkey`. */

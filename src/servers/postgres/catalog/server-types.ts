@@ -108,3 +108,10 @@ export const SERVER_TYPES: readonly ServerType[] = [
   ...bases,
   ...bases.filter(({ row }) => row['typarray'] !== 0).map(arrayOf),
 ]
+
+const byName = new Map(SERVER_TYPES.map((type) => [type.name, type]))
+
+/** Looks up a type by its name in `pg_type`, such as `int4`, or `_int4` for its array. */
+export function typeNamed(name: string): ServerType {
+  return byName.get(name) as ServerType
+}

@@ -2,7 +2,7 @@
 import type { ColumnData, ColumnField } from '../../../query-protocol/results/column-field.ts'
 import type { ByteWriter } from '../../../base/byte-writer.ts'
 import type { RowWriter } from './row-writer.ts'
-import { TYPE_IDS, type TypeName } from './types.ts'
+import { valueType, type TypeName } from './types.ts'
 
 export interface ArrayItems {
   readonly field: ColumnField
@@ -33,7 +33,7 @@ export function binaryArray(
     out.int32(end > start ? 1 : 0)
     const flagAt = out.at
     out.int32(0)
-    out.int32(TYPE_IDS[name])
+    out.int32(valueType(name).typeId)
     if (end === start) return
     out.int32(end - start)
     out.int32(1)

@@ -1,13 +1,16 @@
 /** Reads values in PostgreSQL's binary format, as results of the mesh have them. */
 import type { PlainValue } from '../../../query-protocol/core/query-value.ts'
-import { dateText, timestampText, timeText } from '../../../query-protocol/results/calendar.ts'
+import {
+  dateText,
+  timestampText,
+  timeText,
+  DATE_INFINITY,
+  TIMESTAMP_INFINITY,
+} from '../../../query-protocol/results/calendar.ts'
 import { DAYS_TO_2000, MICROS_TO_2000 } from './binary-writer.ts'
 import { intervalText } from './interval.ts'
 import { readNumeric } from './numeric.ts'
 import { type TypeName, typeOfId, valueType } from './types.ts'
-
-const INFINITE_DAYS = 0x7fff_ffff
-const INFINITE_MICROS = 0x7fff_ffff_ffff_ffffn
 
 /** @throws RangeError for bytes that are not of the type */
 export function readBinary(name: TypeName, bytes: Buffer): PlainValue {
@@ -61,14 +64,14 @@ export function readBinary(name: TypeName, bytes: Buffer): PlainValue {
 }
 
 function dateOf(days: number): string {
-  if (days === INFINITE_DAYS || days === -INFINITE_DAYS - 1)
+  if (days === DATE_INFINITY || days === -DATE_INFINITY - 1)
     return days > 0 ? 'infinity' : '-infinity'
   return dateText(days + DAYS_TO_2000)
 }
 
 function timestampOf(micros: bigint, isZoned: boolean): string {
-  if (micros === INFINITE_MICROS) return 'infinity'
-  if (micros === -INFINITE_MICROS - 1n) return '-infinity'
+  if (micros === TIMESTAMP_INFINITY) return 'infinity'
+  if (micros === -TIMESTAMP_INFINITY - 1n) return '-infinity'
   return timestampText(micros + BigInt(MICROS_TO_2000), 'microsecond', isZoned)
 }
 

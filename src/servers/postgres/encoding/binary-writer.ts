@@ -12,12 +12,11 @@ import { writeNumeric } from './numeric.ts'
 import { microsOf, realNumbers, smallIntegers } from './plain-text.ts'
 import type { TypeName } from './types.ts'
 import { wideIntegers } from './wide-integers.ts'
+import { DATE_INFINITY, TIMESTAMP_INFINITY } from '../../../query-protocol/results/calendar.ts'
 
 /** PostgreSQL counts days and microseconds from 2000-01-01. */
 export const DAYS_TO_2000 = 10_957
 export const MICROS_TO_2000 = DAYS_TO_2000 * 86_400_000_000
-const INFINITE_DAYS = 0x7fff_ffff
-const INFINITE_MICROS = 0x7fff_ffff_ffff_ffffn
 
 export function binaryValue(
   field: ColumnField,
@@ -106,7 +105,7 @@ function binaryInteger(
 }
 
 function daysFrom2000(days: number): number {
-  if (Math.abs(days) === INFINITE_DAYS) return days > 0 ? days : days - 1
+  if (Math.abs(days) === DATE_INFINITY) return days > 0 ? days : days - 1
   return days - DAYS_TO_2000
 }
 
@@ -124,8 +123,8 @@ function binaryMicros(
       return
     }
     const micros = microsOf(wide.exact(row), unit)
-    if (micros === INFINITE_MICROS) out.int64(micros)
-    else out.int64(micros === -INFINITE_MICROS ? micros - 1n : micros - BigInt(origin))
+    if (micros === TIMESTAMP_INFINITY) out.int64(micros)
+    else out.int64(micros === -TIMESTAMP_INFINITY ? micros - 1n : micros - BigInt(origin))
   }
 }
 

@@ -4,6 +4,7 @@ import { SessionError } from '../engine-session/session-error.ts'
 import { intervalText, parseInterval } from './interval.ts'
 import type { TypeName } from './types.ts'
 import type { ZoneOffsets } from './zone-offsets.ts'
+import { yearText } from '../../../query-protocol/results/calendar.ts'
 
 /** Type names in error messages, where they differ from the internal ones. */
 const SHOWN: Readonly<Partial<Record<TypeName, string>>> = {
@@ -158,8 +159,8 @@ function readMoment(name: TypeName, text: string, zone: ZoneOffsets): string {
   if (found === undefined || (hasDay && year === undefined) || (!hasDay && hour === undefined))
     throw wrongSyntax(name, text, '22007')
   const two = (part: string | undefined): string => (part ?? '0').padStart(2, '0')
-  const isoYear = era === undefined ? (year ?? '') : String(1 - Number(year))
-  const date = hasDay ? `${expandedYear(isoYear)}-${two(month)}-${two(day)}` : ''
+  const isoYear = era === undefined ? Number(year) : 1 - Number(year)
+  const date = hasDay ? `${yearText(isoYear)}-${two(month)}-${two(day)}` : ''
   if (!hasTime) return date
   const micros = (fraction ?? '').slice(0, 6).replace(/0+$/, '')
   const clock = `${two(hour)}:${two(minute)}:${two(second)}${micros === '' ? '' : `.${micros}`}`
@@ -170,12 +171,6 @@ function readMoment(name: TypeName, text: string, zone: ZoneOffsets): string {
     local +
     (isUtc ? '+00' : offset === undefined ? sessionOffset(date, clock, zone) : isoOffset(offset))
   )
-}
-
-function expandedYear(year: string): string {
-  const number = Number(year)
-  if (number >= 0 && number <= 9_999) return String(number).padStart(4, '0')
-  return `${number < 0 ? '-' : '+'}${String(Math.abs(number)).padStart(6, '0')}`
 }
 
 /** Normalizes an offset: `+2` becomes `+02`, and `+0230` becomes `+02:30`. */

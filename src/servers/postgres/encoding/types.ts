@@ -1,75 +1,32 @@
 /** PostgreSQL's types for the columns of any engine. */
 import type { ColumnField } from '../../../query-protocol/results/column-field.ts'
+import { typeNamed } from '../catalog/server-types.ts'
 
-/** Object ids of built-in types, from PostgreSQL's `pg_type.dat`. They never change. */
-export const TYPE_IDS = {
-  bool: 16,
-  bytea: 17,
-  char: 18,
-  int8: 20,
-  int2: 21,
-  int4: 23,
-  text: 25,
-  oid: 26,
-  json: 114,
-  float4: 700,
-  float8: 701,
-  varchar: 1043,
-  date: 1082,
-  time: 1083,
-  timestamp: 1114,
-  timestamptz: 1184,
-  interval: 1186,
-  timetz: 1266,
-  varbit: 1562,
-  numeric: 1700,
-  uuid: 2950,
-} as const
-export type TypeName = keyof typeof TYPE_IDS
-
-/** Object ids of the array of each type. */
-const ARRAY_IDS: Readonly<Record<TypeName, number>> = {
-  bool: 1000,
-  bytea: 1001,
-  char: 1002,
-  int8: 1016,
-  int2: 1005,
-  int4: 1007,
-  text: 1009,
-  oid: 1028,
-  json: 199,
-  float4: 1021,
-  float8: 1022,
-  varchar: 1015,
-  date: 1182,
-  time: 1183,
-  timestamp: 1115,
-  timestamptz: 1185,
-  interval: 1187,
-  timetz: 1270,
-  varbit: 1563,
-  numeric: 1231,
-  uuid: 2951,
-}
-
-/** Bytes of the types with a fixed length, as `pg_type.typlen` has them. */
-const FIXED_BYTES: Readonly<Partial<Record<TypeName, number>>> = {
-  bool: 1,
-  char: 1,
-  int8: 8,
-  int2: 2,
-  int4: 4,
-  oid: 4,
-  float4: 4,
-  float8: 8,
-  date: 4,
-  time: 8,
-  timestamp: 8,
-  timestamptz: 8,
-  interval: 16,
-  timetz: 12,
-  uuid: 16,
-}
+/** The built-in types that values of engines have. */
+const TYPE_NAMES = [
+  'bool',
+  'bytea',
+  'char',
+  'int8',
+  'int2',
+  'int4',
+  'text',
+  'oid',
+  'json',
+  'float4',
+  'float8',
+  'varchar',
+  'date',
+  'time',
+  'timestamp',
+  'timestamptz',
+  'interval',
+  'timetz',
+  'varbit',
+  'numeric',
+  'uuid',
+] as const
+export type TypeName = (typeof TYPE_NAMES)[number]
 
 export interface ValueType {
   readonly name: TypeName
@@ -83,9 +40,9 @@ export interface ValueType {
 }
 
 const names = new Map<number, { readonly name: TypeName; readonly isArray: boolean }>(
-  (Object.keys(TYPE_IDS) as TypeName[]).flatMap((name) => [
-    [TYPE_IDS[name], { name, isArray: false }] as const,
-    [ARRAY_IDS[name], { name, isArray: true }] as const,
+  TYPE_NAMES.flatMap((name) => [
+    [valueType(name).typeId, { name, isArray: false }] as const,
+    [valueType(name, true).typeId, { name, isArray: true }] as const,
   ]),
 )
 
@@ -97,13 +54,8 @@ export function typeOfId(
 }
 
 export function valueType(name: TypeName, isArray = false, typeModifier = -1): ValueType {
-  return {
-    name,
-    isArray,
-    typeId: isArray ? ARRAY_IDS[name] : TYPE_IDS[name],
-    typeBytes: isArray ? -1 : (FIXED_BYTES[name] ?? -1),
-    typeModifier,
-  }
+  const { id, bytes } = typeNamed(isArray ? `_${name}` : name)
+  return { name, isArray, typeId: id, typeBytes: bytes, typeModifier }
 }
 
 /** Engine types that travel as text. */

@@ -6,6 +6,7 @@ import type { SessionDeps } from '../session.ts'
 import { startSettingsOf } from './start-settings.ts'
 import type { StatementAccess } from './statement-access.ts'
 import type { ReportedSettings } from './reported-settings.ts'
+import { RecentMap } from '../../../base/core/recent-map.ts'
 
 /** A login that could use cached settings waits this long for a connection. */
 const LOGIN_WAIT_MS = 250
@@ -47,7 +48,7 @@ export async function greet(
   statements: StatementAccess,
   { reportedSettings, connect, giveUp }: LoginSteps,
 ): Promise<Readonly<Record<string, string>>> {
-  const known = greetings.get(statements) ?? new Map<string, Greeting>()
+  const known = greetings.get(statements) ?? new RecentMap<string, Greeting>(LOGINS_MAX)
   greetings.set(statements, known)
   const settings = startSettingsOf(login.settings)
   const isReadOnly = rights?.writes === false
@@ -69,10 +70,7 @@ export async function greet(
     clearTimeout(timer)
   }
   const reported = new Map(reportedSettings.takeReports())
-  known.delete(key)
   known.set(key, { isReadOnly, settings, reported })
-  const [oldest] = known.keys()
-  if (known.size > LOGINS_MAX && oldest !== undefined) known.delete(oldest)
   return Object.fromEntries(reported)
 }
 

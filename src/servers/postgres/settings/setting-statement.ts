@@ -3,7 +3,7 @@
  * nothing but `current_setting()` and `set_config()`, which drivers send by themselves.
  */
 import { SqlLexer } from '../../../sql/lexer.ts'
-import { nameValue, stringValue } from '../../../sql/quoting.ts'
+import { nameValue, stringValue, sqlIdentifier } from '../../../sql/quoting.ts'
 import { SettingError } from './setting-error.ts'
 
 export type SettingStatement =
@@ -102,7 +102,7 @@ function readValue(reader: Reader, more = 'default'): string | null {
 }
 
 function quoteName(name: string): string {
-  return /^[a-z_][a-z0-9_]*$/.test(name) ? name : `"${name.replaceAll('"', '""')}"`
+  return /^[a-z_][a-z0-9_]*$/.test(name) ? name : sqlIdentifier(name)
 }
 
 const SPELLED: ReadonlyArray<readonly [words: readonly string[], name: string]> = [

@@ -13,7 +13,8 @@ export function startSettings(packet: ReadonlyMap<string, string>): ReadonlyMap<
   return new Map([...readOptions(options ?? ''), ...Object.entries(named)])
 }
 
-function readOptions(text: string): Map<string, string> {
+/** @throws SettingError */
+export function readOptions(text: string): Map<string, string> {
   const settings = new Map<string, string>()
   const words = (text.match(/(?:\\.|[^\s\\])+/gs) ?? []).map((word) =>
     word.replaceAll(/\\(.)/gs, '$1'),

@@ -1,5 +1,5 @@
 /** Refuses auto-numbered columns, which DuckDB supports only through a sequence. */
-import { sqlString } from '../../../../sql/quoting.ts'
+import { sqlString, sqlIdentifier } from '../../../../sql/quoting.ts'
 import { MeshError } from '../../../../base/errors.ts'
 import { StatementText } from './statement-text.ts'
 
@@ -29,7 +29,7 @@ export function checkNumberedColumns(sql: string): void {
 
 function unsupported(table: string, column: string): MeshError {
   const sequence = `${table}_${column}_seq`
-  const name = `"${sequence.replaceAll('"', '""')}"`
+  const name = sqlIdentifier(sequence)
   return new MeshError('ERR_SQL', `DuckDB does not number the rows of column ${column} by itself`, {
     details: { kind: 'Not implemented', started: 'no' },
     nextStep: `Run CREATE SEQUENCE ${name}, and declare the column as BIGINT DEFAULT nextval(${sqlString(name)}).`,

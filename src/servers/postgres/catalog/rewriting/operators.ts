@@ -1,6 +1,7 @@
 /** Writes operators, and the lists beside them, as DuckDB spells them. */
 import type { StatementText } from './statement-text.ts'
 import { constantText, type Fields, lastName, listOf, locationOf, unwrap } from './syntax-tree.ts'
+import { sqlString } from '../../../../sql/quoting.ts'
 
 const PATTERN_OPERATORS = new Set(['~', '!~', '~*', '!~*'])
 const ANY_OR_ALL = new Set(['any', 'all', 'some'])
@@ -93,7 +94,7 @@ function spellSimilar(text: StatementText, right: unknown): void {
   const spelled = pattern.replace(/[%_.^$]/g, (mark) =>
     mark === '%' ? '.*' : mark === '_' ? '.' : `\\${mark}`,
   )
-  text.replace(at, at, `'${spelled.replaceAll("'", "''")}'`)
+  text.replace(at, at, sqlString(spelled))
 }
 
 /**
@@ -104,7 +105,7 @@ export function spellUnicode(text: StatementText, fields: Fields): void {
   const at = text.at(locationOf(fields))
   const constant = constantText({ A_Const: fields })
   if (constant !== null && at >= 0 && /^u&'/i.test(text.text(at)))
-    text.replace(at, at, `'${constant.replaceAll("'", "''")}'`)
+    text.replace(at, at, sqlString(constant))
 }
 
 const SINGLE_OPERANDS = new Set(['ColumnRef', 'FuncCall', 'TypeCast', 'A_Const', 'ParamRef'])
@@ -147,7 +148,7 @@ export function spellArray(text: StatementText, value: unknown, isList = false):
   if (constant === null || !/^\{.*\}$/s.test(constant)) return
   const at = text.at(locationOf(unwrap(value)[1]))
   if (at < 0) return
-  const list = `'[${constant.slice(1, -1).replaceAll("'", "''")}]'`
+  const list = sqlString(`[${constant.slice(1, -1)}]`)
   text.replace(at, at, isList ? `${list}::VARCHAR[]` : list)
 }
 

@@ -10,6 +10,7 @@ import { spellArray, spellOperator, spellUnicode } from './operators.ts'
 import { TYPE_SPELLINGS, VECTOR_COLUMNS } from './spellings.ts'
 import type { StatementText } from './statement-text.ts'
 import { type Fields, lastName, listOf, locationOf, namesOf, unwrap } from './syntax-tree.ts'
+import { sqlIdentifier } from '../../../../sql/quoting.ts'
 
 /** Casts to names of objects: `'orders'::regclass` is a number that reads as a name. */
 const OBJECT_TYPES: ReadonlyMap<string, string> = new Map([
@@ -154,7 +155,7 @@ export class Rewriter {
     if (start < 0 || (name === undefined && isColumn)) return
     const end = this.#targetEnd(start)
     const shown = typeof name === 'string' ? name : columnName(value)
-    const quoted = `"${shown.replaceAll('"', '""')}"`
+    const quoted = sqlIdentifier(shown)
     if (name === undefined) this.#text.after(end, ` AS ${quoted}`)
     else if (/[A-Z]/.test(this.#text.written(end)) && this.#text.tokens[end]?.kind === 'word')
       this.#text.replace(end, end, quoted)

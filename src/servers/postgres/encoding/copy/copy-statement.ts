@@ -4,6 +4,7 @@ import type { SqlToken } from '../../../../sql/outline.ts'
 import { sqlIdentifier, stringValue } from '../../../../sql/quoting.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
 import { type CopyFormat, copyFormat, type OptionValue } from './copy-format.ts'
+import { TokenReader } from '../../engine-session/statements/token-reader.ts'
 
 export interface CopyStatement {
   readonly direction: 'in' | 'out'
@@ -22,58 +23,41 @@ export function readCopyStatement(sql: string, tokens: readonly SqlToken[]): Cop
   return new CopyReader(sql, tokens).read()
 }
 
-class CopyReader {
-  readonly #sql: string
-  readonly #tokens: readonly SqlToken[]
-  #at = 1
-
-  constructor(sql: string, tokens: readonly SqlToken[]) {
-    this.#sql = sql
-    this.#tokens = tokens
-  }
-
+class CopyReader extends TokenReader {
   read(): CopyStatement {
     const options = new Map<string, OptionValue>()
-    if (this.#take('BINARY')) options.set('format', 'binary')
-    const source = this.#text === '(' ? this.#query() : this.#table()
-    const direction = this.#take('TO') ? 'out' : 'in'
-    if (direction === 'in' && !this.#take('FROM')) throw this.#syntaxError()
-    if (!this.#take('STDOUT', 'STDIN')) {
-      const isFileOrProgram = this.#text === 'PROGRAM' || this.#tokens[this.#at]?.kind === 'value'
-      if (!isFileOrProgram) throw this.#syntaxError()
+    if (this.take('BINARY')) options.set('format', 'binary')
+    const source = this.text === '(' ? this.#query() : this.#table()
+    const direction = this.take('TO') ? 'out' : 'in'
+    if (direction === 'in' && !this.take('FROM')) throw this.syntaxError()
+    if (!this.take('STDOUT', 'STDIN')) {
+      const isFileOrProgram = this.text === 'PROGRAM' || this.tokens[this.at]?.kind === 'value'
+      if (!isFileOrProgram) throw this.syntaxError()
       throw new SessionError('42501', 'COPY to or from a file of the server is not possible here', {
         hint: "Use COPY TO STDOUT or COPY FROM STDIN. psql's \\copy command also works for anyone.",
       })
     }
-    const isWith = this.#take('WITH')
-    if (this.#take('(')) this.#options(options)
+    const isWith = this.take('WITH')
+    if (this.take('(')) this.#options(options)
     else this.#oldOptions(options, isWith)
-    if (this.#text === 'WHERE')
+    if (this.text === 'WHERE')
       throw new SessionError('0A000', 'COPY with WHERE is not supported', {
         hint: 'Copy all rows to a table, and insert from there.',
       })
-    if (this.#at < this.#tokens.length || (direction === 'in' && source.kind === 'query'))
-      throw this.#syntaxError()
+    if (this.at < this.tokens.length || (direction === 'in' && source.kind === 'query'))
+      throw this.syntaxError()
     return { direction, source, format: copyFormat(options, direction) }
   }
 
   #query(): CopyStatement['source'] {
-    this.#at++
-    const first = this.#start
-    let depth = 1
-    while (depth > 0) {
-      if (this.#at >= this.#tokens.length) throw this.#syntaxError()
-      depth += this.#text === '(' ? 1 : this.#text === ')' ? -1 : 0
-      this.#at++
-    }
-    const end = (this.#tokens[this.#at - 1] as SqlToken).start
-    return { kind: 'query', sql: this.#sql.slice(first, end), offset: first }
+    const offset = this.tokens[this.at + 1]?.start ?? this.sql.length
+    return { kind: 'query', sql: this.parenthesized(), offset }
   }
 
   #table(): CopyStatement['source'] {
     const parts = [this.#name()]
-    while (this.#take('.')) parts.push(this.#name())
-    const columns = this.#take('(') ? this.#names() : []
+    while (this.take('.')) parts.push(this.#name())
+    const columns = this.take('(') ? this.#names() : []
     return { kind: 'table', name: parts.map(sqlIdentifier).join('.'), columns }
   }
 
@@ -82,90 +66,73 @@ class CopyReader {
     do {
       const name = this.#name()
       if (options.has(name)) throw new SessionError('42601', 'conflicting or redundant options')
-      const isBare = this.#text === ',' || this.#text === ')'
-      options.set(name, isBare ? undefined : this.#take('(') ? this.#names() : this.#value())
-    } while (this.#take(','))
-    if (!this.#take(')')) throw this.#syntaxError()
+      const isBare = this.text === ',' || this.text === ')'
+      options.set(name, isBare ? undefined : this.take('(') ? this.#names() : this.#value())
+    } while (this.take(','))
+    if (!this.take(')')) throw this.syntaxError()
   }
 
   /** Reads options in the old syntax: `CSV HEADER DELIMITER AS ';' FORCE QUOTE a, b`. */
   #oldOptions(options: Map<string, OptionValue>, isWith: boolean): void {
-    const first = this.#at
+    const first = this.at
     for (;;) {
-      if (this.#take('CSV')) options.set('format', 'csv')
-      else if (this.#take('BINARY')) options.set('format', 'binary')
-      else if (this.#take('HEADER')) options.set('header', undefined)
-      else if (this.#take('FORCE')) {
-        const name = this.#take('QUOTE') ? 'force_quote' : this.#forcedNull()
-        options.set(name, this.#take('*') ? '*' : this.#nameList())
-      } else if (['DELIMITER', 'NULL', 'QUOTE', 'ESCAPE', 'ENCODING'].includes(this.#text)) {
+      if (this.take('CSV')) options.set('format', 'csv')
+      else if (this.take('BINARY')) options.set('format', 'binary')
+      else if (this.take('HEADER')) options.set('header', undefined)
+      else if (this.take('FORCE')) {
+        const name = this.take('QUOTE') ? 'force_quote' : this.#forcedNull()
+        options.set(name, this.take('*') ? '*' : this.#nameList())
+      } else if (['DELIMITER', 'NULL', 'QUOTE', 'ESCAPE', 'ENCODING'].includes(this.text)) {
         const name = this.#name()
-        this.#take('AS')
+        this.take('AS')
         options.set(name, this.#value())
       } else break
     }
-    if (isWith && this.#at === first) throw this.#syntaxError()
+    if (isWith && this.at === first) throw this.syntaxError()
   }
 
   #forcedNull(): string {
-    const isNot = this.#take('NOT')
-    if (!this.#take('NULL')) throw this.#syntaxError()
+    const isNot = this.take('NOT')
+    if (!this.take('NULL')) throw this.syntaxError()
     return isNot ? 'force_not_null' : 'force_null'
   }
 
   /** Reads a string, a number, a word or `*`. */
   #value(): string {
-    if (this.#tokens[this.#at]?.kind !== 'value') return this.#take('*') ? '*' : this.#name()
-    const lexer = new SqlLexer(this.#sql.slice(this.#start), 'duckdb')
+    if (this.tokens[this.at]?.kind !== 'value') return this.take('*') ? '*' : this.#name()
+    const lexer = new SqlLexer(this.rest, 'duckdb')
     const value = lexer.next() === 'number' ? lexer.text : stringValue(lexer.text)
-    if (value === null || !lexer.isClosed) throw this.#syntaxError()
-    this.#at++
+    if (value === null || !lexer.isClosed) throw this.syntaxError()
+    this.at++
     return value
   }
 
   #names(): string[] {
     const names = this.#nameList()
-    if (!this.#take(')')) throw this.#syntaxError()
+    if (!this.take(')')) throw this.syntaxError()
     return names
   }
 
   #nameList(): string[] {
     const names = [this.#name()]
-    while (this.#take(',')) names.push(this.#name())
+    while (this.take(',')) names.push(this.#name())
     return names
   }
 
   /** Reads a name, and converts it to lower case unless it is quoted. */
   #name(): string {
-    const token = this.#tokens[this.#at]
-    if (token?.kind !== 'name' && token?.kind !== 'word') throw this.#syntaxError()
-    this.#at++
+    const token = this.tokens[this.at]
+    if (token?.kind !== 'name' && token?.kind !== 'word') throw this.syntaxError()
+    this.at++
     return token.kind === 'name' ? token.text : token.text.toLowerCase()
   }
 
-  get #text(): string {
-    const token = this.#tokens[this.#at]
-    if (token?.kind === 'name') return ''
-    // Return the text of values too, because the keyword NULL is a value token.
-    return token?.text ?? ''
-  }
-
-  #take(...texts: readonly string[]): boolean {
-    if (!texts.includes(this.#text)) return false
-    this.#at++
-    return true
-  }
-
-  get #start(): number {
-    return this.#tokens[this.#at]?.start ?? this.#sql.length
-  }
-
-  #syntaxError(): SessionError {
-    const near = /^\w+|^\S/.exec(this.#sql.slice(this.#start))?.[0]
+  syntaxError(): SessionError {
+    const near = /^\w+|^\S/.exec(this.rest)?.[0]
     return new SessionError(
       '42601',
       near === undefined ? 'syntax error at end of input' : `syntax error at or near "${near}"`,
-      { position: this.#start },
+      { position: this.start },
     )
   }
 }

@@ -1,6 +1,6 @@
 /** Finds the types of a statement's parameters and columns before it runs. */
 import { MeshError } from '../../../../base/errors.ts'
-import { TYPE_IDS } from '../../encoding/types.ts'
+import { valueType } from '../../encoding/types.ts'
 import type { QueryCommand } from '../statements/commands.ts'
 import type { Statement } from '../statements/statements.ts'
 import type { PreparedStatement } from './portal.ts'
@@ -27,7 +27,7 @@ function* ask(state: SessionState, statement: Statement): Steps<Description> {
   } catch (error) {
     const { returnsRows, mayWrite } = statement.command as QueryCommand
     if (!isUnknownQuestion(error) || (returnsRows && mayWrite)) throw error
-    const parameters = Array.from({ length: statement.parameters }, () => TYPE_IDS.text)
+    const parameters = Array.from({ length: statement.parameters }, () => valueType('text').typeId)
     return { parameters, columns: returnsRows ? yield* columnsByRunning(state, statement) : null }
   }
 }

@@ -1,7 +1,7 @@
 /** Runs the queries of simple Query messages, portals and cursors. */
 import type { RowColumn } from '../../wire/server-messages.ts'
 import { MeshError } from '../../../../base/errors.ts'
-import { TYPE_IDS } from '../../encoding/types.ts'
+import { valueType } from '../../encoding/types.ts'
 import { readParameter } from '../../encoding/parameters.ts'
 import { CHANGES, type QueryCommand } from '../statements/commands.ts'
 import { type Portal, type Rows, withFormats } from './portal.ts'
@@ -139,9 +139,10 @@ function* openTyped(state: SessionState, portal: Portal, cursor: number): Steps<
   const typed = parameters.map((value, index) => {
     if (typeof value !== 'string' || !untyped.includes(index)) return value
     // The engine reports int8 wherever any number fits, so read a fraction as float8.
-    const isWhole = !mayTry || typeIds[index] !== TYPE_IDS.int8 || /^\s*[-+]?\d+\s*$/.test(value)
+    const isWhole =
+      !mayTry || typeIds[index] !== valueType('int8').typeId || /^\s*[-+]?\d+\s*$/.test(value)
     return readParameter(
-      isWhole ? (typeIds[index] ?? 0) : TYPE_IDS.float8,
+      isWhole ? (typeIds[index] ?? 0) : valueType('float8').typeId,
       false,
       Buffer.from(value),
       { timeZone: state.settings.get('TimeZone') },

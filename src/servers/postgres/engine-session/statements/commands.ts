@@ -6,6 +6,7 @@ import type { SqlToken } from '../../../../sql/outline.ts'
 import { type CopyStatement, readCopyStatement } from '../../encoding/copy/copy-statement.ts'
 import type { TransactionModes } from '../../settings/session-settings.ts'
 import { SessionError } from '../session-error.ts'
+import { TokenReader } from './token-reader.ts'
 
 export type Command =
   | {
@@ -68,37 +69,7 @@ export function readCommand(sql: string, tokens: readonly SqlToken[]): Command {
   return read === undefined ? readQuery(tokens) : read(reader)
 }
 
-class CommandReader {
-  readonly sql: string
-  readonly tokens: readonly SqlToken[]
-  /** Index of the next token. Reading starts after the first word. */
-  at = 1
-
-  constructor(sql: string, tokens: readonly SqlToken[]) {
-    this.sql = sql
-    this.tokens = tokens
-  }
-
-  get text(): string {
-    const token = this.tokens[this.at]
-    return token?.kind === 'word' || token?.kind === 'mark' ? token.text : ''
-  }
-
-  take(...texts: readonly string[]): boolean {
-    if (!texts.includes(this.text)) return false
-    this.at++
-    return true
-  }
-
-  /** The SQL from the next token to the end. */
-  get rest(): string {
-    return this.sql.slice(this.start)
-  }
-
-  get start(): number {
-    return this.tokens[this.at]?.start ?? this.sql.length
-  }
-
+class CommandReader extends TokenReader {
   /** @throws SessionError */
   name(): string {
     const token = this.tokens[this.at++]
@@ -113,20 +84,6 @@ class CommandReader {
     if (found === null) return null
     this.at += found[1] === '' ? 1 : 2
     return Number(`${found[1]}${found[2]}`)
-  }
-
-  /** Reads the text within the parentheses that open here; returns '' if none do. */
-  parenthesized(): string {
-    if (!this.take('(')) return ''
-    const { start } = this
-    let depth = 1
-    while (this.at < this.tokens.length && depth > 0) {
-      if (this.text === '(') depth++
-      if (this.text === ')') depth--
-      this.at++
-    }
-    if (depth > 0) throw this.syntaxError()
-    return this.sql.slice(start, (this.tokens[this.at - 1] as SqlToken).start)
   }
 
   /** @throws SessionError unless the statement ends here */
