@@ -2,7 +2,7 @@
  * Turns the options of a query into a request. Checks them, because JavaScript callers have no
  * types.
  */
-import type { Priority } from '../base/core/priority.ts'
+import { PRIORITIES } from '../base/core/priority.ts'
 import { MeshError } from '../base/errors.ts'
 import { ALL_FORMATS } from '../query-protocol/results/encoded-result.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
@@ -22,17 +22,16 @@ const wishNames = Object.keys({
   maxStalenessMs: 0,
   strategy: 0,
 } satisfies Record<keyof RouteWishes, 0>)
-const priorities: readonly Priority[] = ['critical', 'high', 'normal', 'low']
 
 /** @throws MeshError ERR_OPTION_INVALID */
 export function toRequest(sql: string, options: QueryOptions = {}): QueryRequest {
   const timeoutMs = options.timeoutMs ?? timeoutMsDefault
   checkTimeout(timeoutMs)
   const priority = options.priority ?? 'normal'
-  if (!priorities.includes(priority))
+  if (!PRIORITIES.includes(priority))
     throw new MeshError(
       'ERR_OPTION_INVALID',
-      `priority is ${JSON.stringify(priority)}; it must be ${priorities.join(', ')}`,
+      `priority is ${JSON.stringify(priority)}; it must be ${PRIORITIES.join(', ')}`,
       { nextStep: 'Leave it out for normal.' },
     )
   const { database = '' } = options

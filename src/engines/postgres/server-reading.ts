@@ -3,14 +3,8 @@
 import type { ReplicaReading } from './core/freshness.ts'
 import { parseLsn } from '../../query-protocol/core/position.ts'
 
-export interface ServerReading {
+export interface ServerReading extends Omit<ReplicaReading, 'primary'> {
   readonly isPrimary: boolean
-  readonly replayed: bigint | null
-  readonly received: bigint | null
-  readonly commitAgeMs: number | null
-  readonly hasReceiver: boolean
-  /** Only for roles with the rights of `pg_monitor`. */
-  readonly receiverSilentMs: number | null
   /** Null if the server does not expose a control file. */
   readonly lineage: {
     readonly system: string

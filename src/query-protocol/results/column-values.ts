@@ -37,7 +37,7 @@ function createPresentReader(
       return (row) => (((data[row >> 3] as number) >> (row & 7)) & 1) === 1
     case 'int':
     case 'float': {
-      const values = numbers(layout, data, length)
+      const values = numbersOf(layout, column)
       return (row) => values[row] as number | bigint
     }
     case 'decimal': {
@@ -162,16 +162,17 @@ const numberArrays = {
   float64: Float64Array,
 }
 
-function numbers(
+/** Returns the values of a column of numbers. Only integers of 64 bits are bigint. */
+export function numbersOf(
   layout: Extract<Layout, { readonly kind: 'int' | 'float' }>,
-  data: Uint8Array,
-  length: number,
+  { data, length }: ColumnData,
 ): ArrayLike<number | bigint> {
+  const { buffer, byteOffset } = data as Uint8Array
   const type =
     layout.kind === 'float'
       ? (`float${layout.bits}` as const)
       : (`${layout.signed ? 'int' : 'uint'}${layout.bits}` as const)
-  return new numberArrays[type](data.buffer as ArrayBuffer, data.byteOffset, length)
+  return new numberArrays[type](buffer as ArrayBuffer, byteOffset, length)
 }
 
 /** The exact decimal number, with `scale` digits after the point. */

@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto'
 import { systemClock } from '../../base/time/system-clock.ts'
 import { MeshError, errorMessage } from '../../base/errors.ts'
-import type { Clock } from '../../base/time/clock.ts'
+import { type Clock, waitAtMost } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import type { Attach, Frame } from '../wire/generated/query.ts'
@@ -203,7 +203,8 @@ export class QueryServer {
         new MeshError('ERR_DRAINING', 'the node is shutting down and gave the query no more time'),
       )
     // A client that reads nothing must not hold up the shutdown.
-    await this.#within(
+    await waitAtMost(
+      clock,
       Math.max(endMs - clock.nowMs(), LAST_FRAMES_MS),
       this.#closeStreams(sessions),
     )
@@ -215,7 +216,8 @@ export class QueryServer {
    */
   async close(): Promise<void> {
     this.#closed = true
-    await this.#within(
+    await waitAtMost(
+      this.#context.clock,
       CLOSE_MS,
       Promise.all(
         [...this.#sessions.values()].map(async (session) => {
@@ -224,16 +226,6 @@ export class QueryServer {
         }),
       ),
     )
-  }
-
-  async #within(boundMs: number, work: Promise<unknown>): Promise<void> {
-    await new Promise<void>((resolve, reject) => {
-      const timer = this.#context.clock.setTimer(boundMs, resolve)
-      work.then(() => {
-        timer.cancel()
-        resolve()
-      }, reject)
-    })
   }
 
   /**

@@ -13,19 +13,20 @@ export function rightsText({ databases, writes }: Rights): string {
   return `${accessText(writes)} ${databases === 'all' ? 'all databases' : databasesText(databases)}`
 }
 
-/** @param dateTitle title of the column that shows `wallMs` */
-export function rightsTable(
-  holders: ReadonlyArray<Rights & { readonly name: string; readonly wallMs: number }>,
+/** @param dateTitle title of the column that shows the day of `wallMsOf` */
+export function rightsTable<Holder extends Rights & { readonly name: string }>(
+  holders: readonly Holder[],
   dateTitle: string,
+  wallMsOf: (holder: Holder) => number,
   output: TextOutput,
 ): string {
   return drawTable(
     [{ title: 'Name' }, { title: 'Databases' }, { title: 'Access' }, { title: dateTitle }],
-    holders.map(({ name, databases, writes, wallMs }) => [
-      name,
-      databasesText(databases),
-      accessText(writes),
-      new Date(wallMs).toISOString().slice(0, 10),
+    holders.map((holder) => [
+      holder.name,
+      databasesText(holder.databases),
+      accessText(holder.writes),
+      new Date(wallMsOf(holder)).toISOString().slice(0, 10),
     ]),
     output,
   )

@@ -9,7 +9,7 @@ import {
 } from '../../../servers/access/tokens/tokens-file.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { databaseNameForm, labelForm } from '../../../base/name-forms.ts'
-import { jsonText, nodeCommand, type NodeFlags, type ViewFlags } from '../../command.ts'
+import { nodeCommand, type NodeFlags, viewCommand } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { repeated } from '../../flag-values.ts'
@@ -54,17 +54,12 @@ export function configureTokensAdd(command: Command, context: CliContext): void 
 }
 
 export function configureTokensList(command: Command, context: CliContext): void {
-  command.option('--json', 'print JSON')
-  nodeCommand(command, context, {
+  viewCommand(command, context, {
     examples: ['rdb tokens:list'],
-    run: async (node, flags: ViewFlags) => {
-      const tokens = await loadHttpTokens(node.dataDir)
-      const shown = tokens.map(({ digest: _, ...token }) => token)
-      const rows = shown.map((token) => ({ ...token, wallMs: token.createdWallMs }))
-      await context.stdout.write(
-        flags.json === true ? jsonText(shown) : rightsTable(rows, 'Created', context.stdout),
-      )
-    },
+    look: async (node) =>
+      (await loadHttpTokens(node.dataDir)).map(({ digest: _, ...token }) => token),
+    text: (tokens) =>
+      rightsTable(tokens, 'Created', (token) => token.createdWallMs, context.stdout),
   })
 }
 

@@ -12,7 +12,7 @@ import {
 import { MeshError } from '../../../base/errors.ts'
 import type { UserChangeView } from '../../../servers/access/users/views.ts'
 import { databaseNameForm, labelForm } from '../../../base/name-forms.ts'
-import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
+import { jsonText, nodeCommand, type ViewFlags, viewCommand } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { type PasswordFlags, readNewPassword } from './new-password.ts'
 import type { LocalNode } from '../../local-node.ts'
@@ -90,16 +90,10 @@ export function configureUsersRemove(command: Command, context: CliContext): voi
 }
 
 export function configureUsersList(command: Command, context: CliContext): void {
-  command.option('--json', 'print JSON')
-  nodeCommand(command, context, {
+  viewCommand(command, context, {
     examples: ['rdb users:list'],
-    run: async (node, flags: ViewFlags) => {
-      const shown = shownUsers(await loadUsers(node.dataDir))
-      const rows = shown.map((user) => ({ ...user, wallMs: user.changedWallMs }))
-      await context.stdout.write(
-        flags.json === true ? jsonText(shown) : rightsTable(rows, 'Changed', context.stdout),
-      )
-    },
+    look: async (node) => shownUsers(await loadUsers(node.dataDir)),
+    text: (users) => rightsTable(users, 'Changed', (user) => user.changedWallMs, context.stdout),
   })
 }
 

@@ -1,4 +1,5 @@
 /** Finds in the parse tree of a statement which tables it reads, and whether it reads files. */
+import { isMapping } from '../../../base/json-fields.ts'
 
 export interface TableReferences {
   /** Table names in lower case, without schema. */
@@ -30,9 +31,9 @@ export class ReferenceReader {
 
   /** Call it for each node of the tree. */
   handleNode(node: Node): void {
-    const expressions = isNode(node['cte_map']) ? node['cte_map']['map'] : undefined
+    const expressions = isMapping(node['cte_map']) ? node['cte_map']['map'] : undefined
     if (Array.isArray(expressions))
-      for (const expression of expressions.filter(isNode))
+      for (const expression of expressions.filter(isMapping))
         this.#defined.add(textOf(expression['key']).toLowerCase())
     if (node['type'] === 'BASE_TABLE') this.#handleTable(node)
     else if (node['type'] === 'SHOW_REF')
@@ -78,7 +79,7 @@ export class ReferenceReader {
     if (names === undefined) return
     const isList = names['function_name'] === 'list_value' || names['type'] === 'ARRAY_CONSTRUCTOR'
     for (const { class: kind, value } of isList ? childrenOf(names) : [names]) {
-      const text = isNode(value) ? value['value'] : undefined
+      const text = isMapping(value) ? value['value'] : undefined
       if (kind === 'CONSTANT' && typeof text === 'string') this.#add(text)
       else this.#computesName = true
     }
@@ -90,9 +91,5 @@ function textOf(value: unknown): string {
 }
 
 function childrenOf(node: Node): Node[] {
-  return Array.isArray(node['children']) ? node['children'].filter(isNode) : []
-}
-
-function isNode(value: unknown): value is Node {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
+  return Array.isArray(node['children']) ? node['children'].filter(isMapping) : []
 }

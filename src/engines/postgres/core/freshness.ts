@@ -13,7 +13,7 @@
 export interface ReplicaReading {
   /** A receiver is connected to a primary. */
   readonly hasReceiver: boolean
-  /** Time since the primary last sent something; null if the server does not report it. */
+  /** Time since the primary last sent something; null if unknown, as without `pg_monitor`. */
   readonly receiverSilentMs: number | null
   /** Positions in the log, in bytes; null when there is none. */
   readonly received: bigint | null

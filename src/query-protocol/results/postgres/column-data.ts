@@ -102,7 +102,8 @@ function scalars(field: ColumnField, values: Texts): ColumnData {
   }
 }
 
-function bytesOf(text: string): Uint8Array {
+/** Reads a bytea. @throws RangeError */
+export function bytesOf(text: string): Uint8Array {
   if (!text.startsWith('\\x')) throw new RangeError('not a bytea in hexadecimal')
   return Buffer.from(text.slice(2), 'hex')
 }

@@ -8,6 +8,7 @@ import { createPrintedReader } from '../printed-numbers.ts'
 import type { DecimalForm, ResultValue, ValueReader } from '../types.ts'
 import { conversionError, type ServerRows } from './server-rows.ts'
 import { daysOf, microsOfTimestamp } from './temporal-text.ts'
+import { bytesOf } from './column-data.ts'
 
 type TextReader = (bytes: Buffer, start: number, end: number) => ResultValue
 
@@ -56,7 +57,7 @@ function textReaderOf(field: ColumnField): TextReader {
     case 'timestamp':
       return convert((text) => readTimestamp(text, layout.zoned))
     case 'binary':
-      return convert(readBytes)
+      return convert((text) => new Uint8Array(bytesOf(text)))
     default:
       return (bytes, start, end) => bytes.toString('utf8', start, end)
   }
@@ -79,9 +80,4 @@ function readTimestamp(text: string, isZoned: boolean): string {
   if (!isUsual) return timestampText(microsOfTimestamp(text), 'microsecond', isZoned)
   const fraction = end === 19 ? '' : text.slice(19, end).padEnd(7, '0')
   return `${text.slice(0, 10)}T${text.slice(11, 19)}${fraction}${isZoned ? 'Z' : ''}`
-}
-
-function readBytes(text: string): Uint8Array {
-  if (!text.startsWith('\\x')) throw new RangeError('not a bytea in hexadecimal')
-  return new Uint8Array(Buffer.from(text.slice(2), 'hex'))
 }

@@ -28,12 +28,13 @@ export function binaryArray(
   name: TypeName,
   out: ByteWriter,
 ): RowWriter {
+  const { typeId } = valueType(name)
   return (row) => {
     const [start, end] = [items.start(row), items.start(row + 1)]
     out.int32(end > start ? 1 : 0)
     const flagAt = out.at
     out.int32(0)
-    out.int32(valueType(name).typeId)
+    out.int32(typeId)
     if (end === start) return
     out.int32(end - start)
     out.int32(1)

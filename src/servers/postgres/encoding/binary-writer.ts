@@ -4,12 +4,12 @@ import type {
   ColumnField,
   TimeUnit,
 } from '../../../query-protocol/results/column-field.ts'
-import { createValueReader } from '../../../query-protocol/results/column-values.ts'
+import { createValueReader, numbersOf } from '../../../query-protocol/results/column-values.ts'
 import type { ByteWriter } from '../../../base/byte-writer.ts'
 import type { RowWriter, WriterDeps } from './row-writer.ts'
 import { parseInterval } from './interval.ts'
 import { writeNumeric } from './numeric.ts'
-import { microsOf, realNumbers, smallIntegers } from './plain-text.ts'
+import { microsOf } from './plain-text.ts'
 import type { TypeName } from './types.ts'
 import { wideIntegers } from './wide-integers.ts'
 import { DATE_INFINITY, TIMESTAMP_INFINITY } from '../../../query-protocol/results/calendar.ts'
@@ -33,14 +33,9 @@ export function binaryValue(
       }
     case 'int':
       if (name === 'numeric') break
-      return binaryInteger(
-        layout.bits === 64 ? null : smallIntegers(layout, column),
-        column,
-        name,
-        out,
-      )
+      return binaryInteger(layout.bits === 64 ? null : numbersOf(layout, column), column, name, out)
     case 'float': {
-      const values = realNumbers(layout, column)
+      const values = numbersOf(layout, column)
       const bytes = layout.bits / 8
       return (row) => {
         out.room(bytes)
@@ -80,7 +75,7 @@ export function binaryValue(
 
 /** `values` are null for 64-bit integers. */
 function binaryInteger(
-  values: ArrayLike<number> | null,
+  values: ArrayLike<number | bigint> | null,
   column: ColumnData,
   name: TypeName,
   out: ByteWriter,

@@ -5,7 +5,7 @@ import type {
   Layout,
   TimeUnit,
 } from '../../../query-protocol/results/column-field.ts'
-import { createValueReader } from '../../../query-protocol/results/column-values.ts'
+import { createValueReader, numbersOf } from '../../../query-protocol/results/column-values.ts'
 import { shortestFloat } from '../../../query-protocol/results/printed-numbers.ts'
 import type { ByteWriter } from '../../../base/byte-writer.ts'
 import type { RowWriter, WriterDeps } from './row-writer.ts'
@@ -70,32 +70,13 @@ function rareText(
   }
 }
 
-const ARRAYS = {
-  int8: Int8Array,
-  int16: Int16Array,
-  int32: Int32Array,
-  uint8: Uint8Array,
-  uint16: Uint16Array,
-  uint32: Uint32Array,
-}
-
-/** Returns the values of a column of integers with up to 32 bits. */
-export function smallIntegers(
-  layout: Extract<Layout, { readonly kind: 'int' }>,
-  column: ColumnData,
-): ArrayLike<number> {
-  const { buffer, byteOffset } = column.data as Uint8Array
-  const name = `${layout.signed ? 'int' : 'uint'}${layout.bits as 8 | 16 | 32}` as const
-  return new ARRAYS[name](buffer as ArrayBuffer, byteOffset, column.length)
-}
-
 function integerText(
   layout: Extract<Layout, { readonly kind: 'int' }>,
   column: ColumnData,
   out: ByteWriter,
 ): RowWriter {
   if (layout.bits < 64) {
-    const values = smallIntegers(layout, column)
+    const values = numbersOf(layout, column)
     return (row) => {
       out.integer(values[row] as number)
     }
@@ -132,21 +113,12 @@ function decimalText(field: ColumnField, column: ColumnData, out: ByteWriter): R
   }
 }
 
-export function realNumbers(
-  layout: Extract<Layout, { readonly kind: 'float' }>,
-  column: ColumnData,
-): ArrayLike<number> {
-  const { buffer, byteOffset } = column.data as Uint8Array
-  const Type = layout.bits === 32 ? Float32Array : Float64Array
-  return new Type(buffer as ArrayBuffer, byteOffset, column.length)
-}
-
 function realText(
   layout: Extract<Layout, { readonly kind: 'float' }>,
   column: ColumnData,
   out: ByteWriter,
 ): RowWriter {
-  const values = realNumbers(layout, column)
+  const values = numbersOf(layout, column)
   const isSingle = layout.bits === 32
   const digitsMax = isSingle ? 6 : 15
   const limit = 10 ** digitsMax

@@ -7,19 +7,16 @@ import { MeshError, notStarted } from '../../../base/errors.ts'
 import type { Databases } from '../../../databases/databases.ts'
 import type { Access } from '../../../engines/engine.ts'
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
-import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
+import type { ServerLink } from '../../../engines/postgres/links/server-link.ts'
 import type { Placement } from '../../../queries/placement/placement.ts'
 import type { QueryRequest, RouteReport } from '../../../query-protocol/wire/types.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
+import type { LinkRequest } from '../relay/link-source.ts'
 import type { Tunnels } from './tunnels.ts'
 
-export interface TakeRequest {
+export interface TakeRequest extends LinkRequest {
   readonly database: string
-  /** `write` means that the transaction may write. */
-  readonly access: Access
   readonly hints: Partial<RouteHints>
-  readonly receiver: LinkReceiver
-  readonly signal: AbortSignal
 }
 
 export interface ServerTargetsDeps {
