@@ -5,7 +5,7 @@ const MINUS = 0x2d
 const BILLION = 1_000_000_000
 
 export class ByteWriter {
-  bytes: Buffer
+  bytes: Buffer<ArrayBuffer>
   at = 0
   readonly #firstBytes: number
   readonly #reusedBytesMax: number
@@ -132,6 +132,14 @@ export class ByteWriter {
       rest = tens
     }
     this.at += count
+  }
+
+  /** Returns the written bytes as a plain Uint8Array. The writer must not be used afterwards. */
+  finish(): Uint8Array<ArrayBuffer> {
+    const { buffer, byteOffset, length } = this.bytes
+    const written = new Uint8Array(buffer, byteOffset, this.at)
+    // A small Buffer is part of Node's shared pool, which a view would keep in memory.
+    return length < buffer.byteLength ? written.slice() : written
   }
 
   /** Returns the bytes written since the last call, in memory of their own. */

@@ -111,7 +111,7 @@ export function encodeColumnsHeader(fields: readonly ColumnField[]): Uint8Array 
   const writer = new ByteWriter(64 + fields.length * 32)
   writer.varint(VERSION)
   writeFields(writer, fields)
-  return new Uint8Array(writer.bytes.subarray(0, writer.at))
+  return writer.finish()
 }
 
 function writeFields(writer: ByteWriter, fields: readonly ColumnField[]): void {
@@ -190,7 +190,7 @@ export function encodeColumnsBatch(
       visit(field.children[i] as ColumnField, column.children[i] as ColumnData)
   }
   for (let i = 0; i < fields.length; i++) visit(fields[i] as ColumnField, columns[i] as ColumnData)
-  return new Uint8Array(writer.bytes.subarray(0, writer.at))
+  return writer.finish()
 }
 
 /** @throws MeshError ERR_PROTOCOL */

@@ -65,10 +65,6 @@ class CompoundWriter extends ByteWriter {
   #count = 0
   #inTyped = false
 
-  finish(): Uint8Array<ArrayBuffer> {
-    return new Uint8Array(this.bytes.subarray(0, this.at))
-  }
-
   value(value: unknown, depth: number): void {
     if (depth > VALUE_DEPTH_MAX)
       throw new UnencodableValue(`nests deeper than ${VALUE_DEPTH_MAX} levels`)
