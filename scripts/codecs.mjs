@@ -13,6 +13,13 @@ if (unknown.length > 0) {
   process.exit(2)
 }
 
+/** The messages that the source and the tests encode or decode by themselves. */
+const called = new Set(
+  globSync('{src,test}/**/*.ts').flatMap(
+    (path) => readFileSync(path, 'utf8').match(/\w+(?=\.(?:en|de)code\b)/g) ?? [],
+  ),
+)
+
 for (const name of asked.length === 0 ? known : asked) {
   const folder = `${dirname(protos.get(name))}/generated`
   execFileSync('protons', [protos.get(name), '-o', folder], { stdio: 'inherit' })
@@ -21,8 +28,8 @@ for (const name of asked.length === 0 ? known : asked) {
 }
 
 /**
- * Removes the streaming decoders, which nothing calls, and makes the rest compile with this
- * project's strictness and dependencies.
+ * Removes what nothing calls: the streaming decoders, and `encode` and `decode` of messages that
+ * only occur inside others. Makes the rest compile with this project's strictness and dependencies.
  */
 function adapt(code) {
   return (
@@ -30,6 +37,10 @@ function adapt(code) {
       .replace(/function \* \(reader, length, prefix, .*?\n {6}\}\)\n/gs, 'function * () {})\n')
       .replace(/\n {2}export interface \w+FieldEvent \{.*?\n {2}\}\n/gs, '')
       .replace(/\n {2}export function stream \(.*?\n {2}\}\n/gs, '')
+      .replace(
+        /\n {2}export function (?:en|de)code .*\n.*, (\w+)\.codec\(\).*\n {2}\}\n/g,
+        (wrapper, message) => (called.has(message) ? wrapper : ''),
+      )
       .replace(', streamMessage }', ' }')
       // exactOptionalPropertyTypes: `{ limits: undefined }` is not `{}` to the compiler; to the
       // codec it is.

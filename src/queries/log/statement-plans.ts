@@ -13,6 +13,7 @@ import { executeAdmitted, type AdmittedRunDeps } from '../admission/admitted-run
 import type { Plan } from './slow-queries.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { cancelledError } from '../../engines/engine-errors.ts'
+import { errorMessage } from '../../base/errors.ts'
 
 export const PLAN_CHARS_MAX = 10_000
 const PLAN_TIMEOUT_MS = 10_000
@@ -65,7 +66,7 @@ export class StatementPlans {
     const cached = this.#cached.get(key)
     if (cached !== undefined && clock.nowMs() < cached.untilMs) return await cached.plan
     const plan = this.#explain(engine, request).catch((error: unknown) =>
-      noPlan(`EXPLAIN failed: ${error instanceof Error ? error.message : String(error)}`),
+      noPlan(`EXPLAIN failed: ${errorMessage(error)}`),
     )
     this.#cached.set(key, { plan, untilMs: clock.nowMs() + PLAN_CACHED_MS })
     return await plan

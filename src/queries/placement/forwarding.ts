@@ -9,7 +9,7 @@
 import type { Hedging } from '../routing/core/hedging.ts'
 import { BREAKS_MAX } from '../routing/core/reconnect-tries.ts'
 import type { RetryBudget } from '../routing/core/retry-budget.ts'
-import { MeshError } from '../../base/errors.ts'
+import { toError, MeshError } from '../../base/errors.ts'
 import type { Timer } from '../../base/time/clock.ts'
 import { SilentPeers, type SilentPeersDeps } from '../../query-protocol/client/silent-peers.ts'
 import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
@@ -342,7 +342,7 @@ export class Forwarding {
         },
         (error: unknown) => {
           span?.end(error)
-          return { attempt, result: error instanceof Error ? error : new Error(String(error)) }
+          return { attempt, result: toError(error) }
         },
       ),
     }

@@ -224,14 +224,6 @@ export namespace Hello {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Hello>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Hello.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Hello>): Hello {
-    return decodeMessage(buf, Hello.codec(), opts)
-  }
 }
 
 export interface Position {
@@ -295,14 +287,6 @@ export namespace Position {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Position>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Position.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Position>): Position {
-    return decodeMessage(buf, Position.codec(), opts)
-  }
 }
 
 export interface Voter {
@@ -365,14 +349,6 @@ export namespace Voter {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<Voter>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Voter.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Voter>): Voter {
-    return decodeMessage(buf, Voter.codec(), opts)
   }
 }
 
@@ -452,14 +428,6 @@ export namespace Configuration {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<Configuration>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Configuration.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Configuration>): Configuration {
-    return decodeMessage(buf, Configuration.codec(), opts)
   }
 }
 
@@ -558,14 +526,6 @@ export namespace Entry {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Entry>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Entry.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Entry>): Entry {
-    return decodeMessage(buf, Entry.codec(), opts)
-  }
 }
 
 export interface Snapshot {
@@ -651,14 +611,6 @@ export namespace Snapshot {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<Snapshot>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Snapshot.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Snapshot>): Snapshot {
-    return decodeMessage(buf, Snapshot.codec(), opts)
   }
 }
 
@@ -864,14 +816,6 @@ export namespace Message {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Message>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Message.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Message>): Message {
-    return decodeMessage(buf, Message.codec(), opts)
-  }
 }
 
 export interface Ballot {
@@ -933,14 +877,6 @@ export namespace Ballot {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<Ballot>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Ballot.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Ballot>): Ballot {
-    return decodeMessage(buf, Ballot.codec(), opts)
   }
 }
 
@@ -1108,14 +1044,6 @@ export namespace Holder {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Holder>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Holder.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Holder>): Holder {
-    return decodeMessage(buf, Holder.codec(), opts)
-  }
 }
 
 export interface Claim {
@@ -1202,14 +1130,6 @@ export namespace Claim {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Claim>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Claim.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Claim>): Claim {
-    return decodeMessage(buf, Claim.codec(), opts)
-  }
 }
 
 export interface Change {
@@ -1281,14 +1201,6 @@ export namespace Change {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<Change>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Change.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Change>): Change {
-    return decodeMessage(buf, Change.codec(), opts)
   }
 }
 
@@ -1466,14 +1378,6 @@ export namespace Removal {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Removal>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Removal.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Removal>): Removal {
-    return decodeMessage(buf, Removal.codec(), opts)
-  }
 }
 
 export interface Reply {
@@ -1560,14 +1464,6 @@ export namespace Reply {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Reply>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Reply.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Reply>): Reply {
-    return decodeMessage(buf, Reply.codec(), opts)
-  }
 }
 
 export interface ClaimState {
@@ -1641,14 +1537,6 @@ export namespace ClaimState {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<ClaimState>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, ClaimState.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<ClaimState>): ClaimState {
-    return decodeMessage(buf, ClaimState.codec(), opts)
   }
 }
 
@@ -1724,14 +1612,6 @@ export namespace PlacedClaim {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<PlacedClaim>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, PlacedClaim.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<PlacedClaim>): PlacedClaim {
-    return decodeMessage(buf, PlacedClaim.codec(), opts)
   }
 }
 
@@ -1888,14 +1768,6 @@ export namespace RememberedChange {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<RememberedChange>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, RememberedChange.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<RememberedChange>): RememberedChange {
-    return decodeMessage(buf, RememberedChange.codec(), opts)
   }
 }
 
@@ -2114,14 +1986,6 @@ export namespace Request {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Request>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Request.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Request>): Request {
-    return decodeMessage(buf, Request.codec(), opts)
-  }
 }
 
 export interface Renewal {
@@ -2179,14 +2043,6 @@ export namespace Renewal {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<Renewal>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Renewal.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Renewal>): Renewal {
-    return decodeMessage(buf, Renewal.codec(), opts)
   }
 }
 
@@ -2330,14 +2186,6 @@ export namespace Answer {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Answer>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Answer.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Answer>): Answer {
-    return decodeMessage(buf, Answer.codec(), opts)
-  }
 }
 
 export interface Lease {
@@ -2453,14 +2301,6 @@ export namespace Lease {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<Lease>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Lease.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Lease>): Lease {
-    return decodeMessage(buf, Lease.codec(), opts)
   }
 }
 
@@ -2600,14 +2440,6 @@ export namespace Notice {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Notice>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Notice.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Notice>): Notice {
-    return decodeMessage(buf, Notice.codec(), opts)
-  }
 }
 
 export interface DiskFailure {
@@ -2670,13 +2502,5 @@ export namespace DiskFailure {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<DiskFailure>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, DiskFailure.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<DiskFailure>): DiskFailure {
-    return decodeMessage(buf, DiskFailure.codec(), opts)
   }
 }

@@ -240,14 +240,6 @@ export namespace Hello {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Hello>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Hello.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Hello>): Hello {
-    return decodeMessage(buf, Hello.codec(), opts)
-  }
 }
 
 export interface Value {
@@ -656,14 +648,6 @@ export namespace Request {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Request>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Request.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Request>): Request {
-    return decodeMessage(buf, Request.codec(), opts)
-  }
 }
 
 export interface FailedAttempt {
@@ -748,14 +732,6 @@ export namespace FailedAttempt {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<FailedAttempt>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, FailedAttempt.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<FailedAttempt>): FailedAttempt {
-    return decodeMessage(buf, FailedAttempt.codec(), opts)
   }
 }
 
@@ -881,14 +857,6 @@ export namespace Candidate {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<Candidate>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Candidate.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Candidate>): Candidate {
-    return decodeMessage(buf, Candidate.codec(), opts)
   }
 }
 
@@ -1171,14 +1139,6 @@ export namespace Load {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Load>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Load.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Load>): Load {
-    return decodeMessage(buf, Load.codec(), opts)
-  }
 }
 
 export interface Part {
@@ -1251,14 +1211,6 @@ export namespace Part {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<Part>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Part.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Part>): Part {
-    return decodeMessage(buf, Part.codec(), opts)
   }
 }
 
@@ -1387,14 +1339,6 @@ export namespace Response {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Response>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Response.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Response>): Response {
-    return decodeMessage(buf, Response.codec(), opts)
-  }
 }
 
 export interface Batch {
@@ -1489,14 +1433,6 @@ export namespace Batch {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<Batch>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Batch.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Batch>): Batch {
-    return decodeMessage(buf, Batch.codec(), opts)
   }
 }
 
@@ -1604,14 +1540,6 @@ export namespace End {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<End>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, End.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<End>): End {
-    return decodeMessage(buf, End.codec(), opts)
   }
 }
 
@@ -1801,14 +1729,6 @@ export namespace Credit {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Credit>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Credit.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Credit>): Credit {
-    return decodeMessage(buf, Credit.codec(), opts)
-  }
 }
 
 export interface Cancel {
@@ -1860,14 +1780,6 @@ export namespace Cancel {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<Cancel>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Cancel.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Cancel>): Cancel {
-    return decodeMessage(buf, Cancel.codec(), opts)
   }
 }
 
@@ -1953,13 +1865,5 @@ export namespace Attach {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<Attach>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Attach.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Attach>): Attach {
-    return decodeMessage(buf, Attach.codec(), opts)
   }
 }

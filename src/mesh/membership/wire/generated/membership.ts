@@ -86,14 +86,6 @@ export namespace DatabaseOffer {
 
     return _codec
   }
-
-  export function encode (obj: Partial<DatabaseOffer>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, DatabaseOffer.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<DatabaseOffer>): DatabaseOffer {
-    return decodeMessage(buf, DatabaseOffer.codec(), opts)
-  }
 }
 
 export interface CopyServer {
@@ -201,14 +193,6 @@ export namespace CopyServer {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<CopyServer>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, CopyServer.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<CopyServer>): CopyServer {
-    return decodeMessage(buf, CopyServer.codec(), opts)
   }
 }
 
@@ -327,14 +311,6 @@ export namespace PrimaryInUse {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<PrimaryInUse>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, PrimaryInUse.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<PrimaryInUse>): PrimaryInUse {
-    return decodeMessage(buf, PrimaryInUse.codec(), opts)
   }
 }
 
@@ -938,14 +914,6 @@ export namespace Update {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Update>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Update.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Update>): Update {
-    return decodeMessage(buf, Update.codec(), opts)
-  }
 }
 
 export interface Report {
@@ -1030,14 +998,6 @@ export namespace Report {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<Report>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Report.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Report>): Report {
-    return decodeMessage(buf, Report.codec(), opts)
   }
 }
 
@@ -1206,14 +1166,6 @@ export namespace Probe {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Probe>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Probe.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Probe>): Probe {
-    return decodeMessage(buf, Probe.codec(), opts)
-  }
 }
 
 export interface LoadDigest {
@@ -1331,14 +1283,6 @@ export namespace LoadDigest {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<LoadDigest>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, LoadDigest.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<LoadDigest>): LoadDigest {
-    return decodeMessage(buf, LoadDigest.codec(), opts)
   }
 }
 
@@ -1936,14 +1880,6 @@ export namespace CopyTables {
 
     return _codec
   }
-
-  export function encode (obj: Partial<CopyTables>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, CopyTables.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<CopyTables>): CopyTables {
-    return decodeMessage(buf, CopyTables.codec(), opts)
-  }
 }
 
 export interface TableDigest {
@@ -2006,14 +1942,6 @@ export namespace TableDigest {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<TableDigest>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, TableDigest.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<TableDigest>): TableDigest {
-    return decodeMessage(buf, TableDigest.codec(), opts)
   }
 }
 
@@ -2167,14 +2095,6 @@ export namespace SyncLine {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<SyncLine>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, SyncLine.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<SyncLine>): SyncLine {
-    return decodeMessage(buf, SyncLine.codec(), opts)
   }
 }
 

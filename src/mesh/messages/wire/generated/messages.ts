@@ -270,14 +270,6 @@ export namespace Message {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Message>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Message.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Message>): Message {
-    return decodeMessage(buf, Message.codec(), opts)
-  }
 }
 
 export interface Id {
@@ -567,14 +559,6 @@ export namespace Confirmation {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Confirmation>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Confirmation.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Confirmation>): Confirmation {
-    return decodeMessage(buf, Confirmation.codec(), opts)
-  }
 }
 
 export interface FailedMessage {
@@ -638,14 +622,6 @@ export namespace FailedMessage {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<FailedMessage>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, FailedMessage.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<FailedMessage>): FailedMessage {
-    return decodeMessage(buf, FailedMessage.codec(), opts)
   }
 }
 
@@ -721,14 +697,6 @@ export namespace Question {
 
     return _codec
   }
-
-  export function encode (obj: Partial<Question>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Question.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Question>): Question {
-    return decodeMessage(buf, Question.codec(), opts)
-  }
 }
 
 export interface Withdrawal {
@@ -791,13 +759,5 @@ export namespace Withdrawal {
     }
 
     return _codec
-  }
-
-  export function encode (obj: Partial<Withdrawal>): Uint8Array<ArrayBuffer> {
-    return encodeMessage(obj, Withdrawal.codec())
-  }
-
-  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Withdrawal>): Withdrawal {
-    return decodeMessage(buf, Withdrawal.codec(), opts)
   }
 }
