@@ -1,5 +1,4 @@
 /** A result as its reader sees it, in any format. */
-import type { PlainValue } from '../core/query-value.ts'
 
 export interface ResultColumn {
   readonly name: string
@@ -13,7 +12,15 @@ export interface ResultColumn {
  * are strings as the engine writes them, BLOB is Uint8Array, lists are arrays, structs and maps are
  * plain objects.
  */
-export type ResultValue = PlainValue
+export type ResultValue =
+  | null
+  | boolean
+  | number
+  | bigint
+  | string
+  | Uint8Array
+  | readonly ResultValue[]
+  | { readonly [field: string]: ResultValue }
 
 /**
  * A number with more digits than JavaScript's numbers hold, in results that are read for text
