@@ -20,7 +20,7 @@ export function isNearlySame(name: string, known: string): boolean {
 /** Ends an error message with a suggestion, if there is one. */
 export function didYouMean(name: string, known: readonly string[]): string {
   const nearest = nearestName(name, known)
-  return nearest === null ? '' : `; did you mean ${nearest}?`
+  return nearest === null || nearest === name ? '' : `; did you mean ${nearest}?`
 }
 
 function editDistance(a: string, b: string): number {

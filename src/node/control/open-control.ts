@@ -294,7 +294,7 @@ function openSettings(
   const registry: DatabaseRegistry = new DatabaseRegistry({
     options,
     engines,
-    engineStates: databases,
+    owners: databases,
     uses,
     routing: databaseRouting,
     config,

@@ -33,7 +33,7 @@ export interface DatabaseRegistryDeps {
   >
   /** The node's engines. Only the registry changes this map. */
   readonly engines: Map<string, QueryEngine>
-  readonly engineStates: Pick<Databases, 'handleAdded' | 'handleRemoved'>
+  readonly owners: Pick<Databases, 'handleAdded' | 'handleRemoved'>
   readonly uses: Pick<EngineUses, 'openTransactions' | 'running' | 'untilIdle' | 'cutOff'>
   readonly routing: Pick<DatabaseRouting, 'adopt' | 'forget'>
   readonly open: (database: DatabaseOptions) => Promise<QueryEngine>
@@ -258,7 +258,7 @@ export class DatabaseRegistry {
   }
 
   #adopt(database: DatabaseOptions, engine: QueryEngine): void {
-    const { engines, engineStates, routing, forgetResults, slowQueries, isDraining } = this.#deps
+    const { engines, owners, routing, forgetResults, slowQueries, isDraining } = this.#deps
     const { name, thresholds, strategy } = database
     if (isDraining()) throw new MeshError('ERR_DRAINING', 'this node is shutting down')
     routing.adopt(name, { thresholds, strategy })
@@ -266,15 +266,15 @@ export class DatabaseRegistry {
     slowQueries.setLimits(name, database.slowQueries)
     engines.set(name, engine)
     this.#databases.set(name, database)
-    engineStates.handleAdded(engine)
+    owners.handleAdded(engine)
   }
 
   #close(name: string, engine: QueryEngine): Closing {
-    const { engines, engineStates, routing, forgetResults, options, clock } = this.#deps
+    const { engines, owners, routing, forgetResults, options, clock } = this.#deps
     // Queries now go to other nodes.
     engines.delete(name)
     this.#databases.delete(name)
-    engineStates.handleRemoved(engine)
+    owners.handleRemoved(engine)
     forgetResults(name)
     routing.forget(name)
     const closing: Closing = {

@@ -6,6 +6,7 @@ import { formatDuration } from '../../../base/duration-text.ts'
 import { isUp, stateStyles, statusName, statusStyles } from '../../output/state-text.ts'
 import type { SortKey, SortOrder } from './order.ts'
 import type { TopNode, TopRates, TopSnapshot } from './snapshot.ts'
+import { versionText } from '../../../base/core/version-text.ts'
 
 interface Span {
   readonly text: string
@@ -190,8 +191,8 @@ export function snapshotText(
   return lines.map((spans) => `${drawn(spans, Infinity, output)}\n`).join('')
 }
 
-function headline({ name, version, uptimeMs }: TopSnapshot): string {
-  return `${visible(name)}  version ${version}  up ${formatDuration(uptimeMs)}`
+function headline({ name, version, build, uptimeMs }: TopSnapshot): string {
+  return `${visible(name)}  version ${versionText(version, build)}  up ${formatDuration(uptimeMs)}`
 }
 
 function meshLine({ members, quorum, partition }: TopSnapshot): Span[] {

@@ -39,7 +39,7 @@ export interface TopRates {
 
 export interface TopSnapshot extends Pick<
   NodeStatusView,
-  'name' | 'version' | 'uptimeMs' | 'http' | 'members' | 'quorum' | 'partition'
+  'name' | 'version' | 'build' | 'uptimeMs' | 'http' | 'members' | 'quorum' | 'partition'
 > {
   readonly atWallMs: number
   /** The first snapshot has no rates. */
@@ -59,12 +59,13 @@ export interface TopSample {
 
 export function toSnapshot(sample: TopSample, before: TopSample | null): TopSnapshot {
   const { status, members, atWallMs } = sample
-  const { name, version, uptimeMs, http, quorum, partition } = status
+  const { name, version, build = null, uptimeMs, http, quorum, partition } = status
   const nodes = members.filter(({ state }) => state !== 'left').map(toNode)
   return {
     atWallMs,
     name,
     version,
+    build,
     uptimeMs,
     http,
     members: status.members,

@@ -19,7 +19,7 @@
  */
 import type { ServerReport, PrimaryInUse } from '../../../mesh/membership/core/types.ts'
 
-export interface CopyReport {
+export interface RoleReport {
   readonly peerId: string
   readonly name: string
   /** Null while the member's server does not answer or does not report its state. */
@@ -134,7 +134,7 @@ export class PrimaryChoice {
   }
 
   /** Takes the state of a local or remote copy, and the primary that its member knows. */
-  handleCopy(nowMs: number, { peerId, name, server, inUse }: CopyReport): void {
+  handleCopy(nowMs: number, { peerId, name, server, inUse }: RoleReport): void {
     const known = this.#copies.get(peerId)?.server ?? null
     const isUp = server !== null
     this.#copies.set(peerId, { peerId, name, server: server ?? known, isUp, isPresent: true })

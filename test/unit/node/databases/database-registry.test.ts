@@ -71,7 +71,7 @@ function setUp({
     uses,
     clock,
     log: createRecordingLog(),
-    engineStates: {
+    owners: {
       handleAdded: ({ database }) => {
         calls.push(`+${database}`)
       },

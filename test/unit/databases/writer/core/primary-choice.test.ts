@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest'
 import {
-  type CopyReport,
+  type RoleReport,
   PrimaryChoice,
   type PrimaryMemory,
   START_HOLD_MS,
@@ -62,7 +62,7 @@ class Mesh {
     )
   }
 
-  #report(name: string): CopyReport {
+  #report(name: string): RoleReport {
     return { peerId: name, name, server: this.servers.get(name) ?? null, inUse: null }
   }
 
