@@ -54,7 +54,7 @@ describe('docs/guides/caching.md', () => {
       results.map(() => [0, expect.any(String)]),
     )
     expect(results).toHaveLength(3)
-    expect(results.at(-1)?.stdout).toContain('Shared: a result that is held here')
+    expect(results.at(-1)?.stdout).toContain('Shared: a result that is cached here')
   })
 
   it('a result is kept until a file of the folder changes', async () => {
