@@ -21,6 +21,7 @@ import { fatal, reportOf, ServerRefusal, SHUTDOWN_CODES } from './report.ts'
 import { SentMessages, statementsIn } from './sent-messages.ts'
 import { startSettingsOf } from './start-settings.ts'
 import { type StatementObserver, StatementRuns } from './statement-runs.ts'
+import { cancelledError } from '../../../engines/engine-errors.ts'
 
 /** After a server has failed, a session waits this long for another one. */
 const RECOVERY_MS = 10_000
@@ -274,7 +275,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
       } catch (error) {
         const { inspection } = this.#deps
         const failedMs = inspection.clock.nowMs() - (this.#failedAtMs ?? -Infinity)
-        if (signal.aborted || failedMs > RECOVERY_MS) throw error
+        if (signal.aborted) throw cancelledError()
+        if (failedMs > RECOVERY_MS) throw error
       }
       // The next `take` reports an abort.
       await sleep(RETRY_MS, undefined, { signal }).catch(() => undefined)
