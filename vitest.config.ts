@@ -79,6 +79,7 @@ const long = [
     'authentication',
     'contract',
     'failover',
+    'full-server',
     'no-primary',
     'addresses',
     'pooler',
