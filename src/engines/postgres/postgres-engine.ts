@@ -253,9 +253,21 @@ export class Engine implements PostgresEngine {
 
   async borrow(receiver: LinkReceiver, signal: AbortSignal, access: Access): Promise<ServerLink> {
     this.#checkServing(access)
-    return await this.#links.borrow(receiver, signal, () =>
-      this.#timelines.acquire(this.#pool, signal, access, 'link'),
-    )
+    try {
+      return await this.#links.borrow(receiver, signal, () =>
+        this.#timelines.acquire(this.#pool, signal, access, 'link'),
+      )
+    } catch (error) {
+      // The session has sent nothing yet, so the failure is that of a read that never started.
+      throw meshErrorOf(error, {
+        sql: '',
+        access: 'read',
+        isConnecting: true,
+        aborted: signal.aborted,
+        delivered: false,
+        isPrimary: this.role === 'primary',
+      })
+    }
   }
 
   async begin(options: BeginOptions): Promise<EngineTransaction> {

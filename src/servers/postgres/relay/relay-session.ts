@@ -11,6 +11,9 @@ import type {
 import type { Access } from '../../../engines/engine.ts'
 import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
 import type { ClientSession, SessionDeps } from '../session.ts'
+import { background } from '../../../base/background.ts'
+import { cancelledError } from '../../../engines/engine-errors.ts'
+import { guardedReceiver, UNEXPECTED } from '../unexpected.ts'
 import { greet } from './greetings.ts'
 import type { LinkSource } from './link-source.ts'
 import { FATE_REPORTS, fateOf, isRollback } from './lost-work.ts'
@@ -37,6 +40,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
   readonly #access: SessionAccess
   readonly #closed = new AbortController()
   readonly #sent = new SentMessages()
+  readonly #fail = (): void => this.#end(UNEXPECTED)
+  readonly #receiver = guardedReceiver(this, this.#fail)
   #link: ServerLink | null = null
   #isParked = false
   #isPinned = false
@@ -104,7 +109,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (isReady && this.#access.fits(copy, this.#machine.isIdle)) this.#forward(copy)
     else {
       this.#waiting.push(copy)
-      if (!this.#isPumping) void this.#pump()
+      if (!this.#isPumping) background(this.#pump(), this.#fail)
     }
   }
 
@@ -269,12 +274,13 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const signal = AbortSignal.any([this.#search.signal, this.#closed.signal])
     for (;;) {
       try {
-        this.#link = await this.#source.take({ access, receiver: this, signal })
+        this.#link = await this.#source.take({ access, receiver: this.#receiver, signal })
         break
       } catch (error) {
         const { inspection } = this.#deps
         const failedMs = inspection.clock.nowMs() - (this.#failedAtMs ?? -Infinity)
-        if (signal.aborted || failedMs > RECOVERY_MS) throw error
+        if (signal.aborted) throw cancelledError()
+        if (failedMs > RECOVERY_MS) throw error
       }
       // The next `take` reports an abort.
       await sleep(RETRY_MS, undefined, { signal }).catch(() => undefined)
@@ -315,7 +321,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       const statements = this.#sent.take()
       if (batches.ended > 0 || batches.isOpen) {
         this.#recovery = this.#recover(batches, { statements, isInTransaction, isAnswered })
-        if (!this.#isPumping) void this.#pump()
+        if (!this.#isPumping) background(this.#pump(), this.#fail)
       } else if (isInTransaction) this.#lostTransaction = FATE_REPORTS.undone
       this.#wake?.()
     }
