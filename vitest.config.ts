@@ -82,6 +82,8 @@ const long = [
     'no-primary',
     'addresses',
     'pooler',
+    'managed-servers',
+    'restrictions',
     'rolling-restart',
     'servers-elsewhere',
     'server',

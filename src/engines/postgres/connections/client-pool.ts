@@ -5,7 +5,7 @@ import type { Log } from '../../../base/log.ts'
 import type { LinkState } from '../links/server-link.ts'
 import { ServerSession } from '../wire/server-session.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
-import { clientClass, clientConfig, MeshClient } from './mesh-client.ts'
+import { clientConfig, MeshClient } from './mesh-client.ts'
 import { cut, type RunClient } from './query-run.ts'
 import { FullServerRetry } from './full-server-retry.ts'
 import { cancelledError, closedError } from '../../engine-errors.ts'
@@ -55,7 +55,6 @@ export class ClientPool {
   readonly #target: ConnectionTarget
   /** The server that connections lead to. It may change if the URL has several hosts. */
   #found: FoundServer | null = null
-  readonly #createClient: () => pg.Client
   readonly #log: Log
   readonly #slots: Semaphore
   readonly #retry = new FullServerRetry()
@@ -70,8 +69,6 @@ export class ClientPool {
 
   constructor(target: ConnectionTarget, log: Log) {
     this.#target = target
-    const Client = clientClass(target)
-    this.#createClient = () => new Client(clientConfig(target))
     this.#log = log
     this.#slots = connectionSlots({
       slots: target.connectionsMax,
@@ -136,7 +133,7 @@ export class ClientPool {
   }
 
   async #connect(signal: AbortSignal): Promise<Connection> {
-    const client = this.#createClient()
+    const client = new MeshClient(clientConfig(this.#target))
     // The running query gets the error, too. Without a listener the process would crash.
     client.on('error', (error: Error) => {
       this.#log.debug({ err: error }, `A connection ended: ${error.message}`)
@@ -145,7 +142,7 @@ export class ClientPool {
     const reported = reportedOn(client)
     this.#connecting.add(client)
     try {
-      await client.connect()
+      await client.connectChecked()
       const [row] = await this.ask<[string]>(client, 'SELECT pg_backend_pid()', signal)
       pid = Number(row?.[0])
     } catch (error) {
@@ -155,8 +152,8 @@ export class ClientPool {
       this.#connecting.delete(client)
     }
     // A pooler reports a process ID of its own.
-    const isDirect = pid === (client as pg.Client & { processID: number | null }).processID
-    if (client instanceof MeshClient) client.isPooled = !isDirect
+    const isDirect = pid === client.processID
+    client.isPooled = !isDirect
     const connection: Connection = {
       client,
       session: new ServerSession(client, isDirect),
