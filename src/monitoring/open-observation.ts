@@ -47,7 +47,8 @@ export function openObservation(programLog: Log, clock: Clock): Observation {
   let unexpectedErrors = 0
   const stopWatching = watchUnexpected((error) => {
     unexpectedErrors++
-    log.error({ err: error }, `An unexpected error ended a connection or a task: ${error.message}`)
+    // The stack is part of the message, because a terminal and `rdb monitor` show no other.
+    log.error({ err: error }, `Unexpected error, please report it: ${error.stack ?? error.message}`)
   })
   return {
     log,

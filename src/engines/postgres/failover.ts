@@ -1,5 +1,6 @@
 /** Combines the role that a server claims with the one that the mesh gives it. */
 import type { ServerReport } from '../../mesh/membership/core/types.ts'
+import { background } from '../../base/background.ts'
 import type { AskedPosition, DatabaseRole, FailoverServer, PrimaryState } from '../engine.ts'
 import type { ServerWatch } from './server-watch.ts'
 
@@ -56,7 +57,8 @@ export class PostgresFailover implements FailoverServer {
     const wasUp = this.#primary.isUp
     this.#primary = state
     // This replica may be promoted now, so poll at once.
-    if (wasUp && !state.isUp && this.#watch().state.role === 'replica') void this.#watch().poll()
+    if (wasUp && !state.isUp && this.#watch().state.role === 'replica')
+      background(this.#watch().poll())
   }
 
   followPosition(ask: () => Promise<AskedPosition | null>): void {

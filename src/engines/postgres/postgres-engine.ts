@@ -1,5 +1,6 @@
 /** The engine for a database of a PostgreSQL server. The server stores and replicates the data. */
 import type { MeshError } from '../../base/errors.ts'
+import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
 import type {
   Access,
@@ -308,7 +309,7 @@ export class Engine implements PostgresEngine {
     await run.commit()
     if (run.access === 'write') this.#forget()
     // The response does not wait for the connection's release.
-    void run.end()
+    background(run.end())
   }
 
   /** Clears the catalog caches, because a write may have changed the catalog. */

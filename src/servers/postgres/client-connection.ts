@@ -1,10 +1,12 @@
 /** The connection of one client: its socket, its login, and the session behind it. */
 import type { Socket } from 'node:net'
 import { ClientMessages, ProtocolViolation } from './wire/client-messages.ts'
+import { UNEXPECTED } from './unexpected.ts'
+import { background, guarded, reportUnexpected } from '../../base/background.ts'
 import { type ReportFields, ServerMessages } from './wire/server-messages.ts'
 import type { CancelKeys } from './cancel-keys.ts'
 import type { CloseReason } from './connection-metrics.ts'
-import { reportError } from './engine-session/sql-states.ts'
+import { isBug, reportError } from './engine-session/sql-states.ts'
 import type { MessageHolder, MessageMemory } from './limits/message-memory.ts'
 import type { SlotHolder } from './limits/connection-slots.ts'
 import { type LoginEffect, LoginMachine, type LoginRules } from './login/login-machine.ts'
@@ -65,7 +67,10 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     this.#machine = new LoginMachine(deps.rules)
     this.#socket = socket
     this.#follow(socket)
-    socket.once('close', () => this.#handleClosed())
+    socket.once(
+      'close',
+      guarded(() => this.#handleClosed()),
+    )
   }
 
   get socket(): Socket {
@@ -128,14 +133,19 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
         if (messages !== null) this.#session.receive(messages)
       }
     } catch (error) {
-      if (!(error instanceof ProtocolViolation)) throw error
-      this.#refuse('junk', { C: '08P01', M: error.message })
+      if (error instanceof ProtocolViolation) this.#refuse('junk', { C: '08P01', M: error.message })
+      else reportUnexpected(error, this.#fail)
     }
   }
 
+  readonly #fail = (): void => this.end(new ServerMessages().error(UNEXPECTED).take())
+
   #follow(socket: Socket): void {
     socket.on('data', this.#handleData)
-    socket.on('drain', () => this.#session?.handleDrained())
+    socket.on(
+      'drain',
+      guarded(() => this.#session?.handleDrained(), this.#fail),
+    )
     // Ignore socket errors: a `close` event follows and cleans up.
     socket.on('error', () => undefined)
   }
@@ -144,15 +154,15 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     this.#isEnding = true
     this.#deps.cancelKeys.delete(this.#processId)
     this.#deps.memory.hold(this, 0)
-    this.#session?.close()
     this.#deps.handleClosed(this)
+    this.#session?.close()
   }
 
   #logIn(received: Buffer): void {
     const isFirst = !this.#hasReceived
     this.#hasReceived = true
     if (isFirst && received[0] === TLS_HANDSHAKE && this.#deps.rules.offersTls) {
-      void this.#secure(received)
+      background(this.#secure(received), this.#fail)
       return
     }
     let chunk = received
@@ -182,7 +192,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
         if (this.#messages.heldBytes > 0)
           throw new ProtocolViolation('received unencrypted data after SSL request')
         this.write(Buffer.from('S'))
-        void this.#secure(null)
+        background(this.#secure(null), this.#fail)
         break
       case 'cancel':
         this.#machine = null
@@ -191,7 +201,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
         break
       case 'logged-in':
         this.#machine = null
-        void this.#begin(effect.login, effect.minor)
+        background(this.#begin(effect.login, effect.minor), this.#fail)
         break
       case 'wrong-password':
         this.#deps.handleWrongPassword()
@@ -230,7 +240,10 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     }
     this.#login = login
     this.setReading(false)
-    const { processId, key } = cancelKeys.add(minor, () => this.#session?.cancel())
+    const { processId, key } = cancelKeys.add(
+      minor,
+      guarded(() => this.#session?.cancel(), this.#fail),
+    )
     this.#processId = processId
     try {
       const session = openSession({ login, output: this, processId })
@@ -243,6 +256,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
       this.setReading(true)
       if (this.#messages.heldBytes > 0) this.#handleData(NO_BYTES)
     } catch (error) {
+      if (isBug(error)) throw error
       this.#refuse('refused', reportError(error, 0))
     }
   }

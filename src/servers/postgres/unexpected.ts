@@ -21,6 +21,7 @@ export function guardedReceiver(receiver: LinkReceiver, end: Ending): LinkReceiv
     handleData: guarded((chunk) => receiver.handleData(chunk), end),
     handleDrained: guarded(() => receiver.handleDrained(), end),
     handleLost: guarded((loss) => receiver.handleLost(loss), end),
+    handleUnexpected: end,
     isQuiet: () => receiver.isQuiet(),
     ...(receiver.handleWanted && { handleWanted: guarded(() => receiver.handleWanted?.(), end) }),
   }

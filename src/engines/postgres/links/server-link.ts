@@ -40,6 +40,8 @@ export interface LinkReceiver {
    * transactions without parking it, such as a session at another node.
    */
   handleWanted?(): void
+  /** Ends the session because of a bug in the link, which has been reported. */
+  handleUnexpected?(error: Error): void
   /** Whether the server has done everything, and waits for the client. */
   isQuiet(): boolean
 }
