@@ -119,7 +119,7 @@ export default defineConfig({
     experimental: { fsModuleCache: true },
     testTimeout: 60_000,
     hookTimeout: 60_000,
-    setupFiles: ['test/support/own-runtime-folder.ts'],
+    setupFiles: ['test/support/own-runtime-folder.ts', 'test/support/unexpected-errors.ts'],
     projects: [
       // Tests without side effects share a module graph: loading it for each file takes longer
       // than the tests.

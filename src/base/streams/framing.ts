@@ -215,7 +215,7 @@ export class FrameWriter {
 
   #block(): void {
     this.#blocked = true
-    this.#stream.drained().then(
+    const resumed = this.#stream.drained().then(
       () => {
         this.#blocked = false
         const rest = this.#rest
@@ -228,6 +228,7 @@ export class FrameWriter {
       },
       () => this.close(),
     )
+    background(resumed, (error) => this.#stream.abort(error))
   }
 
   /** Drops the queued frames. The owner closes the stream. */

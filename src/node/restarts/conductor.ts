@@ -3,7 +3,7 @@
  * node queues for the lease, so another one continues when this node restarts or fails.
  */
 import type { RestartPlan } from './core/plan.ts'
-import { background } from '../../base/background.ts'
+import { background, reportUnexpected } from '../../base/background.ts'
 import { type NodeReport, type RestartEffect, RestartMachine } from './core/restart-machine.ts'
 import { MeshError } from '../../base/errors.ts'
 import { type Clock, pause } from '../../base/time/clock.ts'
@@ -59,7 +59,7 @@ export class Conductor {
     else if (this.#stopped === null) {
       const stopped = new AbortController()
       this.#stopped = stopped
-      this.#done = this.#run(stopped.signal)
+      this.#done = this.#run(stopped.signal).catch(reportUnexpected)
     } else if (plan !== this.#storing && plan !== this.#machine?.plan) this.#wake()
   }
 

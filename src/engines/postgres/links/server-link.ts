@@ -41,7 +41,7 @@ export interface LinkReceiver {
    */
   handleWanted?(): void
   /** Ends the session because of a bug in the link, which has been reported. */
-  handleUnexpected?(error: Error): void
+  readonly handleUnexpected?: (error: Error) => void
   /** Whether the server has done everything, and waits for the client. */
   isQuiet(): boolean
 }

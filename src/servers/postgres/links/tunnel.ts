@@ -9,6 +9,7 @@ import {
   type LinkState,
   type ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
+import { reportUnexpected } from '../../../base/background.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
@@ -69,6 +70,8 @@ export class Tunnel implements TunnelHandler, Asking {
       try {
         this.#reader.push(bytes, this)
       } catch (error) {
+        if (!(error instanceof MeshError))
+          reportUnexpected(error, this.#link?.receiver.handleUnexpected)
         stream.abort(error as Error)
       }
     })
@@ -174,6 +177,7 @@ export class Tunnel implements TunnelHandler, Asking {
     this.#link = null
     this.#handleIdle(this)
     request?.answer.reject(error)
+    if (error.code === 'ERR_INTERNAL') link?.receiver.handleUnexpected?.(error)
     link?.handleLost(error.details['loss'] === 'idle' ? 'idle' : 'failed')
   }
 

@@ -119,7 +119,7 @@ export class TunnelReader {
   #dataBytes = 0
   #held: Buffer = Buffer.alloc(0)
 
-  /** @throws Error on a frame that is too long; the stream is then unusable */
+  /** @throws MeshError on a frame that is too long; the stream is then unusable */
   push(received: Uint8Array, handler: TunnelHandler): void {
     const bytes = Buffer.from(received.buffer, received.byteOffset, received.byteLength)
     const chunk = this.#held.length === 0 ? bytes : Buffer.concat([this.#held, bytes])
@@ -141,7 +141,10 @@ export class TunnelReader {
         continue
       }
       if (length > CONTROL_BYTES_MAX)
-        throw new Error(`a frame of ${length} bytes; at most ${CONTROL_BYTES_MAX} are allowed`)
+        throw new MeshError(
+          'ERR_PROTOCOL',
+          `a frame of ${length} bytes; at most ${CONTROL_BYTES_MAX} are allowed`,
+        )
       if (chunk.length < bodyAt + length) break
       at = bodyAt + length
       handler.handleControl(kind, chunk.subarray(bodyAt, at))
