@@ -75,6 +75,7 @@ const long = [
     'wrong-settings',
   ].map((name) => `test/integration/monitoring/${name}.test.ts`),
   'test/integration/servers/postgres/limits.test.ts',
+  'test/integration/servers/postgres/relay/client-state.test.ts',
   ...[
     'authentication',
     'contract',

@@ -78,6 +78,7 @@ export class Engine implements PostgresEngine {
     this.#links = new ServerLinks({
       pool: this.#pool,
       connectionsMax: target.connectionsMax,
+      isForSession: target.pool === 'session',
       cancel: (on) => this.#cancel(on),
     })
     this.transactionsMax = Math.max(1, Math.floor(TRANSACTIONS_RATIO * target.connectionsMax))

@@ -22,6 +22,12 @@ export function guardedReceiver(receiver: LinkReceiver, end: Ending): LinkReceiv
     handleDrained: guarded(() => receiver.handleDrained(), end),
     handleLost: guarded((loss) => receiver.handleLost(loss), end),
     handleUnexpected: end,
+    letGo: () => {
+      // A session that has failed releases the connection itself, with all that it has left there.
+      let mayTake = false
+      guarded(() => void (mayTake = receiver.letGo?.() !== false), end)()
+      return mayTake
+    },
     isQuiet: () => receiver.isQuiet(),
     ...(receiver.handleWanted && { handleWanted: guarded(() => receiver.handleWanted?.(), end) }),
   }

@@ -17,6 +17,11 @@ const IDLE_TIMEOUT_MS = 60_000
 const WAITING_MAX = 10_000
 /** Timeout for the pool's own queries, such as the first on a new connection. */
 const ANSWER_TIMEOUT_MS = 5_000
+/** Asks for the process ID, and for the connections that the server allows this role. */
+const FIRST_QUERY = `SELECT pg_backend_pid(), LEAST(
+  current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int,
+  (SELECT rolconnlimit FROM pg_catalog.pg_roles WHERE rolname = session_user AND rolconnlimit >= 0),
+  (SELECT datconnlimit FROM pg_catalog.pg_database WHERE datname = current_database() AND datconnlimit >= 0))`
 
 /**
  * `read`: a single read outside a transaction. `any`: anything that the `pg` client can do. `link`:
@@ -66,6 +71,8 @@ export class ClientPool {
   #timer: NodeJS.Timeout | null = null
   /** Runs before a caller has to wait for a connection, and may release an unused one. */
   reclaim: (() => void) | null = null
+  /** Connections that the server allows in all, as the latest connection was told. */
+  serverConnectionsMax = 0
 
   constructor(target: ConnectionTarget, log: Log) {
     this.#target = target
@@ -143,7 +150,8 @@ export class ClientPool {
     this.#connecting.add(client)
     try {
       await client.connectChecked()
-      const [row] = await this.ask<[string]>(client, 'SELECT pg_backend_pid()', signal)
+      const [row] = await this.ask<[string, string]>(client, FIRST_QUERY, signal)
+      this.serverConnectionsMax = Number(row?.[1] ?? 0)
       pid = Number(row?.[0])
     } catch (error) {
       cut(client)
@@ -178,14 +186,32 @@ export class ClientPool {
 
   /** Resets session state that the next user must not see. */
   async #prepare(connection: Connection, use: PoolUse, signal: AbortSignal): Promise<void> {
-    const { client, session, linkState } = connection
-    if (use === 'link' ? linkState === null && session.isUsed : linkState !== null) {
-      await this.ask(client, 'DISCARD ALL', signal)
-      if (client instanceof MeshClient && client.isPooled)
-        await this.ask(client, `SET DateStyle = '${client.dateStyle}'`, signal)
-      session.handleDiscarded()
-      connection.linkState = null
-    } else if (use === 'any' && session.isSetForReads) await this.#reset(connection, signal)
+    const { session, linkState } = connection
+    if (use === 'link' ? linkState === null && session.isUsed : linkState !== null)
+      await this.#discardAll(connection, signal)
+    else if (use === 'any' && session.isSetForReads) await this.#reset(connection, signal)
+  }
+
+  async #discardAll(connection: PooledConnection, signal: AbortSignal): Promise<void> {
+    const { client, session } = connection
+    await this.ask(client, 'DISCARD ALL', signal)
+    if (client instanceof MeshClient && client.isPooled)
+      await this.ask(client, `SET DateStyle = '${client.dateStyle}'`, signal)
+    session.handleDiscarded()
+    connection.linkState = null
+  }
+
+  /** Removes at once all that a session has left on the connection, and then releases it. */
+  discard(on: PooledConnection): void {
+    this.#discardAll(on, new AbortController().signal).then(
+      () => this.release(on, 'clean'),
+      () => this.release(on, 'broken'), // The state ends with the connection.
+    )
+  }
+
+  /** Frees the slot of a connection that stays in use, so that another can be opened. */
+  detach(on: PooledConnection): void {
+    ;(on as Connection).releaseSlot?.()
   }
 
   async #reset({ client, session }: Connection, signal: AbortSignal): Promise<void> {

@@ -15,6 +15,8 @@ export interface ConnectionTarget {
   readonly parameters: ConnectionParameters
   /** Connections in the pool; one more connection watches the server. */
   readonly connectionsMax: number
+  /** How long a PostgreSQL client keeps a server connection for itself. */
+  readonly pool: 'transaction' | 'session'
   /** Path of the password file; null: PGPASSFILE, `~/.pgpass` or PGPASSWORD. */
   readonly passFile: string | null
   /** Parameters without a meaning here, which may be misspelt. */
@@ -65,7 +67,7 @@ export function parseConnectionTarget(database: string, url: string): Connection
     throw refuse((error as RangeError).message)
   }
   if ('password' in given || 'sslpassword' in given) throw refuse('holds a password', PASSWORD_STEP)
-  const { connections, passfile, ...others } = given
+  const { connections, pool = 'transaction', passfile, ...others } = given
   const parameters = normalized(others)
   checkParameters(parameters, refuse)
   if (parameters['dbname'] === undefined && parameters['service'] === undefined)
@@ -80,11 +82,14 @@ export function parseConnectionTarget(database: string, url: string): Connection
     throw refuse(
       `asks for a pool of ${JSON.stringify(connections)}; it takes 1 to ${CONNECTIONS_MAX} connections`,
     )
+  if (pool !== 'transaction' && pool !== 'session')
+    throw refuse('has an unknown pool', 'Use pool=session, or leave it out.')
   if (passfile === '') throw refuse('has an empty passfile')
   return {
     shown: shownOf(parameters),
     parameters,
     connectionsMax,
+    pool,
     passFile: passfile ?? null,
     unknown: Object.keys(parameters).filter((name) => !isKnown(name)),
     choice: { found: null },

@@ -12,15 +12,24 @@ export interface LinkState {
   settings: string | null
   /** Last user of the connection. Another user resets the connection first if `mayHaveTraces`. */
   user: object | null
-  /** A function or trigger may have changed settings unnoticed. */
+  /** Statements may have left what is not carried along, such as the values of sequences. */
   mayHaveTraces: boolean
   /** Settings that the server has reported by `ParameterStatus`. */
   readonly reported: Map<string, string>
+  /** The server's process, which notifications name as their sender; 0 if it is not known. */
+  readonly processId: number
 }
 
 /** The state of a connection on which nothing has run since its login or DISCARD ALL. */
-export function freshState(reported: Map<string, string>): LinkState {
-  return { prepared: new Map(), settings: '', user: null, mayHaveTraces: false, reported }
+export function freshState(reported: Map<string, string>, processId = 0): LinkState {
+  return {
+    prepared: new Map(),
+    settings: '',
+    user: null,
+    mayHaveTraces: false,
+    reported,
+    processId,
+  }
 }
 
 /**
@@ -42,12 +51,19 @@ export interface LinkReceiver {
   handleWanted?(): void
   /** Ends the session because of a bug in the link, which has been reported. */
   readonly handleUnexpected?: (error: Error) => void
+  /**
+   * Another caller needs the parked connection. Returns false if the receiver has to ask the server
+   * what it has left there; it parks or pins the connection afterwards. Absent: true.
+   */
+  letGo?(): boolean
   /** Whether the server has done everything, and waits for the client. */
   isQuiet(): boolean
 }
 
 export interface ServerLink {
   readonly state: LinkState
+  /** The database has `pool=session`: the session is to keep a connection for its whole life. */
+  readonly isForSession: boolean
   /** Returns false when the server takes no more: wait for `handleDrained`. */
   write(messages: Buffer): boolean
   pause(): void
@@ -60,14 +76,17 @@ export interface ServerLink {
   unpark(): boolean
   /** Whether the next transaction may run here. Absent: always. */
   fits?(): boolean
+  /** Whether the limit allows a statement that pins the connection. */
+  mayPin(): boolean
   /**
-   * Pins the connection to a session with state that cannot move, such as a temporary table.
-   * Returns false if too many connections are pinned already.
+   * Takes the connection out of the shared pool, for a session with state that cannot move, such as
+   * a temporary table. This never fails, because the state may exist already.
    */
-  pin(): boolean
+  pin(): void
   unpin(): void
   /**
-   * `dirty`: the session leaves state that others must not see. `broken`: a query may still run.
+   * `dirty`: the session may leave state, which is removed at once.
+   `broken`: a query may still run.
    */
   release(state: 'clean' | 'dirty' | 'broken'): void
 }

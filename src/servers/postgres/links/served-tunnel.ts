@@ -179,7 +179,15 @@ export class ServedTunnel implements TunnelHandler {
       this.#closed.signal.throwIfAborted()
       this.#isQuiet = true
       this.#taken = take
-      this.#stream.send(takenFrame({ id: take.id, reported: link.state.reported }))
+      this.#stream.send(
+        takenFrame({
+          id: take.id,
+          reported: link.state.reported,
+          processId: link.state.processId,
+          mayPin: link.mayPin(),
+          isForSession: link.isForSession,
+        }),
+      )
       if (this.#isWanted) this.recall()
     } catch (error) {
       this.#link?.release('broken')

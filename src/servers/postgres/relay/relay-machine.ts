@@ -13,12 +13,12 @@ import { ClientStatements, type Statement } from './client-statements.ts'
 import { textAt, valueAt } from '../../../engines/postgres/wire/message-fields.ts'
 import { BackendMessage, FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
 import { type LostBatches, Refusals } from './refusals.ts'
-import { readReport } from './report.ts'
-import { ServerErrors } from './server-errors.ts'
-import { readState } from './session-state.ts'
-import { SessionTracker } from './session-tracker.ts'
+import { fatal, readReport } from './report.ts'
+import { PIN_REFUSED, ServerErrors } from './server-errors.ts'
+import { type Question, SessionTracker } from './session-tracker.ts'
 import { StatementRuns } from './statement-runs.ts'
-import { marksOf, NO_MARKS } from './statement-text.ts'
+import { marksOf, type TextMarks, UNKNOWN_TEXT } from './statement-text.ts'
+import { StoredCode } from './stored-code.ts'
 import { ReportedSettings } from './reported-settings.ts'
 import {
   MessageSplitter,
@@ -46,13 +46,33 @@ const INSPECTED: ReadonlySet<number> = new Set([
   BackendMessage.emptyQuery,
   BackendMessage.portalSuspended,
   BackendMessage.notice,
+  BackendMessage.notification,
   BackendMessage.parameterStatus,
   BackendMessage.ready,
 ])
 /** Size limit of inspected messages, since users can raise errors and notices of any size. */
 const INSPECTED_BYTES_MAX = 64 << 10
 
+const OWN_STATEMENT = 'reedbase_own'
+const STATE_LOST = fatal(
+  '57P01',
+  'the PostgreSQL server behind this session ended the connection, and what a function may have left there with it',
+  'Connect again.',
+)
+
+export interface RelayMachineDeps {
+  /** What is known of the database's functions. All its sessions share it. */
+  readonly code: StoredCode
+  /** The process ID that the client got at its login. */
+  readonly processId: number
+  /** Pins the connection before a statement that needs it. Returns false at the limit. */
+  readonly pin: () => boolean
+}
+
 export class RelayMachine {
+  readonly #deps: RelayMachineDeps
+  /** The message to send in place of the current one. */
+  #replacement: Buffer | null = null
   readonly #statements = new ClientStatements()
   readonly #tracker: SessionTracker
   readonly #batches = new Batches()
@@ -73,9 +93,14 @@ export class RelayMachine {
   #isTerminated = false
 
   /** `startSettings` are the settings of the client's startup packet. */
-  constructor(startSettings: ReadonlyMap<string, string> = new Map(), runs = new StatementRuns()) {
+  constructor(
+    startSettings: ReadonlyMap<string, string> = new Map(),
+    runs = new StatementRuns(),
+    deps: RelayMachineDeps = { code: new StoredCode(() => 0), processId: 0, pin: () => true },
+  ) {
+    this.#deps = deps
     this.#runs = runs
-    this.#tracker = new SessionTracker(this.#statements, startSettings)
+    this.#tracker = new SessionTracker(this.#statements, startSettings, deps.code)
   }
 
   /** Number of batches that the server has answered. */
@@ -96,6 +121,16 @@ export class RelayMachine {
   /** Whether a change of the session may be lost with the connection. */
   get isStateUnknown(): boolean {
     return this.#tracker.isAsking || (this.#tracker.mustAsk && this.#transaction === IDLE)
+  }
+
+  /** Whether the connection can be given up without asking the server what is left on it. */
+  get isStateKnown(): boolean {
+    return this.#tracker.isKnown
+  }
+
+  /** Makes `next` ask the server for all that is unknown about the session's state. */
+  leave(): void {
+    this.#tracker.leave()
   }
 
   /** Whether the client's messages may be sent. */
@@ -135,7 +170,7 @@ export class RelayMachine {
     this.#splitter.reset()
     this.#setUpError = null
     this.#errors.fatal = null
-    return this.#setUp(link)
+    return this.#setUp(link) ?? this.#findLostState()
   }
 
   /** Returns the next batch of the machine's own when the server is quiet, or null. */
@@ -148,11 +183,21 @@ export class RelayMachine {
       return restore === null ? null : this.#query(restore, () => undefined)
     }
     tracker.handleTransactionEnd()
-    if (!tracker.mustAsk) return tracker.mustRestore ? this.#setUp(link) : null
-    const { sql, finish } = tracker.ask(link)
-    return this.#query(sql, (batch) => {
-      finish(batch.value === null ? null : readState(batch.value))
-    })
+    const lookUp = this.#findLostState()
+    if (lookUp !== null) return lookUp
+    const question = tracker.ask(link)
+    if (question !== null) return this.#ask(question)
+    return tracker.mustRestore ? this.#setUp(link) : null
+  }
+
+  #findLostState(): Buffer | null {
+    const found = this.#tracker.findLostState()
+    if (found === true) this.#setUpError = STATE_LOST
+    return typeof found === 'boolean' ? null : this.#ask(found)
+  }
+
+  #ask({ sql, finish }: Question): Buffer {
+    return this.#query(sql, ({ value, error }) => finish(error === null ? value : null))
   }
 
   #setUp(link: LinkState): Buffer | null {
@@ -189,6 +234,13 @@ export class RelayMachine {
         from = Math.max(from, offset)
         parts.push(...this.#added.splice(0))
       }
+      if (this.#replacement !== null) {
+        parts.push(messages.subarray(from, at), this.#replacement)
+        this.#replacement = null
+        from = end
+        // Nothing can be inserted before this batch any more.
+        this.#batchStart = -1
+      }
       at = end
     }
     this.#batchStart = -1
@@ -206,6 +258,7 @@ export class RelayMachine {
         this.#handleQuery(messages.toString('utf8', body, end - 1))
         return
       case FrontendMessage.functionCall:
+        this.#handleRun(UNKNOWN_TEXT)
         this.#endBatch()
         return
       case FrontendMessage.copyData:
@@ -247,19 +300,37 @@ export class RelayMachine {
   #bind(messages: Buffer, body: number): void {
     const nameAt = messages.indexOf(0, body) + 1
     const statement = this.#use(textAt(messages, nameAt))
+    if (!this.#handleRun(statement?.marks ?? UNKNOWN_TEXT))
+      this.#replacement = new MessageWriter().bind(PIN_REFUSED, []).take()
     const portal = nameAt === body + 1 ? '' : textAt(messages, body)
     this.#runs.handleBind(portal, statement?.sql ?? '')
   }
 
   #use(name: string): Statement | null | undefined {
-    let statement = this.#statements.synced(name)
-    if (statement === undefined) {
-      this.#provide(name)
-      statement = this.#statements.synced(name)
+    const statement = this.#statements.synced(name)
+    if (statement !== undefined) return statement
+    this.#provide(name)
+    return this.#statements.synced(name)
+  }
+
+  /** Handles a statement that is about to run. Returns false if it must be refused. */
+  #handleRun(marks: TextMarks): boolean {
+    const link = this.#link as LinkState
+    if (marks.pins && !this.#deps.pin()) return false
+    this.#tracker.handleText(marks, link)
+    const lastval =
+      marks.callsLastval && this.#batchStart >= 0 ? this.#tracker.takeLastval(link) : null
+    if (lastval !== null) {
+      // A simple query would remove the client's unnamed statement.
+      const own = new MessageWriter()
+        .closeStatement(OWN_STATEMENT)
+        .parse(OWN_STATEMENT, lastval, [])
+      own.bind(OWN_STATEMENT, []).execute().closeStatement(OWN_STATEMENT).sync()
+      this.#statements.handleInserted(this.#batches.current)
+      this.#batches.addOwn(false, () => undefined)
+      this.#added.push(own.take())
     }
-    if (statement !== null && statement !== undefined && statement.marks !== NO_MARKS)
-      this.#tracker.handleText(statement.marks, this.#link as LinkState)
-    return statement
+    return true
   }
 
   #prepare(message: Buffer): void {
@@ -277,10 +348,9 @@ export class RelayMachine {
 
   #handleQuery(sql: string): void {
     const marks = marksOf(sql)
-    if (marks !== NO_MARKS) {
-      this.#tracker.handleText(marks, this.#link as LinkState)
-      if (marks.deallocates !== null) this.#use(marks.deallocates)
-    }
+    if (!this.#handleRun(marks))
+      this.#replacement = new MessageWriter().query(`EXECUTE ${PIN_REFUSED}`).take()
+    else if (marks.deallocates !== null) this.#use(marks.deallocates)
     this.#statements.handleQuery(this.#batches.current)
     this.#batches.endQuery()
     this.#runs.handleQuery(sql)
@@ -353,7 +423,13 @@ export class RelayMachine {
       return hidden === null
     }
     if (type === BackendMessage.parameterStatus) this.#handleReport(chunk, at + MESSAGE_HEAD_BYTES)
-    if (type === BackendMessage.notification) return true
+    if (type === BackendMessage.notification) {
+      // A client recognizes its own notifications by the process ID of its login.
+      const body = at + MESSAGE_HEAD_BYTES
+      if (chunk.readInt32BE(body) === this.#link?.processId)
+        chunk.writeInt32BE(this.#deps.processId, body)
+      return true
+    }
     if (type === BackendMessage.error) return this.#handleError(chunk, at)
     if (type === BackendMessage.notice && this.#errors.announcesEnd(chunk, at)) return false
     if (hidden !== null) {
@@ -380,7 +456,7 @@ export class RelayMachine {
       return
     }
     const tag = textAt(chunk, body)
-    this.#tracker.handleTag(tag, this.#link as LinkState)
+    this.#tracker.handleTag(tag)
     this.#runs.handleTag(tag)
   }
 

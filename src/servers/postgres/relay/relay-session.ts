@@ -20,7 +20,9 @@ import { FATE_REPORTS, fateOf, isRollback } from './lost-work.ts'
 import { SessionAccess } from './session-access.ts'
 import type { LostBatches } from './refusals.ts'
 import { RelayMachine } from './relay-machine.ts'
-import { fatal, reportOf, ServerRefusal, SHUTDOWN_CODES } from './report.ts'
+import { TOO_MANY_PINS } from './server-errors.ts'
+import { storedCodeOf } from './stored-code.ts'
+import { fatal, isFatal, reportOf, ServerRefusal, SHUTDOWN_CODES } from './report.ts'
 import { SentMessages, statementsIn } from './sent-messages.ts'
 import { startSettingsOf } from './start-settings.ts'
 import { type StatementObserver, StatementRuns } from './statement-runs.ts'
@@ -45,6 +47,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
   #link: ServerLink | null = null
   #isParked = false
   #isPinned = false
+  /** Another caller waits for the connection while the server is asked for the session's state. */
+  #isLettingGo = false
   /** Messages that cannot be sent yet. */
   readonly #waiting: Buffer[] = []
   /** True while the link is being prepared for messages, so it must not be parked. */
@@ -80,6 +84,11 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#machine = new RelayMachine(
       deps.rights?.writes === false ? new Map([...settings, READ_ONLY]) : settings,
       this.#runs,
+      {
+        code: storedCodeOf(source.statements, clock),
+        processId: deps.processId,
+        pin: () => this.#pinIfAllowed(),
+      },
     )
   }
 
@@ -104,8 +113,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
   receive(messages: Buffer): void {
     // Copy the bytes: the connection reuses them, and they may be resent if the server is lost.
     const copy = Buffer.from(messages)
-    if (this.#isParked) this.#unpark()
-    const isReady = this.#link !== null && !this.#isPumping && this.#machine.isReady
+    const fits = !this.#isParked || this.#unpark()
+    const isReady = fits && this.#link !== null && !this.#isPumping && this.#machine.isReady
     if (isReady && this.#access.fits(copy, this.#machine.isIdle)) this.#forward(copy)
     else {
       this.#waiting.push(copy)
@@ -113,9 +122,25 @@ export class RelaySession implements ClientSession, LinkReceiver {
     }
   }
 
-  #unpark(): void {
+  /** Takes the parked connection back. Returns whether the next transaction may run on it. */
+  #unpark(): boolean {
     this.#isParked = false
     if (this.#link?.unpark() === false) this.#link = null
+    return this.#link?.fits?.() !== false
+  }
+
+  letGo(): boolean {
+    this.#isLettingGo = this.#askBeforeLeaving()
+    if (this.#isLettingGo) this.#isParked = false
+    return !this.#isLettingGo
+  }
+
+  /** Asks the server what the session has left on its connection. Returns false if that is known. */
+  #askBeforeLeaving(): boolean {
+    this.#machine.leave()
+    const question = this.#machine.next()
+    if (question !== null) this.#link?.write(question)
+    return question !== null
   }
 
   #forward(messages: Buffer): void {
@@ -157,30 +182,35 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#reruns = 0
     this.#access.handleIdle()
     this.#whenIdle?.()
-    if (!this.#isPumping && !this.#updatePin()) {
-      this.#isParked = true
-      this.#link?.park()
-    }
+    // The caller that waits comes before the client's next messages.
+    const mayPark = !this.#isPumping || this.#isLettingGo
+    this.#isLettingGo = false
+    if (!mayPark || this.#updatePin()) return
+    this.#isParked = true
+    this.#link?.park()
+    if (this.#isPumping && this.#isParked) this.#unpark()
+  }
+
+  /** The reason why the session cannot leave its connection; null if it can. */
+  get #pin(): string | null {
+    return this.#machine.pin ?? (this.#link?.isForSession === true ? 'all its state' : null)
   }
 
   /** Pins or unpins the connection. Returns whether the session needs it pinned. */
   #updatePin(): boolean {
-    const { pin } = this.#machine
-    if (pin === null) {
-      if (this.#isPinned) this.#link?.unpin()
-      this.#isPinned = false
-    } else if (!this.#isPinned) {
-      this.#isPinned = this.#link?.pin() === true
-      if (!this.#isPinned)
-        this.#end(
-          fatal(
-            '53300',
-            `too many sessions keep a server connection for themselves; this one needs it for ${pin}`,
-            'Use what ends with the transaction, or raise ?connections= in the URL of the database.',
-          ),
-        )
+    const isNeeded = this.#pin !== null
+    if (isNeeded && !this.#isPinned) this.#link?.pin()
+    if (!isNeeded && this.#isPinned) this.#link?.unpin()
+    this.#isPinned = isNeeded
+    return isNeeded
+  }
+
+  #pinIfAllowed(): boolean {
+    if (!this.#isPinned && this.#link?.mayPin() === true) {
+      this.#isPinned = true
+      this.#link.pin()
     }
-    return pin !== null
+    return this.#isPinned
   }
 
   /** Sends the queued messages one chunk at a time, and pauses the client meanwhile. */
@@ -199,7 +229,9 @@ export class RelaySession implements ClientSession, LinkReceiver {
         await this.#connect(await this.#access.find(messages, this.#machine.isIdle))
         this.#forward(messages)
       } catch (error) {
-        output.write(this.#machine.refusals.refuse(messages, reportOf(error)))
+        const report = reportOf(error)
+        if (isFatal(report)) this.#end(report)
+        else output.write(this.#machine.refusals.refuse(messages, report))
       }
     }
     this.#isPumping = false
@@ -240,12 +272,9 @@ export class RelaySession implements ClientSession, LinkReceiver {
   /** Makes a connection ready for the next messages. @throws MeshError */
   async #connect(access: Access): Promise<void> {
     const machine = this.#machine
-    if (machine.isIdle && !this.#isPinned) {
+    if (machine.isIdle && !this.#updatePin()) {
       const isOther = this.#access.use(access)
-      if (isOther || this.#link?.fits?.() === false) {
-        this.#link?.release('clean')
-        this.#link = null
-      }
+      if (this.#link !== null && (isOther || this.#link.fits?.() === false)) await this.#leave()
     }
     while (this.#link === null || !machine.isReady) {
       if (this.#link === null) await this.#take(access)
@@ -257,6 +286,24 @@ export class RelaySession implements ClientSession, LinkReceiver {
       throw new ServerRefusal(machine.setUpError)
     }
     if (this.#hasBegun) this.#report()
+  }
+
+  /** Releases the connection, unless the server shows state there that cannot move. */
+  async #leave(): Promise<void> {
+    await this.#untilReady()
+    if (this.#link !== null && this.#askBeforeLeaving()) await this.#untilReady()
+    if (this.#updatePin()) return
+    this.#link?.release('clean')
+    this.#link = null
+  }
+
+  /** With `pool=session`, a session keeps one connection to the primary. @throws MeshError */
+  async #borrow(access: Access, signal: AbortSignal): Promise<ServerLink> {
+    const link = await this.#source.take({ access, receiver: this.#receiver, signal })
+    if (!link.isForSession || (access === 'write' && link.mayPin())) return link
+    link.release('clean')
+    if (access === 'write') throw new ServerRefusal(TOO_MANY_PINS)
+    return await this.#borrow('write', signal)
   }
 
   /** Reports to the client the settings that differ on its new connection. */
@@ -274,7 +321,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const signal = AbortSignal.any([this.#search.signal, this.#closed.signal])
     for (;;) {
       try {
-        this.#link = await this.#source.take({ access, receiver: this.#receiver, signal })
+        this.#link = await this.#borrow(access, signal)
         break
       } catch (error) {
         const { inspection } = this.#deps
@@ -286,6 +333,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       await sleep(RETRY_MS, undefined, { signal }).catch(() => undefined)
     }
     this.#search = null
+    this.#updatePin()
     const first = this.#machine.attach(this.#link.state)
     if (first !== null) this.#link.write(first)
     if (this.#failedAtMs !== null) this.#handleMoved()
@@ -306,10 +354,13 @@ export class RelaySession implements ClientSession, LinkReceiver {
 
   handleLost(loss: LinkLoss): void {
     const machine = this.#machine
-    const { pin, isInTransaction, isStateUnknown, fatalError } = machine
+    const pin = this.#pin
+    const { isInTransaction, isStateUnknown, fatalError } = machine
     const { isAnswered } = this.#sent
     this.#link = null
     this.#isParked = false
+    this.#isPinned = false
+    this.#isLettingGo = false
     const batches = machine.handleLost()
     if (loss === 'taken') return
     const lostState = pin ?? (isStateUnknown && isAnswered ? 'its last settings' : null)
@@ -370,7 +421,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
 
   cancel(): void {
     this.#search?.abort()
-    if (!this.#machine.isQuiet) this.#link?.cancel()
+    if (!this.#machine.isQuiet && this.#machine.isReady) this.#link?.cancel()
   }
 
   async drain(signal: AbortSignal): Promise<void> {
@@ -384,8 +435,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
   close(): void {
     this.#closed.abort()
     this.#runs.handleLost(null)
-    const isClean = this.#machine.isIdle
-    this.#link?.release(isClean ? (this.#isPinned ? 'dirty' : 'clean') : 'broken')
+    const isClean = !this.#isPinned && this.#machine.isStateKnown
+    this.#link?.release(this.#machine.isIdle ? (isClean ? 'clean' : 'dirty') : 'broken')
     this.#link = null
     this.#wake?.()
   }

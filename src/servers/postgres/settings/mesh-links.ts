@@ -80,15 +80,17 @@ function statementsFor({ inspection, database }: MeshLinksDeps): StatementAccess
   return statements
 }
 
-/** Wraps a link, and lets the session unpark it only while its target still fits. */
+/** Wraps a link, and tells the session whether its target still fits. */
 class RoutedLink implements ServerLink {
   readonly #link: ServerLink
   readonly fits: () => boolean
   readonly state: ServerLink['state']
+  readonly isForSession: boolean
 
   constructor(link: ServerLink, fits: () => boolean) {
     this.#link = link
-    this.fits = fits
+    this.fits = () => link.fits?.() !== false && fits()
+    this.isForSession = link.isForSession
     this.state = link.state
   }
 
@@ -113,14 +115,15 @@ class RoutedLink implements ServerLink {
   }
 
   unpark(): boolean {
-    if (!this.#link.unpark()) return false
-    if (this.fits()) return true
-    this.#link.release('clean')
-    return false
+    return this.#link.unpark()
   }
 
-  pin(): boolean {
-    return this.#link.pin()
+  mayPin(): boolean {
+    return this.#link.mayPin()
+  }
+
+  pin(): void {
+    this.#link.pin()
   }
 
   unpin(): void {

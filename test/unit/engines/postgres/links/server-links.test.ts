@@ -1,4 +1,4 @@
-import { EventEmitter } from 'node:events'
+import { PassThrough } from 'node:stream'
 import { describe, expect, it } from 'vitest'
 import type {
   ClientPool,
@@ -21,13 +21,14 @@ function open(connectionsMax: number) {
   const links = new ServerLinks({
     pool: pool as unknown as ClientPool,
     connectionsMax,
+    isForSession: false,
     cancel: () => Promise.resolve(true),
   })
   const borrow = <Receiver extends HeldReceiver>(receiver: Receiver) =>
     links.borrow(receiver, new AbortController().signal, () =>
       Promise.resolve({
         client: {},
-        session: { handOver: () => new EventEmitter() },
+        session: { handOver: () => new PassThrough() },
         reported: new Map(),
         linkState: null,
       } as unknown as PooledConnection),
