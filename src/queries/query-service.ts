@@ -99,6 +99,7 @@ export class QueryService {
     const hints = readHints(sql, request.hints)
     const asked = { database, sql, access: 'unknown', visited: [] } as const
     const access = await this.#classify(engine, asked, signal)
+    const owner = this.#deps.databases.get(database)
     return explainRoute(this.#deps, {
       database,
       sql,
@@ -107,6 +108,8 @@ export class QueryService {
       tables: engine?.tablesOf?.(sql) ?? [],
       priority: hints.priority ?? request.priority,
       hints,
+      consistency:
+        access !== 'write' && owner.isReplicated ? owner.consistencyOf(hints) : undefined,
       local: this.#deps.localView(database),
     })
   }
@@ -282,6 +285,7 @@ export class QueryService {
       release: () => {
         // The session's time to read its own write starts at the end of the write.
         noteWrite()
+        if (!isRead) this.#deps.databases.get(database).handleWritten()
         this.#countRunning(-1)
       },
     })

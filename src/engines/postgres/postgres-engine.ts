@@ -165,6 +165,10 @@ export class Engine implements PostgresEngine {
     return this.#positions.await(position, signal)
   }
 
+  currentPosition(): Promise<string | null> {
+    return this.#positions.current()
+  }
+
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener)
     return () => {

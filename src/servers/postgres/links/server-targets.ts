@@ -4,6 +4,7 @@
  */
 import type { Clock } from '../../../base/time/clock.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
+import type { Database } from '../../../databases/database.ts'
 import type { Databases } from '../../../databases/databases.ts'
 import type { Access } from '../../../engines/engine.ts'
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
@@ -17,6 +18,8 @@ import type { Tunnels } from './tunnels.ts'
 export interface TakeRequest extends LinkRequest {
   readonly database: string
   readonly hints: Partial<RouteHints>
+  /** Position of the session's own last write, if its consistency does not cover that. */
+  readonly after?: string | undefined
 }
 
 export interface ServerTargetsDeps {
@@ -49,6 +52,11 @@ export class ServerTargets {
     return kinds.size === 1 && kinds.has('postgres')
   }
 
+  /** The owner of a database, which knows what the reads of a session must see. */
+  ownerOf(name: string): Database {
+    return this.#deps.databases.get(name)
+  }
+
   /** Whether reads and writes may need different servers. */
   isSplit(database: string, hints: Partial<RouteHints>): boolean {
     return this.#deps.placement.isSplit(database, hints)
@@ -59,7 +67,7 @@ export class ServerTargets {
     asked: TakeRequest,
   ): Promise<{ readonly link: ServerLink; readonly route: RouteReport }> {
     const { clock, placement } = this.#deps
-    const { database, access, hints, receiver } = asked
+    const { database, access, hints, after, receiver } = asked
     const limit = new AbortController()
     const timer = clock.setTimer(TAKE_TIMEOUT_MS, () =>
       limit.abort(
@@ -76,6 +84,7 @@ export class ServerTargets {
         database,
         access,
         hints,
+        after,
         signal,
         timeoutMs: TAKE_TIMEOUT_MS,
         connectHere: () => this.#engine(database).borrow(receiver, signal, access),

@@ -16,6 +16,12 @@ export interface LinkSource {
   isSplit(): boolean
   /** @throws MeshError */
   take(request: LinkRequest): Promise<ServerLink>
+  /** Checks that the server of the last connection has what a read must see. Absent: it has. */
+  readonly consistency?: {
+    /** As `confirm`, if that is known without waiting; otherwise false. */
+    isConfirmed(): boolean
+    confirm(): Promise<boolean>
+  }
   /** Classifies statements. All sessions of the database share it. */
   readonly statements: StatementAccess
 }

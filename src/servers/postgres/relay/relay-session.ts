@@ -75,7 +75,6 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#access = new SessionAccess({
       source,
       rights: deps.rights,
-      clock: deps.inspection.clock,
       textsOf: (messages) => this.#textsOf(messages),
     })
     const { clock } = deps.inspection
@@ -180,7 +179,6 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#wake?.()
     if (!machine.isIdle) return
     this.#reruns = 0
-    this.#access.handleIdle()
     this.#whenIdle?.()
     // The caller that waits comes before the client's next messages.
     const mayPark = !this.#isPumping || this.#isLettingGo
@@ -274,7 +272,9 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const machine = this.#machine
     if (machine.isIdle && !this.#updatePin()) {
       const isOther = this.#access.use(access)
-      if (this.#link !== null && (isOther || this.#link.fits?.() === false)) await this.#leave()
+      const isUnfit = isOther || this.#link?.fits?.() === false
+      if (this.#link !== null && (isUnfit || (await this.#source.consistency?.confirm()) === false))
+        await this.#leave()
     }
     while (this.#link === null || !machine.isReady) {
       if (this.#link === null) await this.#take(access)

@@ -9,6 +9,7 @@ import type { PostgresInspection } from '../inspection.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import { type LinkRequest, type LinkSource, localLinks } from '../relay/link-source.ts'
 import { StatementAccess } from '../relay/statement-access.ts'
+import { SessionConsistency } from './session-consistency.ts'
 
 export interface MeshLinksDeps {
   readonly inspection: PostgresInspection
@@ -29,6 +30,7 @@ const statementsElsewhere = new WeakMap<PostgresInspection, Map<string, Statemen
 export class MeshLinks implements LinkSource {
   readonly #deps: MeshLinksDeps
   readonly statements: StatementAccess
+  readonly consistency: SessionConsistency
   #isSplit = true
   #hints: Partial<RouteHints> | null = null
   #checkedAtMs = -Infinity
@@ -36,6 +38,9 @@ export class MeshLinks implements LinkSource {
   constructor(deps: MeshLinksDeps) {
     this.#deps = deps
     this.statements = statementsFor(deps)
+    this.consistency = new SessionConsistency(() =>
+      deps.inspection.postgresServers.ownerOf(deps.database),
+    )
   }
 
   isSplit(): boolean {
@@ -51,15 +56,22 @@ export class MeshLinks implements LinkSource {
     return this.#isSplit
   }
 
+  handleSent(): void {
+    this.consistency.handleSent(this.#isSplit)
+  }
+
   /** @throws MeshError */
   async take({ access, receiver, signal }: LinkRequest): Promise<ServerLink> {
     const { inspection, database, handleRoute } = this.#deps
     const hints = this.#deps.hints()
     const isSplit = this.isSplit()
-    const request = { database, access, hints, receiver, signal }
+    const { consistency } = this
+    const wishes = access === 'read' ? await consistency.forRead(hints) : { hints }
+    const request = { ...wishes, database, access, receiver, signal }
     const { link, route } = await inspection.postgresServers.take(request)
     handleRoute(route)
-    return new RoutedLink(link, () => {
+    consistency.handleTaken(access === 'read' ? { peerId: route.executedBy.peerId, hints } : null)
+    return new RoutedLink(link, this, () => {
       if (this.#deps.isExplaining() || hints !== this.#deps.hints()) return false
       // Once the split ends, statements are not classified, so writes would reach this server.
       return !isSplit || this.isSplit()
@@ -83,11 +95,13 @@ function statementsFor({ inspection, database }: MeshLinksDeps): StatementAccess
 /** Wraps a link, and tells the session whether its target still fits. */
 class RoutedLink implements ServerLink {
   readonly #link: ServerLink
+  readonly #links: MeshLinks
   readonly fits: () => boolean
   readonly state: ServerLink['state']
   readonly isForSession: boolean
 
-  constructor(link: ServerLink, fits: () => boolean) {
+  constructor(link: ServerLink, links: MeshLinks, fits: () => boolean) {
+    this.#links = links
     this.#link = link
     this.fits = () => link.fits?.() !== false && fits()
     this.isForSession = link.isForSession
@@ -95,6 +109,7 @@ class RoutedLink implements ServerLink {
   }
 
   write(messages: Buffer): boolean {
+    this.#links.handleSent()
     return this.#link.write(messages)
   }
 
@@ -111,6 +126,7 @@ class RoutedLink implements ServerLink {
   }
 
   park(): void {
+    this.#links.consistency.handleIdle()
     this.#link.park()
   }
 
@@ -131,6 +147,9 @@ class RoutedLink implements ServerLink {
   }
 
   release(state: 'clean' | 'dirty' | 'broken'): void {
+    // A statement that is cut off may still commit.
+    if (state === 'broken') this.#links.consistency.handleAnswer()
+    this.#links.consistency.handleIdle()
     this.#link.release(state)
   }
 }

@@ -17,23 +17,14 @@ function open({ isSplit = true, rights = null as ClientRights | null } = {}): {
   find(sql: string): Promise<Access>
   fits(sql: string): boolean
   readonly access: SessionAccess
-  readonly clock: { nowMs(): number; now: number }
 } {
-  const clock = {
-    now: 1e6,
-    nowMs(): number {
-      return this.now
-    },
-  }
   const access = new SessionAccess({
     source: { isSplit: () => isSplit, statements: statements() },
     rights,
-    clock,
     textsOf: (messages) => [messages.toString()],
   })
   return {
     access,
-    clock,
     find: (sql) => access.find(Buffer.from(sql), true),
     fits: (sql) => access.fits(Buffer.from(sql), true),
   }
@@ -70,17 +61,6 @@ describe('where reads and writes go to different servers', () => {
     expect(fits('SELECT 1')).toBe(true)
     expect(fits('BEGIN')).toBe(false)
     expect(access.fits(Buffer.from('DELETE FROM t'), false)).toBe(true)
-  })
-
-  it('reads follow a write to the primary for some seconds', async () => {
-    const { access, clock, find } = open()
-    access.use(await find('DELETE FROM t'))
-    access.handleIdle()
-    clock.now += 1_000
-    expect(await find('SELECT 1')).toBe('write')
-    access.handleIdle()
-    clock.now += 4_500
-    expect(await find('SELECT 1')).toBe('read')
   })
 })
 

@@ -1,0 +1,60 @@
+/**
+ * Shares a question about the present among its callers, like a group commit. The answer to an
+ * earlier question could miss what happened since, so callers that come while one is under way
+ * share the next one. One connection thus serves any number of callers.
+ */
+import type { Clock } from './clock.ts'
+
+export interface SharedQuestionDeps<Answer> {
+  /** Must not reject. Null if the answer is unknown. */
+  readonly ask: () => Promise<Answer | null>
+  /** Called once for each question, before its callers continue. Null after a timeout. */
+  readonly onAnswer?: (answer: Answer | null) => void
+  readonly timeoutMs: number
+  readonly clock: Clock
+}
+
+export class SharedQuestion<Answer> {
+  readonly #deps: SharedQuestionDeps<Answer>
+  #state: 'idle' | 'asking' | 'overdue' = 'idle'
+  /** The answer for callers that came after the pending question was asked. */
+  #next: PromiseWithResolvers<Answer | null> | null = null
+
+  constructor(deps: SharedQuestionDeps<Answer>) {
+    this.#deps = deps
+  }
+
+  /** The answer at some moment after this call; null if it is unknown or late. Never rejects. */
+  ask(): Promise<Answer | null> {
+    if (this.#state === 'asking') return (this.#next ??= Promise.withResolvers()).promise
+    // Another question would only wait behind the overdue one.
+    if (this.#state === 'overdue') return Promise.resolve(null)
+    const { promise, resolve } = Promise.withResolvers<Answer | null>()
+    void this.#run(resolve)
+    return promise
+  }
+
+  async #run(resolve: (answer: Answer | null) => void): Promise<void> {
+    const { ask, onAnswer, timeoutMs, clock } = this.#deps
+    this.#state = 'asking'
+    const timer = clock.setTimer(timeoutMs, () => {
+      this.#state = 'overdue'
+      onAnswer?.(null)
+      resolve(null)
+      this.#takeNext()?.resolve(null)
+    })
+    const answer = await ask()
+    timer.cancel()
+    if (this.#state === 'asking') onAnswer?.(answer)
+    this.#state = 'idle'
+    resolve(answer)
+    const next = this.#takeNext()
+    if (next !== null) void this.#run(next.resolve)
+  }
+
+  #takeNext(): PromiseWithResolvers<Answer | null> | null {
+    const next = this.#next
+    this.#next = null
+    return next
+  }
+}
