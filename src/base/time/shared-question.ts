@@ -3,6 +3,7 @@
  * earlier question could miss what happened since, so callers that come while one is under way
  * share the next one. One connection thus serves any number of callers.
  */
+import { background } from '../background.ts'
 import type { Clock } from './clock.ts'
 
 export interface SharedQuestionDeps<Answer> {
@@ -30,7 +31,7 @@ export class SharedQuestion<Answer> {
     // Another question would only wait behind the overdue one.
     if (this.#state === 'overdue') return Promise.resolve(null)
     const { promise, resolve } = Promise.withResolvers<Answer | null>()
-    void this.#run(resolve)
+    background(this.#run(resolve))
     return promise
   }
 
@@ -49,7 +50,7 @@ export class SharedQuestion<Answer> {
     this.#state = 'idle'
     resolve(answer)
     const next = this.#takeNext()
-    if (next !== null) void this.#run(next.resolve)
+    if (next !== null) background(this.#run(next.resolve))
   }
 
   #takeNext(): PromiseWithResolvers<Answer | null> | null {

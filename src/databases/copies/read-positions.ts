@@ -6,6 +6,7 @@
  * that covers all writes counted before it, and serves every read until the next write. A read that
  * leaves this node must also see what the local copy has at that moment.
  */
+import { background } from '../../base/background.ts'
 import type { Consistency } from '../../base/core/consistency.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import { SharedQuestion } from '../../base/time/shared-question.ts'
@@ -58,7 +59,7 @@ export class ReadPositions {
     this.#writes++
     this.#timer ??= this.#deps.clock.setTimer(ASK_AFTER_WRITE_MS, () => {
       this.#timer = null
-      if (this.#isOutdated()) void this.#ofPrimary.ask()
+      if (this.#isOutdated()) background(this.#ofPrimary.ask())
     })
   }
 
