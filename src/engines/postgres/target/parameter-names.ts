@@ -1,6 +1,6 @@
 /**
  * What a node does with each connection parameter: all those of libpq 18 (manual, "Parameter Key
- * Words"), its own, and some of other drivers. No parameter that restricts a connection is harmless.
+ * Words"), its own, and some of other drivers. A restriction never counts as harmless.
  */
 
 export interface Parameter {
