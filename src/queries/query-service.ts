@@ -114,12 +114,6 @@ export class QueryService {
     })
   }
 
-  /** Whether a statement reads or writes, as far as this node can tell. @throws MeshError */
-  async accessOf(database: string, sql: string): Promise<QueryRequest['access']> {
-    const asked = { database, sql, access: 'unknown', visited: [] } as const
-    return await this.#classify(this.#engineOf(database), asked, NEVER)
-  }
-
   /** Moves the queries and transactions at a failed peer on, or ends them. */
   handlePeerDown(peerId: string): void {
     this.#placement.handlePeerDown(peerId)

@@ -1,6 +1,7 @@
 /** Options and public interface of the engine for PostgreSQL servers. */
 import type { Log } from '../../base/log.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
+import type { StatementKind } from './statements/statement-kinds.ts'
 import type { Access, FailoverServer, QueryEngine } from '../engine.ts'
 
 export interface PostgresOptions {
@@ -19,6 +20,8 @@ export interface PostgresEngine extends QueryEngine {
   lagMs(): number | null
   dataVersion(): Promise<string | null>
   tablesOf(sql: string): readonly string[]
+  /** The kind of each statement of a text. @throws MeshError when it does not parse */
+  kindsOf(sql: string): Promise<readonly StatementKind[]>
   /**
    * Borrows a pooled connection for a session that speaks the protocol itself. An `access` of
    * `write` requires the primary.

@@ -6,10 +6,13 @@ import type { ServerWatch } from './server-watch.ts'
 
 export class PostgresFailover implements FailoverServer {
   readonly #watch: () => ServerWatch
+  readonly #handleReplaced: () => void
   #primary: PrimaryState = { refusal: null, inUse: null, isUp: true }
   #askPosition: () => Promise<AskedPosition | null> = () => Promise.resolve(null)
 
-  constructor(watch: () => ServerWatch) {
+  /** `handleReplaced` is called when the mesh stops using this server as its primary. */
+  constructor(watch: () => ServerWatch, handleReplaced: () => void) {
+    this.#handleReplaced = handleReplaced
     this.#watch = watch
   }
 
@@ -55,7 +58,9 @@ export class PostgresFailover implements FailoverServer {
 
   handlePrimary(state: PrimaryState): void {
     const wasUp = this.#primary.isUp
+    const wasReplaced = this.isReplaced
     this.#primary = state
+    if (this.isReplaced && !wasReplaced) this.#handleReplaced()
     // This replica may be promoted now, so poll at once.
     if (wasUp && !state.isUp && this.#watch().state.role === 'replica')
       background(this.#watch().poll())

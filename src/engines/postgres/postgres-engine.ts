@@ -13,6 +13,7 @@ import type { EngineResult } from '../../query-protocol/results/encoded-result.t
 import { ClientPool, type PooledConnection } from './connections/client-pool.ts'
 import type { ConnectionTarget } from './connections/connection-target.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
+import { ServerLife } from './links/server-life.ts'
 import { ServerLinks } from './links/server-links.ts'
 import { TimelineCheck } from './connections/timeline-check.ts'
 import { cancelByKey } from './connections/cancel-request.ts'
@@ -32,6 +33,7 @@ import { codeOf } from './error-fields.ts'
 import { ServerPositions } from './server-positions.ts'
 import { ServerWatch } from './server-watch.ts'
 import { StatementClassifier, type Inspection } from './statements/classifier.ts'
+import type { StatementKind } from './statements/statement-kinds.ts'
 import { isDoneByFirstRow } from './statements/statement-policy.ts'
 import { Transactions } from './transactions.ts'
 
@@ -63,7 +65,10 @@ export class Engine implements PostgresEngine {
   readonly #closing = new AbortController()
   readonly transactionsMax: number
   readonly #transactions: Transactions
-  readonly failover = new PostgresFailover(() => this.#watch)
+  readonly failover = new PostgresFailover(
+    () => this.#watch,
+    () => this.#links.endAll(),
+  )
 
   constructor(
     { database, log, pollIntervalMs = POLL_INTERVAL_MS }: PostgresOptions,
@@ -80,6 +85,7 @@ export class Engine implements PostgresEngine {
       connectionsMax: target.connectionsMax,
       isForSession: target.pool === 'session',
       cancel: (on) => this.#cancel(on),
+      server: new ServerLife(() => this.#watch),
     })
     this.transactionsMax = Math.max(1, Math.floor(TRANSACTIONS_RATIO * target.connectionsMax))
     this.#watch = new ServerWatch({
@@ -95,6 +101,7 @@ export class Engine implements PostgresEngine {
         this.#positions.handleChange()
         const refusal = this.refusal()
         if (refusal !== null) for (const pool of this.#pools) pool.handleServerLost(refusal)
+        if (refusal !== null) this.#links.handleServerLost()
         for (const listener of this.#listeners) listener()
       },
     })
@@ -182,6 +189,10 @@ export class Engine implements PostgresEngine {
 
   async classify(sql: string): Promise<Access> {
     return (await this.#classifier.inspect(sql)).access
+  }
+
+  kindsOf(sql: string): Promise<readonly StatementKind[]> {
+    return this.#classifier.kindsOf(sql)
   }
 
   tablesOf(sql: string): readonly string[] {

@@ -33,10 +33,14 @@ export function freshState(reported: Map<string, string>, processId = 0): LinkSt
 }
 
 /**
- * `failed`: the connection has closed. `taken`: another caller needs it while it is parked. `idle`:
- * another caller needs it, and the client has been idle for too long.
+ * `failed`: the connection has closed. `stopped`: it has ended because its server has stopped, is
+ * silent, or was replaced as the primary. `taken`: another caller needs it while it is parked.
+ * `idle`: another caller needs it, and the client has been idle for too long.
  */
-export type LinkLoss = 'failed' | 'taken' | 'idle'
+export type LinkLoss = 'failed' | 'stopped' | 'taken' | 'idle'
+
+/** The reported setting that is `on` while the server is a standby, and so cannot write. */
+export const IN_HOT_STANDBY = 'in_hot_standby'
 
 export interface LinkReceiver {
   /** The bytes stay valid until the call returns. */

@@ -5,9 +5,17 @@
 import type { Socket } from 'node:net'
 import type { ClientPool, PooledConnection } from '../connections/client-pool.ts'
 import { cut } from '../connections/query-run.ts'
-import { freshState, type LinkLoss, type LinkReceiver, type ServerLink } from './server-link.ts'
+import type { ServerLife } from './server-life.ts'
+import {
+  freshState,
+  IN_HOT_STANDBY,
+  type LinkLoss,
+  type LinkReceiver,
+  type ServerLink,
+} from './server-link.ts'
 import { connectionSlots } from '../connections/connection-slots.ts'
 import type { Release, Semaphore } from '../../../base/semaphore.ts'
+import { background } from '../../../base/background.ts'
 import { closedError } from '../../engine-errors.ts'
 
 /** Share of the connections reserved for the mesh. */
@@ -18,8 +26,11 @@ const WAITING_MAX = 10_000
 const IDLE_CHECK_MS = 1_000
 /** Longest idle time on a connection of the pool while others wait. */
 const IDLE_MS = 60_000
+/** Sessions end once the watch has not reached their server for this long. */
+const SILENT_MS = 3_000
 
 export interface ServerLinksDeps {
+  readonly server: ServerLife
   readonly pool: ClientPool
   readonly connectionsMax: number
   readonly isForSession: boolean
@@ -36,6 +47,7 @@ export class ServerLinks {
   /** Links that have left the pool. */
   readonly #outside = new Set<Link>()
   #timer: NodeJS.Timeout | null = null
+  #silence: NodeJS.Timeout | undefined
 
   constructor(deps: ServerLinksDeps) {
     const { connectionsMax, pool } = deps
@@ -68,7 +80,11 @@ export class ServerLinks {
       throw error
     }
     on.linkState ??= freshState(on.reported, on.backendPid)
-    const link = new Link(this, on, receiver, this.#deps.isForSession)
+    const { server } = this.#deps
+    // PostgreSQL 13 does not report this, and an idle connection has not reported a promotion yet.
+    if (!server.isStandby || !on.reported.has(IN_HOT_STANDBY))
+      on.reported.set(IN_HOT_STANDBY, server.isStandby ? 'on' : 'off')
+    const link = new Link(this, on, receiver, this.#deps)
     this.#open.set(link, releaseSlot)
     // Callers that already wait have not asked for this connection yet.
     if (this.isWanted) link.askBack()
@@ -149,11 +165,24 @@ export class ServerLinks {
     releaseSlot?.()
   }
 
+  /** Ends the sessions' use of the server if it stays silent. Only the watch may have been cut. */
+  handleServerLost(): void {
+    clearTimeout(this.#silence)
+    this.#silence = setTimeout(() => {
+      if (this.#deps.server.isSilent) this.endAll()
+    }, SILENT_MS).unref()
+  }
+
   /** Ends all sessions' use of the server. */
+  endAll(): void {
+    for (const link of [...this.#open.keys(), ...this.#outside]) link.lose('stopped')
+  }
+
   close(): void {
     clearInterval(this.#timer ?? undefined)
     void this.#slots.close(closedError)
-    for (const link of [...this.#open.keys(), ...this.#outside]) link.lose('failed')
+    clearTimeout(this.#silence)
+    this.endAll()
   }
 }
 
@@ -174,14 +203,19 @@ class Link implements ServerLink {
   /** Time since which the server has been seen waiting for the client; null while it works. */
   #quietSinceMs: number | null = null
   readonly #onDrain = (): void => this.#receiver.handleDrained()
-  readonly #onClose = (): void => this.lose('failed')
+  readonly #onClose: () => void
 
   constructor(
     links: ServerLinks,
     on: PooledConnection,
     receiver: LinkReceiver,
-    isForSession: boolean,
+    { server, isForSession }: ServerLinksDeps,
   ) {
+    const { run } = server
+    this.#onClose = () => {
+      const lost = server.hasStopped(run).then((is) => this.lose(is ? 'stopped' : 'failed'))
+      background(lost, () => this.lose('failed'))
+    }
     this.isForSession = isForSession
     this.#links = links
     this.#on = on
@@ -283,6 +317,10 @@ class Link implements ServerLink {
     this.#on.session.handOver(null)
     // A late cancel request or notification would reach the next user.
     const isEnded = state !== 'broken' && (this.#cancelling > 0 || this.#isPinned)
-    this.#links.handleEnd(this, this.#on, isEnded ? 'ended' : state)
+    this.#links.handleEnd(
+      this,
+      this.#on,
+      this.#socket.destroyed ? 'broken' : isEnded ? 'ended' : state,
+    )
   }
 }

@@ -7,6 +7,7 @@ import type { Access } from '../../engine.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { FunctionCatalog, type CatalogQuery } from './function-catalog.ts'
 import type { StatementFacts } from './statement-facts.ts'
+import { type StatementKind, WRITE } from './statement-kinds.ts'
 import { StatementParser } from './statement-parser.ts'
 import { checkStatement, hasFormOfRead, partOfSession } from './statement-policy.ts'
 import { type StatementTraits, traitsOf } from './statement-traits.ts'
@@ -52,6 +53,14 @@ export class StatementClassifier {
         ? 'read'
         : 'write'
     return { access, facts }
+  }
+
+  /** Returns the kind of each statement of a text. @throws MeshError when it does not parse */
+  async kindsOf(sql: string): Promise<readonly StatementKind[]> {
+    const kinds: StatementKind[] = []
+    for (const kind of await this.#parser.kinds(sql))
+      kinds.push((await this.#functions.areReads(kind.functions)) ? kind : WRITE)
+    return kinds
   }
 
   /** Returns the statement's traits; null if it does not parse. */

@@ -6,11 +6,11 @@ import type { Clock } from '../../../base/time/clock.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
 import type { Database } from '../../../databases/database.ts'
 import type { Databases } from '../../../databases/databases.ts'
-import type { Access } from '../../../engines/engine.ts'
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import type { ServerLink } from '../../../engines/postgres/links/server-link.ts'
+import type { StatementClassifier } from '../../../engines/postgres/statements/classifier.ts'
 import type { Placement } from '../../../queries/placement/placement.ts'
-import type { QueryRequest, RouteReport } from '../../../query-protocol/wire/types.ts'
+import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
 import type { LinkRequest } from '../relay/link-source.ts'
 import type { Tunnels } from './tunnels.ts'
@@ -25,7 +25,8 @@ export interface TakeRequest extends LinkRequest {
 export interface ServerTargetsDeps {
   readonly databases: Pick<Databases, 'get'>
   readonly placement: Pick<Placement, 'connect' | 'isSplit'>
-  readonly accessOf: (database: string, sql: string) => Promise<QueryRequest['access']>
+  /** Classifies statements for databases without a local server. */
+  readonly classifier: Pick<StatementClassifier, 'kindsOf'>
   readonly tunnels: Pick<Tunnels, 'take'>
   /** Called when a peer forbids sessions of this node. */
   readonly handleRefusal: (peerId: string, error: MeshError) => void
@@ -98,9 +99,9 @@ export class ServerTargets {
     }
   }
 
-  /** A statement of unknown access counts as a write. @throws MeshError */
-  async classify(database: string, sql: string): Promise<Access> {
-    return (await this.#deps.accessOf(database, sql)) === 'read' ? 'read' : 'write'
+  /** Classifies a text with the parser alone. @throws MeshError when it does not parse */
+  kindsOf(sql: string): ReturnType<StatementClassifier['kindsOf']> {
+    return this.#deps.classifier.kindsOf(sql)
   }
 
   #engine(database: string): PostgresEngine {

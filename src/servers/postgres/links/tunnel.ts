@@ -188,7 +188,8 @@ export class Tunnel implements TunnelHandler, Asking {
     this.#handleIdle(this)
     request?.answer.reject(error)
     if (error.code === 'ERR_INTERNAL') link?.receiver.handleUnexpected?.(error)
-    link?.handleLost(error.details['loss'] === 'idle' ? 'idle' : 'failed')
+    const { loss } = error.details
+    link?.handleLost(loss === 'idle' || loss === 'stopped' ? loss : 'failed')
   }
 
   #release(link: TunnelLink, isClean: boolean): void {

@@ -7,6 +7,11 @@ import { StatementAccess } from './statement-access.ts'
 export interface LinkRequest {
   /** `write` means that the transaction may write, and so needs the primary. */
   readonly access: Access
+  /**
+   * Set for a read that asks about the server itself, and so needs the one that the node greets as.
+   * `server` reads no data, so that lag does not matter.
+   */
+  readonly about?: 'server' | 'server-and-data'
   readonly receiver: LinkReceiver
   readonly signal: AbortSignal
 }
@@ -35,7 +40,7 @@ export function localLinks(engine: PostgresEngine): LinkSource {
   const source: LinkSource = {
     isSplit: () => engine.role !== 'primary',
     take: ({ access, receiver, signal }) => engine.borrow(receiver, signal, access),
-    statements: new StatementAccess((sql) => engine.classify(sql)),
+    statements: new StatementAccess((sql) => engine.kindsOf(sql)),
   }
   sources.set(engine, source)
   return source

@@ -8,11 +8,10 @@
  */
 import type { LinkState } from '../../../engines/postgres/links/server-link.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
-import { Batches, type OwnBatch } from './batches.ts'
+import { Batches, type LostBatches, type OwnBatch } from './batches.ts'
 import { ClientStatements, type Statement } from './client-statements.ts'
 import { textAt, valueAt } from '../../../engines/postgres/wire/message-fields.ts'
 import { BackendMessage, FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
-import { type LostBatches, Refusals } from './refusals.ts'
 import { fatal, readReport } from './report.ts'
 import { PIN_REFUSED, ServerErrors } from './server-errors.ts'
 import { type Question, SessionTracker } from './session-tracker.ts'
@@ -77,7 +76,6 @@ export class RelayMachine {
   readonly #tracker: SessionTracker
   readonly #batches = new Batches()
   readonly #runs: StatementRuns
-  readonly refusals = new Refusals()
   readonly #splitter = new MessageSplitter({ isMemoryReused: true })
   #link: LinkState | null = null
   /**
@@ -88,7 +86,7 @@ export class RelayMachine {
   #batchStart = -1
   #transaction = IDLE
   readonly reportedSettings = new ReportedSettings()
-  readonly #errors = new ServerErrors()
+  readonly errors = new ServerErrors()
   #setUpError: ReportFields | null = null
   #isTerminated = false
 
@@ -103,9 +101,19 @@ export class RelayMachine {
     this.#tracker = new SessionTracker(this.#statements, startSettings, deps.code)
   }
 
-  /** Number of batches that the server has answered. */
-  get endedBatches(): number {
-    return this.#batches.ended
+  /** Whether the client has begun a batch and not ended it. */
+  get isBatchOpen(): boolean {
+    return this.#batches.isOpen
+  }
+
+  /** Whether the client has only a part of a message, so that no other can follow. */
+  get isWithinMessage(): boolean {
+    return this.#splitter.isStreaming
+  }
+
+  /** Whether the server refuses all statements up to the end of the transaction block. */
+  get isFailed(): boolean {
+    return this.#transaction === FAILED
   }
 
   /** Whether the server has answered everything and waits for the client. */
@@ -159,7 +167,7 @@ export class RelayMachine {
 
   /** The error with which the server ended the connection; null if it sent none. */
   get fatalError(): ReportFields | null {
-    return this.#errors.fatal
+    return this.errors.fatal
   }
 
   /** Begins to use a connection. Returns what to send first, or null. */
@@ -169,7 +177,7 @@ export class RelayMachine {
     this.#statements.attach(link.prepared)
     this.#splitter.reset()
     this.#setUpError = null
-    this.#errors.fatal = null
+    this.errors.fatal = null
     return this.#setUp(link) ?? this.#findLostState()
   }
 
@@ -180,7 +188,7 @@ export class RelayMachine {
     if (this.#transaction === FAILED) return null
     if (this.#transaction !== IDLE) {
       const restore = tracker.restore()
-      return restore === null ? null : this.#query(restore, () => undefined)
+      return restore === null ? null : this.hiddenQuery(restore)
     }
     tracker.handleTransactionEnd()
     const lookUp = this.#findLostState()
@@ -198,6 +206,11 @@ export class RelayMachine {
 
   #ask({ sql, finish }: Question): Buffer {
     return this.#query(sql, ({ value, error }) => finish(error === null ? value : null))
+  }
+
+  /** Returns a query whose response the client does not get. */
+  hiddenQuery(sql: string): Buffer {
+    return this.#query(sql, () => undefined)
   }
 
   #setUp(link: LinkState): Buffer | null {
@@ -369,7 +382,7 @@ export class RelayMachine {
     this.#statements.handleInserted(this.#batches.current)
     this.#batches.addOwn(false, ({ error }) => {
       if (error !== null) this.#statements.handleRefused(name)
-      this.#errors.refusal = error
+      this.errors.refusal = error
     })
     this.#added.push(...messages, SYNC_MESSAGE)
   }
@@ -392,7 +405,7 @@ export class RelayMachine {
       if (!isRow && !this.#passes(type, chunk, at)) {
         parts ??= []
         parts.push(chunk.subarray(from, at))
-        const replacement = this.#errors.takeReplacement()
+        const replacement = this.errors.takeReplacement()
         if (replacement !== null) parts.push(replacement)
         from = end
       }
@@ -416,7 +429,7 @@ export class RelayMachine {
     if (type === BackendMessage.ready) {
       this.#transaction = chunk[at + MESSAGE_HEAD_BYTES] as number
       if (hidden === null) {
-        this.#errors.refusal = null
+        this.errors.refusal = null
         this.#runs.handleReady(this.#transaction !== IDLE)
       }
       this.#statements.handleEnd(this.#batches.handleReady())
@@ -431,7 +444,7 @@ export class RelayMachine {
       return true
     }
     if (type === BackendMessage.error) return this.#handleError(chunk, at)
-    if (type === BackendMessage.notice && this.#errors.announcesEnd(chunk, at)) return false
+    if (type === BackendMessage.notice && this.errors.announcesEnd(chunk, at)) return false
     if (hidden !== null) {
       if (type === BackendMessage.dataRow) hidden.value = valueAt(chunk, at)
       return false
@@ -472,8 +485,8 @@ export class RelayMachine {
     const report = readReport(chunk, at)
     const { hidden } = this.#batches
     if (hidden !== null) hidden.error = report
-    const passes = this.#errors.handle(report, hidden !== null)
-    if (hidden === null && this.#errors.fatal === null) this.#runs.handleError(report['C'] ?? '')
+    const passes = this.errors.handle(report, hidden !== null)
+    if (hidden === null && this.errors.fatal === null) this.#runs.handleError(report['C'] ?? '')
     return passes
   }
 
@@ -486,6 +499,8 @@ export class RelayMachine {
     this.#tracker.handleLost()
     this.#link = null
     this.#transaction = IDLE
+    this.#splitter.reset()
+    this.errors.fatal = null
     return this.#batches.handleLost()
   }
 

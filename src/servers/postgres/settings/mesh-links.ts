@@ -5,6 +5,8 @@
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import type { ServerLink } from '../../../engines/postgres/links/server-link.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { ServerTargets, TakeRequest } from '../links/server-targets.ts'
 import type { PostgresInspection } from '../inspection.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import { type LinkRequest, type LinkSource, localLinks } from '../relay/link-source.ts'
@@ -61,22 +63,48 @@ export class MeshLinks implements LinkSource {
   }
 
   /** @throws MeshError */
-  async take({ access, receiver, signal }: LinkRequest): Promise<ServerLink> {
+  async take({ access, about, receiver, signal }: LinkRequest): Promise<ServerLink> {
     const { inspection, database, handleRoute } = this.#deps
     const hints = this.#deps.hints()
     const isSplit = this.isSplit()
     const { consistency } = this
-    const wishes = access === 'read' ? await consistency.forRead(hints) : { hints }
+    const asksOwn = about !== undefined && !namesPlace(hints)
+    const isDataless = asksOwn && about === 'server'
+    const placed: Partial<RouteHints> = isDataless ? { ...hints, consistency: 'eventual' } : hints
+    const wishes =
+      access === 'read' && !isDataless ? await consistency.forRead(hints) : { hints: placed }
     const request = { ...wishes, database, access, receiver, signal }
-    const { link, route } = await inspection.postgresServers.take(request)
+    const { link, route } = await (asksOwn
+      ? this.#takeGreeted(request)
+      : inspection.postgresServers.take(request))
     handleRoute(route)
-    consistency.handleTaken(access === 'read' ? { peerId: route.executedBy.peerId, hints } : null)
+    consistency.handleTaken(
+      access === 'read' ? { peerId: route.executedBy.peerId, hints: placed } : null,
+    )
     return new RoutedLink(link, this, () => {
       if (this.#deps.isExplaining() || hints !== this.#deps.hints()) return false
       // Once the split ends, statements are not classified, so writes would reach this server.
       return !isSplit || this.isSplit()
     })
   }
+
+  /** Takes the server that the node greets as: its own whatever the load, or else the primary. */
+  async #takeGreeted(request: TakeRequest): ReturnType<ServerTargets['take']> {
+    const { inspection, database } = this.#deps
+    const servers = inspection.postgresServers
+    if (inspection.engineOf(database)?.role === 'replica')
+      try {
+        return await servers.take({ ...request, hints: { ...request.hints, localOnly: true } })
+      } catch (error) {
+        if (!(error instanceof MeshError) || request.signal.aborted) throw error
+      }
+    return await servers.take({ ...request, access: 'write' })
+  }
+}
+
+/** Whether the client has chosen where its statements run. */
+function namesPlace({ localOnly, preferRemote, zone, labels }: Partial<RouteHints>): boolean {
+  return localOnly === true || preferRemote === true || (zone ?? labels ?? null) !== null
 }
 
 function statementsFor({ inspection, database }: MeshLinksDeps): StatementAccess {
@@ -86,7 +114,7 @@ function statementsFor({ inspection, database }: MeshLinksDeps): StatementAccess
   if (known === undefined) statementsElsewhere.set(inspection, (known = new Map()))
   let statements = known.get(database)
   if (statements === undefined) {
-    statements = new StatementAccess((sql) => inspection.postgresServers.classify(database, sql))
+    statements = new StatementAccess((sql) => inspection.postgresServers.kindsOf(sql))
     known.set(database, statements)
   }
   return statements

@@ -433,13 +433,13 @@ describe('a lost connection', () => {
     const session = attached()
     session.client('Q SELECT 1')
     session.server('C SELECT 1', 'Z I')
-    expect(session.machine.handleLost()).toEqual({ ended: 0, isOpen: false, isCopying: false })
+    expect(session.machine.handleLost()).toEqual({ ended: 0, isOpen: false })
   })
 
   it('reports which batches the client waits for', () => {
     const session = attached()
     session.client('Q SELECT 1', 'B a', 'S', 'B a')
-    expect(session.machine.handleLost()).toEqual({ ended: 2, isOpen: true, isCopying: false })
+    expect(session.machine.handleLost()).toEqual({ ended: 2, isOpen: true })
     expect(session.machine.isIdle).toBe(true)
   })
 

@@ -1,0 +1,58 @@
+/**
+ * A client's transaction block that has to be opened again on another server connection.
+ *
+ * A block that was lost is opened as a failed one, so that the server itself refuses everything up
+ * to its end. A read-only block on a replica can continue at the primary if nothing but settings,
+ * savepoints and reads at READ COMMITTED have run in it: each such read has a snapshot of its own.
+ */
+import type { ReportFields } from '../wire/server-messages.ts'
+import type { Kinds } from './statement-access.ts'
+
+export interface ReopenedBlock {
+  /** Opens the block. */
+  readonly sql: string
+  /** The replica's error, which the client gets if its block cannot move; null for a failed one. */
+  readonly refusal: ReportFields | null
+}
+
+export const FAILED_BLOCK: ReopenedBlock = {
+  sql: `BEGIN; SELECT 'reedbase: this block stands in for one that has failed'::pg_catalog.int4`,
+  refusal: null,
+}
+
+const FAIL_UNLESS_READ_COMMITTED = `SELECT 1 / (pg_catalog.current_setting('transaction_isolation') = 'read committed')::pg_catalog.int4`
+const SETTINGS_MAX = 100
+
+/** Records the block that is open on a replica. */
+export class MovableBlock {
+  /** The statements that opened the block and set it up; null if it cannot move. */
+  #settings: string[] | null = []
+  #hasRead = false
+
+  get canMove(): boolean {
+    return this.#settings !== null
+  }
+
+  /** Records a text that has run in the block. */
+  add(sql: string, kinds: Kinds): void {
+    if (kinds?.every(({ effect }) => effect === 'read') === true) this.#hasRead = true
+    else if (kinds?.every(({ effect }) => effect === 'setting') !== true) this.fix()
+    else if ((this.#settings?.push(sql) ?? 0) > SETTINGS_MAX) this.fix()
+  }
+
+  /** Keeps the block where it is. */
+  fix(): void {
+    this.#settings = null
+  }
+
+  reopen(refusal: ReportFields): ReopenedBlock {
+    const check = this.#hasRead ? [FAIL_UNLESS_READ_COMMITTED] : []
+    // The line break ends a comment.
+    return { sql: [...(this.#settings ?? []), ...check].join('\n;'), refusal }
+  }
+
+  clear(): void {
+    this.#settings = []
+    this.#hasRead = false
+  }
+}
