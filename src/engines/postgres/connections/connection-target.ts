@@ -82,16 +82,21 @@ export function parseConnectionTarget(database: string, url: string): Connection
     throw refuse(
       `asks for a pool of ${JSON.stringify(connections)}; it takes 1 to ${CONNECTIONS_MAX} connections`,
     )
-  if (pool !== 'transaction' && pool !== 'session')
+  // In URLs for Rails, pool is a size. That only gets a warning.
+  const isPoolSize = /^\d+$/.test(pool)
+  if (pool !== 'transaction' && pool !== 'session' && !isPoolSize)
     throw refuse('has an unknown pool', 'Use pool=session, or leave it out.')
   if (passfile === '') throw refuse('has an empty passfile')
   return {
     shown: shownOf(parameters),
     parameters,
     connectionsMax,
-    pool,
+    pool: pool === 'session' ? pool : 'transaction',
     passFile: passfile ?? null,
-    unknown: Object.keys(parameters).filter((name) => !isKnown(name)),
+    unknown: [
+      ...Object.keys(parameters).filter((name) => !isKnown(name)),
+      ...(isPoolSize ? ['pool'] : []),
+    ],
     choice: { found: null },
   }
 }

@@ -112,6 +112,7 @@ export const PARAMETERS: Readonly<Record<string, Parameter>> = {
 
   // The node's own, and settings of the server as `pg` takes them.
   connections: ENFORCED,
+  pool: ENFORCED,
   statement_timeout: ENFORCED,
   lock_timeout: ENFORCED,
   idle_in_transaction_session_timeout: ENFORCED,
