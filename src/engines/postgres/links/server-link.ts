@@ -64,6 +64,37 @@ export interface LinkReceiver {
   isQuiet(): boolean
 }
 
+/** Passes a link's events on to a receiver that can be replaced, if the link changes its owner. */
+export class ReplaceableReceiver implements LinkReceiver {
+  current: LinkReceiver
+
+  constructor(current: LinkReceiver) {
+    this.current = current
+  }
+
+  handleData(chunk: Buffer): void {
+    this.current.handleData(chunk)
+  }
+
+  handleDrained(): void {
+    this.current.handleDrained()
+  }
+
+  handleLost(loss: LinkLoss): void {
+    this.current.handleLost(loss)
+  }
+
+  readonly handleUnexpected = (error: Error): void => this.current.handleUnexpected?.(error)
+
+  letGo(): boolean {
+    return this.current.letGo?.() !== false
+  }
+
+  isQuiet(): boolean {
+    return this.current.isQuiet()
+  }
+}
+
 export interface ServerLink {
   readonly state: LinkState
   /** The database has `pool=session`: the session is to keep a connection for its whole life. */

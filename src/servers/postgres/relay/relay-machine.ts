@@ -17,6 +17,7 @@ import { PIN_REFUSED, ServerErrors } from './server-errors.ts'
 import { type Question, SessionTracker } from './session-tracker.ts'
 import { StatementRuns } from './statement-runs.ts'
 import { marksOf, type TextMarks, UNKNOWN_TEXT } from './statement-text.ts'
+import type { Listening } from './listening.ts'
 import { StoredCode } from './stored-code.ts'
 import { ReportedSettings } from './reported-settings.ts'
 import {
@@ -66,6 +67,8 @@ export interface RelayMachineDeps {
   readonly processId: number
   /** Pins the connection before a statement that needs it. Returns false at the limit. */
   readonly pin: () => boolean
+  /** Absent: LISTEN pins the connection. */
+  readonly listening?: Listening
 }
 
 export class RelayMachine {
@@ -89,6 +92,7 @@ export class RelayMachine {
   readonly errors = new ServerErrors()
   #setUpError: ReportFields | null = null
   #isTerminated = false
+  #isLeaving = false
 
   /** `startSettings` are the settings of the client's startup packet. */
   constructor(
@@ -133,17 +137,30 @@ export class RelayMachine {
 
   /** Whether the connection can be given up without asking the server what is left on it. */
   get isStateKnown(): boolean {
-    return this.#tracker.isKnown
+    return this.#tracker.isKnown && this.channels.length === 0
   }
 
   /** Makes `next` ask the server for all that is unknown about the session's state. */
   leave(): void {
+    this.#isLeaving = true
     this.#tracker.leave()
+  }
+
+  /** The channels on which the session listens. */
+  get channels(): readonly string[] {
+    return this.#tracker.channels
+  }
+
+  /** The shared listener passes notifications on as they are, in UTF-8. */
+  get #mayShareListening(): boolean {
+    return (
+      this.#deps.listening !== undefined && this.#link?.reported.get('client_encoding') === 'UTF8'
+    )
   }
 
   /** Whether the client's messages may be sent. */
   get isReady(): boolean {
-    return !this.#batches.isAwaited
+    return !this.#batches.isAwaited && this.#deps.listening?.isMoving !== true
   }
 
   get isInTransaction(): boolean {
@@ -152,7 +169,9 @@ export class RelayMachine {
 
   /** The reason why the session is pinned to its connection; null if it is not. */
   get pin(): string | null {
-    return this.#tracker.pin ?? (this.#statements.isFull ? 'its prepared statements' : null)
+    if (this.#statements.isFull) return 'its prepared statements'
+    const isListening = this.#link !== null && this.channels.length > 0 && !this.#mayShareListening
+    return this.#tracker.pin ?? (isListening ? 'LISTEN' : null)
   }
 
   /** Whether the client has sent Terminate. */
@@ -178,7 +197,8 @@ export class RelayMachine {
     this.#splitter.reset()
     this.#setUpError = null
     this.errors.fatal = null
-    return this.#setUp(link) ?? this.#findLostState()
+    this.#deps.listening?.moveIn()
+    return this.#setUp(link) ?? this.next()
   }
 
   /** Returns the next batch of the machine's own when the server is quiet, or null. */
@@ -193,9 +213,26 @@ export class RelayMachine {
     tracker.handleTransactionEnd()
     const lookUp = this.#findLostState()
     if (lookUp !== null) return lookUp
+    const { listening } = this.#deps
+    if (listening?.isMoving === true) return this.#moveListening(listening)
     const question = tracker.ask(link)
     if (question !== null) return this.#ask(question)
-    return tracker.mustRestore ? this.#setUp(link) : null
+    if (tracker.mustRestore) return this.#setUp(link)
+    const mustMove = this.#isLeaving && this.pin === null
+    this.#isLeaving = false
+    if (!mustMove || listening === undefined) return null
+    listening.moveOut(() => this.#splitter.heldBytes === 0)
+    return this.#moveListening(listening)
+  }
+
+  #moveListening(listening: Listening): Buffer | null {
+    // A connection that has refused the session's settings is released, and must not listen.
+    if (this.#setUpError !== null) listening.handleLost()
+    const sql = listening.next()
+    if (sql === null) return null
+    return this.#query(sql, ({ error }) => {
+      if (error !== null) listening.handleRefused()
+    })
   }
 
   #findLostState(): Buffer | null {
@@ -329,7 +366,8 @@ export class RelayMachine {
   /** Handles a statement that is about to run. Returns false if it must be refused. */
   #handleRun(marks: TextMarks): boolean {
     const link = this.#link as LinkState
-    if (marks.pins && !this.#deps.pin()) return false
+    const pins = marks.pins || (marks.listens && !this.#mayShareListening)
+    if (pins && !this.#deps.pin()) return false
     this.#tracker.handleText(marks, link)
     const lastval =
       marks.callsLastval && this.#batchStart >= 0 ? this.#tracker.takeLastval(link) : null
@@ -441,7 +479,7 @@ export class RelayMachine {
       const body = at + MESSAGE_HEAD_BYTES
       if (chunk.readInt32BE(body) === this.#link?.processId)
         chunk.writeInt32BE(this.#deps.processId, body)
-      return true
+      return this.#deps.listening?.handleOwn(chunk.subarray(at, messageEnd(chunk, at))) ?? true
     }
     if (type === BackendMessage.error) return this.#handleError(chunk, at)
     if (type === BackendMessage.notice && this.errors.announcesEnd(chunk, at)) return false
@@ -497,6 +535,8 @@ export class RelayMachine {
   handleLost(): LostBatches {
     this.#statements.handleLost()
     this.#tracker.handleLost()
+    this.#deps.listening?.handleLost()
+    this.#isLeaving = false
     this.#link = null
     this.#transaction = IDLE
     this.#splitter.reset()

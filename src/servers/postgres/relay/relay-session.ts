@@ -7,15 +7,18 @@ import {
   IN_HOT_STANDBY,
   type LinkLoss,
   type LinkReceiver,
+  ReplaceableReceiver,
   type ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
 import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
 import { writeForbidden } from '../../../query-protocol/core/client-rights.ts'
 import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
 import type { ClientSession, SessionDeps } from '../session.ts'
-import { background } from '../../../base/background.ts'
+import { background, guarded } from '../../../base/background.ts'
 import { cancelledError } from '../../../engines/engine-errors.ts'
 import { guardedReceiver, UNEXPECTED } from '../unexpected.ts'
+import { Listening } from './listening.ts'
+import { sharedListenerOf } from './shared-listener.ts'
 import { greet } from './greetings.ts'
 import type { LinkRequest, LinkSource } from './link-source.ts'
 import type { LostBatches } from './batches.ts'
@@ -69,7 +72,9 @@ export class RelaySession implements ClientSession, LinkReceiver {
   readonly #replicaAnswer = new ReplicaAnswer()
   readonly #replicaBlock = new MovableBlock()
   readonly #fail = (): void => this.#end(UNEXPECTED)
-  readonly #receiver = guardedReceiver(this, this.#fail)
+  readonly #guarded = guardedReceiver(this, this.#fail)
+  #receiver = new ReplaceableReceiver(this.#guarded)
+  readonly #listening: Listening
   #link: ServerLink | null = null
   /** A replica gets one batch at a time, so that each can still go to the primary instead. */
   #isOnReplica = false
@@ -114,6 +119,17 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const { clock } = deps.inspection
     this.#runs = new StatementRuns(observer === null ? null : { clock, observer })
     const settings = startSettingsOf(deps.login.settings)
+    this.#listening = new Listening({
+      shared: sharedListenerOf(source.statements),
+      channels: () => this.#machine.channels,
+      clock,
+      write: (messages) => this.#closed.signal.aborted || deps.output.write(messages),
+      resume: guarded(() => {
+        if (this.#link !== null && this.#listening.isMoving && this.#machine.isQuiet) this.#settle()
+      }, this.#fail),
+      takeLink: (receiver) => this.#handOver(receiver),
+      fail: () => this.#end(lostWith('LISTEN')),
+    })
     this.#machine = new RelayMachine(
       deps.rights?.writes === false ? new Map([...settings, READ_ONLY]) : settings,
       this.#runs,
@@ -121,6 +137,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
         code: storedCodeOf(source.statements, clock),
         processId: deps.processId,
         pin: () => this.#pinIfAllowed(),
+        listening: this.#listening,
       },
     )
     if (deps.rights?.writes === false)
@@ -176,7 +193,16 @@ export class RelaySession implements ClientSession, LinkReceiver {
   letGo(): boolean {
     this.#isLettingGo = this.#askBeforeLeaving()
     if (this.#isLettingGo) this.#isParked = false
-    return !this.#isLettingGo
+    return !this.#isLettingGo && this.#link !== null
+  }
+
+  /** Gives up the connection without releasing it. Its events go to `receiver` from now on. */
+  #handOver(receiver: LinkReceiver = this.#guarded): ServerLink {
+    const link = this.#link as ServerLink
+    this.#receiver.current = receiver
+    this.#receiver = new ReplaceableReceiver(this.#guarded)
+    this.handleLost('taken')
+    return link
   }
 
   /** Asks the server what the session has left on its connection. Returns false if that is known. */
@@ -184,7 +210,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#machine.leave()
     const question = this.#machine.next()
     if (question !== null) this.#link?.write(question)
-    return question !== null
+    return !this.#machine.isReady
   }
 
   #forward(messages: Buffer): void {
@@ -267,6 +293,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       this.#link?.write(next)
       return
     }
+    if (!machine.isReady) return
     this.#wake?.()
     if (!machine.isIdle) return
     this.#whenIdle?.()
@@ -286,7 +313,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
 
   /** Pins or unpins the connection. Returns whether the session needs it pinned. */
   #updatePin(): boolean {
-    const isNeeded = this.#pin !== null
+    const isNeeded =
+      this.#pin !== null || (this.#link !== null && this.#listening.keepsLink(this.#link))
     if (isNeeded && !this.#isPinned) this.#link?.pin()
     if (!isNeeded && this.#isPinned) this.#link?.unpin()
     this.#isPinned = isNeeded
@@ -418,8 +446,10 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   /** Makes a connection ready for the next messages. @throws MeshError */
-  async #connect(access: Need): Promise<void> {
+  async #connect(asked: Need): Promise<void> {
     const machine = this.#machine
+    // Only the primary has notifications.
+    const access = machine.channels.length > 0 ? 'write' : asked
     if (machine.isIdle && !this.#updatePin()) {
       const isOther = this.#access.use(access)
       const isUnfit = isOther || this.#link?.fits?.() === false
@@ -510,7 +540,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   handleLost(loss: LinkLoss): void {
-    const pin = this.#pin
+    const pin = this.#pin ?? (this.#listening.needsLink ? 'LISTEN' : null)
     const { isInTransaction, isStateUnknown, isWithinMessage, fatalError } = this.#machine
     const { messages, isEmpty, wasInBlock } = this.#sent
     const isAnswered = !isEmpty && this.#sent.isAnswered
@@ -558,6 +588,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   #abandon(): void {
+    if (this.#listening.needsLink) this.#end(lostWith('LISTEN'))
     this.#link?.release('broken')
     this.#detach()
   }
@@ -604,6 +635,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   handleDrained(): void {
+    this.#listening.handleDrained()
     if (this.#isClientPaused) {
       this.#isClientPaused = false
       if (!this.#isPumping) this.#deps.output.setReading(true)
@@ -627,6 +659,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   close(): void {
     this.#closed.abort()
     this.#runs.handleLost(null)
+    this.#listening.close()
     const isClean = !this.#isPinned && this.#machine.isStateKnown
     this.#link?.release(this.#machine.isIdle ? (isClean ? 'clean' : 'dirty') : 'broken')
     this.#link = null

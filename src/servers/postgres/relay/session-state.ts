@@ -10,6 +10,8 @@ export interface SessionState {
   readonly prepared: readonly string[]
   /** State that cannot move to another connection; null if there is none. */
   readonly pin: string | null
+  /** The channels of LISTEN. */
+  readonly channels: readonly string[]
   /** The result of `lastval()`; null if it has none on this connection. */
   readonly lastValue: string | null
 }
@@ -22,7 +24,6 @@ const READ_LASTVAL = `DO 'BEGIN PERFORM pg_catalog.set_config(''reedbase_relay.l
 /** State that pins a session to its connection. The first match is reported. */
 const PINS = {
   'a temporary table': `EXISTS (SELECT FROM pg_catalog.pg_depend WHERE refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass AND refobjid = pg_catalog.pg_my_temp_schema() AND objid IS DISTINCT FROM pg_catalog.to_regclass('${LASTVAL_SEQUENCE}'))`,
-  LISTEN: `EXISTS (SELECT FROM pg_catalog.pg_listening_channels())`,
   'an advisory lock': `EXISTS (SELECT FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND pid = pg_catalog.pg_backend_pid())`,
   'a cursor WITH HOLD': `EXISTS (SELECT FROM pg_catalog.pg_cursors WHERE is_holdable)`,
   PREPARE: `EXISTS (SELECT FROM pg_catalog.pg_prepared_statements WHERE from_sql)`,
@@ -42,6 +43,7 @@ UNION ALL SELECT 'session_authorization', session_user::pg_catalog.text FROM pg_
 UNION ALL SELECT 'role', pg_catalog.current_setting('role') WHERE pg_catalog.current_setting('role') <> 'none'
 ) AS set (name, setting)),
 'prepared', (SELECT pg_catalog.json_agg(name) FROM pg_catalog.pg_prepared_statements WHERE NOT from_sql),
+'channels', (SELECT pg_catalog.json_agg(name) FROM pg_catalog.pg_listening_channels() AS name),
 'lastValue', NULLIF(pg_catalog.current_setting('reedbase_relay.lastval', true), ''),
 'pin', COALESCE(${pins.join(', ')})`)}`
 }
@@ -73,12 +75,14 @@ export function readState(value: string): SessionState {
   const read = readHexJson(value) as {
     readonly settings: Readonly<Record<string, string>> | null
     readonly prepared: readonly string[] | null
+    readonly channels: readonly string[] | null
     readonly pin: string | null
     readonly lastValue: string | null
   }
   return {
     settings: new Map(Object.entries(read.settings ?? {})),
     prepared: read.prepared ?? [],
+    channels: read.channels ?? [],
     pin: read.pin,
     lastValue: read.lastValue,
   }

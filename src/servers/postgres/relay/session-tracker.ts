@@ -50,6 +50,8 @@ export class SessionTracker {
   #sequencesOn: LinkState | null = null
   #lastValue: string | null = null
   #hasLastValue = false
+  /** The channels on which the session listens. */
+  channels: readonly string[] = []
   /** Pending SET LOCAL commands, which have the same tag as SET. */
   #localSets = 0
   readonly #settingNames = new Set<string>()
@@ -223,7 +225,8 @@ export class SessionTracker {
           link.settings = null
           return
         }
-        const { settings, prepared, pin, lastValue } = readState(value)
+        const { settings, prepared, channels, pin, lastValue } = readState(value)
+        this.channels = channels
         this.#lastValue = lastValue ?? this.#lastValue
         this.#statements.reconcile(prepared)
         this.#pin = pin ?? (this.#hasHiddenSetting ? 'a setting named by a parameter' : null)

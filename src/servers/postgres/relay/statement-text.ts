@@ -15,6 +15,7 @@ export interface TextMarks {
   readonly changesState: boolean
   /** Whether the text shows state that cannot move to another connection. */
   readonly pins: boolean
+  readonly listens: boolean
   readonly callsLastval: boolean
   /** True for a SET whose effect ends with the transaction. */
   readonly isLocalSet: boolean
@@ -61,6 +62,7 @@ export const UNKNOWN_TEXT: TextMarks = {
   mayLeaveState: true,
   changesState: false,
   pins: false,
+  listens: false,
   callsLastval: false,
   isLocalSet: false,
   resetsSetting: false,
@@ -93,7 +95,8 @@ export function marksOf(text: string): TextMarks {
 function markStatement(marks: Marks, words: readonly string[]): void {
   const [command, second] = words
   if (command === undefined) return
-  if (command === 'listen' || (command === 'prepare' && second !== 'transaction')) marks.pins = true
+  if (command === 'listen') marks.listens = true
+  if (command === 'prepare' && second !== 'transaction') marks.pins = true
   if (command === 'deallocate' && words.at(-1) !== 'all') marks.deallocates = words.at(-1) ?? null
   if (PLAIN_COMMANDS.has(command)) return
   if (!QUERIES.has(command)) marks.mayLeaveState = true

@@ -159,6 +159,42 @@ describe.skipIf(postgresBin === null)('session state', () => {
       expect(senders).toEqual([true, false])
     })
 
+    it('lets 200 sessions listen, and gives each every notification once and in order', async () => {
+      const listeners: pg.Client[] = []
+      while (listeners.length < 200) listeners.push(await open(node))
+      const heard = listeners.map((client) => {
+        const payloads: number[] = []
+        client.on('notification', ({ payload }) => payloads.push(Number(payload)))
+        return payloads
+      })
+      // A node has at most 100 tunnels to a peer.
+      for (const group of [0, 50, 100, 150])
+        await Promise.all(listeners.slice(group, group + 50).map((one) => one.query('LISTEN jobs')))
+      const sender = new pg.Client(server.url())
+      clients.push(await sender.connect().then(() => sender))
+      const work = { isOver: false }
+      const working = Promise.all(
+        listeners.slice(-8).map(async (client) => {
+          for (let round = 0; round < 5; round++)
+            expect(await ask(client, 'SELECT array(SELECT pg_listening_channels())')).toEqual([
+              'jobs',
+            ])
+        }),
+      ).finally(() => (work.isOver = true))
+      const sent: number[] = []
+      while (!work.isOver && sent.length < 300) {
+        await sender.query(`NOTIFY jobs, '${sent.length}'`)
+        sent.push(sent.length)
+      }
+      await working
+      const leaving = listeners[100] as pg.Client
+      await leaving.query('UNLISTEN jobs')
+      await ask(await open(node), "NOTIFY jobs, '-1'")
+      const expected = listeners.map((client) => (client === leaving ? sent : [...sent, -1]))
+      await until('the last', () => heard.every((all, at) => at === 100 || all.at(-1) === -1))
+      expect(heard).toEqual(expected)
+    }, 60_000)
+
     it('gives each client a connection of its own with pool=session', async () => {
       const several = [await open(node, 'own'), await open(node, 'own'), await open(node, 'own')]
       const pids = (): Promise<unknown[]> =>
