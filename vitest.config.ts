@@ -76,6 +76,7 @@ const long = [
   ].map((name) => `test/integration/monitoring/${name}.test.ts`),
   'test/integration/servers/postgres/limits.test.ts',
   'test/integration/servers/postgres/relay/client-state.test.ts',
+  'test/integration/servers/postgres/mesh-login.test.ts',
   ...[
     'authentication',
     'contract',

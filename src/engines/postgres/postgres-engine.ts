@@ -19,7 +19,7 @@ import { TimelineCheck } from './connections/timeline-check.ts'
 import { cancelByKey } from './connections/cancel-request.ts'
 import { QueryRun, type StatementRun } from './connections/query-run.ts'
 import { ServerSearch } from './connections/server-search.ts'
-import type { PostgresEngine, PostgresOptions } from './engine-options.ts'
+import type { PostgresEngine, PostgresOptions, ServerRole } from './engine-options.ts'
 import { PostgresFailover } from './failover.ts'
 import { parameterTypes, parameterValues } from './parameters.ts'
 import { type FailedRead, Reads } from './reads.ts'
@@ -41,6 +41,8 @@ const POLL_INTERVAL_MS = 1_000
 const WATCH_TIMEOUT_MS = 5_000
 /** Share of the connections that transactions may hold; the others are for queries. */
 const TRANSACTIONS_RATIO = 0.5
+const ROLE_QUERY = `SELECT current_user, EXISTS (
+  SELECT FROM pg_catalog.pg_roles WHERE rolname = $1::pg_catalog.name AND rolname <> current_user)`
 
 export class Engine implements PostgresEngine {
   readonly kind = 'postgres'
@@ -197,6 +199,11 @@ export class Engine implements PostgresEngine {
 
   tablesOf(sql: string): readonly string[] {
     return this.#classifier.tablesOf(sql)
+  }
+
+  async roleOf(name: string): Promise<ServerRole | null> {
+    const [nodeRole, isOther] = (await this.#watch.query(ROLE_QUERY, [name]))?.[0] ?? []
+    return typeof nodeRole === 'string' ? { nodeRole, isOtherRole: isOther === 't' } : null
   }
 
   async execute(request: EngineRequest): Promise<EngineResult> {

@@ -1,10 +1,10 @@
 /** The connection of one client: its socket, its login, and the session behind it. */
 import type { Socket } from 'node:net'
-import { ClientMessages, ProtocolViolation } from './wire/client-messages.ts'
+import { ClientMessages, MessageTooLarge, ProtocolViolation } from './wire/client-messages.ts'
 import { UNEXPECTED } from './unexpected.ts'
 import { background, guarded, reportUnexpected } from '../../base/background.ts'
 import { type ReportFields, ServerMessages } from './wire/server-messages.ts'
-import type { CancelKeys } from './cancel-keys.ts'
+import type { ClientServices } from './open-client-services.ts'
 import type { CloseReason } from './connection-metrics.ts'
 import { isBug, reportError } from './engine-session/sql-states.ts'
 import type { MessageHolder, MessageMemory } from './limits/message-memory.ts'
@@ -38,7 +38,7 @@ export interface SecuredSocket {
 
 export interface ConnectionDeps {
   readonly rules: LoginRules
-  readonly cancelKeys: CancelKeys
+  readonly services: ClientServices
   readonly memory: MessageMemory
   /** Returns why the session is refused; null if it is admitted. */
   admit(connection: ClientConnection, login: Login): ReportFields | null
@@ -53,6 +53,7 @@ export interface ConnectionDeps {
 export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder {
   readonly #deps: ConnectionDeps
   readonly #messages = new ClientMessages(LOGIN_MESSAGE_BYTES_MAX)
+  readonly #closed = new AbortController()
   #socket: Socket
   /** Runs the login; null once the login has ended. */
   #machine: LoginMachine | null
@@ -61,6 +62,11 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   #processId = 0
   #hasReceived = false
   #isEnding = false
+  /**
+   * Bytes of a refused message that have yet to arrive. The connection stays open for them, since
+   * libpq drops the error if the connection closes while it sends.
+   */
+  #unreadBytes = 0
 
   constructor(socket: Socket, deps: ConnectionDeps) {
     this.#deps = deps
@@ -83,13 +89,15 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   }
 
   write(messages: Buffer): boolean {
-    return this.#socket.write(messages)
+    // A write after the end would destroy the socket, and the last message with it.
+    return this.#isEnding || this.#socket.write(messages)
   }
 
   end(messages: Buffer = NO_BYTES): void {
     if (this.#isEnding) return
     this.#isEnding = true
-    this.#socket.end(messages)
+    if (this.#unreadBytes > 0) this.#socket.write(messages)
+    else this.#socket.end(messages)
     this.#socket.resume()
     this.#socket.setTimeout(CLOSE_MS, () => this.#socket.destroy())
   }
@@ -124,7 +132,11 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   }
 
   readonly #handleData = (chunk: Buffer): void => {
-    if (this.#isEnding) return
+    if (this.#isEnding) {
+      this.#unreadBytes -= chunk.length
+      if (this.#unreadBytes <= 0) this.#socket.end()
+      return
+    }
     try {
       if (this.#session === null) this.#logIn(chunk)
       else {
@@ -133,7 +145,9 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
         if (messages !== null) this.#session.receive(messages)
       }
     } catch (error) {
-      if (error instanceof ProtocolViolation) this.#refuse('junk', { C: '08P01', M: error.message })
+      if (error instanceof MessageTooLarge) this.#refuseLarge(error)
+      else if (error instanceof ProtocolViolation)
+        this.#refuse('junk', { C: '08P01', M: error.message })
       else reportUnexpected(error, this.#fail)
     }
   }
@@ -152,7 +166,8 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
 
   #handleClosed(): void {
     this.#isEnding = true
-    this.#deps.cancelKeys.delete(this.#processId)
+    this.#closed.abort()
+    this.#deps.services.cancels.keys.delete(this.#processId)
     this.#deps.memory.hold(this, 0)
     this.#deps.handleClosed(this)
     this.#session?.close()
@@ -196,8 +211,8 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
         break
       case 'cancel':
         this.#machine = null
-        this.#deps.cancelKeys.cancel(effect)
-        this.end()
+        // Clients take the close as the sign that the request cannot hit their next statement.
+        background(this.#deps.services.cancels.deliver(effect).finally(() => this.end()))
         break
       case 'logged-in':
         this.#machine = null
@@ -232,7 +247,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   }
 
   async #begin(login: Login, minor: number): Promise<void> {
-    const { cancelKeys, admit, openSession } = this.#deps
+    const { services, admit, openSession } = this.#deps
     const refusal = admit(this, login)
     if (refusal !== null) {
       this.#refuse('refused', refusal)
@@ -240,7 +255,10 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     }
     this.#login = login
     this.setReading(false)
-    const { processId, key } = cancelKeys.add(
+    const unserved = await services.checkServed(login.database, this.#closed.signal)
+    if (unserved !== null) this.#refuse('refused', unserved)
+    if (this.#isEnding) return
+    const { processId, key } = services.cancels.keys.add(
       minor,
       guarded(() => this.#session?.cancel(), this.#fail),
     )
@@ -248,9 +266,13 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     try {
       const session = openSession({ login, output: this, processId })
       this.#session = session
+      const [reported, warning] = await Promise.all([
+        session.begin(),
+        services.roles.warningFor(login),
+      ])
       const reply = new ServerMessages()
-      for (const [name, value] of Object.entries(await session.begin()))
-        reply.parameterStatus(name, value)
+      for (const [name, value] of Object.entries(reported)) reply.parameterStatus(name, value)
+      if (warning !== null) reply.notice(warning)
       this.write(reply.backendKey(processId, key).readyForQuery('I').take())
       this.#messages.allow(MESSAGE_BYTES_MAX)
       this.setReading(true)
@@ -259,6 +281,15 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
       if (isBug(error)) throw error
       this.#refuse('refused', reportError(error, 0))
     }
+  }
+
+  #refuseLarge({ bytes, missingBytes }: MessageTooLarge): void {
+    this.#unreadBytes = missingBytes
+    this.#refuse('junk', {
+      C: '08P01',
+      M: `a message of ${bytes} bytes is too large: a statement or its parameters may have ${MESSAGE_BYTES_MAX >> 20} MiB`,
+      H: 'Split the statement, or load the rows with COPY.',
+    })
   }
 
   #refuse(reason: CloseReason, fields: ReportFields): void {
