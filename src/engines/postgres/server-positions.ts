@@ -3,6 +3,7 @@
  * whether a read on this server sees the write at a position.
  */
 import { coverageOf, type Coverage } from './core/coverage.ts'
+import { background } from '../../base/background.ts'
 import {
   parseLsn,
   type Position,
@@ -79,7 +80,7 @@ export class ServerPositions {
     // A server that has restarted may be at an earlier position.
     this.#replayed = 0n
     this.#committed = null
-    if (this.#deps.watch.state.ready) void this.#learnEnds()
+    if (this.#deps.watch.state.ready) background(this.#learnEnds())
   }
 
   /** Returns no reader for a server that reports no timeline: it may not know the query either. */

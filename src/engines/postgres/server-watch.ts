@@ -4,6 +4,7 @@
  * connection, too, since the pool may be full of the queries to cancel.
  */
 import { MeshError } from '../../base/errors.ts'
+import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
 import { Freshness } from './core/freshness.ts'
 import type { ServerReport } from '../../mesh/membership/core/types.ts'
@@ -291,7 +292,7 @@ export class ServerWatch {
     if (this.#closed) return
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#timer = setTimeout(() => {
-      void this.poll()
+      background(this.poll())
     }, delayMs)
     this.#timer.unref()
   }

@@ -4,6 +4,7 @@
  * a group commit. One connection thus serves any number of reads.
  */
 import type { Clock } from '../../base/time/clock.ts'
+import { background } from '../../base/background.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 
@@ -74,17 +75,20 @@ export class DataVersions {
       resolve(null)
       question.next?.answer.resolve(null)
     })
-    void this.#answer(database).then((version) => {
-      timer.cancel()
-      this.#questions.delete(database)
-      // Too late: callers may have seen newer commits already.
-      if (question.isOverdue) return
-      if (version === null) this.#unknown++
-      else this.#deps.onVersion(database, version)
-      resolve(version)
-      const { next } = question
-      if (next !== null && next.waiting > 0) void this.#ask(database).then(next.answer.resolve)
-    })
+    background(
+      this.#answer(database).then((version) => {
+        timer.cancel()
+        this.#questions.delete(database)
+        // Too late: callers may have seen newer commits already.
+        if (question.isOverdue) return
+        if (version === null) this.#unknown++
+        else this.#deps.onVersion(database, version)
+        resolve(version)
+        const { next } = question
+        if (next !== null && next.waiting > 0)
+          background(this.#ask(database).then(next.answer.resolve))
+      }),
+    )
     return promise
   }
 

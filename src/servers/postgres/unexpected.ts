@@ -25,7 +25,9 @@ export function guardedReceiver(receiver: LinkReceiver, end: Ending): LinkReceiv
     letGo: () => {
       // A session that has failed releases the connection itself, with all that it has left there.
       let mayTake = false
-      guarded(() => void (mayTake = receiver.letGo?.() !== false), end)()
+      guarded(() => {
+        mayTake = receiver.letGo?.() !== false
+      }, end)()
       return mayTake
     },
     isQuiet: () => receiver.isQuiet(),

@@ -1,6 +1,7 @@
 /** A bounded pool of connections to one server. */
 import type pg from 'pg'
 import type { MeshError } from '../../../base/errors.ts'
+import { background } from '../../../base/background.ts'
 import type { Log } from '../../../base/log.ts'
 import type { LinkState } from '../links/server-link.ts'
 import { ServerSession } from '../wire/server-session.ts'
@@ -203,10 +204,11 @@ export class ClientPool {
 
   /** Removes at once all that a session has left on the connection, and then releases it. */
   discard(on: PooledConnection): void {
-    this.#discardAll(on, new AbortController().signal).then(
+    const released = this.#discardAll(on, new AbortController().signal).then(
       () => this.release(on, 'clean'),
       () => this.release(on, 'broken'), // The state ends with the connection.
     )
+    background(released, () => cut(on.client))
   }
 
   /** Frees the slot of a connection that stays in use, so that another can be opened. */

@@ -180,7 +180,7 @@ export class ServerLinks {
 
   close(): void {
     clearInterval(this.#timer ?? undefined)
-    void this.#slots.close(closedError)
+    background(this.#slots.close(closedError))
     clearTimeout(this.#silence)
     this.endAll()
   }
@@ -250,7 +250,7 @@ class Link implements ServerLink {
 
   cancel(): void {
     this.#cancelling++
-    void this.#links.cancel(this.#on).finally(() => this.#cancelling--)
+    background(this.#links.cancel(this.#on).finally(() => this.#cancelling--))
   }
 
   park(): void {

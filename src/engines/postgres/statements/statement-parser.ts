@@ -5,6 +5,7 @@
  */
 import { Worker } from 'node:worker_threads'
 import { MeshError, notStarted } from '../../../base/errors.ts'
+import { background } from '../../../base/background.ts'
 import { locationAt } from '../error-fields.ts'
 import type { ParserAnswer, ParserReply, ParserRequest } from './parser-worker.ts'
 import type { StatementFacts } from './statement-facts.ts'
@@ -128,7 +129,7 @@ export class StatementParser {
     this.#waiting = new Map()
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#timer = null
-    void worker?.terminate()
+    background(worker?.terminate())
     for (const waiter of waiting.values()) waiter.reject(error)
   }
 

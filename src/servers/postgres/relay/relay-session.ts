@@ -14,7 +14,7 @@ import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts
 import { writeForbidden } from '../../../query-protocol/core/client-rights.ts'
 import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
 import type { ClientSession, SessionDeps } from '../session.ts'
-import { background, guarded } from '../../../base/background.ts'
+import { background, guarded, reportUnexpected } from '../../../base/background.ts'
 import { cancelledError } from '../../../engines/engine-errors.ts'
 import { guardedReceiver, UNEXPECTED } from '../unexpected.ts'
 import { Listening } from './listening.ts'
@@ -565,7 +565,10 @@ export class RelaySession implements ClientSession, LinkReceiver {
     else {
       this.#failedAtMs ??= this.#deps.inspection.clock.nowMs()
       this.#losses++
-      if (batches.ended > 0 || batches.isOpen) this.#recovery = this.#recover(batches, lost)
+      if (batches.ended > 0 || batches.isOpen)
+        this.#recovery = this.#recover(batches, lost).catch((error: unknown) =>
+          reportUnexpected(error, this.#fail),
+        )
       else if (this.#losses > LOSSES_MAX) this.#end(lostWith('each new one'))
       else if (isInTransaction && this.#block === null) {
         this.#block = FAILED_BLOCK
