@@ -6,6 +6,7 @@ import { hash } from 'node:crypto'
 import type { Access } from '../../engine.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { FunctionCatalog, type CatalogQuery } from './function-catalog.ts'
+import { RelationCatalog } from './relation-catalog.ts'
 import type { StatementFacts } from './statement-facts.ts'
 import { type StatementKind, WRITE } from './statement-kinds.ts'
 import { StatementParser } from './statement-parser.ts'
@@ -30,6 +31,7 @@ export function changesData({ access, facts }: Inspection): boolean {
 export class StatementClassifier {
   readonly #parser = new StatementParser()
   readonly #functions: FunctionCatalog
+  readonly #relations: RelationCatalog
   readonly #facts = new LruMap<StatementFacts>(CACHE_ENTRIES_MAX)
   /** Statements that look like reads but write, for example through a view. */
   readonly #misjudged = new LruMap<true>(MISJUDGED_MAX)
@@ -37,6 +39,7 @@ export class StatementClassifier {
 
   constructor(query: CatalogQuery) {
     this.#functions = new FunctionCatalog(query)
+    this.#relations = new RelationCatalog(query)
   }
 
   /**
@@ -59,7 +62,10 @@ export class StatementClassifier {
   async kindsOf(sql: string): Promise<readonly StatementKind[]> {
     const kinds: StatementKind[] = []
     for (const kind of await this.#parser.kinds(sql))
-      kinds.push((await this.#functions.areReads(kind.functions)) ? kind : WRITE)
+      if (!(await this.#functions.areReads(kind.functions))) kinds.push(WRITE)
+      else if (await this.#relations.needPrimary(kind.tables))
+        kinds.push({ ...kind, server: 'primary' })
+      else kinds.push(kind)
     return kinds
   }
 
@@ -96,6 +102,7 @@ export class StatementClassifier {
 
   forget(): void {
     this.#functions.forget()
+    this.#relations.forget()
   }
 
   close(): void {

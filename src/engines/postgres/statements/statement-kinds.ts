@@ -15,10 +15,12 @@ export interface StatementKind {
    * - `write`: changes data, or allows a read-only session to do so.
    */
   readonly effect: 'setting' | 'read' | 'session' | 'write'
-  /** The server that can run it. `own` marks a question about the server itself. */
+  /** The server that can run it. `own` is the one that the node greets its clients as. */
   readonly server: 'any' | 'own' | 'primary'
   /** Called functions. The statement writes if one of them does. */
   readonly functions: readonly string[]
+  /** The tables and views that a read uses. */
+  readonly tables: readonly string[]
 }
 
 const SESSION: StatementKind = {
@@ -27,6 +29,7 @@ const SESSION: StatementKind = {
   effect: 'session',
   server: 'any',
   functions: [],
+  tables: [],
 }
 export const WRITE: StatementKind = { ...SESSION, effect: 'write', server: 'primary' }
 
@@ -60,7 +63,9 @@ function kindOf(node: unknown): StatementKind {
       }
     case 'CopyStmt':
       if (tree['is_from'] === true || 'filename' in tree) return WRITE
-      return 'query' in tree ? kindOf(tree['query']) : { ...SESSION, effect: 'read' }
+      return 'query' in tree
+        ? kindOf(tree['query'])
+        : { ...SESSION, effect: 'read', tables: readFacts({ stmts: [{ stmt: node }] }).tables }
     case 'DeclareCursorStmt':
     case 'PrepareStmt': {
       const inner = kindOf(tree['query'])
@@ -103,6 +108,7 @@ function kindOfQuery(facts: StatementFacts): StatementKind {
     effect: isDataless ? 'setting' : 'read',
     server: isAboutServer ? 'own' : 'any',
     functions,
+    tables,
   }
 }
 
@@ -134,7 +140,9 @@ function kindOfSetting(name: string, values: unknown): StatementKind {
   const modes = modesOf(values, name)
   if (name.endsWith('_read_only') || modes.get('transaction_read_only') === '0') return WRITE
   const isolation = modes.get('transaction_isolation') ?? modes.get('default_transaction_isolation')
-  return { ...SESSION, effect: 'setting', server: isolation === 'serializable' ? 'primary' : 'any' }
+  if (isolation === 'serializable') return { ...SESSION, effect: 'setting', server: 'primary' }
+  // A block with one snapshot cannot move to the primary later, so the load must not move it.
+  return { ...SESSION, effect: 'setting', server: isolation === 'repeatable read' ? 'own' : 'any' }
 }
 
 /** Reads the modes of a transaction, or the value of the setting `name`. The last one counts. */

@@ -11,13 +11,22 @@ import type { Kinds } from './statement-access.ts'
 export interface ReopenedBlock {
   /** Opens the block. */
   readonly sql: string
-  /** The replica's error, which the client gets if its block cannot move; null for a failed one. */
+  /** The error that the client gets if its block cannot continue; null for a failed one. */
   readonly refusal: ReportFields | null
 }
 
 export const FAILED_BLOCK: ReopenedBlock = {
   sql: `BEGIN; SELECT 'reedbase: this block stands in for one that has failed'::pg_catalog.int4`,
   refusal: null,
+}
+
+/** The error for a block that needs the primary after it has read from a snapshot on a replica. */
+export const SNAPSHOT_ON_REPLICA: ReportFields = {
+  S: 'ERROR',
+  V: 'ERROR',
+  C: '40001',
+  M: 'the statement needs the primary, but its transaction has a snapshot on a replica',
+  H: 'Run the whole transaction again. This session now uses the primary.',
 }
 
 const FAIL_UNLESS_READ_COMMITTED = `SELECT 1 / (pg_catalog.current_setting('transaction_isolation') = 'read committed')::pg_catalog.int4`

@@ -19,6 +19,8 @@ export interface LinkRequest {
 export interface LinkSource {
   /** Whether reads and writes need different servers. If not, statements are not classified. */
   isSplit(): boolean
+  /** Whether the session expects the primary's answers about the server itself. Absent: no. */
+  expectsPrimary?(): boolean
   /** @throws MeshError */
   take(request: LinkRequest): Promise<ServerLink>
   /** Checks that the server of the last connection has what a read must see. Absent: it has. */

@@ -22,7 +22,12 @@ import { sharedListenerOf } from './shared-listener.ts'
 import { greet } from './greetings.ts'
 import type { LinkRequest, LinkSource } from './link-source.ts'
 import type { LostBatches } from './batches.ts'
-import { FAILED_BLOCK, MovableBlock, type ReopenedBlock } from './client-block.ts'
+import {
+  FAILED_BLOCK,
+  MovableBlock,
+  type ReopenedBlock,
+  SNAPSHOT_ON_REPLICA,
+} from './client-block.ts'
 import { FATE_REPORTS, fateOf, isInBlockAfter, type LostWork } from './lost-work.ts'
 import { type Need, SessionAccess } from './session-access.ts'
 import { isIgnored, Refusals } from './refusals.ts'
@@ -251,7 +256,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (report['R'] === 'GetSerializableTransactionSnapshot') this.#access.staysAtPrimary = true
     else if (messages !== null && !wasInBlock && !CONFLICT_CODES.has(report['C']))
       for (const sql of this.#textsOf(messages).named ?? []) statements.handleRefused(sql)
-    const canMove = messages !== null && !this.#isPinned && this.#block === null
+    const canMove = messages !== null && this.#mayLeaveReplica()
     if (!canMove || (wasInBlock && (!this.#replicaBlock.canMove || this.#sentTexts() === null))) {
       this.#sent.isAnswered = true
       this.#pass(this.#replicaAnswer.take())
@@ -264,6 +269,10 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#runs.handleLost(undefined)
     this.#rerun = messages
     this.#resume()
+  }
+
+  #mayLeaveReplica(): boolean {
+    return this.#isOnReplica && !this.#isPinned && this.#block === null
   }
 
   /** Records that the server has answered the client's messages. */
@@ -382,12 +391,19 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const need = await this.#access.find(messages, isIdle, this.#refusal !== null)
     // The loss of earlier messages is dealt with first.
     if (this.#rerun !== null || this.#recovery !== null) return
+    const isInBlock = machine.isInTransaction && machine.isQuiet
+    if (need === 'write' && isInBlock && this.#mayLeaveReplica() && this.#replicaBlock.canMove) {
+      this.#block = this.#replicaBlock.reopen(SNAPSHOT_ON_REPLICA)
+      this.#abandon()
+    }
     await this.#connect(need)
     const block = this.#block
     if (block === null || !machine.isIdle) return
     this.#link?.write(machine.hiddenQuery(block.sql))
     await this.#untilReady()
-    if (block.refusal !== null && machine.isFailed) throw new ServerRefusal(block.refusal)
+    if (block.refusal === null || !machine.isFailed) return
+    this.#access.staysAtPrimary = true
+    throw new ServerRefusal(block.refusal)
   }
 
   /** Answers a batch of a lost block that needs no server. Returns false for any other. */

@@ -17,7 +17,7 @@ import type { Kinds } from './statement-access.ts'
 export type Need = Access | NonNullable<LinkRequest['about']>
 
 export interface SessionAccessDeps {
-  readonly source: Pick<LinkSource, 'isSplit' | 'statements' | 'consistency'>
+  readonly source: Pick<LinkSource, 'isSplit' | 'expectsPrimary' | 'statements' | 'consistency'>
   readonly rights: ClientRights | null
   /** Returns the SQL that the messages run; a simple query may have several statements. */
   readonly textsOf: (messages: Buffer) => MessageTexts
@@ -46,7 +46,10 @@ export class SessionAccess {
     if (!source.isSplit() || (!isIdle && this.#access === 'write')) return true
     if (isIdle && source.consistency?.isConfirmed() === false) return false
     const kinds = source.statements.known(this.#deps.textsOf(messages).named)
-    return kinds !== null && (!isIdle || this.#needOf(messages, kinds) === this.#access)
+    return (
+      kinds !== null &&
+      (isIdle ? this.#needOf(messages, kinds) : this.#needInBlock(kinds)) === this.#access
+    )
   }
 
   /** `isRefused` means that a replica has refused the messages. */
@@ -57,7 +60,16 @@ export class SessionAccess {
     if (isIdle && !source.isSplit()) return this.#isLimited ? 'read' : 'write'
     // The statements of a block on a replica decide whether it can move to the primary.
     const kinds = await source.statements.find(textsOf(messages).named)
-    return isIdle ? this.#needOf(messages, kinds) : this.#access
+    return isIdle ? this.#needOf(messages, kinds) : this.#needInBlock(kinds)
+  }
+
+  /** A read-only block asks for the primary where a replica would give another answer. */
+  #needInBlock(kinds: Kinds): Need {
+    const expectsPrimary = this.#deps.source.expectsPrimary?.() === true
+    const differs = kinds?.some(({ server, effect }) =>
+      expectsPrimary ? server !== 'any' : server === 'primary' && effect !== 'write',
+    )
+    return this.#access === 'read' && differs === true ? 'write' : this.#access
   }
 
   #needOf(messages: Buffer, kinds: Kinds): Need {

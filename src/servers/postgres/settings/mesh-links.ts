@@ -58,6 +58,11 @@ export class MeshLinks implements LinkSource {
     return this.#isSplit
   }
 
+  expectsPrimary(): boolean {
+    const { inspection, database, hints } = this.#deps
+    return inspection.engineOf(database)?.role !== 'replica' && !namesPlace(hints())
+  }
+
   handleSent(): void {
     this.consistency.handleSent(this.#isSplit)
   }

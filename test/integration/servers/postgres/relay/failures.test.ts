@@ -34,7 +34,9 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
   beforeAll(async () => {
     primary = await TestServer.create()
     await primary.sql(`CREATE TABLE t (n int); CREATE UNLOGGED TABLE cache AS SELECT 7 AS n;
-      CREATE SEQUENCE s; CREATE VIEW ticket AS SELECT nextval('s') AS n`)
+      CREATE SEQUENCE s; CREATE VIEW ticket AS SELECT nextval('s') AS n;
+      CREATE FUNCTION cached() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (TABLE cache); END';
+      CREATE FUNCTION next_ticket() RETURNS int8 STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (TABLE ticket); END'`)
     replica = await TestServer.replicaOf(primary)
     mesh = await TestMesh.create()
     const args = [
@@ -68,7 +70,7 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
   })
 
   it('gets from the primary what the replica refuses', async () => {
-    expect(await (await enter()).query('SELECT 1 AS n; SELECT n FROM cache')).toEqual([
+    expect(await (await enter()).query('SELECT 1 AS n; SELECT cached() AS n')).toEqual([
       ...['RowDescription n 23', 'DataRow 1', 'CommandComplete SELECT 1'],
       ...['RowDescription n 23', 'DataRow 7', 'CommandComplete SELECT 1', 'ReadyForQuery I'],
     ])
@@ -90,7 +92,7 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
     raw.send(
       client.parse('SELECT 0', 'a'),
       ...run('a'),
-      client.parse('TABLE ticket', 'b'),
+      client.parse('SELECT next_ticket()', 'b'),
       ...run('b'),
     )
     expect((await raw.until('ReadyForQuery', 2)).slice(5)).toEqual([
@@ -103,10 +105,16 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
       ],
     ])
     const other = await enter()
-    other.send(client.parse('SELECT n FROM ticket'), client.describeStatement(), client.flush())
+    other.send(
+      client.parse('SELECT next_ticket() AS n'),
+      client.describeStatement(),
+      client.flush(),
+    )
     await other.until('RowDescription')
     other.send(...run(''))
     expect(await other.until('ReadyForQuery')).toContain('DataRow 2')
+    // The sequence of a replica is ahead.
+    expect(await other.query('SELECT last_value FROM s')).toContain('DataRow 2')
   })
 
   it('moves a read-only block with its settings, unless it has one snapshot', async () => {
@@ -114,9 +122,11 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
     for (const sql of ['BEGIN READ ONLY', "SET LOCAL app.who = 'ann' -- x", 'SAVEPOINT a'])
       await raw.query(sql)
     expect(await raw.query(PORT)).toContain(`DataRow ${replica.port}`)
-    expect(await raw.query("SELECT n, current_setting('app.who') FROM cache")).toContain(
-      'DataRow 7 | ann',
-    )
+    expect(
+      await raw.query(
+        "SELECT cached(), current_setting('app.who') FROM generate_series(1, 1), (SELECT count(*) FROM t) AS t",
+      ),
+    ).toContain('DataRow 7 | ann')
     expect(await raw.query('ROLLBACK TO a')).toEqual([
       'CommandComplete ROLLBACK',
       'ReadyForQuery T',
@@ -132,7 +142,8 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
 
   it('can write beside a held cursor, and still asks its own server about itself', async () => {
     const raw = await enter()
-    await raw.query('DECLARE c CURSOR WITH HOLD FOR SELECT 5')
+    for (const sql of ['BEGIN READ ONLY', 'DECLARE c CURSOR WITH HOLD FOR SELECT 5', 'COMMIT'])
+      await raw.query(sql)
     expect(await raw.query('DELETE FROM t')).toContain('CommandComplete DELETE 0')
     expect(await raw.query('FETCH c')).toContain('DataRow 5')
     const other = await enter()

@@ -34,7 +34,7 @@ describe('where reads and writes go to different servers', () => {
     ['INSERT INTO t VALUES (1)', 'write'],
     ['BEGIN', 'write'],
     ['BEGIN ISOLATION LEVEL SERIALIZABLE, READ ONLY', 'write'],
-    ['BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY', 'read'],
+    ['BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY', 'server-and-data'],
     ['BEGIN READ ONLY, READ WRITE', 'write'],
     ['BEGIN /* read only */', 'write'],
     ["SET default_transaction_isolation = 'Serializable'", 'write'],
