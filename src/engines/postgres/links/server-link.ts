@@ -16,6 +16,8 @@ export interface LinkState {
   mayHaveTraces: boolean
   /** Settings that the server has reported by `ParameterStatus`. */
   readonly reported: Map<string, string>
+  /** The reported settings of the connection's login, to which RESET returns. */
+  readonly reportedAtLogin: ReadonlyMap<string, string>
   /** The server's process, which notifications name as their sender; 0 if it is not known. */
   readonly processId: number
 }
@@ -28,6 +30,7 @@ export function freshState(reported: Map<string, string>, processId = 0): LinkSt
     user: null,
     mayHaveTraces: false,
     reported,
+    reportedAtLogin: new Map(reported),
     processId,
   }
 }

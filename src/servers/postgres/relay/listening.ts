@@ -22,7 +22,7 @@ import {
 const PINNED_MAX = 16
 /** A marker never arrives if the two connections lead to different servers. */
 const MOVE_TIMEOUT_MS = 10_000
-/** Limit for notifications that a client has not read. It must not hold back the other listeners. */
+/** Limit for notifications that a client has not read. It must not hold back the others. */
 const UNREAD_BYTES_MAX = 8 << 20
 
 export interface ListeningDeps {
@@ -79,7 +79,7 @@ export class Listening implements ListeningSession {
     return pinned.has(this)
   }
 
-  /** Begins to leave the connection. `isBetweenMessages` tells whether another reader can follow. */
+  /** Begins to leave the connection. Another reader can take it over only between messages. */
   moveOut(isBetweenMessages: () => boolean): void {
     if (this.needsLink) this.#begin(this.#movingOut(isBetweenMessages))
   }

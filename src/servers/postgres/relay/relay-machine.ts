@@ -7,7 +7,7 @@
  * to ask for the state of the session after a statement that may have changed it.
  */
 import type { LinkState } from '../../../engines/postgres/links/server-link.ts'
-import type { ReportFields } from '../wire/server-messages.ts'
+import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
 import { Batches, type LostBatches, type OwnBatch } from './batches.ts'
 import { ClientStatements, type Statement } from './client-statements.ts'
 import { textAt, valueAt } from '../../../engines/postgres/wire/message-fields.ts'
@@ -93,6 +93,8 @@ export class RelayMachine {
   #setUpError: ReportFields | null = null
   #isTerminated = false
   #isLeaving = false
+  /** The ParameterStatus to send in place of the server's. */
+  #status: Buffer | null = null
 
   /** `startSettings` are the settings of the client's startup packet. */
   constructor(
@@ -443,7 +445,8 @@ export class RelayMachine {
       if (!isRow && !this.#passes(type, chunk, at)) {
         parts ??= []
         parts.push(chunk.subarray(from, at))
-        const replacement = this.errors.takeReplacement()
+        const replacement = this.#status ?? this.errors.takeReplacement()
+        this.#status = null
         if (replacement !== null) parts.push(replacement)
         from = end
       }
@@ -473,7 +476,8 @@ export class RelayMachine {
       this.#statements.handleEnd(this.#batches.handleReady())
       return hidden === null
     }
-    if (type === BackendMessage.parameterStatus) this.#handleReport(chunk, at + MESSAGE_HEAD_BYTES)
+    if (type === BackendMessage.parameterStatus)
+      return this.#handleReport(chunk, at + MESSAGE_HEAD_BYTES)
     if (type === BackendMessage.notification) {
       // A client recognizes its own notifications by the process ID of its login.
       const body = at + MESSAGE_HEAD_BYTES
@@ -511,12 +515,18 @@ export class RelayMachine {
     this.#runs.handleTag(tag)
   }
 
-  #handleReport(chunk: Buffer, at: number): void {
+  #handleReport(chunk: Buffer, at: number): boolean {
     const name = textAt(chunk, at)
     const value = textAt(chunk, chunk.indexOf(0, at) + 1)
-    this.reportedSettings.handle(name, value, this.#batches.hidden !== null)
-    if (this.#batches.hidden !== null) return
-    if (!this.isIdle) this.#tracker.handleReport()
+    const isHidden = this.#batches.hidden !== null
+    // RESET returns to the node's login, but the client expects its own startup settings.
+    const isReset =
+      !isHidden && this.#tracker.mayBeReset(name) && value === this.#link?.reportedAtLogin.get(name)
+    this.reportedSettings.handle(name, value, isHidden || isReset)
+    if (!isHidden && !this.isIdle) this.#tracker.handleReport()
+    const start = isReset ? this.reportedSettings.reset(name) : null
+    if (start !== null) this.#status = new ServerMessages().parameterStatus(name, start).take()
+    return !isHidden && !isReset
   }
 
   #handleError(chunk: Buffer, at: number): boolean {

@@ -210,7 +210,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     return link
   }
 
-  /** Asks the server what the session has left on its connection. Returns false if that is known. */
+  /** Asks the server what the session has left on its connection. Returns false if known. */
   #askBeforeLeaving(): boolean {
     this.#machine.leave()
     const question = this.#machine.next()

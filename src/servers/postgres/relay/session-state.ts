@@ -18,7 +18,7 @@ export interface SessionState {
 
 /** A temporary sequence that gives `lastval()` its value from an earlier connection. */
 const LASTVAL_SEQUENCE = 'pg_temp.reedbase_lastval'
-/** `lastval()` fails if it has no value, so a block passes it on in a setting of the transaction. */
+/** `lastval()` fails if it has no value, so a block passes it on in a local setting. */
 const READ_LASTVAL = `DO 'BEGIN PERFORM pg_catalog.set_config(''reedbase_relay.lastval'', pg_catalog.lastval()::pg_catalog.text, true); EXCEPTION WHEN OTHERS THEN NULL; END'`
 
 /** State that pins a session to its connection. The first match is reported. */

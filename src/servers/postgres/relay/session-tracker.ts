@@ -135,8 +135,16 @@ export class SessionTracker {
     if (tag === 'DISCARD ALL') this.#hasHiddenSetting = false
     if (tag === 'SET' && this.#localSets > 0) this.#localSets--
     else this.#mustAsk = true
-    if (tag === 'RESET') this.#hasReset = true
+    if (tag === 'RESET' || tag === 'DISCARD ALL') this.#hasReset = true
     if (tag === 'DISCARD ALL' || tag === 'DEALLOCATE ALL') this.#statements.handleAllRemoved()
+  }
+
+  /** Whether a reset may have taken this startup setting, which the relay then restores. */
+  mayBeReset(name: string): boolean {
+    const lower = name.toLowerCase()
+    return (
+      this.#hasReset && [...this.#startSettings.keys()].some((one) => one.toLowerCase() === lower)
+    )
   }
 
   /** Handles a change of a reported setting, which a function may have made. */

@@ -320,6 +320,17 @@ describe('settings', () => {
     expect(session.next()[0]).toContain('Asia/Tokyo')
   })
 
+  it('of the start are what the client hears of after RESET', () => {
+    const session = new Session(new Map([['timezone', 'asia/tokyo']]))
+    session.attach(newLink())
+    session.server('S TimeZone=Asia/Tokyo', 'Z I')
+    session.machine.reportedSettings.takeReports()
+    session.client('Q RESET ALL', "Q SET TIME ZONE 'CET'", 'Q RESET ALL')
+    expect(session.server('C RESET', 'S TimeZone=UTC', 'Z I')).toEqual(['C RESET', 'Z I'])
+    expect(session.server('C SET', 'S TimeZone=CET', 'Z I')).toContain('S TimeZone=CET')
+    expect(session.server('C RESET', 'S TimeZone=UTC', 'Z I')).toContain('S TimeZone=Asia/Tokyo')
+  })
+
   it('are reported when the connection has others', () => {
     const session = attached()
     expect(session.machine.reportedSettings.takeReports()).toEqual([['TimeZone', 'UTC']])
