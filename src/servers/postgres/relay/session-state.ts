@@ -21,6 +21,9 @@ const LASTVAL_SEQUENCE = 'pg_temp.reedbase_lastval'
 /** `lastval()` fails if it has no value, so a block passes it on in a local setting. */
 const READ_LASTVAL = `DO 'BEGIN PERFORM pg_catalog.set_config(''reedbase_relay.lastval'', pg_catalog.lastval()::pg_catalog.text, true); EXCEPTION WHEN OTHERS THEN NULL; END'`
 
+/** Asks only for `lastval()`, and returns an empty text if it has no value. */
+export const LASTVAL_QUERY = `${READ_LASTVAL}; SELECT COALESCE(pg_catalog.current_setting('reedbase_relay.lastval', true), '')`
+
 /** State that pins a session to its connection. The first match is reported. */
 const PINS = {
   'a temporary table': `EXISTS (SELECT FROM pg_catalog.pg_depend WHERE refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass AND refobjid = pg_catalog.pg_my_temp_schema() AND objid IS DISTINCT FROM pg_catalog.to_regclass('${LASTVAL_SEQUENCE}'))`,
@@ -110,8 +113,9 @@ export function restoreQuery(settings: ReadonlyMap<string, string>): string {
 
 /** Returns a connection to the settings of its login. */
 export const RESET_QUERY = 'SET SESSION AUTHORIZATION DEFAULT; RESET ALL'
-/** Removes the values of `lastval()` and `currval()`. */
-export const DISCARD_QUERY = 'DISCARD SEQUENCES; DISCARD TEMP'
+/** Removes the values of sequences, and what code may have left that the catalog has not shown. */
+export const DISCARD_QUERY =
+  'DISCARD SEQUENCES; DISCARD TEMP; CLOSE ALL; UNLISTEN *; SELECT pg_catalog.pg_advisory_unlock_all()'
 
 /** Writes a literal of ASCII characters, which means the same in every encoding. */
 export function quote(text: string): string {

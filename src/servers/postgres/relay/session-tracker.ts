@@ -8,6 +8,7 @@ import type { LinkState } from '../../../engines/postgres/links/server-link.ts'
 import type { ClientStatements } from './client-statements.ts'
 import {
   DISCARD_QUERY,
+  LASTVAL_QUERY,
   lastvalStatement,
   readState,
   RESET_QUERY,
@@ -43,6 +44,7 @@ export class SessionTracker {
   #lastMarks: TextMarks | null = null
   /** Whether those statements may have left state whatever their names are. */
   #mayHaveState = false
+  #hasWritten = false
   #hasLookedUp = false
   /** Whether those statements ran on a connection that is lost. */
   #isInDoubt = false
@@ -86,7 +88,14 @@ export class SessionTracker {
 
   /** Whether all that the session has left on its connection is known. */
   get isKnown(): boolean {
-    return !this.#mustAsk && !this.#mayHaveState && this.#code.areInert(this.#names)
+    return !this.#hasWritten && this.#isPlain
+  }
+
+  /** Whether the statements since the last question have at most used sequences. */
+  get #isPlain(): boolean {
+    return (
+      !this.#mustAsk && !this.#mayHaveState && this.#code.areInert(this.#names, this.#hasWritten)
+    )
   }
 
   /** Whether the server has been asked, and has not answered yet. */
@@ -110,9 +119,9 @@ export class SessionTracker {
     if (marks === this.#lastMarks) return
     this.#lastMarks = marks
     for (const name of marks.names) if (this.#names.size < NAMES_MAX) this.#names.add(name)
-    if (!marks.mayLeaveState && this.#names.size < NAMES_MAX) return
-    this.#mayHaveState = true
-    this.#handleTraces(link)
+    if (marks.mayLeaveState || this.#names.size >= NAMES_MAX) this.#mayHaveState = true
+    if (marks.writes) this.#hasWritten = true
+    if (this.#mayHaveState || this.#hasWritten) this.#handleTraces(link)
   }
 
   #handleTraces(link: LinkState): void {
@@ -167,6 +176,7 @@ export class SessionTracker {
     if (!this.#mustAsk && !this.#isLeaving) return null
     const lookUp = this.#lookUp()
     if (lookUp !== null) return lookUp
+    if (this.#hasWritten && this.#isPlain) return this.#askLastval()
     const { isKnown } = this
     if (!isKnown && this.#hasRunCode && this.#code.hidesSetting(this.#usedNames))
       this.#hasHiddenSetting = true
@@ -201,6 +211,7 @@ export class SessionTracker {
     this.#mustAsk = false
     this.#isLeaving = false
     this.#mayHaveState = false
+    this.#hasWritten = false
     this.#hasLookedUp = false
     this.#isInDoubt = false
     this.#names.clear()
@@ -218,6 +229,16 @@ export class SessionTracker {
     const isLost = this.#code.leavesState(this.#usedNames)
     this.#forgetStatements()
     return isLost
+  }
+
+  #askLastval(): Question {
+    return {
+      sql: LASTVAL_QUERY,
+      finish: (value) => {
+        this.#forgetStatements()
+        if (value !== '') this.#lastValue = value
+      },
+    }
   }
 
   #askState(link: LinkState): Question {

@@ -9,8 +9,10 @@ import { withoutComments } from '../../../sql/statements.ts'
 export interface TextMarks {
   /** Words and quoted names, any of which may name a function, a view or a table with triggers. */
   readonly names: readonly string[]
-  /** Whether the text may leave state even if none of its names runs code, as an INSERT does. */
+  /** Whether the text may leave state even if none of its names runs code, as DO may. */
   readonly mayLeaveState: boolean
+  /** Whether the text may change rows, which runs triggers and defaults. */
+  readonly writes: boolean
   /** Whether the text shows a change of the session, so that the server is asked at once. */
   readonly changesState: boolean
   /** Whether the text shows state that cannot move to another connection. */
@@ -36,8 +38,8 @@ const wordsOf = (text: string): ReadonlySet<string> => new Set(text.split(' '))
 const PLAIN_COMMANDS = wordsOf(
   'begin start commit end rollback abort savepoint release show set reset listen unlisten notify discard deallocate fetch move close',
 )
-const QUERIES = wordsOf('select with values table')
-const WRITES = wordsOf('insert update delete merge into')
+const QUERIES = wordsOf('select with values table insert update delete merge')
+const WRITES = wordsOf('insert update delete merge')
 const TEMPORARY = wordsOf('temp temporary')
 const BEFORE_TEMPORARY = wordsOf('create replace into local global')
 const SESSION_LOCK = /^pg_(?:try_)?advisory_lock(?:_shared)?$/
@@ -60,6 +62,7 @@ type Marks = { -readonly [Key in keyof TextMarks]: TextMarks[Key] }
 export const UNKNOWN_TEXT: TextMarks = {
   names: [],
   mayLeaveState: true,
+  writes: false,
   changesState: false,
   pins: false,
   listens: false,
@@ -103,7 +106,9 @@ function markStatement(marks: Marks, words: readonly string[]): void {
   marks.names = marks.names.length === 0 ? words : [...marks.names, ...words]
   let before = ''
   for (const word of words) {
-    if (WRITES.has(word)) marks.mayLeaveState = true
+    if (WRITES.has(word)) marks.writes = true
+    // SELECT INTO creates a table, perhaps in pg_temp.
+    else if (word === 'into') marks.mayLeaveState ||= !WRITES.has(before)
     else if (word === 'lastval') marks.callsLastval = true
     else if (word === 'hold') marks.pins ||= command === 'declare' && before === 'with'
     else if (TEMPORARY.has(word)) marks.pins ||= isLastingTemporary(words, before)

@@ -22,10 +22,12 @@ const NAMED_SET = String.raw`\mset\s+(?:session\s+)?([\w$"]+(?:\.[\w$"]+)+)\s*(?
 const HIDDEN_SETTING = String.raw`\mset_config\s*\(|\mexecute\s+(format\s*\(\s*)?'set\s+(session\s+)?[\w.]*[%']`
 const ANY_STATE = String.raw`\mset_config\M|advisory_lock|\mtemp(orary)?\s+(table|view|sequence)\M|\mwith\s+hold\M|(^|[;']|\m(begin|then|else|loop))\s*(listen\s|set\s+(?!local|constraints|transaction))`
 
-/** What the catalog answers. All but `active` is null unless function bodies were searched. */
+/** What the catalog answers. The last two are null unless function bodies were searched. */
 interface Answer {
   /** The names that run code. */
   readonly active: readonly string[] | null
+  /** The names that run code only when their rows change. */
+  readonly attached: readonly string[] | null
   readonly isSearched: boolean
   readonly settings: readonly string[] | null
   /** Names that may leave state, and whether that includes a setting whose name is computed. */
@@ -43,7 +45,7 @@ export function storedCodeOf(key: object, clock: { nowMs(): number }): StoredCod
 
 export class StoredCode {
   readonly #nowMs: () => number
-  readonly #isActive = new RecentMap<string, boolean>(NAMES_MAX)
+  readonly #runsCode = new RecentMap<string, 'never' | 'on write' | 'always'>(NAMES_MAX)
   #stateful: ReadonlyMap<string, boolean> = new Map()
   #validUntilMs = -Infinity
   /** Settings that stored code sets by name. The server lists no setting of an application. */
@@ -54,9 +56,12 @@ export class StoredCode {
   }
 
   /** Whether it is known that none of the names runs code. */
-  areInert(names: ReadonlySet<string>): boolean {
+  areInert(names: ReadonlySet<string>, isWriting = false): boolean {
     if (this.#nowMs() >= this.#validUntilMs) return names.size === 0
-    for (const name of names) if (this.#isActive.get(name) !== false) return false
+    for (const name of names) {
+      const when = this.#runsCode.get(name)
+      if (when !== 'never' && (when !== 'on write' || isWriting)) return false
+    }
     return true
   }
 
@@ -86,17 +91,19 @@ export class StoredCode {
   ): { readonly sql: string; readonly finish: (value: string) => void } | null {
     const askedMs = this.#nowMs()
     const isExpired = askedMs >= this.#validUntilMs
-    const unknown = [...names].filter((name) => isExpired || !this.#isActive.has(name))
+    const unknown = [...names].filter((name) => isExpired || !this.#runsCode.has(name))
     if (unknown.length === 0 && !isExpired) return null
     return {
       sql: catalogQuery(unknown, isExpired),
       finish: (value) => {
-        const { active, isSearched, settings, stateful } = readHexJson(value) as Answer
+        const { active, attached, isSearched, settings, stateful } = readHexJson(value) as Answer
         if (isExpired) {
-          this.#isActive.clear()
+          this.#runsCode.clear()
           this.#validUntilMs = askedMs + VALID_MS
         }
-        for (const name of unknown) this.#isActive.set(name, active?.includes(name) === true)
+        for (const name of unknown) this.#runsCode.set(name, 'never')
+        for (const name of attached ?? []) this.#runsCode.set(name, 'on write')
+        for (const name of active ?? []) this.#runsCode.set(name, 'always')
         if (!isSearched) return
         this.settingNames = settings ?? []
         this.#stateful = new Map(Object.entries(stateful ?? {}))
@@ -108,6 +115,7 @@ export class StoredCode {
 /**
  * Any function of a user counts as code: PostgreSQL lets a stable one call `set_config`, too.
  * Operators and casts have no name in the text, so one with such a function makes all names count.
+ * A write may reach other tables through partitions and foreign keys, and so any trigger or rule.
  */
 function catalogQuery(names: readonly string[], isExpired: boolean): string {
   const isStored = `p.oid >= ${FIRST_USER_OID} AND p.prolang NOT IN (SELECT oid FROM pg_catalog.pg_language WHERE lanname IN ('c', 'internal'))`
@@ -118,7 +126,14 @@ WHERE EXISTS (SELECT FROM pg_catalog.pg_proc p WHERE proname = name::pg_catalog.
 OR EXISTS (SELECT FROM pg_catalog.pg_class WHERE relname = name::pg_catalog.name AND oid >= ${FIRST_USER_OID} AND (relkind IN ('v', 'f') OR relrowsecurity))
 OR EXISTS (SELECT FROM pg_catalog.pg_type WHERE typname = name::pg_catalog.name AND oid >= ${FIRST_USER_OID} AND typtype = 'd')
 OR EXISTS (SELECT FROM pg_catalog.pg_proc p WHERE ${isStored} AND p.oid IN (SELECT oprcode::pg_catalog.oid FROM pg_catalog.pg_operator WHERE oid >= ${FIRST_USER_OID} UNION ALL SELECT castfunc FROM pg_catalog.pg_cast))
-), search AS (SELECT ${isExpired} OR EXISTS (SELECT FROM active) AS is_needed
+), hooked (relation) AS (
+SELECT tgrelid FROM pg_catalog.pg_trigger WHERE NOT tgisinternal UNION ALL SELECT ev_class FROM pg_catalog.pg_rewrite WHERE oid >= ${FIRST_USER_OID} AND ev_type <> '1'
+), attached AS (
+SELECT name FROM pg_catalog.unnest(${textArray(names)}) AS asked (name) JOIN pg_catalog.pg_class c ON relname = name::pg_catalog.name
+WHERE c.oid IN (SELECT relation FROM hooked)
+OR EXISTS (SELECT FROM hooked) AND (relhassubclass OR c.oid IN (SELECT confrelid FROM pg_catalog.pg_constraint WHERE confupdtype IN ('c', 'n', 'd') OR confdeltype IN ('c', 'n', 'd')))
+OR EXISTS (SELECT FROM pg_catalog.pg_depend JOIN pg_catalog.pg_proc p ON p.oid = refobjid WHERE refclassid = 'pg_catalog.pg_proc'::pg_catalog.regclass AND ${isStored} AND classid = ANY ('{pg_catalog.pg_attrdef,pg_catalog.pg_constraint,pg_catalog.pg_class,pg_catalog.pg_type}'::pg_catalog.regclass[]))
+), search AS (SELECT ${isExpired} OR EXISTS (SELECT FROM active) OR EXISTS (SELECT FROM attached) AS is_needed
 ), sources (name, body) AS (
 SELECT proname, CASE WHEN prosrc = '' THEN pg_catalog.pg_get_functiondef(p.oid) ELSE prosrc END FROM pg_catalog.pg_proc p WHERE ${isStored}
 UNION ALL SELECT relname, pg_catalog.pg_get_ruledef(r.oid) FROM pg_catalog.pg_rewrite r JOIN pg_catalog.pg_class c ON c.oid = ev_class WHERE r.oid >= ${FIRST_USER_OID} AND ev_action::pg_catalog.text LIKE '${CALLS_SET_CONFIG}'
@@ -129,12 +144,13 @@ SELECT name, pg_catalog.regexp_split_to_array(body, ${quote(String.raw`\W+`)}) F
 UNION ALL SELECT pg_catalog.lower(relname), pg_catalog.regexp_split_to_array(pg_catalog.lower(definition), ${quote(String.raw`\W+`)}) FROM (
 SELECT tgrelid, pg_catalog.pg_get_triggerdef(oid) FROM pg_catalog.pg_trigger WHERE NOT tgisinternal
 UNION ALL SELECT ev_class, pg_catalog.pg_get_ruledef(oid) FROM pg_catalog.pg_rewrite WHERE oid >= ${FIRST_USER_OID}
-) AS attached (relation, definition) JOIN pg_catalog.pg_class c ON c.oid = relation
+) AS defined (relation, definition) JOIN pg_catalog.pg_class c ON c.oid = relation
 ), stateful (name, hides) AS (
 SELECT name, pg_catalog.regexp_replace(body, ${quote(NAMED_CONFIG)}, '', 'g') ~ ${quote(HIDDEN_SETTING)} FROM bodies WHERE body ~ ${quote(ANY_STATE)}
 UNION SELECT callers.name, hides FROM stateful JOIN callers ON stateful.name = ANY (words)
 ) SELECT ${hexJson(`
 'active', (SELECT pg_catalog.json_agg(name) FROM active),
+'attached', (SELECT pg_catalog.json_agg(name) FROM attached),
 'isSearched', (SELECT is_needed FROM search),
 'settings', (SELECT pg_catalog.json_agg(DISTINCT name) FROM (SELECT pg_catalog.replace(COALESCE(found[1], found[2]), '"', '') AS name FROM bodies, pg_catalog.regexp_matches(body, ${quote(`${NAMED_CONFIG}|${NAMED_SET}`)}, 'g') AS found) AS named WHERE name LIKE '%.%'),
 'stateful', CASE WHEN EXISTS (SELECT FROM bodies WHERE body ~ ${quote(ANY_STATE)}) THEN (SELECT pg_catalog.json_object_agg(name, hides) FROM (SELECT name, pg_catalog.bool_or(hides) AS hides FROM stateful GROUP BY name) AS merged) END`)}`

@@ -11,6 +11,10 @@ import { postgresBin, TestServer } from '../../../../support/processes/postgres.
 
 const SCHEMA = `
 CREATE TABLE orders (id serial, client int);
+CREATE TABLE parents (n int PRIMARY KEY);
+CREATE TABLE children (n int REFERENCES parents ON UPDATE CASCADE);
+INSERT INTO parents VALUES (0);
+INSERT INTO children VALUES (0);
 CREATE TABLE audited (n int);
 CREATE FUNCTION set_tenant(t text) RETURNS text STABLE LANGUAGE sql AS $$SELECT set_config('app.tenant', t, false)$$;
 CREATE FUNCTION set_any(n text, v text) RETURNS text LANGUAGE sql AS $$SELECT set_config(n, v, false)$$;
@@ -18,6 +22,7 @@ CREATE FUNCTION enter(v text) RETURNS text LANGUAGE sql AS $$SELECT set_any('app
 CREATE FUNCTION grab(n int) RETURNS void LANGUAGE sql AS $$SELECT pg_advisory_lock(n)$$;
 CREATE VIEW as_ann AS SELECT set_tenant('ann');
 CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN CREATE TEMP TABLE basket AS SELECT NEW.n; RETURN NEW; END$$;
+CREATE TRIGGER audit BEFORE UPDATE ON children FOR EACH ROW EXECUTE FUNCTION audit();
 CREATE TRIGGER audit BEFORE INSERT ON audited FOR EACH ROW EXECUTE FUNCTION audit()`
 
 describe.skipIf(postgresBin === null)('session state', () => {
@@ -96,11 +101,15 @@ describe.skipIf(postgresBin === null)('session state', () => {
       expect([await ask(bob, read), await ask(ann, read)]).toEqual(['', 'ann'])
     })
 
-    it('keeps the temporary table of a trigger for its client alone', async () => {
-      const [ann, bob] = [await open(node), await open(node)]
-      await ask(ann, 'INSERT INTO audited VALUES (7)')
-      expect([await ask(bob, 'TABLE basket'), await ask(ann, 'TABLE basket')]).toEqual(['42P01', 7])
-    })
+    it.each(['INSERT INTO audited VALUES (7)', 'UPDATE parents SET n = n + 1'])(
+      'keeps the temporary table of a trigger for its client alone: %s',
+      async (sql) => {
+        const [ann, bob] = [await open(node), await open(node)]
+        await ask(ann, sql)
+        const read = 'SELECT count(*)::int FROM basket'
+        expect([await ask(bob, read), await ask(ann, read)]).toEqual(['42P01', 1])
+      },
+    )
 
     it('ends the lock of a function with its client, whose connection nobody has needed', async () => {
       const ann = await open(node)

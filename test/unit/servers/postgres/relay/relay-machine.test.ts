@@ -309,6 +309,19 @@ describe('settings', () => {
     expect(new Session().attach(link)).toEqual([])
   })
 
+  it('are not asked for after a write that runs no code, but lastval() is, and follows', () => {
+    const session = attached()
+    session.client('Q INSERT INTO t VALUES (1)')
+    session.server('C INSERT 0 1', 'Z I')
+    session.machine.leave()
+    session.next()
+    session.answerCatalog()
+    expect(session.next()[0]).toMatch(/^(?!.*pg_settings).*lastval/)
+    session.server('C DO', 'D 41', 'C SELECT 1', 'Z I')
+    session.attach(newLink())
+    expect(session.client('Q SELECT lastval()').join()).toContain('START 41')
+  })
+
   it('of the start return after RESET', () => {
     const session = new Session(new Map([['TimeZone', 'Asia/Tokyo']]))
     expect(session.attach(newLink())[0]).toContain('Asia/Tokyo')
