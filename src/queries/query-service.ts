@@ -39,8 +39,6 @@ export interface QueryServiceDeps extends PlacementDeps, LocalRunDeps {
   readonly transactions?: Readonly<Partial<TransactionOptions>>
 }
 
-const NEVER = new AbortController().signal
-
 export class QueryService {
   readonly #deps: QueryServiceDeps
   readonly #placement: Placement

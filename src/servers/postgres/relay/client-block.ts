@@ -1,10 +1,11 @@
 /**
  * A client's transaction block that has to be opened again on another server connection.
  *
- * A block that was lost is opened as a failed one, so that the server itself refuses everything up
- * to its end. A read-only block on a replica can continue at the primary if nothing but settings,
+ * A block that was lost is opened as a failed one, so that the server itself answers the batch that
+ * ends it. A read-only block on a replica can continue at the primary if nothing but settings,
  * savepoints and reads at READ COMMITTED have run in it: each such read has a snapshot of its own.
  */
+import { fromFirstToken, splitAtSemicolons } from '../../../sql/statements.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
 import type { Kinds } from './statement-access.ts'
 
@@ -18,6 +19,14 @@ export interface ReopenedBlock {
 export const FAILED_BLOCK: ReopenedBlock = {
   sql: `BEGIN; SELECT 'reedbase: this block stands in for one that has failed'::pg_catalog.int4`,
   refusal: null,
+}
+
+/** The error for each statement of a lost block. */
+export const BLOCK_FAILED: ReportFields = {
+  S: 'ERROR',
+  V: 'ERROR',
+  C: '25P02',
+  M: 'current transaction is aborted, commands ignored until end of transaction block',
 }
 
 /** The error for a block that needs the primary after it has read from a snapshot on a replica. */
@@ -37,6 +46,7 @@ export class MovableBlock {
   /** The statements that opened the block and set it up; null if it cannot move. */
   #settings: string[] | null = []
   #hasRead = false
+  #hasSet = false
 
   get canMove(): boolean {
     return this.#settings !== null
@@ -44,9 +54,21 @@ export class MovableBlock {
 
   /** Records a text that has run in the block. */
   add(sql: string, kinds: Kinds): void {
-    if (kinds?.every(({ effect }) => effect === 'read') === true) this.#hasRead = true
-    else if (kinds?.every(({ effect }) => effect === 'setting') !== true) this.fix()
-    else if ((this.#settings?.push(sql) ?? 0) > SETTINGS_MAX) this.fix()
+    const texts = splitAtSemicolons(sql, 'postgres').filter(
+      (part) => fromFirstToken(part, 'postgres') !== '',
+    )
+    if (kinds?.length !== texts.length) this.fix()
+    for (const [index, { step, effect, isChained }] of (kinds ?? []).entries()) {
+      const settings = this.#settings
+      if (settings === null) return
+      if (effect === 'setting' && step === null) this.#hasSet = true
+      if (effect === 'read') this.#hasRead = true
+      else if (effect === 'setting' && settings.length < SETTINGS_MAX)
+        settings.push(texts[index] as string)
+      // The block before this one has ended, with no setting but its BEGIN that could outlast it.
+      else if (step !== null && !isChained && !this.#hasSet) this.clear()
+      else this.fix()
+    }
   }
 
   /** Keeps the block where it is. */
@@ -63,5 +85,6 @@ export class MovableBlock {
   clear(): void {
     this.#settings = []
     this.#hasRead = false
+    this.#hasSet = false
   }
 }

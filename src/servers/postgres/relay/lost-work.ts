@@ -16,7 +16,7 @@ export interface LostWork {
   readonly wasInBlock: boolean
   /** Whether they were several batches. An error in one does not stop the next. */
   readonly isPipeline: boolean
-  /** Whether the server refuses all writes of the session: it is a standby, or the user read-only. */
+  /** Whether the server refuses all writes: it is a standby, or the user may only read. */
   readonly isReadOnly: boolean
   /** Whether the client has received part of the response. */
   readonly isAnswered: boolean

@@ -210,7 +210,7 @@ export class RelayMachine {
     if (this.#transaction === FAILED) return null
     if (this.#transaction !== IDLE) {
       const restore = tracker.restore()
-      return restore === null ? null : this.hiddenQuery(restore)
+      return restore === null ? null : this.#query(restore, () => undefined)
     }
     tracker.handleTransactionEnd()
     const lookUp = this.#findLostState()
@@ -247,8 +247,9 @@ export class RelayMachine {
     return this.#query(sql, ({ value, error }) => finish(error === null ? value : null))
   }
 
-  /** Returns a query whose response the client does not get. */
-  hiddenQuery(sql: string): Buffer {
+  /** Returns the query that opens the client's block again. Its response is hidden. */
+  reopenBlock(sql: string): Buffer {
+    this.#tracker.handleRepeated()
     return this.#query(sql, () => undefined)
   }
 

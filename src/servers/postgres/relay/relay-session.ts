@@ -23,6 +23,7 @@ import { greet } from './greetings.ts'
 import type { LinkRequest, LinkSource } from './link-source.ts'
 import type { LostBatches } from './batches.ts'
 import {
+  BLOCK_FAILED,
   FAILED_BLOCK,
   MovableBlock,
   type ReopenedBlock,
@@ -220,7 +221,6 @@ export class RelaySession implements ClientSession, LinkReceiver {
 
   #forward(messages: Buffer): void {
     const link = this.#link as ServerLink
-    this.#machine.errors.isBlockLost = this.#block === FAILED_BLOCK
     this.#sent.add(messages, this.#machine.isInTransaction)
     if (!link.write(this.#machine.toServer(messages))) {
       this.#isClientPaused = true
@@ -387,7 +387,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   /** Gets a connection that fits the messages, with the client's block open. @throws MeshError */
   async #prepare(messages: Buffer): Promise<void> {
     const machine = this.#machine
-    const isIdle = machine.isIdle && this.#block === null
+    const isIdle = machine.isIdle && (this.#block === null || this.#block === FAILED_BLOCK)
     const need = await this.#access.find(messages, isIdle, this.#refusal !== null)
     // The loss of earlier messages is dealt with first.
     if (this.#rerun !== null || this.#recovery !== null) return
@@ -399,7 +399,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     await this.#connect(need)
     const block = this.#block
     if (block === null || !machine.isIdle) return
-    this.#link?.write(machine.hiddenQuery(block.sql))
+    this.#link?.write(machine.reopenBlock(block.sql))
     await this.#untilReady()
     if (block.refusal === null || !machine.isFailed) return
     this.#access.staysAtPrimary = true
@@ -408,7 +408,14 @@ export class RelaySession implements ClientSession, LinkReceiver {
 
   /** Answers a batch of a lost block that needs no server. Returns false for any other. */
   async #answersLostBlock(batch: Buffer): Promise<boolean> {
-    const kinds = await this.#source.statements.find(this.#textsOf(batch).run)
+    if (this.#machine.isBatchOpen) return false
+    // The stand-in is opened anew for each batch, on a server that fits what follows its end.
+    if (!this.#machine.isIdle) this.#abandon()
+    const { statements } = this.#source
+    const { run, named } = this.#textsOf(batch)
+    const kinds = await statements.find(run)
+    const used = (await statements.find(named)) ?? []
+    const isRefused = used.length > 0 && used.every(({ step }) => step === null || step === 'begin')
     const step = kinds?.[0]?.step
     const isUntold = this.#isLossUntold && step !== 'rollback'
     const isEnd = kinds?.length === 1 && (step === 'rollback' || step === 'commit')
@@ -417,7 +424,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (kinds?.some(({ isChained }) => isChained) === true)
       this.#end({ ...FATE_REPORTS.undone, ...FATAL })
     else if (isUntold) await this.#refuse(batch, FATE_REPORTS.undone)
-    else if (isEnd && this.#link === null && batch[0] === FrontendMessage.query) {
+    else if (isRefused) await this.#refuse(batch, BLOCK_FAILED)
+    else if (isEnd && batch[0] === FrontendMessage.query) {
       this.#block = null
       this.#deps.output.write(
         new ServerMessages().commandComplete('ROLLBACK').readyForQuery('I').take(),

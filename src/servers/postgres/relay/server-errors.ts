@@ -5,14 +5,6 @@ import { isFatal, readReport, SHUTDOWN_CODES } from './report.ts'
 /** SQLSTATE `invalid_sql_statement_name`. */
 const UNKNOWN_STATEMENT = '26000'
 const SYNTAX_ERROR = '42601'
-const UNKNOWN_SAVEPOINT = '3B001'
-const BLOCK_LOST: ReportFields = {
-  S: 'ERROR',
-  V: 'ERROR',
-  C: '25P02',
-  M: 'current transaction is aborted, commands ignored until end of transaction block',
-  D: 'Its savepoints were lost with it.',
-}
 
 /**
  * Stands in for a statement that a read-only user may not run. The server refuses it as a syntax
@@ -40,8 +32,6 @@ export class ServerErrors {
   refusal: ReportFields | null = null
   /** The error that the client gets for `FORBIDDEN_TEXT`. */
   forbidden: ReportFields | null = null
-  /** Whether the server's failed block stands in for one that was lost. */
-  isBlockLost = false
   #replacement: Buffer | null = null
 
   /** Returns the message to send in place of a suppressed one, or null. */
@@ -66,10 +56,6 @@ export class ServerErrors {
     if (isHidden || this.fatal !== null) return false
     if (report['C'] === SYNTAX_ERROR && report['M']?.includes(FORBIDDEN_TEXT) === true) {
       this.#replacement = new ServerMessages().error(this.forbidden ?? report).take()
-      return false
-    }
-    if (report['C'] === UNKNOWN_SAVEPOINT && this.isBlockLost) {
-      this.#replacement = new ServerMessages().error(BLOCK_LOST).take()
       return false
     }
     const refusal = report['M']?.includes(PIN_REFUSED) === true ? TOO_MANY_PINS : this.refusal

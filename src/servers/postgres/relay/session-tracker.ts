@@ -161,6 +161,12 @@ export class SessionTracker {
     if (this.#localSets === 0) this.#mustAsk = true
   }
 
+  /** Handles statements of the client that the relay has run again, and that may set anything. */
+  handleRepeated(): void {
+    this.#mustAsk = true
+    this.#hasReset = true
+  }
+
   handleTransactionEnd(): void {
     this.#hasReset = false
     this.#localSets = 0

@@ -133,6 +133,12 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
     ])
     expect(await raw.query('COMMIT')).toEqual(['CommandComplete COMMIT', 'ReadyForQuery I'])
 
+    await raw.query(
+      "BEGIN READ ONLY; SELECT 1; COMMIT; BEGIN READ ONLY; SET work_mem = '7MB'; SELECT 2",
+    )
+    expect(await raw.query('TABLE cache; COMMIT')).toContain('DataRow 7')
+    expect(await raw.query('SHOW work_mem')).toContain('DataRow 7MB')
+
     const fixed = await enter()
     await fixed.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
     expect(await fixed.query(PORT)).toContain(`DataRow ${replica.port}`)
@@ -178,6 +184,7 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
     for (const mark of ['busy', 'whole', 'piped']) await running(primary, mark)
     await primary.stop('fast')
     expect(await busy.until('ReadyForQuery')).toEqual(['ErrorResponse 40001', 'ReadyForQuery E'])
+    expect(await busy.query('TABLE t')).toEqual(['ErrorResponse 25P02', 'ReadyForQuery E'])
     expect(await busy.query('COMMIT')).toEqual(['CommandComplete ROLLBACK', 'ReadyForQuery I'])
     expect((await whole.until('ReadyForQuery')).slice(-2)).toEqual([
       'ErrorResponse 08007',
