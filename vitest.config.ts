@@ -52,6 +52,7 @@ const long = [
     'transactions',
     'user',
   ].map((name) => `test/docs/guide-${name}.test.ts`),
+  'test/differential/differential.test.ts',
   // The same programs as in test/released.
   'test/docs/examples.test.ts',
   'test/integration/cli/completion-hostile.test.ts',
@@ -130,7 +131,10 @@ export default defineConfig({
         test: {
           name: 'pure',
           isolate: false,
-          include: ['test/{unit,property,contract,simulation,fuzz}/**/*.test.ts', ...releasedPure],
+          include: [
+            'test/{unit,property,contract,simulation,fuzz,differential}/**/*.test.ts',
+            ...releasedPure,
+          ],
           exclude: [...heapTests, ...long],
         },
       },

@@ -66,7 +66,8 @@ try {
     let seed = first
     for (; seed < first + count && !interrupt.signal.aborted; seed++) {
       const finding = await check(cluster, seed, { leftOut, shrinks: !flags['no-shrink'] })
-      if (finding === null) continue
+      // Ctrl-C also ends the nodes, which is no finding.
+      if (finding === null || interrupt.signal.aborted) continue
       console.log(`--form ${form} --seed ${seed}: ${finding.kind}\n${finding.report}\n`)
       seedsByKind.set(finding.kind, [...(seedsByKind.get(finding.kind) ?? []), seed])
       process.exitCode = 1
