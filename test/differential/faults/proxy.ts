@@ -9,7 +9,7 @@ export const FAULT_KINDS = {
   reset: 'the connection is reset',
   late: 'the node loses the connection, and the server gets the rest a moment later',
   stall: 'the connection stalls for a moment',
-  silence: 'all connections to the server stall until the client has its answers',
+  silence: 'all connections to the server stall until the client gets an error',
 }
 
 export type Direction = 'to the server' | 'from the server'
@@ -70,10 +70,14 @@ export class FaultProxy {
   async disarm(): Promise<string | null> {
     const struck = this.#plan?.struck
     this.#plan = null
-    if (this.#isSilent) for (const link of this.#links) release(link)
-    this.#isSilent = false
+    this.endSilence()
     await struck?.over
     return struck?.before ?? null
+  }
+
+  endSilence(): void {
+    if (this.#isSilent) for (const link of this.#links) release(link)
+    this.#isSilent = false
   }
 
   #accept(node: Socket, serverPort: number): void {

@@ -7,6 +7,10 @@ import { type Fault, FAULT_KINDS } from './proxy.ts'
 import { describeScript, type Script, smallerScripts } from './scripts.ts'
 import { judge } from './verdict.ts'
 
+const PLANNED_ERROR = 'ErrorResponse 22012'
+const OPEN_WRITES = `SELECT pid FROM pg_stat_activity
+  WHERE datname = 'ledger' AND backend_xid IS NOT NULL`
+
 interface Violation {
   readonly program: Script
   readonly kind: string
@@ -61,7 +65,11 @@ async function attempt(
   if (script.isPipelined) connection.send(script.requests)
   for (const request of script.requests) {
     if (!script.isPipelined) connection.send([request])
-    answers.push(await connection.answer())
+    const answer = await connection.answer()
+    answers.push(answer)
+    // The node must give up on a silent server, but later requests may wait a minute for a primary.
+    const isLoss = (line: string): boolean => line.startsWith('Error') && line !== PLANNED_ERROR
+    if (answer.some(isLoss)) cluster.proxy.endSilence()
   }
   connection.close()
   const before = await cluster.proxy.disarm()
@@ -86,6 +94,3 @@ async function attempt(
   ]
   return { violation: { program: script, kind, details }, hasStruck }
 }
-
-const OPEN_WRITES = `SELECT pid FROM pg_stat_activity
-  WHERE datname = 'ledger' AND backend_xid IS NOT NULL`
