@@ -17,6 +17,10 @@ const usage = `npm run differential -- [flags]
   --no-shrink        print failing programs as they were generated
 `
 
+function print(line: string): void {
+  process.stdout.write(`${line}\n`)
+}
+
 function refuse(problem: string): never {
   process.stderr.write(`${problem}\n\n${usage}`)
   process.exit(2)
@@ -68,14 +72,14 @@ try {
       const finding = await check(cluster, seed, { leftOut, shrinks: !flags['no-shrink'] })
       // Ctrl-C also ends the nodes, which is no finding.
       if (finding === null || interrupt.signal.aborted) continue
-      console.log(`--form ${form} --seed ${seed}: ${finding.kind}\n${finding.report}\n`)
+      print(`--form ${form} --seed ${seed}: ${finding.kind}\n${finding.report}\n`)
       seedsByKind.set(finding.kind, [...(seedsByKind.get(finding.kind) ?? []), seed])
       process.exitCode = 1
     }
     const failed = [...seedsByKind.values()].flat().length
     const seconds = Math.round((performance.now() - startMs) / 1000)
-    console.log(`${form}: ${failed} of ${seed - first} seeds failed, in ${seconds} s`)
-    for (const [kind, seeds] of seedsByKind) console.log(`  ${kind}: ${seeds.join(', ')}`)
+    print(`${form}: ${failed} of ${seed - first} seeds failed, in ${seconds} s`)
+    for (const [kind, seeds] of seedsByKind) print(`  ${kind}: ${seeds.join(', ')}`)
   }
   if (interrupt.signal.aborted) process.exitCode = 130
 } finally {
