@@ -81,6 +81,7 @@ const long = [
   ...[
     'authentication',
     'contract',
+    'consistency',
     'failover',
     'no-primary',
     'addresses',

@@ -4,7 +4,7 @@
  * placement and the views for operators all ask it.
  */
 import { type Consistency, DEFAULT_CONSISTENCY } from '../base/core/consistency.ts'
-import type { Clock } from '../base/time/clock.ts'
+import { type Clock, pause } from '../base/time/clock.ts'
 import { MeshError } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import type { AskedPosition, DatabaseRole, QueryEngine } from '../engines/engine.ts'
@@ -35,6 +35,9 @@ import { isActive } from '../mesh/membership/core/members/member-table.ts'
 /** A database that is down may be asked for by thousands of queries a second. */
 const UNREADY_REASONS_CACHED_MS = 1_000
 const UNREADY_COPIES_ASKED_MAX = 3
+/** Longest wait of a read that cannot leave its replica, and the pause between two checks. */
+const CATCH_UP_MS = 10_000
+const CATCH_UP_POLL_MS = 50
 const NEVER = new AbortController().signal
 
 /** Dependencies that all databases of a node share. */
@@ -275,6 +278,32 @@ export class Database {
     }
     if (await asked.answer) return true
     if (this.#reached.get(peerId) === asked) this.#reached.delete(peerId)
+    return false
+  }
+
+  /**
+   * Waits until the copy at a node may answer a read that has arrived by now and cannot move, as in
+   * a transaction. Returns false if that takes longer than `withinMs`, or the signal aborts.
+   */
+  async untilReadableAt(
+    peerId: string,
+    consistency: Consistency,
+    {
+      withinMs = CATCH_UP_MS,
+      signal,
+    }: { readonly withinMs?: number; readonly signal: AbortSignal },
+  ): Promise<boolean> {
+    const { clock } = this.#deps
+    const untilMs = clock.nowMs() + Math.min(withinMs, CATCH_UP_MS)
+    let position: string | null = null
+    while (!signal.aborted) {
+      position ??= await this.requiredAt(peerId, consistency)
+      if (position !== null && (await this.reaches(peerId, position))) return true
+      // The copy may have been promoted meanwhile.
+      if (this.isPrimaryAt(peerId)) return true
+      if (clock.nowMs() + CATCH_UP_POLL_MS >= untilMs) break
+      await pause(clock, CATCH_UP_POLL_MS, signal)
+    }
     return false
   }
 

@@ -10,6 +10,10 @@ import type { Database } from '../../databases/database.ts'
 import { isSameTimeline, laterPosition } from '../../query-protocol/core/position.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { behindError, copyBehind, isAfterWrite } from './own-writes.ts'
+import { ANSWER_MS } from './waits.ts'
+
+/** The statement with which clients set a level that has one snapshot for the transaction. */
+const KEEPS_SNAPSHOT = /^SET TRANSACTION ISOLATION LEVEL (?:REPEATABLE READ|SERIALIZABLE)$/i
 
 /** A read of this node's client, at the copy that is to answer it. */
 export interface ReadAtCopy {
@@ -31,8 +35,46 @@ export function withPosition<T>(
   return needsNothing(read) ? run(request) : runAfter(read, request, signal, run)
 }
 
+/**
+ * Holds the statements of a read-only transaction to its consistency. Each one may see newer
+ * commits, but cannot leave the copy where the transaction began, so it waits there.
+ */
+export class TransactionReads {
+  readonly #read: ReadAtCopy
+  /** `next`: the next statement takes the snapshot that all later ones read. */
+  #checks: 'each' | 'next' | 'none' = 'each'
+
+  constructor(read: ReadAtCopy) {
+    this.#read = read
+  }
+
+  /** Null if the statement may run at once. @throws MeshError ERR_TOO_STALE, from the promise */
+  admit({ sql, timeoutMs }: QueryRequest, signal: AbortSignal): Promise<void> | null {
+    if (this.#checks === 'none') return null
+    if (KEEPS_SNAPSHOT.test(sql)) {
+      this.#checks = 'next'
+      return null
+    }
+    if (!needsNothing(this.#read)) return this.#wait(timeoutMs - ANSWER_MS, signal)
+    this.#handleAdmitted()
+    return null
+  }
+
+  async #wait(withinMs: number, signal: AbortSignal): Promise<void> {
+    const { database, peerId, consistency } = this.#read
+    const isReadable = await database.untilReadableAt(peerId, consistency, { withinMs, signal })
+    signal.throwIfAborted()
+    if (!isReadable) throw behindError(database.name, peerId, consistency)
+    this.#handleAdmitted()
+  }
+
+  #handleAdmitted(): void {
+    if (this.#checks === 'next') this.#checks = 'none'
+  }
+}
+
 /** Whether the copy may answer as it is. */
-export function needsNothing({ database, peerId, consistency }: ReadAtCopy): boolean {
+function needsNothing({ database, peerId, consistency }: ReadAtCopy): boolean {
   return database.knownRequiredAt(peerId, consistency) === ''
 }
 
