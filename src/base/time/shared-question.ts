@@ -20,14 +20,22 @@ export class SharedQuestion<Answer> {
   #state: 'idle' | 'asking' | 'overdue' = 'idle'
   /** The answer for callers that came after the pending question was asked. */
   #next: PromiseWithResolvers<Answer | null> | null = null
+  /** The callers of `#next`; undefined stands for one that cannot leave. */
+  readonly #waiting = new Set<AbortSignal | undefined>()
 
   constructor(deps: SharedQuestionDeps<Answer>) {
     this.#deps = deps
   }
 
-  /** The answer at some moment after this call; null if it is unknown or late. Never rejects. */
-  ask(): Promise<Answer | null> {
-    if (this.#state === 'asking') return (this.#next ??= Promise.withResolvers()).promise
+  /**
+   * The answer at some moment after this call; null if it is unknown or late. Never rejects. A
+   * question is skipped if the signals of all its callers have aborted before its turn.
+   */
+  ask(signal?: AbortSignal): Promise<Answer | null> {
+    if (this.#state === 'asking') {
+      this.#waiting.add(signal)
+      return (this.#next ??= Promise.withResolvers()).promise
+    }
     // Another question would only wait behind the overdue one.
     if (this.#state === 'overdue') return Promise.resolve(null)
     const { promise, resolve } = Promise.withResolvers<Answer | null>()
@@ -49,13 +57,16 @@ export class SharedQuestion<Answer> {
     if (this.#state === 'asking') onAnswer?.(answer)
     this.#state = 'idle'
     resolve(answer)
+    const isWanted = [...this.#waiting].some((signal) => signal?.aborted !== true)
     const next = this.#takeNext()
-    if (next !== null) background(this.#run(next.resolve))
+    if (next !== null && isWanted) background(this.#run(next.resolve))
+    else next?.resolve(null)
   }
 
   #takeNext(): PromiseWithResolvers<Answer | null> | null {
     const next = this.#next
     this.#next = null
+    this.#waiting.clear()
     return next
   }
 }
