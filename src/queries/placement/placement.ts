@@ -103,6 +103,13 @@ export interface ConnectRequest<Connection> {
   readonly connectAt: (peerId: string, signal: AbortSignal) => Promise<Connection>
 }
 
+export interface Connected<Connection> {
+  readonly connection: Connection
+  readonly route: RouteReport
+  /** Whether a better copy was passed over because it was behind. */
+  readonly isDetour: boolean
+}
+
 /** One try to place a request. */
 interface Round extends PlacedRequest {
   /** The session that the client named; null except at the entry node. */
@@ -181,12 +188,11 @@ export class Placement {
    * the caller reports them to the owner of the database.
    * @throws MeshError as the begin of a transaction
    */
-  async connect<Connection>(
-    asked: ConnectRequest<Connection>,
-  ): Promise<{ readonly connection: Connection; readonly route: RouteReport }> {
+  async connect<Connection>(asked: ConnectRequest<Connection>): Promise<Connected<Connection>> {
     const { signal, connectHere, connectAt } = asked
     const database = this.#deps.databases.get(asked.database)
     let connection: Connection | undefined
+    let isDetour = false
     const placed: PlacedRequest = {
       request: beginOf(asked),
       hints: { ...NO_HINTS, ...asked.hints },
@@ -211,11 +217,14 @@ export class Placement {
       // A connection has no position of its own.
       hints: { ...hints, session: null },
       mayBeRefused: asked.access === 'read',
-      place: (request, lacking) => this.#placeWaiting(placed, request, hints, lacking),
+      place: (request, lacking) => {
+        isDetour = lacking.size > 0
+        return this.#placeWaiting(placed, request, hints, lacking)
+      },
     })
     if (connection === undefined || route === null)
       throw new Error('a placed session has no connection')
-    return { connection, route }
+    return { connection, route, isDetour }
   }
 
   /**

@@ -17,6 +17,8 @@ export interface StatementKind {
   readonly effect: 'setting' | 'read' | 'session' | 'write'
   /** The server that can run it. `own` is the one that the node greets its clients as. */
   readonly server: 'any' | 'own' | 'primary'
+  /** `takes`: reads tables as they are now. `keeps`: the block's first snapshot serves all of it. */
+  readonly snapshot?: 'takes' | 'keeps'
   /** Called functions. The statement writes if one of them does. */
   readonly functions: readonly string[]
   /** The tables and views that a read uses. */
@@ -65,7 +67,12 @@ function kindOf(node: unknown): StatementKind {
       if (tree['is_from'] === true || 'filename' in tree) return WRITE
       return 'query' in tree
         ? kindOf(tree['query'])
-        : { ...SESSION, effect: 'read', tables: readFacts({ stmts: [{ stmt: node }] }).tables }
+        : {
+            ...SESSION,
+            effect: 'read',
+            snapshot: 'takes',
+            tables: readFacts({ stmts: [{ stmt: node }] }).tables,
+          }
     case 'DeclareCursorStmt':
     case 'PrepareStmt': {
       const inner = kindOf(tree['query'])
@@ -107,6 +114,7 @@ function kindOfQuery(facts: StatementFacts): StatementKind {
     ...SESSION,
     effect: isDataless ? 'setting' : 'read',
     server: isAboutServer ? 'own' : 'any',
+    ...(isDataless ? {} : { snapshot: 'takes' }),
     functions,
     tables,
   }
@@ -142,6 +150,8 @@ function kindOfSetting(name: string, values: unknown): StatementKind {
   const isolation = modes.get('transaction_isolation') ?? modes.get('default_transaction_isolation')
   if (isolation === 'serializable') return { ...SESSION, effect: 'setting', server: 'primary' }
   // A block with one snapshot cannot move to the primary later, so the load must not move it.
+  if (modes.get('transaction_isolation') === 'repeatable read')
+    return { ...SESSION, effect: 'setting', server: 'own', snapshot: 'keeps' }
   return { ...SESSION, effect: 'setting', server: isolation === 'repeatable read' ? 'own' : 'any' }
 }
 

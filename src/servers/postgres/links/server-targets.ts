@@ -64,9 +64,11 @@ export class ServerTargets {
   }
 
   /** @throws MeshError for the same reasons as the start of a transaction */
-  async take(
-    asked: TakeRequest,
-  ): Promise<{ readonly link: ServerLink; readonly route: RouteReport }> {
+  async take(asked: TakeRequest): Promise<{
+    readonly link: ServerLink
+    readonly route: RouteReport
+    readonly isDetour: boolean
+  }> {
     const { clock, placement } = this.#deps
     const { database, access, hints, after, receiver } = asked
     const limit = new AbortController()
@@ -81,7 +83,7 @@ export class ServerTargets {
     )
     const signal = AbortSignal.any([asked.signal, limit.signal])
     try {
-      const { connection: link, route } = await placement.connect({
+      const { connection: link, ...placed } = await placement.connect({
         database,
         access,
         hints,
@@ -91,7 +93,7 @@ export class ServerTargets {
         connectHere: () => this.#engine(database).borrow(receiver, signal, access),
         connectAt: (peerId, attempt) => this.#takeAt(peerId, asked, attempt),
       })
-      return { link, route }
+      return { link, ...placed }
     } catch (error) {
       throw limit.signal.aborted ? limit.signal.reason : error
     } finally {

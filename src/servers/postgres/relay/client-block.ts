@@ -47,6 +47,15 @@ export class MovableBlock {
   #settings: string[] | null = []
   #hasRead = false
   #hasSet = false
+  /** `next`: the next snapshot serves the rest of the block. */
+  #snapshots: 'each' | 'next' | 'none' = 'each'
+
+  /** Whether the statements would see commits that have reached the replica since the last ones. */
+  takesSnapshot(kinds: Kinds): boolean {
+    return (
+      this.#snapshots !== 'none' && kinds?.some(({ snapshot }) => snapshot === 'takes') === true
+    )
+  }
 
   get canMove(): boolean {
     return this.#settings !== null
@@ -54,6 +63,12 @@ export class MovableBlock {
 
   /** Records a text that has run in the block. */
   add(sql: string, kinds: Kinds): void {
+    for (const { snapshot, step, isChained } of kinds ?? []) {
+      if (snapshot === 'keeps') this.#snapshots = 'next'
+      else if (snapshot === 'takes' && this.#snapshots === 'next') this.#snapshots = 'none'
+      else if (step === 'commit' || step === 'rollback')
+        this.#snapshots = isChained && this.#snapshots !== 'each' ? 'next' : 'each'
+    }
     const texts = splitAtSemicolons(sql, 'postgres').filter(
       (part) => fromFirstToken(part, 'postgres') !== '',
     )
@@ -86,5 +101,6 @@ export class MovableBlock {
     this.#settings = []
     this.#hasRead = false
     this.#hasSet = false
+    this.#snapshots = 'each'
   }
 }

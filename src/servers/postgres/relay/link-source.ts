@@ -28,6 +28,8 @@ export interface LinkSource {
     /** As `confirm`, if that is known without waiting; otherwise false. */
     isConfirmed(): boolean
     confirm(): Promise<boolean>
+    /** As `confirm`, with a longer wait. */
+    catchUp(limits: { readonly withinMs?: number; readonly signal: AbortSignal }): Promise<boolean>
   }
   /** Classifies statements. All sessions of the database share it. */
   readonly statements: StatementAccess

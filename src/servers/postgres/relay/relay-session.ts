@@ -65,6 +65,15 @@ interface LostMessages extends Omit<LostWork, 'kinds' | 'isPipeline'> {
   readonly messages: Buffer | null
   readonly texts: readonly string[] | null
 }
+/** A read-only block waits this long for its replica before it moves to the primary. */
+const MOVE_BLOCK_AFTER_MS = 1_000
+const REPLICA_BEHIND: ReportFields = {
+  S: 'ERROR',
+  V: 'ERROR',
+  C: '40001',
+  M: 'the replica of this transaction does not have the commits that the statement must see',
+  H: "Run the transaction again, or accept older data: SET reedbase.consistency = 'eventual'.",
+}
 
 export class RelaySession implements ClientSession, LinkReceiver {
   readonly #deps: SessionDeps
@@ -388,6 +397,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
   async #prepare(messages: Buffer): Promise<void> {
     const machine = this.#machine
     const isIdle = machine.isIdle && (this.#block === null || this.#block === FAILED_BLOCK)
+    if (this.#isOnReplica && (!isIdle || this.#isPinned)) await this.#catchUp(messages)
     const need = await this.#access.find(messages, isIdle, this.#refusal !== null)
     // The loss of earlier messages is dealt with first.
     if (this.#rerun !== null || this.#recovery !== null) return
@@ -404,6 +414,29 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (block.refusal === null || !machine.isFailed) return
     this.#access.staysAtPrimary = true
     throw new ServerRefusal(block.refusal)
+  }
+
+  /**
+   * Waits until the replica that holds the session has what the messages must see. If that takes
+   * long, the session's block continues at the primary where it can. @throws MeshError
+   */
+  async #catchUp(messages: Buffer): Promise<void> {
+    const machine = this.#machine
+    const { consistency, statements } = this.#source
+    const link = this.#link
+    if (link === null || machine.isFailed || consistency?.isConfirmed() !== false) return
+    const kinds = await statements.find(this.#textsOf(firstBatch(messages)).run)
+    if (!this.#replicaBlock.takesSnapshot(kinds)) return
+    const canMove = this.#replicaBlock.canMove && !this.#isPinned && !machine.isBatchOpen
+    this.#search = new AbortController()
+    const signal = AbortSignal.any([this.#search.signal, this.#closed.signal])
+    const limits = canMove ? { signal, withinMs: MOVE_BLOCK_AFTER_MS } : { signal }
+    if ((await consistency.catchUp(limits)) || this.#link !== link) return
+    if (signal.aborted) throw cancelledError()
+    if (!canMove) throw new ServerRefusal(REPLICA_BEHIND)
+    this.#block = this.#replicaBlock.reopen(REPLICA_BEHIND)
+    this.#refusal = REPLICA_BEHIND
+    this.#abandon()
   }
 
   /** Answers a batch of a lost block that needs no server. Returns false for any other. */

@@ -44,7 +44,7 @@ export class SessionAccess {
     if (this.#isLimited) return false
     const { source } = this.#deps
     if (!source.isSplit() || (!isIdle && this.#access === 'write')) return true
-    if (isIdle && source.consistency?.isConfirmed() === false) return false
+    if (source.consistency?.isConfirmed() === false) return false
     const kinds = source.statements.known(this.#deps.textsOf(messages).named)
     return (
       kinds !== null &&

@@ -26,6 +26,8 @@ export interface MeshLinksDeps {
 /** Intervals for rechecking the load. A split session waits longer, so that it does not flap. */
 const RECHECK_MS = 250
 const RECHECK_SPLIT_MS = 3_000
+/** A session that avoided a lagging replica tries it again after this time. */
+const DETOUR_MS = 1_000
 /** Classifiers for databases without a local server, by node and database. */
 const statementsElsewhere = new WeakMap<PostgresInspection, Map<string, StatementAccess>>()
 
@@ -79,14 +81,17 @@ export class MeshLinks implements LinkSource {
     const wishes =
       access === 'read' && !isDataless ? await consistency.forRead(hints) : { hints: placed }
     const request = { ...wishes, database, access, receiver, signal }
-    const { link, route } = await (asksOwn
+    const { link, route, isDetour } = await (asksOwn
       ? this.#takeGreeted(request)
       : inspection.postgresServers.take(request))
     handleRoute(route)
     consistency.handleTaken(
       access === 'read' ? { peerId: route.executedBy.peerId, hints: placed } : null,
     )
+    const takenMs = inspection.clock.nowMs()
     return new RoutedLink(link, this, () => {
+      // The replica that was behind may have caught up.
+      if (isDetour && inspection.clock.nowMs() - takenMs > DETOUR_MS) return false
       if (this.#deps.isExplaining() || hints !== this.#deps.hints()) return false
       // Once the split ends, statements are not classified, so writes would reach this server.
       return !isSplit || this.isSplit()

@@ -15,6 +15,7 @@ type Owner = Pick<
   | 'knownRequiredAt'
   | 'requiredAt'
   | 'reaches'
+  | 'untilReadableAt'
   | 'writtenPosition'
 >
 
@@ -90,5 +91,13 @@ export class SessionConsistency {
     if (position !== server.reached && !(await owner.reaches(server.peerId, position))) return false
     server.reached = position
     return true
+  }
+
+  /** As `confirm`, with a longer wait, for a session that cannot simply leave its server. */
+  async catchUp(limits: Parameters<Owner['untilReadableAt']>[2]): Promise<boolean> {
+    const server = this.#server
+    if (server === null) return true
+    const owner = this.#owner()
+    return await owner.untilReadableAt(server.peerId, owner.consistencyOf(server.hints), limits)
   }
 }

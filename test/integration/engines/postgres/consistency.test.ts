@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import pg from 'pg'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { callControlOnce } from '../../../../src/base/control/control-client.ts'
 import { createNode, type OperatedNode } from '../../../../src/index.ts'
 import { freePort } from '../../../support/processes/free-port.ts'
 import { until } from '../../../support/processes/nodes.ts'
@@ -59,12 +60,10 @@ describe.skipIf(postgresBin === null)('the consistency of reads', { timeout: 60_
     await primary.sql('CREATE TABLE notes (id int)')
     replica = await TestServer.replicaOf(primary)
     folder = await mkdtemp(join(tmpdir(), 'reedbase-consistency-'))
-    // The load of the test's host must not move any read.
-    const calm = { cpuThreshold: 100, memoryThreshold: 100 }
     const copies = {
-      pg1: { notes: { path: primary.url(), ...calm } },
+      pg1: { notes: primary.url() },
       pg2: {
-        notes: { path: replica.url(), ...calm },
+        notes: replica.url(),
         strict: { path: replica.url(), consistency: 'strong' },
       },
       entry: {},
@@ -76,12 +75,18 @@ describe.skipIf(postgresBin === null)('the consistency of reads', { timeout: 60_
         seeds: nodes.get('pg1')?.node.tcpMultiaddrs.slice(0, 1) ?? [],
         dataDir: join(folder, name),
         listen: '127.0.0.1:0',
+        overloadDwell: '0ms',
         labels: { is: name },
         cacheSize: '10MB',
         postgres: { listen: `127.0.0.1:${port}` },
         databases: copies[name],
       })
       nodes.set(name, { node, port })
+      // The load of the test's host must not move any read.
+      await callControlOnce(
+        { dataDir: join(folder, name) },
+        { method: 'drill-start', cpuPercent: 10, memoryPercent: 10, forMs: 600_000 },
+      )
     }
     for (const name of NAMES)
       for (const copy of ['pg1', 'pg2'])
@@ -185,6 +190,20 @@ describe.skipIf(postgresBin === null)('the consistency of reads', { timeout: 60_
       )
     expect(await countLater('read committed')).toBe(1)
     expect(await countLater('repeatable read')).toBe(0)
+  })
+
+  it.each([
+    ['READ COMMITTED', 1],
+    ['REPEATABLE READ', 0],
+  ])("holds a session's read-only block at %s to what PostgreSQL shows", async (level, n) => {
+    const session = await open('pg2')
+    await untilOnReplica(session)
+    await session.query(`BEGIN READ ONLY, ISOLATION LEVEL ${level}`)
+    await untilOnReplica(session)
+    await pause()
+    await read('pg2', insert())
+    expect(await countIn(session)).toBe(n)
+    expect((await session.query('COMMIT')).command).toBe('COMMIT')
   })
 
   it('refuses reads while commits may be missing, and goes on after a failover lost them', async () => {
