@@ -17,7 +17,7 @@ export interface StatementKind {
   readonly effect: 'setting' | 'read' | 'session' | 'write'
   /** The server that can run it. `own` is the one that the node greets its clients as. */
   readonly server: 'any' | 'own' | 'primary'
-  /** `takes`: reads tables as they are now. `keeps`: the block's first snapshot serves all of it. */
+  /** `takes`: reads tables as they are now. `keeps`: the block has only one snapshot. */
   readonly snapshot?: 'takes' | 'keeps'
   /** Called functions. The statement writes if one of them does. */
   readonly functions: readonly string[]
