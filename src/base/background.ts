@@ -1,7 +1,7 @@
 /**
- * Contains unexpected errors. Node.js ends the process when a promise that nobody awaits rejects, or
- * when an event listener throws. With these functions the error ends only the thing that the work
- * belongs to, such as a connection, and the nodes of this process log and count it.
+ * Contains unexpected errors. Node.js ends the process when a promise that nobody awaits rejects,
+ * or when an event listener throws. With these functions the error ends only the thing that the
+ * work belongs to, such as a connection, and the nodes of this process log and count it.
  */
 import { toError } from './errors.ts'
 
