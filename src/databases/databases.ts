@@ -2,7 +2,6 @@
  * The owners of all databases of the mesh. This class passes membership changes and load reports on
  * to them, and announces the readiness, role and lag of each local copy.
  */
-import type { Consistency } from '../base/core/consistency.ts'
 import type { Timer } from '../base/time/clock.ts'
 import { Listeners } from '../base/listeners.ts'
 import type { QueryEngine } from '../engines/engine.ts'
@@ -30,8 +29,6 @@ export interface DatabasesDeps extends Omit<
   readonly members: DatabaseDeps['members'] & Pick<Membership, 'self'>
   /** The engines that are open at the start. */
   readonly engines: Iterable<QueryEngine>
-  /** The consistency that the settings give to those engines, by database. */
-  readonly consistencies?: ReadonlyMap<string, Consistency | undefined>
   readonly monitor: Pick<LoadMonitor, 'setReadyDatabases'>
   /** Changes the record of this node. */
   readonly announce: (offers: readonly DatabaseOffer[]) => void
@@ -74,7 +71,7 @@ export class Databases {
     this.#saved = JSON.stringify([...deps.memories])
     for (const [name, memory] of deps.memories)
       this.#byName.set(name, new Database(name, this.#shared, memory))
-    for (const engine of deps.engines) this.#serve(engine, deps.consistencies?.get(engine.database))
+    for (const engine of deps.engines) this.#serve(engine)
     this.#settle()
   }
 
@@ -124,8 +121,8 @@ export class Databases {
   }
 
   /** A database was registered at this node. */
-  handleAdded(engine: QueryEngine, consistency?: Consistency): void {
-    this.#serve(engine, consistency)
+  handleAdded(engine: QueryEngine): void {
+    this.#serve(engine)
     this.#settle()
   }
 
@@ -219,9 +216,9 @@ export class Databases {
     return database
   }
 
-  #serve(engine: QueryEngine, consistency: Consistency | undefined): void {
+  #serve(engine: QueryEngine): void {
     const database = this.#stored(engine.database)
-    database.setEngine(engine, consistency)
+    database.setEngine(engine)
     this.#served.add(database)
   }
 

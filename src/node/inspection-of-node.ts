@@ -1,6 +1,5 @@
 /** Gives monitoring and the servers their view of a running node. */
 import { toRequest } from '../client/request.ts'
-import type { ClientServices } from '../servers/postgres/open-client-services.ts'
 import { MESH_DATABASE } from '../base/name-forms.ts'
 import type { Closers } from '../base/closers.ts'
 import type { Control } from './control/open-control.ts'
@@ -23,7 +22,6 @@ export interface NodePlanes extends StatusDeps {
   readonly control: Control
   readonly closers: Closers
   readonly serverLinks: ServerLinksPlane
-  readonly postgresClients: ClientServices
   readonly messages: MessagesPlane
 }
 
@@ -100,7 +98,6 @@ function inspectMesh({
   memberViews,
   databaseViews,
   serverLinks,
-  postgresClients,
   control,
   closers,
 }: NodePlanes): Omit<Inspection, keyof QueryInspection> {
@@ -117,7 +114,6 @@ function inspectMesh({
     users,
     engineOf: (database) => engines.get(database),
     postgresServers: serverLinks.targets,
-    postgresClients,
     distances,
     status: control.status,
     formerPorts: control.formerPorts,

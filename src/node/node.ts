@@ -27,7 +27,6 @@ import { openQueries } from '../queries/open-queries.ts'
 import { openUsers } from '../servers/access/users/open-users.ts'
 import { openRestarts } from './restarts/open-restarts.ts'
 import { openServerLinks } from '../servers/postgres/links/open-server-links.ts'
-import { openClientServices } from '../servers/postgres/open-client-services.ts'
 
 interface StartDeps {
   readonly log: Log
@@ -85,7 +84,6 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     const queries = closers.keep('queries', await openQueries({ ...routed, ...measurements }))
     const serverLinks = await openServerLinks({ ...routed, queries })
     closers.keep('server links', serverLinks)
-    const postgresClients = await openClientServices(routed)
     await load.start()
     await membership.start()
     await users.start(coordination.agreement)
@@ -103,7 +101,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     await membership.join()
     isStarted = true
     messages.handleStarted()
-    return createMeshNode({ ...planes, postgresClients, control, closers })
+    return createMeshNode({ ...planes, control, closers })
   } catch (error) {
     await closers.close()
     throw error

@@ -204,8 +204,8 @@ export const CODECS = {
       ),
   ),
   'position request': codec(
-    (bytes) => present(position.decodePositionRequest(bytes)?.database ?? null),
-    (database) => position.encodePositionRequest({ database, about: null }),
+    (bytes) => present(position.decodePositionRequest(bytes)),
+    (database) => Buffer.from(database),
   ),
   position: codec(
     (bytes) => present(position.decodePosition(bytes)),

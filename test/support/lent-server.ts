@@ -12,7 +12,6 @@ import { fakeEngine } from './fake-engine.ts'
 export class LentLink implements ServerLink {
   readonly state: LinkState = freshState(new Map([['TimeZone', 'UTC']]))
   readonly receiver: LinkReceiver
-  readonly isForSession = false
   /** What the session has sent, without the commands that clean up. */
   sent = ''
   readonly calls: string[] = []
@@ -59,12 +58,9 @@ export class LentLink implements ServerLink {
     return true
   }
 
-  mayPin(): boolean {
-    return true
-  }
-
-  pin(): void {
+  pin(): boolean {
     this.calls.push('pin')
+    return true
   }
 
   unpin(): void {

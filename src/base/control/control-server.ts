@@ -1,6 +1,5 @@
 /** Serves `/reedbase/control/1.0`: one call per connection, answered by JSON lines. */
 import { MeshError, errorMessage } from '../errors.ts'
-import { background } from '../background.ts'
 import type { Clock } from '../time/clock.ts'
 import type { Log } from '../log.ts'
 import type { ByteStream } from '../streams/streams.ts'
@@ -46,7 +45,7 @@ export function serveControl(
     if (hasRequest) return
     hasRequest = true
     timer.cancel()
-    background(call.answer(line))
+    void call.answer(line)
   })
   stream.onClose(() => {
     timer.cancel()

@@ -1,7 +1,6 @@
 /** Frames on a byte stream: a length in four bytes, big-endian, then the frame. */
 import { Buffer } from 'node:buffer'
 import type { ByteStream } from './streams.ts'
-import { background } from '../background.ts'
 
 /** 1 MiB of data, and 64 KiB for the fields around it. */
 export const FRAME_BYTES_MAX = (1 << 20) + (64 << 10)
@@ -163,7 +162,7 @@ export class FrameWriter {
     else if (!this.#scheduled && !this.#blocked) {
       this.#scheduled = true
       if (this.isPatient) setImmediate(this.#flushTask)
-      else background(settled.then(this.#flushTask))
+      else void settled.then(this.#flushTask)
     }
     return frameNumber
   }
@@ -215,7 +214,7 @@ export class FrameWriter {
 
   #block(): void {
     this.#blocked = true
-    const resumed = this.#stream.drained().then(
+    this.#stream.drained().then(
       () => {
         this.#blocked = false
         const rest = this.#rest
@@ -228,7 +227,6 @@ export class FrameWriter {
       },
       () => this.close(),
     )
-    background(resumed, (error) => this.#stream.abort(error))
   }
 
   /** Drops the queued frames. The owner closes the stream. */

@@ -6,7 +6,6 @@ import { createInterface, type Interface } from 'node:readline'
 import { Writable } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
 import { errorMessage, MeshError } from '../../base/errors.ts'
-import { background } from '../../base/background.ts'
 import { softwareVersion } from '../../base/version.ts'
 import { type CliContext, signalExitCodes, type StopSignal } from '../context.ts'
 import { counted } from '../output/format.ts'
@@ -94,10 +93,7 @@ class TerminalShell {
       removeHistoryDuplicates: true,
       tabSize: 4,
       completer: (line: string, done: (error: null, offered: [string[], string]) => void) => {
-        background(
-          this.#complete(line).then((offered) => done(null, offered)),
-          () => done(null, [[], line]),
-        )
+        void this.#complete(line).then((offered) => done(null, offered))
       },
     })
     this.#editor = editor
@@ -108,7 +104,7 @@ class TerminalShell {
     editor.on('SIGINT', () => this.#interrupt())
     editor.on('close', () => this.#close())
     const release = this.#context.onSignal((signal) => this.#handleSignal(signal))
-    background(this.#shell.catalog.refresh())
+    void this.#shell.catalog.refresh()
     this.#prompt()
     try {
       return await this.#ended.promise
@@ -180,7 +176,7 @@ class TerminalShell {
     }
     if (this.#isClosed) return
     this.#prompt()
-    background(this.#shell.catalog.refresh())
+    void this.#shell.catalog.refresh()
   }
 
   /** Returns false if the user quits. */

@@ -6,7 +6,6 @@
  * hangs or disappears does not.
  */
 import { type Clock, pause } from '../../base/time/clock.ts'
-import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
 import type { EtcdGateway } from './gateway.ts'
 import { JsonObjects } from './json-objects.ts'
@@ -50,7 +49,7 @@ export class EtcdWatch {
 
   constructor(deps: WatchDeps) {
     this.#deps = deps
-    background(this.#run())
+    void this.#run()
   }
 
   stop(): void {

@@ -3,8 +3,6 @@
  * noticed, and reconnects with a growing delay. Cancel requests and catalog queries use this
  * connection, too, since the pool may be full of the queries to cancel.
  */
-import { MeshError } from '../../base/errors.ts'
-import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
 import { Freshness } from './core/freshness.ts'
 import type { ServerReport } from '../../mesh/membership/core/types.ts'
@@ -14,7 +12,8 @@ import { isConnectionLost, textOf } from './server-error.ts'
 import { codeOf } from './error-fields.ts'
 import {
   type PrimaryReading,
-  READING_QUERIES,
+  READING_QUERY,
+  READING_WITH_TIMELINE_QUERY,
   readServer,
   receivesOlderTimeline,
   type ServerReading,
@@ -72,9 +71,6 @@ const REPLICA_POLL_MS = 500
 /** The primary's position is awaited this long before the replica is asked for its own. */
 const POSITION_WAIT_MS = 100
 
-/** Classes of SQLSTATE for a failure that passes: a conflict, scarce resources, a cancellation. */
-const PASSING = /^(?:40|53|57)/
-
 const DOWN: ServerState = {
   ready: false,
   role: 'replica',
@@ -91,8 +87,6 @@ const DOWN: ServerState = {
  * right after each commit becomes visible, is therefore added there.
  */
 const VERSION_QUERY = `SELECT pg_catalog.pg_current_snapshot()::text, CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_last_wal_replay_lsn()::text ELSE '' END`
-/** Without the replay position only a primary has a version. */
-const PRIMARY_VERSION_QUERY = `SELECT pg_catalog.pg_current_snapshot()::text, CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN '' END`
 
 export class ServerWatch {
   readonly #deps: ServerWatchDeps
@@ -109,8 +103,8 @@ export class ServerWatch {
   #closed = false
   /** Counts connections. Each may lead to another server, such as one restored from a backup. */
   #connects = 0
-  /** The reading queries that the connected server has not refused, the fullest first. */
-  #queries: readonly string[] = READING_QUERIES
+  /** False while connected to a server that cannot report its timeline. */
+  #reportsHistory = true
 
   constructor(deps: ServerWatchDeps) {
     this.#deps = deps
@@ -169,8 +163,7 @@ export class ServerWatch {
       this.#schedule(this.#nextPollMs())
     } catch (error) {
       this.#lose(client, error)
-      const isRefused = codeOf(error).startsWith('28') || error instanceof MeshError
-      this.#schedule(isRefused ? REFUSED_RETRY_MS : this.#quickPollMs())
+      this.#schedule(codeOf(error).startsWith('28') ? REFUSED_RETRY_MS : this.#quickPollMs())
     }
   }
 
@@ -209,13 +202,13 @@ export class ServerWatch {
   }
 
   #read(reading: ServerReading, primary: PrimaryReading | null): ServerState {
-    const { isPrimary, hasPositions, hasReceiver, lineage } = reading
+    const { isPrimary, hasReceiver, lineage } = reading
     const before = this.#state.report
     const nowMs = performance.now()
-    if (isPrimary || !hasPositions || (before !== null && before.system !== lineage?.system))
+    if (isPrimary || (before !== null && before.system !== lineage?.system))
       this.#freshness = new Freshness()
     const isFollowing = hasReceiver && !receivesOlderTimeline(reading, primary)
-    if (!isPrimary && hasPositions)
+    if (!isPrimary)
       this.#freshness.handleReading(nowMs, { ...reading, hasReceiver: isFollowing, primary })
     const wasStandby = before?.state === 'standby' && before.startedUs === lineage?.startedUs
     return {
@@ -234,18 +227,19 @@ export class ServerWatch {
   }
 
   async #askServer(client: WatchClient): Promise<ServerReading> {
-    const [query = '', ...lesser] = this.#queries
-    try {
-      return readServer((await this.#ask(client, query, []))[0] ?? [])
-    } catch (error) {
-      if (lesser.length === 0 || isConnectionLost(error) || PASSING.test(codeOf(error))) throw error
-      this.#queries = lesser
-      this.#deps.log.info(
-        { database: this.#deps.database },
-        `The server of ${this.#deps.database} does not report its ${lesser.length > 1 ? 'timeline' : 'WAL positions or lag'}: ${textOf(error)}`,
-      )
-      return await this.#askServer(client)
-    }
+    if (this.#reportsHistory)
+      try {
+        return readServer((await this.#ask(client, READING_WITH_TIMELINE_QUERY, []))[0] ?? [])
+      } catch (error) {
+        // Servers that speak PostgreSQL's protocol need not have its control file.
+        if (isConnectionLost(error)) throw error
+        this.#reportsHistory = false
+        this.#deps.log.debug(
+          { database: this.#deps.database, err: error },
+          `The server of ${this.#deps.database} does not report its timeline: ${textOf(error)}`,
+        )
+      }
+    return readServer((await this.#ask(client, READING_QUERY, []))[0] ?? [])
   }
 
   async #connect(): Promise<WatchClient> {
@@ -267,7 +261,7 @@ export class ServerWatch {
     }
     this.#client = client
     this.#connects++
-    this.#queries = READING_QUERIES
+    this.#reportsHistory = true
     return client
   }
 
@@ -292,7 +286,7 @@ export class ServerWatch {
     if (this.#closed) return
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#timer = setTimeout(() => {
-      background(this.poll())
+      void this.poll()
     }, delayMs)
     this.#timer.unref()
   }
@@ -331,8 +325,7 @@ export class ServerWatch {
   /** Implements `QueryEngine.dataVersion`. */
   async dataVersion(): Promise<string | null> {
     const connection = this.#connects
-    const query = this.#queries.length > 1 ? VERSION_QUERY : PRIMARY_VERSION_QUERY
-    const [snapshot, replayed] = (await this.query(query, []))?.[0] ?? []
+    const [snapshot, replayed] = (await this.query(VERSION_QUERY, []))?.[0] ?? []
     // Discard the result if the watch has reconnected meanwhile.
     return typeof snapshot === 'string' &&
       typeof replayed === 'string' &&

@@ -4,7 +4,6 @@
  * well-formed and signed input.
  */
 import type { Membership, RecordPatch } from './core/membership.ts'
-import { background } from '../../base/background.ts'
 import type { LoadDigest, MemberEvent, MemberRecord, MembershipEffect } from './core/types.ts'
 import type { GossipVerdict } from '../transport/libp2p/gossip.ts'
 import type { Mesh } from '../transport/libp2p/mesh.ts'
@@ -126,7 +125,7 @@ export class MembershipDriver {
       // After a partition heals, a new connection is the moment to exchange what each side missed.
       // The node with the smaller PeerId starts the sync.
       else if (kind === 'opened' && this.#membership.self.record.peerId < peerId)
-        background(this.sync(peerId))
+        void this.sync(peerId)
     })
     this.#perform(this.#membership.start(this.#nowMs))
   }
@@ -247,10 +246,10 @@ export class MembershipDriver {
           )
           break
         case 'stream-ping':
-          background(this.#streamPing(effect))
+          void this.#streamPing(effect)
           break
         case 'connect':
-          background(this.#connect(effect))
+          void this.#connect(effect)
           break
         case 'lost':
           listeners.notify((listener) => listener.handleLost?.(effect.peerId))
@@ -259,7 +258,7 @@ export class MembershipDriver {
           listeners.notify((listener) => listener.handleLoad?.(effect.peerId, effect.load))
           break
         case 'sync':
-          background(this.sync(effect.peerId))
+          void this.sync(effect.peerId)
           break
         case 'forgotten':
           datagrams.removePeer(effect.peerId)

@@ -346,7 +346,6 @@ export function entryOf({
   threads,
   memoryBytes,
   strategy,
-  consistency,
   thresholds,
 }: Omit<DatabaseOptions, 'strategy' | 'name'> & Pick<Overrides, 'strategy'>): DatabaseEntry {
   const entry = {
@@ -355,7 +354,6 @@ export function entryOf({
     threads,
     memory: memoryBytes === null ? null : writeSize(memoryBytes),
     strategy,
-    consistency,
     cpuThreshold: thresholds.cpuPercent,
     memoryThreshold: thresholds.memoryPercent,
     overloadLeaveMargin: thresholds.leaveMarginPercent,

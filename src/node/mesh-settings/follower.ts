@@ -3,7 +3,6 @@
  * current settings as soon as it sees a leader. Until then the last known ones apply.
  */
 import { authorOf, isSameChange, type SettingRecords, versionOf } from './core/records.ts'
-import { background } from '../../base/background.ts'
 import {
   type CachedSettings,
   type SettingsSource,
@@ -93,7 +92,7 @@ export class SettingsFollower {
 
   start(): void {
     const read = (): void => {
-      background(this.#readInBackground())
+      void this.#readInBackground()
     }
     this.#unobserve = this.#deps.agreement.observe({
       handleValuesChanged: read,
@@ -170,7 +169,7 @@ export class SettingsFollower {
     }
     if (this.#stopping.signal.aborted) return
     this.#timer?.cancel()
-    this.#timer = clock.setTimer(delayMs, () => background(this.#readInBackground()))
+    this.#timer = clock.setTimer(delayMs, () => void this.#readInBackground())
   }
 
   async #read(): Promise<void> {

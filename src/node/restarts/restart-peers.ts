@@ -1,6 +1,5 @@
 /** Asks members about restarts, and answers their questions (wire/restarts.ts). */
 import type { Mesh } from '../../mesh/transport/libp2p/mesh.ts'
-import { background } from '../../base/background.ts'
 import type { RestartPlan } from './core/plan.ts'
 import type { NodeReport } from './core/restart-machine.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -73,7 +72,7 @@ export class RestartPeers {
         return mayRestart(question.by) ? report : { ...report, problem: refusal }
       }
       case 'restart':
-        background(this.#restart(question.plan))
+        void this.#restart(question.plan)
         break
       case 'away':
         handleAway(from, question.forMs)

@@ -43,7 +43,6 @@ export interface ExplainInput {
   readonly tables: readonly string[]
   readonly priority: ExplainView['priority']
   readonly hints: RouteHints
-  readonly consistency?: ExplainView['consistency']
   readonly local: LocalView
 }
 
@@ -89,7 +88,6 @@ export function explainRoute(deps: RouteExplainerDeps, input: ExplainInput): Exp
     tables,
     priority,
     session: given.session,
-    ...(input.consistency === undefined ? {} : { consistency: input.consistency }),
     node: deps.self,
     decision: refusal === null ? decision.kind : 'refuse',
     code: refusal?.code ?? (decision.kind === 'refuse' ? decision.code : null),

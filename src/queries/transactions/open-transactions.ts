@@ -12,7 +12,6 @@ import type {
   TransactionEnd,
   TransactionTable,
 } from './core/transaction-table.ts'
-import { background } from '../../base/background.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
 import type { EngineTransaction, QueryEngine } from '../../engines/engine.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
@@ -175,7 +174,7 @@ export class OpenTransactions {
       const state = { lease, ending: null, isLeft: false }
       const open: Open = { id, releaseSlot, database, access, session, transaction, ...state }
       this.#open.set(id, open)
-      background(loss.promise.then((error) => this.#rollBack(open, 'lost', error)))
+      void loss.promise.then((error) => this.#rollBack(open, 'lost', error))
       table.handleFinish(clock.nowMs(), id)
       this.#timer.rearm()
       return open
@@ -190,7 +189,7 @@ export class OpenTransactions {
     const { lease } = open
     const onAbort = (): void => {
       open.isLeft = true
-      background(this.#rollBack(open, 'lost', goneError()))
+      void this.#rollBack(open, 'lost', goneError())
     }
     if (signal.aborted) onAbort()
     signal.addEventListener('abort', onAbort, { once: true })
@@ -240,7 +239,7 @@ export class OpenTransactions {
           return { ...result, batches }
         } catch (error) {
           if (error instanceof MeshError && error.code === 'ERR_TRANSACTION_LOST')
-            background(this.#rollBack(open, 'lost', error))
+            void this.#rollBack(open, 'lost', error)
           throw withConsequence(error)
         }
       },
@@ -356,7 +355,7 @@ export class OpenTransactions {
           : `was open for ${table.options.lifetimeMs} ms`
       const message = `the transaction ${bound}, which is the limit, and was rolled back`
       const error = new MeshError('ERR_TRANSACTION_LOST', message, { details: { reason } })
-      background(this.#rollBack(open, reason, error))
+      void this.#rollBack(open, reason, error)
     }
   }
 

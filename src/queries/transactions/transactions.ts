@@ -21,14 +21,13 @@ import type { QueryRequest, RouteReport, TransactionStep } from '../../query-pro
 import { TransactionTable, type TransactionOptions } from './core/transaction-table.ts'
 import { OpenTransactions, type OpenTransactionsDeps } from './open-transactions.ts'
 import { noSuchTransaction } from './engine-transactions.ts'
-import { TransactionReads } from '../placement/consistent-reads.ts'
 import { type PeerTarget, sendTo } from '../placement/peer-attempt.ts'
 import type { Placement, PlacementDeps } from '../placement/placement.ts'
 
 export interface TransactionsDeps
   extends
     Omit<OpenTransactionsDeps, 'table' | 'onWritten'>,
-    Pick<PlacementDeps, 'self' | 'peerName' | 'forward' | 'databases'> {
+    Pick<PlacementDeps, 'self' | 'peerName' | 'forward'> {
   readonly placement: Placement
   /** Bounds of the transactions that are open on this node. */
   readonly transactions?: Readonly<Partial<TransactionOptions>>
@@ -48,8 +47,6 @@ interface Pinned {
   /** The peer that runs the transaction; null for the local node. */
   readonly target: Target | null
   readonly route: RouteReport | null
-  /** Null for a transaction that may write, or that entered the mesh at another node. */
-  readonly reads: TransactionReads | null
 }
 
 interface Context {
@@ -106,8 +103,6 @@ export class Transactions {
       throw lost?.owner === context.remote ? lost.loss : noSuchTransaction()
     }
     refuseHints(request.sql)
-    const waiting = step === 'statement' ? pinned.reads?.admit(request, context.signal) : null
-    if (waiting) await waiting
     const response = await this.#handleStep(id, pinned, step, request, context)
     return step === 'commit'
       ? this.#deps.placement.learning(response, pinned.database, pinned.session)
@@ -155,7 +150,7 @@ export class Transactions {
     request: QueryRequest,
     { remote, signal }: Context,
   ): Promise<QueryResponse> {
-    const { self, clock, databases, engines, placement } = this.#deps
+    const { clock, engines, placement } = this.#deps
     const deadlineMs = clock.nowMs() + request.timeoutMs
     this.#checkRoom(id)
     const { database } = request
@@ -186,13 +181,7 @@ export class Transactions {
         this.#open.begin(id, covered, { signal, deadlineMs, session, route }),
     })
     const pinned = { owner: remote, database, access, session, target: chosen.target } as const
-    const owner = databases.get(database)
-    const peerId = chosen.target?.peerId ?? self.peerId
-    const reads =
-      access === 'read' && request.visited.length === 0
-        ? new TransactionReads({ database: owner, peerId, consistency: owner.consistencyOf(hints) })
-        : null
-    return this.#pin(id, { ...pinned, reads, route: routeOfStep(response.route) }, response)
+    return this.#pin(id, { ...pinned, route: routeOfStep(response.route) }, response)
   }
 
   /** @throws MeshError ERR_PROTOCOL, ERR_OVERLOADED */

@@ -4,7 +4,6 @@
  * long the reader takes.
  */
 import { buffersMade } from '../../../base/process/buffer-collection.ts'
-import { background } from '../../../base/background.ts'
 import type { ResultDescription } from '../wire/message-reader.ts'
 import type { RowReceiver, ServerStatement } from '../wire/server-session.ts'
 import { cut, GRACE_MS } from './query-run.ts'
@@ -113,7 +112,7 @@ export class ReadRun implements RowReceiver {
     if (this.#hasEnded || this.#isAbandoned) return
     this.#isAbandoned = true
     this.#timer = setTimeout(() => {
-      background(this.#cancel())
+      void this.#cancel()
     }, graceMs)
     on.session.resume()
   }

@@ -9,7 +9,6 @@ import {
   type TextRow,
   singleStatement,
 } from './query-run.ts'
-import { background } from '../../../base/background.ts'
 import { typedCursor } from './typed-cursor.ts'
 import { cancelledError } from '../../engine-errors.ts'
 
@@ -94,7 +93,7 @@ export class TransactionStatement {
   interrupt(): void {
     this.#isAbandoned = true
     if (this.#isPending) this.#stop()
-    else background(this.end())
+    else void this.end()
   }
 
   /** Resolves when the cursor is closed. Idempotent; never rejects. */
@@ -125,14 +124,14 @@ export class TransactionStatement {
       throw error
     } finally {
       this.#isPending = false
-      if (this.#isAbandoned) background(this.end())
+      if (this.#isAbandoned) void this.end()
     }
   }
 
   #abandon(): void {
     if (this.#isAbandoned || this.#ending !== null) return
     this.#isAbandoned = true
-    if (!this.#isPending) background(this.end())
+    if (!this.#isPending) void this.end()
     else if (this.#isStreaming)
       this.#grace = setTimeout(() => {
         this.#stop()

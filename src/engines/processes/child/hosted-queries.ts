@@ -1,6 +1,5 @@
 /** Runs the queries and transactions that a node sends to its engine process. */
 import { MeshError, notStarted } from '../../../base/errors.ts'
-import { background } from '../../../base/background.ts'
 import type { EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import type { QueryContext, QueryHandler, QueryResponse } from '../../../query-protocol/types.ts'
@@ -66,7 +65,7 @@ export class HostedQueries {
     const lease = Promise.withResolvers<void>()
     this.#open.set(id, { transaction, lease })
     const rollBack = (): Promise<void> => this.#rollBack(id)
-    signal.addEventListener('abort', () => background(rollBack()), { once: true })
+    signal.addEventListener('abort', () => void rollBack(), { once: true })
     if (signal.aborted) await rollBack()
     const batches = {
       next: () => lease.promise.then(() => ENDED),

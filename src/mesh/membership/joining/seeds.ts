@@ -12,7 +12,6 @@
  * never lead to one known node.
  */
 import { MeshError, errorMessage } from '../../../base/errors.ts'
-import { background } from '../../../base/background.ts'
 import { type Random, jittered } from '../../../base/core/random.ts'
 import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
@@ -160,13 +159,11 @@ export class Seeds {
         : Math.min(visitPauseMsMax, retryMsMax * (1 + others))
     this.#retry = clock.setTimer(jittered(random, pauseMs), () => {
       if (this.#stop.signal.aborted) return
-      if (aliveCount() === 0) background(this.join())
+      if (aliveCount() === 0) void this.join()
       else
-        background(
-          this.#visitNext().finally(() => {
-            if (!this.#stop.signal.aborted) this.#armRetry()
-          }),
-        )
+        void this.#visitNext().then(() => {
+          if (!this.#stop.signal.aborted) this.#armRetry()
+        })
     })
   }
 

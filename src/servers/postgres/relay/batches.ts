@@ -3,13 +3,7 @@
  * relay inserts its own batches between the client's, and hides their responses.
  */
 import type { ReportFields } from '../wire/server-messages.ts'
-
-export interface LostBatches {
-  /** Complete batches for which the client has not received ReadyForQuery. */
-  readonly ended: number
-  /** Whether the client has begun another batch. */
-  readonly isOpen: boolean
-}
+import type { LostBatches } from './refusals.ts'
 
 export interface OwnBatch {
   readonly batch: number
@@ -97,13 +91,13 @@ export class Batches {
 
   /** Resets after a lost connection. Returns the batches that the client still waits for. */
   handleLost(): LostBatches {
-    const { isOpen } = this
+    const { isOpen, isCopying } = this
     const ended = this.#sent - this.#ended - this.#own.length
     this.#ended = this.#sent
     this.#own = []
     this.hidden = null
     this.isOpen = false
     this.isCopying = false
-    return { ended, isOpen }
+    return { ended, isOpen, isCopying }
   }
 }

@@ -107,7 +107,6 @@ export class SessionSettings {
     const hints = this.#mesh.hints(
       this.#valueOf('reedbase.route') ?? '',
       this.#valueOf('reedbase.max_staleness') ?? '',
-      this.#valueOf('reedbase.consistency') ?? '',
     )
     return sql.includes('/*+') ? withComments(hints, sql) : hints
   }

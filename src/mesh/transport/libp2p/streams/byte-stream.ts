@@ -12,7 +12,6 @@
  */
 import type { Stream } from '@libp2p/interface'
 import type { Clock, Timer } from '../../../../base/time/clock.ts'
-import { background, guarded } from '../../../../base/background.ts'
 import type { ByteStream, StreamRemote } from '../../../../base/streams/streams.ts'
 import { unreachable } from '../errors.ts'
 import { toError } from '../../../../base/errors.ts'
@@ -95,7 +94,7 @@ export class Libp2pByteStream implements ByteStream {
   }
 
   onBytes(handler: (bytes: Uint8Array) => void): void {
-    this.#bytesHandler = guarded(handler, (error) => this.abort(error))
+    this.#bytesHandler = handler
     this.#flow()
   }
 
@@ -109,12 +108,12 @@ export class Libp2pByteStream implements ByteStream {
   }
 
   onClose(handler: (error: Error | null) => void): void {
-    this.#closeHandler = guarded(handler)
+    this.#closeHandler = handler
     if (this.#closed !== null) queueMicrotask(() => this.#settle())
   }
 
   onEnd(handler: () => void): void {
-    this.#endHandler = guarded(handler, (error) => this.abort(error))
+    this.#endHandler = handler
     queueMicrotask(() => this.#settle())
   }
 
@@ -229,7 +228,7 @@ export class Libp2pByteStream implements ByteStream {
       this.#halfOpenTimer = null
       if (this.#closed !== null || this.#localEnding || this.#endReported) return
       if (this.#sentSinceTimer) this.#armHalfOpen()
-      else background(this.close())
+      else void this.close()
     })
   }
 }

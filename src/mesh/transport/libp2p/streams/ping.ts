@@ -6,7 +6,6 @@
  */
 import { randomBytes } from 'node:crypto'
 import { MeshError, toError } from '../../../../base/errors.ts'
-import { background } from '../../../../base/background.ts'
 import type { Clock, Timer } from '../../../../base/time/clock.ts'
 import type { ByteStream } from '../../../../base/streams/streams.ts'
 import type { MeshCounters } from '../counters.ts'
@@ -110,7 +109,7 @@ class PingStream {
     stream.onBytes((bytes) => this.#handleBytes(bytes))
     stream.onEnd(() => {
       end()
-      background(stream.close())
+      void stream.close()
     })
     stream.onClose(end)
   }
@@ -181,7 +180,7 @@ export function answerPings(
     )
   })
   stream.onEnd(() => {
-    background(stream.close())
+    void stream.close()
   })
   stream.onClose(() => timer.cancel())
 }

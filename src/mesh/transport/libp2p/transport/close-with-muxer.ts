@@ -22,11 +22,10 @@ function follow(
   connection: MessageStream & { readonly writeStatus?: string },
 ): StreamMuxer {
   // Wait for the next turn: usually the connection is being closed already.
-  const closeSoon = (): void => {
-    setImmediate(() => {
+  const closeSoon = (): void =>
+    void setImmediate(() => {
       if (connection.status === 'open') connection.abort(new Error('The multiplexer has ended.'))
     })
-  }
   const abort = muxer.abort.bind(muxer)
   muxer.abort = (error) => {
     closeSoon()
