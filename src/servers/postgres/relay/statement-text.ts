@@ -3,7 +3,7 @@
  * recognized by their tags (`isStateTag`), but a function call shows only in the text.
  */
 import { KNOWN_READS } from '../../../engines/postgres/statements/statement-policy.ts'
-import { dependsOnStringSetting } from '../../../sql/lexer.ts'
+import { SqlLexer, dependsOnStringSetting } from '../../../sql/lexer.ts'
 import { nameValue } from '../../../sql/quoting.ts'
 import { withoutComments } from '../../../sql/statements.ts'
 
@@ -38,8 +38,7 @@ export const NO_MARKS: TextMarks = {
 const SEARCHED_CHARACTERS_MAX = 64 << 10
 const MAY_MATTER = /\(|\bset\b|\btemp|\bdeallocate\b/i
 const IN_SESSION = /\bset_config\b|_advisory_(?:un)?lock|\btemp(?:orary)?\b/i
-/** `set_config(…, true)` ends with the transaction. */
-const LOCAL_CONFIG = /\bset_config\s*\((?:[^()']|'(?:[^']|'')*'|\([^()]*\))*,\s*true\s*\)/gi
+const BLANK_CALL = ' '.repeat('set_config'.length)
 const CONFIG_NAME = /\bset_config\s*\(\s*(?:'([^']*)'\s*,)?/gi
 const LOCAL_SET = /^\s*set\s+(?:local|transaction|constraints)\s[^;]*;?\s*$/i
 const TO_DEFAULT = /\bset\b[^;]*(?:=|\bto\b)\s*default\b|\btime\s+zone\s+(?:default|local)\b/i
@@ -59,7 +58,7 @@ export function marksOf(text: string): TextMarks {
   if (text.length > SEARCHED_CHARACTERS_MAX)
     return { ...NO_MARKS, changesState: true, callsUnknown: true }
   const sql = dependsOnStringSetting(text) ? text : withoutComments(text, 'postgres')
-  const lasting = sql.replace(LOCAL_CONFIG, '')
+  const lasting = withoutLocalConfigs(sql)
   const configured = [...lasting.matchAll(CONFIG_NAME)].map(([, name]) => name)
   const set = [...sql.matchAll(DOTTED_SET)].map(([, name]) => unquoted(name as string))
   return {
@@ -74,6 +73,26 @@ export function marksOf(text: string): TextMarks {
     hasHiddenSetting: configured.includes(undefined),
     deallocates: nameIn(DEALLOCATE.exec(sql)?.[1]),
   }
+}
+
+/** Removes the name of each call `set_config(…, true)`, whose effect ends with the transaction. */
+function withoutLocalConfigs(sql: string): string {
+  if (!/set_config/i.test(sql) || dependsOnStringSetting(sql)) return sql
+  const lexer = new SqlLexer(sql, 'postgres')
+  /** For each open parenthesis, the start of the `set_config` before it; null for other words. */
+  const calls: Array<number | null> = []
+  let lasting = sql
+  let last = { text: '', start: 0 }
+  let beforeLast = ''
+  while (lexer.next() !== null) {
+    if (lexer.isMark('(')) calls.push(last.text === 'SET_CONFIG' ? last.start : null)
+    const call = lexer.isMark(')') ? (calls.pop() ?? null) : null
+    if (call !== null && beforeLast === ',' && last.text === 'TRUE')
+      lasting = lasting.slice(0, call) + BLANK_CALL + lasting.slice(call + BLANK_CALL.length)
+    beforeLast = last.text
+    last = { text: lexer.keyword || lexer.text, start: lexer.start }
+  }
+  return lasting
 }
 
 function mayDoAnything(name: string): boolean {
