@@ -77,6 +77,17 @@ export default tseslint.config(
     },
   },
   {
+    // A rejection that nobody handles ends the process: use background() of base/background.ts.
+    // The dashboard's page runs in a browser, where it does not.
+    files: ['src/**/*.ts'],
+    ignores: ['src/monitoring/dashboard/page/**'],
+    rules: {
+      '@typescript-eslint/no-floating-promises': ['error', { ignoreVoid: false }],
+      // The rule above sees only statements, not `() => void work()`.
+      'no-void': 'error',
+    },
+  },
+  {
     // .dependency-cruiser.js holds the imports of the same files.
     files: ['src/**/core/**/*.ts', 'src/sql/**/*.ts'],
     rules: {

@@ -52,6 +52,7 @@ const long = [
     'transactions',
     'user',
   ].map((name) => `test/docs/guide-${name}.test.ts`),
+  'test/differential/differential.test.ts',
   // The same programs as in test/released.
   'test/docs/examples.test.ts',
   'test/integration/cli/completion-hostile.test.ts',
@@ -75,21 +76,26 @@ const long = [
     'wrong-settings',
   ].map((name) => `test/integration/monitoring/${name}.test.ts`),
   'test/integration/servers/postgres/limits.test.ts',
+  'test/integration/servers/postgres/relay/client-state.test.ts',
+  'test/integration/servers/postgres/mesh-login.test.ts',
   ...[
     'authentication',
     'contract',
+    'consistency',
     'failover',
     'full-server',
     'no-primary',
     'addresses',
     'pooler',
+    'managed-servers',
+    'restrictions',
     'rolling-restart',
     'servers-elsewhere',
     'server',
     'reported-errors',
     'versions',
   ].map((name) => `test/integration/engines/postgres/${name}.test.ts`),
-  ...['query-log', 'sessions', 'sessions-elsewhere'].map(
+  ...['failures', 'query-log', 'sessions', 'sessions-elsewhere'].map(
     (name) => `test/integration/servers/postgres/relay/${name}.test.ts`,
   ),
   ...['first-statements', 'node-clients', 'programs', 'psql', 'users'].map(
@@ -118,7 +124,7 @@ export default defineConfig({
     experimental: { fsModuleCache: true },
     testTimeout: 60_000,
     hookTimeout: 60_000,
-    setupFiles: ['test/support/own-runtime-folder.ts'],
+    setupFiles: ['test/support/own-runtime-folder.ts', 'test/support/unexpected-errors.ts'],
     projects: [
       // Tests without side effects share a module graph: loading it for each file takes longer
       // than the tests.
@@ -127,7 +133,10 @@ export default defineConfig({
         test: {
           name: 'pure',
           isolate: false,
-          include: ['test/{unit,property,contract,simulation,fuzz}/**/*.test.ts', ...releasedPure],
+          include: [
+            'test/{unit,property,contract,simulation,fuzz,differential}/**/*.test.ts',
+            ...releasedPure,
+          ],
           exclude: [...heapTests, ...long],
         },
       },

@@ -1009,6 +1009,7 @@ components:
                       anyOf: [{ type: string }, { type: array, items: { type: string } }],
                     },
                   maxStalenessMs: { type: number, minimum: 0 },
+                  consistency: { enum: [strong, node, eventual] },
                   strategy: { type: string },
                 }
               additionalProperties: false
@@ -1201,6 +1202,7 @@ components:
         forwardedRatio: { type: [number, 'null'] }
         hotspotRatio: { type: number }
         hotspots: { type: array }
+        consistency: { enum: [strong, node, eventual] }
         keptTo: { type: [object, 'null'] }
         shared: { type: [string, 'null'] }
         queue: { type: [object, 'null'] }

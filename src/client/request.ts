@@ -20,6 +20,7 @@ const wishNames = Object.keys({
   zone: 0,
   label: 0,
   maxStalenessMs: 0,
+  consistency: 0,
   strategy: 0,
 } satisfies Record<keyof RouteWishes, 0>)
 

@@ -8,6 +8,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import { systemClock } from '../base/time/system-clock.ts'
+import { background } from '../base/background.ts'
 import { withDeadline } from '../base/time/with-deadline.ts'
 import { MeshError, notStarted } from '../base/errors.ts'
 import type { Clock, Timer } from '../base/time/clock.ts'
@@ -297,7 +298,7 @@ export class SeveralNodes implements RequestSender {
       timer = this.#clock.setTimer(NEXT_AFTER_MS, openNext)
       open(nodes[index] as string, done.signal).then(
         (link) => {
-          if (done.signal.aborted || this.#isClosed) return void link.close()
+          if (done.signal.aborted || this.#isClosed) return background(link.close())
           timer?.cancel()
           done.abort()
           resolve(this.#enter(index, link))
@@ -334,7 +335,7 @@ export class SeveralNodes implements RequestSender {
     this.#failBackTimer?.cancel()
     if (from.index === 0 || this.#isClosed) return
     this.#failBackTimer = this.#clock.setTimer(FAIL_BACK_AFTER_MS, () => {
-      void this.#failBack(from)
+      background(this.#failBack(from))
     })
   }
 
@@ -343,7 +344,7 @@ export class SeveralNodes implements RequestSender {
     for (const [index, node] of nodes.slice(0, from.index).entries()) {
       const link = await open(node, undefined).catch(() => null)
       if (link === null) continue
-      if (this.#current !== from || this.#isClosed) return void (await link.close())
+      if (this.#current !== from || this.#isClosed) return await link.close()
       this.#enter(index, link)
       this.#lost = null
       from.isRetired = true

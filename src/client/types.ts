@@ -62,6 +62,11 @@ export interface RouteWishes {
   readonly label?: string | readonly string[]
   /** Maximum delay of the copy behind the primary. */
   readonly maxStalenessMs?: number
+  /**
+   * What a read must see: all commits (`strong`), those through the connected node (`node`), or
+   * whatever its copy has (`eventual`). Default: as the database is set, or else `node`.
+   */
+  readonly consistency?: 'strong' | 'node' | 'eventual'
   /** Strategy to use instead of the database's. */
   readonly strategy?: string
 }

@@ -3,7 +3,8 @@
  * which of them takes the writes, how far each has got, and which of their tables differ. Routing,
  * placement and the views for operators all ask it.
  */
-import type { Clock } from '../base/time/clock.ts'
+import { type Consistency, DEFAULT_CONSISTENCY } from '../base/core/consistency.ts'
+import { type Clock, pause } from '../base/time/clock.ts'
 import { MeshError } from '../base/errors.ts'
 import type { Log } from '../base/log.ts'
 import type { AskedPosition, DatabaseRole, QueryEngine } from '../engines/engine.ts'
@@ -20,6 +21,8 @@ import type {
 } from '../mesh/membership/core/types.ts'
 import type { TableDifference } from './copies/core/copy-comparison.ts'
 import { ExpectedReturn } from './copies/core/expected-return.ts'
+import { ReadPositions } from './copies/read-positions.ts'
+import type { RouteHints } from '../sql/hints.ts'
 import { TableComparison } from './copies/table-comparison.ts'
 import { awaitWrite } from './local/await-write.ts'
 import { LocalCopy } from './local/local-copy.ts'
@@ -32,6 +35,10 @@ import { isActive } from '../mesh/membership/core/members/member-table.ts'
 /** A database that is down may be asked for by thousands of queries a second. */
 const UNREADY_REASONS_CACHED_MS = 1_000
 const UNREADY_COPIES_ASKED_MAX = 3
+/** Longest wait of a read that cannot leave its replica, and the pause between two checks. */
+const CATCH_UP_MS = 10_000
+const CATCH_UP_POLL_MS = 50
+const NEVER = new AbortController().signal
 
 /** Dependencies that all databases of a node share. */
 export interface DatabaseDeps {
@@ -44,6 +51,10 @@ export interface DatabaseDeps {
   readonly statusOf: (member: Pick<Member, 'state' | 'signed'>, database: string) => PeerStatus
   /** Asks a peer's primary for its position. Never rejects. */
   readonly askPosition: (primary: PrimaryInUse, database: string) => Promise<AskedPosition | null>
+  /** Asks a peer for the position of its primary's last commit. Never rejects. */
+  readonly askCommitted: (peerId: string, database: string) => Promise<string | null>
+  /** Asks a peer whether its copy has a position, or gets it within a moment. Never rejects. */
+  readonly askReached: (peerId: string, database: string, position: string) => Promise<boolean>
   /** Time between two load reports. */
   readonly reportIntervalMs: number
   /** End of the start-up phase, in which this node measures the members that it has met. */
@@ -84,7 +95,12 @@ export class Database {
   readonly #holders = new Set<string>()
   /** The members with a copy that left in order to restart. */
   readonly #returning = new Map<string, ExpectedReturn>()
+  readonly #reads: ReadPositions
+  /** The last position that each peer was asked to confirm, unless it could not. */
+  readonly #reached = new Map<string, { position: string; answer: Promise<boolean> }>()
   #local: LocalCopy | null = null
+  /** The consistency of reads that ask for none, from the settings of the local copy. */
+  #consistency = DEFAULT_CONSISTENCY
   #unsubscribe: (() => void) | undefined
   #unready: { readonly atMs: number; readonly reasons: Promise<readonly string[]> } | null = null
 
@@ -94,6 +110,12 @@ export class Database {
     const shared = { ...deps, database: name }
     this.#writer = new Writer({ ...shared, memory, isReady: (peerId) => this.isReadyAt(peerId) })
     this.#waitingWrites = new WaitingWrites({ ...shared, hasWriter: () => this.hasWriter() })
+    this.#reads = new ReadPositions({
+      ...deps,
+      local: () => this.#local,
+      primary: () => this.primary,
+      askCommitted: (peerId) => deps.askCommitted(peerId, name),
+    })
     this.#tables = new TableComparison({
       ...shared,
       engine: () => (this.#local?.isPrivate === false ? this.#local.engine : null),
@@ -181,6 +203,108 @@ export class Database {
       this.#unready = { atMs: nowMs, reasons }
     }
     return this.#unready.reasons
+  }
+
+  // What reads must see
+
+  /** Whether the copies follow a primary. Otherwise no copy can wait for a write. */
+  get isReplicated(): boolean {
+    return this.#writer.hasServers || this.#local?.engine.currentPosition !== undefined
+  }
+
+  /** A limit on staleness replaces the database's consistency, but not that of the hints. */
+  consistencyOf({ consistency, maxStalenessMs }: Partial<RouteHints>): Consistency {
+    return consistency ?? (typeof maxStalenessMs === 'number' ? 'eventual' : this.#consistency)
+  }
+
+  /** Call it when a write may have been committed, before its client hears of it. */
+  handleWritten(): void {
+    if (this.isReplicated) this.#reads.handleWritten()
+  }
+
+  /** Whether the copy at a node is the primary. */
+  isPrimaryAt(peerId: string): boolean {
+    if (peerId === this.#deps.self.peerId) return this.#local?.role === 'primary'
+    return this.#offerAt(peerId)?.role === 'primary' && !this.#writer.isRefused(peerId)
+  }
+
+  /** As `requiredAt`, if that needs no question; otherwise null. */
+  knownRequiredAt(peerId: string, consistency: Consistency): string | null {
+    if (!this.isReplicated || this.isPrimaryAt(peerId)) return ''
+    const position = this.#reads.known(peerId, consistency)
+    return position === '' || this.#hasPositionsAt(peerId) ? position : null
+  }
+
+  /**
+   * The position that the copy at a node must have for a read that has arrived by now. Empty if the
+   * copy may answer as it is; null if it may not answer. Never rejects.
+   */
+  async requiredAt(peerId: string, consistency: Consistency): Promise<string | null> {
+    const known = this.knownRequiredAt(peerId, consistency)
+    if (known !== null || !this.#hasPositionsAt(peerId)) return known
+    return await this.#reads.required(peerId, consistency)
+  }
+
+  /** As `ReadPositions.written`. */
+  writtenPosition(earlier: string | null): Promise<string | null> {
+    return this.#reads.written(earlier)
+  }
+
+  /** The position of the last commit if the local copy is the primary, otherwise null. */
+  committedHere(): Promise<string | null> {
+    return this.#reads.committedHere()
+  }
+
+  /** Whether the local copy has a position, or gets it within a moment. */
+  async localReaches(position: string): Promise<boolean> {
+    try {
+      await this.untilLocalHas(position, NEVER)
+      return this.#local !== null
+    } catch (error) {
+      if (error instanceof MeshError) return false
+      throw error
+    }
+  }
+
+  /** Whether the copy at a node has a position, or gets it within a moment. */
+  async reaches(peerId: string, position: string): Promise<boolean> {
+    const { self, askReached } = this.#deps
+    if (position === '' || this.isPrimaryAt(peerId)) return true
+    if (peerId === self.peerId) return await this.localReaches(position)
+    let asked = this.#reached.get(peerId)
+    if (asked?.position !== position) {
+      asked = { position, answer: askReached(peerId, this.name, position) }
+      this.#reached.set(peerId, asked)
+    }
+    if (await asked.answer) return true
+    if (this.#reached.get(peerId) === asked) this.#reached.delete(peerId)
+    return false
+  }
+
+  /**
+   * Waits until the copy at a node may answer a read that has arrived by now and cannot move, as in
+   * a transaction. Returns false if that takes longer than `withinMs`, or the signal aborts.
+   */
+  async untilReadableAt(
+    peerId: string,
+    consistency: Consistency,
+    {
+      withinMs = CATCH_UP_MS,
+      signal,
+    }: { readonly withinMs?: number; readonly signal: AbortSignal },
+  ): Promise<boolean> {
+    const { clock } = this.#deps
+    const untilMs = clock.nowMs() + Math.min(withinMs, CATCH_UP_MS)
+    let position: string | null = null
+    while (!signal.aborted) {
+      position ??= await this.requiredAt(peerId, consistency)
+      if (position !== null && (await this.reaches(peerId, position))) return true
+      // The copy may have been promoted meanwhile.
+      if (this.isPrimaryAt(peerId)) return true
+      if (clock.nowMs() + CATCH_UP_POLL_MS >= untilMs) break
+      await pause(clock, CATCH_UP_POLL_MS, signal)
+    }
+    return false
   }
 
   // The writer
@@ -275,7 +399,8 @@ export class Database {
   // The inputs, from `Databases`
 
   /** Sets the local engine, or removes it. Call `settle` afterwards. */
-  setEngine(engine: QueryEngine | null): void {
+  setEngine(engine: QueryEngine | null, consistency = DEFAULT_CONSISTENCY): void {
+    this.#consistency = consistency
     this.#unsubscribe?.()
     this.#local = engine === null ? null : new LocalCopy(engine)
     this.#unsubscribe = engine?.onChange?.(this.#deps.onChange)
@@ -292,6 +417,8 @@ export class Database {
 
   /** Takes a member's copy from its record, or null. Returns whether `settle` must follow. */
   handleOffer(record: MemberRecord, offer: DatabaseOffer | null): boolean {
+    // A server that has restarted may have to replay its log again.
+    this.#reached.delete(record.peerId)
     if (offer === null) return this.#holders.delete(record.peerId) && this.handleGone(record.peerId)
     this.#holders.add(record.peerId)
     this.#writer.checkRivals(record, offer)
@@ -310,6 +437,7 @@ export class Database {
   handleForgotten(peerId: string): void {
     this.#holders.delete(peerId)
     this.#returning.delete(peerId)
+    this.#reached.delete(peerId)
   }
 
   /** The member with this record restarts, and should be back within `withinMs`. */
@@ -337,6 +465,17 @@ export class Database {
     this.#unsubscribe?.()
     this.#writer.stop()
     this.#waitingWrites.stop()
+    this.#reads.stop()
+  }
+
+  /** A peer without positions would ignore the one that a read carries. */
+  #hasPositionsAt(peerId: string): boolean {
+    return peerId === this.#deps.self.peerId || this.#offerAt(peerId)?.server !== undefined
+  }
+
+  #offerAt(peerId: string): DatabaseOffer | null {
+    const record = this.#deps.members.member(peerId)?.signed.record
+    return record === undefined ? null : this.#offerIn(record)
   }
 
   #offerIn({ databases }: MemberRecord): DatabaseOffer | null {

@@ -2,6 +2,7 @@
  * The owners of all databases of the mesh. This class passes membership changes and load reports on
  * to them, and announces the readiness, role and lag of each local copy.
  */
+import type { Consistency } from '../base/core/consistency.ts'
 import type { Timer } from '../base/time/clock.ts'
 import { Listeners } from '../base/listeners.ts'
 import type { QueryEngine } from '../engines/engine.ts'
@@ -29,6 +30,8 @@ export interface DatabasesDeps extends Omit<
   readonly members: DatabaseDeps['members'] & Pick<Membership, 'self'>
   /** The engines that are open at the start. */
   readonly engines: Iterable<QueryEngine>
+  /** The consistency that the settings give to those engines, by database. */
+  readonly consistencies?: ReadonlyMap<string, Consistency | undefined>
   readonly monitor: Pick<LoadMonitor, 'setReadyDatabases'>
   /** Changes the record of this node. */
   readonly announce: (offers: readonly DatabaseOffer[]) => void
@@ -71,7 +74,7 @@ export class Databases {
     this.#saved = JSON.stringify([...deps.memories])
     for (const [name, memory] of deps.memories)
       this.#byName.set(name, new Database(name, this.#shared, memory))
-    for (const engine of deps.engines) this.#serve(engine)
+    for (const engine of deps.engines) this.#serve(engine, deps.consistencies?.get(engine.database))
     this.#settle()
   }
 
@@ -121,8 +124,8 @@ export class Databases {
   }
 
   /** A database was registered at this node. */
-  handleAdded(engine: QueryEngine): void {
-    this.#serve(engine)
+  handleAdded(engine: QueryEngine, consistency?: Consistency): void {
+    this.#serve(engine, consistency)
     this.#settle()
   }
 
@@ -216,9 +219,9 @@ export class Databases {
     return database
   }
 
-  #serve(engine: QueryEngine): void {
+  #serve(engine: QueryEngine, consistency: Consistency | undefined): void {
     const database = this.#stored(engine.database)
-    database.setEngine(engine)
+    database.setEngine(engine, consistency)
     this.#served.add(database)
   }
 

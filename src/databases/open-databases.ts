@@ -7,10 +7,14 @@ import type { MemberEvent } from '../mesh/membership/core/types.ts'
 import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
 import { Databases } from './databases.ts'
 import type { Engines } from './local/open-engines.ts'
+import type { DatabasesOptions } from './options.ts'
 import { PositionRequests } from './writer/position-requests.ts'
 import { loadPrimaryMemories, savePrimaryMemories } from './writer/primaries-file.ts'
 import {
+  COMMITTED,
   decodePositionRequest,
+  NO_POSITION,
+  type PositionRequest,
   POSITION_BYTES_MAX,
   POSITION_PROTOCOL,
 } from './writer/wire/position.ts'
@@ -23,7 +27,7 @@ const WITH_NEW_RECORD: ReadonlySet<MemberEvent['type']> = new Set([
 ])
 
 export interface OpenDatabasesDeps extends PlaneDeps {
-  readonly options: Pick<OverloadOptions, 'loadIntervalMs'>
+  readonly options: Pick<OverloadOptions, 'loadIntervalMs'> & Pick<DatabasesOptions, 'databases'>
   readonly engines: Pick<Engines, 'engines'>
   readonly membership: MembershipPlane
   readonly load: LoadPlane
@@ -34,17 +38,13 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
   const { options, engines, membership, load, latency, dataDir, clock, log } = deps
   const { mesh } = membership
   const memories = await loadPrimaryMemories(dataDir, log)
-  await mesh.onRequest(POSITION_PROTOCOL, POSITION_BYTES_MAX, async (_from, bytes) => {
-    const name = decodePositionRequest(bytes)
-    const engine = name === null ? undefined : engines.engines.get(name)
-    return Buffer.from((await engine?.failover?.position()) ?? '')
-  })
   const positions = new PositionRequests({ mesh, clock, log })
   const databases = new Databases({
     self: membership.self,
     members: membership.members,
     isAllowed: membership.access.isAllowed,
     engines: engines.engines.values(),
+    consistencies: new Map(options.databases.map(({ name, consistency }) => [name, consistency])),
     monitor: load.monitor,
     loads: load.peers,
     reportIntervalMs: options.loadIntervalMs,
@@ -53,6 +53,8 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
       return latency.health.assess(member, { route, database }).status
     },
     askPosition: (primary, database) => positions.ask(primary, database),
+    askCommitted: (peerId, database) => positions.askCommitted(peerId, database),
+    askReached: (peerId, database, position) => positions.askReached(peerId, database, position),
     announce: (offers) => membership.driver.updateSelf({ databases: offers }),
     memories,
     save: (changed) => savePrimaryMemories(dataDir, changed),
@@ -77,6 +79,18 @@ export async function openDatabases(deps: OpenDatabasesDeps): Promise<Databases>
     },
   })
   databases.listeners.add({ handleReadiness: load.publish })
+  await mesh.onRequest(POSITION_PROTOCOL, POSITION_BYTES_MAX, async (_from, bytes) => {
+    const request = decodePositionRequest(bytes)
+    return Buffer.from(request === null ? '' : await answer(databases, request))
+  })
   databases.start()
   return databases
+}
+
+async function answer(databases: Databases, request: PositionRequest): Promise<string> {
+  const { about } = request
+  const database = databases.get(request.database)
+  if (about === null) return (await database.local?.engine.failover?.position()) ?? ''
+  if (about === COMMITTED) return (await database.committedHere()) ?? NO_POSITION
+  return (await database.localReaches(about)) ? about : NO_POSITION
 }

@@ -5,6 +5,7 @@ import { isUrl, parseConnectionTarget } from '../engines/postgres/connections/co
 import { LOAD_OPTIONS, parseLoadOptions } from '../mesh/load/core/options.ts'
 import type { LoadThresholds } from '../mesh/load/core/types.ts'
 import { STRATEGY_NAMES, type StrategyName } from '../query-protocol/core/strategy-names.ts'
+import { CONSISTENCIES, type Consistency } from '../base/core/consistency.ts'
 import { MeshError } from '../base/errors.ts'
 import { databaseNameForm, MESH_DATABASE } from '../base/name-forms.ts'
 import { choice, type Form, inRange, path, readSettings } from '../base/options/forms.ts'
@@ -26,6 +27,8 @@ export interface DatabaseOptions {
   readonly memoryBytes: number | null
   /** Null: the node's strategy. */
   readonly strategy: StrategyName | null
+  /** What reads through this node must see, unless they ask for something else. Absent: `node`. */
+  readonly consistency?: Consistency
   /** Settings for the tables of data files, by table name. */
   readonly tables: Readonly<Record<string, TableSettings>>
   /** Null: queries wait until changed files are read. */
@@ -63,6 +66,7 @@ const settingForms = {
   threads: inRange({ unit: 'count', min: 1, max: 256 }),
   memory: inRange({ unit: 'bytes', min: 16_000_000, max: 16_000_000_000_000 }),
   strategy: choice(STRATEGY_NAMES),
+  consistency: choice(CONSISTENCIES),
   serveStale: inRange({ unit: 'ms', min: 1000, max: 30 * 86_400_000 }),
   tables,
   slowAfter: inRange({ unit: 'ms', min: 1, max: 86_400_000 }),
@@ -72,7 +76,7 @@ const settingForms = {
 export const DATABASE_SETTINGS = Object.keys(settingForms)
 
 const oneLine =
-  'name=path[,role=primary|replica][,threads=2][,memory=1GB][,strategy=nearest][,serveStale=10m][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
+  'name=path[,role=primary|replica][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,serveStale=10m][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
 
 const database: Form<DatabaseOptions> = {
   placeholder: 'name=path',
@@ -117,6 +121,7 @@ function readDatabase(
     threads,
     memory,
     strategy,
+    consistency,
     serveStale,
     slowAfter,
     slowRows,
@@ -128,6 +133,7 @@ function readDatabase(
     threads: threads ?? null,
     memoryBytes: memory ?? null,
     strategy: strategy ?? null,
+    ...(consistency === undefined ? {} : { consistency }),
     tables: values.tables ?? {},
     serveStaleMs: serveStale ?? null,
     thresholds: thresholdsOf(values),

@@ -128,6 +128,11 @@ export interface QueryEngine {
    */
   awaitPosition?(position: string, signal: AbortSignal): Promise<string>
   /**
+   * The position that covers everything that a read here would see now; null if it is unknown.
+   * With it and `awaitPosition`, reads that move between copies never go back in time.
+   */
+  currentPosition?(): Promise<string | null>
+  /**
    * Classifies a statement with the engine's own parser. When in doubt, it is a write.
    * @throws MeshError ERR_SQL when the text does not parse or has more than one statement
    */

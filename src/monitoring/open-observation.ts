@@ -2,6 +2,7 @@
  * The plane that reports what happens in the node: its events, its log lines and its measurements.
  * It opens first, so that every other plane can publish here.
  */
+import { watchUnexpected } from '../base/background.ts'
 import { Ring } from '../base/core/ring.ts'
 import type { Clock } from '../base/time/clock.ts'
 import type { Log } from '../base/log.ts'
@@ -34,6 +35,7 @@ export interface Observation extends Stoppable {
    * Logs the event and notifies all subscribers. `partition` names its network partition, if any.
    */
   publish(event: EventView, partition?: string | null): void
+  counters(): Readonly<Record<string, number>>
 }
 
 export function openObservation(programLog: Log, clock: Clock): Observation {
@@ -42,6 +44,12 @@ export function openObservation(programLog: Log, clock: Clock): Observation {
   const listeners = new Listeners<NodeListener>(log)
   const recentEvents = new Ring<EventView>(recentEventsMax)
   const events = new EventStream<EventView>()
+  let unexpectedErrors = 0
+  const stopWatching = watchUnexpected((error) => {
+    unexpectedErrors++
+    // The stack is part of the message, because a terminal and `rdb monitor` show no other.
+    log.error({ err: error }, `Unexpected error, please report it: ${error.stack ?? error.message}`)
+  })
   return {
     log,
     logs,
@@ -65,7 +73,9 @@ export function openObservation(programLog: Log, clock: Clock): Observation {
       listeners.notify((listener) => listener.handleEvent?.(event))
       events.publish(event)
     },
+    counters: () => ({ unexpectedErrors }),
     stop: () => {
+      stopWatching()
       events.end()
     },
   }

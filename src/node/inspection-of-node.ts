@@ -1,5 +1,6 @@
 /** Gives monitoring and the servers their view of a running node. */
 import { toRequest } from '../client/request.ts'
+import type { ClientServices } from '../servers/postgres/open-client-services.ts'
 import { MESH_DATABASE } from '../base/name-forms.ts'
 import type { Closers } from '../base/closers.ts'
 import type { Control } from './control/open-control.ts'
@@ -22,6 +23,7 @@ export interface NodePlanes extends StatusDeps {
   readonly control: Control
   readonly closers: Closers
   readonly serverLinks: ServerLinksPlane
+  readonly postgresClients: ClientServices
   readonly messages: MessagesPlane
 }
 
@@ -98,6 +100,7 @@ function inspectMesh({
   memberViews,
   databaseViews,
   serverLinks,
+  postgresClients,
   control,
   closers,
 }: NodePlanes): Omit<Inspection, keyof QueryInspection> {
@@ -114,6 +117,7 @@ function inspectMesh({
     users,
     engineOf: (database) => engines.get(database),
     postgresServers: serverLinks.targets,
+    postgresClients,
     distances,
     status: control.status,
     formerPorts: control.formerPorts,

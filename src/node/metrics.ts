@@ -3,7 +3,7 @@
  * at each scrape; the others are counted as events happen.
  */
 import { Registry } from 'prom-client'
-import { gauge, gaugeBy, type Metrics } from '../base/metrics/definition.ts'
+import { counted, gauge, gaugeBy, type Metrics } from '../base/metrics/definition.ts'
 import { MetricsExporter, type MetricsSource } from '../base/metrics/exporter.ts'
 import {
   latencyMetrics,
@@ -92,6 +92,11 @@ const identityMetrics: Metrics<Snapshot> = [
     'Start time of this node.',
     ({ startedWallMs }) => startedWallMs / 1000,
     'Unix time',
+  ),
+  counted(
+    'unexpected_errors',
+    'unexpectedErrors',
+    "Errors from bugs in this node's process. Each ended only its connection or task, and is in the log with its stack.",
   ),
 ]
 

@@ -27,6 +27,7 @@ import { openQueries } from '../queries/open-queries.ts'
 import { openUsers } from '../servers/access/users/open-users.ts'
 import { openRestarts } from './restarts/open-restarts.ts'
 import { openServerLinks } from '../servers/postgres/links/open-server-links.ts'
+import { openClientServices } from '../servers/postgres/open-client-services.ts'
 
 interface StartDeps {
   readonly log: Log
@@ -84,6 +85,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     const queries = closers.keep('queries', await openQueries({ ...routed, ...measurements }))
     const serverLinks = await openServerLinks({ ...routed, queries })
     closers.keep('server links', serverLinks)
+    const postgresClients = await openClientServices(routed)
     await load.start()
     await membership.start()
     await users.start(coordination.agreement)
@@ -101,7 +103,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     await membership.join()
     isStarted = true
     messages.handleStarted()
-    return createMeshNode({ ...planes, control, closers })
+    return createMeshNode({ ...planes, postgresClients, control, closers })
   } catch (error) {
     await closers.close()
     throw error

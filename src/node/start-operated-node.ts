@@ -4,6 +4,7 @@
  * start, such as HTTP on a busy port, makes the start fail.
  */
 import { untestedSystem } from '../base/process/platform.ts'
+import { background } from '../base/background.ts'
 import { isTelemetryRegistered } from '../client/client-span.ts'
 import type { NodeOptions, OwnOptions } from './config/options.ts'
 import type { NodeOrigin } from './control/open-control.ts'
@@ -131,9 +132,11 @@ async function operate(
     : null
   // Restore the latency history in the background.
   if (recording !== null)
-    void (await import('../monitoring/history/recording/restored-latency.ts')).restoreLatency({
-      inspection,
-    })
+    background(
+      (await import('../monitoring/history/recording/restored-latency.ts')).restoreLatency({
+        inspection,
+      }),
+    )
   let protectionInUse = (): Protection | null => protection
   const certificates = (): ServedCertificate[] => {
     const tls = protectionInUse()?.tls ?? null
@@ -141,9 +144,11 @@ async function operate(
   }
   const alerts = new Alerts({ inspection, recording, certificates })
   if (recording !== null && inspection.options.queryLog !== 'off')
-    void (await import('../monitoring/history/recording/slow-query-file.ts')).recordSlowQueries({
-      inspection,
-    })
+    background(
+      (await import('../monitoring/history/recording/slow-query-file.ts')).recordSlowQueries({
+        inspection,
+      }),
+    )
   inspection.announceAlerts(() => alerts.list())
   inspection.onClose('alerts', () => alerts.stop())
   nodeMetrics.recording = recording

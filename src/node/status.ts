@@ -57,6 +57,7 @@ export function nodeStatus(
     routing,
     queries,
     serverLinks,
+    observation,
     startedWallMs,
     clock,
   }: StatusDeps,
@@ -91,6 +92,7 @@ export function nodeStatus(
     etcd: coordination.etcd?.status ?? null,
     localHealth: { score: members.localHealth, max: options.membership.localHealthMax },
     counters: flattenCounters({
+      ...observation.counters(),
       ...membership.counters(),
       ...load.counters(),
       ...latency.counters(),

@@ -39,8 +39,6 @@ export interface QueryServiceDeps extends PlacementDeps, LocalRunDeps {
   readonly transactions?: Readonly<Partial<TransactionOptions>>
 }
 
-const NEVER = new AbortController().signal
-
 export class QueryService {
   readonly #deps: QueryServiceDeps
   readonly #placement: Placement
@@ -99,6 +97,7 @@ export class QueryService {
     const hints = readHints(sql, request.hints)
     const asked = { database, sql, access: 'unknown', visited: [] } as const
     const access = await this.#classify(engine, asked, signal)
+    const owner = this.#deps.databases.get(database)
     return explainRoute(this.#deps, {
       database,
       sql,
@@ -107,14 +106,10 @@ export class QueryService {
       tables: engine?.tablesOf?.(sql) ?? [],
       priority: hints.priority ?? request.priority,
       hints,
+      consistency:
+        access !== 'write' && owner.isReplicated ? owner.consistencyOf(hints) : undefined,
       local: this.#deps.localView(database),
     })
-  }
-
-  /** Whether a statement reads or writes, as far as this node can tell. @throws MeshError */
-  async accessOf(database: string, sql: string): Promise<QueryRequest['access']> {
-    const asked = { database, sql, access: 'unknown', visited: [] } as const
-    return await this.#classify(this.#engineOf(database), asked, NEVER)
   }
 
   /** Moves the queries and transactions at a failed peer on, or ends them. */
@@ -282,6 +277,7 @@ export class QueryService {
       release: () => {
         // The session's time to read its own write starts at the end of the write.
         noteWrite()
+        if (!isRead) this.#deps.databases.get(database).handleWritten()
         this.#countRunning(-1)
       },
     })

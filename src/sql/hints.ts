@@ -6,6 +6,7 @@
  * Unknown words are errors, because an ignored hint is worse than none.
  */
 import { readWantedLabel } from '../base/core/labels.ts'
+import { CONSISTENCIES, type Consistency, readConsistency } from '../base/core/consistency.ts'
 import { readDuration } from '../base/options/core/quantity.ts'
 import { PRIORITIES, type Priority } from '../base/core/priority.ts'
 import { MeshError } from '../base/errors.ts'
@@ -18,7 +19,7 @@ type Word = readonly [name: string, value: string | null]
 
 const priorities: readonly string[] = PRIORITIES
 const forms =
-  'local-only, prefer-remote, zone=…, label=…, max-staleness=…, strategy=…, priority=…, session=…'
+  'local-only, prefer-remote, zone=…, label=…, max-staleness=…, consistency=…, strategy=…, priority=…, session=…'
 
 export function encodeHints(hints: Partial<RouteHints>): string {
   return wordsOf(hints)
@@ -54,6 +55,7 @@ function wordsOf({
   zone,
   labels,
   maxStalenessMs,
+  consistency,
   strategy,
   priority,
   session,
@@ -64,6 +66,7 @@ function wordsOf({
   addWord(words, 'zone', zone)
   if (typeof maxStalenessMs === 'number')
     words.push(['max-staleness', millisecondsText(maxStalenessMs)])
+  addWord(words, 'consistency', consistency)
   addWord(words, 'strategy', strategy)
   addWord(words, 'priority', priority)
   addWord(words, 'session', session)
@@ -121,6 +124,11 @@ function readWords(words: readonly Word[]): Partial<RouteHints> {
         if (hints.maxStalenessMs === null)
           throw invalid('the hint max-staleness takes a duration with its unit (ms, s, m, h)')
         break
+      case 'consistency':
+        hints.consistency = readConsistency(value)
+        if (hints.consistency === null)
+          throw invalid(`the hint consistency takes one of ${CONSISTENCIES.join(', ')}`)
+        break
       case 'priority':
         if (value === null || !priorities.includes(value))
           throw invalid(`the hint priority takes one of ${priorities.join(', ')}`)
@@ -170,6 +178,8 @@ export interface RouteHints {
   readonly labels: readonly string[] | null
   /** Maximum lag behind the primary. A copy with an unknown lag is too stale. */
   readonly maxStalenessMs: number | null
+  /** What a read must see. Null to use the consistency of the database. */
+  readonly consistency: Consistency | null
   /** Strategy to use instead of the database's. */
   readonly strategy: string | null
   /** Null to use the priority of the request. */
@@ -190,6 +200,7 @@ export const NO_HINTS: RouteHints = Object.freeze({
   zone: null,
   labels: null,
   maxStalenessMs: null,
+  consistency: null,
   strategy: null,
   priority: null,
   session: null,

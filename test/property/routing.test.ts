@@ -92,6 +92,7 @@ const hints: fc.Arbitrary<RouteHints> = fc.oneof(
     zone: fc.constantFrom(null, null, 'north', 'north/r2', 'south'),
     labels: fc.constantFrom(null, null, ['gpu'], ['gpu=b']),
     maxStalenessMs: fc.constantFrom(null, null, 0, 100, 1_000),
+    consistency: fc.constant(null),
     strategy: fc.constantFrom(null, ...STRATEGY_NAMES),
     priority: fc.constant(null),
     session: fc.constant(null),

@@ -204,8 +204,8 @@ export const CODECS = {
       ),
   ),
   'position request': codec(
-    (bytes) => present(position.decodePositionRequest(bytes)),
-    (database) => Buffer.from(database),
+    (bytes) => present(position.decodePositionRequest(bytes)?.database ?? null),
+    (database) => position.encodePositionRequest({ database, about: null }),
   ),
   position: codec(
     (bytes) => present(position.decodePosition(bytes)),

@@ -37,6 +37,8 @@ export function testDatabases(deps: Partial<DatabasesDeps> = {}): TestDatabases 
     monitor: { setReadyDatabases: () => undefined },
     statusOf: () => 'healthy',
     askPosition: () => Promise.resolve(null),
+    askCommitted: () => Promise.resolve(null),
+    askReached: () => Promise.resolve(false),
     reportIntervalMs: 30_000,
     announce: () => undefined,
     memories: new Map(),

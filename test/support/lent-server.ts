@@ -12,6 +12,7 @@ import { fakeEngine } from './fake-engine.ts'
 export class LentLink implements ServerLink {
   readonly state: LinkState = freshState(new Map([['TimeZone', 'UTC']]))
   readonly receiver: LinkReceiver
+  readonly isForSession = false
   /** What the session has sent, without the commands that clean up. */
   sent = ''
   readonly calls: string[] = []
@@ -58,9 +59,12 @@ export class LentLink implements ServerLink {
     return true
   }
 
-  pin(): boolean {
-    this.calls.push('pin')
+  mayPin(): boolean {
     return true
+  }
+
+  pin(): void {
+    this.calls.push('pin')
   }
 
   unpin(): void {

@@ -1,5 +1,6 @@
 /** Serves `/reedbase/control/1.0`: one call per connection, answered by JSON lines. */
 import { MeshError, errorMessage } from '../errors.ts'
+import { background } from '../background.ts'
 import type { Clock } from '../time/clock.ts'
 import type { Log } from '../log.ts'
 import type { ByteStream } from '../streams/streams.ts'
@@ -45,7 +46,7 @@ export function serveControl(
     if (hasRequest) return
     hasRequest = true
     timer.cancel()
-    void call.answer(line)
+    background(call.answer(line))
   })
   stream.onClose(() => {
     timer.cancel()

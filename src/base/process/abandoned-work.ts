@@ -2,15 +2,18 @@
  * Tracks system calls that nobody waits for any longer and that cannot be cancelled. They would
  * block a normal exit of the process.
  */
+import { background } from '../background.ts'
 
 let abandoned = 0
 
 /** Counts the work as abandoned until it ends. The promise must not reject. */
 export function handleAbandoned(work: Promise<unknown>): void {
   abandoned++
-  void work.finally(() => {
-    abandoned--
-  })
+  background(
+    work.finally(() => {
+      abandoned--
+    }),
+  )
 }
 
 export function abandonedWork(): number {

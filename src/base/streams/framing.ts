@@ -1,6 +1,7 @@
 /** Frames on a byte stream: a length in four bytes, big-endian, then the frame. */
 import { Buffer } from 'node:buffer'
 import type { ByteStream } from './streams.ts'
+import { background } from '../background.ts'
 
 /** 1 MiB of data, and 64 KiB for the fields around it. */
 export const FRAME_BYTES_MAX = (1 << 20) + (64 << 10)
@@ -162,7 +163,7 @@ export class FrameWriter {
     else if (!this.#scheduled && !this.#blocked) {
       this.#scheduled = true
       if (this.isPatient) setImmediate(this.#flushTask)
-      else void settled.then(this.#flushTask)
+      else background(settled.then(this.#flushTask))
     }
     return frameNumber
   }
@@ -214,7 +215,7 @@ export class FrameWriter {
 
   #block(): void {
     this.#blocked = true
-    this.#stream.drained().then(
+    const resumed = this.#stream.drained().then(
       () => {
         this.#blocked = false
         const rest = this.#rest
@@ -227,6 +228,7 @@ export class FrameWriter {
       },
       () => this.close(),
     )
+    background(resumed, (error) => this.#stream.abort(error))
   }
 
   /** Drops the queued frames. The owner closes the stream. */

@@ -1,6 +1,7 @@
 /** A connected socket, local or under TLS, as a `ByteStream`. */
 import type { Socket } from 'node:net'
 import { MeshError } from '../errors.ts'
+import { guarded } from '../background.ts'
 import type { ByteStream, StreamRemote } from './streams.ts'
 
 export interface SocketByteStreamOptions {
@@ -75,7 +76,7 @@ export class SocketByteStream implements ByteStream {
 
   onBytes(handler: (bytes: Uint8Array) => void): void {
     const first = this.#bytesHandler === null
-    this.#bytesHandler = handler
+    this.#bytesHandler = guarded(handler, (error) => this.abort(error))
     if (!first) return
     this.#socket.on('data', (bytes: Buffer) => this.#bytesHandler?.(bytes))
     if (!this.#paused) this.#socket.resume()
@@ -93,14 +94,14 @@ export class SocketByteStream implements ByteStream {
   }
 
   onClose(handler: (error: Error | null) => void): void {
-    this.#closeHandler = handler
+    this.#closeHandler = guarded(handler)
     const closed = this.#closed
-    if (closed !== null) queueMicrotask(() => handler(closed.error))
+    if (closed !== null) queueMicrotask(() => this.#closeHandler?.(closed.error))
   }
 
   onEnd(handler: () => void): void {
-    this.#endHandler = handler
-    if (this.#remoteEnded) queueMicrotask(handler)
+    this.#endHandler = guarded(handler, (error) => this.abort(error))
+    if (this.#remoteEnded) queueMicrotask(this.#endHandler)
   }
 
   async close(): Promise<void> {

@@ -28,6 +28,11 @@ const accessTexts = {
   write: 'write',
   unknown: 'read or write (only a node that serves the database can tell)',
 } as const
+const consistencyTexts = {
+  strong: 'a replica answers only if it has every commit of the primary',
+  node: 'a replica answers only if it has the commits through this node, and all that the copy here has',
+  eventual: 'a replica answers with what it has',
+} as const
 
 export function explainTable(view: ExplainView, output: TextOutput): string {
   const { database, tables, priority, session, decision, hotspots, keptTo, queue, omitted } = view
@@ -47,6 +52,9 @@ export function explainTable(view: ExplainView, output: TextOutput): string {
       ({ scope, table, ratePerSecond }) =>
         `Hot: ${scope === 'node' ? 'this node' : (table ?? database)} with ${formatCount(Math.round(ratePerSecond))} queries/s`,
     ),
+    view.consistency === undefined
+      ? null
+      : `Consistency: ${view.consistency} (${consistencyTexts[view.consistency]})`,
     keptTo === null ? null : `Pinned to: ${pinnedText(keptTo)}`,
     view.shared === null ? null : `Shared: ${sharedTexts[view.shared]}`,
     queue === null ? null : `Queue: ${queueText(queue, priority)}`,

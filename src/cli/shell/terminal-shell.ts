@@ -6,6 +6,7 @@ import { createInterface, type Interface } from 'node:readline'
 import { Writable } from 'node:stream'
 import { setTimeout as delay } from 'node:timers/promises'
 import { errorMessage, MeshError } from '../../base/errors.ts'
+import { background } from '../../base/background.ts'
 import { softwareVersion } from '../../base/version.ts'
 import { type CliContext, signalExitCodes, type StopSignal } from '../context.ts'
 import { counted } from '../output/format.ts'
@@ -93,7 +94,10 @@ class TerminalShell {
       removeHistoryDuplicates: true,
       tabSize: 4,
       completer: (line: string, done: (error: null, offered: [string[], string]) => void) => {
-        void this.#complete(line).then((offered) => done(null, offered))
+        background(
+          this.#complete(line).then((offered) => done(null, offered)),
+          () => done(null, [[], line]),
+        )
       },
     })
     this.#editor = editor
@@ -104,7 +108,7 @@ class TerminalShell {
     editor.on('SIGINT', () => this.#interrupt())
     editor.on('close', () => this.#close())
     const release = this.#context.onSignal((signal) => this.#handleSignal(signal))
-    void this.#shell.catalog.refresh()
+    background(this.#shell.catalog.refresh())
     this.#prompt()
     try {
       return await this.#ended.promise
@@ -176,7 +180,7 @@ class TerminalShell {
     }
     if (this.#isClosed) return
     this.#prompt()
-    void this.#shell.catalog.refresh()
+    background(this.#shell.catalog.refresh())
   }
 
   /** Returns false if the user quits. */

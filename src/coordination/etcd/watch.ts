@@ -6,6 +6,7 @@
  * hangs or disappears does not.
  */
 import { type Clock, pause } from '../../base/time/clock.ts'
+import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
 import type { EtcdGateway } from './gateway.ts'
 import { JsonObjects } from './json-objects.ts'
@@ -49,7 +50,7 @@ export class EtcdWatch {
 
   constructor(deps: WatchDeps) {
     this.#deps = deps
-    void this.#run()
+    background(this.#run())
   }
 
   stop(): void {

@@ -7,6 +7,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Clock } from '../../base/time/clock.ts'
+import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
 import type { PeerStreams } from '../../base/streams/streams.ts'
 import type { PortProbe } from '../../mesh/transport/port-probe.ts'
@@ -109,7 +110,7 @@ export class GroupLinks {
   #handleBroken(peerId: string): void {
     this.#deps.onBroken(peerId)
     const run = this.#runs.get(peerId)
-    if (run !== undefined) void this.#probe(peerId, run)
+    if (run !== undefined) background(this.#probe(peerId, run))
   }
 
   async #probe(peerId: string, run: string): Promise<void> {

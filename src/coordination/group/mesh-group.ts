@@ -5,6 +5,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import type { Pace } from '../raft/core/pace.ts'
+import { background } from '../../base/background.ts'
 import type { Message } from '../raft/core/types.ts'
 import type { StateChange } from '../core/commands.ts'
 import type { Requester } from '../core/coordinator.ts'
@@ -118,7 +119,7 @@ export class MeshGroup {
     this.#dismissal = new Dismissal({
       ...deps,
       hearsLeader: () => (this.voter === null ? null : this.voter.consensus.leader !== null),
-      onDismissed: () => void this.#endVote(),
+      onDismissed: () => background(this.#endVote()),
     })
     this.#foreign = new ForeignGroups({
       ...deps,
@@ -278,7 +279,7 @@ export class MeshGroup {
   #receive(peerId: string, groupId: string, frame: ConsensusFrame): void {
     const own = this.belonging.group?.id ?? null
     if (own === null && groupId !== NO_GROUP) this.#heardGroup = groupId
-    if (frame.kind === 'enlist') void this.#enlist(groupId, peerId)
+    if (frame.kind === 'enlist') background(this.#enlist(groupId, peerId))
     else if (frame.kind === 'hello') {
       if (own === null || own === groupId) this.#voterIds.set(peerId, frame.voter)
       this.#connectVoters()

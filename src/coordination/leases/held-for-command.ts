@@ -1,6 +1,7 @@
 /** Holds leases for commands such as `rdb lease:run`. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { MeshError } from '../../base/errors.ts'
+import { background } from '../../base/background.ts'
 import type { Lease, LeaseService } from './leases.ts'
 
 /** Time after which the holder of the lease is reported to a waiting command. */
@@ -74,7 +75,7 @@ export class LeasesOfCommands {
       // The caller releases the lease after its work. If it disappears, its work may still
       // continue.
       lease.abandon()
-      void delay(ttlMs, undefined, { ref: false }).then(() => this.#held.delete(lease))
+      background(delay(ttlMs, undefined, { ref: false }).then(() => this.#held.delete(lease)))
     }
   }
 

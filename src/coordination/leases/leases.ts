@@ -1,6 +1,7 @@
 /** Leases for programs on this node: `node.leases`. */
 import { randomBytes } from 'node:crypto'
 import { LeaseKeeper, type LeaseEffect } from './core/lease-keeper.ts'
+import { background } from '../../base/background.ts'
 import {
   LEASE_NAME_CHARACTERS_MAX,
   LEASE_PURPOSE_CHARACTERS_MAX,
@@ -190,7 +191,7 @@ export class Leases implements LeaseService {
       return token === null ? null : this.#lease(id, own, token)
     } catch (error) {
       const isConfirmed = this.#keeper.isConfirmed(clock.nowMs(), id)
-      void this.#release(id)
+      background(this.#release(id))
       // The wait is over, but it is unknown whether another node holds the lease.
       if (waitMs !== null && waitMs > 0 && isBusy(error) && !isConfirmed)
         throw unanswered(name, waitMs)
@@ -251,7 +252,7 @@ export class Leases implements LeaseService {
   #perform(effects: readonly LeaseEffect[]): void {
     for (const effect of effects) {
       if (effect.kind === 'renew') {
-        void this.#renew(effect.claimIds)
+        background(this.#renew(effect.claimIds))
         continue
       }
       const claim = this.#claims.get(effect.claimId)

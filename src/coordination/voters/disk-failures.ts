@@ -4,6 +4,7 @@
  * once that works, unless the group has replaced it.
  */
 import type { Clock, Timer } from '../../base/time/clock.ts'
+import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
 import type { DiskFailure } from '../wire/frames.ts'
 import { ABSENCE_MS_MAX, type ManagedMember } from './voter-manager.ts'
@@ -57,7 +58,7 @@ export class DiskFailures {
       log.error({ err: error }, 'this node does not vote while its disk fails')
     this.#failures.set(selfPeerId, { reason, untilMs: Infinity })
     report(reason)
-    this.#timer ??= clock.setTimer(DISK_RETRY_MS, () => void this.#retry())
+    this.#timer ??= clock.setTimer(DISK_RETRY_MS, () => background(this.#retry()))
   }
 
   /** Handles the report of a voter. */

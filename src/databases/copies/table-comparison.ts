@@ -3,6 +3,7 @@
  * once in each interval of the load reports; an idle one is not started for it.
  */
 import type { Clock } from '../../base/time/clock.ts'
+import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import type { CopyReport } from '../../mesh/load/core/types.ts'
@@ -61,7 +62,7 @@ export class TableComparison {
     const engine = this.#deps.engine()
     if (engine === null) this.forget(this.#deps.self.peerId)
     if (engine === null || this.#isAsking) this.#report = null
-    else void this.#ask(engine)
+    else background(this.#ask(engine))
   }
 
   async #ask(engine: QueryEngine): Promise<void> {

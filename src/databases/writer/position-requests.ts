@@ -1,13 +1,20 @@
 /**
- * Asks the primary in use how far it has written its log, for the replicas behind this node.
- * Databases of one server share the answers.
+ * Asks peers about the logs of their copies: how far the primary has written and committed, and
+ * whether a replica has reached a position.
  */
 import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { AskedPosition } from '../../engines/engine.ts'
 import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
 import type { Mesh } from '../../mesh/transport/libp2p/mesh.ts'
-import { decodePosition, POSITION_BYTES_MAX, POSITION_PROTOCOL } from './wire/position.ts'
+import {
+  COMMITTED,
+  decodePosition,
+  encodePositionRequest,
+  POSITION_BYTES_MAX,
+  POSITION_PROTOCOL,
+  type PositionRequest,
+} from './wire/position.ts'
 
 const REQUEST_TIMEOUT_MS = 1_000
 const SHARED_FOR_MS = 100
@@ -30,7 +37,10 @@ export class PositionRequests {
     this.#deps = deps
   }
 
-  /** Null when the primary does not answer. Never rejects. */
+  /**
+   * Asks how far the primary has written, for the lag of a replica. Databases of one server share
+   * the answers. Null when the primary does not answer. Never rejects.
+   */
   async ask({ peerId, system }: PrimaryInUse, database: string): Promise<AskedPosition | null> {
     const { mesh, clock } = this.#deps
     if (!mesh.connectedPeers().includes(peerId)) return null
@@ -38,7 +48,7 @@ export class PositionRequests {
     const key = `${peerId} ${system}`
     let asked = this.#asked.get(key)
     if (asked === undefined || nowMs - asked.atMs > SHARED_FOR_MS) {
-      asked = { atMs: nowMs, answer: this.#request(peerId, database) }
+      asked = { atMs: nowMs, answer: this.#position(peerId, { database, about: null }) }
       this.#asked.set(key, asked)
     }
     const { atMs } = asked
@@ -46,17 +56,36 @@ export class PositionRequests {
     return position === null ? null : { position, ageMs: clock.nowMs() - atMs }
   }
 
-  async #request(peerId: string, database: string): Promise<string | null> {
+  /** The position of the last commit of a peer's primary; null if unknown. Never rejects. */
+  async askCommitted(peerId: string, database: string): Promise<string | null> {
+    const answer = await this.#request(peerId, { database, about: COMMITTED })
+    if (answer === null) return null
+    // A released node reports only the written position, which covers all synchronous commits.
+    if (answer.length === 0) return await this.#position(peerId, { database, about: null })
+    return decodePosition(answer)
+  }
+
+  /** Whether the copy at a peer confirms that it has a position. Never rejects. */
+  async askReached(peerId: string, database: string, position: string): Promise<boolean> {
+    return (await this.#position(peerId, { database, about: position })) !== null
+  }
+
+  async #position(peerId: string, request: PositionRequest): Promise<string | null> {
+    const answer = await this.#request(peerId, request)
+    return answer === null ? null : decodePosition(answer)
+  }
+
+  async #request(peerId: string, request: PositionRequest): Promise<Uint8Array | null> {
     const { mesh, log } = this.#deps
+    if (!mesh.connectedPeers().includes(peerId)) return null
     try {
-      const answer = await mesh.request(peerId, POSITION_PROTOCOL, Buffer.from(database), {
+      return await mesh.request(peerId, POSITION_PROTOCOL, encodePositionRequest(request), {
         timeoutMs: REQUEST_TIMEOUT_MS,
         responseBytesMax: POSITION_BYTES_MAX,
       })
-      return decodePosition(answer)
     } catch (error) {
       // Members of version 0.2 do not know the protocol.
-      log.debug({ peerId, database, err: error }, 'the position of the primary is unknown')
+      log.debug({ peerId, ...request, err: error }, 'the position of a copy is unknown')
       return null
     }
   }

@@ -45,6 +45,11 @@ export class Writer {
     return this.#choice.inUse
   }
 
+  /** Whether any copy is a server that fails over by itself. */
+  get hasServers(): boolean {
+    return this.#servers.size > 0
+  }
+
   get memory(): PrimaryMemory | null {
     return this.#choice.memory
   }

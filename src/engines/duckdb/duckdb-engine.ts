@@ -4,6 +4,7 @@
  */
 import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../base/errors.ts'
+import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
 import {
   type Access,
@@ -164,7 +165,7 @@ export class Engine implements DuckDbEngine {
       const encoder = new ResultEncoder(result, run)
       const start = await encoder.start()
       // The response does not wait for the connection's release.
-      if (start.complete) void run.end()
+      if (start.complete) background(run.end())
       return resultOf(run, start, encoder, fail)
     } catch (error) {
       throw await fail(error)

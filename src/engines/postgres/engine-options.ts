@@ -1,6 +1,7 @@
 /** Options and public interface of the engine for PostgreSQL servers. */
 import type { Log } from '../../base/log.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
+import type { StatementKind } from './statements/statement-kinds.ts'
 import type { Access, FailoverServer, QueryEngine } from '../engine.ts'
 
 export interface PostgresOptions {
@@ -12,6 +13,14 @@ export interface PostgresOptions {
   readonly log: Log
 }
 
+/** How a client's user name relates to the roles of the server. */
+export interface ServerRole {
+  /** The role as which the node's connections run. */
+  readonly nodeRole: string
+  /** Whether the name is a role of the server, and not the node's. */
+  readonly isOtherRole: boolean
+}
+
 export interface PostgresEngine extends QueryEngine {
   readonly kind: 'postgres'
   onChange(listener: () => void): () => void
@@ -19,6 +28,10 @@ export interface PostgresEngine extends QueryEngine {
   lagMs(): number | null
   dataVersion(): Promise<string | null>
   tablesOf(sql: string): readonly string[]
+  /** The kind of each statement of a text. @throws MeshError when it does not parse */
+  kindsOf(sql: string): Promise<readonly StatementKind[]>
+  /** Asks the server about a user name; null if it does not answer. */
+  roleOf(name: string): Promise<ServerRole | null>
   /**
    * Borrows a pooled connection for a session that speaks the protocol itself. An `access` of
    * `write` requires the primary.

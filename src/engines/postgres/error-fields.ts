@@ -84,11 +84,6 @@ export function stepFor(error: unknown): Pick<MeshErrorInit, 'nextStep'> {
 export function refusalStepFor(error: unknown): Pick<MeshErrorInit, 'nextStep'> {
   // A MeshError, as for the password file or the service file, has its own next step.
   if (error instanceof MeshError) return { nextStep: error.nextStep }
-  if (error instanceof Error && error.message.includes('unsupported startup parameter'))
-    return {
-      nextStep:
-        'Take options out of the URL, and set them for the role or the database: a pooler stands in between. With ignore_startup_parameters it would drop them.',
-    }
   // This error of `pg` has no code.
   if (error instanceof Error && error.message.includes('does not support SSL'))
     return {

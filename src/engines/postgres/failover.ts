@@ -1,14 +1,18 @@
 /** Combines the role that a server claims with the one that the mesh gives it. */
 import type { ServerReport } from '../../mesh/membership/core/types.ts'
+import { background } from '../../base/background.ts'
 import type { AskedPosition, DatabaseRole, FailoverServer, PrimaryState } from '../engine.ts'
 import type { ServerWatch } from './server-watch.ts'
 
 export class PostgresFailover implements FailoverServer {
   readonly #watch: () => ServerWatch
+  readonly #handleReplaced: () => void
   #primary: PrimaryState = { refusal: null, inUse: null, isUp: true }
   #askPosition: () => Promise<AskedPosition | null> = () => Promise.resolve(null)
 
-  constructor(watch: () => ServerWatch) {
+  /** `handleReplaced` is called when the mesh stops using this server as its primary. */
+  constructor(watch: () => ServerWatch, handleReplaced: () => void) {
+    this.#handleReplaced = handleReplaced
     this.#watch = watch
   }
 
@@ -54,9 +58,12 @@ export class PostgresFailover implements FailoverServer {
 
   handlePrimary(state: PrimaryState): void {
     const wasUp = this.#primary.isUp
+    const wasReplaced = this.isReplaced
     this.#primary = state
+    if (this.isReplaced && !wasReplaced) this.#handleReplaced()
     // This replica may be promoted now, so poll at once.
-    if (wasUp && !state.isUp && this.#watch().state.role === 'replica') void this.#watch().poll()
+    if (wasUp && !state.isUp && this.#watch().state.role === 'replica')
+      background(this.#watch().poll())
   }
 
   followPosition(ask: () => Promise<AskedPosition | null>): void {

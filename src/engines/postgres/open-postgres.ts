@@ -20,6 +20,12 @@ export async function openPostgres(options: PostgresOptions): Promise<PostgresEn
       { database: options.database },
       `The connection to the server of ${options.database} is encrypted, but sslmode=require does not check who the server is. Use sslmode=verify-full over a network.`,
     )
+  const { sslmode, sslrootcert = 'system' } = target.parameters
+  if (sslrootcert !== 'system' && [undefined, 'allow', 'prefer'].includes(sslmode))
+    options.log.warn(
+      { database: options.database },
+      `The URL of ${options.database} has sslrootcert, which counts only with sslmode=require or stronger. Add sslmode=verify-full.`,
+    )
   const engine = new Engine(options, target)
   await engine.start()
   options.log.info(

@@ -1,5 +1,6 @@
 /** The engine for a database of a PostgreSQL server. The server stores and replicates the data. */
 import type { MeshError } from '../../base/errors.ts'
+import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
 import type {
   Access,
@@ -12,12 +13,13 @@ import type { EngineResult } from '../../query-protocol/results/encoded-result.t
 import { ClientPool, type PooledConnection } from './connections/client-pool.ts'
 import type { ConnectionTarget } from './connections/connection-target.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
+import { ServerLife } from './links/server-life.ts'
 import { ServerLinks } from './links/server-links.ts'
 import { TimelineCheck } from './connections/timeline-check.ts'
 import { cancelByKey } from './connections/cancel-request.ts'
 import { QueryRun, type StatementRun } from './connections/query-run.ts'
 import { ServerSearch } from './connections/server-search.ts'
-import type { PostgresEngine, PostgresOptions } from './engine-options.ts'
+import type { PostgresEngine, PostgresOptions, ServerRole } from './engine-options.ts'
 import { PostgresFailover } from './failover.ts'
 import { parameterTypes, parameterValues } from './parameters.ts'
 import { type FailedRead, Reads } from './reads.ts'
@@ -31,6 +33,7 @@ import { codeOf } from './error-fields.ts'
 import { ServerPositions } from './server-positions.ts'
 import { ServerWatch } from './server-watch.ts'
 import { StatementClassifier, type Inspection } from './statements/classifier.ts'
+import type { StatementKind } from './statements/statement-kinds.ts'
 import { isDoneByFirstRow } from './statements/statement-policy.ts'
 import { Transactions } from './transactions.ts'
 
@@ -38,6 +41,8 @@ const POLL_INTERVAL_MS = 1_000
 const WATCH_TIMEOUT_MS = 5_000
 /** Share of the connections that transactions may hold; the others are for queries. */
 const TRANSACTIONS_RATIO = 0.5
+const ROLE_QUERY = `SELECT current_user, EXISTS (
+  SELECT FROM pg_catalog.pg_roles WHERE rolname = $1::pg_catalog.name AND rolname <> current_user)`
 
 export class Engine implements PostgresEngine {
   readonly kind = 'postgres'
@@ -62,7 +67,10 @@ export class Engine implements PostgresEngine {
   readonly #closing = new AbortController()
   readonly transactionsMax: number
   readonly #transactions: Transactions
-  readonly failover = new PostgresFailover(() => this.#watch)
+  readonly failover = new PostgresFailover(
+    () => this.#watch,
+    () => this.#links.endAll(),
+  )
 
   constructor(
     { database, log, pollIntervalMs = POLL_INTERVAL_MS }: PostgresOptions,
@@ -77,7 +85,9 @@ export class Engine implements PostgresEngine {
     this.#links = new ServerLinks({
       pool: this.#pool,
       connectionsMax: target.connectionsMax,
+      isForSession: target.pool === 'session',
       cancel: (on) => this.#cancel(on),
+      server: new ServerLife(() => this.#watch),
     })
     this.transactionsMax = Math.max(1, Math.floor(TRANSACTIONS_RATIO * target.connectionsMax))
     this.#watch = new ServerWatch({
@@ -93,6 +103,7 @@ export class Engine implements PostgresEngine {
         this.#positions.handleChange()
         const refusal = this.refusal()
         if (refusal !== null) for (const pool of this.#pools) pool.handleServerLost(refusal)
+        if (refusal !== null) this.#links.handleServerLost()
         for (const listener of this.#listeners) listener()
       },
     })
@@ -163,6 +174,10 @@ export class Engine implements PostgresEngine {
     return this.#positions.await(position, signal)
   }
 
+  currentPosition(): Promise<string | null> {
+    return this.#positions.current()
+  }
+
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener)
     return () => {
@@ -178,8 +193,17 @@ export class Engine implements PostgresEngine {
     return (await this.#classifier.inspect(sql)).access
   }
 
+  kindsOf(sql: string): Promise<readonly StatementKind[]> {
+    return this.#classifier.kindsOf(sql)
+  }
+
   tablesOf(sql: string): readonly string[] {
     return this.#classifier.tablesOf(sql)
+  }
+
+  async roleOf(name: string): Promise<ServerRole | null> {
+    const [nodeRole, isOther] = (await this.#watch.query(ROLE_QUERY, [name]))?.[0] ?? []
+    return typeof nodeRole === 'string' ? { nodeRole, isOtherRole: isOther === 't' } : null
   }
 
   async execute(request: EngineRequest): Promise<EngineResult> {
@@ -308,7 +332,7 @@ export class Engine implements PostgresEngine {
     await run.commit()
     if (run.access === 'write') this.#forget()
     // The response does not wait for the connection's release.
-    void run.end()
+    background(run.end())
   }
 
   /** Clears the catalog caches, because a write may have changed the catalog. */

@@ -3,6 +3,7 @@
  * whether a read on this server sees the write at a position.
  */
 import { coverageOf, type Coverage } from './core/coverage.ts'
+import { background } from '../../base/background.ts'
 import {
   parseLsn,
   type Position,
@@ -35,6 +36,12 @@ export interface ServerPositionsDeps {
 export const POSITION_QUERY =
   'SELECT pg_catalog.pg_current_wal_insert_lsn()::text, pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_insert_lsn())'
 
+/**
+ * Reads the insert position, because an asynchronous commit is visible before it is written. The
+ * snapshot is taken first, so the position covers every commit in it.
+ */
+const COMMITTED_QUERY = `${POSITION_QUERY}, pg_catalog.txid_current_snapshot()::text`
+
 const REPLAYED_QUERY =
   'SELECT pg_catalog.pg_last_wal_replay_lsn()::text, (SELECT received_tli FROM pg_catalog.pg_stat_wal_receiver)'
 
@@ -58,6 +65,8 @@ export class ServerPositions {
   #learning: Promise<void> | null = null
   #polling: Promise<void> | null = null
   #skipWaitUntilMs = 0
+  /** The primary's last snapshot, and its position when that snapshot was first seen. */
+  #committed: { readonly snapshot: string; readonly position: string | null } | null = null
 
   constructor(deps: ServerPositionsDeps) {
     this.#deps = deps
@@ -68,7 +77,10 @@ export class ServerPositions {
    * promoted server forgets this when it restarts.
    */
   handleChange(): void {
-    if (this.#deps.watch.state.ready) void this.#learnEnds()
+    // A server that has restarted may be at an earlier position.
+    this.#replayed = 0n
+    this.#committed = null
+    if (this.#deps.watch.state.ready) background(this.#learnEnds())
   }
 
   /** Returns no reader for a server that reports no timeline: it may not know the query either. */
@@ -76,6 +88,25 @@ export class ServerPositions {
     return isWanted === true && this.#deps.watch.state.history !== null
       ? (row) => this.#positionIn(row)
       : undefined
+  }
+
+  /** Implements `QueryEngine.currentPosition`. */
+  async current(): Promise<string | null> {
+    const { watch } = this.#deps
+    const lineage = lineageOf(watch.state)
+    if (lineage === null) return null
+    const isPrimary = watch.state.role === 'primary'
+    const row = (await watch.query(isPrimary ? COMMITTED_QUERY : REPLAYED_QUERY, []))?.[0] ?? []
+    const [lsnText, , snapshot] = row
+    if (typeof snapshot !== 'string') {
+      const lsn = parseLsn(lsnText ?? '')
+      return lsn === null ? null : writePosition({ ...lineage, lsn })
+    }
+    // While no transaction ends, the log grows only by records that no read needs, such as those of
+    // open transactions. The server may not send them to its replicas for many seconds.
+    if (this.#committed?.snapshot !== snapshot)
+      this.#committed = { snapshot, position: this.#positionIn(row) }
+    return this.#committed.position
   }
 
   #positionIn([lsnText, file]: PositionRow): string | null {

@@ -5,6 +5,8 @@ import { parseLsn } from '../../query-protocol/core/position.ts'
 
 export interface ServerReading extends Omit<ReplicaReading, 'primary'> {
   readonly isPrimary: boolean
+  /** False if the server refuses the WAL functions, so that only its role is known. */
+  readonly hasPositions: boolean
   /** Null if the server does not expose a control file. */
   readonly lineage: {
     readonly system: string
@@ -24,8 +26,6 @@ const COLUMNS = `r.recovering,
     (SELECT extract(epoch FROM clock_timestamp() - last_msg_receipt_time) * 1000 FROM pg_catalog.pg_stat_wal_receiver)`
 const SOURCE = 'FROM (SELECT pg_catalog.pg_is_in_recovery() AS recovering) r'
 
-export const READING_QUERY = `SELECT ${COLUMNS} ${SOURCE}`
-
 /** The name of the current WAL file starts with the timeline, in hexadecimal. */
 const PRIMARY_TIMELINE = `('x' || left(pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_lsn()), 8))::bit(32)::int`
 
@@ -34,23 +34,35 @@ export const TIMELINE_QUERY = `SELECT system_identifier::text, CASE WHEN pg_cata
 
 /**
  * A replica has no current WAL file. Its receiver knows the timeline first, the control file only
- * later.
+ * later. The last column only proves that the position of a write can be read.
  */
-export const READING_WITH_TIMELINE_QUERY = `SELECT ${COLUMNS},
+const READING_WITH_TIMELINE_QUERY = `SELECT ${COLUMNS},
     (SELECT system_identifier FROM pg_catalog.pg_control_system()),
     CASE WHEN r.recovering THEN greatest(
         (SELECT received_tli FROM pg_catalog.pg_stat_wal_receiver),
         (SELECT min_recovery_end_timeline FROM pg_catalog.pg_control_recovery()),
         (SELECT timeline_id FROM pg_catalog.pg_control_checkpoint()))
       ELSE ${PRIMARY_TIMELINE} END,
-    (extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::bigint
+    (extract(epoch FROM pg_catalog.pg_postmaster_start_time()) * 1000000)::bigint,
+    CASE WHEN NOT r.recovering THEN pg_catalog.pg_current_wal_insert_lsn() END
   ${SOURCE}`
+
+/**
+ * The queries for a reading, each with less than the one before. Managed servers, and others that
+ * speak PostgreSQL's protocol, may lack the control file or the WAL functions, or deny them.
+ */
+export const READING_QUERIES = [
+  READING_WITH_TIMELINE_QUERY,
+  `SELECT ${COLUMNS} ${SOURCE}`,
+  `SELECT r.recovering ${SOURCE}`,
+] as const
 
 export function readServer(row: ReadonlyArray<string | null>): ServerReading {
   const [recovering, replayed, received, commitAgeMs, hasReceiver, silentMs, ...lineage] = row
   const [system, timeline, startedUs] = lineage
   return {
     isPrimary: recovering === 'f',
+    hasPositions: row.length > 1,
     replayed: positionOf(replayed),
     received: positionOf(received),
     commitAgeMs: numberOf(commitAgeMs),

@@ -3,6 +3,8 @@
  * noticed, and reconnects with a growing delay. Cancel requests and catalog queries use this
  * connection, too, since the pool may be full of the queries to cancel.
  */
+import { MeshError } from '../../base/errors.ts'
+import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
 import { Freshness } from './core/freshness.ts'
 import type { ServerReport } from '../../mesh/membership/core/types.ts'
@@ -12,8 +14,7 @@ import { isConnectionLost, textOf } from './server-error.ts'
 import { codeOf } from './error-fields.ts'
 import {
   type PrimaryReading,
-  READING_QUERY,
-  READING_WITH_TIMELINE_QUERY,
+  READING_QUERIES,
   readServer,
   receivesOlderTimeline,
   type ServerReading,
@@ -71,6 +72,9 @@ const REPLICA_POLL_MS = 500
 /** The primary's position is awaited this long before the replica is asked for its own. */
 const POSITION_WAIT_MS = 100
 
+/** Classes of SQLSTATE for a failure that passes: a conflict, scarce resources, a cancellation. */
+const PASSING = /^(?:40|53|57)/
+
 const DOWN: ServerState = {
   ready: false,
   role: 'replica',
@@ -87,6 +91,8 @@ const DOWN: ServerState = {
  * right after each commit becomes visible, is therefore added there.
  */
 const VERSION_QUERY = `SELECT pg_catalog.pg_current_snapshot()::text, CASE WHEN pg_catalog.pg_is_in_recovery() THEN pg_catalog.pg_last_wal_replay_lsn()::text ELSE '' END`
+/** Without the replay position only a primary has a version. */
+const PRIMARY_VERSION_QUERY = `SELECT pg_catalog.pg_current_snapshot()::text, CASE WHEN NOT pg_catalog.pg_is_in_recovery() THEN '' END`
 
 export class ServerWatch {
   readonly #deps: ServerWatchDeps
@@ -103,8 +109,8 @@ export class ServerWatch {
   #closed = false
   /** Counts connections. Each may lead to another server, such as one restored from a backup. */
   #connects = 0
-  /** False while connected to a server that cannot report its timeline. */
-  #reportsHistory = true
+  /** The reading queries that the connected server has not refused, the fullest first. */
+  #queries: readonly string[] = READING_QUERIES
 
   constructor(deps: ServerWatchDeps) {
     this.#deps = deps
@@ -163,7 +169,8 @@ export class ServerWatch {
       this.#schedule(this.#nextPollMs())
     } catch (error) {
       this.#lose(client, error)
-      this.#schedule(codeOf(error).startsWith('28') ? REFUSED_RETRY_MS : this.#quickPollMs())
+      const isRefused = codeOf(error).startsWith('28') || error instanceof MeshError
+      this.#schedule(isRefused ? REFUSED_RETRY_MS : this.#quickPollMs())
     }
   }
 
@@ -202,13 +209,13 @@ export class ServerWatch {
   }
 
   #read(reading: ServerReading, primary: PrimaryReading | null): ServerState {
-    const { isPrimary, hasReceiver, lineage } = reading
+    const { isPrimary, hasPositions, hasReceiver, lineage } = reading
     const before = this.#state.report
     const nowMs = performance.now()
-    if (isPrimary || (before !== null && before.system !== lineage?.system))
+    if (isPrimary || !hasPositions || (before !== null && before.system !== lineage?.system))
       this.#freshness = new Freshness()
     const isFollowing = hasReceiver && !receivesOlderTimeline(reading, primary)
-    if (!isPrimary)
+    if (!isPrimary && hasPositions)
       this.#freshness.handleReading(nowMs, { ...reading, hasReceiver: isFollowing, primary })
     const wasStandby = before?.state === 'standby' && before.startedUs === lineage?.startedUs
     return {
@@ -227,19 +234,18 @@ export class ServerWatch {
   }
 
   async #askServer(client: WatchClient): Promise<ServerReading> {
-    if (this.#reportsHistory)
-      try {
-        return readServer((await this.#ask(client, READING_WITH_TIMELINE_QUERY, []))[0] ?? [])
-      } catch (error) {
-        // Servers that speak PostgreSQL's protocol need not have its control file.
-        if (isConnectionLost(error)) throw error
-        this.#reportsHistory = false
-        this.#deps.log.debug(
-          { database: this.#deps.database, err: error },
-          `The server of ${this.#deps.database} does not report its timeline: ${textOf(error)}`,
-        )
-      }
-    return readServer((await this.#ask(client, READING_QUERY, []))[0] ?? [])
+    const [query = '', ...lesser] = this.#queries
+    try {
+      return readServer((await this.#ask(client, query, []))[0] ?? [])
+    } catch (error) {
+      if (lesser.length === 0 || isConnectionLost(error) || PASSING.test(codeOf(error))) throw error
+      this.#queries = lesser
+      this.#deps.log.info(
+        { database: this.#deps.database },
+        `The server of ${this.#deps.database} does not report its ${lesser.length > 1 ? 'timeline' : 'WAL positions or lag'}: ${textOf(error)}`,
+      )
+      return await this.#askServer(client)
+    }
   }
 
   async #connect(): Promise<WatchClient> {
@@ -261,7 +267,7 @@ export class ServerWatch {
     }
     this.#client = client
     this.#connects++
-    this.#reportsHistory = true
+    this.#queries = READING_QUERIES
     return client
   }
 
@@ -286,7 +292,7 @@ export class ServerWatch {
     if (this.#closed) return
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#timer = setTimeout(() => {
-      void this.poll()
+      background(this.poll())
     }, delayMs)
     this.#timer.unref()
   }
@@ -325,7 +331,8 @@ export class ServerWatch {
   /** Implements `QueryEngine.dataVersion`. */
   async dataVersion(): Promise<string | null> {
     const connection = this.#connects
-    const [snapshot, replayed] = (await this.query(VERSION_QUERY, []))?.[0] ?? []
+    const query = this.#queries.length > 1 ? VERSION_QUERY : PRIMARY_VERSION_QUERY
+    const [snapshot, replayed] = (await this.query(query, []))?.[0] ?? []
     // Discard the result if the watch has reconnected meanwhile.
     return typeof snapshot === 'string' &&
       typeof replayed === 'string' &&

@@ -7,6 +7,7 @@ import { readFile, rm } from 'node:fs/promises'
 import { extname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { connectLocal } from '../../base/local/connect-local.ts'
+import { background } from '../../base/background.ts'
 import {
   type DatabaseToOpen,
   type EngineCommand,
@@ -111,7 +112,7 @@ export class EngineProcess {
       this.#child.once('exit', (code, signal) => {
         handleEnd(signal === null ? `ended with code ${code}` : `was ended by ${signal}`)
       })
-      this.#child.once('error', (error) => {
+      this.#child.on('error', (error) => {
         handleEnd(`failed (${error.message})`)
       })
     })
@@ -126,12 +127,14 @@ export class EngineProcess {
     const timer = clock.setTimer(START_TIMEOUT_MS, () => {
       this.kill(`did not start within ${START_TIMEOUT_MS / 1000} s`)
     })
-    void Promise.race([this.started, this.ended])
-      .catch(() => undefined)
-      .then(() => {
-        timer.cancel()
-        log.debug({ pid: this.#child.pid }, 'an engine process has started')
-      })
+    background(
+      Promise.race([this.started, this.ended])
+        .catch(() => undefined)
+        .then(() => {
+          timer.cancel()
+          log.debug({ pid: this.#child.pid }, 'an engine process has started')
+        }),
+    )
   }
 
   get pid(): number | undefined {
@@ -266,7 +269,7 @@ export class EngineProcess {
       this.#watch = this.#deps.clock.setTimer(WATCH_INTERVAL_MS, () => {
         if (this.isEnded || this.#users === 0) return
         this.#checkAnswers()
-        void this.#checkMemory()
+        background(this.#checkMemory())
         schedule()
       })
     }

@@ -4,6 +4,7 @@
  * process without databases ends.
  */
 import { socketPathBeside } from '../../base/local/runtime-file.ts'
+import { background } from '../../base/background.ts'
 import type { DatabaseToOpen } from './messages.ts'
 import { notStarted } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
@@ -156,10 +157,12 @@ export class EngineProcesses {
       log,
     })
     this.#processes.add(process)
-    void process.ended.then((reason) => {
-      this.#processes.delete(process)
-      this.#report(process, reason)
-    })
+    background(
+      process.ended.then((reason) => {
+        this.#processes.delete(process)
+        this.#report(process, reason)
+      }),
+    )
     this.#sweep ??= clock.setTimer(SWEEP_INTERVAL_MS, () => this.#closeIdle())
     return process
   }
@@ -193,7 +196,8 @@ export class EngineProcesses {
     for (const [database, { running, lastMs }] of this.#uses)
       if (running === 0 && lastMs < idleSinceMs) this.#closeQuietly(database)
     for (const process of this.#processes)
-      if (process.databases.length === 0 && process.lastUsedMs < idleSinceMs) void process.stop()
+      if (process.databases.length === 0 && process.lastUsedMs < idleSinceMs)
+        background(process.stop())
     this.#sweep =
       this.#processes.size === 0
         ? null

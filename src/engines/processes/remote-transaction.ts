@@ -1,6 +1,7 @@
 /** A transaction that runs in an engine process. */
 import { randomBytes } from 'node:crypto'
 import { MeshError } from '../../base/errors.ts'
+import { background } from '../../base/background.ts'
 import type { BeginOptions, EngineRequest, EngineTransaction } from '../engine.ts'
 import { type EngineResult, readToEnd } from '../../query-protocol/results/encoded-result.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
@@ -41,7 +42,7 @@ export class RemoteTransaction implements EngineTransaction {
     try {
       const life = AbortSignal.any([signal, transaction.#life.signal])
       const lease = await transaction.#step('begin', { access }, life)
-      void transaction.#watch(lease, onLost)
+      background(transaction.#watch(lease, onLost))
     } catch (error) {
       deps.onEnded()
       throw error

@@ -1,5 +1,6 @@
 /** Pings peers when the latency machine asks for it, and feeds it every measured round trip. */
 import type { LatencySource } from './core/latency-window.ts'
+import { background } from '../../base/background.ts'
 import type { LatencyEffect, PeerLatencies } from './core/peer-latencies.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
@@ -67,7 +68,7 @@ export class LatencyDriver {
   }
 
   #perform(effects: readonly LatencyEffect[]): void {
-    for (const { peerId } of effects) void this.#ping(peerId)
+    for (const { peerId } of effects) background(this.#ping(peerId))
     this.#timer.rearm()
   }
 

@@ -1,5 +1,6 @@
 /** Reads the load of this host once a second, and reports what the load machine decides. */
 import type { LoadEffect, LoadMonitor } from './core/load-monitor.ts'
+import { background } from '../../base/background.ts'
 import type { LoadSnapshot, LoadThresholds, LoadReading } from './core/types.ts'
 import type { LoadDigest } from '../membership/core/types.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
@@ -109,9 +110,8 @@ export class LoadDriver {
 
   #armReading(): void {
     if (this.#isStopped) return
-    this.#readingTimer = this.#deps.clock.setTimer(
-      readingIntervalMs,
-      () => void this.#read().then(() => this.#armReading()),
+    this.#readingTimer = this.#deps.clock.setTimer(readingIntervalMs, () =>
+      background(this.#read().finally(() => this.#armReading())),
     )
   }
 

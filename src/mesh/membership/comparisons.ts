@@ -3,6 +3,7 @@
  * compare it when they connect, and a random pair does so now and then.
  */
 import { jittered, type Random, randomInteger } from '../../base/core/random.ts'
+import { background } from '../../base/background.ts'
 import type { Log } from '../../base/log.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Mesh } from '../transport/libp2p/mesh.ts'
@@ -44,7 +45,7 @@ export class Comparisons {
     const { mesh, self } = this.#deps
     mesh.onConnection(({ peerId, kind }) => {
       // The node with the smaller PeerId starts the comparison.
-      if (kind === 'opened' && self.peerId < peerId) void this.compare(peerId)
+      if (kind === 'opened' && self.peerId < peerId) background(this.compare(peerId))
     })
     this.#arm()
   }
@@ -73,7 +74,7 @@ export class Comparisons {
     this.#timer = clock.setTimer(jittered(random, intervalMs), () => {
       const peers = mesh.connectedPeers()
       const chosen = peers[randomInteger(random, peers.length)]
-      if (chosen !== undefined) void this.compare(chosen)
+      if (chosen !== undefined) background(this.compare(chosen))
       if (!this.#isStopped) this.#arm()
     })
   }

@@ -4,6 +4,7 @@
  * well-formed and signed input.
  */
 import type { Membership, RecordPatch } from './core/membership.ts'
+import { background } from '../../base/background.ts'
 import type { LoadDigest, MemberEvent, MemberRecord, MembershipEffect } from './core/types.ts'
 import type { GossipVerdict } from '../transport/libp2p/gossip.ts'
 import type { Mesh } from '../transport/libp2p/mesh.ts'
@@ -125,7 +126,7 @@ export class MembershipDriver {
       // After a partition heals, a new connection is the moment to exchange what each side missed.
       // The node with the smaller PeerId starts the sync.
       else if (kind === 'opened' && this.#membership.self.record.peerId < peerId)
-        void this.sync(peerId)
+        background(this.sync(peerId))
     })
     this.#perform(this.#membership.start(this.#nowMs))
   }
@@ -246,10 +247,10 @@ export class MembershipDriver {
           )
           break
         case 'stream-ping':
-          void this.#streamPing(effect)
+          background(this.#streamPing(effect))
           break
         case 'connect':
-          void this.#connect(effect)
+          background(this.#connect(effect))
           break
         case 'lost':
           listeners.notify((listener) => listener.handleLost?.(effect.peerId))
@@ -258,7 +259,7 @@ export class MembershipDriver {
           listeners.notify((listener) => listener.handleLoad?.(effect.peerId, effect.load))
           break
         case 'sync':
-          void this.sync(effect.peerId)
+          background(this.sync(effect.peerId))
           break
         case 'forgotten':
           datagrams.removePeer(effect.peerId)

@@ -4,6 +4,7 @@
  * driver encodes, verifies, bounds and counts them.
  */
 import type { Mesh } from '../transport/libp2p/mesh.ts'
+import { background } from '../../base/background.ts'
 import { type SyncAnswer, syncEntriesIn, type SyncRequest } from './core/gossip/sync-messages.ts'
 import { nextSyncMs } from './core/gossip/push-pull.ts'
 import type { Membership } from './core/membership.ts'
@@ -224,7 +225,7 @@ export class SyncDriver {
       if (!membership.takeSyncTurn(clock.nowMs())) return
       const alive = membership.members().filter(({ state }) => state === 'alive')
       const chosen = alive[randomInteger(random, alive.length)]
-      if (chosen !== undefined) void this.sync(chosen.signed.record.peerId)
+      if (chosen !== undefined) background(this.sync(chosen.signed.record.peerId))
     })
   }
 }

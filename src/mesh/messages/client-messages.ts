@@ -1,6 +1,7 @@
 /** Sends and handles messages for a program that is a client of the local node. */
 import { setTimeout as delay } from 'node:timers/promises'
 import { MeshError, toError } from '../../base/errors.ts'
+import { background } from '../../base/background.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import { closeWithFarSide } from '../../base/streams/stream-lifetime.ts'
 import { decodeBody, encodeBody } from './wire/bodies.ts'
@@ -128,7 +129,9 @@ export class LocalMessages implements ClientMessages {
       })
     const { writer } = await (this.#link ??= this.#open())
     const id = ++this.#lastId
-    const onAbort = (): void => void writer.push(encodeLocalFrame({ id, call: 'cancel' }))
+    const onAbort = (): void => {
+      writer.push(encodeLocalFrame({ id, call: 'cancel' }))
+    }
     try {
       return await new Promise((resolve, reject) => {
         this.#calls.set(id, { resolve, reject })
@@ -175,7 +178,7 @@ export class LocalMessages implements ClientMessages {
     for (const aborter of this.#deliveries.values()) aborter.abort()
     const isWaiting = this.#missing.size > 0
     this.#missing = new Set(this.#handlers.keys())
-    if (!isWaiting && this.#missing.size > 0) void this.#handleAgain()
+    if (!isWaiting && this.#missing.size > 0) background(this.#handleAgain())
   }
 
   /** Registers the handlers again when the node is back. */
@@ -222,7 +225,7 @@ export class LocalMessages implements ClientMessages {
         )
         return
       case 'delivery':
-        void this.#deliver(head, body, writer)
+        background(this.#deliver(head, body, writer))
         return
       case 'withdrawn':
         this.#deliveries.get(head.id)?.abort()

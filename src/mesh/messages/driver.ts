@@ -3,6 +3,7 @@
  * reports outcomes to callers.
  */
 import { randomInteger, type Random } from '../../base/core/random.ts'
+import { background } from '../../base/background.ts'
 import { Inbox, type Incoming } from './core/inbox.ts'
 import { Outbox, type Draft, type OutboxEffect } from './core/outbox.ts'
 import { SEND_LIFE_MS } from './core/options.ts'
@@ -229,7 +230,7 @@ export class MessageDriver {
           ? this.#deps.handle(message)
           : { form: 0, body: NO_BYTES, failure: message.refusal }
       if (answer === null) this.#inbox.hold(message)
-      else if (answer instanceof Promise) void this.#finishLater(message, answer)
+      else if (answer instanceof Promise) background(this.#finishLater(message, answer))
       else this.#finish(message, answer)
     }
   }

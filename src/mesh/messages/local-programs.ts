@@ -1,5 +1,6 @@
 /** Serves messages to and from programs that are clients of this node. */
 import type { NodeMessages, ReceivedMessage } from './types.ts'
+import { background } from '../../base/background.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import { closeWithFarSide } from '../../base/streams/stream-lifetime.ts'
 import { decodeBody, encodeBody } from './wire/bodies.ts'
@@ -71,7 +72,7 @@ class LocalProgram {
       case 'send':
       case 'request':
       case 'broadcast':
-        void this.#call(head, body)
+        background(this.#call(head, body))
         return
       default:
         throw new Error('a call of a program is unknown')

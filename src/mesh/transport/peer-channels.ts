@@ -7,6 +7,7 @@
  * channel recovers.
  */
 import { LruMap } from '../../base/core/lru-map.ts'
+import { background } from '../../base/background.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { ByteStream, PeerStreams } from '../../base/streams/streams.ts'
@@ -137,7 +138,7 @@ export class PeerChannels {
       waitingBytes: 0,
     }
     this.#outbound.set(peerId, outbound)
-    void this.#connect(peerId, outbound)
+    background(this.#connect(peerId, outbound))
     return outbound
   }
 

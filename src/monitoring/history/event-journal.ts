@@ -5,6 +5,7 @@
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ignoreMissing } from '../../base/files/atomic-write.ts'
+import { background } from '../../base/background.ts'
 import { CsvTable } from './recording/csv-table.ts'
 import type { NodeInspection } from '../inspection.ts'
 import type { Timer } from '../../base/time/clock.ts'
@@ -122,7 +123,7 @@ export class EventJournal {
     pushBounded(this.#pending, event)
     this.#timer ??= this.#deps.inspection.clock.setTimer(FLUSH_DELAY_MS, () => {
       this.#timer = null
-      void this.#flush()
+      background(this.#flush())
     })
   }
 

@@ -4,6 +4,7 @@
  */
 import type { Ed25519PrivateKey } from '@libp2p/interface'
 import { ConfigFile } from '../config/config-file.ts'
+import { background } from '../../base/background.ts'
 import { registerRunningNode } from '../../base/local/running-nodes.ts'
 import {
   removeRuntimeFile,
@@ -91,7 +92,9 @@ export async function openControl(deps: ControlDeps): Promise<Control> {
     const reloading = new Reloading({ own: deps.own, configuration, settings, log })
     const local = openSettings(deps, reloading)
     closers.add('registry', () => local.registry.stop())
-    const checkDatabase = (name: string): void => void servedNodes(deps.databaseViews, name)
+    const checkDatabase = (name: string): void => {
+      servedNodes(deps.databaseViews, name)
+    }
     const meshSettings = await openMeshSettings({ ...deps, ...local, reloading, checkDatabase })
     closers.keep('settings of the mesh', meshSettings)
     const status = (): NodeStatusView => ({
@@ -160,7 +163,7 @@ function openShutdown(deps: ControlDeps, announced: Announced): Shutdown {
   })
   restarts.own.onStop(async (reason) => {
     await writeRestartNote(dataDir, noteOf(deps, announced))
-    void shutdown.restart(reason)
+    background(shutdown.restart(reason))
   })
   return shutdown
 }

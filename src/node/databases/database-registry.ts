@@ -266,7 +266,7 @@ export class DatabaseRegistry {
     slowQueries.setLimits(name, database.slowQueries)
     engines.set(name, engine)
     this.#databases.set(name, database)
-    owners.handleAdded(engine)
+    owners.handleAdded(engine, database.consistency)
   }
 
   #close(name: string, engine: QueryEngine): Closing {

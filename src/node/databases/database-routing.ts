@@ -346,6 +346,7 @@ export function entryOf({
   threads,
   memoryBytes,
   strategy,
+  consistency,
   thresholds,
 }: Omit<DatabaseOptions, 'strategy' | 'name'> & Pick<Overrides, 'strategy'>): DatabaseEntry {
   const entry = {
@@ -354,6 +355,7 @@ export function entryOf({
     threads,
     memory: memoryBytes === null ? null : writeSize(memoryBytes),
     strategy,
+    consistency,
     cpuThreshold: thresholds.cpuPercent,
     memoryThreshold: thresholds.memoryPercent,
     overloadLeaveMargin: thresholds.leaveMarginPercent,

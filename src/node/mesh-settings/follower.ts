@@ -3,6 +3,7 @@
  * current settings as soon as it sees a leader. Until then the last known ones apply.
  */
 import { authorOf, isSameChange, type SettingRecords, versionOf } from './core/records.ts'
+import { background } from '../../base/background.ts'
 import {
   type CachedSettings,
   type SettingsSource,
@@ -92,7 +93,7 @@ export class SettingsFollower {
 
   start(): void {
     const read = (): void => {
-      void this.#readInBackground()
+      background(this.#readInBackground())
     }
     this.#unobserve = this.#deps.agreement.observe({
       handleValuesChanged: read,
@@ -169,7 +170,7 @@ export class SettingsFollower {
     }
     if (this.#stopping.signal.aborted) return
     this.#timer?.cancel()
-    this.#timer = clock.setTimer(delayMs, () => void this.#readInBackground())
+    this.#timer = clock.setTimer(delayMs, () => background(this.#readInBackground()))
   }
 
   async #read(): Promise<void> {

@@ -4,6 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util'
 import { APPLIED, type MeshSetting, type SettingState } from './core/settings.ts'
+import { background } from '../../base/background.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { DatabaseEntry } from '../databases/views.ts'
 import { type DatabaseSetting, readDatabaseSetting } from './database-settings.ts'
@@ -56,7 +57,7 @@ export class MeshDatabases {
    */
   takeOver(name: string): string | null {
     const path = this.#wanted.get(name)?.entry?.path ?? null
-    if (path !== null) void this.#settle(name)
+    if (path !== null) background(this.#settle(name))
     return path
   }
 

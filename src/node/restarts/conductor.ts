@@ -3,6 +3,7 @@
  * node queues for the lease, so another one continues when this node restarts or fails.
  */
 import type { RestartPlan } from './core/plan.ts'
+import { background, reportUnexpected } from '../../base/background.ts'
 import { type NodeReport, type RestartEffect, RestartMachine } from './core/restart-machine.ts'
 import { MeshError } from '../../base/errors.ts'
 import { type Clock, pause } from '../../base/time/clock.ts'
@@ -54,11 +55,11 @@ export class Conductor {
   /** Starts, wakes or stops the conductor. Call it after each change of the plan. */
   handlePlan(plan: RestartPlan | null): void {
     const isRunning = plan?.outcome === 'running'
-    if (!isRunning) void this.stop()
+    if (!isRunning) background(this.stop())
     else if (this.#stopped === null) {
       const stopped = new AbortController()
       this.#stopped = stopped
-      this.#done = this.#run(stopped.signal)
+      this.#done = this.#run(stopped.signal).catch(reportUnexpected)
     } else if (plan !== this.#storing && plan !== this.#machine?.plan) this.#wake()
   }
 
@@ -122,15 +123,21 @@ export class Conductor {
     const { look, restart, isAlive, clock } = this.#deps
     for (const effect of effects) {
       if (effect.kind === 'restart') restart(effect.peerId, machine.plan)
-      else if (effect.kind === 'store') void this.#store(machine, timer, effect.plan)
+      else if (effect.kind === 'store') background(this.#store(machine, timer, effect.plan))
       else
-        void look(effect.peerId, machine.plan).then((report) => {
-          const othersDown = machine.plan.nodes
-            .filter(({ peerId }) => peerId !== effect.peerId && !isAlive(peerId))
-            .map(({ name }) => name)
-          const finding = { report, isAlive: isAlive(effect.peerId), othersDown }
-          this.#perform(machine, timer, machine.handleReport(clock.nowMs(), effect.peerId, finding))
-        })
+        background(
+          look(effect.peerId, machine.plan).then((report) => {
+            const othersDown = machine.plan.nodes
+              .filter(({ peerId }) => peerId !== effect.peerId && !isAlive(peerId))
+              .map(({ name }) => name)
+            const finding = { report, isAlive: isAlive(effect.peerId), othersDown }
+            this.#perform(
+              machine,
+              timer,
+              machine.handleReport(clock.nowMs(), effect.peerId, finding),
+            )
+          }),
+        )
     }
     timer.rearm()
   }

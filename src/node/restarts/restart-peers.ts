@@ -1,5 +1,6 @@
 /** Asks members about restarts, and answers their questions (wire/restarts.ts). */
 import type { Mesh } from '../../mesh/transport/libp2p/mesh.ts'
+import { background } from '../../base/background.ts'
 import type { RestartPlan } from './core/plan.ts'
 import type { NodeReport } from './core/restart-machine.ts'
 import { MeshError } from '../../base/errors.ts'
@@ -72,7 +73,7 @@ export class RestartPeers {
         return mayRestart(question.by) ? report : { ...report, problem: refusal }
       }
       case 'restart':
-        void this.#restart(question.plan)
+        background(this.#restart(question.plan))
         break
       case 'away':
         handleAway(from, question.forMs)

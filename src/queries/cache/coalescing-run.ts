@@ -8,6 +8,7 @@
  * run; then they are cut off. The execution is cancelled when its last reader leaves.
  */
 import { MeshError } from '../../base/errors.ts'
+import { background } from '../../base/background.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { EngineBatch, EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { done, type Reader, type Start, type Step } from './reader.ts'
@@ -149,7 +150,7 @@ export class SharedRun {
     this.#endStall()
     if (!isWanted) return
     this.#isPulling = true
-    void this.#pull((this.#iterator ??= this.#result.batches[Symbol.asyncIterator]()))
+    background(this.#pull((this.#iterator ??= this.#result.batches[Symbol.asyncIterator]())))
   }
 
   async #open(start: Start): Promise<EngineResult> {

@@ -1,9 +1,9 @@
 /**
- * Asks an engine which version of its data a read would see now. An earlier answer would miss what
- * was committed since, so callers that come while a question is under way share the next one, like
- * a group commit. One connection thus serves any number of reads.
+ * Asks an engine which version of its data a read would see now. Concurrent reads share their
+ * questions, so that one connection serves any number of them.
  */
 import type { Clock } from '../../base/time/clock.ts'
+import { SharedQuestion } from '../../base/time/shared-question.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 
@@ -17,17 +17,9 @@ export interface DataVersionsDeps {
 /** Timeout for a version check. After it, running the read is faster than waiting. */
 export const VERSION_WAIT_MS_MAX = 1000
 
-interface Question {
-  /** True if the question is still unanswered after `VERSION_WAIT_MS_MAX`. */
-  isOverdue: boolean
-  /** The next question, for callers that came after this one was asked. */
-  next: { readonly answer: PromiseWithResolvers<string | null>; waiting: number } | null
-}
-
 export class DataVersions {
   readonly #deps: DataVersionsDeps
-  /** The pending question of each database. */
-  readonly #questions = new Map<string, Question>()
+  readonly #questions = new Map<string, SharedQuestion<string>>()
   #asked = 0
   #unknown = 0
 
@@ -50,45 +42,28 @@ export class DataVersions {
    */
   async current(database: string, signal: AbortSignal): Promise<string | null> {
     signal.throwIfAborted()
-    const question = this.#questions.get(database)
-    if (question === undefined) return await unlessAborted(this.#ask(database), signal)
-    // Another question would only wait behind this one.
-    if (question.isOverdue) return null
-    const next = (question.next ??= { answer: Promise.withResolvers(), waiting: 0 })
-    next.waiting++
-    try {
-      return await unlessAborted(next.answer.promise, signal)
-    } finally {
-      next.waiting--
-    }
+    return await unlessAborted(this.#questionOf(database).ask(signal), signal)
   }
 
-  #ask(database: string): Promise<string | null> {
-    this.#asked++
-    const { promise, resolve } = Promise.withResolvers<string | null>()
-    const question: Question = { isOverdue: false, next: null }
+  #questionOf(database: string): SharedQuestion<string> {
+    const { clock, onVersion } = this.#deps
+    const known = this.#questions.get(database)
+    if (known !== undefined) return known
+    const question = new SharedQuestion({
+      clock,
+      timeoutMs: VERSION_WAIT_MS_MAX,
+      ask: () => this.#answer(database),
+      onAnswer: (version) => {
+        if (version === null) this.#unknown++
+        else onVersion(database, version)
+      },
+    })
     this.#questions.set(database, question)
-    const timer = this.#deps.clock.setTimer(VERSION_WAIT_MS_MAX, () => {
-      question.isOverdue = true
-      this.#unknown++
-      resolve(null)
-      question.next?.answer.resolve(null)
-    })
-    void this.#answer(database).then((version) => {
-      timer.cancel()
-      this.#questions.delete(database)
-      // Too late: callers may have seen newer commits already.
-      if (question.isOverdue) return
-      if (version === null) this.#unknown++
-      else this.#deps.onVersion(database, version)
-      resolve(version)
-      const { next } = question
-      if (next !== null && next.waiting > 0) void this.#ask(database).then(next.answer.resolve)
-    })
-    return promise
+    return question
   }
 
   async #answer(database: string): Promise<string | null> {
+    this.#asked++
     try {
       return (await this.#deps.engines.get(database)?.dataVersion?.()) ?? null
     } catch {

@@ -1,5 +1,6 @@
 /** Keeps the slow queries that ended on this node lately, and logs them. */
 import { Ring } from '../../base/core/ring.ts'
+import { background } from '../../base/background.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { QueryRequest } from '../../query-protocol/wire/types.ts'
@@ -77,11 +78,13 @@ export class SlowQueries {
     if (this.#deps.mode === 'off') return
     this.#log(record)
     if (!this.#takeToken()) return
-    void this.#deps.planOf(record, request).then((plan) => {
-      const query = { ...record, ...plan }
-      this.#recent.push(query)
-      this.#deps.onRecorded(query)
-    })
+    background(
+      this.#deps.planOf(record, request).then((plan) => {
+        const query = { ...record, ...plan }
+        this.#recent.push(query)
+        this.#deps.onRecorded(query)
+      }),
+    )
   }
 
   /** Adds slow queries of earlier runs, the oldest first, before those of this one. */

@@ -7,6 +7,7 @@
  * when the peer promises that it did not start.
  */
 import type { Hedging } from '../routing/core/hedging.ts'
+import { background } from '../../base/background.ts'
 import { BREAKS_MAX } from '../routing/core/reconnect-tries.ts'
 import type { RetryBudget } from '../routing/core/retry-budget.ts'
 import { toError, MeshError } from '../../base/errors.ts'
@@ -293,7 +294,7 @@ export class Forwarding {
         walk.wake = () => {
           resolve(null)
         }
-        for (const { settled } of running) void settled.then(resolve)
+        for (const { settled } of running) background(settled.then(resolve))
         if (hedgeDelayMs !== null) timer = this.#deps.clock.setTimer(hedgeDelayMs, walk.wake)
       })
     } finally {
@@ -367,9 +368,11 @@ export class Forwarding {
           }),
         )
     })
-    void settled.then(({ result }) => {
-      unwatch(!(result instanceof Error))
-    })
+    background(
+      settled.then(({ result }) => {
+        unwatch(!(result instanceof Error))
+      }),
+    )
   }
 
   async #ask(

@@ -2,10 +2,13 @@
  * Lets a session read its own writes on any copy. Each query of the session carries the position of
  * its last write. A copy that does not have the write within a moment passes the query on, to the
  * primary if there is one. If a failover lost the write, the session gets one error that says so.
+ *
+ * A read that must see other commits, because of its consistency, is passed on in the same way.
  */
 import { laterPosition } from '../../query-protocol/core/position.ts'
 import type { PeerView } from '../routing/core/types.ts'
 import type { RouteHints } from '../../sql/hints.ts'
+import type { Consistency } from '../../base/core/consistency.ts'
 import { MeshError } from '../../base/errors.ts'
 import { type Clock, pause } from '../../base/time/clock.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
@@ -22,6 +25,8 @@ export interface OwnWritesDeps {
 export interface SessionQuery {
   readonly request: QueryRequest
   readonly hints: Pick<RouteHints, 'session' | 'localOnly'>
+  /** Whether a copy may refuse the query for its consistency, even without a session. */
+  readonly mayBeRefused: boolean
   readonly signal: AbortSignal
   readonly deadlineMs: number
   /** `lacking`: PeerIds of the copies that do not have the write. */
@@ -61,8 +66,9 @@ export class OwnWrites {
   run(query: SessionQuery): Promise<QueryResponse> {
     const { request, hints, place } = query
     // For a forwarded query the entry node does the rest.
-    const isPlain = hints.session === null && request.after === undefined
-    return isPlain || request.visited.length > 0 ? place(request, NONE_LACKING) : this.#run(query)
+    if (request.visited.length > 0) return place(request, NONE_LACKING)
+    if (hints.session !== null || request.after !== undefined) return this.#run(query)
+    return query.mayBeRefused ? this.#placeOnCopy(query, undefined) : place(request, NONE_LACKING)
   }
 
   async #run(query: SessionQuery): Promise<QueryResponse> {
@@ -113,10 +119,10 @@ export class OwnWrites {
     return known !== null && known !== after && laterPosition(after, known) === known ? known : null
   }
 
-  async #placeOnCopy(query: SessionQuery, after: string): Promise<QueryResponse> {
+  async #placeOnCopy(query: SessionQuery, after: string | undefined): Promise<QueryResponse> {
     const { clock } = this.#deps
     const { hints, signal, place } = query
-    const request = { ...query.request, after }
+    const request = after === undefined ? query.request : { ...query.request, after }
     let roundStartedMs = clock.nowMs()
     const giveUpMs = Math.min(query.deadlineMs - ANSWER_MS, roundStartedMs + PRIMARY_WAIT_MS)
     const lacking = new Set<string>()
@@ -166,7 +172,7 @@ export function copiesWith(
   after: string | undefined,
   lacking: ReadonlySet<string>,
 ): readonly PeerView[] {
-  if (!isAfterWrite(after)) return peers
+  if (!isAfterWrite(after) && lacking.size === 0) return peers
   const able = peers.filter(
     ({ peerId, role, hasPositions }) =>
       !lacking.has(peerId) && (role === 'primary' || hasPositions !== false),
@@ -179,7 +185,21 @@ export function copiesWith(
   return primaries.length > 0 ? primaries : able
 }
 
+/** The refusal of a copy that lacks commits which a read must see because of its consistency. */
+export function behindError(database: string, copy: string, consistency: Consistency): MeshError {
+  return new MeshError(
+    'ERR_TOO_STALE',
+    `no copy of ${database} that could take the read is known to have the commits that consistency=${consistency} requires`,
+    {
+      nextStep:
+        'Try again when a replica has caught up or the primary is back, or accept older data with consistency=eventual.',
+      details: { database, started: 'no', reason: 'position', copy, consistency },
+    },
+  )
+}
+
 function nowhereError({ database }: QueryRequest, cause: MeshError): MeshError {
+  if ('consistency' in cause.details) return cause
   return new MeshError(
     'ERR_TOO_STALE',
     `no reachable copy of ${database} has the last write of the session`,

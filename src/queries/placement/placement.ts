@@ -5,6 +5,7 @@
  * 1. The request's session names the node that it prefers, and the write that it must see.
  * 2. The router decides, from the copies that the owner of the database knows.
  * 3. The request runs on the local node, or goes along the chain of peers until one takes it.
+ *    A replica takes a read only if it has what the read must see (consistent-reads.ts).
  * 4. If no node takes it, it waits for a primary or a returning copy (waits.ts), or is refused.
  */
 import { decide } from '../routing/core/decide.ts'
@@ -19,16 +20,19 @@ import type { StreamRemote } from '../../base/streams/streams.ts'
 import type { PeerPermissions } from '../../mesh/membership/access/peer-permissions.ts'
 import { findObstacle } from '../routing/core/local-obstacle.ts'
 import type { Access, QueryEngine } from '../../engines/engine.ts'
-import { withoutLabels } from '../routing/forwarded-hints.ts'
+import { forPeer } from '../routing/forwarded-hints.ts'
 import type { QueryResponse, QueryWatch } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { unsupportedError } from '../transactions/engine-transactions.ts'
+import { withPosition } from './consistent-reads.ts'
+import { PassedBatches } from '../../query-protocol/passed-batches.ts'
+import { DEFAULT_CONSISTENCY } from '../../base/core/consistency.ts'
 import { exhaustedError } from './exhausted-error.ts'
 import { type Forwarded, Forwarding, type ForwardingDeps, type ForwardInput } from './forwarding.ts'
-import { copiesWith, isAfterWrite, NONE_LACKING, OwnWrites } from './own-writes.ts'
+import { behindError, copiesWith, isAfterWrite, OwnWrites } from './own-writes.ts'
 import type { Databases } from '../../databases/databases.ts'
-import { askWhyUnready } from './peer-attempt.ts'
+import { askPeer, askWhyUnready } from './peer-attempt.ts'
 import { type Sessions, withTarget } from './sessions.ts'
 import type { SharedReads } from '../cache/shared-reads.ts'
 import type { Waits } from './waits.ts'
@@ -91,10 +95,19 @@ export interface ConnectRequest<Connection> {
   /** `write`: the next transaction may write. */
   readonly access: Access
   readonly hints: Partial<RouteHints>
+  /** Position of the session's own last write, if its consistency does not cover that. */
+  readonly after?: string | undefined
   readonly timeoutMs: number
   readonly signal: AbortSignal
   readonly connectHere: () => Promise<Connection>
   readonly connectAt: (peerId: string, signal: AbortSignal) => Promise<Connection>
+}
+
+export interface Connected<Connection> {
+  readonly connection: Connection
+  readonly route: RouteReport
+  /** Whether a better copy was passed over because it was behind. */
+  readonly isDetour: boolean
 }
 
 /** One try to place a request. */
@@ -162,6 +175,8 @@ export class Placement {
     return this.#ownWrites.run({
       request,
       hints,
+      mayBeRefused:
+        request.access !== 'write' && this.#deps.databases.get(request.database).isReplicated,
       signal,
       deadlineMs,
       place: (covered, lacking) => this.#placeWaiting(placed, covered, hints, lacking),
@@ -169,15 +184,15 @@ export class Placement {
   }
 
   /**
-   * Places a connection like the begin of a transaction. The node does not see the positions of
-   * writes on it, so the caller asks for the primary when a read must see them.
+   * Places a connection like the begin of a transaction. The node does not see the writes on it, so
+   * the caller reports them to the owner of the database.
    * @throws MeshError as the begin of a transaction
    */
-  async connect<Connection>(
-    asked: ConnectRequest<Connection>,
-  ): Promise<{ readonly connection: Connection; readonly route: RouteReport }> {
+  async connect<Connection>(asked: ConnectRequest<Connection>): Promise<Connected<Connection>> {
     const { signal, connectHere, connectAt } = asked
+    const database = this.#deps.databases.get(asked.database)
     let connection: Connection | undefined
+    let isDetour = false
     const placed: PlacedRequest = {
       request: beginOf(asked),
       hints: { ...NO_HINTS, ...asked.hints },
@@ -185,7 +200,9 @@ export class Placement {
       remote: null,
       signal,
       deadlineMs: this.#deps.clock.nowMs() + asked.timeoutMs,
-      ask: async ({ peerId }, _request, { controller }) => {
+      ask: async ({ peerId }, { after = '' }, { controller }) => {
+        if (!(await database.reaches(peerId, after)))
+          throw behindError(database.name, peerId, database.consistencyOf(asked.hints))
         connection = await connectAt(peerId, AbortSignal.any([signal, controller.signal]))
         return { ...CONNECTED, route: null }
       },
@@ -194,15 +211,20 @@ export class Placement {
         return { ...CONNECTED, route }
       },
     }
-    const { route } = await this.#placeWaiting(
-      placed,
-      placed.request,
-      this.#withSession(placed),
-      NONE_LACKING,
-    )
+    const hints = this.#withSession(placed)
+    const { route } = await this.#ownWrites.run({
+      ...placed,
+      // A connection has no position of its own.
+      hints: { ...hints, session: null },
+      mayBeRefused: asked.access === 'read',
+      place: (request, lacking) => {
+        isDetour = lacking.size > 0
+        return this.#placeWaiting(placed, request, hints, lacking)
+      },
+    })
     if (connection === undefined || route === null)
       throw new Error('a placed session has no connection')
-    return { connection, route }
+    return { connection, route, isDetour }
   }
 
   /**
@@ -281,7 +303,7 @@ export class Placement {
       decision: decision.kind,
       executedBy: self,
       latencyMs: null,
-      reason: this.#describeLacking(round.lacking) ?? explanation.reason,
+      reason: this.#describe(round, explanation.reason),
       strategy: explanation.strategy,
       failedAttempts: lost === null ? [] : [{ ...self, code: lost.code, message: lost.message }],
       candidates: explanation.candidates,
@@ -313,30 +335,52 @@ export class Placement {
   }
 
   /** @throws MeshError ERR_FORBIDDEN, ERR_TOO_STALE, ERR_WRITE_LOST, and what the target throws */
-  #runHere(
-    { request, remote, signal, runHere }: Round,
-    route: RouteReport,
-  ): Promise<QueryResponse> {
-    const { databases, permissions } = this.#deps
-    const { database, access, after, visited } = request
+  #runHere(round: Round, route: RouteReport): Promise<QueryResponse> {
+    const { self, databases, permissions } = this.#deps
+    const { request, remote, signal, runHere } = round
+    const { database, access, visited } = request
     if (access !== 'read' && remote !== null) permissions?.check('writes', { remote, visited })
-    if (!isAfterWrite(after)) return runHere(request, route)
-    return databases
-      .get(database)
-      .untilLocalHas(after, signal)
-      .then((position) => runHere(request, route, position))
+    return this.#consistently(round, self.peerId, request, (covered) => {
+      if (!isAfterWrite(covered.after)) return runHere(covered, route)
+      return databases
+        .get(database)
+        .untilLocalHas(covered.after, signal)
+        .then((position) => runHere(covered, route, position))
+    })
+  }
+
+  /** Runs a request at a copy. The entry node holds a read to its consistency. */
+  #consistently(
+    { hints, signal }: Round,
+    peerId: string,
+    request: QueryRequest,
+    run: (request: QueryRequest) => Promise<QueryResponse>,
+  ): Promise<QueryResponse> {
+    if (request.access === 'write' || request.visited.length > 0) return run(request)
+    const database = this.#deps.databases.get(request.database)
+    const read = { database, peerId, consistency: database.consistencyOf(hints) }
+    return withPosition(read, request, signal, run)
   }
 
   /** A write ran at this node, or may have run: older results must not answer reads any more. */
   handleWritten(database: string, session: string | null, peerId: string): void {
     this.#deps.sessions.handleQuery({ database, access: 'write' }, session, peerId)
     this.#deps.sharedReads?.handleWrite(database)
+    this.#deps.databases.get(database).handleWritten()
   }
 
-  #describeLacking(lacking: ReadonlySet<string>): string | null {
-    if (lacking.size === 0) return null
+  /** Adds to the router's reason what the read had to see, unless that changed nothing. */
+  #describe({ request, hints, lacking }: Round, reason: string): string {
+    if (request.access === 'write') return reason
+    const database = this.#deps.databases.get(request.database)
+    const consistency = database.consistencyOf(hints)
+    const isUsual = consistency === DEFAULT_CONSISTENCY || !database.isReplicated
+    const suffix = isUsual ? '' : `; consistency=${consistency}`
+    if (lacking.size === 0) return reason + suffix
     const names = [...lacking].map((peerId) => this.#deps.peerName(peerId)).join(', ')
-    return `The last write of the session is not at ${names} yet`
+    return isAfterWrite(request.after)
+      ? `The last write of the session is not at ${names} yet${suffix}`
+      : `The commits that consistency=${consistency} requires are not known to be at ${names} yet`
   }
 
   #decide({ request, hints, lacking, tables }: Round, local: LocalView, nowMs: number): Decision {
@@ -424,12 +468,19 @@ export class Placement {
 
   async #forward(
     { chain, isRelief, lastResort, ifNobody }: Extract<Decision, { kind: 'forward' }>,
-    { request, hints, session, ...input }: Round,
+    round: Round,
   ): Promise<Forwarded> {
+    const { request, hints, session, ...input } = round
     try {
       return await this.#forwarding.along({
         ...input,
-        request: withoutLabels(request, hints),
+        request: forPeer(request, hints),
+        ask: (target, asked, signals) =>
+          this.#consistently(round, target.peerId, asked, (covered) =>
+            input.ask === undefined
+              ? askPeer(this.#deps, target, covered, signals)
+              : input.ask(target, covered, signals),
+          ),
         chain,
         // Without a usable copy here, an overloaded copy is better than none.
         asksAgain: ifNobody === null,
@@ -444,6 +495,8 @@ export class Placement {
       const isUndone = error instanceof MeshError && error.details['started'] === 'no'
       if (primary !== undefined && isWrite(request) && !isUndone)
         this.handleWritten(request.database, session, primary)
+      else if (!isUndone && chain.some((peerId) => this.#mayWriteAt(peerId, request)))
+        this.#deps.databases.get(request.database).handleWritten()
       throw error
     }
   }
@@ -471,7 +524,21 @@ export class Placement {
       reason: report.reason + hedged + relayed,
       failedAttempts: [...report.failedAttempts, ...failed],
     }
-    return { ...response, route }
+    if (!this.#mayWriteAt(peerId, request)) return { ...response, route }
+    // A write commits before its first row or after its last one.
+    const owner = this.#deps.databases.get(database)
+    owner.handleWritten()
+    const batches = new PassedBatches(response.batches, {
+      handleEnded: () => owner.handleWritten(),
+    })
+    return { ...response, route, batches }
+  }
+
+  /** Whether a statement may commit something at a peer that other copies will follow. */
+  #mayWriteAt(peerId: string, { database, access, transaction }: QueryRequest): boolean {
+    if (access === 'read' || transaction !== undefined) return false
+    const owner = this.#deps.databases.get(database)
+    return owner.isReplicated && (access === 'write' || owner.isPrimaryAt(peerId))
   }
 
   /** The local engine, if the request begins a transaction and the engine has none. */
@@ -522,7 +589,13 @@ export function canRelieve({ role, ready, status, overloaded }: PeerView): boole
   return role !== null && ready && status === 'healthy' && !overloaded
 }
 
-function beginOf({ database, access, hints, timeoutMs }: ConnectRequest<unknown>): QueryRequest {
+function beginOf({
+  database,
+  access,
+  hints,
+  after,
+  timeoutMs,
+}: ConnectRequest<unknown>): QueryRequest {
   return {
     database,
     sql: '',
@@ -535,6 +608,7 @@ function beginOf({ database, access, hints, timeoutMs }: ConnectRequest<unknown>
     lastResort: false,
     finalPeerId: '',
     hints,
+    after,
     transaction: { id: '', step: 'begin' },
   }
 }

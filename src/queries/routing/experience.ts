@@ -3,6 +3,7 @@
  * which sessions and tables belong where.
  */
 import { SessionAffinity } from './core/affinity.ts'
+import { background } from '../../base/background.ts'
 import { FeedbackBook } from './core/feedback/feedback.ts'
 import { type OutlierEffect, Outliers } from './core/feedback/outliers.ts'
 import type { PeerFeedback } from './core/types.ts'
@@ -80,7 +81,7 @@ export class PeerExperience {
   /** Probes a few candidates for strategies that need it. The query does not wait for them. */
   requestProbes(candidates: ReadonlyArray<{ readonly peerId: string }>): void {
     for (const { peerId } of this.#feedback.requestProbes(this.#deps.clock.nowMs(), candidates))
-      void this.#probe(peerId)
+      background(this.#probe(peerId))
     this.#probeTimer.rearm()
   }
 

@@ -43,6 +43,7 @@ export interface ExplainInput {
   readonly tables: readonly string[]
   readonly priority: ExplainView['priority']
   readonly hints: RouteHints
+  readonly consistency?: ExplainView['consistency']
   readonly local: LocalView
 }
 
@@ -88,6 +89,7 @@ export function explainRoute(deps: RouteExplainerDeps, input: ExplainInput): Exp
     tables,
     priority,
     session: given.session,
+    ...(input.consistency === undefined ? {} : { consistency: input.consistency }),
     node: deps.self,
     decision: refusal === null ? decision.kind : 'refuse',
     code: refusal?.code ?? (decision.kind === 'refuse' ? decision.code : null),

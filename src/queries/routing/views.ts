@@ -2,6 +2,7 @@
 import type { QueuePosition } from '../admission/core/admission.ts'
 import type { Decision } from './core/types.ts'
 import type { CandidateExplanation } from '../../query-protocol/core/route-explanation.ts'
+import type { Consistency } from '../../base/core/consistency.ts'
 import type { Priority } from '../../base/core/priority.ts'
 
 /** The route that a query would take if it were sent now. */
@@ -13,6 +14,8 @@ export interface ExplainView {
   readonly tables: readonly string[]
   readonly priority: Priority
   readonly session: string | null
+  /** What the read must see. Absent for a write, and where the copies do not follow a primary. */
+  readonly consistency?: Consistency
   readonly decision: Decision['kind']
   /** Error code of the refusal, or null. */
   readonly code: string | null

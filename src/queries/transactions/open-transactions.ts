@@ -12,6 +12,7 @@ import type {
   TransactionEnd,
   TransactionTable,
 } from './core/transaction-table.ts'
+import { background } from '../../base/background.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
 import type { EngineTransaction, QueryEngine } from '../../engines/engine.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
@@ -174,7 +175,7 @@ export class OpenTransactions {
       const state = { lease, ending: null, isLeft: false }
       const open: Open = { id, releaseSlot, database, access, session, transaction, ...state }
       this.#open.set(id, open)
-      void loss.promise.then((error) => this.#rollBack(open, 'lost', error))
+      background(loss.promise.then((error) => this.#rollBack(open, 'lost', error)))
       table.handleFinish(clock.nowMs(), id)
       this.#timer.rearm()
       return open
@@ -189,7 +190,7 @@ export class OpenTransactions {
     const { lease } = open
     const onAbort = (): void => {
       open.isLeft = true
-      void this.#rollBack(open, 'lost', goneError())
+      background(this.#rollBack(open, 'lost', goneError()))
     }
     if (signal.aborted) onAbort()
     signal.addEventListener('abort', onAbort, { once: true })
@@ -239,7 +240,7 @@ export class OpenTransactions {
           return { ...result, batches }
         } catch (error) {
           if (error instanceof MeshError && error.code === 'ERR_TRANSACTION_LOST')
-            void this.#rollBack(open, 'lost', error)
+            background(this.#rollBack(open, 'lost', error))
           throw withConsequence(error)
         }
       },
@@ -355,7 +356,7 @@ export class OpenTransactions {
           : `was open for ${table.options.lifetimeMs} ms`
       const message = `the transaction ${bound}, which is the limit, and was rolled back`
       const error = new MeshError('ERR_TRANSACTION_LOST', message, { details: { reason } })
-      void this.#rollBack(open, reason, error)
+      background(this.#rollBack(open, reason, error))
     }
   }
 

@@ -21,13 +21,14 @@ import type { QueryRequest, RouteReport, TransactionStep } from '../../query-pro
 import { TransactionTable, type TransactionOptions } from './core/transaction-table.ts'
 import { OpenTransactions, type OpenTransactionsDeps } from './open-transactions.ts'
 import { noSuchTransaction } from './engine-transactions.ts'
+import { TransactionReads } from '../placement/consistent-reads.ts'
 import { type PeerTarget, sendTo } from '../placement/peer-attempt.ts'
 import type { Placement, PlacementDeps } from '../placement/placement.ts'
 
 export interface TransactionsDeps
   extends
     Omit<OpenTransactionsDeps, 'table' | 'onWritten'>,
-    Pick<PlacementDeps, 'self' | 'peerName' | 'forward'> {
+    Pick<PlacementDeps, 'self' | 'peerName' | 'forward' | 'databases'> {
   readonly placement: Placement
   /** Bounds of the transactions that are open on this node. */
   readonly transactions?: Readonly<Partial<TransactionOptions>>
@@ -47,6 +48,8 @@ interface Pinned {
   /** The peer that runs the transaction; null for the local node. */
   readonly target: Target | null
   readonly route: RouteReport | null
+  /** Null for a transaction that may write, or that entered the mesh at another node. */
+  readonly reads: TransactionReads | null
 }
 
 interface Context {
@@ -103,6 +106,8 @@ export class Transactions {
       throw lost?.owner === context.remote ? lost.loss : noSuchTransaction()
     }
     refuseHints(request.sql)
+    const waiting = step === 'statement' ? pinned.reads?.admit(request, context.signal) : null
+    if (waiting) await waiting
     const response = await this.#handleStep(id, pinned, step, request, context)
     return step === 'commit'
       ? this.#deps.placement.learning(response, pinned.database, pinned.session)
@@ -150,7 +155,7 @@ export class Transactions {
     request: QueryRequest,
     { remote, signal }: Context,
   ): Promise<QueryResponse> {
-    const { clock, engines, placement } = this.#deps
+    const { self, clock, databases, engines, placement } = this.#deps
     const deadlineMs = clock.nowMs() + request.timeoutMs
     this.#checkRoom(id)
     const { database } = request
@@ -181,7 +186,13 @@ export class Transactions {
         this.#open.begin(id, covered, { signal, deadlineMs, session, route }),
     })
     const pinned = { owner: remote, database, access, session, target: chosen.target } as const
-    return this.#pin(id, { ...pinned, route: routeOfStep(response.route) }, response)
+    const owner = databases.get(database)
+    const peerId = chosen.target?.peerId ?? self.peerId
+    const reads =
+      access === 'read' && request.visited.length === 0
+        ? new TransactionReads({ database: owner, peerId, consistency: owner.consistencyOf(hints) })
+        : null
+    return this.#pin(id, { ...pinned, reads, route: routeOfStep(response.route) }, response)
   }
 
   /** @throws MeshError ERR_PROTOCOL, ERR_OVERLOADED */

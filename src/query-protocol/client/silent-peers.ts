@@ -7,6 +7,7 @@
  * pings gets a longer timeout: failing over would only add to the load.
  */
 import type { Clock, Timer } from '../../base/time/clock.ts'
+import { background } from '../../base/background.ts'
 
 export interface SilentPeersDeps {
   /** Resolves when the peer responds; rejects after some seconds without a response. */
@@ -116,7 +117,7 @@ export class SilentPeers {
     }
     if (isUnused && silentSinceMs === null) return false
     if (nowMs - Math.max(heardMs, oldest?.sinceMs ?? -Infinity) >= PING_AFTER_MS)
-      void this.#ping(peerId, peer)
+      background(this.#ping(peerId, peer))
     return true
   }
 

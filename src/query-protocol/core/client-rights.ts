@@ -36,12 +36,13 @@ export function checkDatabase({ client, databases }: ClientRights, database: str
  * understood.
  * @throws MeshError ERR_FORBIDDEN
  */
-export function checkAccess(
-  { client, writes }: ClientRights,
-  access: 'read' | 'write' | 'unknown',
-): void {
-  if (writes || access === 'read') return
-  throw forbidden(
+export function checkAccess(rights: ClientRights, access: 'read' | 'write' | 'unknown'): void {
+  if (!rights.writes && access !== 'read') throw writeForbidden(rights, access)
+}
+
+/** The error for a statement of a read-only client that writes, or may. */
+export function writeForbidden({ client }: ClientRights, access: 'write' | 'unknown'): MeshError {
+  return forbidden(
     access === 'write'
       ? `${client} may not write, and the statement writes`
       : `${client} may not write, and this node cannot tell whether the statement does`,

@@ -43,6 +43,12 @@ export function laterPosition(known: string, learned: string): string {
   return before.lsn > after.lsn ? known : learned
 }
 
+/** Whether two positions lie on one timeline, so that the later one covers the earlier one. */
+export function isSameTimeline(one: string, other: string): boolean {
+  const [first, second] = [readPosition(one), readPosition(other)]
+  return first !== null && first.system === second?.system && first.timeline === second.timeline
+}
+
 function readLsn(high: string, low: string): bigint {
   return (BigInt(`0x${high}`) << lowBits) | BigInt(`0x${low}`)
 }

@@ -3,6 +3,7 @@
  * the server sends the head, and the client attaches a bulk stream for the rest.
  */
 import { MeshError, toMeshError } from '../../base/errors.ts'
+import { background } from '../../base/background.ts'
 import type { StreamRemote } from '../../base/streams/streams.ts'
 import type { EngineBatch } from '../results/encoded-result.ts'
 import { encodeEnd, encodeFrame, encodeResponse } from '../wire/messages.ts'
@@ -72,7 +73,7 @@ export class ServedQuery {
   start(): void {
     this.#context.queryStarted()
     this.#host.alarm.set(this.#deadlineMs)
-    void this.#run()
+    background(this.#run())
   }
 
   handleDue(nowMs: number): void {

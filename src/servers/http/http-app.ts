@@ -74,9 +74,9 @@ export async function createHttpApp(deps: HttpDeps, protection: Protection): Pro
   app.addHook('onRequest', async (request, reply) => {
     watch(request, reply)
     responses.add(reply.raw)
-    void reply.headers(SECURITY_HEADERS)
+    reply.headers(SECURITY_HEADERS)
     // Make clients send their next request elsewhere: this connection is about to close.
-    if (inspection.isDraining()) void reply.header('connection', 'close')
+    if (inspection.isDraining()) reply.header('connection', 'close')
     if (closing.signal.aborted) throw new MeshError('ERR_NODE_STOPPED', 'the node is stopping')
     if (connections.isExcess(request.raw))
       throw new MeshError(

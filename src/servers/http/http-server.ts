@@ -32,7 +32,7 @@ export async function startHttp(deps: HttpDeps, protection: Protection): Promise
     },
     log,
     open: (address) => app.listen(address),
-    address: () => app.server.address(),
+    server: app.server,
   })
   const urlHost = host.includes(':') ? `[${host}]` : host
   const url = `${protection.tls === null ? 'http' : 'https'}://${urlHost}:${port}`

@@ -1,5 +1,5 @@
 /** Opens the port of a server for clients. */
-import type { AddressInfo } from 'node:net'
+import type { Server } from 'node:net'
 import { MeshError } from '../../base/errors.ts'
 import type { HostPort } from '../../base/options/values.ts'
 import type { Log } from '../../base/log.ts'
@@ -12,14 +12,13 @@ export interface ListenDeps {
   readonly listen: HostPort | 'auto'
   readonly defaultAddress: HostPort
   readonly log: Log
+  readonly server: Pick<Server, 'address' | 'on'>
   open(address: HostPort): Promise<unknown>
-  /** Returns the result of `address()` of the open server. */
-  address(): AddressInfo | string | null
 }
 
 /** @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE */
 export async function listenForClients(deps: ListenDeps): Promise<HostPort> {
-  const { serverName, listen, defaultAddress, log, open, address } = deps
+  const { serverName, listen, defaultAddress, log, open, server } = deps
   const { host, port } = listen === 'auto' ? defaultAddress : listen
   try {
     await open({ host, port })
@@ -30,7 +29,11 @@ export async function listenForClients(deps: ListenDeps): Promise<HostPort> {
     await open({ host, port: 0 })
     log.info({ port }, `Port ${port} is in use, so ${serverName} listens on a free port`)
   }
-  const bound = address()
+  // Accepting can fail, for example without free file descriptors. The server goes on listening.
+  server.on('error', (error) =>
+    log.warn({ err: error }, `${serverName} could not accept a connection: ${error.message}`),
+  )
+  const bound = server.address()
   return { host, port: typeof bound === 'object' && bound !== null ? bound.port : port }
 }
 

@@ -1,30 +1,50 @@
 /**
  * Finds the session that a cancel request names. The keys are secrets: a key is enough to cancel
- * the queries of its session.
+ * the queries of its session. The upper bits of a process ID are a tag of the session's node, so
+ * that any other node knows where to send the request.
  */
 import { createHash, randomBytes, randomInt, timingSafeEqual } from 'node:crypto'
 
 /** Clients of protocol 3.0 expect exactly 4 bytes; later versions accept up to 256. */
 const SHORT_KEY_BYTES = 4
 const LONG_KEY_BYTES = 32
-const PROCESS_ID_MAX = 0x7fff_ffff
+/** Process IDs of one node; five times the most that `postgres.connectionsMax` allows. */
+const IDS = 2 ** 19
+/** The lowest tag keeps the IDs above Linux's 2^22, so that none names a process of a server. */
+const TAG_MIN = 2 ** 22 / IDS
+const TAGS = 2 ** 31 / IDS - TAG_MIN
 
 export interface CancelKey {
   readonly processId: number
   readonly key: Buffer
 }
 
+/** Whether the node may have given out this process ID. One in 4,088 other nodes matches, too. */
+export function mayBeOf(peerId: string, processId: number): boolean {
+  return Math.floor(processId / IDS) === tagOf(peerId)
+}
+
+function tagOf(peerId: string): number {
+  return TAG_MIN + (digest(peerId).readUInt32BE(0) % TAGS)
+}
+
 export class CancelKeys {
   readonly #sessions = new Map<number, { readonly key: Buffer; readonly cancel: () => void }>()
-  #lastId = randomInt(PROCESS_ID_MAX)
+  readonly #firstId: number
+  #lastOffset = randomInt(IDS)
+
+  constructor(peerId: string) {
+    this.#firstId = tagOf(peerId) * IDS
+  }
 
   /** Registers a session. `minor` is the minor version of the client's protocol. */
   add(minor: number, cancel: () => void): CancelKey {
-    do this.#lastId = (this.#lastId % PROCESS_ID_MAX) + 1
-    while (this.#sessions.has(this.#lastId))
+    do this.#lastOffset = (this.#lastOffset + 1) % IDS
+    while (this.#sessions.has(this.#firstId + this.#lastOffset))
+    const processId = this.#firstId + this.#lastOffset
     const key = randomBytes(minor >= 2 ? LONG_KEY_BYTES : SHORT_KEY_BYTES)
-    this.#sessions.set(this.#lastId, { key, cancel })
-    return { processId: this.#lastId, key }
+    this.#sessions.set(processId, { key, cancel })
+    return { processId, key }
   }
 
   delete(processId: number): void {
@@ -41,7 +61,7 @@ export class CancelKeys {
   }
 }
 
-/** Hashes a key, so that keys of any length can be compared in constant time. */
-function digest(key: Buffer): Buffer {
-  return createHash('sha256').update(key).digest()
+/** Hashing also lets keys of any length be compared in constant time. */
+function digest(value: Buffer | string): Buffer {
+  return createHash('sha256').update(value).digest()
 }

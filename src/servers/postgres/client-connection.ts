@@ -1,10 +1,12 @@
 /** The connection of one client: its socket, its login, and the session behind it. */
 import type { Socket } from 'node:net'
-import { ClientMessages, ProtocolViolation } from './wire/client-messages.ts'
+import { ClientMessages, MessageTooLarge, ProtocolViolation } from './wire/client-messages.ts'
+import { UNEXPECTED } from './unexpected.ts'
+import { background, guarded, reportUnexpected } from '../../base/background.ts'
 import { type ReportFields, ServerMessages } from './wire/server-messages.ts'
-import type { CancelKeys } from './cancel-keys.ts'
+import type { ClientServices } from './open-client-services.ts'
 import type { CloseReason } from './connection-metrics.ts'
-import { reportError } from './engine-session/sql-states.ts'
+import { isBug, reportError } from './engine-session/sql-states.ts'
 import type { MessageHolder, MessageMemory } from './limits/message-memory.ts'
 import type { SlotHolder } from './limits/connection-slots.ts'
 import { type LoginEffect, LoginMachine, type LoginRules } from './login/login-machine.ts'
@@ -36,7 +38,7 @@ export interface SecuredSocket {
 
 export interface ConnectionDeps {
   readonly rules: LoginRules
-  readonly cancelKeys: CancelKeys
+  readonly services: ClientServices
   readonly memory: MessageMemory
   /** Returns why the session is refused; null if it is admitted. */
   admit(connection: ClientConnection, login: Login): ReportFields | null
@@ -51,6 +53,7 @@ export interface ConnectionDeps {
 export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder {
   readonly #deps: ConnectionDeps
   readonly #messages = new ClientMessages(LOGIN_MESSAGE_BYTES_MAX)
+  readonly #closed = new AbortController()
   #socket: Socket
   /** Runs the login; null once the login has ended. */
   #machine: LoginMachine | null
@@ -59,13 +62,21 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   #processId = 0
   #hasReceived = false
   #isEnding = false
+  /**
+   * Bytes of a refused message that have yet to arrive. The connection stays open for them, since
+   * libpq drops the error if the connection closes while it sends.
+   */
+  #unreadBytes = 0
 
   constructor(socket: Socket, deps: ConnectionDeps) {
     this.#deps = deps
     this.#machine = new LoginMachine(deps.rules)
     this.#socket = socket
     this.#follow(socket)
-    socket.once('close', () => this.#handleClosed())
+    socket.once(
+      'close',
+      guarded(() => this.#handleClosed()),
+    )
   }
 
   get socket(): Socket {
@@ -78,13 +89,15 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   }
 
   write(messages: Buffer): boolean {
-    return this.#socket.write(messages)
+    // A write after the end would destroy the socket, and the last message with it.
+    return this.#isEnding || this.#socket.write(messages)
   }
 
   end(messages: Buffer = NO_BYTES): void {
     if (this.#isEnding) return
     this.#isEnding = true
-    this.#socket.end(messages)
+    if (this.#unreadBytes > 0) this.#socket.write(messages)
+    else this.#socket.end(messages)
     this.#socket.resume()
     this.#socket.setTimeout(CLOSE_MS, () => this.#socket.destroy())
   }
@@ -119,7 +132,11 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   }
 
   readonly #handleData = (chunk: Buffer): void => {
-    if (this.#isEnding) return
+    if (this.#isEnding) {
+      this.#unreadBytes -= chunk.length
+      if (this.#unreadBytes <= 0) this.#socket.end()
+      return
+    }
     try {
       if (this.#session === null) this.#logIn(chunk)
       else {
@@ -128,31 +145,39 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
         if (messages !== null) this.#session.receive(messages)
       }
     } catch (error) {
-      if (!(error instanceof ProtocolViolation)) throw error
-      this.#refuse('junk', { C: '08P01', M: error.message })
+      if (error instanceof MessageTooLarge) this.#refuseLarge(error)
+      else if (error instanceof ProtocolViolation)
+        this.#refuse('junk', { C: '08P01', M: error.message })
+      else reportUnexpected(error, this.#fail)
     }
   }
 
+  readonly #fail = (): void => this.end(new ServerMessages().error(UNEXPECTED).take())
+
   #follow(socket: Socket): void {
     socket.on('data', this.#handleData)
-    socket.on('drain', () => this.#session?.handleDrained())
+    socket.on(
+      'drain',
+      guarded(() => this.#session?.handleDrained(), this.#fail),
+    )
     // Ignore socket errors: a `close` event follows and cleans up.
     socket.on('error', () => undefined)
   }
 
   #handleClosed(): void {
     this.#isEnding = true
-    this.#deps.cancelKeys.delete(this.#processId)
+    this.#closed.abort()
+    this.#deps.services.cancels.keys.delete(this.#processId)
     this.#deps.memory.hold(this, 0)
-    this.#session?.close()
     this.#deps.handleClosed(this)
+    this.#session?.close()
   }
 
   #logIn(received: Buffer): void {
     const isFirst = !this.#hasReceived
     this.#hasReceived = true
     if (isFirst && received[0] === TLS_HANDSHAKE && this.#deps.rules.offersTls) {
-      void this.#secure(received)
+      background(this.#secure(received), this.#fail)
       return
     }
     let chunk = received
@@ -182,16 +207,16 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
         if (this.#messages.heldBytes > 0)
           throw new ProtocolViolation('received unencrypted data after SSL request')
         this.write(Buffer.from('S'))
-        void this.#secure(null)
+        background(this.#secure(null), this.#fail)
         break
       case 'cancel':
         this.#machine = null
-        this.#deps.cancelKeys.cancel(effect)
-        this.end()
+        // Clients take the close as the sign that the request cannot hit their next statement.
+        background(this.#deps.services.cancels.deliver(effect).finally(() => this.end()))
         break
       case 'logged-in':
         this.#machine = null
-        void this.#begin(effect.login, effect.minor)
+        background(this.#begin(effect.login, effect.minor), this.#fail)
         break
       case 'wrong-password':
         this.#deps.handleWrongPassword()
@@ -222,7 +247,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   }
 
   async #begin(login: Login, minor: number): Promise<void> {
-    const { cancelKeys, admit, openSession } = this.#deps
+    const { services, admit, openSession } = this.#deps
     const refusal = admit(this, login)
     if (refusal !== null) {
       this.#refuse('refused', refusal)
@@ -230,21 +255,41 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     }
     this.#login = login
     this.setReading(false)
-    const { processId, key } = cancelKeys.add(minor, () => this.#session?.cancel())
+    const unserved = await services.checkServed(login.database, this.#closed.signal)
+    if (unserved !== null) this.#refuse('refused', unserved)
+    if (this.#isEnding) return
+    const { processId, key } = services.cancels.keys.add(
+      minor,
+      guarded(() => this.#session?.cancel(), this.#fail),
+    )
     this.#processId = processId
     try {
       const session = openSession({ login, output: this, processId })
       this.#session = session
+      const [reported, warning] = await Promise.all([
+        session.begin(),
+        services.roles.warningFor(login),
+      ])
       const reply = new ServerMessages()
-      for (const [name, value] of Object.entries(await session.begin()))
-        reply.parameterStatus(name, value)
+      for (const [name, value] of Object.entries(reported)) reply.parameterStatus(name, value)
+      if (warning !== null) reply.notice(warning)
       this.write(reply.backendKey(processId, key).readyForQuery('I').take())
       this.#messages.allow(MESSAGE_BYTES_MAX)
       this.setReading(true)
       if (this.#messages.heldBytes > 0) this.#handleData(NO_BYTES)
     } catch (error) {
+      if (isBug(error)) throw error
       this.#refuse('refused', reportError(error, 0))
     }
+  }
+
+  #refuseLarge({ bytes, missingBytes }: MessageTooLarge): void {
+    this.#unreadBytes = missingBytes
+    this.#refuse('junk', {
+      C: '08P01',
+      M: `a message of ${bytes} bytes is too large: a statement or its parameters may have ${MESSAGE_BYTES_MAX >> 20} MiB`,
+      H: 'Split the statement, or load the rows with COPY.',
+    })
   }
 
   #refuse(reason: CloseReason, fields: ReportFields): void {

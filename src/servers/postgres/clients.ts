@@ -8,7 +8,6 @@ import { isLoopback, sourceOf } from '../listening/client-address.ts'
 import { Guesses } from '../listening/guesses.ts'
 import type { TlsFiles } from '../listening/tls-files.ts'
 import { WarningDigest } from '../listening/warning-digest.ts'
-import { CancelKeys } from './cancel-keys.ts'
 import { ClientConnection, type ConnectionDeps } from './client-connection.ts'
 import type { CloseReason, ConnectionMetrics } from './connection-metrics.ts'
 import { MessageMemory } from './limits/message-memory.ts'
@@ -31,7 +30,6 @@ export interface ClientsDeps {
 export class Clients {
   readonly #deps: ClientsDeps
   readonly #connections = new Set<ClientConnection>()
-  readonly #cancelKeys = new CancelKeys()
   readonly #memory = new MessageMemory()
   readonly #slots: ConnectionSlots
   readonly #guesses: Guesses
@@ -74,7 +72,7 @@ export class Clients {
     const tls = this.#tls
     const deps: ConnectionDeps = {
       rules: this.#rulesFor(source),
-      cancelKeys: this.#cancelKeys,
+      services: inspection.postgresClients,
       memory: this.#memory,
       admit: (connection, login) => this.#admit(connection, login, source),
       openSession: (deps) =>

@@ -1,5 +1,6 @@
 /** The view of the running node that the PostgreSQL server and its sessions need. */
 import type { Configured } from '../../base/options/reload.ts'
+import type { ClientServices } from './open-client-services.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import type { FollowedSession, RelayedSession } from '../../queries/log/relayed-queries.ts'
 import type { EventView } from '../../monitoring/events/views.ts'
@@ -18,6 +19,7 @@ export interface PostgresInspection
   extends ServerInspection, Configured<Options>, Pick<NodeInspection, 'engineProcesses'> {
   /** Connections to PostgreSQL servers of the mesh, for sessions that speak the protocol. */
   readonly postgresServers: ServerTargets
+  readonly postgresClients: ClientServices
   /** Returns the local engine of a database. */
   engineOf(database: string): QueryEngine | undefined
   /** Records the statements of a relayed session as queries of this node. */

@@ -4,6 +4,7 @@
  */
 import { createServer, type Server } from 'node:net'
 import { readDirectly } from '../../base/streams/direct-socket.ts'
+import { background } from '../../base/background.ts'
 import { MeshError } from '../../base/errors.ts'
 import { type HostPort, writeHostPort } from '../../base/options/values.ts'
 import type { PostgresInspection } from './inspection.ts'
@@ -42,6 +43,7 @@ export async function startPostgresServer({
   let tlsInUse = tls
   let clients: Clients | null = null
   const load = async (): Promise<Clients> => {
+    if (clients !== null) return clients
     const { Clients } = await import('./clients.ts')
     if (clients === null) {
       clients = new Clients({ inspection, users, observer })
@@ -53,8 +55,12 @@ export async function startPostgresServer({
     { noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS },
     (accepted) => {
       const socket = readDirectly(accepted)
-      if (clients !== null) clients.accept(socket)
-      else void load().then((loaded) => loaded.accept(socket))
+      // A client may reset its connection while the code loads. A `close` event follows.
+      socket.on('error', () => undefined)
+      background(
+        load().then((loaded) => loaded.accept(socket)),
+        () => socket.destroy(),
+      )
     },
   )
   inspection.onDrain(async (boundMs) => await clients?.drain(boundMs))
@@ -77,7 +83,7 @@ export async function startPostgresServer({
     },
     log,
     open: (wanted) => open(server, wanted),
-    address: () => server.address(),
+    server,
   })
   inspection.onClose('PostgreSQL protocol', async () => {
     const closed = new Promise((resolve) => server.close(resolve))

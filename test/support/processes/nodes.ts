@@ -232,12 +232,15 @@ export class TestMesh {
       databaseArgs,
       key = 'shared',
       dataDirName = name,
+      checkout,
     }: {
       seeds?: readonly string[]
       args?: readonly string[]
       databaseArgs?: readonly string[]
       key?: 'shared' | 'own' | 'none'
       dataDirName?: string
+      /** Another built checkout whose node to run. */
+      checkout?: string | undefined
     } = {},
   ): Promise<NodeProcess> {
     const dataDir = join(this.folder, dataDirName, '.reedbase')
@@ -254,7 +257,7 @@ export class TestMesh {
     const child = spawn(
       process.execPath,
       [
-        rdbPath,
+        checkout === undefined ? rdbPath : join(checkout, 'bin', 'rdb.js'),
         'start',
         '--name',
         name,

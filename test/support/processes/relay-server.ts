@@ -37,7 +37,7 @@ export async function startRelayServer(url: string): Promise<RelayServer> {
   const source: LinkSource = {
     isSplit: () => engine.role !== 'primary',
     take: ({ access, receiver, signal }) => engine.borrow(receiver, signal, access),
-    statements: new StatementAccess((sql) => engine.classify(sql)),
+    statements: new StatementAccess((sql) => engine.kindsOf(sql)),
   }
   const sockets = new Set<Socket>()
   const server = createServer({ noDelay: true }, (socket) => {

@@ -62,7 +62,7 @@ describe('the options of a query', () => {
     [{ timeoutMs: Number.NaN }, 'timeoutMs is NaN'],
     [
       { route: { zoen: 'eu', localOnly: true, stratgy: 'nearest' } },
-      'route has no zoen, no stratgy; it takes localOnly, preferRemote, zone, label, maxStalenessMs, strategy',
+      'route has no zoen, no stratgy; it takes localOnly, preferRemote, zone, label, maxStalenessMs, consistency, strategy',
     ],
     [{ timeoutMs: 2 ** 31 }, 'timeoutMs is 2147483648'],
     [{ route: 'lcal-only' }, '"lcal-only" is no hint'],

@@ -9,16 +9,11 @@ import {
 import { shortenStatement } from '../../../src/engines/postgres/statements/long-statement.ts'
 import { StatementText } from '../../../src/servers/postgres/catalog/rewriting/statement-text.ts'
 import { readStatements } from '../../../src/servers/postgres/engine-session/statements/statements.ts'
-import {
-  beginsReadOnly,
-  splitStatements,
-  StatementAccess,
-  stepOf,
-} from '../../../src/servers/postgres/relay/statement-access.ts'
 import { marksOf } from '../../../src/servers/postgres/relay/statement-text.ts'
 import { readSettingStatement } from '../../../src/servers/postgres/settings/setting-statement.ts'
 import { findHintComments } from '../../../src/sql/hint-comments.ts'
 import { mayBeVolatile } from '../../../src/sql/volatile-sql.ts'
+import { parsedStatements } from '../../support/statement-kinds.ts'
 
 describe.each([
   'SELECT 1 -- a\r; SELECT 2',
@@ -35,8 +30,9 @@ describe.each([
     expect(readStatements(sql)[1]?.sql).toBe(' SELECT 2')
   })
 
-  it('in the relay, unless a setting of the server decides', () => {
-    expect(splitStatements(sql).at(-1)).toBe(sql.includes("\\'") ? sql : 'SELECT 2')
+  it('in the relay, unless a setting of the server decides', async () => {
+    const kinds = await parsedStatements().find([sql])
+    expect(kinds?.length).toBe(sql.includes("\\'") ? undefined : 2)
   })
 
   it('for the parser of long statements, and for rewriting', () => {
@@ -67,29 +63,20 @@ describe('the shell', () => {
 })
 
 describe('the relay', () => {
-  it('reads the steps of a transaction between comments', () => {
-    expect(stepOf('/* app */ COMMIT')).toBe('commit')
-    expect(stepOf('ROLLBACK /* only */ TO a')).toBeNull()
-    expect(beginsReadOnly('BEGIN /* read only */')).toBe(false)
-  })
-
   it.each([
     ['PREPARE p /* as SELECT 1 -- */ AS DELETE FROM t', 'write'],
     ['PREPARE "p as SELECT 1 --" AS DELETE FROM t', 'write'],
     ["COPY (SELECT 1 --) TO STDOUT\n) TO 'file'", 'write'],
-    ['PREPARE p (int) AS SELECT 1', 'read'],
-    ['DECLARE c CURSOR WITH HOLD FOR SELECT 1', 'read'],
+    ['PREPARE p (int) AS SELECT 1', 'session'],
+    ['DECLARE c CURSOR WITH HOLD FOR SELECT 1', 'session'],
     ['COPY (SELECT (1)) TO STDOUT (FORMAT csv);', 'read'],
     ['COPY (SELECT 1) TO STDOUT; DELETE FROM t', 'write'],
   ])('takes %j for a %s', async (sql, expected) => {
-    const access = new StatementAccess(async (inner) =>
-      /^\s*SELECT/.test(inner) ? 'read' : 'write',
-    )
-    expect(await access.find(sql)).toBe(expected)
+    expect((await parsedStatements().find([sql]))?.at(-1)?.effect).toBe(expected)
   })
 
   it('finds what stays in a session between comments', () => {
-    expect(marksOf('SELECT f/**/()').callsUnknown).toBe(true)
+    expect(marksOf('SELECT f/**/()').names).toContain('f')
     expect(marksOf('/* app */ DEALLOCATE a').deallocates).toBe('a')
   })
 })

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { NO_HINTS } from '../../../src/sql/hints.ts'
 import { toRequest } from '../../../src/client/request.ts'
 import { findHintComments, readHints } from '../../../src/sql/hint-comments.ts'
-import { withoutLabels } from '../../../src/queries/routing/forwarded-hints.ts'
+import { forPeer } from '../../../src/queries/routing/forwarded-hints.ts'
 
 describe('hint comments', () => {
   it.each<[string, string[]]>([
@@ -120,10 +120,10 @@ describe('the hints of a query', () => {
   it('reach other nodes beside the statement, and without the labels', () => {
     const sql = "/*+ rdb: label=gpu */ SELECT /*+ rdb: zone=a */ '/*+ rdb: x */'"
     const request = toRequest(sql, { database: 'db' })
-    const sent = withoutLabels(request, readHints(sql, {}))
+    const sent = forPeer(request, readHints(sql, {}))
     expect(sent.sql).toBe("/*  rdb: label=gpu */ SELECT /*  rdb: zone=a */ '/*+ rdb: x */'")
     expect(sent.hints).toEqual({ ...NO_HINTS, zone: 'a' })
-    expect(withoutLabels(request, NO_HINTS)).toBe(request)
+    expect(forPeer(request, NO_HINTS)).toBe(request)
   })
 
   it('are refused when a comment is wrong, or misplaced', () => {

@@ -30,7 +30,15 @@ const nothing: Offers = { offers: [], values: { kind: 'none', prefix: '' } }
 /** Choices that commander does not know. */
 const choicesOfFlags: Readonly<Record<string, readonly string[]>> = {
   '--state': ['joining', 'alive', 'suspect', 'failed', 'left'],
-  '--route': ['local-only', 'prefer-remote', 'zone=', 'label=', 'max-staleness=', 'strategy='],
+  '--route': [
+    'local-only',
+    'prefer-remote',
+    'zone=',
+    'label=',
+    'max-staleness=',
+    'consistency=',
+    'strategy=',
+  ],
 }
 const kindsOfFlags: Readonly<Record<string, ValueKind>> = {
   '--data-dir': 'folders',

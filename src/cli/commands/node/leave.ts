@@ -2,6 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
+import { background } from '../../../base/background.ts'
 import type { LeavingView } from '../../../node/restarts/views.ts'
 import { jsonText, nodeCommand, type NodeFlags, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
@@ -84,7 +85,7 @@ export async function stopNode(
   const { untilGone } = await modules.control()
   const waited = AbortSignal.timeout(Math.ceil(givenMs ?? drainMs + closingMs))
   const gone = new AbortController()
-  if (inFlight > 0) void showProgress(node, inFlight, { stdout, gone: gone.signal })
+  if (inFlight > 0) background(showProgress(node, inFlight, { stdout, gone: gone.signal }))
   try {
     await untilGone(node, AbortSignal.any([node.signal, waited]))
   } catch (error) {

@@ -1,7 +1,12 @@
 /**
- * `/reedbase/position/1.0`: asks a member how far the server behind its copy has written its log.
- * The request is the name of the database; the response is `SYSTEM/TIMELINE/LSN`, or empty when the
- * copy is no primary that answers.
+ * `/reedbase/position/1.0`: asks a member about the log of its copy of a database.
+ *
+ * - `NAME`: how far has the primary written its log?
+ * - `NAME committed`: which position covers every commit of the primary, also asynchronous ones?
+ * - `NAME SYSTEM/TIMELINE/LSN`: does the copy have this position, or get it within a moment?
+ *
+ * The response is `SYSTEM/TIMELINE/LSN`. If there is none, it is empty for the first request and
+ * `-` for the others. Released nodes know only the first request, and leave the others empty.
  */
 import { readPosition } from '../../../query-protocol/core/position.ts'
 import { databaseNameForm } from '../../../base/name-forms.ts'
@@ -9,11 +14,26 @@ import { databaseNameForm } from '../../../base/name-forms.ts'
 export const POSITION_PROTOCOL = '/reedbase/position/1.0'
 /** Maximum size of a request and of a response. */
 export const POSITION_BYTES_MAX = 128
+export const COMMITTED = 'committed'
+export const NO_POSITION = '-'
 
-/** Returns null if the request is not a valid database name. */
-export function decodePositionRequest(bytes: Uint8Array): string | null {
-  const name = Buffer.from(bytes).toString('latin1')
-  return databaseNameForm.test(name) ? name : null
+export interface PositionRequest {
+  readonly database: string
+  /** `COMMITTED`, a position, or null for the written position. */
+  readonly about: string | null
+}
+
+export function encodePositionRequest({ database, about }: PositionRequest): Uint8Array {
+  return Buffer.from(about === null ? database : `${database} ${about}`)
+}
+
+/** Returns null for a malformed request. */
+export function decodePositionRequest(bytes: Uint8Array): PositionRequest | null {
+  const [database = '', about = null, ...rest] = Buffer.from(bytes).toString('latin1').split(' ')
+  const isKnown = about === null || about === COMMITTED || readPosition(about) !== null
+  return databaseNameForm.test(database) && isKnown && rest.length === 0
+    ? { database, about }
+    : null
 }
 
 /** Null for an empty or malformed response. */

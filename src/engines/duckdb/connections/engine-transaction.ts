@@ -9,6 +9,7 @@
  */
 import type duckdb from '@duckdb/node-bindings'
 import type { MeshError } from '../../../base/errors.ts'
+import { background } from '../../../base/background.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Access, EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
@@ -42,7 +43,7 @@ export interface DuckDbTransactionDeps {
 export class DuckDbTransaction implements EngineTransaction {
   readonly #deps: DuckDbTransactionDeps
   readonly #onAbort = (): void => {
-    void this.rollback()
+    background(this.rollback())
   }
   #statement: TransactionStatement | null = null
   #isBroken = false
@@ -214,7 +215,7 @@ export class TransactionStatement {
       throw error
     } finally {
       this.#calls--
-      if (this.#isAbandoned) void this.end()
+      if (this.#isAbandoned) background(this.end())
     }
   }
 
@@ -247,7 +248,7 @@ export class TransactionStatement {
   interrupt(): void {
     this.#isAbandoned = true
     this.#stop.abort()
-    if (this.#calls === 0) void this.end()
+    if (this.#calls === 0) background(this.end())
   }
 
   /** Breaks the transaction because the result cannot be delivered, unless it was abandoned. */
@@ -281,6 +282,6 @@ export class TransactionStatement {
       this.#grace = setTimeout(() => {
         this.#stop.abort()
       }, ABANDON_GRACE_MS)
-    if (this.#calls === 0) void this.end()
+    if (this.#calls === 0) background(this.end())
   }
 }

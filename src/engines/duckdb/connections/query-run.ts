@@ -8,6 +8,7 @@
  */
 import type duckdb from '@duckdb/node-bindings'
 import type { Log } from '../../../base/log.ts'
+import { background } from '../../../base/background.ts'
 import { emptyChunk, type OpenResult } from '../results/open-result.ts'
 import { cancelledError } from '../../engine-errors.ts'
 import type { EngineConnection } from './engine-connection.ts'
@@ -41,7 +42,7 @@ export class QueryRun {
     // Between two pulls only this listener sees the abort. During a call, the call fails and its
     // caller ends the run.
     this.#onAbort = () => {
-      if (this.#calls === 0) void this.end()
+      if (this.#calls === 0) background(this.end())
     }
     deps.signal.addEventListener('abort', this.#onAbort, { once: true })
   }
@@ -99,7 +100,7 @@ export class QueryRun {
     // The next `fetch` reports a failure. After a cancellation no `fetch` may follow, and the
     // interrupt may have come too late, so end the run here.
     const endIfAborted = (): void => {
-      if (this.#deps.signal.aborted) void this.end()
+      if (this.#deps.signal.aborted) background(this.end())
     }
     this.#ahead.then(endIfAborted, endIfAborted)
   }

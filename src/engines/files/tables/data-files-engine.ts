@@ -4,6 +4,7 @@
  */
 import { realpath } from 'node:fs/promises'
 import { MeshError } from '../../../base/errors.ts'
+import { background } from '../../../base/background.ts'
 import type { TableDigest, TableReport } from '../../file-tables.ts'
 import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
@@ -142,10 +143,12 @@ export class DataFilesEngine implements DuckDbEngine {
     }
     this.#current = await open(this.#options, this.#files)
     this.#retiring.add(before)
-    void before.engine.retire().then(() => {
-      before.cache.release()
-      this.#retiring.delete(before)
-    })
+    background(
+      before.engine.retire().then(() => {
+        before.cache.release()
+        this.#retiring.delete(before)
+      }),
+    )
   }
 
   async close(): Promise<void> {

@@ -6,6 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import duckdb from '@duckdb/node-bindings'
 import type { TableColumn, TableDigest, TableReport } from '../../file-tables.ts'
+import { background } from '../../../base/background.ts'
 import type { Log } from '../../../base/log.ts'
 import { engineThreads } from '../../duckdb/connections/engine-threads.ts'
 import { interruptible } from '../../duckdb/connections/interruptible.ts'
@@ -89,7 +90,7 @@ export class DatabaseTables {
   /** Returns null until the rows have been read after the last write. */
   async digests(): Promise<TableDigest[] | null> {
     const state = this.#current()
-    if (state.writes === 0 || Date.now() - state.sinceMs >= QUIET_MS) void this.#read(state)
+    if (state.writes === 0 || Date.now() - state.sinceMs >= QUIET_MS) background(this.#read(state))
     if (!state.isRead) return null
     return (await state.tables).map((table) => ({ name: table.name, digest: digestOf(table) }))
   }

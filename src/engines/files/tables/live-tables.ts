@@ -5,6 +5,7 @@
 import { createHash } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { MeshError } from '../../../base/errors.ts'
+import { background } from '../../../base/background.ts'
 import type { TableDigest, TableReport, TableSettings } from '../../file-tables.ts'
 import type { Log } from '../../../base/log.ts'
 import { cancelledError, closedError } from '../../engine-errors.ts'
@@ -227,7 +228,7 @@ export class LiveTables {
     const gone = this.#all().filter(({ name }) => !listed.has(name))
     for (const table of gone) {
       if (table.files !== null || table.failure === null) table.handleGone(listed.values())
-      if (table.record !== null) void this.#refresher.refresh(table)
+      if (table.record !== null) background(this.#refresher.refresh(table))
     }
     // Remember a bounded number of removed tables, so that a query can report what happened.
     for (const { name, record } of gone.slice(0, -GONE_MAX))

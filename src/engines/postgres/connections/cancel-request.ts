@@ -1,10 +1,12 @@
 /** Sends a CancelRequest with the connection's backend key. This works through poolers, too. */
 import pg from 'pg'
+import { keepServerName } from './connection-guard.ts'
 
 interface KeyedClient {
   readonly host: string
   readonly port: number
   readonly ssl: unknown
+  readonly sslNegotiation: 'postgres' | 'direct'
   readonly processID: number | null
   readonly secretKey: number | null
 }
@@ -12,6 +14,7 @@ interface KeyedClient {
 /** The connection class of `pg`, with methods that its type definitions leave out. */
 type CancelConnection = pg.Connection & {
   connect(port: number | string, host?: string): void
+  requestSsl(): void
   cancel(processID: number, secretKey: number): void
 }
 
@@ -19,9 +22,13 @@ const TIMEOUT_MS = 5_000
 
 /** Returns whether the request was sent. The server closes the connection without a response. */
 export async function cancelByKey(client: pg.Client): Promise<boolean> {
-  const { host, port, ssl, processID, secretKey } = client as unknown as KeyedClient
+  const { host, port, ssl, sslNegotiation, processID, secretKey } = client as unknown as KeyedClient
   if (processID === null || secretKey === null) return false
-  const connection = new pg.Connection({ ssl } as pg.ConnectionConfig) as CancelConnection
+  const connection = new pg.Connection({
+    ssl,
+    sslNegotiation,
+  } as pg.ConnectionConfig) as CancelConnection
+  keepServerName(connection)
   const { promise, resolve } = Promise.withResolvers<boolean>()
   const timer = setTimeout(() => {
     connection.stream.destroy()
@@ -38,7 +45,7 @@ export async function cancelByKey(client: pg.Client): Promise<boolean> {
   })
   if (Boolean(ssl)) {
     connection.on('connect', () => {
-      ;(connection as unknown as { requestSsl(): void }).requestSsl()
+      if (sslNegotiation !== 'direct') connection.requestSsl()
     })
     connection.on('sslconnect', send)
   } else connection.on('connect', send)

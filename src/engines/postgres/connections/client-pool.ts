@@ -1,11 +1,12 @@
 /** A bounded pool of connections to one server. */
 import type pg from 'pg'
 import type { MeshError } from '../../../base/errors.ts'
+import { background } from '../../../base/background.ts'
 import type { Log } from '../../../base/log.ts'
 import type { LinkState } from '../links/server-link.ts'
 import { ServerSession } from '../wire/server-session.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
-import { clientClass, clientConfig, MeshClient } from './mesh-client.ts'
+import { clientConfig, MeshClient } from './mesh-client.ts'
 import { cut, type RunClient } from './query-run.ts'
 import { FullServerRetry } from './full-server-retry.ts'
 import { cancelledError, closedError } from '../../engine-errors.ts'
@@ -17,6 +18,11 @@ const IDLE_TIMEOUT_MS = 60_000
 const WAITING_MAX = 10_000
 /** Timeout for the pool's own queries, such as the first on a new connection. */
 const ANSWER_TIMEOUT_MS = 5_000
+/** Asks for the process ID, and for the connections that the server allows this role. */
+const FIRST_QUERY = `SELECT pg_backend_pid(), LEAST(
+  current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int,
+  (SELECT rolconnlimit FROM pg_catalog.pg_roles WHERE rolname = session_user AND rolconnlimit >= 0),
+  (SELECT datconnlimit FROM pg_catalog.pg_database WHERE datname = current_database() AND datconnlimit >= 0))`
 
 /**
  * `read`: a single read outside a transaction. `any`: anything that the `pg` client can do. `link`:
@@ -55,7 +61,6 @@ export class ClientPool {
   readonly #target: ConnectionTarget
   /** The server that connections lead to. It may change if the URL has several hosts. */
   #found: FoundServer | null = null
-  readonly #createClient: () => pg.Client
   readonly #log: Log
   readonly #slots: Semaphore
   readonly #retry = new FullServerRetry()
@@ -67,11 +72,11 @@ export class ClientPool {
   #timer: NodeJS.Timeout | null = null
   /** Runs before a caller has to wait for a connection, and may release an unused one. */
   reclaim: (() => void) | null = null
+  /** Connections that the server allows in all, as the latest connection was told. */
+  serverConnectionsMax = 0
 
   constructor(target: ConnectionTarget, log: Log) {
     this.#target = target
-    const Client = clientClass(target)
-    this.#createClient = () => new Client(clientConfig(target))
     this.#log = log
     this.#slots = connectionSlots({
       slots: target.connectionsMax,
@@ -136,7 +141,7 @@ export class ClientPool {
   }
 
   async #connect(signal: AbortSignal): Promise<Connection> {
-    const client = this.#createClient()
+    const client = new MeshClient(clientConfig(this.#target))
     // The running query gets the error, too. Without a listener the process would crash.
     client.on('error', (error: Error) => {
       this.#log.debug({ err: error }, `A connection ended: ${error.message}`)
@@ -145,8 +150,9 @@ export class ClientPool {
     const reported = reportedOn(client)
     this.#connecting.add(client)
     try {
-      await client.connect()
-      const [row] = await this.ask<[string]>(client, 'SELECT pg_backend_pid()', signal)
+      await client.connectChecked()
+      const [row] = await this.ask<[string, string]>(client, FIRST_QUERY, signal)
+      this.serverConnectionsMax = Number(row?.[1] ?? 0)
       pid = Number(row?.[0])
     } catch (error) {
       cut(client)
@@ -155,8 +161,8 @@ export class ClientPool {
       this.#connecting.delete(client)
     }
     // A pooler reports a process ID of its own.
-    const isDirect = pid === (client as pg.Client & { processID: number | null }).processID
-    if (client instanceof MeshClient) client.isPooled = !isDirect
+    const isDirect = pid === client.processID
+    client.isPooled = !isDirect
     const connection: Connection = {
       client,
       session: new ServerSession(client, isDirect),
@@ -181,14 +187,33 @@ export class ClientPool {
 
   /** Resets session state that the next user must not see. */
   async #prepare(connection: Connection, use: PoolUse, signal: AbortSignal): Promise<void> {
-    const { client, session, linkState } = connection
-    if (use === 'link' ? linkState === null && session.isUsed : linkState !== null) {
-      await this.ask(client, 'DISCARD ALL', signal)
-      if (client instanceof MeshClient && client.isPooled)
-        await this.ask(client, `SET DateStyle = '${client.dateStyle}'`, signal)
-      session.handleDiscarded()
-      connection.linkState = null
-    } else if (use === 'any' && session.isSetForReads) await this.#reset(connection, signal)
+    const { session, linkState } = connection
+    if (use === 'link' ? linkState === null && session.isUsed : linkState !== null)
+      await this.#discardAll(connection, signal)
+    else if (use === 'any' && session.isSetForReads) await this.#reset(connection, signal)
+  }
+
+  async #discardAll(connection: PooledConnection, signal: AbortSignal): Promise<void> {
+    const { client, session } = connection
+    await this.ask(client, 'DISCARD ALL', signal)
+    if (client instanceof MeshClient && client.isPooled)
+      await this.ask(client, `SET DateStyle = '${client.dateStyle}'`, signal)
+    session.handleDiscarded()
+    connection.linkState = null
+  }
+
+  /** Removes at once all that a session has left on the connection, and then releases it. */
+  discard(on: PooledConnection): void {
+    const released = this.#discardAll(on, new AbortController().signal).then(
+      () => this.release(on, 'clean'),
+      () => this.release(on, 'broken'), // The state ends with the connection.
+    )
+    background(released, () => cut(on.client))
+  }
+
+  /** Frees the slot of a connection that stays in use, so that another can be opened. */
+  detach(on: PooledConnection): void {
+    ;(on as Connection).releaseSlot?.()
   }
 
   async #reset({ client, session }: Connection, signal: AbortSignal): Promise<void> {

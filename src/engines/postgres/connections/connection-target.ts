@@ -4,7 +4,8 @@
  */
 import { MeshError } from '../../../base/errors.ts'
 import { type ConnectionParameters, parseConnectionUri } from '../target/connection-uri.ts'
-import { CHOICES, IGNORED, PARAMETERS } from '../target/parameter-names.ts'
+import { checkParameters, normalized } from '../target/connection-parameters.ts'
+import { isKnown } from '../target/parameter-names.ts'
 import type { ServerEndpoint } from '../target/server-addresses.ts'
 
 export interface ConnectionTarget {
@@ -14,6 +15,8 @@ export interface ConnectionTarget {
   readonly parameters: ConnectionParameters
   /** Connections in the pool; one more connection watches the server. */
   readonly connectionsMax: number
+  /** How long a PostgreSQL client keeps a server connection for itself. */
+  readonly pool: 'transaction' | 'session'
   /** Path of the password file; null: PGPASSFILE, `~/.pgpass` or PGPASSWORD. */
   readonly passFile: string | null
   /** Parameters without a meaning here, which may be misspelt. */
@@ -28,17 +31,12 @@ export interface FoundServer {
   readonly dateOrder: string | null
   /** A pooler in front of the server refuses startup options. */
   readonly refusesOptions: boolean
+  /** Starts a new search, because a new session no longer meets the URL's demands. */
+  readonly onUnfit?: (error: unknown) => void
 }
 
 const CONNECTIONS_MAX_DEFAULT = 10
 const CONNECTIONS_MAX = 1000
-/** `ssl` is JDBC's; libpq takes its `true` for `require`, too. */
-const SSL_VALUES: Readonly<Record<string, string>> = {
-  true: 'require',
-  '1': 'require',
-  false: 'disable',
-  '0': 'disable',
-}
 const FORM =
   'Write postgres://user@host:port/database, with ?connections=10 for the size of the pool and ?passfile=/path for the password.'
 const PASSWORD_STEP =
@@ -69,9 +67,8 @@ export function parseConnectionTarget(database: string, url: string): Connection
     throw refuse((error as RangeError).message)
   }
   if ('password' in given || 'sslpassword' in given) throw refuse('holds a password', PASSWORD_STEP)
-  const { connections, passfile, ssl, ...others } = given
-  const parameters: ConnectionParameters =
-    ssl === undefined ? others : { sslmode: SSL_VALUES[ssl] ?? ssl, ...others }
+  const { connections, pool = 'transaction', passfile, ...others } = given
+  const parameters = normalized(others)
   checkParameters(parameters, refuse)
   if (parameters['dbname'] === undefined && parameters['service'] === undefined)
     throw refuse('names no database')
@@ -85,40 +82,23 @@ export function parseConnectionTarget(database: string, url: string): Connection
     throw refuse(
       `asks for a pool of ${JSON.stringify(connections)}; it takes 1 to ${CONNECTIONS_MAX} connections`,
     )
+  // In URLs for Rails, pool is a size. That only gets a warning.
+  const isPoolSize = /^\d+$/.test(pool)
+  if (pool !== 'transaction' && pool !== 'session' && !isPoolSize)
+    throw refuse('has an unknown pool', 'Use pool=session, or leave it out.')
   if (passfile === '') throw refuse('has an empty passfile')
   return {
     shown: shownOf(parameters),
     parameters,
     connectionsMax,
+    pool: pool === 'session' ? pool : 'transaction',
     passFile: passfile ?? null,
-    unknown: Object.keys(parameters).filter((name) => !isKnown(name)),
+    unknown: [
+      ...Object.keys(parameters).filter((name) => !isKnown(name)),
+      ...(isPoolSize ? ['pool'] : []),
+    ],
     choice: { found: null },
   }
-}
-
-function isKnown(name: string): boolean {
-  return name in PARAMETERS || IGNORED.has(name)
-}
-
-function checkParameters(
-  parameters: ConnectionParameters,
-  refuse: (what: string, nextStep?: string) => MeshError,
-): void {
-  for (const [name, value] of Object.entries(parameters)) {
-    // A misspelt TLS parameter must not silently weaken the encryption.
-    if (/^ssl[a-z_]{0,30}$/i.test(name) && !isKnown(name))
-      throw refuse(
-        `has the parameter ${name}, which is not known here`,
-        'Check its spelling against docs/guides/postgresql.md, or leave it out.',
-      )
-    const choices = CHOICES[name]
-    if (choices?.includes(value) === false)
-      throw refuse(`has an unknown ${name}`, `Use one of ${choices.join(', ')}.`)
-  }
-  const isPort = (port: string): boolean =>
-    port === '' || (/^\d{1,5}$/.test(port) && Number(port) > 0 && Number(port) < 65_536)
-  if (!(parameters['port'] ?? '').split(',').every(isPort))
-    throw refuse('has a port that is none', 'Use a port from 1 to 65535.')
 }
 
 function shownOf({ user, host = '', port = '', dbname, service }: ConnectionParameters): string {

@@ -6,6 +6,7 @@
  * The server gets its own idle and statement timeouts, in case the node hangs.
  */
 import { MeshError, notStarted } from '../../../base/errors.ts'
+import { background } from '../../../base/background.ts'
 import type { Access, EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import { isConnectionLost, textOf, transactionErrorOf } from '../server-error.ts'
@@ -49,7 +50,7 @@ const SERVER_IDLE_FACTOR = 2
 export class PostgresTransaction implements EngineTransaction {
   readonly #deps: PostgresTransactionDeps
   readonly #onAbort = (): void => {
-    void this.rollback()
+    background(this.rollback())
   }
   readonly #lost: Promise<void>
   readonly #onLost: () => void

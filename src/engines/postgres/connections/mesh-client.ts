@@ -8,20 +8,14 @@ import { join } from 'node:path'
 import pg from 'pg'
 import type { ConnectionParameters } from '../target/connection-uri.ts'
 import { directSocket } from '../../../base/streams/direct-socket.ts'
-import { PARAMETERS } from '../target/parameter-names.ts'
+import { parametersOf } from '../target/connection-parameters.ts'
+import type { SessionAttributes } from '../target/parameter-names.ts'
 import { addressOf, endpointsOf, type ServerEndpoint } from '../target/server-addresses.ts'
-import { readService } from '../target/service-file.ts'
+import { guardLogin, keepServerName } from './connection-guard.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
 import { readPassFile } from './pass-file.ts'
+import { type Ask, checkRole, checkSettings, startupOptions } from './session-check.ts'
 
-/** Session settings, sent as startup options so that RESET returns to them. */
-const SESSION = {
-  IntervalStyle: 'postgres',
-  bytea_output: 'hex',
-  extra_float_digits: '1',
-} as const
-/** Settings of the server that a URL may change, as `pg` takes them. */
-const SERVER_SETTINGS = ['statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout']
 const CONNECT_TIMEOUT_MS = 5_000
 
 /** Turns off the value parsers of `pg`: columns are built from the text. */
@@ -30,33 +24,14 @@ export const asText: pg.CustomTypesConfig = { getTypeParser: () => (value: strin
 /** Parts of the client that its type definitions leave out. */
 interface ClientInternals {
   getStartupConf(): Record<string, string>
-  _handleAuthSASL(message: { readonly mechanisms: readonly string[] }): void
-  _handleBackendKeyData(message: unknown): void
 }
 const internals = pg.Client.prototype as unknown as ClientInternals
 
 export interface MeshClientConfig extends pg.ClientConfig {
   readonly found: FoundServer
-  readonly needsChannelBinding: boolean
+  readonly parameters: ConnectionParameters
   /** Leaves the server's DateStyle unchanged, so that it can be read. */
   readonly keepsDateStyle?: boolean
-}
-
-/**
- * Returns the URL's parameters, completed by its service and then the environment, as in libpq.
- * @throws MeshError ERR_DATABASE_PATH
- */
-export function parametersOf(
-  { parameters }: Pick<ConnectionTarget, 'parameters'>,
-  env: Readonly<NodeJS.ProcessEnv> = process.env,
-): ConnectionParameters {
-  const service = parameters['service'] ?? env['PGSERVICE'] ?? ''
-  const defaults: Record<string, string> = {}
-  for (const [name, variable] of Object.entries(PARAMETERS)) {
-    const value = variable === null ? undefined : env[variable]
-    if (value !== undefined && value !== '') defaults[name] = value
-  }
-  return { ...defaults, ...(service === '' ? {} : readService(service, env)), ...parameters }
 }
 
 /** Configures a client for the endpoint where the server was found, or else the URL's first. */
@@ -69,13 +44,6 @@ export function clientConfig(
     found?.endpoint ?? (endpointsOf(parameters)[0] as ServerEndpoint)
   const user = parameters['user'] ?? userInfo().username
   const database = parameters['dbname'] ?? user
-  const settings = [
-    ...SERVER_SETTINGS.flatMap((name) => {
-      const value = parameters[name]
-      return value === undefined ? [] : [[name, value] as const]
-    }),
-    ...Object.entries(SESSION),
-  ].map(([name, value]) => `-c ${name}=${value}`)
   const binding = parameters['channel_binding']
   return {
     host: address ?? host,
@@ -85,16 +53,16 @@ export function clientConfig(
     password: () => passwordFor(target, { host, port, user, database }, parameters),
     ssl: tls ?? false,
     ...(tls === null ? { stream: directSocket } : {}),
-    ...(tls !== null && parameters['sslnegotiation'] === 'direct'
-      ? { sslnegotiation: 'direct' }
-      : {}),
-    options: [parameters['options'] ?? '', ...settings].join(' ').trim(),
+    // Always set, or `pg` would read PGSSLNEGOTIATION by itself.
+    sslnegotiation:
+      tls !== null && parameters['sslnegotiation'] === 'direct' ? 'direct' : 'postgres',
+    options: startupOptions(parameters),
     application_name: parameters['application_name'] ?? 'reedbase-mesh',
     connectionTimeoutMillis: Number(parameters['connect_timeout']) * 1_000 || CONNECT_TIMEOUT_MS,
     keepAlive: true,
     types: asText,
     ...(binding === 'require' || binding === 'prefer' ? { enableChannelBinding: true } : {}),
-    needsChannelBinding: binding === 'require',
+    parameters,
     found: found ?? {
       endpoint: { host, address, port, tls },
       dateOrder: null,
@@ -146,13 +114,39 @@ export async function clearSession(client: pg.ClientBase): Promise<void> {
 /** Extends the `pg` client with behaviour that its configuration cannot express. */
 export class MeshClient extends pg.Client {
   readonly #config: MeshClientConfig
-  #isBound = false
+  /** The process ID that the server or pooler has reported; `pg` sets it. */
+  declare readonly processID: number | null
   /** A pooler stands between it and the server. */
   isPooled = false
 
   constructor(config: MeshClientConfig) {
     super(config)
     this.#config = config
+    keepServerName(this.connection)
+    guardLogin(this.connection, config.parameters)
+  }
+
+  /** Runs a query of the login, within the timeout for connecting. */
+  readonly ask: Ask = async (text, values = []) => {
+    const query_timeout = this.#config.connectionTimeoutMillis
+    const query = { text, values, rowMode: 'array' as const, query_timeout }
+    return (await this.query<Array<string | null>>(query)).rows
+  }
+
+  /**
+   * Connects to the server that the search has found, and checks the session again: the address may
+   * lead to several servers, and a server's role and settings may change.
+   */
+  async connectChecked(): Promise<void> {
+    const { found, parameters } = this.#config
+    await this.connect()
+    try {
+      await checkRole(this.ask, (parameters['target_session_attrs'] ?? 'any') as SessionAttributes)
+      if (found.refusesOptions) await checkSettings(this.ask, parameters)
+    } catch (error) {
+      found.onUnfit?.(error)
+      throw error
+    }
   }
 
   /** Overrides an internal method of `pg`. */
@@ -175,36 +169,5 @@ export class MeshClient extends pg.Client {
 
   get dateStyle(): string {
     return styleOf(this.#config.found.dateOrder)
-  }
-
-  /** Overrides an internal method of `pg`. */
-  _handleAuthSASL(message: { readonly mechanisms: readonly string[] }): void {
-    this.#isBound = message.mechanisms.includes('SCRAM-SHA-256-PLUS')
-    if (this.#isBound || !this.#config.needsChannelBinding)
-      internals._handleAuthSASL.call(this, message)
-    else this.#refuseUnbound()
-  }
-
-  /** Overrides an internal method of `pg`, which runs after every kind of login. */
-  _handleBackendKeyData(message: unknown): void {
-    internals._handleBackendKeyData.call(this, message)
-    if (this.#config.needsChannelBinding && !this.#isBound) this.#refuseUnbound()
-  }
-
-  #refuseUnbound(): void {
-    const { connection } = this as unknown as { readonly connection: pg.Connection }
-    connection.emit(
-      'error',
-      new Error('channel_binding=require: the server logs in without channel binding'),
-    )
-  }
-}
-
-/** Returns a client class that connects to wherever the target's server was last found. */
-export function clientClass(target: ConnectionTarget): new (config?: pg.ClientConfig) => pg.Client {
-  return class extends MeshClient {
-    constructor() {
-      super(clientConfig(target))
-    }
   }
 }

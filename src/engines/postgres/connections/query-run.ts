@@ -7,6 +7,7 @@
 import type pg from 'pg'
 import type Cursor from 'pg-cursor'
 import type { Access } from '../../engine.ts'
+import { background } from '../../../base/background.ts'
 import type { DescribedColumn } from '../results/type-catalog.ts'
 import { POSITION_QUERY, type PositionReader } from '../server-positions.ts'
 import { asText, clearSession } from './mesh-client.ts'
@@ -68,8 +69,8 @@ export class QueryRun {
   /** The write is done and will be committed; only its rows are still being read. */
   #commitsOnEnd = false
   readonly #onAbort = (): void => {
-    if (this.#pending === null || this.#commitsOnEnd) void this.end()
-    else void this.#interrupt()
+    if (this.#pending === null || this.#commitsOnEnd) background(this.end())
+    else background(this.#interrupt())
   }
 
   constructor(deps: QueryRunDeps) {

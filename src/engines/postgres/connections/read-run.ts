@@ -4,6 +4,7 @@
  * long the reader takes.
  */
 import { buffersMade } from '../../../base/process/buffer-collection.ts'
+import { background } from '../../../base/background.ts'
 import type { ResultDescription } from '../wire/message-reader.ts'
 import type { RowReceiver, ServerStatement } from '../wire/server-session.ts'
 import { cut, GRACE_MS } from './query-run.ts'
@@ -112,7 +113,7 @@ export class ReadRun implements RowReceiver {
     if (this.#hasEnded || this.#isAbandoned) return
     this.#isAbandoned = true
     this.#timer = setTimeout(() => {
-      void this.#cancel()
+      background(this.#cancel())
     }, graceMs)
     on.session.resume()
   }

@@ -3,20 +3,26 @@
  * has the requested session attributes (manual, "Specifying Multiple Hosts"). All other connections
  * then use that endpoint.
  */
-import type pg from 'pg'
+import pg from 'pg'
+import { parametersOf } from '../target/connection-parameters.ts'
+import { serverRefusal } from '../target/login-rules.ts'
 import type { SessionAttributes } from '../target/parameter-names.ts'
 import { addressOf, endpointsOf, type ServerEndpoint } from '../target/server-addresses.ts'
 import { textOf } from '../server-error.ts'
 import { codeOf } from '../error-fields.ts'
 import type { WatchClient } from '../server-watch.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
-import { clientConfig, MeshClient, parametersOf } from './mesh-client.ts'
+import { clientConfig, MeshClient } from './mesh-client.ts'
+import { checkRole, checkSettings } from './session-check.ts'
 
 type Listener = (error?: Error) => void
 
-const SESSION_QUERY = `SELECT pg_catalog.pg_is_in_recovery(), pg_catalog.current_setting('transaction_read_only'), pg_catalog.current_setting('DateStyle')`
-/** The error of a pooler such as PgBouncer for settings that it cannot keep. */
-const OPTIONS_REFUSED = /unsupported startup parameter.*options/
+const DATE_STYLE_QUERY = `SELECT pg_catalog.current_setting('DateStyle')`
+/**
+ * Classes of SQLSTATE that never refuse startup options: the login, the database, and a server that
+ * is full or starting. Proxies use all sorts of others, such as 0A000 and 08P01.
+ */
+const NOT_ABOUT_OPTIONS = /^(?:28|3D|53|57)/
 const NO_TLS = /does not support SSL/
 
 export interface ServerSearchDeps {
@@ -71,36 +77,48 @@ export class ServerSearch implements WatchClient {
 
   async #try(endpoint: ServerEndpoint, wanted: SessionAttributes): Promise<FailedEndpoint | null> {
     const { target } = this.#deps
-    let found: FoundServer = { endpoint, dateOrder: null, refusesOptions: false }
+    let client: MeshClient | null = null
     try {
-      let client: pg.Client
-      try {
-        client = await this.#open(found)
-      } catch (error) {
-        // The user's own options must not be dropped silently.
-        if (!OPTIONS_REFUSED.test(textOf(error)) || 'options' in parametersOf(target)) throw error
-        found = { ...found, refusesOptions: true }
-        client = await this.#open(found)
+      const opened = await this.#openAt(endpoint)
+      client = opened.client
+      await checkRole(client.ask, wanted)
+      await checkSettings(client.ask, parametersOf(target))
+      const dateStyle = (await client.ask(DATE_STYLE_QUERY))[0]?.[0] ?? ''
+      target.choice.found = {
+        ...opened.found,
+        dateOrder: /(?:MDY|DMY|YMD)/.exec(dateStyle)?.[0] ?? null,
+        onUnfit: (error) => opened.client.emit('error', error),
       }
-      const { rows } = await client.query<[string, string, string]>({
-        text: SESSION_QUERY,
-        rowMode: 'array',
-      })
-      const [isStandby, isReadOnly, dateStyle] = rows[0] as [string, string, string]
-      if (!fits(wanted, isStandby === 't', isReadOnly === 'on')) {
-        await client.end()
-        return failed(endpoint, new Error(`the server is not ${wanted}`))
-      }
-      target.choice.found = { ...found, dateOrder: /(?:MDY|DMY|YMD)/.exec(dateStyle)?.[0] ?? null }
       this.#client = client
       for (const [event, listener] of this.#listeners) client.on(event, listener)
       return null
     } catch (error) {
+      await client?.end()
       return failed(endpoint, error)
     }
   }
 
-  async #open(found: FoundServer): Promise<pg.Client> {
+  /** Logs in with startup options, and without them if that may be why the login was refused. */
+  async #openAt(endpoint: ServerEndpoint): Promise<{ client: MeshClient; found: FoundServer }> {
+    const found: FoundServer = { endpoint, dateOrder: null, refusesOptions: false }
+    try {
+      return { client: await this.#open(found), found }
+    } catch (error) {
+      if (!(error instanceof pg.DatabaseError) || NOT_ABOUT_OPTIONS.test(codeOf(error))) throw error
+      const without = { ...found, refusesOptions: true }
+      const client = await this.#open(without)
+      if ((parametersOf(this.#deps.target)['options'] ?? '') === '')
+        return { client, found: without }
+      // The user's own options must not be dropped.
+      await client.end()
+      throw serverRefusal(
+        `the server refuses the startup options: ${textOf(error)}`,
+        'Take options out of the URL, and set them for the role or the database, if a proxy stands in between; ignore_startup_parameters would only drop them. Otherwise correct them.',
+      )
+    }
+  }
+
+  async #open(found: FoundServer): Promise<MeshClient> {
     const { target, answerTimeoutMs } = this.#deps
     const client = new MeshClient({
       ...clientConfig(target, found),
@@ -141,21 +159,6 @@ function failed(endpoint: ServerEndpoint, error: unknown): FailedEndpoint {
   const code = codeOf(error)
   const mayDifferByTls = code === '28000' || NO_TLS.test(textOf(error))
   return { endpoint, error, mayDifferByTls, endsSearch: code === '28P01' }
-}
-
-function fits(wanted: SessionAttributes, isStandby: boolean, isReadOnly: boolean): boolean {
-  switch (wanted) {
-    case 'primary':
-      return !isStandby
-    case 'standby':
-      return isStandby
-    case 'read-write':
-      return !isStandby && !isReadOnly
-    case 'read-only':
-      return isStandby || isReadOnly
-    default:
-      return true
-  }
 }
 
 /** Returns the last error. With several hosts, its message lists the error of each. */

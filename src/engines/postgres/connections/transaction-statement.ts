@@ -9,6 +9,7 @@ import {
   type TextRow,
   singleStatement,
 } from './query-run.ts'
+import { background } from '../../../base/background.ts'
 import { typedCursor } from './typed-cursor.ts'
 import { cancelledError } from '../../engine-errors.ts'
 
@@ -93,7 +94,7 @@ export class TransactionStatement {
   interrupt(): void {
     this.#isAbandoned = true
     if (this.#isPending) this.#stop()
-    else void this.end()
+    else background(this.end())
   }
 
   /** Resolves when the cursor is closed. Idempotent; never rejects. */
@@ -124,14 +125,14 @@ export class TransactionStatement {
       throw error
     } finally {
       this.#isPending = false
-      if (this.#isAbandoned) void this.end()
+      if (this.#isAbandoned) background(this.end())
     }
   }
 
   #abandon(): void {
     if (this.#isAbandoned || this.#ending !== null) return
     this.#isAbandoned = true
-    if (!this.#isPending) void this.end()
+    if (!this.#isPending) background(this.end())
     else if (this.#isStreaming)
       this.#grace = setTimeout(() => {
         this.#stop()

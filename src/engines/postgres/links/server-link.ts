@@ -12,22 +12,38 @@ export interface LinkState {
   settings: string | null
   /** Last user of the connection. Another user resets the connection first if `mayHaveTraces`. */
   user: object | null
-  /** A function or trigger may have changed settings unnoticed. */
+  /** Statements may have left what is not carried along, such as the values of sequences. */
   mayHaveTraces: boolean
   /** Settings that the server has reported by `ParameterStatus`. */
   readonly reported: Map<string, string>
+  /** The reported settings of the connection's login, to which RESET returns. */
+  readonly reportedAtLogin: ReadonlyMap<string, string>
+  /** The server's process, which notifications name as their sender; 0 if it is not known. */
+  readonly processId: number
 }
 
 /** The state of a connection on which nothing has run since its login or DISCARD ALL. */
-export function freshState(reported: Map<string, string>): LinkState {
-  return { prepared: new Map(), settings: '', user: null, mayHaveTraces: false, reported }
+export function freshState(reported: Map<string, string>, processId = 0): LinkState {
+  return {
+    prepared: new Map(),
+    settings: '',
+    user: null,
+    mayHaveTraces: false,
+    reported,
+    reportedAtLogin: new Map(reported),
+    processId,
+  }
 }
 
 /**
- * `failed`: the connection has closed. `taken`: another caller needs it while it is parked. `idle`:
- * another caller needs it, and the client has been idle for too long.
+ * `failed`: the connection has closed. `stopped`: it has ended because its server has stopped, is
+ * silent, or was replaced as the primary. `taken`: another caller needs it while it is parked.
+ * `idle`: another caller needs it, and the client has been idle for too long.
  */
-export type LinkLoss = 'failed' | 'taken' | 'idle'
+export type LinkLoss = 'failed' | 'stopped' | 'taken' | 'idle'
+
+/** The reported setting that is `on` while the server is a standby, and so cannot write. */
+export const IN_HOT_STANDBY = 'in_hot_standby'
 
 export interface LinkReceiver {
   /** The bytes stay valid until the call returns. */
@@ -40,12 +56,52 @@ export interface LinkReceiver {
    * transactions without parking it, such as a session at another node.
    */
   handleWanted?(): void
+  /** Ends the session because of a bug in the link, which has been reported. */
+  readonly handleUnexpected?: (error: Error) => void
+  /**
+   * Another caller needs the parked connection. Returns false if the receiver has to ask the server
+   * what it has left there; it parks or pins the connection afterwards. Absent: true.
+   */
+  letGo?(): boolean
   /** Whether the server has done everything, and waits for the client. */
   isQuiet(): boolean
 }
 
+/** Passes a link's events on to a receiver that can be replaced, if the link changes its owner. */
+export class ReplaceableReceiver implements LinkReceiver {
+  current: LinkReceiver
+
+  constructor(current: LinkReceiver) {
+    this.current = current
+  }
+
+  handleData(chunk: Buffer): void {
+    this.current.handleData(chunk)
+  }
+
+  handleDrained(): void {
+    this.current.handleDrained()
+  }
+
+  handleLost(loss: LinkLoss): void {
+    this.current.handleLost(loss)
+  }
+
+  readonly handleUnexpected = (error: Error): void => this.current.handleUnexpected?.(error)
+
+  letGo(): boolean {
+    return this.current.letGo?.() !== false
+  }
+
+  isQuiet(): boolean {
+    return this.current.isQuiet()
+  }
+}
+
 export interface ServerLink {
   readonly state: LinkState
+  /** The database has `pool=session`: the session is to keep a connection for its whole life. */
+  readonly isForSession: boolean
   /** Returns false when the server takes no more: wait for `handleDrained`. */
   write(messages: Buffer): boolean
   pause(): void
@@ -58,14 +114,17 @@ export interface ServerLink {
   unpark(): boolean
   /** Whether the next transaction may run here. Absent: always. */
   fits?(): boolean
+  /** Whether the limit allows a statement that pins the connection. */
+  mayPin(): boolean
   /**
-   * Pins the connection to a session with state that cannot move, such as a temporary table.
-   * Returns false if too many connections are pinned already.
+   * Takes the connection out of the shared pool, for a session with state that cannot move, such as
+   * a temporary table. This never fails, because the state may exist already.
    */
-  pin(): boolean
+  pin(): void
   unpin(): void
   /**
-   * `dirty`: the session leaves state that others must not see. `broken`: a query may still run.
+   * `dirty`: the session may leave state, which is removed at once.
+   `broken`: a query may still run.
    */
   release(state: 'clean' | 'dirty' | 'broken'): void
 }

@@ -1,26 +1,39 @@
 /**
  * Hands pooled connections to client sessions. Some connections always remain for the queries of
- * the mesh.
+ * the mesh. A pinned connection leaves the pool, which opens another in its place.
  */
 import type { Socket } from 'node:net'
 import type { ClientPool, PooledConnection } from '../connections/client-pool.ts'
 import { cut } from '../connections/query-run.ts'
-import { freshState, type LinkLoss, type LinkReceiver, type ServerLink } from './server-link.ts'
+import type { ServerLife } from './server-life.ts'
+import {
+  freshState,
+  IN_HOT_STANDBY,
+  type LinkLoss,
+  type LinkReceiver,
+  type ServerLink,
+} from './server-link.ts'
 import { connectionSlots } from '../connections/connection-slots.ts'
 import type { Release, Semaphore } from '../../../base/semaphore.ts'
+import { background } from '../../../base/background.ts'
 import { closedError } from '../../engine-errors.ts'
 
-/** Share of the connections reserved for the mesh; also the share that sessions may pin. */
+/** Share of the connections reserved for the mesh. */
 const RESERVED_RATIO = 0.25
+/** Share of the server's spare connections that sessions may pin; other programs need some, too. */
+const PINNED_RATIO = 0.75
 const WAITING_MAX = 10_000
 const IDLE_CHECK_MS = 1_000
-/** Longest idle time while others wait: inside a transaction, and on a pinned connection. */
-const IDLE_IN_TRANSACTION_MS = 60_000
-const IDLE_PINNED_MS = 600_000
+/** Longest idle time on a connection of the pool while others wait. */
+const IDLE_MS = 60_000
+/** Sessions end once the watch has not reached their server for this long. */
+const SILENT_MS = 3_000
 
 export interface ServerLinksDeps {
+  readonly server: ServerLife
   readonly pool: ClientPool
   readonly connectionsMax: number
+  readonly isForSession: boolean
   readonly cancel: (on: PooledConnection) => Promise<boolean>
 }
 
@@ -31,15 +44,15 @@ export class ServerLinks {
   readonly #open = new Map<Link, Release>()
   /** Longest parked first. */
   readonly #parked = new Set<Link>()
-  readonly #pinnedMax: number
-  #pinned = 0
+  /** Links that have left the pool. */
+  readonly #outside = new Set<Link>()
   #timer: NodeJS.Timeout | null = null
+  #silence: NodeJS.Timeout | undefined
 
   constructor(deps: ServerLinksDeps) {
     const { connectionsMax, pool } = deps
     const reserved = Math.ceil(RESERVED_RATIO * connectionsMax)
     this.#deps = deps
-    this.#pinnedMax = Math.min(reserved, connectionsMax - 1)
     const reclaim = (): void => this.#reclaim()
     pool.reclaim = reclaim
     this.#slots = connectionSlots({
@@ -66,8 +79,12 @@ export class ServerLinks {
       releaseSlot()
       throw error
     }
-    on.linkState ??= freshState(on.reported)
-    const link = new Link(this, on, receiver)
+    on.linkState ??= freshState(on.reported, on.backendPid)
+    const { server } = this.#deps
+    // PostgreSQL 13 does not report this, and an idle connection has not reported a promotion yet.
+    if (!server.isStandby || !on.reported.has(IN_HOT_STANDBY))
+      on.reported.set(IN_HOT_STANDBY, server.isStandby ? 'on' : 'off')
+    const link = new Link(this, on, receiver, this.#deps)
     this.#open.set(link, releaseSlot)
     // Callers that already wait have not asked for this connection yet.
     if (this.isWanted) link.askBack()
@@ -82,7 +99,8 @@ export class ServerLinks {
   #reclaim(): void {
     const [longest] = this.#parked
     if (longest !== undefined) {
-      longest.lose('taken')
+      this.#parked.delete(longest)
+      longest.take()
       return
     }
     for (const link of this.#open.keys()) if (link.askBack()) break
@@ -97,14 +115,14 @@ export class ServerLinks {
       return
     }
     const nowMs = performance.now()
-    for (const link of this.#open.keys()) {
-      const boundMs = link.isPinned ? IDLE_PINNED_MS : IDLE_IN_TRANSACTION_MS
-      if (link.idleMs(nowMs) > boundMs) link.lose('idle')
-    }
+    for (const link of this.#open.keys())
+      if (link.idleMs(nowMs) > IDLE_MS) link.lose('idle')
+      else link.askBack()
   }
 
   park(link: Link): void {
-    if (this.isWanted) link.lose('taken')
+    // A connection that is no longer pinned returns to the pool.
+    if (this.isWanted || this.#outside.has(link)) link.take()
     else this.#parked.add(link)
   }
 
@@ -112,34 +130,59 @@ export class ServerLinks {
     return this.#parked.delete(link)
   }
 
-  pin(): boolean {
-    if (this.#pinned >= this.#pinnedMax) return false
-    this.#pinned++
-    return true
+  mayPin(link: Link): boolean {
+    return this.#outside.has(link) || this.#outside.size < Math.floor(PINNED_RATIO * this.#spare)
+  }
+
+  /** Connections that the server allows beside those of the pool and the watch; at least two. */
+  get #spare(): number {
+    const { pool, connectionsMax } = this.#deps
+    return Math.max(2, pool.serverConnectionsMax - connectionsMax - 1)
+  }
+
+  /** If the server has no room for another connection, the link keeps its slot of the pool. */
+  pin(link: Link, on: PooledConnection): void {
+    const releaseSlot = this.#open.get(link)
+    if (releaseSlot === undefined || this.#outside.size >= this.#spare) return
+    this.#open.delete(link)
+    this.#outside.add(link)
+    this.#deps.pool.detach(on)
+    releaseSlot()
   }
 
   async cancel(on: PooledConnection): Promise<void> {
     await this.#deps.cancel(on)
   }
 
-  unpin(): void {
-    this.#pinned--
-  }
-
-  handleEnd(link: Link, on: PooledConnection, state: LeftState): void {
+  handleEnd(link: Link, on: PooledConnection, state: LeftState | 'ended'): void {
     this.#parked.delete(link)
+    this.#outside.delete(link)
     const releaseSlot = this.#open.get(link)
     this.#open.delete(link)
     if (state === 'broken') cut(on.client)
-    this.#deps.pool.release(on, state === 'clean' ? 'clean' : 'broken')
+    if (state === 'dirty') this.#deps.pool.discard(on)
+    else this.#deps.pool.release(on, state === 'clean' ? 'clean' : 'broken')
     releaseSlot?.()
   }
 
+  /** Ends the sessions' use of the server if it stays silent. Only the watch may have been cut. */
+  handleServerLost(): void {
+    clearTimeout(this.#silence)
+    this.#silence = setTimeout(() => {
+      if (this.#deps.server.isSilent) this.endAll()
+    }, SILENT_MS).unref()
+  }
+
   /** Ends all sessions' use of the server. */
+  endAll(): void {
+    for (const link of [...this.#open.keys(), ...this.#outside]) link.lose('stopped')
+  }
+
   close(): void {
     clearInterval(this.#timer ?? undefined)
-    void this.#slots.close(closedError)
-    for (const link of [...this.#open.keys()]) link.lose('failed')
+    background(this.#slots.close(closedError))
+    clearTimeout(this.#silence)
+    this.endAll()
   }
 }
 
@@ -151,7 +194,8 @@ class Link implements ServerLink {
   readonly #receiver: LinkReceiver
   readonly #socket: Socket
   readonly state: ServerLink['state']
-  isPinned = false
+  readonly isForSession: boolean
+  #isPinned = false
   #isOver = false
   #isAskedBack = false
   /** Cancel requests in flight, which would hit the connection's next user. */
@@ -159,9 +203,20 @@ class Link implements ServerLink {
   /** Time since which the server has been seen waiting for the client; null while it works. */
   #quietSinceMs: number | null = null
   readonly #onDrain = (): void => this.#receiver.handleDrained()
-  readonly #onClose = (): void => this.lose('failed')
+  readonly #onClose: () => void
 
-  constructor(links: ServerLinks, on: PooledConnection, receiver: LinkReceiver) {
+  constructor(
+    links: ServerLinks,
+    on: PooledConnection,
+    receiver: LinkReceiver,
+    { server, isForSession }: ServerLinksDeps,
+  ) {
+    const { run } = server
+    this.#onClose = () => {
+      const lost = server.hasStopped(run).then((is) => this.lose(is ? 'stopped' : 'failed'))
+      background(lost, () => this.lose('failed'))
+    }
+    this.isForSession = isForSession
     this.#links = links
     this.#on = on
     this.#receiver = receiver
@@ -195,7 +250,7 @@ class Link implements ServerLink {
 
   cancel(): void {
     this.#cancelling++
-    void this.#links.cancel(this.#on).finally(() => this.#cancelling--)
+    background(this.#links.cancel(this.#on).finally(() => this.#cancelling--))
   }
 
   park(): void {
@@ -206,14 +261,22 @@ class Link implements ServerLink {
     return this.#links.unpark(this)
   }
 
-  pin(): boolean {
-    this.isPinned ||= this.#links.pin()
-    return this.isPinned
+  mayPin(): boolean {
+    return this.#isPinned || this.#links.mayPin(this)
+  }
+
+  pin(): void {
+    this.#isPinned = true
+    this.#links.pin(this, this.#on)
   }
 
   unpin(): void {
-    if (this.isPinned) this.#links.unpin()
-    this.isPinned = false
+    this.#isPinned = false
+  }
+
+  /** Takes the parked connection from its session, as soon as that knows what it leaves. */
+  take(): void {
+    if (this.#receiver.letGo?.() !== false) this.lose('taken')
   }
 
   /** Returns how long the server has been seen waiting for the client. */
@@ -228,7 +291,8 @@ class Link implements ServerLink {
    * already.
    */
   askBack(): boolean {
-    if (this.#isAskedBack || this.#receiver.handleWanted === undefined) return false
+    if (this.#isAskedBack || this.#isPinned || this.#receiver.handleWanted === undefined)
+      return false
     this.#isAskedBack = true
     this.#receiver.handleWanted()
     return true
@@ -247,11 +311,16 @@ class Link implements ServerLink {
   #end(state: LeftState): void {
     if (this.#isOver) return
     this.#isOver = true
-    this.unpin()
+    this.#socket.resume()
     this.#socket.off('drain', this.#onDrain)
     this.#socket.off('close', this.#onClose)
     this.#on.session.handOver(null)
-    const isCancelled = state === 'clean' && this.#cancelling > 0
-    this.#links.handleEnd(this, this.#on, isCancelled ? 'dirty' : state)
+    // A late cancel request or notification would reach the next user.
+    const isEnded = state !== 'broken' && (this.#cancelling > 0 || this.#isPinned)
+    this.#links.handleEnd(
+      this,
+      this.#on,
+      this.#socket.destroyed ? 'broken' : isEnded ? 'ended' : state,
+    )
   }
 }

@@ -6,7 +6,9 @@ import { hash } from 'node:crypto'
 import type { Access } from '../../engine.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { FunctionCatalog, type CatalogQuery } from './function-catalog.ts'
+import { RelationCatalog } from './relation-catalog.ts'
 import type { StatementFacts } from './statement-facts.ts'
+import { type StatementKind, WRITE } from './statement-kinds.ts'
 import { StatementParser } from './statement-parser.ts'
 import { checkStatement, hasFormOfRead, partOfSession } from './statement-policy.ts'
 import { type StatementTraits, traitsOf } from './statement-traits.ts'
@@ -29,6 +31,7 @@ export function changesData({ access, facts }: Inspection): boolean {
 export class StatementClassifier {
   readonly #parser = new StatementParser()
   readonly #functions: FunctionCatalog
+  readonly #relations: RelationCatalog
   readonly #facts = new LruMap<StatementFacts>(CACHE_ENTRIES_MAX)
   /** Statements that look like reads but write, for example through a view. */
   readonly #misjudged = new LruMap<true>(MISJUDGED_MAX)
@@ -36,6 +39,7 @@ export class StatementClassifier {
 
   constructor(query: CatalogQuery) {
     this.#functions = new FunctionCatalog(query)
+    this.#relations = new RelationCatalog(query)
   }
 
   /**
@@ -52,6 +56,17 @@ export class StatementClassifier {
         ? 'read'
         : 'write'
     return { access, facts }
+  }
+
+  /** Returns the kind of each statement of a text. @throws MeshError when it does not parse */
+  async kindsOf(sql: string): Promise<readonly StatementKind[]> {
+    const kinds: StatementKind[] = []
+    for (const kind of await this.#parser.kinds(sql))
+      if (!(await this.#functions.areReads(kind.functions))) kinds.push(WRITE)
+      else if (await this.#relations.needPrimary(kind.tables))
+        kinds.push({ ...kind, server: 'primary' })
+      else kinds.push(kind)
+    return kinds
   }
 
   /** Returns the statement's traits; null if it does not parse. */
@@ -87,6 +102,7 @@ export class StatementClassifier {
 
   forget(): void {
     this.#functions.forget()
+    this.#relations.forget()
   }
 
   close(): void {

@@ -4,9 +4,11 @@ import { parentPort } from 'node:worker_threads'
 import { hasSqlDetails, loadModule, parseSync } from 'libpg-query'
 import { shortenStatement } from './long-statement.ts'
 import { readFacts, type StatementFacts } from './statement-facts.ts'
+import { readKinds, type StatementKind } from './statement-kinds.ts'
 
 export type ParserAnswer =
   | { readonly kind: 'facts'; readonly facts: StatementFacts }
+  | { readonly kind: 'kinds'; readonly kinds: readonly StatementKind[] }
   /** The tree is JSON, because copying a deep one to another thread can overflow the stack. */
   | { readonly kind: 'tree'; readonly json: string }
   | { readonly kind: 'refused'; readonly message: string; readonly position: number | null }
@@ -23,8 +25,8 @@ const PARSED_CHARACTERS_MAX = 256 << 10
 export interface ParserRequest {
   readonly id: number
   readonly sql: string
-  /** The whole syntax tree instead of the facts. Its positions count bytes. */
-  readonly wantsTree?: boolean
+  /** What to reply with. The positions of a tree count bytes. */
+  readonly wants: 'facts' | 'kinds' | 'tree'
 }
 
 export interface ParserReply {
@@ -47,15 +49,17 @@ function parseUnoptimized(sql: string): unknown {
   }
 }
 
-function answer({ sql, wantsTree = false }: ParserRequest): ParserAnswer {
-  const attempt = sql.length > SHORT_CHARACTERS_MAX && !wantsTree ? shortenStatement(sql) : null
+function answer({ sql, wants }: ParserRequest): ParserAnswer {
+  const attempt =
+    sql.length > SHORT_CHARACTERS_MAX && wants !== 'tree' ? shortenStatement(sql) : null
   const shortened = attempt !== null && attempt.sql.length < sql.length ? attempt : null
   const parsed = shortened?.sql ?? sql
   if (parsed.length > PARSED_CHARACTERS_MAX)
     return { kind: 'too-long', characters: parsed.length, charactersMax: PARSED_CHARACTERS_MAX }
   try {
     const tree = parseUnoptimized(parsed)
-    return wantsTree
+    if (wants === 'kinds') return { kind: 'kinds', kinds: readKinds(tree) }
+    return wants === 'tree'
       ? { kind: 'tree', json: JSON.stringify(tree) }
       : { kind: 'facts', facts: readFacts(tree) }
   } catch (error) {

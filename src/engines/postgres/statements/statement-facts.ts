@@ -27,7 +27,7 @@ const CHANGES = new Set(['InsertStmt', 'UpdateStmt', 'DeleteStmt', 'MergeStmt'])
 /** A statement with more functions or tables than this counts as a write. */
 const NAMES_MAX = 1024
 
-type Tree = Readonly<Record<string, unknown>>
+export type Tree = Readonly<Record<string, unknown>>
 
 export function readFacts(parsed: unknown): StatementFacts {
   const statements = ((parsed as Tree)['stmts'] ?? []) as readonly Tree[]
@@ -78,7 +78,7 @@ export function readFacts(parsed: unknown): StatementFacts {
   }
 }
 
-function unwrap(node: unknown): [string, Tree | undefined] {
+export function unwrap(node: unknown): [string, Tree | undefined] {
   const [entry] = Object.entries((node ?? {}) as Tree)
   return entry === undefined ? ['', undefined] : [entry[0], entry[1] as Tree]
 }

@@ -5,9 +5,11 @@
  */
 import { Worker } from 'node:worker_threads'
 import { MeshError, notStarted } from '../../../base/errors.ts'
+import { background } from '../../../base/background.ts'
 import { locationAt } from '../error-fields.ts'
 import type { ParserAnswer, ParserReply, ParserRequest } from './parser-worker.ts'
 import type { StatementFacts } from './statement-facts.ts'
+import type { StatementKind } from './statement-kinds.ts'
 import { closedError } from '../../engine-errors.ts'
 
 const WAITING_MAX = 1024
@@ -34,8 +36,15 @@ export class StatementParser {
   /** @throws MeshError ERR_SQL when it does not parse, ERR_QUERY_TOO_LARGE, ERR_OVERLOADED */
   async parse(sql: string): Promise<StatementFacts> {
     // The parser refuses an empty text in another way than one of comments alone.
-    const answer = await this.#ask(sql === '' ? ' ' : sql, false)
+    const answer = await this.#ask(sql === '' ? ' ' : sql, 'facts')
     if (answer.kind === 'facts') return answer.facts
+    throw refusal(sql, answer)
+  }
+
+  /** The kind of each statement of a text. @throws MeshError as `parse` */
+  async kinds(sql: string): Promise<readonly StatementKind[]> {
+    const answer = await this.#ask(sql === '' ? ' ' : sql, 'kinds')
+    if (answer.kind === 'kinds') return answer.kinds
     throw refusal(sql, answer)
   }
 
@@ -44,19 +53,19 @@ export class StatementParser {
    * @throws MeshError as `parse`
    */
   async tree(sql: string): Promise<unknown> {
-    const answer = await this.#ask(sql === '' ? ' ' : sql, true)
+    const answer = await this.#ask(sql === '' ? ' ' : sql, 'tree')
     if (answer.kind === 'tree') return JSON.parse(answer.json)
     throw refusal(sql, answer)
   }
 
-  #ask(sql: string, wantsTree: boolean): Promise<ParserAnswer> {
+  #ask(sql: string, wants: ParserRequest['wants']): Promise<ParserAnswer> {
     if (this.#closed) throw closedError()
     if (this.#waiting.size >= WAITING_MAX)
       throw notStarted('ERR_OVERLOADED', `${this.#waiting.size} statements wait for the parser.`)
     return new Promise((resolve, reject) => {
       const id = this.#nextId++
       this.#waiting.set(id, { resolve, reject })
-      this.#start().postMessage({ id, sql, wantsTree } satisfies ParserRequest)
+      this.#start().postMessage({ id, sql, wants } satisfies ParserRequest)
       this.#timer ??= setTimeout(() => {
         this.#replace(tooDeep())
       }, ANSWER_TIMEOUT_MS).unref()
@@ -120,7 +129,7 @@ export class StatementParser {
     this.#waiting = new Map()
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#timer = null
-    void worker?.terminate()
+    background(worker?.terminate())
     for (const waiter of waiting.values()) waiter.reject(error)
   }
 

@@ -2,14 +2,14 @@
  * Lists the endpoints of a URL in the order in which they are tried: each host with TLS, without
  * it, or both, as libpq understands sslmode (manual, "SSL Support").
  */
-import { existsSync, readFileSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { isIP } from 'node:net'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import type { ConnectionOptions } from 'node:tls'
 import { MeshError } from '../../../base/errors.ts'
 import type { ConnectionParameters } from './connection-uri.ts'
-import type { SslMode } from './parameter-names.ts'
+import { type SslMode, TLS_VERSIONS } from './parameter-names.ts'
 
 export interface ServerEndpoint {
   /** A name, an address, or the folder of a Unix socket. */
@@ -26,6 +26,9 @@ export function addressOf({ host, address, port }: ServerEndpoint): string {
 }
 
 const PORT = 5432
+/** The name that `openssl rehash` gives a revocation list. */
+const HASHED_LIST = /^[0-9a-f]{8}\.r\d+$/
+const PEM_LIST = /-----BEGIN X509 CRL-----[^-]+-----END X509 CRL-----/g
 /** The attempts for each sslmode, in libpq's order; `null` means without TLS. */
 const ORDER: Readonly<Record<SslMode, ReadonlyArray<'tls' | null>>> = {
   disable: [null],
@@ -37,7 +40,7 @@ const ORDER: Readonly<Record<SslMode, ReadonlyArray<'tls' | null>>> = {
   'verify-full': ['tls'],
 }
 
-/** @throws MeshError ERR_OPTION_INVALID, ERR_DATABASE_PATH */
+/** Takes checked parameters. @throws MeshError ERR_OPTION_INVALID, ERR_DATABASE_PATH */
 export function endpointsOf(parameters: ConnectionParameters): ServerEndpoint[] {
   const hosts = (parameters['host'] ?? '').split(',')
   const addresses = (parameters['hostaddr'] ?? '').split(',')
@@ -50,11 +53,6 @@ export function endpointsOf(parameters: ConnectionParameters): ServerEndpoint[] 
       { nextStep: 'Give one port for all hosts, or one for each.' },
     )
   const mode = (parameters['sslmode'] ?? 'prefer') as SslMode
-  // The URL has been checked; a service file and the environment have not.
-  if (!Object.hasOwn(ORDER, mode))
-    throw new MeshError('ERR_OPTION_INVALID', `sslmode is ${JSON.stringify(mode)}`, {
-      nextStep: `Use one of ${Object.keys(ORDER).join(', ')} in PGSSLMODE or the service file.`,
-    })
   return Array.from({ length: count }, (_, index) => {
     const address = addresses[index] ?? ''
     const host = hosts[index] ?? ''
@@ -64,10 +62,19 @@ export function endpointsOf(parameters: ConnectionParameters): ServerEndpoint[] 
       port: Number((ports.length === 1 ? ports[0] : ports[index]) ?? '') || PORT,
     }
     // A Unix socket has no TLS.
-    if (endpoint.host.startsWith('/')) return [{ ...endpoint, tls: null }]
+    if ((endpoint.address ?? endpoint.host).startsWith('/')) {
+      if ((parameters['requirepeer'] ?? '') === '') return [{ ...endpoint, tls: null }]
+      throw new MeshError(
+        'ERR_OPTION_INVALID',
+        'requirepeer is set, but a node cannot tell which user is behind a Unix socket',
+        {
+          nextStep: 'Leave out requirepeer, and let only the server write to the socket’s folder.',
+        },
+      )
+    }
     return ORDER[mode].map((kind) => ({
       ...endpoint,
-      tls: kind === null ? null : tlsOptions(parameters, mode, endpoint),
+      tls: kind === null ? null : tlsOptions(parameters, mode, endpoint.host),
     }))
   }).flat()
 }
@@ -75,32 +82,49 @@ export function endpointsOf(parameters: ConnectionParameters): ServerEndpoint[] 
 function tlsOptions(
   parameters: ConnectionParameters,
   mode: SslMode,
-  { host, address }: Pick<ServerEndpoint, 'host' | 'address'>,
+  host: string,
 ): ConnectionOptions {
-  const root = fileOf(parameters, 'sslrootcert', 'root.crt')
-  const hasRoots = root !== null || parameters['sslrootcert'] === 'system'
+  const { sslrootcert, sslcertmode, sslpassword, sslsni = '1' } = parameters
+  const root = sslrootcert === 'system' ? null : fileOf(parameters, 'sslrootcert', 'root.crt')
   // A root certificate makes `require` check the chain, for programs written before verify-ca.
-  const checksChain = mode.startsWith('verify') || (mode === 'require' && hasRoots)
-  const certificate = fileOf(parameters, 'sslcert', 'postgresql.crt')
+  const checksChain = mode.startsWith('verify') || (mode === 'require' && root !== null)
+  // Without a root certificate every public authority is trusted, so the name must be checked, too.
+  const checksName = mode === 'verify-full' || (checksChain && root === null)
+  const certificate =
+    sslcertmode === 'disable' ? null : fileOf(parameters, 'sslcert', 'postgresql.crt')
   const key = certificate === null ? null : fileOf(parameters, 'sslkey', 'postgresql.key')
-  const revoked = fileOf(parameters, 'sslcrl', 'root.crl')
-  const lowest = parameters['ssl_min_protocol_version']
-  const highest = parameters['ssl_max_protocol_version']
+  const lowest = TLS_VERSIONS.find((name) => name === parameters['ssl_min_protocol_version'])
+  const highest = TLS_VERSIONS.find((name) => name === parameters['ssl_max_protocol_version'])
   return {
     rejectUnauthorized: checksChain,
-    // The name on the certificate is that of the host; a server name must not be an address.
-    ...(address === null || isIP(host) !== 0 ? {} : { servername: host }),
+    // The certificate must name the host, not `hostaddr`. A server name must not be an address.
+    host,
+    ...(sslsni.startsWith('1') && isIP(host) === 0 ? { servername: host } : {}),
     ...(root === null || !checksChain ? {} : { ca: root }),
+    ...(checksChain ? { crl: revocationLists(parameters) } : {}),
     ...(certificate === null ? {} : { cert: certificate }),
     ...(key === null ? {} : { key }),
-    ...(revoked === null || !checksChain ? {} : { crl: revoked }),
-    ...(lowest === undefined ? {} : { minVersion: lowest as 'TLSv1.2' }),
-    ...(highest === undefined ? {} : { maxVersion: highest as 'TLSv1.3' }),
-    // `system` trusts every public authority, so the host name must be checked, too.
-    ...(mode === 'verify-full' || parameters['sslrootcert'] === 'system'
-      ? {}
-      : { checkServerIdentity: () => undefined }),
+    ...(sslpassword === undefined ? {} : { passphrase: sslpassword }),
+    ...(lowest === undefined ? {} : { minVersion: lowest }),
+    ...(highest === undefined ? {} : { maxVersion: highest }),
+    ...(checksName ? {} : { checkServerIdentity: () => undefined }),
   }
+}
+
+/** Returns each list on its own, because Node.js reads only the first one of a text. */
+function revocationLists(parameters: ConnectionParameters): string[] {
+  const { sslcrl = '', sslcrldir: folder = '' } = parameters
+  const file = sslcrl === '' && folder !== '' ? null : fileOf(parameters, 'sslcrl', 'root.crl')
+  if (file === null && folder === '') return []
+  const names = folder === '' ? [] : read('sslcrldir', folder, () => readdirSync(folder))
+  const texts = names
+    .filter((name) => HASHED_LIST.test(name))
+    .map((name) => textIn('sslcrldir', join(folder, name)))
+  const lists = [file ?? '', ...texts].join('\n').match(PEM_LIST)
+  if (lists !== null) return lists
+  throw new MeshError('ERR_DATABASE_PATH', 'sslcrl and sslcrldir lead to no revocation list', {
+    nextStep: 'Give the lists in PEM, and run openssl rehash on the folder of sslcrldir.',
+  })
 }
 
 /** The file that a parameter names, or libpq's own default where that exists. */
@@ -109,12 +133,18 @@ function fileOf(
   name: string,
   defaultName: string,
 ): string | null {
-  const given = parameters[name]
-  if (name === 'sslrootcert' && given === 'system') return null
-  const path = given ?? join(homedir(), '.postgresql', defaultName)
-  if (given === undefined && !existsSync(path)) return null
+  const given = parameters[name] ?? ''
+  const path = given === '' ? join(homedir(), '.postgresql', defaultName) : given
+  return given === '' && !existsSync(path) ? null : textIn(name, path)
+}
+
+function textIn(name: string, path: string): string {
+  return read(name, path, () => readFileSync(path, 'utf8'))
+}
+
+function read<Content>(name: string, path: string, reader: () => Content): Content {
   try {
-    return readFileSync(path, 'utf8')
+    return reader()
   } catch (error) {
     throw new MeshError(
       'ERR_DATABASE_PATH',

@@ -20,7 +20,15 @@ export function readService(
   for (const path of files) {
     if (!existsSync(path)) continue
     const found = serviceIn(readText(path), service)
-    if (found !== null) return found
+    if (found === null) continue
+    // Parameters that the node cannot see may restrict the connection.
+    if (Object.keys(found).some((name) => name === 'service' || name.startsWith('ldap')))
+      throw new MeshError(
+        'ERR_DATABASE_PATH',
+        `the service ${service} in ${path} refers to another service or to LDAP`,
+        { nextStep: 'Write all its parameters into its own section.' },
+      )
+    return found
   }
   throw new MeshError(
     'ERR_DATABASE_PATH',

@@ -62,6 +62,11 @@ export class MessageSplitter {
     return this.#heldBytes
   }
 
+  /** Whether a streamed message is incomplete. */
+  get isStreaming(): boolean {
+    return this.#streamingBytes > 0
+  }
+
   /** Bytes at the start of the latest `join` that continue a streamed message. */
   get passedBytes(): number {
     return this.#passedBytes

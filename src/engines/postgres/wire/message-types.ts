@@ -32,5 +32,6 @@ export const BackendMessage = {
   rowDescription: 0x54,
   ready: 0x5a,
   copyData: 0x64,
+  noData: 0x6e,
   portalSuspended: 0x73,
 } as const

@@ -1,5 +1,6 @@
 /** Runs the queries and transactions that a node sends to its engine process. */
 import { MeshError, notStarted } from '../../../base/errors.ts'
+import { background } from '../../../base/background.ts'
 import type { EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
 import type { QueryContext, QueryHandler, QueryResponse } from '../../../query-protocol/types.ts'
@@ -65,7 +66,7 @@ export class HostedQueries {
     const lease = Promise.withResolvers<void>()
     this.#open.set(id, { transaction, lease })
     const rollBack = (): Promise<void> => this.#rollBack(id)
-    signal.addEventListener('abort', () => void rollBack(), { once: true })
+    signal.addEventListener('abort', () => background(rollBack()), { once: true })
     if (signal.aborted) await rollBack()
     const batches = {
       next: () => lease.promise.then(() => ENDED),

@@ -1,5 +1,6 @@
 /** Joins the nodes of the same cluster that answer on the local network. */
 import type { FoundNode, LocalNetwork } from '../../transport/libp2p/local-network.ts'
+import { background } from '../../../base/background.ts'
 import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 
@@ -57,13 +58,13 @@ export class Discovery {
     await before?.stop()
     if (this.#isStopped) return
     this.#keys = current
-    this.#network = open(current, (node) => void this.#handleFound(node))
+    this.#network = open(current, (node) => background(this.#handleFound(node)))
     await this.#network
   }
 
   #armRefresh(): void {
     if (this.#isStopped) return
-    this.#timer = this.#deps.clock.setTimer(refreshMs, () => void this.#refresh())
+    this.#timer = this.#deps.clock.setTimer(refreshMs, () => background(this.#refresh()))
   }
 
   /** Never rejects. After a failure, the next refresh opens the network again. */

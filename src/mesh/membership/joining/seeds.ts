@@ -12,6 +12,7 @@
  * never lead to one known node.
  */
 import { MeshError, errorMessage } from '../../../base/errors.ts'
+import { background } from '../../../base/background.ts'
 import { type Random, jittered } from '../../../base/core/random.ts'
 import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
@@ -159,11 +160,13 @@ export class Seeds {
         : Math.min(visitPauseMsMax, retryMsMax * (1 + others))
     this.#retry = clock.setTimer(jittered(random, pauseMs), () => {
       if (this.#stop.signal.aborted) return
-      if (aliveCount() === 0) void this.join()
+      if (aliveCount() === 0) background(this.join())
       else
-        void this.#visitNext().then(() => {
-          if (!this.#stop.signal.aborted) this.#armRetry()
-        })
+        background(
+          this.#visitNext().finally(() => {
+            if (!this.#stop.signal.aborted) this.#armRetry()
+          }),
+        )
     })
   }
 

@@ -6,6 +6,7 @@
 import { readdir, unlink } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ignoreMissing, writeFileAtomically } from '../../../base/files/atomic-write.ts'
+import { background } from '../../../base/background.ts'
 import { type TableFileSystem, tableFileSystem } from './csv-table.ts'
 import { LatencyThinning } from '../core/latency-thinning.ts'
 import { MetricChanges } from '../core/metric-changes.ts'
@@ -193,7 +194,7 @@ class Recorder implements Recording {
       handleReading: ({ cpuPercent, memoryPercent }) => this.#handleLoad(cpuPercent, memoryPercent),
     })
     // Write at once, to repair files after a crash.
-    void this.flush()
+    background(this.flush())
     this.#every('flush', FLUSH_INTERVAL_MS, () => this.flush())
     if (metrics !== undefined)
       this.#every('metrics', options.tables.metricsIntervalMs, () => this.#sample(metrics))
@@ -225,7 +226,7 @@ class Recorder implements Recording {
       name,
       this.#deps.inspection.clock.setTimer(intervalMs, () => {
         // Start the next interval after this write, so that a slow disk gets no more work.
-        void work().finally(() => this.#every(name, intervalMs, work))
+        background(work().finally(() => this.#every(name, intervalMs, work)))
       }),
     )
   }
@@ -343,9 +344,11 @@ class Recorder implements Recording {
       { openNames, openBytes: this.#openBytes() },
     )
     // Runs in the background. Packed files have other sizes, so look at them with the next write.
-    void this.#deps.packer?.pack(openNames).then((packed) => {
-      if (packed > 0) this.#nextPruneMs = 0
-    })
+    background(
+      this.#deps.packer?.pack(openNames).then((packed) => {
+        if (packed > 0) this.#nextPruneMs = 0
+      }),
+    )
     if (!this.#isFirst) return
     this.#isFirst = false
     // Remove temporary files of a process that ended while writing.

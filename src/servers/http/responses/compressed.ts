@@ -23,7 +23,7 @@ export function compressResponses(app: FastifyInstance): void {
       ? !isLoopback(request.ip)
       : typeof payload === 'string' && payload.length >= BYTES_MIN
     if (!isWorth || !acceptsGzip(request.headers['accept-encoding'])) return payload
-    void reply
+    reply
       .headers({ 'content-encoding': 'gzip', vary: 'accept-encoding' })
       .removeHeader('content-length')
     if (!isStream) return await compress(payload as string, { level })

@@ -26,7 +26,7 @@ export class ErrorResponses {
     if (problem.status === 500)
       this.#log.error({ err: error, method: request.method, url }, 'HTTP request failed')
     dropInvalidHeaders(reply)
-    void reply
+    reply
       .status(problem.status)
       .headers({ ...SECURITY_HEADERS, ...problemHeaders(problem) })
       .send(JSON.stringify(problem))
@@ -103,7 +103,7 @@ function dropInvalidHeaders(reply: FastifyReply): void {
     try {
       validateHeaderValue(name, value as string)
     } catch {
-      void reply.removeHeader(name)
+      reply.removeHeader(name)
     }
   }
 }

@@ -25,7 +25,7 @@ export function addFileRoutes(app: FastifyInstance, { files }: HttpContext): voi
     const etag = etags.get(path) ?? etagOf(file.body)
     etags.set(path, etag)
     // File names don't change between releases, so browsers must revalidate.
-    void reply.headers({ etag, 'cache-control': 'no-cache' })
+    reply.headers({ etag, 'cache-control': 'no-cache' })
     const isKnown = (headers['if-none-match'] ?? '')
       .split(',')
       .some((tag) => tag.trim().replace(/^W\//, '') === etag)

@@ -104,6 +104,6 @@ function sendVerdict(
 }
 
 function sendHealth(reply: FastifyReply, isPassing: boolean, body: object): FastifyReply {
-  if (!isPassing) void reply.status(503).header('retry-after', '1')
+  if (!isPassing) reply.status(503).header('retry-after', '1')
   return reply.header('cache-control', 'no-store').send(body)
 }

@@ -8,6 +8,7 @@ import {
   typed,
   type QueryValue,
 } from '../../../query-protocol/core/query-value.ts'
+import { CONSISTENCIES } from '../../../base/core/consistency.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { HttpOptions } from '../options.ts'
 import type { QueryRequest } from '../../../query-protocol/wire/types.ts'
@@ -36,6 +37,7 @@ const routeHints = z.strictObject({
   zone: z.string().optional(),
   label: z.union([z.string(), z.array(z.string())]).optional(),
   maxStalenessMs: z.number().nonnegative().optional(),
+  consistency: z.enum(CONSISTENCIES).optional(),
   strategy: z.string().optional(),
 })
 const explainFields = {

@@ -77,7 +77,7 @@ export function addQueryRoutes(
     body.once('error', (error) =>
       log.debug({ err: error, database: query.database }, 'Broke off an HTTP response'),
     )
-    void reply.headers({ 'content-type': contentType, ...routeHeaders(result.route) })
+    reply.headers({ 'content-type': contentType, ...routeHeaders(result.route) })
     const hasTrailers = request.raw.httpVersion !== '1.0'
     if (hasTrailers && isPositioned)
       reply.trailer('X-Reedbase-Position', () => Promise.resolve(result.trailer()?.position ?? ''))

@@ -30,7 +30,7 @@ export function startRequestSpan(
       'url.scheme': protocol,
     },
   })
-  void reply.header('x-reedbase-trace-id', span.traceId)
+  reply.header('x-reedbase-trace-id', span.traceId)
   reply.raw.once('close', () => {
     const { statusCode } = reply.raw
     span.set({

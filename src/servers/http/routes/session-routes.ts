@@ -33,7 +33,7 @@ export function addSessionRoutes(app: FastifyInstance, context: HttpContext): vo
   }
   app.addHook('onRequest', async ({ headers }, reply) => {
     guard.checkOrigin(headers)
-    void reply.header('cache-control', 'no-store')
+    reply.header('cache-control', 'no-store')
   })
 
   app.get('/api/v1/session', (request, reply) =>
@@ -54,7 +54,7 @@ export function addSessionRoutes(app: FastifyInstance, context: HttpContext): vo
       })
       // The dashboard shows the whole mesh.
       checkAllDatabases(token.rights, 'open the dashboard')
-      void reply.header('set-cookie', guard.sessionCookie(token))
+      reply.header('set-cookie', guard.sessionCookie(token))
     }
     return reply.send({ tokenRequired, open: true })
   })

@@ -2,6 +2,9 @@
  * A session on a database without a PostgreSQL server: each statement runs on the nearest healthy
  * copy. This class drives the pure `SessionMachine`.
  */
+import { background, reportUnexpected } from '../../../base/background.ts'
+import { UNEXPECTED } from '../unexpected.ts'
+import { ServerMessages } from '../wire/server-messages.ts'
 import type { ClientSession, SessionDeps } from '../session.ts'
 import { SessionSettings } from '../settings/session-settings.ts'
 import { MeshWork } from './mesh/mesh-work.ts'
@@ -21,6 +24,7 @@ export class EngineSession implements ClientSession {
   #isPaused = false
   #isClosed = false
   #onIdle: (() => void) | null = null
+  readonly #fail = (): void => this.#deps.output.end(new ServerMessages().error(UNEXPECTED).take())
 
   constructor(deps: SessionDeps) {
     this.#deps = deps
@@ -73,13 +77,9 @@ export class EngineSession implements ClientSession {
 
   #perform(effects: readonly SessionEffect[]): void {
     for (const effect of effects) {
-      if (effect.kind === 'work') void this.#run(effect.work)
+      if (effect.kind === 'work') background(this.#run(effect.work), this.#fail)
       else if (effect.kind === 'end') this.#deps.output.end()
-      else if (effect.kind === 'log-bug')
-        this.#deps.inspection.log.error(
-          { err: effect.error },
-          'a statement of a PostgreSQL client failed because of a bug in this program',
-        )
+      else if (effect.kind === 'log-bug') reportUnexpected(effect.error)
       else if (!this.#deps.output.write(effect.bytes)) this.#drained ??= Promise.withResolvers()
     }
     this.#pace()

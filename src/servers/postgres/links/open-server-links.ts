@@ -4,6 +4,7 @@ import { openPlane, type Stoppable } from '../../../base/closers.ts'
 import type { PlaneDeps } from '../../../base/plane.ts'
 import type { Databases } from '../../../databases/databases.ts'
 import type { Engines } from '../../../databases/local/open-engines.ts'
+import { StatementClassifier } from '../../../engines/postgres/statements/classifier.ts'
 import type { MembershipPlane } from '../../../mesh/membership/open-membership.ts'
 import type { Queries } from '../../../queries/open-queries.ts'
 import type { RoutingPlane } from '../../../queries/routing/open-routing.ts'
@@ -46,10 +47,12 @@ export async function openServerLinks(deps: ServerLinksDeps): Promise<ServerLink
       inboundStreamsMax: 2 * TUNNELS_MAX,
       isDirect: true,
     })
+    const classifier = new StatementClassifier(() => Promise.resolve(null))
+    closers.add('the parser of sessions', () => classifier.close())
     const targets = new ServerTargets({
       databases,
       placement: queries.service.placement,
-      accessOf: (database, sql) => queries.service.accessOf(database, sql),
+      classifier,
       tunnels,
       handleRefusal: (peerId, error) => routing.refusals.handleRefusal(peerId, error),
       clock,

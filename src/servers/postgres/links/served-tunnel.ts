@@ -3,6 +3,8 @@
  * server through it, one at a time. Each connection is reset before and after such a session.
  */
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
+import { guardedReceiver } from '../unexpected.ts'
+import { background, reportUnexpected } from '../../../base/background.ts'
 import type {
   LinkLoss,
   LinkReceiver,
@@ -62,7 +64,8 @@ export class ServedTunnel implements TunnelHandler {
       try {
         this.#reader.push(bytes, this)
       } catch (error) {
-        stream.abort(error as Error)
+        if (error instanceof MeshError) stream.abort(error)
+        else reportUnexpected(error, this.#fail)
       }
     })
   }
@@ -79,7 +82,7 @@ export class ServedTunnel implements TunnelHandler {
   /** Takes the connection back at once, for example because the peer may not use it any more. */
   end(error: MeshError): void {
     this.#stream.send(failureFrame(this.#taken?.id ?? 0, error, true))
-    void this.#stream.close()
+    background(this.#stream.close())
   }
 
   /** Passes the session's messages on to the server. */
@@ -94,16 +97,24 @@ export class ServedTunnel implements TunnelHandler {
     if (kind === TunnelKind.take) {
       const take = readTake(body)
       if (take === null) this.#stream.abort(new MeshError('ERR_PROTOCOL', 'no valid request'))
-      else this.#work = this.#work.then(() => this.#take(take))
+      else this.#inTurn(() => this.#take(take))
     } else if (kind === TunnelKind.release) {
       this.#free()
-      this.#work = this.#work.then(() => this.#giveBack())
+      this.#inTurn(() => this.#giveBack())
     } else if (kind === TunnelKind.cancel && this.#taken !== null) this.#link?.cancel()
     else if (kind === TunnelKind.pin && this.#taken !== null) {
       if (body[0] === 1) this.#link?.pin()
       else this.#link?.unpin()
     }
   }
+
+  #inTurn(step: () => Promise<void>): void {
+    this.#work = this.#work
+      .then(step)
+      .catch((error: unknown) => reportUnexpected(error, this.#fail))
+  }
+
+  readonly #fail = (error: Error): void => this.end(toMeshError(error))
 
   readonly #receiver: LinkReceiver = {
     handleData: (chunk) => {
@@ -158,13 +169,25 @@ export class ServedTunnel implements TunnelHandler {
     try {
       const engine = this.#deps.engineFor(take)
       this.#isWanted = false
-      const link = await engine.borrow(this.#receiver, this.#closed.signal, take.access)
+      const link = await engine.borrow(
+        guardedReceiver(this.#receiver, this.#fail),
+        this.#closed.signal,
+        take.access,
+      )
       this.#link = link
       if (!isFresh(link.state)) await this.#discard(link)
       this.#closed.signal.throwIfAborted()
       this.#isQuiet = true
       this.#taken = take
-      this.#stream.send(takenFrame({ id: take.id, reported: link.state.reported }))
+      this.#stream.send(
+        takenFrame({
+          id: take.id,
+          reported: link.state.reported,
+          processId: link.state.processId,
+          mayPin: link.mayPin(),
+          isForSession: link.isForSession,
+        }),
+      )
       if (this.#isWanted) this.recall()
     } catch (error) {
       this.#link?.release('broken')

@@ -4,12 +4,13 @@
  */
 import type { Clock } from '../../../base/time/clock.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
+import type { Database } from '../../../databases/database.ts'
 import type { Databases } from '../../../databases/databases.ts'
-import type { Access } from '../../../engines/engine.ts'
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import type { ServerLink } from '../../../engines/postgres/links/server-link.ts'
+import type { StatementClassifier } from '../../../engines/postgres/statements/classifier.ts'
 import type { Placement } from '../../../queries/placement/placement.ts'
-import type { QueryRequest, RouteReport } from '../../../query-protocol/wire/types.ts'
+import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
 import type { LinkRequest } from '../relay/link-source.ts'
 import type { Tunnels } from './tunnels.ts'
@@ -17,12 +18,15 @@ import type { Tunnels } from './tunnels.ts'
 export interface TakeRequest extends LinkRequest {
   readonly database: string
   readonly hints: Partial<RouteHints>
+  /** Position of the session's own last write, if its consistency does not cover that. */
+  readonly after?: string | undefined
 }
 
 export interface ServerTargetsDeps {
   readonly databases: Pick<Databases, 'get'>
   readonly placement: Pick<Placement, 'connect' | 'isSplit'>
-  readonly accessOf: (database: string, sql: string) => Promise<QueryRequest['access']>
+  /** Classifies statements for databases without a local server. */
+  readonly classifier: Pick<StatementClassifier, 'kindsOf'>
   readonly tunnels: Pick<Tunnels, 'take'>
   /** Called when a peer forbids sessions of this node. */
   readonly handleRefusal: (peerId: string, error: MeshError) => void
@@ -49,17 +53,24 @@ export class ServerTargets {
     return kinds.size === 1 && kinds.has('postgres')
   }
 
+  /** The owner of a database, which knows what the reads of a session must see. */
+  ownerOf(name: string): Database {
+    return this.#deps.databases.get(name)
+  }
+
   /** Whether reads and writes may need different servers. */
   isSplit(database: string, hints: Partial<RouteHints>): boolean {
     return this.#deps.placement.isSplit(database, hints)
   }
 
   /** @throws MeshError for the same reasons as the start of a transaction */
-  async take(
-    asked: TakeRequest,
-  ): Promise<{ readonly link: ServerLink; readonly route: RouteReport }> {
+  async take(asked: TakeRequest): Promise<{
+    readonly link: ServerLink
+    readonly route: RouteReport
+    readonly isDetour: boolean
+  }> {
     const { clock, placement } = this.#deps
-    const { database, access, hints, receiver } = asked
+    const { database, access, hints, after, receiver } = asked
     const limit = new AbortController()
     const timer = clock.setTimer(TAKE_TIMEOUT_MS, () =>
       limit.abort(
@@ -72,16 +83,17 @@ export class ServerTargets {
     )
     const signal = AbortSignal.any([asked.signal, limit.signal])
     try {
-      const { connection: link, route } = await placement.connect({
+      const { connection: link, ...placed } = await placement.connect({
         database,
         access,
         hints,
+        after,
         signal,
         timeoutMs: TAKE_TIMEOUT_MS,
         connectHere: () => this.#engine(database).borrow(receiver, signal, access),
         connectAt: (peerId, attempt) => this.#takeAt(peerId, asked, attempt),
       })
-      return { link, route }
+      return { link, ...placed }
     } catch (error) {
       throw limit.signal.aborted ? limit.signal.reason : error
     } finally {
@@ -89,9 +101,9 @@ export class ServerTargets {
     }
   }
 
-  /** A statement of unknown access counts as a write. @throws MeshError */
-  async classify(database: string, sql: string): Promise<Access> {
-    return (await this.#deps.accessOf(database, sql)) === 'read' ? 'read' : 'write'
+  /** Classifies a text with the parser alone. @throws MeshError when it does not parse */
+  kindsOf(sql: string): ReturnType<StatementClassifier['kindsOf']> {
+    return this.#deps.classifier.kindsOf(sql)
   }
 
   #engine(database: string): PostgresEngine {

@@ -9,6 +9,7 @@ import {
   type LinkState,
   type ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
+import { reportUnexpected } from '../../../base/background.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
@@ -32,7 +33,9 @@ import {
 
 /** A session keeps its connection for this long between transactions, unless others wait for it. */
 const PARKED_MS = 1_000
-/** After this time a session's next transaction is placed anew, so that it follows the load. */
+/** The same for a session that has written: `currval()` works only on the same connection. */
+const PARKED_WRITER_MS = 10_000
+/** After this time a session that only reads is placed anew, so that it follows the load. */
 const REROUTE_MS = 5_000
 /** Local sessions pass a connection among themselves at most this long while the peer wants it. */
 const TURN_MS = 50
@@ -69,6 +72,8 @@ export class Tunnel implements TunnelHandler, Asking {
       try {
         this.#reader.push(bytes, this)
       } catch (error) {
+        if (!(error instanceof MeshError))
+          reportUnexpected(error, this.#link?.receiver.handleUnexpected)
         stream.abort(error as Error)
       }
     })
@@ -124,11 +129,12 @@ export class Tunnel implements TunnelHandler, Asking {
     else if (kind === TunnelKind.wanted) this.#link?.handleWanted()
   }
 
-  #handleTaken({ id, reported }: TakenBody): void {
-    if (!this.#isAsking || id !== this.#sessions) return
+  #handleTaken(taken: TakenBody): void {
+    if (!this.#isAsking || taken.id !== this.#sessions) return
     const request = this.#endRequest()
     this.#borrowedMs = this.#clock.nowMs()
-    if (request !== null) this.#assign(request, freshState(new Map(reported)), false)
+    if (request !== null)
+      this.#assign(request, taken, freshState(new Map(taken.reported), taken.processId), false)
     else {
       this.#stream.send(tunnelFrame(TunnelKind.release))
       this.#handleIdle(this)
@@ -141,15 +147,21 @@ export class Tunnel implements TunnelHandler, Asking {
     return this.leave()
   }
 
-  #assign({ receiver, answer }: WaitingSession, state: LinkState, isWanted: boolean): void {
+  #assign(
+    { receiver, answer }: WaitingSession,
+    taken: TakenBody,
+    state: LinkState,
+    isWanted: boolean,
+  ): void {
     const link: TunnelLink = new TunnelLink({
       receiver,
+      taken,
       state,
       isWanted,
       stream: this.#stream,
       clock: this.#clock,
       release: (isClean) => this.#release(link, isClean),
-      giveBack: () => this.#giveBack(link),
+      giveBack: () => this.#giveBack(link, taken),
       isWantedHere: () => this.#others.isWaiting(this.use),
     })
     this.#link = link
@@ -157,13 +169,14 @@ export class Tunnel implements TunnelHandler, Asking {
   }
 
   /** Passes an idle session's connection to a waiting local session, or returns it to the peer. */
-  #giveBack(link: TunnelLink): void {
+  #giveBack(link: TunnelLink, taken: TakenBody): void {
     const isTurnOver = link.isWanted && this.#clock.nowMs() - this.#borrowedMs > TURN_MS
-    const next = isTurnOver || link.isCancelled ? null : this.#others.next(this.use)
+    const next =
+      isTurnOver || link.isCancelled || link.wasPinned ? null : this.#others.next(this.use)
     if (next === null) this.#release(link, true)
     else {
       this.#stream.resume()
-      this.#assign(next, link.state, link.isWanted)
+      this.#assign(next, taken, link.state, link.isWanted)
     }
   }
 
@@ -174,7 +187,9 @@ export class Tunnel implements TunnelHandler, Asking {
     this.#link = null
     this.#handleIdle(this)
     request?.answer.reject(error)
-    link?.handleLost(error.details['loss'] === 'idle' ? 'idle' : 'failed')
+    if (error.code === 'ERR_INTERNAL') link?.receiver.handleUnexpected?.(error)
+    const { loss } = error.details
+    link?.handleLost(loss === 'idle' || loss === 'stopped' ? loss : 'failed')
   }
 
   #release(link: TunnelLink, isClean: boolean): void {
@@ -207,6 +222,7 @@ export class Tunnel implements TunnelHandler, Asking {
 
 interface TunnelLinkDeps {
   readonly receiver: LinkReceiver
+  readonly taken: TakenBody
   readonly state: LinkState
   readonly stream: ByteStream
   readonly clock: Clock
@@ -226,13 +242,19 @@ class TunnelLink implements ServerLink {
   isWanted: boolean
   /** A cancel request may be in flight, so the connection must not pass to another session. */
   isCancelled = false
+  /** The connection has left the peer's pool, and returns to it only by a release. */
+  wasPinned = false
+  readonly isForSession: boolean
   readonly #takenMs: number
+  /** The connection goes back as soon as the session has asked the server for its state. */
+  #isDue = false
   /** Gives the connection back when the session does not return in time. */
   #parked: Timer | null = null
 
   constructor(deps: TunnelLinkDeps) {
     this.#deps = deps
     this.state = deps.state
+    this.isForSession = deps.taken.isForSession === true
     this.receiver = deps.receiver
     this.isWanted = deps.isWanted
     this.#takenMs = deps.clock.nowMs()
@@ -264,20 +286,29 @@ class TunnelLink implements ServerLink {
   }
 
   park(): void {
-    if (this.isWanted || this.#deps.isWantedHere()) this.#giveBack()
-    else this.#parked = this.#deps.clock.setTimer(PARKED_MS, () => this.#giveBack())
+    const parkedMs = this.state.mayHaveTraces ? PARKED_WRITER_MS : PARKED_MS
+    if (this.isWanted || this.#isDue || this.wasPinned || this.#deps.isWantedHere())
+      this.#giveBack()
+    else this.#parked = this.#deps.clock.setTimer(parkedMs, () => this.#giveBack())
   }
 
   unpark(): boolean {
     this.#parked?.cancel()
     this.#parked = null
-    if (this.#deps.clock.nowMs() - this.#takenMs > REROUTE_MS) this.release('clean')
     return !this.#isOver
   }
 
-  pin(): boolean {
+  fits(): boolean {
+    return this.state.mayHaveTraces || this.#deps.clock.nowMs() - this.#takenMs <= REROUTE_MS
+  }
+
+  mayPin(): boolean {
+    return this.wasPinned || this.#deps.taken.mayPin !== false
+  }
+
+  pin(): void {
+    this.wasPinned = true
     this.#deps.stream.send(tunnelFrame(TunnelKind.pin, Buffer.of(1)))
-    return true
   }
 
   unpin(): void {
@@ -303,7 +334,9 @@ class TunnelLink implements ServerLink {
   }
 
   #giveBack(): void {
-    if (this.#isOver) return
+    this.unpark()
+    this.#isDue = true
+    if (this.#isOver || this.receiver.letGo?.() === false) return
     this.#end()
     this.#deps.giveBack()
     this.receiver.handleLost('taken')

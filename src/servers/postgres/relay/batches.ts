@@ -3,7 +3,13 @@
  * relay inserts its own batches between the client's, and hides their responses.
  */
 import type { ReportFields } from '../wire/server-messages.ts'
-import type { LostBatches } from './refusals.ts'
+
+export interface LostBatches {
+  /** Complete batches for which the client has not received ReadyForQuery. */
+  readonly ended: number
+  /** Whether the client has begun another batch. */
+  readonly isOpen: boolean
+}
 
 export interface OwnBatch {
   readonly batch: number
@@ -91,13 +97,13 @@ export class Batches {
 
   /** Resets after a lost connection. Returns the batches that the client still waits for. */
   handleLost(): LostBatches {
-    const { isOpen, isCopying } = this
+    const { isOpen } = this
     const ended = this.#sent - this.#ended - this.#own.length
     this.#ended = this.#sent
     this.#own = []
     this.hidden = null
     this.isOpen = false
     this.isCopying = false
-    return { ended, isOpen, isCopying }
+    return { ended, isOpen }
   }
 }

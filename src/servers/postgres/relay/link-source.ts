@@ -7,6 +7,11 @@ import { StatementAccess } from './statement-access.ts'
 export interface LinkRequest {
   /** `write` means that the transaction may write, and so needs the primary. */
   readonly access: Access
+  /**
+   * Set for a read that asks about the server itself, and so needs the one that the node greets as.
+   * `server` reads no data, so that lag does not matter.
+   */
+  readonly about?: 'server' | 'server-and-data'
   readonly receiver: LinkReceiver
   readonly signal: AbortSignal
 }
@@ -14,8 +19,18 @@ export interface LinkRequest {
 export interface LinkSource {
   /** Whether reads and writes need different servers. If not, statements are not classified. */
   isSplit(): boolean
+  /** Whether the session expects the primary's answers about the server itself. Absent: no. */
+  expectsPrimary?(): boolean
   /** @throws MeshError */
   take(request: LinkRequest): Promise<ServerLink>
+  /** Checks that the server of the last connection has what a read must see. Absent: it has. */
+  readonly consistency?: {
+    /** As `confirm`, if that is known without waiting; otherwise false. */
+    isConfirmed(): boolean
+    confirm(): Promise<boolean>
+    /** As `confirm`, with a longer wait. */
+    catchUp(limits: { readonly withinMs?: number; readonly signal: AbortSignal }): Promise<boolean>
+  }
   /** Classifies statements. All sessions of the database share it. */
   readonly statements: StatementAccess
 }
@@ -29,7 +44,7 @@ export function localLinks(engine: PostgresEngine): LinkSource {
   const source: LinkSource = {
     isSplit: () => engine.role !== 'primary',
     take: ({ access, receiver, signal }) => engine.borrow(receiver, signal, access),
-    statements: new StatementAccess((sql) => engine.classify(sql)),
+    statements: new StatementAccess((sql) => engine.kindsOf(sql)),
   }
   sources.set(engine, source)
   return source

@@ -1,51 +1,53 @@
 /** Decides what becomes of a client's work when the server connection behind it has ended. */
 import type { ReportFields } from '../wire/server-messages.ts'
-import { isAmbiguous, splitStatements, type StatementAccess, stepOf } from './statement-access.ts'
+import type { Kinds } from './statement-access.ts'
 
 /**
- * - `rerun`: nothing was committed and the client has no response, so another server can run it.
- * - `undone`: nothing was committed.
- * - `unknown`: a write may have happened.
+ * - `rerun`: nothing can have been written and the client has no response, so it may be sent again.
+ * - `undone`: no commit can have been sent.
+ * - `unknown`: a write may have been committed.
  */
 export type Fate = 'rerun' | 'undone' | 'unknown'
 
 export interface LostWork {
-  /** SQL of the unfinished statements, in order; null if it is not known. */
-  readonly statements: readonly string[] | null
-  /** Whether a transaction was open before these statements. */
-  readonly isInTransaction: boolean
+  /** The statements that were sent to run. */
+  readonly kinds: Kinds
+  /** Whether a transaction block was open before these statements. */
+  readonly wasInBlock: boolean
+  /** Whether they were several batches. An error in one does not stop the next. */
+  readonly isPipeline: boolean
+  /** Whether the server refuses all writes: it is a standby, or the user may only read. */
+  readonly isReadOnly: boolean
   /** Whether the client has received part of the response. */
   readonly isAnswered: boolean
 }
 
-/** Whether the statements begin with a rollback, which is safe for a lost transaction. */
-export function isRollback(statements: readonly string[]): boolean {
-  return statements[0] !== undefined && stepOf(statements[0]) === 'rollback'
+export function fateOf({ kinds, wasInBlock, isPipeline, isReadOnly, isAnswered }: LostWork): Fate {
+  if (kinds === null) return 'unknown'
+  // Elsewhere any statement can write, through a view or a function.
+  const isHarmless = kinds.every(
+    ({ step, effect, server }) =>
+      step === 'begin' ||
+      step === 'rollback' ||
+      effect === 'setting' ||
+      (isReadOnly && effect !== 'write' && server !== 'primary'),
+  )
+  if (isHarmless)
+    return !isAnswered && (!wasInBlock || kinds[0]?.step === 'rollback') ? 'rerun' : 'undone'
+  if (isPipeline) return 'unknown'
+  let isOpen = wasInBlock
+  for (const kind of kinds) {
+    // Outside a block a statement commits by itself, a procedure even before it ends.
+    if (kind.step === 'commit' || (kind.step === null && !isOpen)) return 'unknown'
+    isOpen = isInBlockAfter([kind], isOpen)
+  }
+  return 'undone'
 }
 
-export async function fateOf(
-  { statements: texts, isInTransaction, isAnswered }: LostWork,
-  access: Pick<StatementAccess, 'find'>,
-): Promise<Fate> {
-  if (texts === null) return isInTransaction ? 'undone' : 'unknown'
-  // One message may hold a whole transaction.
-  if (texts.some(isAmbiguous)) return 'unknown'
-  const statements = texts.flatMap(splitStatements)
-  if (!isAnswered && statements.every((sql) => stepOf(sql) === 'rollback')) return 'rerun'
-  let isOpen = isInTransaction
-  let hasWritten = isInTransaction
-  for (const sql of statements) {
-    const step = stepOf(sql)
-    if (step === 'commit' && hasWritten) return 'unknown'
-    if (step !== null) {
-      isOpen = step === 'begin'
-      hasWritten = false
-    } else if ((await access.find(sql)) === 'write') {
-      if (!isOpen) return 'unknown'
-      hasWritten = true
-    }
-  }
-  return isAnswered || isInTransaction ? 'undone' : 'rerun'
+/** Whether the client takes a transaction block to be open after these statements. */
+export function isInBlockAfter(kinds: Kinds, wasInBlock: boolean): boolean {
+  const last = kinds?.findLast(({ step }) => step !== null)
+  return last === undefined ? wasInBlock : last.step === 'begin' || last.isChained
 }
 
 const ENDED = 'the PostgreSQL server behind this session ended the connection'

@@ -1,6 +1,6 @@
 /**
- * Answers messages that no server gets, as PostgreSQL answers a batch with an error: the rest of it
- * is skipped up to its Sync, which is answered by ReadyForQuery.
+ * Answers a batch that no server answers, as PostgreSQL answers a batch with an error: the rest of
+ * it is skipped up to its Sync, which is answered by ReadyForQuery.
  */
 import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
 import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
@@ -8,63 +8,27 @@ import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/m
 
 const NO_BYTES = Buffer.alloc(0)
 
-export interface LostBatches {
-  /** Complete batches for which the client has not received ReadyForQuery. */
-  readonly ended: number
-  /** Whether the client has begun another batch. */
-  readonly isOpen: boolean
-  /** Whether the client is still sending COPY data that no server receives. */
-  readonly isCopying: boolean
-}
-
 export class Refusals {
-  #isSkipping = false
-  #isSkippingCopy = false
+  /** The status to report at the end of the refused batch; null while none is being skipped. */
+  #status: 'I' | 'E' | null = null
 
-  /** Whether the next messages may belong to a refused batch. */
-  get isActive(): boolean {
-    return this.#isSkipping || this.#isSkippingCopy
-  }
-
-  /** Answers batches whose server connection has ended. */
-  answer({ ended, isOpen, isCopying }: LostBatches, report: ReportFields): Buffer {
-    const reply = new ServerMessages()
-    for (let batch = 0; batch < ended; batch++) reply.error(report).readyForQuery('I')
-    if (isOpen) reply.error(report)
-    this.#isSkipping = isOpen
-    this.#isSkippingCopy = isCopying
-    return reply.take()
-  }
-
-  /** Answers all messages with the error. */
-  refuse(messages: Buffer, report: ReportFields): Buffer {
-    const reply = new ServerMessages()
-    for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
-      const type = messages[at] as number
-      if (type === FrontendMessage.sync) {
-        reply.readyForQuery('I')
-        this.#isSkipping = false
-      } else if (!this.#isSkipping && !isOfCopy(type) && type !== FrontendMessage.flush) {
-        reply.error(report)
-        if (type === FrontendMessage.query || type === FrontendMessage.functionCall)
-          reply.readyForQuery('I')
-        else this.#isSkipping = true
-      }
-    }
-    return reply.take()
+  /** `isOpen` means that the client has yet to end the batch. */
+  refuse(report: ReportFields, isOpen: boolean, isInBlock: boolean): Buffer {
+    const status = isInBlock ? 'E' : 'I'
+    const reply = new ServerMessages().error(report)
+    if (isOpen) this.#status = status
+    return (isOpen ? reply : reply.readyForQuery(status)).take()
   }
 
   /** Skips the rest of a refused batch. Returns its response and the remaining messages. */
   skip(messages: Buffer): { readonly answer: Buffer; readonly rest: Buffer } {
+    const status = this.#status
+    if (status === null) return { answer: NO_BYTES, rest: messages }
     for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
-      const type = messages[at] as number
-      const isOver = this.#isSkipping ? type === FrontendMessage.sync : !isOfCopy(type)
-      if (!isOver) continue
-      this.#isSkippingCopy = false
-      if (!this.#isSkipping) return { answer: NO_BYTES, rest: messages.subarray(at) }
-      this.#isSkipping = false
+      if (messages[at] !== FrontendMessage.sync) continue
+      this.#status = null
       return {
-        answer: new ServerMessages().readyForQuery('I').take(),
+        answer: new ServerMessages().readyForQuery(status).take(),
         rest: messages.subarray(at + MESSAGE_HEAD_BYTES),
       }
     }
@@ -72,10 +36,12 @@ export class Refusals {
   }
 }
 
-function isOfCopy(type: number): boolean {
+/** Whether a server with nothing to do ignores the message, such as the rest of a failed COPY. */
+export function isIgnored(type: number): boolean {
   return (
     type === FrontendMessage.copyData ||
     type === FrontendMessage.copyDone ||
-    type === FrontendMessage.copyFail
+    type === FrontendMessage.copyFail ||
+    type === FrontendMessage.flush
   )
 }

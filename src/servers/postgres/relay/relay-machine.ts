@@ -7,18 +7,18 @@
  * to ask for the state of the session after a statement that may have changed it.
  */
 import type { LinkState } from '../../../engines/postgres/links/server-link.ts'
-import type { ReportFields } from '../wire/server-messages.ts'
-import { Batches, type OwnBatch } from './batches.ts'
+import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
+import { Batches, type LostBatches, type OwnBatch } from './batches.ts'
 import { ClientStatements, type Statement } from './client-statements.ts'
 import { textAt, valueAt } from '../../../engines/postgres/wire/message-fields.ts'
 import { BackendMessage, FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
-import { type LostBatches, Refusals } from './refusals.ts'
-import { readReport } from './report.ts'
-import { ServerErrors } from './server-errors.ts'
-import { readState } from './session-state.ts'
-import { SessionTracker } from './session-tracker.ts'
+import { fatal, readReport } from './report.ts'
+import { PIN_REFUSED, ServerErrors } from './server-errors.ts'
+import { type Question, SessionTracker } from './session-tracker.ts'
 import { StatementRuns } from './statement-runs.ts'
-import { marksOf, NO_MARKS } from './statement-text.ts'
+import { marksOf, type TextMarks, UNKNOWN_TEXT } from './statement-text.ts'
+import type { Listening } from './listening.ts'
+import { StoredCode } from './stored-code.ts'
 import { ReportedSettings } from './reported-settings.ts'
 import {
   MessageSplitter,
@@ -46,18 +46,39 @@ const INSPECTED: ReadonlySet<number> = new Set([
   BackendMessage.emptyQuery,
   BackendMessage.portalSuspended,
   BackendMessage.notice,
+  BackendMessage.notification,
   BackendMessage.parameterStatus,
   BackendMessage.ready,
 ])
 /** Size limit of inspected messages, since users can raise errors and notices of any size. */
 const INSPECTED_BYTES_MAX = 64 << 10
 
+const OWN_STATEMENT = 'reedbase_own'
+const STATE_LOST = fatal(
+  '57P01',
+  'the PostgreSQL server behind this session ended the connection, and what a function may have left there with it',
+  'Connect again.',
+)
+
+export interface RelayMachineDeps {
+  /** What is known of the database's functions. All its sessions share it. */
+  readonly code: StoredCode
+  /** The process ID that the client got at its login. */
+  readonly processId: number
+  /** Pins the connection before a statement that needs it. Returns false at the limit. */
+  readonly pin: () => boolean
+  /** Absent: LISTEN pins the connection. */
+  readonly listening?: Listening
+}
+
 export class RelayMachine {
+  readonly #deps: RelayMachineDeps
+  /** The message to send in place of the current one. */
+  #replacement: Buffer | null = null
   readonly #statements = new ClientStatements()
   readonly #tracker: SessionTracker
   readonly #batches = new Batches()
   readonly #runs: StatementRuns
-  readonly refusals = new Refusals()
   readonly #splitter = new MessageSplitter({ isMemoryReused: true })
   #link: LinkState | null = null
   /**
@@ -68,19 +89,37 @@ export class RelayMachine {
   #batchStart = -1
   #transaction = IDLE
   readonly reportedSettings = new ReportedSettings()
-  readonly #errors = new ServerErrors()
+  readonly errors = new ServerErrors()
   #setUpError: ReportFields | null = null
   #isTerminated = false
+  #isLeaving = false
+  /** The ParameterStatus to send in place of the server's. */
+  #status: Buffer | null = null
 
   /** `startSettings` are the settings of the client's startup packet. */
-  constructor(startSettings: ReadonlyMap<string, string> = new Map(), runs = new StatementRuns()) {
+  constructor(
+    startSettings: ReadonlyMap<string, string> = new Map(),
+    runs = new StatementRuns(),
+    deps: RelayMachineDeps = { code: new StoredCode(() => 0), processId: 0, pin: () => true },
+  ) {
+    this.#deps = deps
     this.#runs = runs
-    this.#tracker = new SessionTracker(this.#statements, startSettings)
+    this.#tracker = new SessionTracker(this.#statements, startSettings, deps.code)
   }
 
-  /** Number of batches that the server has answered. */
-  get endedBatches(): number {
-    return this.#batches.ended
+  /** Whether the client has begun a batch and not ended it. */
+  get isBatchOpen(): boolean {
+    return this.#batches.isOpen
+  }
+
+  /** Whether the client has only a part of a message, so that no other can follow. */
+  get isWithinMessage(): boolean {
+    return this.#splitter.isStreaming
+  }
+
+  /** Whether the server refuses all statements up to the end of the transaction block. */
+  get isFailed(): boolean {
+    return this.#transaction === FAILED
   }
 
   /** Whether the server has answered everything and waits for the client. */
@@ -98,9 +137,32 @@ export class RelayMachine {
     return this.#tracker.isAsking || (this.#tracker.mustAsk && this.#transaction === IDLE)
   }
 
+  /** Whether the connection can be given up without asking the server what is left on it. */
+  get isStateKnown(): boolean {
+    return this.#tracker.isKnown && this.channels.length === 0
+  }
+
+  /** Makes `next` ask the server for all that is unknown about the session's state. */
+  leave(): void {
+    this.#isLeaving = true
+    this.#tracker.leave()
+  }
+
+  /** The channels on which the session listens. */
+  get channels(): readonly string[] {
+    return this.#tracker.channels
+  }
+
+  /** The shared listener passes notifications on as they are, in UTF-8. */
+  get #mayShareListening(): boolean {
+    return (
+      this.#deps.listening !== undefined && this.#link?.reported.get('client_encoding') === 'UTF8'
+    )
+  }
+
   /** Whether the client's messages may be sent. */
   get isReady(): boolean {
-    return !this.#batches.isAwaited
+    return !this.#batches.isAwaited && this.#deps.listening?.isMoving !== true
   }
 
   get isInTransaction(): boolean {
@@ -109,7 +171,9 @@ export class RelayMachine {
 
   /** The reason why the session is pinned to its connection; null if it is not. */
   get pin(): string | null {
-    return this.#tracker.pin ?? (this.#statements.isFull ? 'its prepared statements' : null)
+    if (this.#statements.isFull) return 'its prepared statements'
+    const isListening = this.#link !== null && this.channels.length > 0 && !this.#mayShareListening
+    return this.#tracker.pin ?? (isListening ? 'LISTEN' : null)
   }
 
   /** Whether the client has sent Terminate. */
@@ -124,7 +188,7 @@ export class RelayMachine {
 
   /** The error with which the server ended the connection; null if it sent none. */
   get fatalError(): ReportFields | null {
-    return this.#errors.fatal
+    return this.errors.fatal
   }
 
   /** Begins to use a connection. Returns what to send first, or null. */
@@ -134,8 +198,9 @@ export class RelayMachine {
     this.#statements.attach(link.prepared)
     this.#splitter.reset()
     this.#setUpError = null
-    this.#errors.fatal = null
-    return this.#setUp(link)
+    this.errors.fatal = null
+    this.#deps.listening?.moveIn()
+    return this.#setUp(link) ?? this.next()
   }
 
   /** Returns the next batch of the machine's own when the server is quiet, or null. */
@@ -148,11 +213,44 @@ export class RelayMachine {
       return restore === null ? null : this.#query(restore, () => undefined)
     }
     tracker.handleTransactionEnd()
-    if (!tracker.mustAsk) return tracker.mustRestore ? this.#setUp(link) : null
-    const { sql, finish } = tracker.ask(link)
-    return this.#query(sql, (batch) => {
-      finish(batch.value === null ? null : readState(batch.value))
+    const lookUp = this.#findLostState()
+    if (lookUp !== null) return lookUp
+    const { listening } = this.#deps
+    if (listening?.isMoving === true) return this.#moveListening(listening)
+    const question = tracker.ask(link)
+    if (question !== null) return this.#ask(question)
+    if (tracker.mustRestore) return this.#setUp(link)
+    const mustMove = this.#isLeaving && this.pin === null
+    this.#isLeaving = false
+    if (!mustMove || listening === undefined) return null
+    listening.moveOut(() => this.#splitter.heldBytes === 0)
+    return this.#moveListening(listening)
+  }
+
+  #moveListening(listening: Listening): Buffer | null {
+    // A connection that has refused the session's settings is released, and must not listen.
+    if (this.#setUpError !== null) listening.handleLost()
+    const sql = listening.next()
+    if (sql === null) return null
+    return this.#query(sql, ({ error }) => {
+      if (error !== null) listening.handleRefused()
     })
+  }
+
+  #findLostState(): Buffer | null {
+    const found = this.#tracker.findLostState()
+    if (found === true) this.#setUpError = STATE_LOST
+    return typeof found === 'boolean' ? null : this.#ask(found)
+  }
+
+  #ask({ sql, finish }: Question): Buffer {
+    return this.#query(sql, ({ value, error }) => finish(error === null ? value : null))
+  }
+
+  /** Returns the query that opens the client's block again. Its response is hidden. */
+  reopenBlock(sql: string): Buffer {
+    this.#tracker.handleRepeated()
+    return this.#query(sql, () => undefined)
   }
 
   #setUp(link: LinkState): Buffer | null {
@@ -189,6 +287,13 @@ export class RelayMachine {
         from = Math.max(from, offset)
         parts.push(...this.#added.splice(0))
       }
+      if (this.#replacement !== null) {
+        parts.push(messages.subarray(from, at), this.#replacement)
+        this.#replacement = null
+        from = end
+        // Nothing can be inserted before this batch any more.
+        this.#batchStart = -1
+      }
       at = end
     }
     this.#batchStart = -1
@@ -206,6 +311,7 @@ export class RelayMachine {
         this.#handleQuery(messages.toString('utf8', body, end - 1))
         return
       case FrontendMessage.functionCall:
+        this.#handleRun(UNKNOWN_TEXT)
         this.#endBatch()
         return
       case FrontendMessage.copyData:
@@ -247,19 +353,38 @@ export class RelayMachine {
   #bind(messages: Buffer, body: number): void {
     const nameAt = messages.indexOf(0, body) + 1
     const statement = this.#use(textAt(messages, nameAt))
+    if (!this.#handleRun(statement?.marks ?? UNKNOWN_TEXT))
+      this.#replacement = new MessageWriter().bind(PIN_REFUSED, []).take()
     const portal = nameAt === body + 1 ? '' : textAt(messages, body)
     this.#runs.handleBind(portal, statement?.sql ?? '')
   }
 
   #use(name: string): Statement | null | undefined {
-    let statement = this.#statements.synced(name)
-    if (statement === undefined) {
-      this.#provide(name)
-      statement = this.#statements.synced(name)
+    const statement = this.#statements.synced(name)
+    if (statement !== undefined) return statement
+    this.#provide(name)
+    return this.#statements.synced(name)
+  }
+
+  /** Handles a statement that is about to run. Returns false if it must be refused. */
+  #handleRun(marks: TextMarks): boolean {
+    const link = this.#link as LinkState
+    const pins = marks.pins || (marks.listens && !this.#mayShareListening)
+    if (pins && !this.#deps.pin()) return false
+    this.#tracker.handleText(marks, link)
+    const lastval =
+      marks.callsLastval && this.#batchStart >= 0 ? this.#tracker.takeLastval(link) : null
+    if (lastval !== null) {
+      // A simple query would remove the client's unnamed statement.
+      const own = new MessageWriter()
+        .closeStatement(OWN_STATEMENT)
+        .parse(OWN_STATEMENT, lastval, [])
+      own.bind(OWN_STATEMENT, []).execute().closeStatement(OWN_STATEMENT).sync()
+      this.#statements.handleInserted(this.#batches.current)
+      this.#batches.addOwn(false, () => undefined)
+      this.#added.push(own.take())
     }
-    if (statement !== null && statement !== undefined && statement.marks !== NO_MARKS)
-      this.#tracker.handleText(statement.marks, this.#link as LinkState)
-    return statement
+    return true
   }
 
   #prepare(message: Buffer): void {
@@ -277,10 +402,9 @@ export class RelayMachine {
 
   #handleQuery(sql: string): void {
     const marks = marksOf(sql)
-    if (marks !== NO_MARKS) {
-      this.#tracker.handleText(marks, this.#link as LinkState)
-      if (marks.deallocates !== null) this.#use(marks.deallocates)
-    }
+    if (!this.#handleRun(marks))
+      this.#replacement = new MessageWriter().query(`EXECUTE ${PIN_REFUSED}`).take()
+    else if (marks.deallocates !== null) this.#use(marks.deallocates)
     this.#statements.handleQuery(this.#batches.current)
     this.#batches.endQuery()
     this.#runs.handleQuery(sql)
@@ -299,7 +423,7 @@ export class RelayMachine {
     this.#statements.handleInserted(this.#batches.current)
     this.#batches.addOwn(false, ({ error }) => {
       if (error !== null) this.#statements.handleRefused(name)
-      this.#errors.refusal = error
+      this.errors.refusal = error
     })
     this.#added.push(...messages, SYNC_MESSAGE)
   }
@@ -322,7 +446,8 @@ export class RelayMachine {
       if (!isRow && !this.#passes(type, chunk, at)) {
         parts ??= []
         parts.push(chunk.subarray(from, at))
-        const replacement = this.#errors.takeReplacement()
+        const replacement = this.#status ?? this.errors.takeReplacement()
+        this.#status = null
         if (replacement !== null) parts.push(replacement)
         from = end
       }
@@ -346,16 +471,23 @@ export class RelayMachine {
     if (type === BackendMessage.ready) {
       this.#transaction = chunk[at + MESSAGE_HEAD_BYTES] as number
       if (hidden === null) {
-        this.#errors.refusal = null
+        this.errors.refusal = null
         this.#runs.handleReady(this.#transaction !== IDLE)
       }
       this.#statements.handleEnd(this.#batches.handleReady())
       return hidden === null
     }
-    if (type === BackendMessage.parameterStatus) this.#handleReport(chunk, at + MESSAGE_HEAD_BYTES)
-    if (type === BackendMessage.notification) return true
+    if (type === BackendMessage.parameterStatus)
+      return this.#handleReport(chunk, at + MESSAGE_HEAD_BYTES)
+    if (type === BackendMessage.notification) {
+      // A client recognizes its own notifications by the process ID of its login.
+      const body = at + MESSAGE_HEAD_BYTES
+      if (chunk.readInt32BE(body) === this.#link?.processId)
+        chunk.writeInt32BE(this.#deps.processId, body)
+      return this.#deps.listening?.handleOwn(chunk.subarray(at, messageEnd(chunk, at))) ?? true
+    }
     if (type === BackendMessage.error) return this.#handleError(chunk, at)
-    if (type === BackendMessage.notice && this.#errors.announcesEnd(chunk, at)) return false
+    if (type === BackendMessage.notice && this.errors.announcesEnd(chunk, at)) return false
     if (hidden !== null) {
       if (type === BackendMessage.dataRow) hidden.value = valueAt(chunk, at)
       return false
@@ -380,24 +512,30 @@ export class RelayMachine {
       return
     }
     const tag = textAt(chunk, body)
-    this.#tracker.handleTag(tag, this.#link as LinkState)
+    this.#tracker.handleTag(tag)
     this.#runs.handleTag(tag)
   }
 
-  #handleReport(chunk: Buffer, at: number): void {
+  #handleReport(chunk: Buffer, at: number): boolean {
     const name = textAt(chunk, at)
     const value = textAt(chunk, chunk.indexOf(0, at) + 1)
-    this.reportedSettings.handle(name, value, this.#batches.hidden !== null)
-    if (this.#batches.hidden !== null) return
-    if (!this.isIdle) this.#tracker.handleReport()
+    const isHidden = this.#batches.hidden !== null
+    // RESET returns to the node's login, but the client expects its own startup settings.
+    const isReset =
+      !isHidden && this.#tracker.mayBeReset(name) && value === this.#link?.reportedAtLogin.get(name)
+    this.reportedSettings.handle(name, value, isHidden || isReset)
+    if (!isHidden && !this.isIdle) this.#tracker.handleReport()
+    const start = isReset ? this.reportedSettings.reset(name) : null
+    if (start !== null) this.#status = new ServerMessages().parameterStatus(name, start).take()
+    return !isHidden && !isReset
   }
 
   #handleError(chunk: Buffer, at: number): boolean {
     const report = readReport(chunk, at)
     const { hidden } = this.#batches
     if (hidden !== null) hidden.error = report
-    const passes = this.#errors.handle(report, hidden !== null)
-    if (hidden === null && this.#errors.fatal === null) this.#runs.handleError(report['C'] ?? '')
+    const passes = this.errors.handle(report, hidden !== null)
+    if (hidden === null && this.errors.fatal === null) this.#runs.handleError(report['C'] ?? '')
     return passes
   }
 
@@ -408,8 +546,12 @@ export class RelayMachine {
   handleLost(): LostBatches {
     this.#statements.handleLost()
     this.#tracker.handleLost()
+    this.#deps.listening?.handleLost()
+    this.#isLeaving = false
     this.#link = null
     this.#transaction = IDLE
+    this.#splitter.reset()
+    this.errors.fatal = null
     return this.#batches.handleLost()
   }
 

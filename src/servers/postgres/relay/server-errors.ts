@@ -4,12 +4,34 @@ import { isFatal, readReport, SHUTDOWN_CODES } from './report.ts'
 
 /** SQLSTATE `invalid_sql_statement_name`. */
 const UNKNOWN_STATEMENT = '26000'
+const SYNTAX_ERROR = '42601'
+
+/**
+ * Stands in for a statement that a read-only user may not run. The server refuses it as a syntax
+ * error, so that its batch and its transaction fail as after any other error.
+ */
+export const FORBIDDEN_TEXT = 'reedbase_forbidden_write'
+
+/**
+ * A statement that does not exist. It is run in place of one that would pin a connection beyond the
+ * limit, so that the server fails the batch and the transaction as it does for any error.
+ */
+export const PIN_REFUSED = 'reedbase_pin_refused'
+export const TOO_MANY_PINS: ReportFields = {
+  S: 'ERROR',
+  V: 'ERROR',
+  C: '53300',
+  M: 'too many sessions keep a server connection for themselves',
+  H: 'Use what ends with the transaction, or raise max_connections of the server.',
+}
 
 export class ServerErrors {
   /** The error with which the server has ended the connection. */
   fatal: ReportFields | null = null
   /** Why the server has refused a statement that the client had prepared elsewhere. */
   refusal: ReportFields | null = null
+  /** The error that the client gets for `FORBIDDEN_TEXT`. */
+  forbidden: ReportFields | null = null
   #replacement: Buffer | null = null
 
   /** Returns the message to send in place of a suppressed one, or null. */
@@ -32,9 +54,14 @@ export class ServerErrors {
     // Hold back a fatal error: the client's error depends on what becomes of its work.
     if (isFatal(report)) this.fatal = report
     if (isHidden || this.fatal !== null) return false
-    if (report['C'] !== UNKNOWN_STATEMENT || this.refusal === null) return true
+    if (report['C'] === SYNTAX_ERROR && report['M']?.includes(FORBIDDEN_TEXT) === true) {
+      this.#replacement = new ServerMessages().error(this.forbidden ?? report).take()
+      return false
+    }
+    const refusal = report['M']?.includes(PIN_REFUSED) === true ? TOO_MANY_PINS : this.refusal
+    if (report['C'] !== UNKNOWN_STATEMENT || refusal === null) return true
     // The client did prepare the statement, so report why this server refused it instead.
-    this.#replacement = new ServerMessages().error(this.refusal).take()
+    this.#replacement = new ServerMessages().error(refusal).take()
     this.refusal = null
     return false
   }

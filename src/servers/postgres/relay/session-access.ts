@@ -3,30 +3,33 @@
  * server is then chosen by queries/placement. Where one server serves all, and the user may write,
  * no statement is classified.
  */
-import { checkAccess, type ClientRights } from '../../../query-protocol/core/client-rights.ts'
-import type { Clock } from '../../../base/time/clock.ts'
+import type { ClientRights } from '../../../query-protocol/core/client-rights.ts'
 import type { Access } from '../../../engines/engine.ts'
-import type { LinkSource } from './link-source.ts'
-import { allowsWrites, beginsReadOnly, splitStatements, stepOf } from './statement-access.ts'
+import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
+import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
+import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
+import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
+import type { LinkRequest, LinkSource } from './link-source.ts'
+import { type MessageTexts, typesIn } from './sent-messages.ts'
+import { FORBIDDEN_TEXT } from './server-errors.ts'
+import type { Kinds } from './statement-access.ts'
 
-/** Replicas are given this long to get a session's own writes. */
-const FOLLOW_WRITE_MS = 5_000
+export type Need = Access | NonNullable<LinkRequest['about']>
 
 export interface SessionAccessDeps {
-  readonly source: Pick<LinkSource, 'isSplit' | 'statements'>
+  readonly source: Pick<LinkSource, 'isSplit' | 'expectsPrimary' | 'statements' | 'consistency'>
   readonly rights: ClientRights | null
-  readonly clock: Pick<Clock, 'nowMs'>
   /** Returns the SQL that the messages run; a simple query may have several statements. */
-  readonly textsOf: (messages: Buffer) => readonly string[]
+  readonly textsOf: (messages: Buffer) => MessageTexts
 }
 
 export class SessionAccess {
   readonly #deps: SessionAccessDeps
   readonly #isLimited: boolean
   /** The access that the current connection was taken for. */
-  #access: Access = 'read'
-  #isWriting = false
-  #wroteAtMs = -Infinity
+  #access: Need = 'read'
+  /** Set once replicas have proved unable to serve this session's transactions. */
+  staysAtPrimary = false
 
   constructor(deps: SessionAccessDeps) {
     this.#deps = deps
@@ -40,59 +43,82 @@ export class SessionAccess {
   fits(messages: Buffer, isIdle: boolean): boolean {
     if (this.#isLimited) return false
     const { source } = this.#deps
-    if (!source.isSplit() || !isIdle) return true
-    let needed: Access = 'read'
-    for (const sql of this.#statementsOf(messages)) {
-      const access = mayBeginWrite(sql) ? 'write' : source.statements.known(sql)
-      if (access === null) return false
-      if (access === 'write') needed = 'write'
+    if (!source.isSplit() || (!isIdle && this.#access === 'write')) return true
+    if (source.consistency?.isConfirmed() === false) return false
+    const kinds = source.statements.known(this.#deps.textsOf(messages).named)
+    return (
+      kinds !== null &&
+      (isIdle ? this.#needOf(messages, kinds) : this.#needInBlock(kinds)) === this.#access
+    )
+  }
+
+  /** `isRefused` means that a replica has refused the messages. */
+  async find(messages: Buffer, isIdle: boolean, isRefused = false): Promise<Need> {
+    const { source, textsOf } = this.#deps
+    if (isRefused) return 'write'
+    if (!isIdle && this.#access === 'write') return 'write'
+    if (isIdle && !source.isSplit()) return this.#isLimited ? 'read' : 'write'
+    // The statements of a block on a replica decide whether it can move to the primary.
+    const kinds = await source.statements.find(textsOf(messages).named)
+    return isIdle ? this.#needOf(messages, kinds) : this.#needInBlock(kinds)
+  }
+
+  /** A read-only block asks for the primary where a replica would give another answer. */
+  #needInBlock(kinds: Kinds): Need {
+    const expectsPrimary = this.#deps.source.expectsPrimary?.() === true
+    const differs = kinds?.some(({ server, effect }) =>
+      expectsPrimary ? server !== 'any' : server === 'primary' && effect !== 'write',
+    )
+    return this.#access === 'read' && differs === true ? 'write' : this.#access
+  }
+
+  #needOf(messages: Buffer, kinds: Kinds): Need {
+    // A read-only user writes nothing, whatever the kind of transaction or the error in the text.
+    const relevant = this.#isLimited ? (kinds ?? []).filter(({ step }) => step === null) : kinds
+    const needsPrimary =
+      relevant === null ||
+      relevant.some(({ server }) => server === 'primary') ||
+      this.staysAtPrimary ||
+      (!this.#isLimited && leavesTransactionOpen(messages))
+    if (needsPrimary) return 'write'
+    if (!relevant.some(({ server }) => server === 'own')) return 'read'
+    return relevant.every(({ step, effect }) => step === null && effect === 'setting')
+      ? 'server'
+      : 'server-and-data'
+  }
+
+  /** Replaces what a read-only user may not run by a text that the server refuses. */
+  async withoutWrites(messages: Buffer): Promise<Buffer> {
+    const { source, textsOf } = this.#deps
+    const parts: Buffer[] = []
+    for (let at = 0; at < messages.length; at = messageEnd(messages, at)) {
+      const message = messages.subarray(at, messageEnd(messages, at))
+      const kinds = await source.statements.find(textsOf(message).named)
+      // A Bind runs a text that was checked when it was prepared.
+      if (
+        message[0] === FrontendMessage.bind ||
+        kinds?.every(({ effect }) => effect !== 'write') === true
+      )
+        parts.push(message)
+      else if (message[0] === FrontendMessage.parse)
+        parts.push(
+          new MessageWriter().parse(textAt(message, MESSAGE_HEAD_BYTES), FORBIDDEN_TEXT, []).take(),
+        )
+      else parts.push(new MessageWriter().query(FORBIDDEN_TEXT).take())
     }
-    return this.#followingWrites(needed) === this.#access
-  }
-
-  /** @throws MeshError ERR_FORBIDDEN for what a read-only user may not do */
-  async find(messages: Buffer, isIdle: boolean): Promise<Access> {
-    const { source, rights } = this.#deps
-    if (this.#isLimited) {
-      for (const sql of this.#statementsOf(messages)) {
-        const access = allowsWrites(sql) ? 'write' : await source.statements.find(sql)
-        checkAccess(rights as ClientRights, access)
-      }
-      return 'read'
-    }
-    if (!source.isSplit()) return 'write'
-    if (!isIdle) return this.#access
-    for (const sql of this.#statementsOf(messages))
-      if (mayBeginWrite(sql) || (await source.statements.find(sql)) === 'write')
-        return this.#followingWrites('write')
-    return this.#followingWrites('read')
-  }
-
-  #statementsOf(messages: Buffer): readonly string[] {
-    return this.#deps.textsOf(messages).flatMap(splitStatements)
-  }
-
-  /** Reads follow a recent write of the session to the primary. */
-  #followingWrites(needed: Access): Access {
-    if (needed === 'write') this.#isWriting = true
-    else if (this.#deps.clock.nowMs() - this.#wroteAtMs < FOLLOW_WRITE_MS) return 'write'
-    return needed
+    return Buffer.concat(parts)
   }
 
   /** Records the access of the next messages. Returns whether it differs from the last one. */
-  use(access: Access): boolean {
+  use(access: Need): boolean {
     const isOther = access !== this.#access
     this.#access = access
     return isOther
   }
-
-  handleIdle(): void {
-    if (!this.#isWriting) return
-    this.#isWriting = false
-    this.#wroteAtMs = this.#deps.clock.nowMs()
-  }
 }
 
-function mayBeginWrite(sql: string): boolean {
-  return stepOf(sql) === 'begin' && !beginsReadOnly(sql)
+/** Whether the client awaits results without a Sync. A write may follow in that transaction. */
+function leavesTransactionOpen(messages: Buffer): boolean {
+  const types = typesIn(messages)
+  return types.at(-1) === FrontendMessage.flush && types.includes(FrontendMessage.bind)
 }

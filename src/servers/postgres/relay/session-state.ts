@@ -10,12 +10,23 @@ export interface SessionState {
   readonly prepared: readonly string[]
   /** State that cannot move to another connection; null if there is none. */
   readonly pin: string | null
+  /** The channels of LISTEN. */
+  readonly channels: readonly string[]
+  /** The result of `lastval()`; null if it has none on this connection. */
+  readonly lastValue: string | null
 }
+
+/** A temporary sequence that gives `lastval()` its value from an earlier connection. */
+const LASTVAL_SEQUENCE = 'pg_temp.reedbase_lastval'
+/** `lastval()` fails if it has no value, so a block passes it on in a local setting. */
+const READ_LASTVAL = `DO 'BEGIN PERFORM pg_catalog.set_config(''reedbase_relay.lastval'', pg_catalog.lastval()::pg_catalog.text, true); EXCEPTION WHEN OTHERS THEN NULL; END'`
+
+/** Asks only for `lastval()`, and returns an empty text if it has no value. */
+export const LASTVAL_QUERY = `${READ_LASTVAL}; SELECT COALESCE(pg_catalog.current_setting('reedbase_relay.lastval', true), '')`
 
 /** State that pins a session to its connection. The first match is reported. */
 const PINS = {
-  'a temporary table': `EXISTS (SELECT FROM pg_catalog.pg_class WHERE relnamespace = pg_catalog.pg_my_temp_schema())`,
-  LISTEN: `EXISTS (SELECT FROM pg_catalog.pg_listening_channels())`,
+  'a temporary table': `EXISTS (SELECT FROM pg_catalog.pg_depend WHERE refclassid = 'pg_catalog.pg_namespace'::pg_catalog.regclass AND refobjid = pg_catalog.pg_my_temp_schema() AND objid IS DISTINCT FROM pg_catalog.to_regclass('${LASTVAL_SEQUENCE}'))`,
   'an advisory lock': `EXISTS (SELECT FROM pg_catalog.pg_locks WHERE locktype = 'advisory' AND pid = pg_catalog.pg_backend_pid())`,
   'a cursor WITH HOLD': `EXISTS (SELECT FROM pg_catalog.pg_cursors WHERE is_holdable)`,
   PREPARE: `EXISTS (SELECT FROM pg_catalog.pg_prepared_statements WHERE from_sql)`,
@@ -23,35 +34,60 @@ const PINS = {
 
 /**
  * Returns the query for a session's state. `settingNames` lists settings of extensions and
- * applications, which `pg_settings` leaves out. The result is hexadecimal, so that it does not
- * depend on the client's encoding.
+ * applications, which `pg_settings` leaves out.
  */
 export function stateQuery(settingNames: Iterable<string>): string {
-  const names = [...settingNames].map(quote).join()
   const pins = Object.entries(PINS).map(([name, test]) => `CASE WHEN ${test} THEN '${name}' END`)
-  return `SELECT pg_catalog.encode(pg_catalog.convert_to(pg_catalog.json_build_object(
+  return `${READ_LASTVAL}; SELECT ${hexJson(`
 'settings', (SELECT pg_catalog.json_object_agg(name, setting) FROM (
 SELECT name, setting FROM pg_catalog.pg_settings WHERE source = 'session' AND name !~ '^transaction_'
-UNION ALL SELECT name, pg_catalog.current_setting(name, true) FROM pg_catalog.unnest(ARRAY[${names}]::pg_catalog.text[]) AS named (name) WHERE name NOT IN (SELECT name FROM pg_catalog.pg_settings) AND pg_catalog.current_setting(name, true) <> ''
+UNION ALL SELECT name, pg_catalog.current_setting(name, true) FROM pg_catalog.unnest(${textArray(settingNames)}) AS named (name) WHERE pg_catalog.current_setting(name, true) <> ''
 UNION ALL SELECT 'session_authorization', session_user::pg_catalog.text FROM pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()) AS own WHERE own.usesysid <> (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = session_user)
 UNION ALL SELECT 'role', pg_catalog.current_setting('role') WHERE pg_catalog.current_setting('role') <> 'none'
 ) AS set (name, setting)),
 'prepared', (SELECT pg_catalog.json_agg(name) FROM pg_catalog.pg_prepared_statements WHERE NOT from_sql),
-'pin', COALESCE(${pins.join(', ')})
-)::pg_catalog.text, 'UTF8'), 'hex')`
+'channels', (SELECT pg_catalog.json_agg(name) FROM pg_catalog.pg_listening_channels() AS name),
+'lastValue', NULLIF(pg_catalog.current_setting('reedbase_relay.lastval', true), ''),
+'pin', COALESCE(${pins.join(', ')})`)}`
+}
+
+/** Builds an object of the fields in hexadecimal, which no encoding of the client changes. */
+export function hexJson(fields: string): string {
+  return `pg_catalog.encode(pg_catalog.convert_to(pg_catalog.json_build_object(${fields})::pg_catalog.text, 'UTF8'), 'hex')`
+}
+
+export function readHexJson(value: string): unknown {
+  return JSON.parse(Buffer.from(value, 'hex').toString())
+}
+
+export function textArray(texts: Iterable<string>): string {
+  return `ARRAY[${[...texts].map(quote).join()}]::pg_catalog.text[]`
+}
+
+/**
+ * Returns a statement that gives `lastval()` the value, unless it has one. Where no sequence may be
+ * created, `lastval()` stays without a value, and the client gets the server's error for that.
+ */
+export function lastvalStatement(value: string): string {
+  const create = `DROP SEQUENCE IF EXISTS ${LASTVAL_SEQUENCE}; CREATE SEQUENCE ${LASTVAL_SEQUENCE} MINVALUE -9223372036854775808 START ${BigInt(value)}; PERFORM pg_catalog.nextval('${LASTVAL_SEQUENCE}')`
+  return `DO $$BEGIN PERFORM pg_catalog.lastval(); EXCEPTION WHEN OTHERS THEN BEGIN ${create}; EXCEPTION WHEN OTHERS THEN NULL; END; END$$`
 }
 
 /** Parses the single value that `stateQuery` returns. */
 export function readState(value: string): SessionState {
-  const read = JSON.parse(Buffer.from(value, 'hex').toString()) as {
+  const read = readHexJson(value) as {
     readonly settings: Readonly<Record<string, string>> | null
     readonly prepared: readonly string[] | null
+    readonly channels: readonly string[] | null
     readonly pin: string | null
+    readonly lastValue: string | null
   }
   return {
     settings: new Map(Object.entries(read.settings ?? {})),
     prepared: read.prepared ?? [],
+    channels: read.channels ?? [],
     pin: read.pin,
+    lastValue: read.lastValue,
   }
 }
 
@@ -77,6 +113,9 @@ export function restoreQuery(settings: ReadonlyMap<string, string>): string {
 
 /** Returns a connection to the settings of its login. */
 export const RESET_QUERY = 'SET SESSION AUTHORIZATION DEFAULT; RESET ALL'
+/** Removes the values of sequences, and what code may have left that the catalog has not shown. */
+export const DISCARD_QUERY =
+  'DISCARD SEQUENCES; DISCARD TEMP; CLOSE ALL; UNLISTEN *; SELECT pg_catalog.pg_advisory_unlock_all()'
 
 /** Writes a literal of ASCII characters, which means the same in every encoding. */
 export function quote(text: string): string {

@@ -5,10 +5,13 @@
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import type { ServerLink } from '../../../engines/postgres/links/server-link.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { ServerTargets, TakeRequest } from '../links/server-targets.ts'
 import type { PostgresInspection } from '../inspection.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import { type LinkRequest, type LinkSource, localLinks } from '../relay/link-source.ts'
 import { StatementAccess } from '../relay/statement-access.ts'
+import { SessionConsistency } from './session-consistency.ts'
 
 export interface MeshLinksDeps {
   readonly inspection: PostgresInspection
@@ -23,12 +26,15 @@ export interface MeshLinksDeps {
 /** Intervals for rechecking the load. A split session waits longer, so that it does not flap. */
 const RECHECK_MS = 250
 const RECHECK_SPLIT_MS = 3_000
+/** A session that avoided a lagging replica tries it again after this time. */
+const DETOUR_MS = 1_000
 /** Classifiers for databases without a local server, by node and database. */
 const statementsElsewhere = new WeakMap<PostgresInspection, Map<string, StatementAccess>>()
 
 export class MeshLinks implements LinkSource {
   readonly #deps: MeshLinksDeps
   readonly statements: StatementAccess
+  readonly consistency: SessionConsistency
   #isSplit = true
   #hints: Partial<RouteHints> | null = null
   #checkedAtMs = -Infinity
@@ -36,6 +42,9 @@ export class MeshLinks implements LinkSource {
   constructor(deps: MeshLinksDeps) {
     this.#deps = deps
     this.statements = statementsFor(deps)
+    this.consistency = new SessionConsistency(() =>
+      deps.inspection.postgresServers.ownerOf(deps.database),
+    )
   }
 
   isSplit(): boolean {
@@ -51,20 +60,61 @@ export class MeshLinks implements LinkSource {
     return this.#isSplit
   }
 
+  expectsPrimary(): boolean {
+    const { inspection, database, hints } = this.#deps
+    return inspection.engineOf(database)?.role !== 'replica' && !namesPlace(hints())
+  }
+
+  handleSent(): void {
+    this.consistency.handleSent(this.#isSplit)
+  }
+
   /** @throws MeshError */
-  async take({ access, receiver, signal }: LinkRequest): Promise<ServerLink> {
+  async take({ access, about, receiver, signal }: LinkRequest): Promise<ServerLink> {
     const { inspection, database, handleRoute } = this.#deps
     const hints = this.#deps.hints()
     const isSplit = this.isSplit()
-    const request = { database, access, hints, receiver, signal }
-    const { link, route } = await inspection.postgresServers.take(request)
+    const { consistency } = this
+    const asksOwn = about !== undefined && !namesPlace(hints)
+    const isDataless = asksOwn && about === 'server'
+    const placed: Partial<RouteHints> = isDataless ? { ...hints, consistency: 'eventual' } : hints
+    const wishes =
+      access === 'read' && !isDataless ? await consistency.forRead(hints) : { hints: placed }
+    const request = { ...wishes, database, access, receiver, signal }
+    const { link, route, isDetour } = await (asksOwn
+      ? this.#takeGreeted(request)
+      : inspection.postgresServers.take(request))
     handleRoute(route)
-    return new RoutedLink(link, () => {
+    consistency.handleTaken(
+      access === 'read' ? { peerId: route.executedBy.peerId, hints: placed } : null,
+    )
+    const takenMs = inspection.clock.nowMs()
+    return new RoutedLink(link, this, () => {
+      // The replica that was behind may have caught up.
+      if (isDetour && inspection.clock.nowMs() - takenMs > DETOUR_MS) return false
       if (this.#deps.isExplaining() || hints !== this.#deps.hints()) return false
       // Once the split ends, statements are not classified, so writes would reach this server.
       return !isSplit || this.isSplit()
     })
   }
+
+  /** Takes the server that the node greets as: its own whatever the load, or else the primary. */
+  async #takeGreeted(request: TakeRequest): ReturnType<ServerTargets['take']> {
+    const { inspection, database } = this.#deps
+    const servers = inspection.postgresServers
+    if (inspection.engineOf(database)?.role === 'replica')
+      try {
+        return await servers.take({ ...request, hints: { ...request.hints, localOnly: true } })
+      } catch (error) {
+        if (!(error instanceof MeshError) || request.signal.aborted) throw error
+      }
+    return await servers.take({ ...request, access: 'write' })
+  }
+}
+
+/** Whether the client has chosen where its statements run. */
+function namesPlace({ localOnly, preferRemote, zone, labels }: Partial<RouteHints>): boolean {
+  return localOnly === true || preferRemote === true || (zone ?? labels ?? null) !== null
 }
 
 function statementsFor({ inspection, database }: MeshLinksDeps): StatementAccess {
@@ -74,25 +124,30 @@ function statementsFor({ inspection, database }: MeshLinksDeps): StatementAccess
   if (known === undefined) statementsElsewhere.set(inspection, (known = new Map()))
   let statements = known.get(database)
   if (statements === undefined) {
-    statements = new StatementAccess((sql) => inspection.postgresServers.classify(database, sql))
+    statements = new StatementAccess((sql) => inspection.postgresServers.kindsOf(sql))
     known.set(database, statements)
   }
   return statements
 }
 
-/** Wraps a link, and lets the session unpark it only while its target still fits. */
+/** Wraps a link, and tells the session whether its target still fits. */
 class RoutedLink implements ServerLink {
   readonly #link: ServerLink
+  readonly #links: MeshLinks
   readonly fits: () => boolean
   readonly state: ServerLink['state']
+  readonly isForSession: boolean
 
-  constructor(link: ServerLink, fits: () => boolean) {
+  constructor(link: ServerLink, links: MeshLinks, fits: () => boolean) {
+    this.#links = links
     this.#link = link
-    this.fits = fits
+    this.fits = () => link.fits?.() !== false && fits()
+    this.isForSession = link.isForSession
     this.state = link.state
   }
 
   write(messages: Buffer): boolean {
+    this.#links.handleSent()
     return this.#link.write(messages)
   }
 
@@ -109,18 +164,20 @@ class RoutedLink implements ServerLink {
   }
 
   park(): void {
+    this.#links.consistency.handleIdle()
     this.#link.park()
   }
 
   unpark(): boolean {
-    if (!this.#link.unpark()) return false
-    if (this.fits()) return true
-    this.#link.release('clean')
-    return false
+    return this.#link.unpark()
   }
 
-  pin(): boolean {
-    return this.#link.pin()
+  mayPin(): boolean {
+    return this.#link.mayPin()
+  }
+
+  pin(): void {
+    this.#link.pin()
   }
 
   unpin(): void {
@@ -128,6 +185,9 @@ class RoutedLink implements ServerLink {
   }
 
   release(state: 'clean' | 'dirty' | 'broken'): void {
+    // A statement that is cut off may still commit.
+    if (state === 'broken') this.#links.consistency.handleAnswer()
+    this.#links.consistency.handleIdle()
     this.#link.release(state)
   }
 }

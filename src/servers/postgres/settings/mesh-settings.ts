@@ -2,6 +2,7 @@
  * The `reedbase.…` settings of a session: where its queries may run, and where they ran. A hint
  * comment in a statement overrides them.
  */
+import { CONSISTENCIES, readConsistency } from '../../../base/core/consistency.ts'
 import { readDuration } from '../../../base/options/core/quantity.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { findHintComments } from '../../../sql/hint-comments.ts'
@@ -15,6 +16,7 @@ import { fixed, flag } from './value-forms.ts'
 export const MESH_PREFIX = 'reedbase.'
 
 const ROWS: ReadonlyArray<readonly [string, string, Parameter['form'], string]> = [
+  ['consistency', '', consistency, 'What reads must see: strong, node or eventual.'],
   ['explain', 'off', flag, 'Reports in a notice where each query ran, and why.'],
   ['last_route', '', fixed, 'Where the last query ran, and why.'],
   ['max_staleness', '', staleness, 'Reads only copies that are known to be this fresh, as 5s.'],
@@ -50,6 +52,12 @@ function staleness(value: string, name: string): string {
   throw invalidValue(name, value, 'Give a duration with its unit, as 500ms or 5s.')
 }
 
+function consistency(value: string, name: string): string {
+  const text = value.trim().toLowerCase()
+  if (text === '' || readConsistency(text) !== null) return text
+  throw invalidValue(name, value, `Available values: ${CONSISTENCIES.join(', ')}.`)
+}
+
 function route(value: string): string {
   readRoute(value)
   return value.trim()
@@ -70,7 +78,7 @@ const NO_HINTS: Partial<RouteHints> = Object.freeze({})
 export class MeshSettings {
   readonly #node: string
   #lastRoute: RouteReport | null = null
-  #texts = { route: '', staleness: '' }
+  #texts = { route: '', staleness: '', level: '' }
   #hints = NO_HINTS
 
   constructor(node: string) {
@@ -85,13 +93,14 @@ export class MeshSettings {
   }
 
   /** Returns the route hints. The object stays the same until the settings change. */
-  hints(wanted: string, maxStaleness: string): Partial<RouteHints> {
-    const { route: knownRoute, staleness: knownStaleness } = this.#texts
-    if (wanted !== knownRoute || maxStaleness !== knownStaleness) {
-      this.#texts = { route: wanted, staleness: maxStaleness }
+  hints(wanted: string, maxStaleness: string, level: string): Partial<RouteHints> {
+    const { route: knownRoute, staleness: knownStaleness, level: knownLevel } = this.#texts
+    if (wanted !== knownRoute || maxStaleness !== knownStaleness || level !== knownLevel) {
+      this.#texts = { route: wanted, staleness: maxStaleness, level }
       const maxStalenessMs = readDuration(maxStaleness)
       const hints = wanted === '' ? NO_HINTS : readRoute(wanted)
       this.#hints = maxStalenessMs === null ? hints : { ...hints, maxStalenessMs }
+      if (level !== '') this.#hints = { ...this.#hints, consistency: readConsistency(level) }
     }
     return this.#hints
   }

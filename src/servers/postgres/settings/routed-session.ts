@@ -57,7 +57,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
       isExplaining: () => this.#settings.isExplaining,
       handleRoute: (route) => this.#handleRoute(route),
     })
-    const output = this.#output(deps.output)
+    const output = this.#output(deps.output, links)
     this.#relay = new RelaySession({ ...deps, output }, links, inspection.followRelayed(this))
   }
 
@@ -164,16 +164,20 @@ export class RoutedSession implements ClientSession, RelayedSession {
     if (notice !== null) this.#deps.output.write(new ServerMessages().notice(notice).take())
   }
 
-  /** Wraps the output to track whether a transaction is open. */
-  #output(output: ClientOutput): ClientOutput {
+  /** Wraps the output to track whether a transaction is open, and to note commits in time. */
+  #output(output: ClientOutput, { consistency }: MeshLinks): ClientOutput {
     return {
       write: (messages) => {
+        consistency.handleAnswer()
         const ready = messages.length - READY_BYTES
         if (messages[ready] === BackendMessage.ready)
           this.#isInTransaction = messages[messages.length - 1] === IN_TRANSACTION
         return output.write(messages)
       },
-      end: (messages) => output.end(messages),
+      end: (messages) => {
+        consistency.handleAnswer()
+        output.end(messages)
+      },
       setReading: (isReading) => output.setReading(isReading),
     }
   }

@@ -107,6 +107,7 @@ export class SessionSettings {
     const hints = this.#mesh.hints(
       this.#valueOf('reedbase.route') ?? '',
       this.#valueOf('reedbase.max_staleness') ?? '',
+      this.#valueOf('reedbase.consistency') ?? '',
     )
     return sql.includes('/*+') ? withComments(hints, sql) : hints
   }

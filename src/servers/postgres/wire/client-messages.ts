@@ -2,12 +2,27 @@
  * Reads what clients of PostgreSQL's protocol send (manual, "Message Formats"). After the startup
  * packets, each message has a type, a length that counts itself, and a body.
  */
-import { MessageSplitter } from '../../../engines/postgres/wire/message-splitter.ts'
+import { messageEnd, MessageSplitter } from '../../../engines/postgres/wire/message-splitter.ts'
 
 export const STARTUP_BYTES_MAX = 10_000
+/** PostgreSQL's own limit. A longer message is taken for junk. */
+const PLAUSIBLE_BYTES_MAX = 1 << 30
 
 /** An error that ends the connection, because the following bytes cannot be parsed. */
 export class ProtocolViolation extends Error {}
+
+/** A message of a session is over the size limit. */
+export class MessageTooLarge extends ProtocolViolation {
+  readonly bytes: number
+  /** Bytes of the message that the client has yet to send. */
+  readonly missingBytes: number
+
+  constructor(bytes: number, missingBytes: number) {
+    super(`invalid message length ${bytes}`)
+    this.bytes = bytes
+    this.missingBytes = missingBytes
+  }
+}
 
 /** Buffers the bytes of one client until messages are complete. */
 export class ClientMessages {
@@ -49,12 +64,19 @@ export class ClientMessages {
     const splitter = this.#splitter
     const bytes = splitter.join(chunk)
     let at = 0
-    let end = splitter.endOf(bytes, at)
-    while (end <= bytes.length) {
-      at = end
-      end = splitter.endOf(bytes, at)
+    try {
+      let end = splitter.endOf(bytes, at)
+      while (end <= bytes.length) {
+        at = end
+        end = splitter.endOf(bytes, at)
+      }
+      splitter.hold(bytes, at, end)
+    } catch (error) {
+      const end = messageEnd(bytes, at)
+      const length = end - at - 1
+      const isTooLarge = length > splitter.lengthMax && length < PLAUSIBLE_BYTES_MAX
+      throw isTooLarge ? new MessageTooLarge(length, end - bytes.length) : error
     }
-    splitter.hold(bytes, at, end)
     return at === 0 ? null : bytes.subarray(0, at)
   }
 

@@ -38,7 +38,8 @@ export class ServerMessages extends MessageBuffer {
   /** Lists the options that the server does not know, by names that begin with `_pq_.`. */
   negotiateVersion(minor: number, unknownOptions: readonly string[]): this {
     const start = this.begin('v')
-    this.out.int32(minor)
+    // The manual says "minor version", but PostgreSQL sends the whole one, and libpq expects it.
+    this.out.int32((3 << 16) | minor)
     this.out.int32(unknownOptions.length)
     for (const option of unknownOptions) this.text(option)
     return this.end(start)

@@ -42,6 +42,12 @@ export interface TakenBody {
   readonly id: number
   /** Settings that the server has reported. */
   readonly reported: ReadonlyMap<string, string>
+  /** The server's process. Older peers send neither this field nor those below. */
+  readonly processId?: number
+  /** Whether the peer's limit allows a statement that pins the connection. */
+  readonly mayPin?: boolean
+  /** Whether the database has `pool=session` at the peer. */
+  readonly isForSession?: boolean
 }
 
 const HEAD_BYTES = 5
@@ -70,16 +76,19 @@ export function readTake(body: Buffer): TakeBody | null {
   return isValid ? { id, database, access } : null
 }
 
-export function takenFrame({ id, reported }: TakenBody): Buffer {
-  const body = { id, reported: Object.fromEntries(reported) }
+export function takenFrame(taken: TakenBody): Buffer {
+  const body = { ...taken, reported: Object.fromEntries(taken.reported) }
   return tunnelFrame(TunnelKind.taken, Buffer.from(JSON.stringify(body)))
 }
 
 export function readTaken(body: Buffer): TakenBody {
-  const { id, reported } = readObject(body)
+  const { id, reported, processId, mayPin, isForSession } = readObject(body)
   const entries = Object.entries(typeof reported === 'object' && reported !== null ? reported : {})
   return {
     id: Number(id),
+    ...(typeof processId === 'number' && { processId }),
+    ...(typeof mayPin === 'boolean' && { mayPin }),
+    ...(typeof isForSession === 'boolean' && { isForSession }),
     reported: new Map(
       entries.filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
     ),
@@ -119,7 +128,7 @@ export class TunnelReader {
   #dataBytes = 0
   #held: Buffer = Buffer.alloc(0)
 
-  /** @throws Error on a frame that is too long; the stream is then unusable */
+  /** @throws MeshError on a frame that is too long; the stream is then unusable */
   push(received: Uint8Array, handler: TunnelHandler): void {
     const bytes = Buffer.from(received.buffer, received.byteOffset, received.byteLength)
     const chunk = this.#held.length === 0 ? bytes : Buffer.concat([this.#held, bytes])
@@ -141,7 +150,10 @@ export class TunnelReader {
         continue
       }
       if (length > CONTROL_BYTES_MAX)
-        throw new Error(`a frame of ${length} bytes; at most ${CONTROL_BYTES_MAX} are allowed`)
+        throw new MeshError(
+          'ERR_PROTOCOL',
+          `a frame of ${length} bytes; at most ${CONTROL_BYTES_MAX} are allowed`,
+        )
       if (chunk.length < bodyAt + length) break
       at = bodyAt + length
       handler.handleControl(kind, chunk.subarray(bodyAt, at))

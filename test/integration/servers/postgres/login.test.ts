@@ -3,8 +3,12 @@ import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import pg from 'pg'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { MeshError } from '../../../../src/base/errors.ts'
+import { EngineSession } from '../../../../src/servers/postgres/engine-session/engine-session.ts'
+import { takeUnexpected } from '../../../support/unexpected-errors.ts'
+import { NO_ANSWER } from '../../../../src/servers/postgres/wire/peer-questions.ts'
+import { CancelRequests } from '../../../../src/servers/postgres/cancel-requests.ts'
 import type { PostgresInspection } from '../../../../src/servers/postgres/inspection.ts'
 import { Clients } from '../../../../src/servers/postgres/clients.ts'
 import type { PostgresUsers } from '../../../../src/servers/postgres/login/users.ts'
@@ -34,6 +38,16 @@ beforeEach(async () => {
     ...node.inspection,
     engineOf: () => undefined,
     postgresServers: { serves: () => false },
+    postgresClients: {
+      cancels: new CancelRequests({
+        peerId: 'here',
+        peers: () => [],
+        ask: () => Promise.resolve(NO_ANSWER),
+        clock: node.inspection.clock,
+      }),
+      roles: { warningFor: () => Promise.resolve(null) },
+      checkServed: () => Promise.resolve(null),
+    },
   } as unknown as PostgresInspection
   clients = new Clients({
     inspection,
@@ -130,6 +144,23 @@ describe('a client', () => {
     await expect(asked).rejects.toMatchObject({ code: '57014' })
     other.destroy()
     await client.end()
+  })
+})
+
+describe('a bug in a session', () => {
+  it.each(['begin', 'receive'] as const)('in %s ends only its own connection', async (method) => {
+    const [other, client] = [create(), create()]
+    await other.connect()
+    const bug = new TypeError('a bug')
+    const spy = vi.spyOn(EngineSession.prototype, method).mockImplementationOnce(() => {
+      throw bug
+    })
+    const asked = client.connect().then(() => client.query('SELECT 1'))
+    await expect(asked).rejects.toMatchObject({ code: 'XX000', severity: 'FATAL' })
+    spy.mockRestore()
+    expect(takeUnexpected()).toEqual([bug])
+    expect((await other.query('SELECT * FROM users')).rowCount).toBe(2)
+    await other.end()
   })
 })
 

@@ -47,6 +47,7 @@ function setUp() {
     const response = await ownWrites.run({
       request: request({ database: 'db', ...changes }),
       hints: { ...NO_HINTS, ...hints },
+      mayBeRefused: false,
       signal,
       deadlineMs: clock.nowMs() + 30_000,
       place: (placed, lacking) => {

@@ -3,13 +3,13 @@ import { CancelKeys } from '../../../../src/servers/postgres/cancel-keys.ts'
 
 describe('a key to cancel queries', () => {
   it('is as long as the protocol of the client allows', () => {
-    const keys = new CancelKeys()
+    const keys = new CancelKeys('here')
     expect(keys.add(0, () => undefined).key).toHaveLength(4)
     expect(keys.add(2, () => undefined).key).toHaveLength(32)
   })
 
   it('cancels its session, and no other', () => {
-    const keys = new CancelKeys()
+    const keys = new CancelKeys('here')
     const cancelled: string[] = []
     const one = keys.add(0, () => cancelled.push('one'))
     const other = keys.add(2, () => cancelled.push('other'))

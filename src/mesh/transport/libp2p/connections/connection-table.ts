@@ -8,6 +8,7 @@
  */
 import type { Connection } from '@libp2p/interface'
 import type { Clock, Timer } from '../../../../base/time/clock.ts'
+import { background } from '../../../../base/background.ts'
 import type { MeshCounters } from '../counters.ts'
 import { toError } from '../../../../base/errors.ts'
 
@@ -185,7 +186,8 @@ export class ConnectionTable {
       const keep = this.#preferred(peerId)
       const duplicates = this.#open(peerId).filter((entry) => entry !== keep)
       const isDue = graces === duplicateGracesMax
-      for (const { connection } of duplicates) void this.#closeUnlessNeeded(connection, isDue)
+      for (const { connection } of duplicates)
+        background(this.#closeUnlessNeeded(connection, isDue))
       if (this.#open(peerId).length > 1) this.#watchDuplicates(peerId, peer, isDue ? 0 : graces + 1)
     })
   }

@@ -4,6 +4,7 @@
  * bounded number of dials at once.
  */
 import type { Random } from '../../../../base/core/random.ts'
+import { background } from '../../../../base/background.ts'
 import type { Clock, Timer } from '../../../../base/time/clock.ts'
 import type { Log } from '../../../../base/log.ts'
 import { toError } from '../../../../base/errors.ts'
@@ -140,7 +141,7 @@ export class Redial {
     target.timer?.cancel()
     target.timer = this.#deps.clock.setTimer(delayMs, () => {
       target.timer = null
-      void this.#dial(target)
+      background(this.#dial(target))
     })
   }
 

@@ -6,6 +6,7 @@
  */
 import type { Connection } from '@libp2p/interface'
 import type { Clock, Timer } from '../../../../base/time/clock.ts'
+import { background } from '../../../../base/background.ts'
 import type { Log } from '../../../../base/log.ts'
 import { closeConnection, type ConnectionTable } from './connection-table.ts'
 
@@ -77,7 +78,7 @@ export class Rekeying {
     const isLate = nowMs >= this.#deadlineMs
     if (isReplaced) {
       for (const connection of stale)
-        if (isLate || !connections.isUsed(connection)) void closeConnection(connection)
+        if (isLate || !connections.isUsed(connection)) background(closeConnection(connection))
       return
     }
     if (isLate) {
@@ -86,7 +87,7 @@ export class Rekeying {
     }
     const dialAtMs = this.#dialAtMs.get(peerId) ?? (self < peerId ? nowMs : nowMs + REKEY_WAIT_MS)
     this.#dialAtMs.set(peerId, dialAtMs)
-    if (nowMs >= dialAtMs && !this.#dialling) void this.#dial(peerId)
+    if (nowMs >= dialAtMs && !this.#dialling) background(this.#dial(peerId))
   }
 
   async #dial(peerId: string): Promise<void> {

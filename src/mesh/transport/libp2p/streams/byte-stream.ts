@@ -12,6 +12,7 @@
  */
 import type { Stream } from '@libp2p/interface'
 import type { Clock, Timer } from '../../../../base/time/clock.ts'
+import { background, guarded } from '../../../../base/background.ts'
 import type { ByteStream, StreamRemote } from '../../../../base/streams/streams.ts'
 import { unreachable } from '../errors.ts'
 import { toError } from '../../../../base/errors.ts'
@@ -94,7 +95,7 @@ export class Libp2pByteStream implements ByteStream {
   }
 
   onBytes(handler: (bytes: Uint8Array) => void): void {
-    this.#bytesHandler = handler
+    this.#bytesHandler = guarded(handler, (error) => this.abort(error))
     this.#flow()
   }
 
@@ -108,12 +109,12 @@ export class Libp2pByteStream implements ByteStream {
   }
 
   onClose(handler: (error: Error | null) => void): void {
-    this.#closeHandler = handler
+    this.#closeHandler = guarded(handler)
     if (this.#closed !== null) queueMicrotask(() => this.#settle())
   }
 
   onEnd(handler: () => void): void {
-    this.#endHandler = handler
+    this.#endHandler = guarded(handler, (error) => this.abort(error))
     queueMicrotask(() => this.#settle())
   }
 
@@ -228,7 +229,7 @@ export class Libp2pByteStream implements ByteStream {
       this.#halfOpenTimer = null
       if (this.#closed !== null || this.#localEnding || this.#endReported) return
       if (this.#sentSinceTimer) this.#armHalfOpen()
-      else void this.close()
+      else background(this.close())
     })
   }
 }

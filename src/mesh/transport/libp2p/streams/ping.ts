@@ -6,6 +6,7 @@
  */
 import { randomBytes } from 'node:crypto'
 import { MeshError, toError } from '../../../../base/errors.ts'
+import { background } from '../../../../base/background.ts'
 import type { Clock, Timer } from '../../../../base/time/clock.ts'
 import type { ByteStream } from '../../../../base/streams/streams.ts'
 import type { MeshCounters } from '../counters.ts'
@@ -109,7 +110,7 @@ class PingStream {
     stream.onBytes((bytes) => this.#handleBytes(bytes))
     stream.onEnd(() => {
       end()
-      void stream.close()
+      background(stream.close())
     })
     stream.onClose(end)
   }
@@ -180,7 +181,7 @@ export function answerPings(
     )
   })
   stream.onEnd(() => {
-    void stream.close()
+    background(stream.close())
   })
   stream.onClose(() => timer.cancel())
 }

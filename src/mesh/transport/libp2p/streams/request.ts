@@ -5,6 +5,7 @@
  */
 import { pipe } from 'it-pipe'
 import { MeshError, toError } from '../../../../base/errors.ts'
+import { background } from '../../../../base/background.ts'
 import type { Clock } from '../../../../base/time/clock.ts'
 import type { ByteStream } from '../../../../base/streams/streams.ts'
 import type { MeshCounters } from '../counters.ts'
@@ -111,7 +112,7 @@ async function* received(
 function sendTo(stream: ByteStream): (frames: Source) => Promise<void> {
   return async (frames) => {
     for await (const bytes of frames) if (!stream.send(bytes)) await stream.drained()
-    void stream.close()
+    background(stream.close())
   }
 }
 

@@ -22,10 +22,11 @@ function follow(
   connection: MessageStream & { readonly writeStatus?: string },
 ): StreamMuxer {
   // Wait for the next turn: usually the connection is being closed already.
-  const closeSoon = (): void =>
-    void setImmediate(() => {
+  const closeSoon = (): void => {
+    setImmediate(() => {
       if (connection.status === 'open') connection.abort(new Error('The multiplexer has ended.'))
     })
+  }
   const abort = muxer.abort.bind(muxer)
   muxer.abort = (error) => {
     closeSoon()

@@ -169,7 +169,7 @@ describe.skipIf(postgresBin === null)('sessions of PostgreSQL clients', () => {
     await inTransaction.query('BEGIN')
     await inTransaction.query('INSERT INTO kept VALUES (1)')
     await listening.query('LISTEN news')
-    reading.send(client.query('SELECT 42 FROM pg_sleep(0.5)'))
+    reading.send(client.query('SELECT 42 FROM pg_sleep(30)'))
     writing.send(client.query('INSERT INTO kept SELECT 2 FROM pg_sleep(30)'))
     await until(
       'the statements to run',
@@ -184,7 +184,8 @@ describe.skipIf(postgresBin === null)('sessions of PostgreSQL clients', () => {
     expect(await idle.query('SHOW work_mem')).toContain('DataRow 1000kB')
     idle.send(client.bind({ statement: 'seven' }), client.execute(), client.sync())
     expect(await idle.until('ReadyForQuery')).toContain('DataRow 7')
-    expect(await reading.until('ReadyForQuery')).toContain('DataRow 42')
+    // On a primary, a SELECT may have written.
+    expect(await reading.until('ReadyForQuery')).toContain('ErrorResponse 08007')
     expect(await writing.until('ReadyForQuery')).toEqual(['ErrorResponse 08007', 'ReadyForQuery I'])
     expect(await inTransaction.query('COMMIT')).toEqual(['ErrorResponse 40001', 'ReadyForQuery I'])
     expect(await inTransaction.query('SELECT count(*) FROM kept')).toContain('DataRow 0')

@@ -86,7 +86,9 @@ describe.skipIf(postgresBin === null)('a session on PostgreSQL', () => {
     await rows(atReplica, 'INSERT INTO notes VALUES (1)')
     const read = 'SELECT id FROM notes WHERE id = 1'
     expect(await rows(atReplica, read)).toMatchObject({ values: [1], node: 'pg1' })
-    expect(await rows(atReplica, read, {})).toMatchObject({ values: [], node: 'pg2' })
+    expect(await rows(atReplica, read, {})).toMatchObject({ values: [1], node: 'pg1' })
+    const eventual = `/*+ rdb: consistency=eventual */ ${read}`
+    expect(await rows(atReplica, eventual, {})).toMatchObject({ values: [], node: 'pg2' })
     await replica.sql('SELECT pg_wal_replay_resume()')
     await until('the replica to answer', async () => (await rows(atReplica, read)).node === 'pg2')
   })

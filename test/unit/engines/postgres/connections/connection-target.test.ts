@@ -15,6 +15,7 @@ describe('the URL of a PostgreSQL database', () => {
       shown: 'app@db1:5433/users',
       parameters: { user: 'app', host: 'db1', port: '5433', dbname: 'users', sslmode: 'require' },
       connectionsMax: 3,
+      pool: 'transaction',
       passFile: '/run/pass',
       unknown: [],
       choice: { found: null },
@@ -66,6 +67,7 @@ describe('the URL of a PostgreSQL database', () => {
     expect(parseConnectionTarget('users', 'postgres://h/d?pool=5').unknown).toEqual(['pool'])
     for (const [url, message] of [
       ['postgres://h/d?sslmod=verify-full', 'sslmod'],
+      ['postgres://h/d?pool=sesion', 'pool'],
       ['postgres://h/d?sslmode=on', 'sslmode'],
       ['postgres://h:port/d', 'host'],
       ['postgres://h:70000/d', 'port'],

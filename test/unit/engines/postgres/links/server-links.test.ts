@@ -1,9 +1,11 @@
-import { EventEmitter } from 'node:events'
-import { describe, expect, it } from 'vitest'
+import { PassThrough } from 'node:stream'
+import { afterEach, describe, expect, it, vi } from 'vitest'
 import type {
   ClientPool,
   PooledConnection,
 } from '../../../../../src/engines/postgres/connections/client-pool.ts'
+import { ServerLife } from '../../../../../src/engines/postgres/links/server-life.ts'
+import type { ServerState } from '../../../../../src/engines/postgres/server-watch.ts'
 import { ServerLinks } from '../../../../../src/engines/postgres/links/server-links.ts'
 import { HeldReceiver } from '../../../../support/lent-server.ts'
 
@@ -18,21 +20,28 @@ class FarReceiver extends HeldReceiver {
 
 function open(connectionsMax: number) {
   const pool = { waiting: 0, reclaim: () => undefined, release: () => undefined }
+  const watch = {
+    state: { ready: true, role: 'primary', report: null } as ServerState,
+    cause: null as unknown,
+    poll: () => Promise.resolve(),
+  }
   const links = new ServerLinks({
+    server: new ServerLife(() => watch),
     pool: pool as unknown as ClientPool,
     connectionsMax,
+    isForSession: false,
     cancel: () => Promise.resolve(true),
   })
   const borrow = <Receiver extends HeldReceiver>(receiver: Receiver) =>
     links.borrow(receiver, new AbortController().signal, () =>
       Promise.resolve({
-        client: {},
-        session: { handOver: () => new EventEmitter() },
+        client: { connection: { stream: new PassThrough() } },
+        session: { handOver: () => new PassThrough() },
         reported: new Map(),
         linkState: null,
       } as unknown as PooledConnection),
     )
-  return { links, borrow }
+  return { links, borrow, watch }
 }
 
 describe('connections for more sessions than there are', () => {
@@ -62,6 +71,26 @@ describe('connections for more sessions than there are', () => {
     parked.park()
     await borrow(new HeldReceiver())
     expect([far.wanted, near.losses]).toEqual([0, ['taken']])
+    links.close()
+  })
+})
+
+describe('when the watch loses the server', () => {
+  afterEach(() => vi.useRealTimers())
+
+  it.each([
+    ['sessions end if it stays silent', false, new Error('timeout'), ['stopped']],
+    ['they go on if it answers again', true, new Error('timeout'), []],
+    ['or only refuses logins', false, Object.assign(new Error('full'), { severity: 'FATAL' }), []],
+  ])('%s', async (_, ready, cause, losses) => {
+    vi.useFakeTimers()
+    const { links, borrow, watch } = open(3)
+    const receiver = new HeldReceiver()
+    await borrow(receiver)
+    links.handleServerLost()
+    Object.assign(watch, { state: { ...watch.state, ready }, cause })
+    vi.advanceTimersByTime(3_000)
+    expect(receiver.losses).toEqual(losses)
     links.close()
   })
 })

@@ -25,14 +25,20 @@ describe('the endpoints of a PostgreSQL server', () => {
       ['/run/postgresql', 5432, false],
     ])
     expect(() => endpointsOf({ host: 'a,b,c', port: '1,2' })).toThrow('2 ports for 3 hosts')
-    expect(() => endpointsOf({ host: 'a', sslmode: 'on' })).toThrow('sslmode is "on"')
+    // With an address the connection is TCP, whatever the host looks like.
+    expect(ways({ host: '/run', hostaddr: '127.0.0.1', sslmode: 'require' })).toEqual([
+      ['/run', 5432, true],
+    ])
+    expect(() => ways({ host: 'a,/run', requirepeer: 'postgres' })).toThrow('requirepeer')
+    expect(ways({ host: 'a', requirepeer: 'postgres' })).toHaveLength(2)
   })
 
   it('prove themselves as sslmode says', () => {
     const tls = (parameters: Record<string, string>): object =>
       endpointsOf({ host: 'db', ...parameters })[0]?.tls ?? {}
     expect(tls({ sslmode: 'require' })).toMatchObject({ rejectUnauthorized: false })
-    expect(tls({ sslmode: 'verify-ca' })).toMatchObject({
+    expect(tls({ sslmode: 'verify-ca' })).not.toHaveProperty('checkServerIdentity')
+    expect(tls({ sslmode: 'verify-ca', sslrootcert: import.meta.filename })).toMatchObject({
       rejectUnauthorized: true,
       checkServerIdentity: expect.any(Function) as unknown,
     })
@@ -41,6 +47,12 @@ describe('the endpoints of a PostgreSQL server', () => {
       servername: 'db',
     })
     expect(tls({ sslmode: 'verify-full' })).not.toHaveProperty('checkServerIdentity')
+    const own = { sslcert: import.meta.filename, sslkey: import.meta.filename }
+    expect(tls(own)).toHaveProperty('cert')
+    expect(tls({ ...own, sslcertmode: 'disable' })).not.toHaveProperty('cert')
+    expect(() => tls({ sslmode: 'verify-full', sslcrldir: import.meta.dirname })).toThrow(
+      'no revocation list',
+    )
     expect(() => tls({ sslrootcert: '/nowhere' })).toThrow('/nowhere')
   })
 })

@@ -198,7 +198,7 @@ describe('a session with the PostgreSQL server of a peer', () => {
     const { link, receiver } = await take()
     clock.advance(6_000)
     link.park()
-    expect([link.unpark(), receiver.losses]).toEqual([false, []])
+    expect([link.unpark(), link.fits?.(), receiver.losses]).toEqual([true, false, []])
   })
 
   it('hears that the server has gone, and the stream serves others', async () => {

@@ -123,7 +123,7 @@ describe('a client', () => {
   it('with a newer protocol, or options of one, learns what this server supports', () => {
     const parameters = { user: 'ann', '_pq_.later': 'on' }
     expect(run(new LoginMachine(open), startup(9, parameters))).toEqual([
-      `v\0\0\0\x17\0\0\0\x02\0\0\0\x01_pq_.later\0${AUTHENTICATED}`,
+      `v\0\0\0\x17\0\x03\0\x02\0\0\0\x01_pq_.later\0${AUTHENTICATED}`,
       { kind: 'logged-in', login: { user: 'ann', database: 'ann', settings: new Map() }, minor: 2 },
     ])
     expect(run(new LoginMachine(open), startup(2, { user: 'ann' }))).toEqual([

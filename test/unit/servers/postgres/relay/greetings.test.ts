@@ -4,7 +4,7 @@ import { StatementAccess } from '../../../../../src/servers/postgres/relay/state
 import { ReportedSettings } from '../../../../../src/servers/postgres/relay/reported-settings.ts'
 
 function open() {
-  const statements = new StatementAccess(() => Promise.resolve('read'))
+  const statements = new StatementAccess(() => Promise.resolve([]))
   /** `reported`: by the connection that the login gets; null while all are in use. */
   const login = async (
     reported: Readonly<Record<string, string>> | Error | null,

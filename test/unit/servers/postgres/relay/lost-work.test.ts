@@ -1,42 +1,61 @@
 import { expect, it } from 'vitest'
-import { fateOf } from '../../../../../src/servers/postgres/relay/lost-work.ts'
-import type { Access } from '../../../../../src/engines/engine.ts'
+import {
+  type Fate,
+  fateOf,
+  isInBlockAfter,
+  type LostWork,
+} from '../../../../../src/servers/postgres/relay/lost-work.ts'
+import { textsIn } from '../../../../../src/servers/postgres/relay/sent-messages.ts'
+import { client } from '../../../../support/postgres-messages.ts'
+import { parsedStatements } from '../../../../support/statement-kinds.ts'
 
-const access = {
-  find: (sql: string): Promise<Access> =>
-    Promise.resolve(sql.startsWith('SELECT') ? 'read' : 'write'),
-}
+const statements = parsedStatements()
+const CALM = { wasInBlock: false, isPipeline: false, isReadOnly: false, isAnswered: false }
+const standby = { isReadOnly: true }
+const inBlock = { wasInBlock: true }
 
-it.each([
-  ['a read runs again', ['SELECT 1'], false, false, 'rerun'],
-  ['a read that has begun to answer fails', ['SELECT 1'], false, true, 'undone'],
-  ['a write may have happened', ['DELETE'], false, false, 'unknown'],
-  ['a write in an open transaction did not', ['DELETE'], true, false, 'undone'],
-  [
-    'an unanswered transaction without its commit runs again',
-    ['BEGIN', 'DELETE'],
-    false,
-    false,
-    'rerun',
-  ],
-  ['a commit may have happened', ['COMMIT'], true, false, 'unknown'],
-  ['a commit of reads runs again', ['BEGIN', 'SELECT 1', 'COMMIT'], false, false, 'rerun'],
-  [
-    'a transaction in one message may have happened',
-    ['BEGIN; DELETE; COMMIT'],
-    false,
-    false,
-    'unknown',
-  ],
-  ['so may one that cannot be split', ["BEGIN; DELETE '\\'; COMMIT"], false, false, 'unknown'],
-  ['a commit after a comment may have happened', ['/* app */ COMMIT'], true, false, 'unknown'],
-  ['a rollback has nothing to lose', ['ROLLBACK'], true, false, 'rerun'],
-] as const)('%s', async (_, statements, isInTransaction, isAnswered, fate) => {
-  expect(await fateOf({ statements, isInTransaction, isAnswered }, access)).toBe(fate)
+it.each<[string, string, Partial<LostWork>, Fate]>([
+  ['a read on a standby runs again', 'SELECT 1', standby, 'rerun'],
+  ['so does a block of reads', 'BEGIN READ ONLY; SELECT 1; COMMIT', standby, 'rerun'],
+  ['a read that has begun to answer fails', 'SELECT 1', { ...standby, isAnswered: true }, 'undone'],
+  ['a read on a primary may write through a view', 'SELECT * FROM v', {}, 'unknown'],
+  ['a write may have happened', 'DELETE FROM t', {}, 'unknown'],
+  ['a write in an open transaction did not', 'DELETE FROM t', inBlock, 'undone'],
+  ['nor did one after its BEGIN', 'BEGIN; DELETE FROM t', {}, 'undone'],
+  ['unless that BEGIN could fail alone', 'BEGIN; DELETE FROM t', { isPipeline: true }, 'unknown'],
+  ['BEGIN runs again', 'BEGIN', {}, 'rerun'],
+  ['a commit may have happened', 'COMMIT', inBlock, 'unknown'],
+  ['also with a chain', 'COMMIT AND CHAIN', inBlock, 'unknown'],
+  ['also after a comment', '/* app */ COMMIT', inBlock, 'unknown'],
+  ['also as the first of two phases', "PREPARE TRANSACTION 'a'", inBlock, 'unknown'],
+  ['a transaction in one message may have happened', 'BEGIN; DELETE FROM t; COMMIT', {}, 'unknown'],
+  ['so may a write after a rollback', 'ROLLBACK; DELETE FROM t', inBlock, 'unknown'],
+  ['so may a text that cannot be split', "SELECT '\\'; COMMIT; --'", inBlock, 'unknown'],
+  ['so may a text that does not parse', 'SELEC', inBlock, 'unknown'],
+  ['a rollback has nothing to lose', 'ROLLBACK', inBlock, 'rerun'],
+  ['a savepoint is lost with its block', 'ROLLBACK /* only */ TO a', inBlock, 'undone'],
+])('%s', async (_, sql, lost, fate) => {
+  expect(fateOf({ ...CALM, ...lost, kinds: await statements.find([sql]) })).toBe(fate)
 })
 
-it('too much to keep is a write', async () => {
-  const lost = { statements: null, isAnswered: false }
-  expect(await fateOf({ ...lost, isInTransaction: false }, access)).toBe('unknown')
-  expect(await fateOf({ ...lost, isInTransaction: true }, access)).toBe('undone')
+it('too much to keep may hold a commit', () => {
+  expect(fateOf({ ...CALM, ...inBlock, kinds: null })).toBe('unknown')
+})
+
+it.each([
+  ['BEGIN; DELETE FROM t', false, true],
+  ['DELETE FROM t', true, true],
+  ['COMMIT', true, false],
+  ['COMMIT AND CHAIN', true, true],
+])('%s leaves a block open or not', async (sql, before, after) => {
+  expect(isInBlockAfter(await statements.find([sql]), before)).toBe(after)
+})
+
+it('only executed statements count as run', () => {
+  const run = (...messages: Buffer[]): unknown =>
+    textsIn(Buffer.concat(messages), () => 'DELETE').run
+  const earlier = [client.bind({ statement: 'a' }), client.execute()]
+  expect(run(client.parse('BEGIN', 'b'), ...earlier)).toEqual(['DELETE'])
+  expect(run(...earlier, client.closeStatement('a'), client.parse('BEGIN', 'a'))).toBeNull()
+  expect(run(client.execute('bound earlier'))).toBeNull()
 })

@@ -35,6 +35,12 @@ class Session {
     return shownFromClient(this.machine.next() ?? Buffer.alloc(0))
   }
 
+  /** Answers the question to the catalog: these names run code. */
+  answerCatalog(...active: string[]): void {
+    const value = JSON.stringify({ active, isSearched: true, settings: null, stateful: null })
+    this.server(`D ${Buffer.from(value).toString('hex')}`, 'C SELECT 1', 'Z I')
+  }
+
   /** Answers the question for the session's state. */
   answerState(state: {
     readonly settings?: Readonly<Record<string, string>>
@@ -272,14 +278,48 @@ describe('settings', () => {
     expect(session.next().length > 0).toBe(asks)
   })
 
-  it('of functions that nobody knows are removed for the next session', () => {
+  it('of functions are asked for only when the connection is given up, and then removed', () => {
     const link = newLink()
     const first = attached(link)
     first.client('P a SELECT become($1)', 'B a', 'E', 'S')
     first.server('1', '2', 'C SELECT 1', 'Z I')
     expect(first.next()).toEqual([])
+    first.machine.leave()
+    expect(first.next()[0]).toContain("E'become'")
+    first.answerCatalog('become')
+    expect(first.next()[0]).toContain('pg_settings')
+    first.answerState({})
+    expect(first.next()).toEqual([])
     expect(first.attach(link)).toEqual([])
-    expect(new Session().attach(link)).toHaveLength(1)
+    expect(new Session().attach(link)[0]).toContain('RESET ALL; DISCARD SEQUENCES')
+  })
+
+  it('are not asked for after queries whose names run no code', () => {
+    const link = newLink()
+    const session = attached(link)
+    const questions = [1, 2].map((id) => {
+      session.client(`Q SELECT count(*) FROM t WHERE id = ${id}`)
+      session.server('C SELECT 1', 'Z I')
+      session.machine.leave()
+      const asked = session.next()
+      if (asked.length > 0) session.answerCatalog()
+      return asked.length + session.next().length
+    })
+    expect(questions).toEqual([1, 0])
+    expect(new Session().attach(link)).toEqual([])
+  })
+
+  it('are not asked for after a write that runs no code, but lastval() is, and follows', () => {
+    const session = attached()
+    session.client('Q INSERT INTO t VALUES (1)')
+    session.server('C INSERT 0 1', 'Z I')
+    session.machine.leave()
+    session.next()
+    session.answerCatalog()
+    expect(session.next()[0]).toMatch(/^(?!.*pg_settings).*lastval/)
+    session.server('C DO', 'D 41', 'C SELECT 1', 'Z I')
+    session.attach(newLink())
+    expect(session.client('Q SELECT lastval()').join()).toContain('START 41')
   })
 
   it('of the start return after RESET', () => {
@@ -291,6 +331,17 @@ describe('settings', () => {
     session.next()
     session.answerState({})
     expect(session.next()[0]).toContain('Asia/Tokyo')
+  })
+
+  it('of the start are what the client hears of after RESET', () => {
+    const session = new Session(new Map([['timezone', 'asia/tokyo']]))
+    session.attach(newLink())
+    session.server('S TimeZone=Asia/Tokyo', 'Z I')
+    session.machine.reportedSettings.takeReports()
+    session.client('Q RESET ALL', "Q SET TIME ZONE 'CET'", 'Q RESET ALL')
+    expect(session.server('C RESET', 'S TimeZone=UTC', 'Z I')).toEqual(['C RESET', 'Z I'])
+    expect(session.server('C SET', 'S TimeZone=CET', 'Z I')).toContain('S TimeZone=CET')
+    expect(session.server('C RESET', 'S TimeZone=UTC', 'Z I')).toContain('S TimeZone=Asia/Tokyo')
   })
 
   it('are reported when the connection has others', () => {
@@ -406,13 +457,13 @@ describe('a lost connection', () => {
     const session = attached()
     session.client('Q SELECT 1')
     session.server('C SELECT 1', 'Z I')
-    expect(session.machine.handleLost()).toEqual({ ended: 0, isOpen: false, isCopying: false })
+    expect(session.machine.handleLost()).toEqual({ ended: 0, isOpen: false })
   })
 
   it('reports which batches the client waits for', () => {
     const session = attached()
     session.client('Q SELECT 1', 'B a', 'S', 'B a')
-    expect(session.machine.handleLost()).toEqual({ ended: 2, isOpen: true, isCopying: false })
+    expect(session.machine.handleLost()).toEqual({ ended: 2, isOpen: true })
     expect(session.machine.isIdle).toBe(true)
   })
 

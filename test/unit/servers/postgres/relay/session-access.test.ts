@@ -1,41 +1,30 @@
 import { describe, expect, it } from 'vitest'
 import type { ClientRights } from '../../../../../src/query-protocol/core/client-rights.ts'
-import { SessionAccess } from '../../../../../src/servers/postgres/relay/session-access.ts'
-import { StatementAccess } from '../../../../../src/servers/postgres/relay/statement-access.ts'
-import type { Access } from '../../../../../src/engines/engine.ts'
+import {
+  type Need,
+  SessionAccess,
+} from '../../../../../src/servers/postgres/relay/session-access.ts'
+import { textsIn } from '../../../../../src/servers/postgres/relay/sent-messages.ts'
+import { FORBIDDEN_TEXT } from '../../../../../src/servers/postgres/relay/server-errors.ts'
+import { client } from '../../../../support/postgres-messages.ts'
+import { parsedStatements } from '../../../../support/statement-kinds.ts'
 
 const READER: ClientRights = { client: 'reader', databases: 'all', writes: false }
 
-/** Knows SELECT and INSERT. */
-const statements = (): StatementAccess =>
-  new StatementAccess((sql) => {
-    if (sql.includes(';')) return Promise.reject(new Error('one statement at a time'))
-    return Promise.resolve(/^\s*select/i.test(sql) ? 'read' : 'write')
-  })
-
 function open({ isSplit = true, rights = null as ClientRights | null } = {}): {
-  find(sql: string): Promise<Access>
+  find(sql: string): Promise<Need>
   fits(sql: string): boolean
   readonly access: SessionAccess
-  readonly clock: { nowMs(): number; now: number }
 } {
-  const clock = {
-    now: 1e6,
-    nowMs(): number {
-      return this.now
-    },
-  }
   const access = new SessionAccess({
-    source: { isSplit: () => isSplit, statements: statements() },
+    source: { isSplit: () => isSplit, statements: parsedStatements() },
     rights,
-    clock,
-    textsOf: (messages) => [messages.toString()],
+    textsOf: (messages) => textsIn(messages, () => undefined),
   })
   return {
     access,
-    clock,
-    find: (sql) => access.find(Buffer.from(sql), true),
-    fits: (sql) => access.fits(Buffer.from(sql), true),
+    find: (sql) => access.find(client.query(sql), true),
+    fits: (sql) => access.fits(client.query(sql), true),
   }
 }
 
@@ -44,7 +33,23 @@ describe('where reads and writes go to different servers', () => {
     ['SELECT 1', 'read'],
     ['INSERT INTO t VALUES (1)', 'write'],
     ['BEGIN', 'write'],
-    ['BEGIN ISOLATION LEVEL SERIALIZABLE, READ ONLY', 'read'],
+    ['BEGIN ISOLATION LEVEL SERIALIZABLE, READ ONLY', 'write'],
+    ['BEGIN ISOLATION LEVEL REPEATABLE READ, READ ONLY', 'server-and-data'],
+    ['BEGIN READ ONLY, READ WRITE', 'write'],
+    ['BEGIN /* read only */', 'write'],
+    ["SET default_transaction_isolation = 'Serializable'", 'write'],
+    ["COMMIT PREPARED 'a'", 'write'],
+    ['DECLARE c CURSOR WITH HOLD FOR SELECT 1', 'write'],
+    ['BEGIN READ ONLY; DECLARE c CURSOR FOR SELECT 1', 'read'],
+    ['EXECUTE a', 'write'],
+    ['SELEC', 'write'],
+    ['SHOW transaction_read_only', 'server'],
+    ['SELECT pg_is_in_recovery() FROM t', 'server-and-data'],
+    ['SHOW app.tenant', 'read'],
+    ['SELECT * FROM pg_catalog.pg_stat_activity', 'server'],
+    ['SELECT pg_is_in_recovery()', 'server'],
+    ["SELECT current_setting('transaction_read_only')", 'server'],
+    ["SELECT * FROM t WHERE tenant = current_setting('app.tenant')", 'read'],
     ['START TRANSACTION READ ONLY', 'read'],
     ['SET work_mem = 1000', 'read'],
     ['', 'read'],
@@ -53,7 +58,7 @@ describe('where reads and writes go to different servers', () => {
     ['COPY (DELETE FROM t RETURNING 1) TO STDOUT', 'write'],
     ['COPY t FROM STDIN', 'write'],
     ["COPY t TO PROGRAM 'x'", 'write'],
-    ['PREPARE a AS SELECT 1', 'read'],
+    ['PREPARE a AS SELECT 1', 'write'],
     ['PREPARE a AS INSERT INTO t VALUES (1)', 'write'],
     ['LISTEN news', 'write'],
     ['SET a.b = 1; DELETE FROM t', 'write'],
@@ -69,18 +74,8 @@ describe('where reads and writes go to different servers', () => {
     access.use(await find('SELECT 1'))
     expect(fits('SELECT 1')).toBe(true)
     expect(fits('BEGIN')).toBe(false)
-    expect(access.fits(Buffer.from('DELETE FROM t'), false)).toBe(true)
-  })
-
-  it('reads follow a write to the primary for some seconds', async () => {
-    const { access, clock, find } = open()
-    access.use(await find('DELETE FROM t'))
-    access.handleIdle()
-    clock.now += 1_000
-    expect(await find('SELECT 1')).toBe('write')
-    access.handleIdle()
-    clock.now += 4_500
-    expect(await find('SELECT 1')).toBe('read')
+    access.use(await find('BEGIN'))
+    expect(access.fits(client.query('DELETE FROM t'), false)).toBe(true)
   })
 })
 
@@ -96,6 +91,8 @@ describe('a user who may only read', () => {
     'SELECT 1; DELETE FROM t',
     'SET default_transaction_read_only = off',
     'SET TRANSACTION READ WRITE',
+    'SET SESSION CHARACTERISTICS AS TRANSACTION READ WRITE',
+    'SET U&"transaction_read_onl\\0079" = off',
     'BEGIN READ WRITE',
     'BEGIN; SET TRANSACTION READ WRITE; INSERT INTO t VALUES (1); COMMIT',
     'BEGIN; SET TRANSACTION READ WRITE',
@@ -105,9 +102,12 @@ describe('a user who may only read', () => {
     "SELECT 'a\\'' ; DELETE FROM t; --'",
     "SELECT '\\'; SELECT ' ; DELETE FROM t; --'",
   ])('is refused %s', async (sql) => {
-    const { fits, find } = open({ isSplit: false, rights: READER })
+    const { fits, access } = open({ isSplit: false, rights: READER })
     expect(fits(sql)).toBe(false)
-    await expect(find(sql)).rejects.toMatchObject({ code: 'ERR_FORBIDDEN' })
+    expect(await access.withoutWrites(client.query(sql))).toEqual(client.query(FORBIDDEN_TEXT))
+    expect(await access.withoutWrites(client.parse(sql, 'a'))).toEqual(
+      client.parse(FORBIDDEN_TEXT, 'a'),
+    )
   })
 
   it.each([
@@ -118,6 +118,8 @@ describe('a user who may only read', () => {
     'BEGIN; SELECT 1; COMMIT;',
     'SELECT pg_advisory_unlock_all(); CLOSE ALL; UNLISTEN *; RESET ALL;',
   ])('may send %s', async (sql) => {
-    expect(await open({ isSplit: false, rights: READER }).find(sql)).toBe('read')
+    const { access, find } = open({ isSplit: false, rights: READER })
+    expect(await access.withoutWrites(client.query(sql))).toEqual(client.query(sql))
+    expect(await find(sql)).toBe('read')
   })
 })

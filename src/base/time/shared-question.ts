@@ -1,0 +1,72 @@
+/**
+ * Shares a question about the present among its callers, like a group commit. The answer to an
+ * earlier question could miss what happened since, so callers that come while one is under way
+ * share the next one. One connection thus serves any number of callers.
+ */
+import { background } from '../background.ts'
+import type { Clock } from './clock.ts'
+
+export interface SharedQuestionDeps<Answer> {
+  /** Must not reject. Null if the answer is unknown. */
+  readonly ask: () => Promise<Answer | null>
+  /** Called once for each question, before its callers continue. Null after a timeout. */
+  readonly onAnswer?: (answer: Answer | null) => void
+  readonly timeoutMs: number
+  readonly clock: Clock
+}
+
+export class SharedQuestion<Answer> {
+  readonly #deps: SharedQuestionDeps<Answer>
+  #state: 'idle' | 'asking' | 'overdue' = 'idle'
+  /** The answer for callers that came after the pending question was asked. */
+  #next: PromiseWithResolvers<Answer | null> | null = null
+  /** The callers of `#next`; undefined stands for one that cannot leave. */
+  readonly #waiting = new Set<AbortSignal | undefined>()
+
+  constructor(deps: SharedQuestionDeps<Answer>) {
+    this.#deps = deps
+  }
+
+  /**
+   * The answer at some moment after this call; null if it is unknown or late. Never rejects. A
+   * question is skipped if the signals of all its callers have aborted before its turn.
+   */
+  ask(signal?: AbortSignal): Promise<Answer | null> {
+    if (this.#state === 'asking') {
+      this.#waiting.add(signal)
+      return (this.#next ??= Promise.withResolvers()).promise
+    }
+    // Another question would only wait behind the overdue one.
+    if (this.#state === 'overdue') return Promise.resolve(null)
+    const { promise, resolve } = Promise.withResolvers<Answer | null>()
+    background(this.#run(resolve))
+    return promise
+  }
+
+  async #run(resolve: (answer: Answer | null) => void): Promise<void> {
+    const { ask, onAnswer, timeoutMs, clock } = this.#deps
+    this.#state = 'asking'
+    const timer = clock.setTimer(timeoutMs, () => {
+      this.#state = 'overdue'
+      onAnswer?.(null)
+      resolve(null)
+      this.#takeNext()?.resolve(null)
+    })
+    const answer = await ask()
+    timer.cancel()
+    if (this.#state === 'asking') onAnswer?.(answer)
+    this.#state = 'idle'
+    resolve(answer)
+    const isWanted = [...this.#waiting].some((signal) => signal?.aborted !== true)
+    const next = this.#takeNext()
+    if (next !== null && isWanted) background(this.#run(next.resolve))
+    else next?.resolve(null)
+  }
+
+  #takeNext(): PromiseWithResolvers<Answer | null> | null {
+    const next = this.#next
+    this.#next = null
+    this.#waiting.clear()
+    return next
+  }
+}

@@ -1,0 +1,132 @@
+/**
+ * Finds the position that a copy must have reached before it may answer a read of this node's
+ * clients, so that reads never go back in time.
+ *
+ * A write through this node only counts itself. One question to the primary then yields a position
+ * that covers all writes counted before it, and serves every read until the next write. A read that
+ * leaves this node must also see what the local copy has at that moment.
+ */
+import { background } from '../../base/background.ts'
+import type { Consistency } from '../../base/core/consistency.ts'
+import type { Clock, Timer } from '../../base/time/clock.ts'
+import { SharedQuestion } from '../../base/time/shared-question.ts'
+import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
+import { laterPosition, readPosition } from '../../query-protocol/core/position.ts'
+import type { LocalCopy } from '../local/local-copy.ts'
+
+/** After this time, running the read at the primary is faster than waiting for a position. */
+const QUESTION_TIMEOUT_MS = 1_000
+/**
+ * The position of a write is asked for after this time even if no read needs it, so that replicas
+ * can go on answering when the primary fails. Lower: more questions while clients write.
+ */
+export const ASK_AFTER_WRITE_MS = 100
+
+export interface ReadPositionsDeps {
+  readonly self: { readonly peerId: string }
+  readonly local: () => LocalCopy | null
+  readonly primary: () => PrimaryInUse | null
+  /** Asks a peer for the position of its primary's last commit. Never rejects. */
+  readonly askCommitted: (peerId: string) => Promise<string | null>
+  readonly clock: Clock
+}
+
+export class ReadPositions {
+  readonly #deps: ReadPositionsDeps
+  readonly #ofLocal: SharedQuestion<string>
+  readonly #ofPrimary: SharedQuestion<string>
+  #writes = 0
+  /** The position that covers the first `writes` writes; empty before the first one. */
+  #covered = { writes: 0, position: '' }
+  #timer: Timer | null = null
+
+  constructor(deps: ReadPositionsDeps) {
+    this.#deps = deps
+    const limits = { clock: deps.clock, timeoutMs: QUESTION_TIMEOUT_MS }
+    this.#ofLocal = new SharedQuestion({
+      ...limits,
+      ask: async () =>
+        (await deps
+          .local()
+          ?.engine.currentPosition?.()
+          .catch(() => null)) ?? null,
+    })
+    this.#ofPrimary = new SharedQuestion({ ...limits, ask: () => this.#askPrimary() })
+  }
+
+  /** Call it when a write may have been committed, before its client hears of it. */
+  handleWritten(): void {
+    this.#writes++
+    this.#timer ??= this.#deps.clock.setTimer(ASK_AFTER_WRITE_MS, () => {
+      this.#timer = null
+      if (this.#isOutdated()) background(this.#ofPrimary.ask())
+    })
+  }
+
+  /** As `required`, if that needs no question; otherwise null. */
+  known(peerId: string, consistency: Consistency): string | null {
+    if (consistency === 'eventual') return ''
+    const mustAsk = consistency === 'strong' || this.#leavesLocal(peerId) || this.#isOutdated()
+    return mustAsk ? null : this.#covered.position
+  }
+
+  /**
+   * The position that the replica at a node must have for a read that has arrived by now. Empty if
+   * any will do; null if it is unknown, so that only the primary may answer. Never rejects.
+   */
+  async required(peerId: string, consistency: Consistency): Promise<string | null> {
+    if (consistency === 'eventual') return ''
+    const leavesLocal = this.#leavesLocal(peerId)
+    if (consistency === 'strong' || (leavesLocal && this.#deps.local()?.role === 'primary'))
+      return await this.#ofPrimary.ask()
+    const [written, local] = await Promise.all([
+      this.written(),
+      leavesLocal ? this.#ofLocal.ask() : '',
+    ])
+    if (written === null || local === null) return null
+    return this.#isSuperseded(local) ? written : laterPosition(written, local)
+  }
+
+  /**
+   * The position that covers all writes through this node so far; null if it is unknown. `earlier`,
+   * a former answer, is returned again unless there has been a failover since.
+   */
+  async written(earlier: string | null = null): Promise<string | null> {
+    if (earlier !== null && !this.#isSuperseded(earlier)) return earlier
+    return this.#isOutdated() ? await this.#ofPrimary.ask() : this.#covered.position
+  }
+
+  /** The position of the last commit if the local copy is the primary, otherwise null. */
+  async committedHere(): Promise<string | null> {
+    return this.#deps.local()?.role === 'primary' ? await this.#ofLocal.ask() : null
+  }
+
+  stop(): void {
+    this.#timer?.cancel()
+  }
+
+  #leavesLocal(peerId: string): boolean {
+    return peerId !== this.#deps.self.peerId && this.#deps.local()?.ready === true
+  }
+
+  #isOutdated(): boolean {
+    return this.#covered.writes < this.#writes || this.#isSuperseded(this.#covered.position)
+  }
+
+  /** After a failover the new primary defines what exists: no copy may ever reach this position. */
+  #isSuperseded(text: string): boolean {
+    const primary = this.#deps.primary()
+    const position = text === '' ? null : readPosition(text)
+    if (primary === null || position === null) return false
+    return position.system !== primary.system || position.timeline < primary.timeline
+  }
+
+  async #askPrimary(): Promise<string | null> {
+    const { self, primary, askCommitted } = this.#deps
+    const writes = this.#writes
+    const peerId = primary()?.peerId ?? self.peerId
+    const position = await (peerId === self.peerId ? this.committedHere() : askCommitted(peerId))
+    if (position !== null && this.#isOutdated()) this.#covered = { writes, position }
+    return position
+  }
+}

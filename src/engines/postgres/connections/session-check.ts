@@ -1,0 +1,71 @@
+/** The settings that a node sends as startup options, and the checks of a new session. */
+import type { ConnectionParameters } from '../target/connection-uri.ts'
+import { serverRefusal } from '../target/login-rules.ts'
+import type { SessionAttributes } from '../target/parameter-names.ts'
+
+/** Runs a query on the new session, and returns its rows as text. */
+export type Ask = (
+  text: string,
+  values?: string[],
+) => Promise<ReadonlyArray<ReadonlyArray<string | null>>>
+
+/** Formats in which the node reads values. They are startup options, so that RESET keeps them. */
+const FORMATS = { IntervalStyle: 'postgres', bytea_output: 'hex', extra_float_digits: '1' }
+/** Settings of the server that a URL may change, as `pg` takes them. */
+const TIMEOUTS = ['statement_timeout', 'lock_timeout', 'idle_in_transaction_session_timeout']
+/** A setting in `options`: `-c name=value` or `--name=value`, where a backslash escapes a space. */
+const SETTING = /(?:^|\s)(?:-c\s*|--)([^\s=]+)=((?:\\.|\S)*)/g
+
+const ROLE_QUERY = `SELECT pg_catalog.pg_is_in_recovery(), pg_catalog.current_setting('transaction_read_only')`
+/** A setting in its base unit, and whether the node's startup options have reached the server. */
+const SOURCE_QUERY = `SELECT (SELECT setting FROM pg_catalog.pg_settings WHERE lower(name) = $1),
+  (SELECT source = 'client' FROM pg_catalog.pg_settings WHERE name = 'bytea_output')`
+
+export function startupOptions(parameters: ConnectionParameters): string {
+  const own = [...TIMEOUTS.map((name) => [name, parameters[name]]), ...Object.entries(FORMATS)]
+    .filter(([, value]) => value !== undefined)
+    .map(([name, value]) => `-c ${name}=${value}`)
+  return [parameters['options'] ?? '', ...own].join(' ').trim()
+}
+
+/**
+ * Checks that the settings of the startup options hold, since a proxy may refuse or drop them. SET
+ * is no substitute: a proxy may run each transaction in another session.
+ * @throws MeshError ERR_NOT_SERVING
+ */
+export async function checkSettings(ask: Ask, parameters: ConnectionParameters): Promise<void> {
+  const wanted = new Map<string, string>()
+  for (const [, name = '', value = ''] of startupOptions(parameters).matchAll(SETTING))
+    wanted.set(name.toLowerCase().replaceAll('-', '_'), value.replaceAll(/\\(.)/g, '$1'))
+  const names = [...wanted.keys()]
+  const columns = names.map((_, index) => `pg_catalog.current_setting($${index + 1}, true)`)
+  const [shown = []] = await ask(`SELECT ${columns.join(', ')}`, names)
+  for (const [index, [name, value]] of [...wanted].entries()) {
+    const actual = shown[index] ?? null
+    // Every positive extra_float_digits gives exact numbers.
+    if (actual === value || (name === 'extra_float_digits' && Number(actual) > 0)) continue
+    // The server may spell the value in its own way, such as 5s for 5000.
+    const [[inBaseUnit, haveArrived] = []] = await ask(SOURCE_QUERY, [name])
+    if (haveArrived === 't') return
+    if (inBaseUnit?.toLowerCase() !== value.toLowerCase())
+      throw serverRefusal(
+        `the startup options do not reach the server, where ${name} is ${actual ?? 'not set'} instead of ${value}`,
+        `Set ${name} for the node's role with ALTER ROLE, and spell it in the URL as SHOW does, or leave it out there. Or connect without the proxy.`,
+      )
+  }
+}
+
+/** Checks `target_session_attrs`. @throws Error */
+export async function checkRole(ask: Ask, wanted: SessionAttributes): Promise<void> {
+  if (wanted === 'any' || wanted === 'prefer-standby') return
+  const [[recovering, readOnly] = []] = await ask(ROLE_QUERY)
+  const isStandby = recovering === 't'
+  const isReadOnly = isStandby || readOnly === 'on'
+  const fits = {
+    primary: !isStandby,
+    standby: isStandby,
+    'read-write': !isReadOnly,
+    'read-only': isReadOnly,
+  }
+  if (!fits[wanted]) throw new Error(`the server is not ${wanted}`)
+}

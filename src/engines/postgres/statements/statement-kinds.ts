@@ -1,0 +1,172 @@
+/** Reads from a parse tree what each statement of a PostgreSQL client's text does, and where. */
+import { readFacts, type StatementFacts, type Tree, unwrap } from './statement-facts.ts'
+import { hasFormOfRead, KNOWN_READS } from './statement-policy.ts'
+
+export interface StatementKind {
+  /** The statement's step in a transaction block. PREPARE TRANSACTION counts as a commit. */
+  readonly step: 'begin' | 'commit' | 'rollback' | null
+  /** A commit or rollback with AND CHAIN, which begins the next block. */
+  readonly isChained: boolean
+  /**
+   * - `setting`: begins a block, sets a parameter or a savepoint, or shows only the server's own
+   *   state. Repeating it does no harm.
+   * - `read`: returns data. It may still write through a view, unless the server forbids that.
+   * - `session`: changes the session in another way, for example its cursors.
+   * - `write`: changes data, or allows a read-only session to do so.
+   */
+  readonly effect: 'setting' | 'read' | 'session' | 'write'
+  /** The server that can run it. `own` is the one that the node greets its clients as. */
+  readonly server: 'any' | 'own' | 'primary'
+  /** `takes`: reads tables as they are now. `keeps`: the block has only one snapshot. */
+  readonly snapshot?: 'takes' | 'keeps'
+  /** Called functions. The statement writes if one of them does. */
+  readonly functions: readonly string[]
+  /** The tables and views that a read uses. */
+  readonly tables: readonly string[]
+}
+
+const SESSION: StatementKind = {
+  step: null,
+  isChained: false,
+  effect: 'session',
+  server: 'any',
+  functions: [],
+  tables: [],
+}
+export const WRITE: StatementKind = { ...SESSION, effect: 'write', server: 'primary' }
+
+/** The bit for WITH HOLD in the options of DECLARE. */
+const CURSOR_HOLD = 0x20
+/** Views that describe one server, and differ between a primary and its replicas. */
+const SERVER_VIEW =
+  /^(?:pg_catalog\.|public\.)?pg_(?:stat_|statio_|replication_|(?:locks|settings|file_settings|prepared_xacts|hba_file_rules)$)/
+const SERVER_FUNCTION =
+  /^(?:pg_catalog\.)?pg_(?:stat_get_|last_wal_|last_xact_|(?:is_in_recovery|blocking_pids|postmaster_start_time|conf_load_time)$)/
+const CATALOG_TABLE = /^(?:pg_|information_schema\.)/
+
+export function readKinds(parsed: unknown): StatementKind[] {
+  const statements = ((parsed as Tree)['stmts'] ?? []) as readonly Tree[]
+  return statements.map((statement) => kindOf(statement['stmt']))
+}
+
+function kindOf(node: unknown): StatementKind {
+  const [name, tree = {}] = unwrap(node)
+  switch (name) {
+    case 'TransactionStmt':
+      return kindOfStep(tree)
+    case 'VariableSetStmt':
+      return kindOfSetting(String(tree['name']).toLowerCase(), tree['args'])
+    case 'VariableShowStmt':
+      // A name with a dot belongs to an application or an extension, and follows the session.
+      return {
+        ...SESSION,
+        effect: 'setting',
+        server: String(tree['name']).includes('.') ? 'any' : 'own',
+      }
+    case 'CopyStmt':
+      if (tree['is_from'] === true || 'filename' in tree) return WRITE
+      return 'query' in tree
+        ? kindOf(tree['query'])
+        : {
+            ...SESSION,
+            effect: 'read',
+            snapshot: 'takes',
+            tables: readFacts({ stmts: [{ stmt: node }] }).tables,
+          }
+    case 'DeclareCursorStmt':
+    case 'PrepareStmt': {
+      const inner = kindOf(tree['query'])
+      if (inner.effect === 'write') return WRITE
+      // A session that keeps something on a replica could not write any more.
+      const isKept = name === 'PrepareStmt' || (Number(tree['options']) & CURSOR_HOLD) !== 0
+      return { ...inner, effect: 'session', server: isKept ? 'primary' : inner.server }
+    }
+    case 'ExecuteStmt':
+      return { ...SESSION, server: 'primary' }
+    case 'FetchStmt':
+    case 'ClosePortalStmt':
+    case 'DeallocateStmt':
+    case 'DiscardStmt':
+    case 'UnlistenStmt':
+      return SESSION
+    default:
+      return kindOfQuery(readFacts({ stmts: [{ stmt: node }] }))
+  }
+}
+
+function kindOfQuery(facts: StatementFacts): StatementKind {
+  if (!hasFormOfRead(facts)) return WRITE
+  const { tables } = facts
+  // Pools release all locks whenever they take a connection back.
+  const functions = facts.functions.filter((name) => name !== 'pg_advisory_unlock_all')
+  const isAboutServer =
+    tables.some((name) => SERVER_VIEW.test(name)) ||
+    functions.some((name) => SERVER_FUNCTION.test(name)) ||
+    (functions.some((name) => name.endsWith('current_setting')) &&
+      tables.every((name) => CATALOG_TABLE.test(name)))
+  const isDataless =
+    isAboutServer &&
+    tables.every((name) => SERVER_VIEW.test(name)) &&
+    functions.every(
+      (name) => SERVER_FUNCTION.test(name) || KNOWN_READS.has(name.replace(/^pg_catalog\./, '')),
+    )
+  return {
+    ...SESSION,
+    effect: isDataless ? 'setting' : 'read',
+    server: isAboutServer ? 'own' : 'any',
+    ...(isDataless ? {} : { snapshot: 'takes' }),
+    functions,
+    tables,
+  }
+}
+
+function kindOfStep(tree: Tree): StatementKind {
+  const isChained = tree['chain'] === true
+  switch (tree['kind']) {
+    case 'TRANS_STMT_BEGIN':
+    case 'TRANS_STMT_START': {
+      const kind = kindOfSetting('', tree['options'])
+      const isReadOnly = modesOf(tree['options']).has('transaction_read_only')
+      return { ...kind, step: 'begin', server: isReadOnly ? kind.server : 'primary' }
+    }
+    case 'TRANS_STMT_COMMIT':
+      return { ...SESSION, step: 'commit', isChained }
+    case 'TRANS_STMT_ROLLBACK':
+      return { ...SESSION, step: 'rollback', isChained }
+    case 'TRANS_STMT_PREPARE':
+      return { ...WRITE, step: 'commit' }
+    case 'TRANS_STMT_SAVEPOINT':
+    case 'TRANS_STMT_RELEASE':
+    case 'TRANS_STMT_ROLLBACK_TO':
+      return { ...SESSION, effect: 'setting' }
+    default:
+      return WRITE
+  }
+}
+
+function kindOfSetting(name: string, values: unknown): StatementKind {
+  const modes = modesOf(values, name)
+  if (name.endsWith('_read_only') || modes.get('transaction_read_only') === '0') return WRITE
+  const isolation = modes.get('transaction_isolation') ?? modes.get('default_transaction_isolation')
+  if (isolation === 'serializable') return { ...SESSION, effect: 'setting', server: 'primary' }
+  // A block with one snapshot cannot move to the primary later, so the load must not move it.
+  if (modes.get('transaction_isolation') === 'repeatable read')
+    return { ...SESSION, effect: 'setting', server: 'own', snapshot: 'keeps' }
+  return { ...SESSION, effect: 'setting', server: isolation === 'repeatable read' ? 'own' : 'any' }
+}
+
+/** Reads the modes of a transaction, or the value of the setting `name`. The last one counts. */
+function modesOf(values: unknown, name = ''): ReadonlyMap<string, string> {
+  return new Map(
+    ((values ?? []) as readonly Tree[]).map((value) => {
+      const mode = value['DefElem'] as Tree | undefined
+      const [, constant] = unwrap(mode?.['arg'] ?? value)
+      const { sval, ival } = (constant ?? {}) as {
+        readonly sval?: { readonly sval?: string }
+        readonly ival?: { readonly ival?: number }
+      }
+      const key = mode === undefined ? name : String(mode['defname'])
+      return [key, sval?.sval?.toLowerCase() ?? String(ival?.ival ?? 0)]
+    }),
+  )
+}

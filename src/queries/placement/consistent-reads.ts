@@ -1,0 +1,102 @@
+/**
+ * Holds reads to their consistency. The owner of the database says which position a copy must have;
+ * the read carries it to the copy as `after`, like the position of a session's own write. A copy
+ * that is behind refuses the read, and own-writes.ts passes it on.
+ */
+import type { Consistency } from '../../base/core/consistency.ts'
+import { MeshError } from '../../base/errors.ts'
+import { unlessAborted } from '../../base/unless-aborted.ts'
+import type { Database } from '../../databases/database.ts'
+import { isSameTimeline, laterPosition } from '../../query-protocol/core/position.ts'
+import type { QueryRequest } from '../../query-protocol/wire/types.ts'
+import { behindError, copyBehind, isAfterWrite } from './own-writes.ts'
+import { ANSWER_MS } from './waits.ts'
+
+/** The statement with which clients set a level that has one snapshot for the transaction. */
+const KEEPS_SNAPSHOT = /^SET TRANSACTION ISOLATION LEVEL (?:REPEATABLE READ|SERIALIZABLE)$/i
+
+/** A read of this node's client, at the copy that is to answer it. */
+export interface ReadAtCopy {
+  readonly database: Database
+  readonly peerId: string
+  readonly consistency: Consistency
+}
+
+/**
+ * Runs a read with the position that its copy must have.
+ * @throws MeshError ERR_TOO_STALE if the copy may not answer, and what `run` throws
+ */
+export function withPosition<T>(
+  read: ReadAtCopy,
+  request: QueryRequest,
+  signal: AbortSignal,
+  run: (request: QueryRequest) => Promise<T>,
+): Promise<T> {
+  return needsNothing(read) ? run(request) : runAfter(read, request, signal, run)
+}
+
+/**
+ * Holds the statements of a read-only transaction to its consistency. Each one may see newer
+ * commits, but cannot leave the copy where the transaction began, so it waits there.
+ */
+export class TransactionReads {
+  readonly #read: ReadAtCopy
+  /** `next`: the next statement takes the snapshot that all later ones read. */
+  #checks: 'each' | 'next' | 'none' = 'each'
+
+  constructor(read: ReadAtCopy) {
+    this.#read = read
+  }
+
+  /** Null if the statement may run at once. @throws MeshError ERR_TOO_STALE, from the promise */
+  admit({ sql, timeoutMs }: QueryRequest, signal: AbortSignal): Promise<void> | null {
+    if (this.#checks === 'none') return null
+    if (KEEPS_SNAPSHOT.test(sql)) {
+      this.#checks = 'next'
+      return null
+    }
+    if (!needsNothing(this.#read)) return this.#wait(timeoutMs - ANSWER_MS, signal)
+    this.#handleAdmitted()
+    return null
+  }
+
+  async #wait(withinMs: number, signal: AbortSignal): Promise<void> {
+    const { database, peerId, consistency } = this.#read
+    const isReadable = await database.untilReadableAt(peerId, consistency, { withinMs, signal })
+    signal.throwIfAborted()
+    if (!isReadable) throw behindError(database.name, peerId, consistency)
+    this.#handleAdmitted()
+  }
+
+  #handleAdmitted(): void {
+    if (this.#checks === 'next') this.#checks = 'none'
+  }
+}
+
+/** Whether the copy may answer as it is. */
+function needsNothing({ database, peerId, consistency }: ReadAtCopy): boolean {
+  return database.knownRequiredAt(peerId, consistency) === ''
+}
+
+async function runAfter<T>(
+  { database, peerId, consistency }: ReadAtCopy,
+  request: QueryRequest,
+  signal: AbortSignal,
+  run: (request: QueryRequest) => Promise<T>,
+): Promise<T> {
+  const required = await unlessAborted(database.requiredAt(peerId, consistency), signal)
+  const own = request.after
+  if (required === '') return await run(request)
+  // Only the primary can tell whether a session's write on another timeline has survived.
+  if (required === null || (isAfterWrite(own) && !isSameTimeline(own, required)))
+    throw behindError(database.name, peerId, consistency)
+  const after = laterPosition(required, own ?? '')
+  try {
+    return await run({ ...request, after })
+  } catch (error) {
+    // A failover may have lost other clients' commits. That is no error of this read.
+    const isLost = error instanceof MeshError && error.code === 'ERR_WRITE_LOST'
+    const isBehind = after !== own && (isLost || copyBehind(error) !== null)
+    throw isBehind ? behindError(database.name, peerId, consistency) : error
+  }
+}

@@ -1,0 +1,36 @@
+/** Confines a bug to the session in which it occurs. */
+import { type Ending, guarded } from '../../base/background.ts'
+import type { LinkReceiver } from '../../engines/postgres/links/server-link.ts'
+import type { ReportFields } from './wire/server-messages.ts'
+
+/** The last message of a connection that an unexpected error ends. */
+export const UNEXPECTED: ReportFields = {
+  S: 'FATAL',
+  V: 'FATAL',
+  C: 'XX000',
+  M: 'terminating connection because of an unexpected error in the node',
+  H: "Connect again, and check whether your last transaction was committed. The node's log has the details.",
+}
+
+/**
+ * Wraps a receiver so that its errors call `end`. They would otherwise reach the link's caller,
+ * which is a socket, a timer or another session.
+ */
+export function guardedReceiver(receiver: LinkReceiver, end: Ending): LinkReceiver {
+  return {
+    handleData: guarded((chunk) => receiver.handleData(chunk), end),
+    handleDrained: guarded(() => receiver.handleDrained(), end),
+    handleLost: guarded((loss) => receiver.handleLost(loss), end),
+    handleUnexpected: end,
+    letGo: () => {
+      // A session that has failed releases the connection itself, with all that it has left there.
+      let mayTake = false
+      guarded(() => {
+        mayTake = receiver.letGo?.() !== false
+      }, end)()
+      return mayTake
+    },
+    isQuiet: () => receiver.isQuiet(),
+    ...(receiver.handleWanted && { handleWanted: guarded(() => receiver.handleWanted?.(), end) }),
+  }
+}

@@ -1,0 +1,17 @@
+/** Classifies PostgreSQL statements with the real parser, in the thread of the test. */
+import { loadModule, parseSync } from 'libpg-query'
+import { MeshError } from '../../src/base/errors.ts'
+import { readKinds } from '../../src/engines/postgres/statements/statement-kinds.ts'
+import { StatementAccess } from '../../src/servers/postgres/relay/statement-access.ts'
+
+/** Every function counts as a read. */
+export function parsedStatements(): StatementAccess {
+  return new StatementAccess(async (sql) => {
+    await loadModule()
+    try {
+      return sql === '' ? [] : readKinds(parseSync(sql))
+    } catch (error) {
+      throw new MeshError('ERR_SQL', String(error))
+    }
+  })
+}

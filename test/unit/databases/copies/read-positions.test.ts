@@ -1,0 +1,84 @@
+import { describe, expect, it } from 'vitest'
+import {
+  ASK_AFTER_WRITE_MS,
+  ReadPositions,
+} from '../../../../src/databases/copies/read-positions.ts'
+import { LocalCopy } from '../../../../src/databases/local/local-copy.ts'
+import type { DatabaseRole } from '../../../../src/engines/engine.ts'
+import { settle, VirtualClock } from '../../../support/clock.ts'
+import { fakeEngine } from '../../../support/fake-engine.ts'
+
+function setUp(role: DatabaseRole | null) {
+  const clock = new VirtualClock()
+  const mesh = { timeline: 1, primary: '7/1/0/50' as string | null, local: '7/1/0/20', asked: 0 }
+  const currentPosition = (): Promise<string> => Promise.resolve(mesh.local)
+  const local = role === null ? null : new LocalCopy(fakeEngine({ role, currentPosition }))
+  const peerId = role === 'primary' ? 'self' : 'primary'
+  const inUse = { system: '7', peerId, name: peerId, sinceMs: 0, foundedMs: 0, term: 0 }
+  const reads = new ReadPositions({
+    self: { peerId: 'self' },
+    local: () => local,
+    primary: () => ({ ...inUse, timeline: mesh.timeline }),
+    askCommitted: () => {
+      mesh.asked++
+      return Promise.resolve(mesh.primary)
+    },
+    clock,
+  })
+  return { clock, mesh, reads }
+}
+
+describe('the position that a read must see', () => {
+  it('is none before the first write, and is asked for once after each', async () => {
+    const { mesh, reads } = setUp('replica')
+    expect(reads.known('self', 'node')).toBe('')
+    reads.handleWritten()
+    expect(reads.known('self', 'node')).toBeNull()
+    expect(await reads.required('self', 'node')).toBe('7/1/0/50')
+    mesh.primary = '7/1/0/60'
+    expect([reads.known('self', 'node'), mesh.asked]).toEqual(['7/1/0/50', 1])
+  })
+
+  it('does not come from a question that began before the write ended', async () => {
+    const { mesh, reads } = setUp(null)
+    reads.handleWritten()
+    const before = reads.required('peer', 'node')
+    mesh.primary = '7/1/0/60'
+    reads.handleWritten()
+    expect(await before).toBe('7/1/0/50')
+    expect(await reads.required('peer', 'node')).toBe('7/1/0/60')
+  })
+
+  it.each(['primary', 'replica'] as const)('covers the local %s when it moves', async (role) => {
+    const { mesh, reads } = setUp(role)
+    expect(await reads.required('peer', 'node')).toBe('7/1/0/20')
+    mesh.local = '7/1/0/30'
+    expect(await reads.required('peer', 'node')).toBe('7/1/0/30')
+    expect(await reads.required('peer', 'eventual')).toBe('')
+  })
+
+  it("is the primary's for a strong read, which leaves other reads as they are", async () => {
+    const { reads } = setUp('replica')
+    expect(await reads.required('self', 'strong')).toBe('7/1/0/50')
+    expect([reads.known('self', 'strong'), reads.known('self', 'node')]).toEqual([null, ''])
+  })
+
+  it('outlasts the primary only if the last write is covered', async () => {
+    const { clock, mesh, reads } = setUp('replica')
+    reads.handleWritten()
+    clock.advance(ASK_AFTER_WRITE_MS)
+    await settle()
+    mesh.primary = null
+    expect(await reads.required('self', 'node')).toBe('7/1/0/50')
+    reads.handleWritten()
+    expect(await reads.required('self', 'node')).toBeNull()
+  })
+
+  it('comes from the new primary after a failover, even if that is lower', async () => {
+    const { mesh, reads } = setUp('replica')
+    reads.handleWritten()
+    await reads.required('self', 'node')
+    Object.assign(mesh, { timeline: 2, primary: '7/2/0/40', local: '7/1/0/50' })
+    expect(await reads.required('peer', 'node')).toBe('7/2/0/40')
+  })
+})
