@@ -125,10 +125,11 @@ export class ServedTunnel implements TunnelHandler {
       this.#isQuiet = READY.equals(chunk.subarray(-1 - READY.length, -1))
       if (this.#stream.send(tunnelFrame(TunnelKind.data, chunk))) return
       this.#link?.pause()
-      this.#stream.drained().then(
+      const resumed = this.#stream.drained().then(
         () => this.#link?.resume(),
         () => undefined, // The stream is closed, which ends the tunnel.
       )
+      background(resumed, this.#fail)
     },
     handleDrained: () => this.#stream.resume(),
     handleLost: (loss) => this.#handleLost(loss),

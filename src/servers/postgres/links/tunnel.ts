@@ -9,7 +9,7 @@ import {
   type LinkState,
   type ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
-import { reportUnexpected } from '../../../base/background.ts'
+import { background, type Ending, guarded, reportUnexpected } from '../../../base/background.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { ByteStream } from '../../../base/streams/streams.ts'
@@ -24,6 +24,7 @@ import {
   TunnelKind,
   TunnelReader,
 } from '../wire/tunnel-frames.ts'
+import type { TunnelSlot } from './tunnel-slots.ts'
 import {
   type Asking,
   useOf,
@@ -72,11 +73,15 @@ export class Tunnel implements TunnelHandler, Asking {
       try {
         this.#reader.push(bytes, this)
       } catch (error) {
-        if (!(error instanceof MeshError))
-          reportUnexpected(error, this.#link?.receiver.handleUnexpected)
-        stream.abort(error as Error)
+        if (error instanceof MeshError) stream.abort(error)
+        else reportUnexpected(error, this.#fail)
       }
     })
+  }
+
+  readonly #fail = (error: Error): void => {
+    guarded(() => this.#link?.receiver.handleUnexpected?.(error))()
+    this.abort(error)
   }
 
   get isClosed(): boolean {
@@ -86,11 +91,11 @@ export class Tunnel implements TunnelHandler, Asking {
   /** @throws MeshError ERR_PEER_UNREACHABLE, or the error of the peer's engine */
   async take(
     body: Omit<TakeBody, 'id'>,
-    receiver: LinkReceiver,
+    session: Omit<WaitingSession, 'answer'>,
     signal: AbortSignal,
   ): Promise<ServerLink> {
     const answer = Promise.withResolvers<ServerLink>()
-    this.#request = { receiver, answer }
+    this.#request = { ...session, answer }
     this.#others.add(this)
     const onAbort = (): void => this.abort(signal.reason as Error)
     if (signal.aborted) onAbort()
@@ -111,6 +116,11 @@ export class Tunnel implements TunnelHandler, Asking {
     const request = this.#request
     this.#request = null
     return request
+  }
+
+  /** Takes the connection from a session between transactions. Returns whether there was one. */
+  reclaim(): boolean {
+    return this.#link?.reclaim() === true
   }
 
   abort(error: Error): void {
@@ -148,13 +158,14 @@ export class Tunnel implements TunnelHandler, Asking {
   }
 
   #assign(
-    { receiver, answer }: WaitingSession,
+    { receiver, slot, answer }: WaitingSession,
     taken: TakenBody,
     state: LinkState,
     isWanted: boolean,
   ): void {
     const link: TunnelLink = new TunnelLink({
       receiver,
+      slot,
       taken,
       state,
       isWanted,
@@ -162,7 +173,8 @@ export class Tunnel implements TunnelHandler, Asking {
       clock: this.#clock,
       release: (isClean) => this.#release(link, isClean),
       giveBack: () => this.#giveBack(link, taken),
-      isWantedHere: () => this.#others.isWaiting(this.use),
+      fail: this.#fail,
+      isWantedHere: () => this.#others.isWaiting(this.use) || slot.isWanted(),
     })
     this.#link = link
     answer.resolve(link)
@@ -222,6 +234,7 @@ export class Tunnel implements TunnelHandler, Asking {
 
 interface TunnelLinkDeps {
   readonly receiver: LinkReceiver
+  readonly slot: TunnelSlot
   readonly taken: TakenBody
   readonly state: LinkState
   readonly stream: ByteStream
@@ -230,6 +243,8 @@ interface TunnelLinkDeps {
   readonly isWanted: boolean
   readonly release: (isClean: boolean) => void
   readonly giveBack: () => void
+  /** Ends the session and the stream after an unexpected error. */
+  readonly fail: Ending
   /** Whether another session here waits for such a connection. */
   readonly isWantedHere: () => boolean
 }
@@ -263,12 +278,13 @@ class TunnelLink implements ServerLink {
   write(messages: Buffer): boolean {
     const { stream } = this.#deps
     if (stream.send(tunnelFrame(TunnelKind.data, messages))) return true
-    stream.drained().then(
+    const resumed = stream.drained().then(
       () => {
         if (!this.#isOver) this.receiver.handleDrained()
       },
       () => undefined, // The stream is closed, which `handleLost` reports to the session.
     )
+    background(resumed, this.#deps.fail)
     return false
   }
 
@@ -289,7 +305,11 @@ class TunnelLink implements ServerLink {
     const parkedMs = this.state.mayHaveTraces ? PARKED_WRITER_MS : PARKED_MS
     if (this.isWanted || this.#isDue || this.wasPinned || this.#deps.isWantedHere())
       this.#giveBack()
-    else this.#parked = this.#deps.clock.setTimer(parkedMs, () => this.#giveBack())
+    else
+      this.#parked = this.#deps.clock.setTimer(
+        parkedMs,
+        guarded(() => this.#giveBack(), this.#deps.fail),
+      )
   }
 
   unpark(): boolean {
@@ -303,11 +323,13 @@ class TunnelLink implements ServerLink {
   }
 
   mayPin(): boolean {
-    return this.wasPinned || this.#deps.taken.mayPin !== false
+    const { taken, slot, stream } = this.#deps
+    return this.wasPinned || (taken.mayPin !== false && slot.mayPin(stream.isAlone))
   }
 
   pin(): void {
     this.wasPinned = true
+    if (!this.#isOver) this.#deps.slot.pin(this.#deps.stream.isAlone)
     this.#deps.stream.send(tunnelFrame(TunnelKind.pin, Buffer.of(1)))
   }
 
@@ -317,7 +339,13 @@ class TunnelLink implements ServerLink {
 
   handleWanted(): void {
     this.isWanted = true
-    if (this.#parked !== null) this.#giveBack()
+    this.reclaim()
+  }
+
+  reclaim(): boolean {
+    if (this.#parked === null) return false
+    this.#giveBack()
+    return true
   }
 
   handleLost(loss: LinkLoss): void {
@@ -344,6 +372,7 @@ class TunnelLink implements ServerLink {
 
   #end(): void {
     this.#isOver = true
+    this.#deps.slot.release()
     this.#parked?.cancel()
     this.#parked = null
   }

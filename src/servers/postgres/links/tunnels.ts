@@ -5,10 +5,11 @@ import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { PeerStreams } from '../../../base/streams/streams.ts'
 import { type TakeBody, TUNNEL_PROTOCOL } from '../wire/tunnel-frames.ts'
 import { Tunnel } from './tunnel.ts'
+import { PINNED_MAX, SLOTS, TunnelSlots } from './tunnel-slots.ts'
 import { useOf, WaitingSessions } from './waiting-sessions.ts'
 
-/** Limit for the sessions of one node that use the servers of one peer at a time. */
-export const TUNNELS_MAX = 100
+/** Limit for the streams to one peer. Some wait for a connection that no session needs any more. */
+export const TUNNELS_MAX = 2 * SLOTS + PINNED_MAX
 const IDLE_MS = 60_000
 
 export interface TunnelsDeps {
@@ -22,6 +23,7 @@ interface Peer {
   /** Idle tunnels, the most recently used last. */
   readonly idle: Tunnel[]
   readonly waiting: WaitingSessions<Tunnel>
+  readonly slots: TunnelSlots
   /** Number of streams that are being opened. */
   opening: number
   /** Resolves when the peer has shown that it knows the protocol. */
@@ -49,13 +51,19 @@ export class Tunnels {
     signal: AbortSignal,
   ): Promise<ServerLink> {
     const peer = this.#peer(peerId)
-    const tunnel =
-      peer.waiting.takeLeft(useOf(body)) ??
-      peer.idle.pop() ??
-      (await this.#open(peerId, peer, signal))
-    const link = await tunnel.take(body, receiver, signal)
-    this.counters.taken++
-    return link
+    const slot = await peer.slots.acquire(signal)
+    try {
+      const tunnel =
+        peer.waiting.takeLeft(useOf(body)) ??
+        peer.idle.pop() ??
+        (await this.#open(peerId, peer, signal))
+      const link = await tunnel.take(body, { receiver, slot }, signal)
+      this.counters.taken++
+      return link
+    } catch (error) {
+      slot.release()
+      throw error
+    }
   }
 
   /** Ends the sessions' use of a failed peer. */
@@ -64,7 +72,9 @@ export class Tunnels {
     if (peer === undefined) return
     this.#peers.delete(peerId)
     peer.timer?.cancel()
-    const error = new MeshError('ERR_PEER_UNREACHABLE', `${this.#deps.nameOf(peerId)} failed`, {
+    const message = `${this.#deps.nameOf(peerId)} failed`
+    peer.slots.close(notStarted('ERR_PEER_UNREACHABLE', message))
+    const error = new MeshError('ERR_PEER_UNREACHABLE', message, {
       details: { started: 'unknown' },
     })
     for (const tunnel of [...peer.open]) tunnel.abort(error)
@@ -78,7 +88,11 @@ export class Tunnels {
     let peer = this.#peers.get(peerId)
     if (peer === undefined) {
       const waiting = new WaitingSessions<Tunnel>()
-      peer = { open: new Set(), idle: [], waiting, opening: 0, speaks: null, timer: null }
+      const open = new Set<Tunnel>()
+      const slots = new TunnelSlots(() => {
+        for (const tunnel of open) if (tunnel.reclaim()) return
+      })
+      peer = { open, idle: [], waiting, slots, opening: 0, speaks: null, timer: null }
       this.#peers.set(peerId, peer)
     }
     return peer
@@ -89,7 +103,7 @@ export class Tunnels {
     if (peer.open.size + peer.opening >= TUNNELS_MAX)
       throw notStarted(
         'ERR_OVERLOADED',
-        `${TUNNELS_MAX} sessions use the servers of ${nameOf(peerId)} from here, which is the limit`,
+        `${TUNNELS_MAX} streams lead to the servers of ${nameOf(peerId)}, which is the limit`,
       )
     peer.opening++
     try {

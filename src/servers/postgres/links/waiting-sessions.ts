@@ -4,9 +4,11 @@
  */
 import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
 import type { TakeBody } from '../wire/tunnel-frames.ts'
+import type { TunnelSlot } from './tunnel-slots.ts'
 
 export interface WaitingSession {
   readonly receiver: LinkReceiver
+  readonly slot: TunnelSlot
   readonly answer: PromiseWithResolvers<ServerLink>
 }
 

@@ -2,16 +2,18 @@ import { describe, expect, it } from 'vitest'
 import type { ServerLink } from '../../../../../src/engines/postgres/links/server-link.ts'
 import { MeshError } from '../../../../../src/base/errors.ts'
 import { ServedTunnels } from '../../../../../src/servers/postgres/links/served-tunnels.ts'
-import { Tunnels, TUNNELS_MAX } from '../../../../../src/servers/postgres/links/tunnels.ts'
+import { PINNED_MAX, SLOTS } from '../../../../../src/servers/postgres/links/tunnel-slots.ts'
+import { Tunnels } from '../../../../../src/servers/postgres/links/tunnels.ts'
 import { ServerMessages } from '../../../../../src/servers/postgres/wire/server-messages.ts'
 import { settle, VirtualClock } from '../../../../support/clock.ts'
 import { HeldReceiver, type LentLink, lentServer } from '../../../../support/lent-server.ts'
 import { type MemoryByteStream, memoryStreamPair } from '../../../../support/memory-byte-stream.ts'
+import { takeUnexpected } from '../../../../support/unexpected-errors.ts'
 
 const READY = new ServerMessages().readyForQuery('I').take()
 
 /** Sessions at one node and the server of another. */
-function open(pieceBytes = 1 << 20) {
+function open(pieceBytes = 1 << 20, isAlone = true) {
   const clock = new VirtualClock()
   const engine = lentServer({ database: 'sales' })
   const forbidden = new Set<string>()
@@ -30,7 +32,7 @@ function open(pieceBytes = 1 << 20) {
   const openStream = (): Promise<MemoryByteStream> => {
     const { a, b } = memoryStreamPair({ windowBytes: 1_000, pieceBytes })
     served.accept(b)
-    streams.push(a)
+    streams.push(Object.assign(a, { isAlone }))
     return Promise.resolve(a)
   }
   const tunnels = new Tunnels({
@@ -261,11 +263,106 @@ describe('a peer that may not', () => {
   })
 })
 
+describe('a bug', () => {
+  const bug = new TypeError('a bug')
+  const throwBug = (): never => {
+    throw bug
+  }
+  type Taken = Awaited<ReturnType<ReturnType<typeof open>['take']>>
+
+  it.each<[string, (taken: Taken) => void]>([
+    [
+      'while the peer handles a frame',
+      ({ link, server }) => {
+        server.write = throwBug
+        link.write(Buffer.from('select'))
+      },
+    ],
+    [
+      'while the peer handles an answer of its server',
+      ({ server }) => server.answer(Object.assign(Buffer.from('row'), { subarray: throwBug })),
+    ],
+    [
+      'while this node handles a frame',
+      ({ receiver, server }) => {
+        receiver.handleData = throwBug
+        server.answer(Buffer.from('row'))
+      },
+    ],
+    [
+      'in a timer of the tunnel',
+      ({ link, receiver }) => {
+        Object.assign(receiver, { letGo: throwBug })
+        link.park()
+      },
+    ],
+  ])('%s ends only its own session, as an unexpected error', async (_, cause) => {
+    const { take, clock, served } = open()
+    const endings: Error[] = []
+    const handleUnexpected = (error: Error): number => endings.push(error)
+    const other = await take()
+    const failing = await take(Object.assign(new HeldReceiver(), { handleUnexpected }))
+    cause(failing)
+    clock.advance(1_100)
+    await settle()
+    expect(takeUnexpected()).toEqual([bug])
+    expect([endings.length, failing.server.calls, served.borrowed]).toEqual([1, ['broken'], 1])
+    other.server.answer(Buffer.from('row'))
+    await settle()
+    expect([other.receiver.received, other.receiver.losses]).toEqual(['row', []])
+    expect((await take()).server.calls).toEqual([])
+  })
+})
+
+describe('a session that finds all slots in use', () => {
+  async function crowded() {
+    const opened = open()
+    const first = await opened.take()
+    for (let count = 1; count < SLOTS; count++) await opened.take()
+    return { ...opened, first }
+  }
+
+  it.each(['park', 'pin'] as const)('waits until another one calls %s', async (method) => {
+    const { take, first, engine } = await crowded()
+    const waiting = take()
+    await settle()
+    expect(engine.links).toHaveLength(SLOTS)
+    first.link[method]()
+    await waiting
+    expect(first.receiver.losses).toEqual(method === 'park' ? ['taken'] : [])
+  })
+
+  it('gets the slot of one that is between transactions', async () => {
+    const { take, first } = await crowded()
+    first.link.park()
+    await take()
+    expect(first.receiver.losses).toEqual(['taken'])
+  })
+
+  it('stops waiting when it is cancelled, or the peer fails', async () => {
+    const { take, tunnels } = await crowded()
+    const cancel = new AbortController()
+    const [cancelled, waiting] = [take(undefined, cancel.signal), take()]
+    cancel.abort()
+    await expect(cancelled).rejects.toMatchObject({ code: 'ERR_QUERY_CANCELLED' })
+    tunnels.handlePeerDown('db2')
+    await expect(waiting).rejects.toMatchObject({ details: { started: 'no' } })
+  })
+})
+
 describe('tunnels', () => {
-  it('are bounded', async () => {
-    const { take } = open()
-    for (let count = 0; count < TUNNELS_MAX; count++) await take()
-    await expect(take()).rejects.toMatchObject({ code: 'ERR_OVERLOADED' })
+  it.each([
+    [PINNED_MAX, true],
+    [75, false],
+  ])('let %i sessions pin, and leave slots for others (direct: %s)', async (max, isAlone) => {
+    const { take } = open(undefined, isAlone)
+    let pinned = 0
+    for (let { link } = await take(); link.mayPin(); { link } = await take()) {
+      link.pin()
+      pinned++
+    }
+    expect(pinned).toBe(max)
+    expect((await take()).link.mayPin()).toBe(false)
   })
 
   it('close when no session needs them', async () => {
