@@ -97,7 +97,7 @@ export class Engine implements PostgresEngine {
       primaryPosition: () => this.failover.askPosition(),
       isPrimaryMissing: () => this.failover.isPrimaryMissing,
       createClient: () =>
-        new ServerSearch({ target, answerTimeoutMs: WATCH_TIMEOUT_MS, random: Math.random }),
+        new ServerSearch({ target, answerTimeoutMs: WATCH_TIMEOUT_MS, random: Math.random, log }),
       onChange: () => {
         this.#forget()
         this.#positions.handleChange()

@@ -4,6 +4,7 @@
  * then use that endpoint.
  */
 import pg from 'pg'
+import type { Log } from '../../../base/log.ts'
 import { parametersOf } from '../target/connection-parameters.ts'
 import { serverRefusal } from '../target/login-rules.ts'
 import type { SessionAttributes } from '../target/parameter-names.ts'
@@ -30,6 +31,7 @@ export interface ServerSearchDeps {
   /** Timeout for each query on the connection. */
   readonly answerTimeoutMs: number
   readonly random: () => number
+  readonly log: Log
 }
 
 /** One connection of the watch. */
@@ -82,7 +84,12 @@ export class ServerSearch implements WatchClient {
       const opened = await this.#openAt(endpoint)
       client = opened.client
       await checkRole(client.ask, wanted)
-      await checkSettings(client.ask, parametersOf(target))
+      const differences = await checkSettings(client.ask, parametersOf(target))
+      if (differences.length > 0)
+        this.#deps.log.warn(
+          { server: target.shown },
+          `The startup options do not reach ${target.shown}, where ${differences.join(', and ')}. Set the values for the node's role with ALTER ROLE.`,
+        )
       const dateStyle = (await client.ask(DATE_STYLE_QUERY))[0]?.[0] ?? ''
       target.choice.found = {
         ...opened.found,

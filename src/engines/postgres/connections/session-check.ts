@@ -1,4 +1,5 @@
 /** The settings that a node sends as startup options, and the checks of a new session. */
+import pg from 'pg'
 import type { ConnectionParameters } from '../target/connection-uri.ts'
 import { serverRefusal } from '../target/login-rules.ts'
 import type { SessionAttributes } from '../target/parameter-names.ts'
@@ -17,9 +18,13 @@ const TIMEOUTS = ['statement_timeout', 'lock_timeout', 'idle_in_transaction_sess
 const SETTING = /(?:^|\s)(?:-c\s*|--)([^\s=]+)=((?:\\.|\S)*)/g
 
 const ROLE_QUERY = `SELECT pg_catalog.pg_is_in_recovery(), pg_catalog.current_setting('transaction_read_only')`
-/** A setting in its base unit, and whether the node's startup options have reached the server. */
-const SOURCE_QUERY = `SELECT (SELECT setting FROM pg_catalog.pg_settings WHERE lower(name) = $1),
+/** A setting's category, and whether the node's startup options have reached the server. */
+const SOURCE_QUERY = `SELECT (SELECT category FROM pg_catalog.pg_settings WHERE lower(name) = $1),
   (SELECT source = 'client' FROM pg_catalog.pg_settings WHERE name = 'bytea_output')`
+/** Spells a value as the server does, such as 5s for 5000. The setting ends with the query. */
+const SPELLING_QUERY = 'SELECT pg_catalog.set_config($1, $2, true)'
+/** Categories of settings that neither restrict a session nor change its answers. */
+const TUNING = /^(?:Query Tuning|Resource Usage \/ (?!Disk)|Reporting and Logging|Statistics)/
 
 export function startupOptions(parameters: ConnectionParameters): string {
   const own = [...TIMEOUTS.map((name) => [name, parameters[name]]), ...Object.entries(FORMATS)]
@@ -30,28 +35,46 @@ export function startupOptions(parameters: ConnectionParameters): string {
 
 /**
  * Checks that the settings of the startup options hold, since a proxy may refuse or drop them. SET
- * is no substitute: a proxy may run each transaction in another session.
+ * is no substitute: a proxy may run each transaction in another session. Returns the differences
+ * that the node can serve with: tuning, and its own formats.
  * @throws MeshError ERR_NOT_SERVING
  */
-export async function checkSettings(ask: Ask, parameters: ConnectionParameters): Promise<void> {
+export async function checkSettings(ask: Ask, parameters: ConnectionParameters): Promise<string[]> {
   const wanted = new Map<string, string>()
   for (const [, name = '', value = ''] of startupOptions(parameters).matchAll(SETTING))
     wanted.set(name.toLowerCase().replaceAll('-', '_'), value.replaceAll(/\\(.)/g, '$1'))
   const names = [...wanted.keys()]
   const columns = names.map((_, index) => `pg_catalog.current_setting($${index + 1}, true)`)
   const [shown = []] = await ask(`SELECT ${columns.join(', ')}`, names)
+  const differences: string[] = []
   for (const [index, [name, value]] of [...wanted].entries()) {
     const actual = shown[index] ?? null
     // Every positive extra_float_digits gives exact numbers.
     if (actual === value || (name === 'extra_float_digits' && Number(actual) > 0)) continue
-    // The server may spell the value in its own way, such as 5s for 5000.
-    const [[inBaseUnit, haveArrived] = []] = await ask(SOURCE_QUERY, [name])
-    if (haveArrived === 't') return
-    if (inBaseUnit?.toLowerCase() !== value.toLowerCase())
+    const [[category, haveArrived] = []] = await ask(SOURCE_QUERY, [name])
+    if (haveArrived === 't') return []
+    if (actual !== null && (await isSameValue(ask, name, value, actual))) continue
+    const difference = `${name} is ${actual ?? 'not set'} instead of ${value}`
+    const isFormat = Object.keys(FORMATS).some((format) => format.toLowerCase() === name)
+    if (!isFormat && !TUNING.test(category ?? ''))
       throw serverRefusal(
-        `the startup options do not reach the server, where ${name} is ${actual ?? 'not set'} instead of ${value}`,
-        `Set ${name} for the node's role with ALTER ROLE, and spell it in the URL as SHOW does, or leave it out there. Or connect without the proxy.`,
+        `the startup options do not reach the server, where ${difference}`,
+        `Set ${name} for the node's role with ALTER ROLE, or leave it out of the URL. Or connect without the proxy.`,
       )
+    differences.push(difference)
+  }
+  return differences
+}
+
+async function isSameValue(ask: Ask, name: string, value: string, shown: string): Promise<boolean> {
+  try {
+    const spelt = (await ask(SPELLING_QUERY, [name, value]))[0]?.[0]
+    // ALTER ROLE puts a space after each comma of a list.
+    return spelt?.replaceAll(', ', ',') === shown.replaceAll(', ', ',')
+  } catch (error) {
+    // The value is invalid, or the role may not set it.
+    if (error instanceof pg.DatabaseError) return false
+    throw error
   }
 }
 

@@ -6,17 +6,21 @@
 import type { Access, PrimaryState } from '../../engine.ts'
 import type { PostgresFailover } from '../failover.ts'
 import { replicaError } from '../../engine-errors.ts'
+import { codeOf } from '../error-fields.ts'
 import { TIMELINE_QUERY } from '../server-reading.ts'
 import type { ClientPool, PooledConnection, PoolUse } from './client-pool.ts'
+
+/** A function is denied, not supported, or missing. */
+const UNAVAILABLE = /^(?:42501|0A000|42883)$/
 
 type Lineage = NonNullable<PrimaryState['inUse']>
 
 export class TimelineCheck {
   readonly #database: string
-  readonly #failover: Pick<PostgresFailover, 'inUse'>
+  readonly #failover: Pick<PostgresFailover, 'inUse' | 'report'>
   readonly #lineages = new WeakMap<PooledConnection, Lineage>()
 
-  constructor(database: string, failover: Pick<PostgresFailover, 'inUse'>) {
+  constructor(database: string, failover: Pick<PostgresFailover, 'inUse' | 'report'>) {
     this.#database = database
     this.#failover = failover
   }
@@ -33,15 +37,25 @@ export class TimelineCheck {
     const { inUse } = this.#failover
     if (access === 'read' || inUse === null || isCurrent(this.#lineages.get(on), inUse)) return on
     try {
-      const [row] = await pool.ask<[string, string]>(on.client, TIMELINE_QUERY, signal)
+      const lineage = (await this.#ask(pool, on, signal)) ?? inUse
       // The simple query has removed the session's unnamed statement.
       on.linkState?.prepared.delete('')
-      const lineage = { system: String(row?.[0]), timeline: Number(row?.[1]) }
       if (!isCurrent(lineage, inUse)) throw replicaError(this.#database)
       this.#lineages.set(on, lineage)
       return on
     } catch (error) {
       pool.release(on, 'broken')
+      throw error
+    }
+  }
+
+  /** Returns null if the server hides its timeline from this node's role, as from the watch. */
+  async #ask(pool: ClientPool, on: PooledConnection, signal: AbortSignal): Promise<Lineage | null> {
+    try {
+      const [row] = await pool.ask<[string, string]>(on.client, TIMELINE_QUERY, signal)
+      return { system: String(row?.[0]), timeline: Number(row?.[1]) }
+    } catch (error) {
+      if (UNAVAILABLE.test(codeOf(error)) && this.#failover.report() === null) return null
       throw error
     }
   }

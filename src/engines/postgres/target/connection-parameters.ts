@@ -17,6 +17,8 @@ const RESTRICTIONS = Object.keys(PARAMETERS).filter((name) => RESTRICTION.test(n
 const LENIENT = /^(?:disabled?|allow|prefer\w*|any|false|off|0)$/i
 /** Values of sslmode that permit a connection without TLS. */
 const PLAIN_MODES = ['disable', 'allow', 'prefer']
+/** Values of sslmode that check the server against a given root certificate. */
+const CHECKING_MODES = ['require', 'verify-ca', 'verify-full']
 /** `ssl` is JDBC's; libpq takes its `true` for `require`, too. */
 const SSL_VALUES: Readonly<Record<string, string>> = {
   true: 'require',
@@ -44,7 +46,7 @@ export function parametersOf(
     ...(service === '' ? {} : normalized(readService(service, env))),
     ...parameters,
   }
-  const all = { sslmode: given['sslrootcert'] === 'system' ? 'verify-full' : 'prefer', ...given }
+  const all = { ...given, sslmode: sslModeOf(given) }
   checkParameters(
     all,
     (what, nextStep) =>
@@ -55,6 +57,12 @@ export function parametersOf(
       ),
   )
   return all
+}
+
+/** Anybody can get a certificate from a public authority, so `system` checks the host name, too. */
+function sslModeOf({ sslmode, sslrootcert }: ConnectionParameters): string {
+  if (sslrootcert !== 'system') return sslmode ?? 'prefer'
+  return sslmode === undefined || CHECKING_MODES.includes(sslmode) ? 'verify-full' : sslmode
 }
 
 /** Turns `ssl` and `requiressl` of one source into `sslmode`, and respells TLS versions. */
@@ -118,7 +126,7 @@ function checkValue(name: string, value: string, refuse: Refuse): void {
 
 function checkTls(parameters: ConnectionParameters, refuse: Refuse): void {
   const { sslmode, sslrootcert, sslnegotiation } = parameters
-  if (sslrootcert === 'system' && sslmode !== undefined && sslmode !== 'verify-full')
+  if (sslrootcert === 'system' && sslmode !== undefined && !CHECKING_MODES.includes(sslmode))
     throw refuse(
       `has sslrootcert=system with the weaker sslmode=${sslmode}`,
       'Use sslmode=verify-full: anybody can get a certificate from a public authority.',

@@ -88,8 +88,6 @@ function tlsOptions(
   const root = sslrootcert === 'system' ? null : fileOf(parameters, 'sslrootcert', 'root.crt')
   // A root certificate makes `require` check the chain, for programs written before verify-ca.
   const checksChain = mode.startsWith('verify') || (mode === 'require' && root !== null)
-  // Without a root certificate every public authority is trusted, so the name must be checked, too.
-  const checksName = mode === 'verify-full' || (checksChain && root === null)
   const certificate =
     sslcertmode === 'disable' ? null : fileOf(parameters, 'sslcert', 'postgresql.crt')
   const key = certificate === null ? null : fileOf(parameters, 'sslkey', 'postgresql.key')
@@ -107,7 +105,7 @@ function tlsOptions(
     ...(sslpassword === undefined ? {} : { passphrase: sslpassword }),
     ...(lowest === undefined ? {} : { minVersion: lowest }),
     ...(highest === undefined ? {} : { maxVersion: highest }),
-    ...(checksName ? {} : { checkServerIdentity: () => undefined }),
+    ...(mode === 'verify-full' ? {} : { checkServerIdentity: () => undefined }),
   }
 }
 

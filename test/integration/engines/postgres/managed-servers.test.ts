@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
+import type { Log } from '../../../../src/base/log.ts'
 import type { PostgresEngine } from '../../../../src/engines/postgres/engine-options.ts'
 import { openPostgres } from '../../../../src/engines/postgres/open-postgres.ts'
 import { collect, run } from '../../../contract/query-engine.ts'
@@ -10,8 +11,8 @@ import { until } from '../../../support/processes/nodes.ts'
 import { pgbouncerBin, TestBouncer } from '../../../support/processes/pgbouncer.ts'
 import { postgresBin, TestServer } from '../../../support/processes/postgres.ts'
 
-async function open(url: string): Promise<PostgresEngine> {
-  const engine = await openPostgres({ database: 'd', url, pollIntervalMs: 50, log: silentLog })
+async function open(url: string, log: Log = silentLog): Promise<PostgresEngine> {
+  const engine = await openPostgres({ database: 'd', url, pollIntervalMs: 50, log })
   onTestFinished(() => engine.close())
   return engine
 }
@@ -26,9 +27,14 @@ describe.skipIf(postgresBin === null)('a managed server', () => {
   beforeAll(async () => {
     primary = await TestServer.create()
     await primary.sql(`CREATE TABLE notes (id int); GRANT ALL ON notes TO PUBLIC;
-      CREATE ROLE plain LOGIN; CREATE ROLE odd LOGIN; ALTER ROLE odd SET bytea_output = escape;
+      CREATE ROLE plain LOGIN;
       CREATE ROLE timed LOGIN; ALTER ROLE timed SET lock_timeout = '5s';
-      REVOKE EXECUTE ON FUNCTION pg_last_wal_receive_lsn, pg_last_wal_replay_lsn FROM PUBLIC`)
+      REVOKE EXECUTE ON FUNCTION pg_last_wal_receive_lsn, pg_last_wal_replay_lsn,
+        pg_current_wal_lsn FROM PUBLIC`)
+    for (const name of ['odd', 'tuned']) await primary.sql(`CREATE DATABASE ${name}`)
+    await primary.sql(`ALTER DATABASE odd SET bytea_output = escape;
+      ALTER DATABASE tuned SET search_path = shop, public;
+      ALTER DATABASE tuned SET row_security = off; ALTER DATABASE tuned SET lock_timeout = '5s'`)
     replica = await TestServer.replicaOf(primary)
   })
   afterAll(async () => {
@@ -69,6 +75,13 @@ describe.skipIf(postgresBin === null)('a managed server', () => {
     await until('the row', async () => (await rows(reader, 'TABLE notes')).length === 1)
   })
 
+  it('takes writes without WAL functions, though the mesh knows a timeline', async () => {
+    const { system = '', timeline = 0 } = (await open(primary.url())).failover?.report() ?? {}
+    const writer = await open(primary.url().replace('mesh@', 'plain@'))
+    writer.failover?.handlePrimary({ refusal: null, inUse: { system, timeline }, isUp: true })
+    expect(await rows(writer, 'INSERT INTO notes VALUES (2) RETURNING id')).toEqual([[2]])
+  })
+
   it.each(['0A000', '08P01', 'XX000'])('is served if options get %s', async (sqlState) => {
     const engine = await open(`postgres://plain@${await proxy(sqlState)}`)
     expect(await rows(engine, 'SELECT 1')).toEqual([[1]])
@@ -78,7 +91,6 @@ describe.skipIf(postgresBin === null)('a managed server', () => {
     const address = await proxy('0A000')
     const refusal = async (user: string, query: string): Promise<string | undefined> =>
       (await open(`postgres://${user}@${address}${query}`)).refusal?.()?.message
-    expect(await refusal('odd', '')).toContain('bytea_output is escape')
     expect(await refusal('plain', '&lock_timeout=5000')).toContain('lock_timeout is 0')
     expect(await refusal('plain', '&options=-cwork_mem%3D1MB')).toContain('refuses the startup')
     expect(await refusal('timed', '&lock_timeout=5000')).toBeUndefined()
@@ -92,6 +104,20 @@ describe.skipIf(postgresBin === null)('a managed server', () => {
       'default_transaction_read_only is off',
     )
     expect((await open(primary.url('postgres', query))).refusal?.()).toBeNull()
+  })
+
+  it.skipIf(pgbouncerBin === null).each([
+    ['postgres', '-cwork_mem=7MB -cjit=off', 'work_mem is 4MB instead of 7MB'],
+    ['odd', '', 'bytea_output is escape instead of hex'],
+    ['tuned', '-csearch_path=shop,public -crow_security=false -clock_timeout=5000ms', null],
+  ])('is served for %s where dropping "%s" restricts nothing', async (name, options, warning) => {
+    const bouncer = await TestBouncer.start(primary, [])
+    onTestFinished(() => bouncer.remove())
+    const warnings: string[] = []
+    const log = { ...silentLog, warn: (_: object, line: string) => void warnings.push(line) }
+    const url = bouncer.url(name, `?options=${encodeURIComponent(options)}`)
+    expect(await rows(await open(url, log), 'SELECT 1')).toEqual([[1]])
+    expect(warnings).toEqual(warning === null ? [] : [expect.stringContaining(warning)])
   })
 
   it('checks target_session_attrs on each connection of the pool', async () => {

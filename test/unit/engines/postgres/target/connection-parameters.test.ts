@@ -32,7 +32,7 @@ describe('the parameters of a connection', () => {
     ['require_auth=gss,oauth', { PGREQUIREAUTH: 'scram' }],
     ['port=x', { PGPORT: '0' }],
     ['ssl_min_protocol_version=1.3', { PGSSLMINPROTOCOLVERSION: 'SSLv3' }],
-    ['sslrootcert=system&sslmode=require', { PGSSLROOTCERT: 'system', PGSSLMODE: 'verify-ca' }],
+    ['sslrootcert=system&sslmode=prefer', { PGSSLROOTCERT: 'system', PGSSLMODE: 'no-verify' }],
     ['sslnegotiation=direct', { PGSSLNEGOTIATION: 'direct' }],
     [
       'ssl_min_protocol_version=TLSv1.3&ssl_max_protocol_version=TLSv1.2',
@@ -75,6 +75,8 @@ describe('the parameters of a connection', () => {
   it.each([
     ['sslrootcert=system', {}, 'verify-full'],
     ['', { PGSSLROOTCERT: 'system' }, 'verify-full'],
+    ['sslrootcert=system&sslmode=require', {}, 'verify-full'],
+    ['sslrootcert=system', { PGSSLMODE: 'verify-ca' }, 'verify-full'],
     ['requiressl=1', { PGSSLMODE: 'disable' }, 'require'],
     ['requiressl=0', {}, 'prefer'],
     ['', { PGREQUIRESSL: '1' }, 'require'],

@@ -37,7 +37,7 @@ describe('the endpoints of a PostgreSQL server', () => {
     const tls = (parameters: Record<string, string>): object =>
       endpointsOf({ host: 'db', ...parameters })[0]?.tls ?? {}
     expect(tls({ sslmode: 'require' })).toMatchObject({ rejectUnauthorized: false })
-    expect(tls({ sslmode: 'verify-ca' })).not.toHaveProperty('checkServerIdentity')
+    expect(tls({ sslmode: 'verify-ca' })).toHaveProperty('checkServerIdentity')
     expect(tls({ sslmode: 'verify-ca', sslrootcert: import.meta.filename })).toMatchObject({
       rejectUnauthorized: true,
       checkServerIdentity: expect.any(Function) as unknown,
