@@ -16,6 +16,7 @@ import type { EngineBatch } from '../query-protocol/results/encoded-result.ts'
 import type { QueryHandler, QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
 import { encodeValue } from '../query-protocol/wire/values.ts'
+import { guarded } from '../base/background.ts'
 
 export interface OwnQueriesDeps {
   readonly handler: QueryHandler
@@ -125,10 +126,10 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
   #batches: AsyncIterator<EngineBatch> | null = null
   #isEnded = false
   #stopped: MeshError | null = null
-  readonly #onAbort = (): void => {
+  readonly #onAbort = guarded((): void => {
     const cause: unknown = this.#signal?.reason
     this.stop(new MeshError('ERR_QUERY_CANCELLED', 'the caller cancelled the query', { cause }))
-  }
+  })
 
   constructor(
     deps: OwnQueriesDeps,

@@ -13,6 +13,8 @@ import { isPipePath } from '../process/platform.ts'
 import { connectOnce } from '../streams/connect-once.ts'
 import { readLine, UNSUPPORTED } from './local-protocol.ts'
 import { SocketByteStream } from '../streams/socket-byte-stream.ts'
+import { guardServer } from '../streams/guarded-events.ts'
+import { guarded } from '../background.ts'
 
 /** Maximum length of a socket path: macOS allows 104 bytes with the final zero, Linux 108. */
 const pathBytesMax = 103
@@ -87,7 +89,8 @@ export async function listenLocal(
           return
         }
         socket.write(`${protocol}\n`)
-        handler(new SocketByteStream(socket, { kind: 'local-client' }))
+        const stream = new SocketByteStream(socket, { kind: 'local-client' })
+        guarded(handler, (error) => stream.abort(error))(stream)
       })
       .catch((error: unknown) => {
         counters.malformed++
@@ -96,6 +99,7 @@ export async function listenLocal(
       })
   })
   await bind(server, path)
+  guardServer(server)
   server.on('error', (error) => options.log?.error({ err: error }, 'the local socket failed'))
   return {
     path,

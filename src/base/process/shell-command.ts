@@ -28,6 +28,9 @@ export async function runShellCommand(
   let output = ''
   for (const stream of [child.stdout, child.stderr]) {
     const decoder = new StringDecoder('utf8')
+    stream.on('error', ({ message }) => {
+      output += `\nThe rest of the output could not be read: ${message}`
+    })
     stream.on('data', (bytes: Buffer) => {
       output = `${output}${decoder.write(bytes)}`.slice(-OUTPUT_CHARACTERS_MAX)
     })

@@ -3,6 +3,7 @@
  * each read, which costs a proxy of small messages a fifth of its processor time.
  */
 import { Socket, type SocketConstructorOpts } from 'node:net'
+import { guardSocket } from './guarded-events.ts'
 
 /** The shared buffer, of the size that Node.js itself reads at once. */
 const readBuffer = Buffer.allocUnsafeSlow(64 << 10)
@@ -47,5 +48,5 @@ function open(options: SocketConstructorOpts): Socket {
       },
     },
   })
-  return socket
+  return guardSocket(socket)
 }

@@ -1,7 +1,7 @@
 /** Frames on a byte stream: a length in four bytes, big-endian, then the frame. */
 import { Buffer } from 'node:buffer'
 import type { ByteStream } from './streams.ts'
-import { background } from '../background.ts'
+import { background, guarded } from '../background.ts'
 
 /** 1 MiB of data, and 64 KiB for the fields around it. */
 export const FRAME_BYTES_MAX = (1 << 20) + (64 << 10)
@@ -133,10 +133,13 @@ export class FrameWriter {
   /** The unsent part of a large frame. It must go out before any other frame. */
   #rest: Uint8Array | null = null
   #flushed: PromiseWithResolvers<void> | null = null
-  readonly #flushTask = (): void => {
-    this.#scheduled = false
-    this.flush()
-  }
+  readonly #flushTask = guarded(
+    (): void => {
+      this.#scheduled = false
+      this.flush()
+    },
+    (error) => this.#stream.abort(error),
+  )
 
   constructor(stream: ByteStream, onUnblocked: () => void = () => {}) {
     this.#stream = stream

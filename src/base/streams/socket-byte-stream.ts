@@ -3,6 +3,7 @@ import type { Socket } from 'node:net'
 import { MeshError } from '../errors.ts'
 import { guarded } from '../background.ts'
 import type { ByteStream, StreamRemote } from './streams.ts'
+import { guardSocket } from './guarded-events.ts'
 
 export interface SocketByteStreamOptions {
   /** Subject of error messages. Default `the local connection`. */
@@ -32,7 +33,7 @@ export class SocketByteStream implements ByteStream {
 
   /** The socket must be paused and allow half-open connections. */
   constructor(socket: Socket, remote: StreamRemote, options: SocketByteStreamOptions = {}) {
-    this.#socket = socket
+    this.#socket = guardSocket(socket)
     this.#title = options.title ?? 'the local connection'
     this.#reset = options.reset ?? (() => socket.destroy())
     this.remote = remote

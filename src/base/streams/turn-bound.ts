@@ -3,17 +3,21 @@
  * turn with all that the socket holds, and delays the small answers of other streams.
  */
 import type { ByteStream } from './streams.ts'
+import { guarded } from '../background.ts'
 
 export class TurnBound {
   readonly #stream: ByteStream
   readonly #bytesMax: number
   #bytes = 0
   #closed = false
-  readonly #nextTurn = (): void => {
-    const wasPaused = this.#bytes >= this.#bytesMax
-    this.#bytes = 0
-    if (wasPaused && !this.#closed) this.#stream.resume()
-  }
+  readonly #nextTurn = guarded(
+    (): void => {
+      const wasPaused = this.#bytes >= this.#bytesMax
+      this.#bytes = 0
+      if (wasPaused && !this.#closed) this.#stream.resume()
+    },
+    (error) => this.#stream.abort(error),
+  )
 
   /** From now on only this object may pause and resume the stream. */
   constructor(stream: ByteStream, bytesMax: number) {

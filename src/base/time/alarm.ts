@@ -1,4 +1,5 @@
 import type { Clock, Timer } from './clock.ts'
+import { reportUnexpected, AFTER_BUG_MS } from '../background.ts'
 
 /**
  * One timer for many deadlines, most of which never come due. A query that ends cancels nothing;
@@ -25,8 +26,13 @@ export class Alarm {
     this.#timer = this.#clock.setTimer(atMs - this.#clock.nowMs(), () => {
       this.#timer = null
       this.#atMs = Infinity
-      const nextMs = this.#onDue(this.#clock.nowMs())
-      if (nextMs !== null) this.set(nextMs)
+      try {
+        const nextMs = this.#onDue(this.#clock.nowMs())
+        if (nextMs !== null) this.set(nextMs)
+      } catch (error) {
+        // The other deadlines must still come due.
+        reportUnexpected(error, () => this.set(this.#clock.nowMs() + AFTER_BUG_MS))
+      }
     })
   }
 

@@ -6,7 +6,7 @@ export interface Clock {
   wallMs(): number
   /**
    * Calls back once, after `delayMs` or 24 days, whichever is less. The timer does not keep the
-   * process alive.
+   * process alive. An error of the callback is reported as unexpected.
    */
   setTimer(delayMs: number, callback: () => void): Timer
 }

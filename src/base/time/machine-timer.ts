@@ -4,6 +4,7 @@
  * itself.
  */
 import type { Clock, Timer } from './clock.ts'
+import { reportUnexpected, AFTER_BUG_MS } from '../background.ts'
 
 /** Node's timers overflow beyond 2^31 − 1 ms. A machine with a later deadline is called early. */
 const delayMsMax = 1 << 30
@@ -26,7 +27,8 @@ export class MachineTimer {
     this.#due = due
   }
 
-  rearm(): void {
+  /** The machine is called no sooner than after `delayMsMin`. */
+  rearm(delayMsMin = -Infinity): void {
     if (this.#stopped) return
     const atMs = this.#nextDeadlineMs()
     if (atMs === this.#armedAtMs) return
@@ -34,11 +36,17 @@ export class MachineTimer {
     this.#timer = null
     this.#armedAtMs = atMs
     if (atMs === null) return
-    this.#timer = this.#clock.setTimer(Math.min(delayMsMax, atMs - this.#clock.nowMs()), () => {
+    const delayMs = Math.max(delayMsMin, atMs - this.#clock.nowMs())
+    this.#timer = this.#clock.setTimer(Math.min(delayMsMax, delayMs), () => {
       this.#timer = null
       this.#armedAtMs = null
-      this.#due(this.#clock.nowMs())
-      this.rearm()
+      try {
+        this.#due(this.#clock.nowMs())
+        this.rearm()
+      } catch (error) {
+        // Without its timer the machine would stand still for ever.
+        reportUnexpected(error, () => this.rearm(AFTER_BUG_MS))
+      }
     })
   }
 

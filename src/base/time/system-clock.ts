@@ -1,5 +1,6 @@
 import { performance } from 'node:perf_hooks'
 import type { Clock } from './clock.ts'
+import { guarded } from '../background.ts'
 
 /**
  * Node fires a timer above 2^31 − 1 ms at once, so longer waits end early and the caller waits
@@ -45,7 +46,7 @@ export const systemClock: Clock = {
     const timer = setTimeout(() => {
       const delayedMs = performance.now() - dueMs
       for (const watcher of watchers) watcher.longestMs = Math.max(watcher.longestMs, delayedMs)
-      callback()
+      guarded(callback)()
     }, waitMs)
     timer.unref()
     return { cancel: () => clearTimeout(timer) }

@@ -7,7 +7,7 @@ import { readFile, rm } from 'node:fs/promises'
 import { extname } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { connectLocal } from '../../base/local/connect-local.ts'
-import { background } from '../../base/background.ts'
+import { background, guarded } from '../../base/background.ts'
 import {
   type DatabaseToOpen,
   type EngineCommand,
@@ -121,9 +121,14 @@ export class EngineProcess {
     this.#child.stderr?.on('data', (text: Buffer) => {
       this.#stderr = (this.#stderr + text.toString()).slice(-STDERR_CHARACTERS_MAX).trim()
     })
-    this.#child.on('message', (message: FromEngine) => {
-      this.#handleMessage(message, ready.resolve)
-    })
+    this.#child.stderr?.on('error', ({ message }) => this.kill(`lost its output (${message})`))
+    this.#child.on(
+      'message',
+      guarded(
+        (message: FromEngine) => this.#handleMessage(message, ready.resolve),
+        () => this.kill('was ended after an unexpected error'),
+      ),
+    )
     const timer = clock.setTimer(START_TIMEOUT_MS, () => {
       this.kill(`did not start within ${START_TIMEOUT_MS / 1000} s`)
     })

@@ -3,7 +3,7 @@
  * reports outcomes to callers.
  */
 import { randomInteger, type Random } from '../../base/core/random.ts'
-import { background } from '../../base/background.ts'
+import { background, guarded } from '../../base/background.ts'
 import { Inbox, type Incoming } from './core/inbox.ts'
 import { Outbox, type Draft, type OutboxEffect } from './core/outbox.ts'
 import { SEND_LIFE_MS } from './core/options.ts'
@@ -167,7 +167,7 @@ export class MessageDriver {
 
   #transmit(peerId: string, frame: Uint8Array): void {
     if (peerId !== this.#deps.selfPeerId) this.#channels.send(peerId, frame)
-    else queueMicrotask(() => this.#receive(peerId, frame))
+    else queueMicrotask(guarded(() => this.#receive(peerId, frame)))
   }
 
   #handleBroken(peerId: string, error: Error | null): void {
@@ -273,12 +273,14 @@ export class MessageDriver {
   #confirmSoon(): void {
     if (this.#isConfirming) return
     this.#isConfirming = true
-    setImmediate(() => {
-      this.#isConfirming = false
-      if (this.#isStopped) return
-      for (const { peerId, confirmation } of this.#inbox.takeConfirmations())
-        this.#confirm(peerId, confirmation)
-    })
+    setImmediate(
+      guarded(() => {
+        this.#isConfirming = false
+        if (this.#isStopped) return
+        for (const { peerId, confirmation } of this.#inbox.takeConfirmations())
+          this.#confirm(peerId, confirmation)
+      }),
+    )
   }
 
   #confirm(peerId: string, confirmation: Confirmation): void {

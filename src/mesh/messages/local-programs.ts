@@ -1,6 +1,6 @@
 /** Serves messages to and from programs that are clients of this node. */
 import type { NodeMessages, ReceivedMessage } from './types.ts'
-import { background } from '../../base/background.ts'
+import { background, guarded } from '../../base/background.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import { closeWithFarSide } from '../../base/streams/stream-lifetime.ts'
 import { decodeBody, encodeBody } from './wire/bodies.ts'
@@ -145,7 +145,11 @@ class LocalProgram {
     const answer = Promise.withResolvers<unknown>()
     this.#deliveries.set(id, answer)
     this.#send({ id, result: 'delivery', type, form, priority, from, isRequest }, body)
-    signal.addEventListener('abort', () => this.#send({ id, result: 'withdrawn' }), { once: true })
+    signal.addEventListener(
+      'abort',
+      guarded(() => this.#send({ id, result: 'withdrawn' })),
+      { once: true },
+    )
     try {
       return await answer.promise
     } finally {

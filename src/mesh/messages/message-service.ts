@@ -8,6 +8,7 @@ import { decodeBody, encodeBody, type MessageBody } from './wire/bodies.ts'
 import type { MessageDriver } from './driver.ts'
 import { type Handlers, PRODUCT_PREFIX } from './handlers.ts'
 import { outcomeError } from './outcome-error.ts'
+import { guarded } from '../../base/background.ts'
 
 export interface Receiver {
   readonly peerId: string
@@ -143,11 +144,11 @@ export class MessageService {
           else reject(outcomeError(outcome, { kind, type, name, lifeMs, isSent }))
         },
       })
-      const onAbort = (): void => {
+      const onAbort = guarded((): void => {
         if (message === null) return
         driver.cancel(message)
         reject(cancelled(type, name, message.isSent))
-      }
+      })
       if (message !== null) signal?.addEventListener('abort', onAbort, { once: true })
       else
         reject(

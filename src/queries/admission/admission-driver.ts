@@ -12,6 +12,7 @@ import type { Priority } from '../../base/core/priority.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 import { ServiceWatch } from '../routing/service-times.ts'
+import { guarded } from '../../base/background.ts'
 
 export interface WaitLimits {
   readonly signal: AbortSignal
@@ -144,10 +145,10 @@ export class AdmissionDriver {
     const ticket = deadlineMs > nowMs ? this.tryEnter(priority) : null
     if (ticket !== null) return ticket
     const id = String(this.#sequence++)
-    const onAbort = (): void => {
+    const onAbort = guarded((): void => {
       this.#settle(id)?.refuse(signal.reason)
       this.#perform(this.#admission.cancel(this.#clock.nowMs(), id))
-    }
+    })
     try {
       return await new Promise<Ticket>((admit, refuse) => {
         this.#waiters.set(id, { query: { priority, enteredMs: nowMs, admit, refuse } })

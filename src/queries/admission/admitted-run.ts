@@ -13,6 +13,7 @@ import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import type { AdmissionDriver, Ticket } from './admission-driver.ts'
 import type { ServiceRun } from '../routing/service-times.ts'
 import type { EngineUses } from '../../databases/local/uses.ts'
+import { guarded } from '../../base/background.ts'
 
 export interface AdmittedRunDeps {
   readonly admission: Pick<AdmissionDriver, 'tryEnter' | 'enter' | 'admit' | 'services'>
@@ -87,9 +88,9 @@ class EngineRun implements BatchObserver {
   /** Start of the engine's current work; null while it waits for the reader. */
   #sinceMs: number | null = null
   #serviceMs = 0
-  readonly #onAbort = (): void => {
+  readonly #onAbort = guarded((): void => {
     this.#end('cancelled')
-  }
+  })
 
   constructor(deps: AdmittedRunDeps, engine: Executor, request: AdmittedRequest) {
     this.#deps = deps

@@ -1,6 +1,7 @@
 /** One of the readers that share an execution. */
 import { MeshError } from '../../base/errors.ts'
 import type { EngineBatch, EngineResult } from '../../query-protocol/results/encoded-result.ts'
+import { guarded } from '../../base/background.ts'
 
 /** Runs the query. Aborting the signal cancels it. */
 export type Start = (signal: AbortSignal) => Promise<EngineResult>
@@ -29,9 +30,9 @@ export class Reader implements AsyncIterator<EngineBatch, void, void>, AsyncIter
   readonly #run: ReadableRun
   readonly #signal: AbortSignal
   readonly #start: Start
-  readonly #onAbort = (): void => {
+  readonly #onAbort = guarded((): void => {
     this.fail(this.#signal.reason)
-  }
+  })
   #refuseOpening: ((error: unknown) => void) | null = null
   #waiting: Waiting | null = null
   #alone: Promise<AsyncIterator<EngineBatch>> | null = null

@@ -5,6 +5,7 @@ import type { EngineResult } from '../../query-protocol/results/encoded-result.t
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryTrailer, RouteReport } from '../../query-protocol/wire/types.ts'
+import { guarded } from '../../base/background.ts'
 
 export interface LocalRunDeps {
   readonly clock: Clock
@@ -30,12 +31,12 @@ export async function runLocally(
   let rows = 0
   let trailer: QueryTrailer | null = null
   let isFinished = false
-  const finish = (): void => {
+  const finish = guarded((): void => {
     if (isFinished) return
     isFinished = true
     signal.removeEventListener('abort', finish)
     release()
-  }
+  })
   try {
     const result = await execute()
     const { format, header, batches } = result

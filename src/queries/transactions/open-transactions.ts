@@ -12,7 +12,7 @@ import type {
   TransactionEnd,
   TransactionTable,
 } from './core/transaction-table.ts'
-import { background } from '../../base/background.ts'
+import { background, guarded } from '../../base/background.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
 import type { EngineTransaction, QueryEngine } from '../../engines/engine.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
@@ -188,10 +188,10 @@ export class OpenTransactions {
   /** The answer to the begin: the transaction lives until it ends or its reader leaves. */
   #lease(open: Open, { signal, route }: StepContext): QueryResponse {
     const { lease } = open
-    const onAbort = (): void => {
+    const onAbort = guarded((): void => {
       open.isLeft = true
       background(this.#rollBack(open, 'lost', goneError()))
-    }
+    })
     if (signal.aborted) onAbort()
     signal.addEventListener('abort', onAbort, { once: true })
     const done = { done: true, value: undefined } as const

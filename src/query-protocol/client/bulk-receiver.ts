@@ -12,6 +12,7 @@ import type { ClientQuery, QueryBulkStream } from './query.ts'
 import { TURN_BYTES_MAX, creditOfBatch } from '../limits.ts'
 import { closeWithFarSide } from '../../base/streams/stream-lifetime.ts'
 import { TurnBound } from '../../base/streams/turn-bound.ts'
+import { guarded } from '../../base/background.ts'
 
 /** Time for a cancelled query to send its last frame. After that the stream is aborted. */
 const drainTimeoutMs = 5000
@@ -145,9 +146,11 @@ export class BulkReceiver implements QueryBulkStream {
     this.#id = 0
     query.bulk = null
     // Let the caller pass on the last frame before the next query starts.
-    queueMicrotask(() => {
-      if (!this.#closed) this.#deps.onFree()
-    })
+    queueMicrotask(
+      guarded(() => {
+        if (!this.#closed) this.#deps.onFree()
+      }),
+    )
   }
 
   #handleClosed(error: Error | null): void {

@@ -9,6 +9,7 @@ import { codecOfNumber, type Codec, type ResultReceiver } from '../compression.t
 import { BATCH_BYTES_MAX, BATCH_FRAGMENTS_MAX, creditOfBatch } from '../limits.ts'
 import type { QueryResponse } from '../types.ts'
 import type { QueryRequest, QueryTrailer } from '../wire/types.ts'
+import { guarded } from '../../base/background.ts'
 
 /** The part of a stream that its queries use. */
 export interface QueryChannel {
@@ -88,8 +89,9 @@ export class ClientQuery {
     })
     this.#signal = signal
     if (signal !== null) {
-      this.#onAbort = () =>
-        this.stop(new MeshError('ERR_QUERY_CANCELLED', 'the caller cancelled the query'))
+      this.#onAbort = guarded(() =>
+        this.stop(new MeshError('ERR_QUERY_CANCELLED', 'the caller cancelled the query')),
+      )
       signal.addEventListener('abort', this.#onAbort)
     }
   }

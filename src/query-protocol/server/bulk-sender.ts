@@ -15,6 +15,7 @@ import {
   creditOfBatch,
 } from '../limits.ts'
 import type { ServerContext } from './context.ts'
+import { guarded } from '../../base/background.ts'
 
 export class BulkSender {
   readonly #context: ServerContext
@@ -152,7 +153,13 @@ export class BulkSender {
     this.#held.push(frame)
     this.#heldBytes += frame.length
     if (this.#heldBytes >= BULK_SEND_BYTES) this.#pushHeld()
-    else this.#flushing ??= setImmediate(() => this.#pushHeld())
+    else
+      this.#flushing ??= setImmediate(
+        guarded(
+          () => this.#pushHeld(),
+          (error) => this.#stream.abort(error),
+        ),
+      )
   }
 
   #pushHeld(): void {

@@ -3,6 +3,7 @@ import type { Server } from 'node:net'
 import { MeshError } from '../../base/errors.ts'
 import type { HostPort } from '../../base/options/values.ts'
 import type { Log } from '../../base/log.ts'
+import { guardServer } from '../../base/streams/guarded-events.ts'
 
 export interface ListenDeps {
   /** Name of the server in errors and the log, such as `HTTP`. */
@@ -12,7 +13,7 @@ export interface ListenDeps {
   readonly listen: HostPort | 'auto'
   readonly defaultAddress: HostPort
   readonly log: Log
-  readonly server: Pick<Server, 'address' | 'on'>
+  readonly server: Pick<Server, 'address' | 'on' | 'emit'>
   open(address: HostPort): Promise<unknown>
 }
 
@@ -29,6 +30,7 @@ export async function listenForClients(deps: ListenDeps): Promise<HostPort> {
     await open({ host, port: 0 })
     log.info({ port }, `Port ${port} is in use, so ${serverName} listens on a free port`)
   }
+  guardServer(server)
   // Accepting can fail, for example without free file descriptors. The server goes on listening.
   server.on('error', (error) =>
     log.warn({ err: error }, `${serverName} could not accept a connection: ${error.message}`),

@@ -4,6 +4,7 @@ import type { Socket } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
 import type { TlsFiles } from '../listening/tls-files.ts'
 import type { SecuredSocket } from './client-connection.ts'
+import { guardServer } from '../../base/streams/guarded-events.ts'
 
 const HANDSHAKE_MS = 5_000
 const ALPN = 'postgresql'
@@ -22,6 +23,7 @@ export class TlsUpgrade {
       ALPNProtocols: [ALPN],
       handshakeTimeout: HANDSHAKE_MS,
     })
+    guardServer(this.#server)
     this.#server.on('secureConnection', (secured) => this.#waiting.get(keyOf(secured))?.(secured))
     // Closing the socket makes `secure` fail.
     this.#server.on('tlsClientError', (_error, secured) => secured.destroy())

@@ -9,7 +9,7 @@
  */
 import type duckdb from '@duckdb/node-bindings'
 import type { MeshError } from '../../../base/errors.ts'
-import { background } from '../../../base/background.ts'
+import { background, guarded } from '../../../base/background.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Access, EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
@@ -172,9 +172,9 @@ export class TransactionStatement {
    * Interrupts the running call. Once rows are streaming, it aborts only after the grace period.
    */
   readonly #stop = new AbortController()
-  readonly #onAbort = (): void => {
+  readonly #onAbort = guarded((): void => {
     this.#abandon()
-  }
+  })
   #grace: NodeJS.Timeout | undefined
   #result: OpenResult | null = null
   #leavesState = false

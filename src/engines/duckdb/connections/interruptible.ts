@@ -1,4 +1,5 @@
 import duckdb from '@duckdb/node-bindings'
+import { guarded } from '../../../base/background.ts'
 
 const REPEAT_MS = 10
 
@@ -13,10 +14,10 @@ export async function interruptible<T>(
   call: () => Promise<T>,
 ): Promise<T> {
   let timer: NodeJS.Timeout | undefined
-  const onAbort = (): void => {
+  const onAbort = guarded((): void => {
     duckdb.interrupt(connection)
     timer = setInterval(() => duckdb.interrupt(connection), REPEAT_MS)
-  }
+  })
   if (signal.aborted) throw signal.reason
   signal.addEventListener('abort', onAbort, { once: true })
   try {

@@ -11,6 +11,7 @@ import { MeshError } from '../../../base/errors.ts'
 import { openDatabase } from '../../duckdb/raw-database.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
 import { isOpenHere } from './cache-file.ts'
+import { guarded } from '../../../base/background.ts'
 
 export interface CacheSpaceDeps {
   /** The cache file of the database, in a folder of its own. */
@@ -84,9 +85,10 @@ export class CacheSpace {
     const { path } = this.#deps
     const tooLarge = new AbortController()
     const startBytes = statSync(path).size
-    const check = (): void => {
-      if (statSync(path).size - startBytes > limit) tooLarge.abort()
-    }
+    const check = guarded((): void => {
+      const bytes = statSync(path, { throwIfNoEntry: false })?.size ?? 0
+      if (bytes - startBytes > limit) tooLarge.abort()
+    })
     const timer = setInterval(check, WATCH_EVERY_MS)
     const refuse = (): MeshError =>
       new MeshError(

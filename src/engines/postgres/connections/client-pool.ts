@@ -1,7 +1,7 @@
 /** A bounded pool of connections to one server. */
 import type pg from 'pg'
 import type { MeshError } from '../../../base/errors.ts'
-import { background } from '../../../base/background.ts'
+import { background, guarded } from '../../../base/background.ts'
 import type { Log } from '../../../base/log.ts'
 import type { LinkState } from '../links/server-link.ts'
 import { ServerSession } from '../wire/server-session.ts'
@@ -264,10 +264,13 @@ export class ClientPool {
     else {
       connection.idleSinceMs = performance.now()
       this.#idle.push(connection)
-      this.#timer ??= setInterval(() => {
-        const sinceMs = performance.now() - IDLE_TIMEOUT_MS
-        this.#endIdle(({ idleSinceMs }) => idleSinceMs <= sinceMs)
-      }, IDLE_TIMEOUT_MS / 2).unref()
+      this.#timer ??= setInterval(
+        guarded(() => {
+          const sinceMs = performance.now() - IDLE_TIMEOUT_MS
+          this.#endIdle(({ idleSinceMs }) => idleSinceMs <= sinceMs)
+        }),
+        IDLE_TIMEOUT_MS / 2,
+      ).unref()
     }
     this.#retry.handleFree()
     connection.releaseSlot?.()

@@ -5,6 +5,7 @@ import type pg from 'pg'
 import { textOf } from '../server-error.ts'
 import type { ConnectionParameters } from '../target/connection-uri.ts'
 import { type Login, loginRefusal, serverRefusal } from '../target/login-rules.ts'
+import { guardSocket } from '../../../base/streams/guarded-events.ts'
 
 /** The connection class of `pg`, with methods that its type definitions leave out. */
 type Connection = pg.Connection & {
@@ -69,11 +70,14 @@ export function guardLogin(connection: pg.Connection, parameters: ConnectionPara
   catchUnreadableLogin(connection as Connection, refuse)
 }
 
-/** The parser of `pg` throws at a login by GSSAPI or SSPI, which would end the process. */
+/**
+ * The parser of `pg` throws at a login by GSSAPI or SSPI, which gets an explanation here, and at any
+ * later message that is malformed, which ends the connection.
+ */
 function catchUnreadableLogin(connection: Connection, refuse: (error: Error) => void): void {
   const attach = connection.attachListeners.bind(connection)
   connection.attachListeners = (stream) => {
-    attach(stream)
+    attach(guardSocket(stream))
     const parse = stream.listeners('data').at(-1) as (chunk: Buffer) => void
     const parseLogin = (chunk: Buffer): void => {
       try {

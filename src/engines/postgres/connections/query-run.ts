@@ -7,7 +7,7 @@
 import type pg from 'pg'
 import type Cursor from 'pg-cursor'
 import type { Access } from '../../engine.ts'
-import { background } from '../../../base/background.ts'
+import { background, guarded } from '../../../base/background.ts'
 import type { DescribedColumn } from '../results/type-catalog.ts'
 import { POSITION_QUERY, type PositionReader } from '../server-positions.ts'
 import { asText, clearSession } from './mesh-client.ts'
@@ -68,10 +68,10 @@ export class QueryRun {
   readonly #onLost: () => void
   /** The write is done and will be committed; only its rows are still being read. */
   #commitsOnEnd = false
-  readonly #onAbort = (): void => {
+  readonly #onAbort = guarded((): void => {
     if (this.#pending === null || this.#commitsOnEnd) background(this.end())
     else background(this.#interrupt())
-  }
+  })
 
   constructor(deps: QueryRunDeps) {
     this.#deps = deps
@@ -280,10 +280,13 @@ export async function succeedsInGrace(
   onTooLate?: () => void,
 ): Promise<boolean> {
   const { promise: tooLate, resolve } = Promise.withResolvers<boolean>()
-  const timer = setTimeout(() => {
-    onTooLate?.()
-    resolve(false)
-  }, GRACE_MS)
+  const timer = setTimeout(
+    guarded(() => {
+      onTooLate?.()
+      resolve(false)
+    }),
+    GRACE_MS,
+  )
   // A failure needs no report: the caller drops the connection.
   const isDone = await Promise.race([
     work().then(

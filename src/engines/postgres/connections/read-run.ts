@@ -4,7 +4,7 @@
  * long the reader takes.
  */
 import { buffersMade } from '../../../base/process/buffer-collection.ts'
-import { background } from '../../../base/background.ts'
+import { background, guarded } from '../../../base/background.ts'
 import type { ResultDescription } from '../wire/message-reader.ts'
 import type { RowReceiver, ServerStatement } from '../wire/server-session.ts'
 import { cut, GRACE_MS } from './query-run.ts'
@@ -42,10 +42,10 @@ export class ReadRun implements RowReceiver {
   #wake: (() => void) | null = null
   #timer: NodeJS.Timeout | undefined
   #wasCancelled = false
-  readonly #onAbort = (): void => {
+  readonly #onAbort = guarded((): void => {
     this.#error = cancelledError()
     this.#leave(0)
-  }
+  })
 
   constructor(deps: ReadRunDeps) {
     this.#deps = deps

@@ -9,7 +9,7 @@ import {
   type TextRow,
   singleStatement,
 } from './query-run.ts'
-import { background } from '../../../base/background.ts'
+import { background, guarded } from '../../../base/background.ts'
 import { typedCursor } from './typed-cursor.ts'
 import { cancelledError } from '../../engine-errors.ts'
 
@@ -31,9 +31,9 @@ export class TransactionStatement {
   readonly ended: Promise<void>
   readonly #deps: StatementDeps
   readonly #resolveEnded: () => void
-  readonly #onAbort = (): void => {
+  readonly #onAbort = guarded((): void => {
     this.#abandon()
-  }
+  })
   #cursor: Cursor<TextRow> | null = null
   #isPending = false
   #isStreaming = false
@@ -134,9 +134,12 @@ export class TransactionStatement {
     this.#isAbandoned = true
     if (!this.#isPending) background(this.end())
     else if (this.#isStreaming)
-      this.#grace = setTimeout(() => {
-        this.#stop()
-      }, ABANDON_GRACE_MS)
+      this.#grace = setTimeout(
+        guarded(() => {
+          this.#stop()
+        }),
+        ABANDON_GRACE_MS,
+      )
     else this.#stop()
   }
 

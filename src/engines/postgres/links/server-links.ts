@@ -15,7 +15,7 @@ import {
 } from './server-link.ts'
 import { connectionSlots } from '../connections/connection-slots.ts'
 import type { Release, Semaphore } from '../../../base/semaphore.ts'
-import { background } from '../../../base/background.ts'
+import { background, guarded } from '../../../base/background.ts'
 import { closedError } from '../../engine-errors.ts'
 
 /** Share of the connections reserved for the mesh. */
@@ -104,7 +104,10 @@ export class ServerLinks {
       return
     }
     for (const link of this.#open.keys()) if (link.askBack()) break
-    this.#timer ??= setInterval(() => this.#endIdle(), IDLE_CHECK_MS).unref()
+    this.#timer ??= setInterval(
+      guarded(() => this.#endIdle()),
+      IDLE_CHECK_MS,
+    ).unref()
   }
 
   /** Closes idle links while other callers wait. */
@@ -168,9 +171,12 @@ export class ServerLinks {
   /** Ends the sessions' use of the server if it stays silent. Only the watch may have been cut. */
   handleServerLost(): void {
     clearTimeout(this.#silence)
-    this.#silence = setTimeout(() => {
-      if (this.#deps.server.isSilent) this.endAll()
-    }, SILENT_MS).unref()
+    this.#silence = setTimeout(
+      guarded(() => {
+        if (this.#deps.server.isSilent) this.endAll()
+      }),
+      SILENT_MS,
+    ).unref()
   }
 
   /** Ends all sessions' use of the server. */

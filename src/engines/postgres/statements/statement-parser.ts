@@ -5,7 +5,7 @@
  */
 import { Worker } from 'node:worker_threads'
 import { MeshError, notStarted } from '../../../base/errors.ts'
-import { background } from '../../../base/background.ts'
+import { background, guarded } from '../../../base/background.ts'
 import { locationAt } from '../error-fields.ts'
 import type { ParserAnswer, ParserReply, ParserRequest } from './parser-worker.ts'
 import type { StatementFacts } from './statement-facts.ts'
@@ -66,9 +66,12 @@ export class StatementParser {
       const id = this.#nextId++
       this.#waiting.set(id, { resolve, reject })
       this.#start().postMessage({ id, sql, wants } satisfies ParserRequest)
-      this.#timer ??= setTimeout(() => {
-        this.#replace(tooDeep())
-      }, ANSWER_TIMEOUT_MS).unref()
+      this.#timer ??= setTimeout(
+        guarded(() => {
+          this.#replace(tooDeep())
+        }),
+        ANSWER_TIMEOUT_MS,
+      ).unref()
     })
   }
 
@@ -91,9 +94,12 @@ export class StatementParser {
       this.#timer =
         this.#waiting.size === 0
           ? null
-          : setTimeout(() => {
-              this.#replace(tooDeep())
-            }, ANSWER_TIMEOUT_MS).unref()
+          : setTimeout(
+              guarded(() => {
+                this.#replace(tooDeep())
+              }),
+              ANSWER_TIMEOUT_MS,
+            ).unref()
       waiter?.resolve(answer)
       if (answer.kind === 'broken')
         this.#replace(

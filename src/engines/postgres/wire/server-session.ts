@@ -17,6 +17,7 @@ import {
 } from './message-reader.ts'
 import { type BoundValue, MessageWriter } from './message-writer.ts'
 import { type PreparedStatement, PreparedStatements } from './prepared-statements.ts'
+import { guarded } from '../../../base/background.ts'
 
 export interface ServerStatement {
   readonly sql: string
@@ -71,10 +72,10 @@ export class ServerSession implements MessageHandler {
   #timeoutMs: number | null = null
   #isPaused = false
   #isClosed = false
-  readonly #onClosed = (): void => {
+  readonly #onClosed = guarded((): void => {
     this.#isClosed = true
     this.#end(this.#run?.error ?? new Error('the server closed the connection'))
-  }
+  })
 
   constructor(client: pg.ClientBase, isOwn: boolean) {
     this.#isOwn = isOwn

@@ -7,6 +7,7 @@ import { Socket } from 'node:net'
 import type { MultiaddrConnection } from '@libp2p/interface'
 import { TLS_FIRST_BYTE } from './handshake.ts'
 import { toError } from '../../../base/errors.ts'
+import { guardSocket } from '../../../base/streams/guarded-events.ts'
 
 /**
  * Silence after which the kernel probes a connection, once a second and ten times. Without it, the
@@ -33,7 +34,7 @@ export async function upgradeUnlessDirect(
 ): Promise<void> {
   let isDirect = false
   if (isOnSocket(connection)) {
-    connection.socket.setKeepAlive(true, KEEP_ALIVE_MS)
+    guardSocket(connection.socket).setKeepAlive(true, KEEP_ALIVE_MS)
     watchFirstByte(connection, async (socket) => {
       await accept(socket)
       isDirect = true

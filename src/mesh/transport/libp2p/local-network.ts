@@ -9,6 +9,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import type { Log } from '../../../base/log.ts'
 import { toError } from '../../../base/errors.ts'
 import { encrypterProtocol } from './handshake/encrypters.ts'
+import { guarded } from '../../../base/background.ts'
 
 /** Time between two queries for other nodes. The first is sent at once. */
 export const DISCOVERY_INTERVAL_MS = 10_000
@@ -46,10 +47,16 @@ export async function openLocalNetwork(deps: LocalNetworkDeps): Promise<LocalNet
     }),
   )
   for (const service of services) {
-    service.addEventListener('peer', ({ detail: { id, multiaddrs: found } }) => {
-      const peerId = id.toString()
-      onFound({ peerId, addresses: found.map((address) => `${address.toString()}/p2p/${peerId}`) })
-    })
+    service.addEventListener(
+      'peer',
+      guarded(({ detail: { id, multiaddrs: found } }) => {
+        const peerId = id.toString()
+        onFound({
+          peerId,
+          addresses: found.map((address) => `${address.toString()}/p2p/${peerId}`),
+        })
+      }),
+    )
     await setRunning(service, 'start')
   }
   return {

@@ -24,6 +24,7 @@ import { withDeadline } from '../../../base/time/with-deadline.ts'
 import { answerPings, PING_INBOUND_STREAMS_MAX, PING_PROTOCOL, PingClient } from './streams/ping.ts'
 import type { RequestHandler, RequestOptions } from './streams/request.ts'
 import { Streams } from './streams/streams.ts'
+import { guarded } from '../../../base/background.ts'
 
 const noBytes = new Uint8Array(0)
 
@@ -318,8 +319,10 @@ export class Mesh implements PeerStreams {
     handler: (stream: ByteStream) => void,
     { isDirect, inboundStreamsMax }: StreamLimits,
   ): Promise<void> {
-    if (isDirect === true) this.direct.offer(protocol, handler, inboundStreamsMax)
-    await this.#streams.handle(protocol, inboundStreamsMax, handler)
+    const accept = (stream: ByteStream): void =>
+      guarded(handler, (error) => stream.abort(error))(stream)
+    if (isDirect === true) this.direct.offer(protocol, accept, inboundStreamsMax)
+    await this.#streams.handle(protocol, inboundStreamsMax, accept)
   }
 
   /** @throws MeshError ERR_PEER_UNREACHABLE, ERR_PROTOCOL */

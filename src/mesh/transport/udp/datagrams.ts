@@ -10,6 +10,7 @@ import { listenError } from '../../../base/streams/listen-error.ts'
 import { payloadBytesMax } from './datagram-header.ts'
 import { createLocalKeys, type LocalKeys } from './key-agreement.ts'
 import { Sealing } from './sealing.ts'
+import { guarded } from '../../../base/background.ts'
 
 export interface OpenDatagramsOptions {
   /** An IP address of this host, or a name that resolves to one. */
@@ -128,7 +129,10 @@ class UdpDatagrams implements Datagrams {
     this.#socket = socket
     this.#sealing = sealing
     this.#isIpv6 = family === 'IPv6'
-    socket.on('message', (datagram) => this.#receive(datagram))
+    socket.on(
+      'message',
+      guarded((datagram) => this.#receive(datagram)),
+    )
     // After binding, the socket reports errors of earlier sends here.
     socket.on('error', () => {
       this.#counters.sendErrors++

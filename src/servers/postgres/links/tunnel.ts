@@ -97,7 +97,7 @@ export class Tunnel implements TunnelHandler, Asking {
     const answer = Promise.withResolvers<ServerLink>()
     this.#request = { ...session, answer }
     this.#others.add(this)
-    const onAbort = (): void => this.abort(signal.reason as Error)
+    const onAbort = guarded((): void => this.abort(signal.reason as Error))
     if (signal.aborted) onAbort()
     signal.addEventListener('abort', onAbort, { once: true })
     if (!this.#isAsking) {

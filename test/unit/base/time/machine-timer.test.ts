@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { MachineTimer } from '../../../../src/base/time/machine-timer.ts'
 import { VirtualClock } from '../../../support/clock.ts'
+import { takeUnexpected } from '../../../support/unexpected-errors.ts'
 
 describe('MachineTimer', () => {
   it('calls the machine at its next deadline, and again at the one it names then', () => {
@@ -33,6 +34,16 @@ describe('MachineTimer', () => {
     timer.rearm()
     clock.advance(1000)
     expect(calls).toEqual([50])
+  })
+
+  it('calls the machine again after a bug, but not in a busy loop', () => {
+    const clock = new VirtualClock()
+    const timer = new MachineTimer(clock, { nextDeadlineMs: () => 10 }, () => {
+      throw new TypeError('a bug')
+    })
+    timer.rearm()
+    clock.advance(2_500)
+    expect(takeUnexpected()).toHaveLength(3)
   })
 
   it('does nothing after stop', () => {

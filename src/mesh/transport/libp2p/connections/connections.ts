@@ -21,6 +21,7 @@ import { type ConnectionEvent, ConnectionTable } from './connection-table.ts'
 import { explainDialError, isRefused } from './dial-error.ts'
 import { type PeerAddresses, Redial } from './redial.ts'
 import { Rekeying } from './rekeying.ts'
+import { guarded } from '../../../../base/background.ts'
 
 /** A request of this protocol announces that the next close of the connection is deliberate. */
 export const GOODBYE_PROTOCOL = '/reedbase/goodbye/1.0'
@@ -112,11 +113,17 @@ export class Connections {
       isConnected: (peerId) => this.#table.best(peerId) !== null,
       dial: (peer) => this.#dialMember(peer),
     })
-    network.addEventListener('connection:open', ({ detail }) => this.#table.handleOpened(detail))
-    network.addEventListener('connection:close', ({ detail }) => {
-      this.#table.handleClosed(detail)
-      direct.handleClosed(detail)
-    })
+    network.addEventListener(
+      'connection:open',
+      guarded(({ detail }) => this.#table.handleOpened(detail)),
+    )
+    network.addEventListener(
+      'connection:close',
+      guarded(({ detail }) => {
+        this.#table.handleClosed(detail)
+        direct.handleClosed(detail)
+      }),
+    )
   }
 
   get peers(): string[] {

@@ -1,9 +1,10 @@
 /** Lines of text that two nodes exchange within a handshake. */
 import type { MessageStream } from '@libp2p/interface'
+import { guarded } from '../../../../base/background.ts'
 
 /** Ends a handshake at its deadline, which libp2p leaves to the encrypters. */
 export function abortWith(connection: MessageStream, signal: AbortSignal | undefined): void {
-  const abort = (): void => connection.abort(new Error('The handshake took too long.'))
+  const abort = guarded((): void => connection.abort(new Error('The handshake took too long.')))
   if (signal?.aborted === true) abort()
   else signal?.addEventListener('abort', abort, { once: true })
 }

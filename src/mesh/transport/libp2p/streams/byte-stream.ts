@@ -53,15 +53,24 @@ export class Libp2pByteStream implements ByteStream {
     this.#stream = stream
     this.remote = { kind: 'peer', peerId: deps.remotePeerId }
     this.#remoteEnded = stream.remoteWriteStatus === 'closed'
-    stream.addEventListener('message', ({ data }) => {
-      if (data instanceof Uint8Array) this.#queue.push(data)
-      else this.#queue.push(...data)
-      this.#flow()
-    })
-    stream.addEventListener('remoteCloseWrite', () => {
-      this.#remoteEnded = true
-      this.#settle()
-    })
+    stream.addEventListener(
+      'message',
+      guarded(
+        ({ data }) => {
+          if (data instanceof Uint8Array) this.#queue.push(data)
+          else this.#queue.push(...data)
+          this.#flow()
+        },
+        (error) => this.abort(error),
+      ),
+    )
+    stream.addEventListener(
+      'remoteCloseWrite',
+      guarded(() => {
+        this.#remoteEnded = true
+        this.#settle()
+      }),
+    )
     stream.addEventListener('drain', () =>
       queueMicrotask(() => {
         if (stream.writableNeedsDrain || this.#closed !== null) return
@@ -69,7 +78,10 @@ export class Libp2pByteStream implements ByteStream {
         this.#drain = null
       }),
     )
-    stream.addEventListener('close', ({ error }) => this.#handleClose(error ?? null))
+    stream.addEventListener(
+      'close',
+      guarded(({ error }) => this.#handleClose(error ?? null)),
+    )
     if (stream.status !== 'open' && stream.status !== 'closing') this.#handleClose(null)
   }
 
@@ -110,12 +122,12 @@ export class Libp2pByteStream implements ByteStream {
 
   onClose(handler: (error: Error | null) => void): void {
     this.#closeHandler = guarded(handler)
-    if (this.#closed !== null) queueMicrotask(() => this.#settle())
+    if (this.#closed !== null) queueMicrotask(guarded(() => this.#settle()))
   }
 
   onEnd(handler: () => void): void {
     this.#endHandler = guarded(handler, (error) => this.abort(error))
-    queueMicrotask(() => this.#settle())
+    queueMicrotask(guarded(() => this.#settle()))
   }
 
   /** Resolves when the end is queued or the stream is gone; `onClose` reports any error. */

@@ -5,7 +5,7 @@
  */
 import { pipe } from 'it-pipe'
 import { MeshError, toError } from '../../../../base/errors.ts'
-import { background } from '../../../../base/background.ts'
+import { background, guarded } from '../../../../base/background.ts'
 import type { Clock } from '../../../../base/time/clock.ts'
 import type { ByteStream } from '../../../../base/streams/streams.ts'
 import type { MeshCounters } from '../counters.ts'
@@ -138,7 +138,10 @@ export async function sendRequest(
     { clock, timeoutMs, signal: callerSignal, timeoutError },
     async (signal) => {
       const stream = await open(signal)
-      signal.addEventListener('abort', () => stream.abort(toError(signal.reason)))
+      signal.addEventListener(
+        'abort',
+        guarded(() => stream.abort(toError(signal.reason))),
+      )
       const exchange = async function* (frames: Source): Stage {
         await sendTo(stream)(frames)
         yield* received(stream)

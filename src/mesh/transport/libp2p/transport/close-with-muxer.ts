@@ -4,6 +4,7 @@
  * Nobody would dial the peer again until the socket times out.
  */
 import type { MessageStream, StreamMuxer, StreamMuxerFactory } from '@libp2p/interface'
+import { guarded } from '../../../../base/background.ts'
 
 /** Wraps a muxer factory. */
 export function closeWithMuxer(factory: () => StreamMuxerFactory): () => StreamMuxerFactory {
@@ -23,9 +24,11 @@ function follow(
 ): StreamMuxer {
   // Wait for the next turn: usually the connection is being closed already.
   const closeSoon = (): void => {
-    setImmediate(() => {
-      if (connection.status === 'open') connection.abort(new Error('The multiplexer has ended.'))
-    })
+    setImmediate(
+      guarded(() => {
+        if (connection.status === 'open') connection.abort(new Error('The multiplexer has ended.'))
+      }),
+    )
   }
   const abort = muxer.abort.bind(muxer)
   muxer.abort = (error) => {

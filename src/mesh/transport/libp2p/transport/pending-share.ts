@@ -7,6 +7,7 @@
 import { Socket } from 'node:net'
 import type { MultiaddrConnection } from '@libp2p/interface'
 import type { Clock } from '../../../../base/time/clock.ts'
+import { guarded } from '../../../../base/background.ts'
 
 export interface PendingShareOptions {
   readonly clock: Clock
@@ -38,10 +39,12 @@ export class PendingShare {
     own.add(connection)
     const timer = clock.setTimer(firstByteTimeoutMs, () => {
       // After a stall of this process the byte may wait in the socket, which is read before this.
-      setImmediate(() => {
-        if (own.has(connection) && isSilent(connection))
-          connection.abort(new Error('The connection said nothing.'))
-      })
+      setImmediate(
+        guarded(() => {
+          if (own.has(connection) && isSilent(connection))
+            connection.abort(new Error('The connection said nothing.'))
+        }),
+      )
     })
     return () => {
       timer.cancel()
