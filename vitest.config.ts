@@ -78,6 +78,7 @@ const long = [
   'test/integration/servers/postgres/limits.test.ts',
   'test/integration/servers/postgres/relay/client-state.test.ts',
   'test/integration/servers/postgres/mesh-login.test.ts',
+  'test/integration/servers/postgres/roles.test.ts',
   ...[
     'authentication',
     'contract',

@@ -96,6 +96,8 @@ export interface QueryEngine {
    * announced, and its queries always run locally.
    */
   readonly isPrivate?: boolean
+  /** True when PostgreSQL clients must log in to the engine's server as their own roles. */
+  readonly hasServerRoles?: boolean
   isReady(): boolean
   /**
    * Why `isReady()` is false, such as a wrong password of a database server.

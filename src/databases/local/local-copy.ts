@@ -40,9 +40,9 @@ export class LocalCopy {
   /** Describes the copy for this node's record; null for a private copy. */
   offer(inUse: PrimaryInUse | null): DatabaseOffer | null {
     if (this.isPrivate) return null
-    const { database: name, role, kind: engine, failover } = this.engine
+    const { database: name, role, kind: engine, failover, hasServerRoles } = this.engine
     if (failover === undefined) return { name, role, engine }
     const server = { report: failover.report(), isOrphaned: this.isOrphaned, inUse }
-    return { name, role, engine, server }
+    return { name, role, engine, server, ...(hasServerRoles === true && { hasServerRoles }) }
   }
 }

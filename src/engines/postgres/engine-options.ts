@@ -1,5 +1,6 @@
 /** Options and public interface of the engine for PostgreSQL servers. */
 import type { Log } from '../../base/log.ts'
+import type { RoleLogin } from './connections/role-login.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
 import type { StatementKind } from './statements/statement-kinds.ts'
 import type { Access, FailoverServer, QueryEngine } from '../engine.ts'
@@ -34,10 +35,16 @@ export interface PostgresEngine extends QueryEngine {
   roleOf(name: string): Promise<ServerRole | null>
   /**
    * Borrows a pooled connection for a session that speaks the protocol itself. An `access` of
-   * `write` requires the primary.
+   * `write` requires the primary. With `roles=server`, and only then, the session must name its
+   * role, and gets a new connection that is logged in as that role.
    * @throws MeshError
    */
-  borrow(receiver: LinkReceiver, signal: AbortSignal, access: Access): Promise<ServerLink>
+  borrow(
+    receiver: LinkReceiver,
+    signal: AbortSignal,
+    access: Access,
+    role?: RoleLogin,
+  ): Promise<ServerLink>
   /** Queries that hold a connection, and those that wait for one. */
   counts(): { readonly running: number; readonly waiting: number }
 }

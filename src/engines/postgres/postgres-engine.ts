@@ -12,6 +12,7 @@ import type {
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import { ClientPool, type PooledConnection } from './connections/client-pool.ts'
 import type { ConnectionTarget } from './connections/connection-target.ts'
+import { type RoleLogin, rolesMismatch } from './connections/role-login.ts'
 import type { LinkReceiver, ServerLink } from './links/server-link.ts'
 import { ServerLife } from './links/server-life.ts'
 import { ServerLinks } from './links/server-links.ts'
@@ -47,6 +48,7 @@ const ROLE_QUERY = `SELECT current_user, EXISTS (
 export class Engine implements PostgresEngine {
   readonly kind = 'postgres'
   readonly database: string
+  readonly hasServerRoles: boolean
   readonly #log: Log
   readonly #pool: ClientPool
   /**
@@ -77,6 +79,7 @@ export class Engine implements PostgresEngine {
     target: ConnectionTarget,
   ) {
     this.database = database
+    this.hasServerRoles = target.roles === 'server'
     this.#log = log
     this.#pool = new ClientPool(target, log)
     this.#transactionPool = target.connectionsMax === 1 ? new ClientPool(target, log) : this.#pool
@@ -263,9 +266,9 @@ export class Engine implements PostgresEngine {
     }
   }
 
-  /** Asks the server to cancel the connection's running statement. */
-  #cancel({ isDirect, backendPid, client }: PooledConnection): Promise<boolean> {
-    return isDirect ? this.#watch.cancel(backendPid) : cancelByKey(client)
+  /** Asks the server to cancel a running statement. The node's role may cancel only its own. */
+  #cancel({ isDirect, isOfRole, backendPid, client }: PooledConnection): Promise<boolean> {
+    return isDirect && !isOfRole ? this.#watch.cancel(backendPid) : cancelByKey(client)
   }
 
   /** @throws MeshError ERR_NOT_SERVING, ERR_NOT_PRIMARY */
@@ -275,9 +278,22 @@ export class Engine implements PostgresEngine {
     if (access === 'write' && this.role !== 'primary') throw replicaError(this.database)
   }
 
-  async borrow(receiver: LinkReceiver, signal: AbortSignal, access: Access): Promise<ServerLink> {
+  async borrow(
+    receiver: LinkReceiver,
+    signal: AbortSignal,
+    access: Access,
+    role?: RoleLogin,
+  ): Promise<ServerLink> {
+    if (this.hasServerRoles !== (role !== undefined))
+      throw rolesMismatch(this.database, 'the node beside its server', role !== undefined)
     this.#checkServing(access)
     try {
+      if (role !== undefined)
+        return await this.#links.open(receiver, async () => {
+          const open = AbortSignal.any([signal, this.#closing.signal])
+          const on = await this.#pool.connectAs(role, open)
+          return await this.#timelines.check(this.#pool, on, open, access)
+        })
       return await this.#links.borrow(receiver, signal, () =>
         this.#timelines.acquire(this.#pool, signal, access, 'link'),
       )

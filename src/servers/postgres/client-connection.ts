@@ -7,6 +7,9 @@ import { type ReportFields, ServerMessages } from './wire/server-messages.ts'
 import type { ClientServices } from './open-client-services.ts'
 import type { CloseReason } from './connection-metrics.ts'
 import { isBug, reportError } from './engine-session/sql-states.ts'
+import type { RoleLogin } from '../../engines/postgres/connections/role-login.ts'
+import type { RoleLinks } from './links/role-links.ts'
+import { ServerRefusal } from './relay/report.ts'
 import type { MessageHolder, MessageMemory } from './limits/message-memory.ts'
 import type { SlotHolder } from './limits/connection-slots.ts'
 import { type LoginEffect, LoginMachine, type LoginRules } from './login/login-machine.ts'
@@ -42,7 +45,8 @@ export interface ConnectionDeps {
   readonly memory: MessageMemory
   /** Returns why the session is refused; null if it is admitted. */
   admit(connection: ClientConnection, login: Login): ReportFields | null
-  openSession(deps: Pick<SessionDeps, 'login' | 'output' | 'processId'>): ClientSession
+  linksOf(database: string, role: RoleLogin): RoleLinks
+  openSession(deps: Pick<SessionDeps, 'login' | 'role' | 'output' | 'processId'>): ClientSession
   /** Upgrades the socket to TLS. `isDirect` means that the client sent no SSLRequest. */
   secure(socket: Socket, isDirect: boolean): Promise<SecuredSocket>
   handleEnd(reason: CloseReason, text: string): void
@@ -58,6 +62,8 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   /** Runs the login; null once the login has ended. */
   #machine: LoginMachine | null
   #login: Login | null = null
+  /** The connections of the client's own role, once a server has accepted it. */
+  #role: RoleLinks | undefined
   #session: ClientSession | null = null
   #processId = 0
   #hasReceived = false
@@ -86,6 +92,11 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   /** Null until the client has logged in. */
   get login(): Login | null {
     return this.#login
+  }
+
+  /** Whether a server has accepted the client as one of its roles. */
+  get isRole(): boolean {
+    return this.#role !== undefined
   }
 
   write(messages: Buffer): boolean {
@@ -170,6 +181,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     this.#deps.services.cancels.keys.delete(this.#processId)
     this.#deps.memory.hold(this, 0)
     this.#deps.handleClosed(this)
+    this.#role?.close()
     this.#session?.close()
   }
 
@@ -218,6 +230,9 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
         this.#machine = null
         background(this.#begin(effect.login, effect.minor), this.#fail)
         break
+      case 'verify':
+        background(this.#verify(effect.database, effect.role), this.#fail)
+        break
       case 'wrong-password':
         this.#deps.handleWrongPassword()
         break
@@ -246,6 +261,30 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     }
   }
 
+  /** Lets a server check the client's role. The client is not read meanwhile. */
+  async #verify(database: string, role: RoleLogin): Promise<void> {
+    const machine = this.#machine as LoginMachine
+    const { signal } = this.#closed
+    this.#machine = null
+    this.setReading(false)
+    const links = this.#deps.linksOf(database, role)
+    let refusal = await this.#deps.services.checkServed(database, signal)
+    try {
+      if (refusal === null) await links.logIn(signal)
+    } catch (error) {
+      if (isBug(error)) throw error
+      refusal = reportOfLogin(error)
+    }
+    if (refusal !== null || this.#isEnding) links.close()
+    else this.#role = links
+    // A refusal counts as a guess even if the client has left.
+    if (refusal === null && this.#isEnding) return
+    this.#machine = machine
+    this.setReading(true)
+    const effects = refusal === null ? machine.handleAccepted() : machine.handleRefused(refusal)
+    for (const effect of effects) this.#perform(effect)
+  }
+
   async #begin(login: Login, minor: number): Promise<void> {
     const { services, admit, openSession } = this.#deps
     const refusal = admit(this, login)
@@ -264,11 +303,11 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     )
     this.#processId = processId
     try {
-      const session = openSession({ login, output: this, processId })
+      const session = openSession({ login, role: this.#role, output: this, processId })
       this.#session = session
       const [reported, warning] = await Promise.all([
         session.begin(),
-        services.roles.warningFor(login),
+        this.isRole ? null : services.roles.warningFor(login),
       ])
       const reply = new ServerMessages()
       for (const [name, value] of Object.entries(reported)) reply.parameterStatus(name, value)
@@ -279,7 +318,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
       if (this.#messages.heldBytes > 0) this.#handleData(NO_BYTES)
     } catch (error) {
       if (isBug(error)) throw error
-      this.#refuse('refused', reportError(error, 0))
+      this.#refuse('refused', reportOfLogin(error))
     }
   }
 
@@ -297,4 +336,9 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     this.#deps.handleEnd(reason, fields['M'] ?? '')
     this.end(new ServerMessages().error({ ...FATAL, ...fields, ...FATAL }).take())
   }
+}
+
+/** A server's own error reaches the client unchanged. */
+function reportOfLogin(error: unknown): ReportFields {
+  return error instanceof ServerRefusal ? error.report : reportError(error, 0)
 }

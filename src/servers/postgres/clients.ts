@@ -13,9 +13,11 @@ import type { CloseReason, ConnectionMetrics } from './connection-metrics.ts'
 import { MessageMemory } from './limits/message-memory.ts'
 import { ConnectionSlots } from './limits/connection-slots.ts'
 import type { LoginRules } from './login/login-machine.ts'
-import { databaseRefusal, type PostgresUsers } from './login/users.ts'
+import { RoleLinks } from './links/role-links.ts'
+import { databaseRefusal, type PostgresUsers, rightsOf } from './login/users.ts'
 import type { Login, ClientSession, SessionDeps } from './session.ts'
 import { TlsUpgrade } from './tls-upgrade.ts'
+import { SessionError } from './engine-session/session-error.ts'
 import { EngineSession } from './engine-session/engine-session.ts'
 import { RoutedSession } from './settings/routed-session.ts'
 
@@ -75,8 +77,19 @@ export class Clients {
       services: inspection.postgresClients,
       memory: this.#memory,
       admit: (connection, login) => this.#admit(connection, login, source),
+      linksOf: (database, role) =>
+        new RoleLinks({
+          targets: inspection.postgresServers,
+          database,
+          role,
+          clock: inspection.clock,
+        }),
       openSession: (deps) =>
-        openSession({ ...deps, inspection, rights: this.#rightsOf(deps.login) }),
+        openSession({
+          ...deps,
+          inspection,
+          rights: this.#rightsOf(deps.login, deps.role !== undefined),
+        }),
       secure: async (plain, isDirect) => await (tls as TlsUpgrade).secure(plain, isDirect),
       handleEnd: (reason, text) => this.#handleEnd(reason, text, source),
       handleWrongPassword: () => this.#guesses.handleWrong(source),
@@ -104,7 +117,10 @@ export class Clients {
   #admit(connection: ClientConnection, login: Login, source: string): ReportFields | null {
     if (this.#isDraining)
       return { C: '57P03', M: 'the node is shutting down', H: 'Connect to another node.' }
-    const refusal = databaseRefusal(this.#deps.users, login)
+    const refusal = databaseRefusal(
+      rightsOf(this.#deps.users, login.user, connection.isRole),
+      login,
+    )
     if (refusal !== null) return refusal
     const application = applicationOf(login)
     if (!this.#slots.admit(connection, `${source} ${login.user} ${application}`))
@@ -133,11 +149,15 @@ export class Clients {
   }
 
   /** Returns the client's rights. Even unlimited rights name the client, for the query log. */
-  #rightsOf(login: Login): ClientRights {
+  #rightsOf(login: Login, isRole: boolean): ClientRights {
     const { user } = login
     const application = applicationOf(login)
     return {
-      ...(this.#deps.users.rightsOf(user) ?? { client: user, databases: 'all', writes: true }),
+      ...(rightsOf(this.#deps.users, user, isRole) ?? {
+        client: user,
+        databases: 'all',
+        writes: true,
+      }),
       ...(application === '' ? {} : { application }),
     }
   }
@@ -150,12 +170,19 @@ export class Clients {
 
   /** Returns the login rules. Once there are users, local clients need a password too. */
   #rulesFor(source: string): LoginRules {
-    const { users } = this.#deps
+    const { users, inspection } = this.#deps
     const isLocal = isLoopback(source)
     return {
       offersTls: this.#tls !== null,
       needsTls: !isLocal,
       verifierOf: isLocal && users.isEmpty ? null : (user) => users.verifierOf(user),
+      roleLoginAt: (database) => {
+        if (!inspection.postgresServers.hasServerRoles(database)) return null
+        // A server that asks for no password trusts the node. That extends only to the clients
+        // whom the node beside it would admit without a password itself.
+        const isBeside = inspection.engineOf(database) !== undefined
+        return isLocal && users.isEmpty && isBeside ? 'trust' : 'password'
+      },
       // Loopback is not throttled: a proxy there may stand for all clients, and one guesser would
       // lock out the others.
       waitMs: () => (isLocal ? null : this.#guesses.waitMs(source)),
@@ -171,10 +198,18 @@ function applicationOf({ settings }: Login): string {
 
 /**
  * Opens the kind of session that fits the database.
- * @throws SettingError on a wrong setting in the startup packet
+ * @throws SettingError on a wrong setting in the startup packet; SessionError
  */
 function openSession(deps: SessionDeps): ClientSession {
-  return deps.inspection.postgresServers.serves(deps.login.database)
-    ? new RoutedSession(deps)
-    : new EngineSession(deps)
+  const { database } = deps.login
+  const servers = deps.inspection.postgresServers
+  // Any other session would run the statements of a role as the node's role.
+  if (deps.role !== undefined) return new RoutedSession(deps)
+  if (servers.hasServerRoles(database))
+    throw new SessionError(
+      '57P03',
+      `this node has learned only during the login that database "${database}" has roles=server`,
+      { hint: 'Connect again.' },
+    )
+  return servers.serves(database) ? new RoutedSession(deps) : new EngineSession(deps)
 }

@@ -13,6 +13,7 @@ interface Options extends TlsOptions {
   /** The server only checks whether seeds or `join` are set: peers may then supply the users. */
   readonly seeds: readonly unknown[]
   readonly join: unknown
+  readonly databases: ReadonlyArray<{ readonly name: string }>
 }
 
 export interface PostgresInspection

@@ -5,6 +5,7 @@
  */
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
 import type { PostgresInspection } from './inspection.ts'
+import type { RoleLinks } from './links/role-links.ts'
 
 export interface ClientOutput {
   /**
@@ -28,6 +29,8 @@ export interface SessionDeps {
   readonly login: Login
   /** Rights of the user; null if they are unlimited. */
   readonly rights: ClientRights | null
+  /** The connections of the client's own role, if a server has checked its login. */
+  readonly role?: RoleLinks | undefined
   /** Identifies the session to its client, as `pg_backend_pid()` does. */
   readonly processId: number
   readonly output: ClientOutput

@@ -95,13 +95,17 @@ export async function startPostgresServer({
   log.info({ address }, `Serving PostgreSQL clients on ${address}`)
 }
 
-/** Refuses to listen beyond loopback without users, unless peers may supply them. */
-function checkUsers({ options }: PostgresInspection, { isEmpty }: PostgresUsers): void {
-  const { postgres, seeds, join } = options
+/**
+ * Refuses to listen beyond loopback without users, unless peers may supply them, or a server checks
+ * its own roles.
+ */
+function checkUsers(inspection: PostgresInspection, { isEmpty }: PostgresUsers): void {
+  const { postgres, seeds, join, databases } = inspection.options
   const isAlone = seeds.length === 0 && join === null
   if (!isEmpty || !isAlone || typeof postgres.listen !== 'object') return
   const { host } = postgres.listen
   if (isLoopback(host)) return
+  if (databases.some(({ name }) => inspection.postgresServers.hasServerRoles(name))) return
   throw new MeshError(
     'ERR_POSTGRES_UNPROTECTED',
     `PostgreSQL clients cannot be served on ${host}, which other hosts can reach, without users`,

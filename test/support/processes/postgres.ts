@@ -198,18 +198,24 @@ export class TestServer {
     tls: { readonly certificate: string; readonly key: string },
   ): Promise<void> {
     await this.sql(`ALTER USER mesh PASSWORD '${password}'`)
-    await this.#write('server.crt', tls.certificate, 0o644)
-    await this.#write('server.key', tls.key, 0o600)
-    await this.#write(
-      'pg_hba.conf',
-      'hostssl all all 127.0.0.1/32 scram-sha-256\nlocal all all scram-sha-256\n',
-      0o600,
+    await this.allow(
+      ['hostssl all all 127.0.0.1/32 scram-sha-256', 'local all all scram-sha-256'],
+      tls,
     )
-    await this.#write(
-      'conf.d/tls.conf',
-      "ssl = on\nssl_cert_file = 'server.crt'\nssl_key_file = 'server.key'\n",
-      0o600,
-    )
+  }
+
+  /** Replaces the lines of pg_hba.conf. With `tls` the server also offers TLS. */
+  async allow(
+    lines: readonly string[],
+    tls?: { readonly certificate: string; readonly key: string },
+  ): Promise<void> {
+    await this.#write('pg_hba.conf', `${lines.join('\n')}\n`, 0o600)
+    if (tls !== undefined) {
+      await this.#write('server.crt', tls.certificate, 0o644)
+      await this.#write('server.key', tls.key, 0o600)
+      const settings = "ssl = on\nssl_cert_file = 'server.crt'\nssl_key_file = 'server.key'\n"
+      await this.#write('conf.d/tls.conf', settings, 0o600)
+    }
     await runTool('pg_ctl', ['-D', this.data, 'reload'], this.folder)
   }
 

@@ -6,7 +6,8 @@ import type { Log } from '../../../base/log.ts'
 import type { LinkState } from '../links/server-link.ts'
 import { ServerSession } from '../wire/server-session.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
-import { clientConfig, MeshClient } from './mesh-client.ts'
+import { clientConfig, MeshClient, roleConfig } from './mesh-client.ts'
+import type { RoleLogin } from './role-login.ts'
 import { cut, type RunClient } from './query-run.ts'
 import { FullServerRetry } from './full-server-retry.ts'
 import { cancelledError, closedError } from '../../engine-errors.ts'
@@ -35,6 +36,8 @@ export interface PooledConnection extends RunClient {
   readonly session: ServerSession
   /** The connection has its own server session (no pooler), whose process is `backendPid`. */
   readonly isDirect: boolean
+  /** The connection is logged in as a client's role. It has no slot, and ends at its release. */
+  readonly isOfRole: boolean
   /** Interrupts the read that runs on the connection; null if there is none. */
   interrupt: (() => void) | null
   /** Settings that the server has reported, as they are now. */
@@ -115,6 +118,14 @@ export class ClientPool {
   }
 
   /**
+   * Opens a connection as a client's role, outside the pool. The caller limits their number.
+   * @throws MeshError if the login is refused; the network's error
+   */
+  connectAs(role: RoleLogin, signal: AbortSignal): Promise<PooledConnection> {
+    return this.#connect(signal, role)
+  }
+
+  /**
    * Handles the loss of the server: fails running reads and waiting callers, so that other copies
    * can take them. A running write may still get its response.
    */
@@ -140,8 +151,11 @@ export class ClientPool {
     return !(client instanceof MeshClient) || client.leadsTo(this.#target.choice.found)
   }
 
-  async #connect(signal: AbortSignal): Promise<Connection> {
-    const client = new MeshClient(clientConfig(this.#target))
+  async #connect(signal: AbortSignal, role?: RoleLogin): Promise<Connection> {
+    const target = this.#target
+    const client = new MeshClient(
+      role === undefined ? clientConfig(target) : roleConfig(target, role),
+    )
     // The running query gets the error, too. Without a listener the process would crash.
     client.on('error', (error: Error) => {
       this.#log.debug({ err: error }, `A connection ended: ${error.message}`)
@@ -150,9 +164,9 @@ export class ClientPool {
     const reported = reportedOn(client)
     this.#connecting.add(client)
     try {
-      await client.connectChecked()
+      await (role === undefined ? client.connectChecked() : client.connectAs(role))
       const [row] = await this.ask<[string, string]>(client, FIRST_QUERY, signal)
-      this.serverConnectionsMax = Number(row?.[1] ?? 0)
+      if (role === undefined) this.serverConnectionsMax = Number(row?.[1] ?? 0)
       pid = Number(row?.[0])
     } catch (error) {
       cut(client)
@@ -168,6 +182,7 @@ export class ClientPool {
       session: new ServerSession(client, isDirect),
       backendPid: pid,
       isDirect,
+      isOfRole: role !== undefined,
       interrupt: null,
       reported,
       linkState: null,
@@ -259,8 +274,8 @@ export class ClientPool {
   release(on: RunClient, state: 'clean' | 'broken', isDiscarded = false): void {
     const connection = on as Connection
     if (isDiscarded) connection.session.handleDiscarded()
-    if (state === 'broken' || connection.isClosed || !this.#leadsToServer(connection))
-      this.#end(connection)
+    const isReusable = state === 'clean' && !connection.isOfRole && !connection.isClosed
+    if (!isReusable || !this.#leadsToServer(connection)) this.#end(connection)
     else {
       connection.idleSinceMs = performance.now()
       this.#idle.push(connection)

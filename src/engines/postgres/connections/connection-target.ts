@@ -17,6 +17,8 @@ export interface ConnectionTarget {
   readonly connectionsMax: number
   /** How long a PostgreSQL client keeps a server connection for itself. */
   readonly pool: 'transaction' | 'session'
+  /** `server`: PostgreSQL clients log in to the server as their own roles. */
+  readonly roles: 'node' | 'server'
   /** Path of the password file; null: PGPASSFILE, `~/.pgpass` or PGPASSWORD. */
   readonly passFile: string | null
   /** Parameters without a meaning here, which may be misspelt. */
@@ -67,7 +69,7 @@ export function parseConnectionTarget(database: string, url: string): Connection
     throw refuse((error as RangeError).message)
   }
   if ('password' in given || 'sslpassword' in given) throw refuse('holds a password', PASSWORD_STEP)
-  const { connections, pool = 'transaction', passfile, ...others } = given
+  const { connections, pool = 'transaction', roles = 'node', passfile, ...others } = given
   const parameters = normalized(others)
   checkParameters(parameters, refuse)
   if (parameters['dbname'] === undefined && parameters['service'] === undefined)
@@ -86,12 +88,15 @@ export function parseConnectionTarget(database: string, url: string): Connection
   const isPoolSize = /^\d+$/.test(pool)
   if (pool !== 'transaction' && pool !== 'session' && !isPoolSize)
     throw refuse('has an unknown pool', 'Use pool=session, or leave it out.')
+  if (roles !== 'node' && roles !== 'server')
+    throw refuse('has an unknown value of roles', 'Use roles=server, or leave it out.')
   if (passfile === '') throw refuse('has an empty passfile')
   return {
     shown: shownOf(parameters),
     parameters,
     connectionsMax,
     pool: pool === 'session' ? pool : 'transaction',
+    roles,
     passFile: passfile ?? null,
     unknown: [
       ...Object.keys(parameters).filter((name) => !isKnown(name)),

@@ -14,9 +14,15 @@ import { addressOf, endpointsOf, type ServerEndpoint } from '../target/server-ad
 import { guardLogin, keepServerName } from './connection-guard.ts'
 import type { ConnectionTarget, FoundServer } from './connection-target.ts'
 import { readPassFile } from './pass-file.ts'
+import { passwordOf, type RoleLogin, untrustedError, verdictOf } from './role-login.ts'
 import { type Ask, checkRole, checkSettings, startupOptions } from './session-check.ts'
 
 const CONNECT_TIMEOUT_MS = 5_000
+const PASSWORD_REQUESTS = [
+  'authenticationCleartextPassword',
+  'authenticationMD5Password',
+  'authenticationSASL',
+]
 
 /** Turns off the value parsers of `pg`: columns are built from the text. */
 export const asText: pg.CustomTypesConfig = { getTypeParser: () => (value: string) => value }
@@ -68,6 +74,18 @@ export function clientConfig(
       dateOrder: null,
       refusesOptions: false,
     },
+  }
+}
+
+/** Configures a client for a role. It gets none of the node's secrets: no password, no key. */
+export function roleConfig(target: ConnectionTarget, role: RoleLogin): MeshClientConfig {
+  const config = clientConfig(target)
+  const { tls } = config.found.endpoint
+  return {
+    ...config,
+    user: role.user,
+    password: () => passwordOf(role),
+    ssl: tls === null ? false : { ...tls, cert: undefined, key: undefined, passphrase: undefined },
   }
 }
 
@@ -147,6 +165,25 @@ export class MeshClient extends pg.Client {
       found.onUnfit?.(error)
       throw error
     }
+  }
+
+  /**
+   * Connects with a `roleConfig`. A role's own settings say nothing about the server, so the checks
+   * of `connectChecked` do not apply.
+   * @throws MeshError if the login is refused; the network's error
+   */
+  async connectAs(role: RoleLogin): Promise<void> {
+    const server = { asksForPassword: false }
+    for (const request of PASSWORD_REQUESTS)
+      this.connection.once(request, () => {
+        server.asksForPassword = true
+      })
+    try {
+      await this.connect()
+    } catch (error) {
+      throw verdictOf(error)
+    }
+    if (!server.asksForPassword && !role.mayBeTrusted) throw untrustedError(role)
   }
 
   /** Overrides an internal method of `pg`. */

@@ -32,7 +32,16 @@ export class TimelineCheck {
     access: Access,
     use: PoolUse = 'any',
   ): Promise<PooledConnection> {
-    const on = await pool.acquire(signal, use)
+    return await this.check(pool, await pool.acquire(signal, use), signal, access)
+  }
+
+  /** Returns the connection, or releases it. @throws MeshError ERR_NOT_PRIMARY */
+  async check(
+    pool: ClientPool,
+    on: PooledConnection,
+    signal: AbortSignal,
+    access: Access,
+  ): Promise<PooledConnection> {
     // The newest timeline that this node knows.
     const { inUse } = this.#failover
     if (access === 'read' || inUse === null || isCurrent(this.#lineages.get(on), inUse)) return on

@@ -1,10 +1,12 @@
 /**
  * Hands pooled connections to client sessions. Some connections always remain for the queries of
- * the mesh. A pinned connection leaves the pool, which opens another in its place.
+ * the mesh. A pinned connection leaves the pool, which opens another in its place. The
+ * connections of clients' own roles never belong to the pool, and count as pinned.
  */
 import type { Socket } from 'node:net'
 import type { ClientPool, PooledConnection } from '../connections/client-pool.ts'
 import { cut } from '../connections/query-run.ts'
+import { roleRefusal, TOO_MANY_CONNECTIONS } from '../connections/role-login.ts'
 import type { ServerLife } from './server-life.ts'
 import {
   freshState,
@@ -46,6 +48,8 @@ export class ServerLinks {
   readonly #parked = new Set<Link>()
   /** Links that have left the pool. */
   readonly #outside = new Set<Link>()
+  /** Logins of roles that are under way. */
+  #loggingIn = 0
   #timer: NodeJS.Timeout | null = null
   #silence: NodeJS.Timeout | undefined
 
@@ -79,16 +83,41 @@ export class ServerLinks {
       releaseSlot()
       throw error
     }
+    const link = this.#linkTo(on, receiver)
+    this.#open.set(link, releaseSlot)
+    // Callers that already wait have not asked for this connection yet.
+    if (this.isWanted) link.askBack()
+    return link
+  }
+
+  /**
+   * Hands over the connection that `logIn` opens as a client's role.
+   * @throws MeshError at the limit, and those of `logIn`
+   */
+  async open(receiver: LinkReceiver, logIn: () => Promise<PooledConnection>): Promise<ServerLink> {
+    const max = Math.floor(PINNED_RATIO * this.#spareOf(await this.#deps.server.connectionsMax()))
+    if (this.#outside.size + this.#loggingIn >= max)
+      throw roleRefusal(TOO_MANY_CONNECTIONS, 'sorry, too many clients already', {
+        detail: `With roles=server each session has its own server connection, and the node opens at most ${max}.`,
+        hint: 'Close connections that are not used, or raise max_connections of the server.',
+      })
+    this.#loggingIn++
+    try {
+      const link = this.#linkTo(await logIn(), receiver)
+      this.#outside.add(link)
+      return link
+    } finally {
+      this.#loggingIn--
+    }
+  }
+
+  #linkTo(on: PooledConnection, receiver: LinkReceiver): Link {
     on.linkState ??= freshState(on.reported, on.backendPid)
     const { server } = this.#deps
     // PostgreSQL 13 does not report this, and an idle connection has not reported a promotion yet.
     if (!server.isStandby || !on.reported.has(IN_HOT_STANDBY))
       on.reported.set(IN_HOT_STANDBY, server.isStandby ? 'on' : 'off')
-    const link = new Link(this, on, receiver, this.#deps)
-    this.#open.set(link, releaseSlot)
-    // Callers that already wait have not asked for this connection yet.
-    if (this.isWanted) link.askBack()
-    return link
+    return new Link(this, on, receiver, this.#deps)
   }
 
   /** Whether somebody waits for a connection. */
@@ -137,10 +166,13 @@ export class ServerLinks {
     return this.#outside.has(link) || this.#outside.size < Math.floor(PINNED_RATIO * this.#spare)
   }
 
-  /** Connections that the server allows beside those of the pool and the watch; at least two. */
   get #spare(): number {
-    const { pool, connectionsMax } = this.#deps
-    return Math.max(2, pool.serverConnectionsMax - connectionsMax - 1)
+    return this.#spareOf(this.#deps.pool.serverConnectionsMax)
+  }
+
+  /** Connections that the server allows beside those of the pool and the watch; at least two. */
+  #spareOf(serverConnectionsMax: number): number {
+    return Math.max(2, serverConnectionsMax - this.#deps.connectionsMax - 1)
   }
 
   /** If the server has no room for another connection, the link keeps its slot of the pool. */
@@ -163,7 +195,7 @@ export class ServerLinks {
     const releaseSlot = this.#open.get(link)
     this.#open.delete(link)
     if (state === 'broken') cut(on.client)
-    if (state === 'dirty') this.#deps.pool.discard(on)
+    if (state === 'dirty' && !on.isOfRole) this.#deps.pool.discard(on)
     else this.#deps.pool.release(on, state === 'clean' ? 'clean' : 'broken')
     releaseSlot?.()
   }
@@ -260,11 +292,11 @@ class Link implements ServerLink {
   }
 
   park(): void {
-    this.#links.park(this)
+    if (!this.#on.isOfRole) this.#links.park(this)
   }
 
   unpark(): boolean {
-    return this.#links.unpark(this)
+    return this.#on.isOfRole ? !this.#isOver : this.#links.unpark(this)
   }
 
   mayPin(): boolean {

@@ -11,6 +11,8 @@ export interface DatabaseOffer {
   readonly engine: string
   /** Absent where no server fails over by itself, and in records of version 0.2. */
   readonly server?: CopyServer
+  /** Present if PostgreSQL clients log in to the copy's server as their own roles. */
+  readonly hasServerRoles?: true
 }
 
 /** The server behind a copy (databases/writer/core/primary-choice.ts). */

@@ -137,14 +137,17 @@ export function encodeRecord(record: MemberRecord): Uint8Array {
 
 function encodeWithServers(record: MemberRecord, serversMax: number): Uint8Array {
   const { peerId, ...fields } = record
-  const databases = record.databases.map(({ name, role, engine, server }, index) => ({
-    name,
-    primary: role === 'primary',
-    engine,
-    ...(server === undefined || index >= serversMax
-      ? {}
-      : { server: copyServerToWire(server, record) }),
-  }))
+  const databases = record.databases.map(
+    ({ name, role, engine, server, hasServerRoles }, index) => ({
+      name,
+      primary: role === 'primary',
+      engine,
+      ...(hasServerRoles && { serverRoles: true }),
+      ...(server === undefined || index >= serversMax
+        ? {}
+        : { server: copyServerToWire(server, record) }),
+    }),
+  )
   return wire.MemberRecord.encode({
     ...fields,
     publicKey: toWire(publicKeyOfPeerId(peerId)),
@@ -194,12 +197,20 @@ export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
   const record: MemberRecord = {
     peerId,
     ...fields,
-    databases: [...databases, ...moreDatabases].map(({ name, primary, engine, server: sent }) => {
-      const server =
-        sent === undefined ? null : copyServerFromWire(sent, { peerId, name: fields.name })
-      const role = primary ? 'primary' : 'replica'
-      return server === null ? { name, role, engine } : { name, role, engine, server }
-    }),
+    databases: [...databases, ...moreDatabases].map(
+      ({ name, primary, engine, server: sent, serverRoles }) => {
+        const server =
+          sent === undefined ? null : copyServerFromWire(sent, { peerId, name: fields.name })
+        const role = primary ? 'primary' : 'replica'
+        return {
+          name,
+          role,
+          engine,
+          ...(server !== null && { server }),
+          ...(serverRoles === true && { hasServerRoles: serverRoles }),
+        }
+      },
+    ),
     labels: Object.fromEntries(labels as readonly Label[]),
     ...(alertReceivers.length === 0 ? {} : { alertReceivers }),
     ...(coordination === '' ? {} : { coordination }),

@@ -54,6 +54,7 @@ export async function openServerLinks(deps: ServerLinksDeps): Promise<ServerLink
       placement: queries.service.placement,
       classifier,
       tunnels,
+      nameOf,
       handleRefusal: (peerId, error) => routing.refusals.handleRefusal(peerId, error),
       clock,
     })

@@ -174,6 +174,7 @@ export class ServedTunnel implements TunnelHandler {
         guardedReceiver(this.#receiver, this.#fail),
         this.#closed.signal,
         take.access,
+        take.role,
       )
       this.#link = link
       if (!isFresh(link.state)) await this.#discard(link)
@@ -187,6 +188,7 @@ export class ServedTunnel implements TunnelHandler {
           processId: link.state.processId,
           mayPin: link.mayPin(),
           isForSession: link.isForSession,
+          user: take.role?.user,
         }),
       )
       if (this.#isWanted) this.recall()

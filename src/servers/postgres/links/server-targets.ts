@@ -7,12 +7,21 @@ import { MeshError, notStarted } from '../../../base/errors.ts'
 import type { Database } from '../../../databases/database.ts'
 import type { Databases } from '../../../databases/databases.ts'
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
-import type { ServerLink } from '../../../engines/postgres/links/server-link.ts'
+import type { Access } from '../../../engines/engine.ts'
+import {
+  isRoleRefusal,
+  passwordOf,
+  type RoleLogin,
+  rolesMismatch,
+  TOO_MANY_CONNECTIONS,
+} from '../../../engines/postgres/connections/role-login.ts'
+import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
 import type { StatementClassifier } from '../../../engines/postgres/statements/classifier.ts'
 import type { Placement } from '../../../queries/placement/placement.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
 import type { LinkRequest } from '../relay/link-source.ts'
+import { ServerRefusal } from '../relay/report.ts'
 import type { Tunnels } from './tunnels.ts'
 
 export interface TakeRequest extends LinkRequest {
@@ -20,6 +29,19 @@ export interface TakeRequest extends LinkRequest {
   readonly hints: Partial<RouteHints>
   /** Position of the session's own last write, if its consistency does not cover that. */
   readonly after?: string | undefined
+  readonly timeoutMs?: number
+  /** The client's own role, for a database with `roles=server`. */
+  readonly role?: RoleLogin
+  /** Replaces `open` of the chosen target, for a session that may have a connection there. */
+  readonly connect?: (target: Target) => Promise<ServerLink>
+}
+
+/** The server that the placement has chosen. */
+export interface Target {
+  /** Null for the local server. */
+  readonly peerId: string | null
+  readonly isPrimary: boolean
+  readonly open: (receiver: LinkReceiver, access: Access) => Promise<ServerLink>
 }
 
 export interface ServerTargetsDeps {
@@ -30,6 +52,7 @@ export interface ServerTargetsDeps {
   readonly tunnels: Pick<Tunnels, 'take'>
   /** Called when a peer forbids sessions of this node. */
   readonly handleRefusal: (peerId: string, error: MeshError) => void
+  readonly nameOf: (peerId: string) => string
   readonly clock: Clock
 }
 
@@ -53,6 +76,17 @@ export class ServerTargets {
     return kinds.size === 1 && kinds.has('postgres')
   }
 
+  /** Whether clients log in as their own roles. One copy with `roles=server` is enough for that. */
+  hasServerRoles(name: string): boolean {
+    const database = this.#deps.databases.get(name)
+    const engine = database.local?.engine
+    if (engine !== undefined && engine.kind !== 'postgres') return false
+    return (
+      engine?.hasServerRoles === true ||
+      database.candidates().some(({ offer }) => offer.hasServerRoles)
+    )
+  }
+
   /** The owner of a database, which knows what the reads of a session must see. */
   ownerOf(name: string): Database {
     return this.#deps.databases.get(name)
@@ -70,13 +104,14 @@ export class ServerTargets {
     readonly isDetour: boolean
   }> {
     const { clock, placement } = this.#deps
-    const { database, access, hints, after, receiver } = asked
+    const { database, access, hints, after, receiver, role, timeoutMs = TAKE_TIMEOUT_MS } = asked
+    const { connect = ({ open }) => open(receiver, access) } = asked
     const limit = new AbortController()
-    const timer = clock.setTimer(TAKE_TIMEOUT_MS, () =>
+    const timer = clock.setTimer(timeoutMs, () =>
       limit.abort(
         new MeshError(
           'ERR_OVERLOADED',
-          `no connection to a server of ${database} became free for ${TAKE_TIMEOUT_MS} ms`,
+          `no connection to a server of ${database} became free for ${timeoutMs} ms`,
           { nextStep: MORE_CONNECTIONS, details: { started: 'no' } },
         ),
       ),
@@ -89,13 +124,27 @@ export class ServerTargets {
         hints,
         after,
         signal,
-        timeoutMs: TAKE_TIMEOUT_MS,
-        connectHere: () => this.#engine(database).borrow(receiver, signal, access),
-        connectAt: (peerId, attempt) => this.#takeAt(peerId, asked, attempt),
+        timeoutMs,
+        connectHere: () => {
+          const engine = this.#engine(database)
+          return connect({
+            peerId: null,
+            isPrimary: engine.role === 'primary',
+            open: (receiver, access) => engine.borrow(receiver, signal, access, role),
+          })
+        },
+        connectAt: (peerId, attempt) =>
+          connect({
+            peerId,
+            isPrimary: this.ownerOf(database).isPrimaryAt(peerId),
+            open: (receiver, access) =>
+              this.#takeAt(peerId, { ...asked, receiver, access }, attempt),
+          }),
       })
       return { link, ...placed }
     } catch (error) {
-      throw limit.signal.aborted ? limit.signal.reason : error
+      if (limit.signal.aborted) throw limit.signal.reason
+      throw isRoleRefusal(error) ? refusalOf(error) : error
     } finally {
       timer.cancel()
     }
@@ -114,15 +163,41 @@ export class ServerTargets {
 
   async #takeAt(
     peerId: string,
-    { database, access, receiver }: TakeRequest,
+    { database, access, receiver, role }: TakeRequest,
     signal: AbortSignal,
   ): Promise<ServerLink> {
+    if (role !== undefined) {
+      // A password goes only to a node that has announced that it logs in with it.
+      const copy = this.ownerOf(database)
+        .candidates()
+        .find((one) => one.peerId === peerId)
+      if (copy?.offer.hasServerRoles !== true)
+        throw rolesMismatch(database, this.#deps.nameOf(peerId), true)
+      // Only the local server may let a client in without a password.
+      passwordOf(role)
+    }
     try {
-      return await this.#deps.tunnels.take(peerId, { database, access }, receiver, signal)
+      return await this.#deps.tunnels.take(peerId, { database, access, role }, receiver, signal)
     } catch (error) {
       if (error instanceof MeshError && error.code === 'ERR_FORBIDDEN')
         this.#deps.handleRefusal(peerId, error)
       throw error
     }
   }
+}
+
+/** A refused login ends the session, unless the server is only full. */
+function refusalOf({ message, details }: MeshError): ServerRefusal {
+  const textOf = (name: string): string | undefined =>
+    typeof details[name] === 'string' ? details[name] : undefined
+  const sqlState = textOf('refusedLogin')
+  const severity = sqlState === TOO_MANY_CONNECTIONS ? 'ERROR' : 'FATAL'
+  return new ServerRefusal({
+    S: severity,
+    V: severity,
+    C: sqlState,
+    M: message,
+    D: textOf('detail'),
+    H: textOf('hint'),
+  })
 }

@@ -9,6 +9,11 @@ import {
   type LinkState,
   type ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
+import {
+  roleRefusal,
+  rolesMismatch,
+  TOO_MANY_CONNECTIONS,
+} from '../../../engines/postgres/connections/role-login.ts'
 import { background, type Ending, guarded, reportUnexpected } from '../../../base/background.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { Clock, Timer } from '../../../base/time/clock.ts'
@@ -37,7 +42,7 @@ const PARKED_MS = 1_000
 /** The same for a session that has written: `currval()` works only on the same connection. */
 const PARKED_WRITER_MS = 10_000
 /** After this time a session that only reads is placed anew, so that it follows the load. */
-const REROUTE_MS = 5_000
+export const REROUTE_MS = 5_000
 /** Local sessions pass a connection among themselves at most this long while the peer wants it. */
 const TURN_MS = 50
 
@@ -51,6 +56,8 @@ export class Tunnel implements TunnelHandler, Asking {
   #isAsking = false
   #request: WaitingSession | null = null
   use = ''
+  /** The database and role of the request; null if it names no role. */
+  #asRole: { readonly database: string; readonly user: string } | null = null
   /** When the connection was borrowed from the peer. */
   #borrowedMs = 0
   #link: TunnelLink | null = null
@@ -103,6 +110,8 @@ export class Tunnel implements TunnelHandler, Asking {
     if (!this.#isAsking) {
       this.#isAsking = true
       this.use = useOf(body)
+      this.#asRole =
+        body.role === undefined ? null : { database: body.database, user: body.role.user }
       this.#stream.send(takeFrame({ ...body, id: ++this.#sessions }))
     }
     try {
@@ -141,6 +150,11 @@ export class Tunnel implements TunnelHandler, Asking {
 
   #handleTaken(taken: TakenBody): void {
     if (!this.#isAsking || taken.id !== this.#sessions) return
+    const refusal = this.#pinForRole(taken)
+    if (refusal !== null) {
+      this.abort(refusal)
+      return
+    }
     const request = this.#endRequest()
     this.#borrowedMs = this.#clock.nowMs()
     if (request !== null)
@@ -149,6 +163,20 @@ export class Tunnel implements TunnelHandler, Asking {
       this.#stream.send(tunnelFrame(TunnelKind.release))
       this.#handleIdle(this)
     }
+  }
+
+  /** Counts the connection of a role as pinned. Returns why the session cannot have it, or null. */
+  #pinForRole({ user }: TakenBody): MeshError | null {
+    const { isAlone } = this.#stream
+    if (this.#asRole === null) return null
+    // An older peer ignores the role, and offers a connection of its own role.
+    if (user !== this.#asRole.user) return rolesMismatch(this.#asRole.database, 'the peer', true)
+    if (this.#request?.slot.mayPin(isAlone) === false)
+      return roleRefusal(TOO_MANY_CONNECTIONS, 'sorry, too many clients already', {
+        hint: 'Close connections that are not used, or connect to the node beside the server.',
+      })
+    this.#request?.slot.pin(isAlone)
+    return null
   }
 
   #endRequest(): WaitingSession | null {
@@ -264,7 +292,7 @@ class TunnelLink implements ServerLink {
   /** The connection goes back as soon as the session has asked the server for its state. */
   #isDue = false
   /** Gives the connection back when the session does not return in time. */
-  #parked: Timer | null = null
+  #parked: Pick<Timer, 'cancel'> | null = null
 
   constructor(deps: TunnelLinkDeps) {
     this.#deps = deps
@@ -303,8 +331,10 @@ class TunnelLink implements ServerLink {
 
   park(): void {
     const parkedMs = this.state.mayHaveTraces ? PARKED_WRITER_MS : PARKED_MS
-    if (this.isWanted || this.#isDue || this.wasPinned || this.#deps.isWantedHere())
-      this.#giveBack()
+    if (this.isWanted || this.#isDue || this.wasPinned) this.#giveBack()
+    // Nobody else can use the connection of a role, so it stays until the peer asks for it.
+    else if (this.#deps.taken.user !== undefined) this.#parked = { cancel: () => undefined }
+    else if (this.#deps.isWantedHere()) this.#giveBack()
     else
       this.#parked = this.#deps.clock.setTimer(
         parkedMs,
@@ -343,7 +373,8 @@ class TunnelLink implements ServerLink {
   }
 
   reclaim(): boolean {
-    if (this.#parked === null) return false
+    const isOfRole = this.#deps.taken.user !== undefined
+    if (this.#parked === null || (isOfRole && !this.isWanted)) return false
     this.#giveBack()
     return true
   }

@@ -2,6 +2,7 @@
  * Sessions of this node that wait for a connection at one peer. They can take over a connection
  * that another local session has just used, which saves a round trip and a reset at the peer.
  */
+import { randomUUID } from 'node:crypto'
 import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
 import type { TakeBody } from '../wire/tunnel-frames.ts'
 import type { TunnelSlot } from './tunnel-slots.ts'
@@ -20,8 +21,9 @@ export interface Asking {
   leave(): WaitingSession | null
 }
 
-export function useOf({ access, database }: Omit<TakeBody, 'id'>): string {
-  return `${access} ${database}`
+/** A connection of a role serves one session only, so its use equals no other. */
+export function useOf({ access, database, role }: Omit<TakeBody, 'id'>): string {
+  return role === undefined ? `${access} ${database}` : randomUUID()
 }
 
 export class WaitingSessions<Stream extends Asking> {

@@ -2,6 +2,7 @@
  * Takes a client from its first packet to a login (manual, "Start-up"). Pure: the connection feeds
  * it with packets and performs the effects.
  */
+import type { RoleLogin } from '../../../engines/postgres/connections/role-login.ts'
 import { readStartupPacket, readText, type StartupPacket } from '../wire/client-messages.ts'
 import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
 import type { Login } from '../session.ts'
@@ -9,7 +10,10 @@ import { SCRAM, SCRAM_PLUS, ScramError, ScramServer, type ScramVerifier } from '
 
 /** The newest minor version of protocol 3. */
 const MINOR_MAX = 2
-const AUTHENTICATION = { ok: 0, sasl: 10, saslContinue: 11, saslFinal: 12 } as const
+const FATAL = { S: 'FATAL', V: 'FATAL' } as const
+const AUTHENTICATION = { ok: 0, cleartext: 3, sasl: 10, saslContinue: 11, saslFinal: 12 } as const
+/** Limit for a role's name and password together, so that they fit into a frame of a tunnel. */
+const ROLE_BYTES_MAX = 10_000
 
 export type LoginEffect =
   | { readonly kind: 'send'; readonly bytes: Buffer }
@@ -18,6 +22,8 @@ export type LoginEffect =
   | { readonly kind: 'cancel'; readonly processId: number; readonly key: Buffer }
   /** Opens a session, and sends its parameters. */
   | { readonly kind: 'logged-in'; readonly login: Login; readonly minor: number }
+  /** Lets a server check the role. `handleAccepted` or `handleRefused` must follow. */
+  | { readonly kind: 'verify'; readonly database: string; readonly role: RoleLogin }
   | { readonly kind: 'wrong-password' }
   | {
       readonly kind: 'end'
@@ -34,6 +40,11 @@ export interface LoginRules {
   readonly needsTls: boolean
   /** Looks up a user's verifier. Null if no password is needed, which holds only on loopback. */
   readonly verifierOf: ((user: string) => ScramVerifier | null) | null
+  /**
+   * Returns how a database with `roles=server` takes this client; null for any other database.
+   * `trust`: it needs a password only if the server asks for one. Absent: there is no such database.
+   */
+  readonly roleLoginAt?: (database: string) => 'password' | 'trust' | null
   /** Time until the client's address may try a password again; null if it may now. */
   readonly waitMs: () => number | null
   /** Returns the fake salt of an unknown user, derived from a secret. */
@@ -51,6 +62,8 @@ export class LoginMachine {
   #isSecure = false
   #request: StartupRequest | null = null
   #scram: ScramServer | null = null
+  /** Set if a server checks the client. Its password is null until the client has sent one. */
+  #role: RoleLogin | null = null
 
   constructor(rules: LoginRules) {
     this.#rules = rules
@@ -91,6 +104,7 @@ export class LoginMachine {
     const request = this.#request
     if (type !== 'p' || request === null)
       return [refuse('08P01', `expected a password message, got ${JSON.stringify(type)}`)]
+    if (this.#role !== null) return this.#handlePassword(request, this.#role, body)
     try {
       if (this.#scram === null) return this.#beginScram(request, body)
       const proof = this.#scram.final(body.toString('utf8'))
@@ -100,12 +114,49 @@ export class LoginMachine {
       return [{ kind: 'send', bytes: sent.take() }, loggedIn(request)]
     } catch (error) {
       if (!(error instanceof ScramError)) throw error
-      const user = request.parameters.get('user') ?? ''
-      return [
-        { kind: 'wrong-password' },
-        refuse('28P01', `password authentication failed for user "${user}"`, error.message),
-      ]
+      return wrongPassword(request, error.message)
     }
+  }
+
+  /** A server has accepted the role of `verify`. */
+  handleAccepted(): LoginEffect[] {
+    const bytes = new ServerMessages().authentication(AUTHENTICATION.ok).take()
+    return [{ kind: 'send', bytes }, loggedIn(this.#request as StartupRequest)]
+  }
+
+  /** The role of `verify` was refused, or no server could be asked. The client gets the report. */
+  handleRefused(report: ReportFields): LoginEffect[] {
+    const { C: sqlState = '', M: message = '' } = report
+    if (sqlState === '28P01' && this.#role?.password === null) return this.#askPassword()
+    const bytes = new ServerMessages().error({ ...FATAL, ...report, ...FATAL }).take()
+    const end = { kind: 'end', bytes, reason: message, isJunk: false } as const
+    // A pooler refuses a password with 08P01.
+    return /^(?:28|08P01)/.test(sqlState) ? [{ kind: 'wrong-password' }, end] : [end]
+  }
+
+  /** The node needs the password itself, because it logs in to each server anew. */
+  #askPassword(): LoginEffect[] {
+    const bytes = new ServerMessages().authentication(AUTHENTICATION.cleartext).take()
+    return [this.#throttle() ?? { kind: 'send', bytes }]
+  }
+
+  #handlePassword(request: StartupRequest, role: RoleLogin, body: Buffer): LoginEffect[] {
+    const { text } = readText(body, 0)
+    // Check again: the client may have opened many connections before its first guess.
+    const throttled = this.#throttle()
+    if (throttled !== null) return [throttled]
+    if (text === '' || Buffer.byteLength(role.user + text) > ROLE_BYTES_MAX)
+      return wrongPassword(request, 'the password is empty or too long')
+    this.#role = { ...role, password: () => text }
+    return [{ kind: 'verify', database: databaseOf(request), role: this.#role }]
+  }
+
+  /** Refuses a client whose address has sent too many wrong passwords. */
+  #throttle(): LoginEffect | null {
+    const waitMs = this.#rules.waitMs()
+    if (waitMs === null) return null
+    const seconds = Math.ceil(waitMs / 1_000)
+    return refuse('28000', `too many wrong passwords came from your address: wait ${seconds} s`)
   }
 
   #start(request: StartupRequest): LoginEffect[] {
@@ -130,15 +181,25 @@ export class LoginMachine {
       return [refuse('0A000', 'replication connections are not supported: ask the server itself')]
     this.#request = request
     const negotiated = negotiate(request)
+    const database = databaseOf(request)
+    const roleLogin = this.#rules.roleLoginAt?.(database) ?? null
+    if (roleLogin !== null) {
+      const user = parameters.get('user') as string
+      const role = { user, password: null, mayBeTrusted: roleLogin === 'trust' }
+      this.#role = role
+      return [
+        ...(negotiated.length === 0 ? [] : [{ kind: 'send', bytes: negotiated } as const]),
+        ...(role.mayBeTrusted
+          ? [{ kind: 'verify', database, role } as const]
+          : this.#askPassword()),
+      ]
+    }
     if (verifierOf === null) {
       const sent = new ServerMessages().raw(negotiated).authentication(AUTHENTICATION.ok)
       return [{ kind: 'send', bytes: sent.take() }, loggedIn(request)]
     }
-    const waitMs = this.#rules.waitMs()
-    if (waitMs !== null) {
-      const seconds = Math.ceil(waitMs / 1_000)
-      return [refuse('28000', `too many wrong passwords came from your address: wait ${seconds} s`)]
-    }
+    const throttled = this.#throttle()
+    if (throttled !== null) return [throttled]
     const mechanisms = this.#certificateHash === null ? [SCRAM] : [SCRAM_PLUS, SCRAM]
     const list = Buffer.from(`${mechanisms.join('\0')}\0\0`)
     const sent = new ServerMessages().raw(negotiated).authentication(AUTHENTICATION.sasl, list)
@@ -178,16 +239,26 @@ function negotiate({ minor, parameters }: StartupRequest): Buffer {
     : new ServerMessages().negotiateVersion(Math.min(minor, MINOR_MAX), options).take()
 }
 
-function loggedIn({ minor, parameters }: StartupRequest): LoginEffect {
+function databaseOf({ parameters }: StartupRequest): string {
+  const database = parameters.get('database') ?? ''
+  return database === '' ? (parameters.get('user') as string) : database
+}
+
+function wrongPassword({ parameters }: StartupRequest, reason: string): LoginEffect[] {
+  const message = `password authentication failed for user "${parameters.get('user') ?? ''}"`
+  return [{ kind: 'wrong-password' }, refuse('28P01', message, reason)]
+}
+
+function loggedIn(request: StartupRequest): LoginEffect {
+  const { minor, parameters } = request
   const settings = new Map(parameters)
   const user = settings.get('user') as string
-  const database = settings.get('database') ?? ''
   for (const name of parameters.keys())
     if (name.startsWith('_pq_.') || ['user', 'database', 'replication'].includes(name))
       settings.delete(name)
   return {
     kind: 'logged-in',
-    login: { user, database: database === '' ? user : database, settings },
+    login: { user, database: databaseOf(request), settings },
     minor: Math.min(minor, MINOR_MAX),
   }
 }
@@ -204,7 +275,7 @@ function refuse(
   reason = message,
   more: ReportFields = {},
 ): LoginEffect {
-  const fields = { S: 'FATAL', V: 'FATAL', C: sqlState, M: message, ...more }
+  const fields = { ...FATAL, C: sqlState, M: message, ...more }
   return {
     kind: 'end',
     bytes: new ServerMessages().error(fields).take(),

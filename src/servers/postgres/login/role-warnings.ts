@@ -51,7 +51,7 @@ export class RoleWarnings {
       C: '01000',
       M: `this session runs as the node's role "${nodeRole}", not as "${user}"`,
       D: `The grants and row-level security of role "${user}" do not apply.`,
-      H: "Connect to the PostgreSQL server itself to use that role's rights.",
+      H: "Add roles=server to the database's URL at its nodes, so that clients run as their own roles.",
     }
   }
 

@@ -21,9 +21,16 @@ export interface PostgresUsers {
   observe?(listener: { handleRightsChanged(user: string): void }): () => void
 }
 
+/**
+ * Returns a client's rights in the mesh; null if they are unlimited. A role that its server has
+ * checked need not be a user, but has the limits of a user with its name.
+ */
+export function rightsOf(users: PostgresUsers, user: string, isRole: boolean): ClientRights | null {
+  return isRole && users.verifierOf(user) === null ? null : users.rightsOf(user)
+}
+
 /** Returns the error for a user who may not use the session's database, or null. */
-export function databaseRefusal(users: PostgresUsers, login: Login): ReportFields | null {
-  const rights = users.rightsOf(login.user)
+export function databaseRefusal(rights: ClientRights | null, login: Login): ReportFields | null {
   try {
     if (rights !== null) checkDatabase(rights, login.database)
     return null

@@ -6,6 +6,7 @@ import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts
 import type { ServerLink } from '../../../engines/postgres/links/server-link.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
 import { MeshError } from '../../../base/errors.ts'
+import type { RoleLinks } from '../links/role-links.ts'
 import type { ServerTargets, TakeRequest } from '../links/server-targets.ts'
 import type { PostgresInspection } from '../inspection.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
@@ -16,6 +17,8 @@ import { SessionConsistency } from './session-consistency.ts'
 export interface MeshLinksDeps {
   readonly inspection: PostgresInspection
   readonly database: string
+  /** The connections of the client's own role; absent if the session runs as the node's. */
+  readonly role?: RoleLinks | undefined
   /** Returns the route hints. The object stays the same until they change. */
   readonly hints: () => Partial<RouteHints>
   /** Whether each transaction must be routed anew, and its route reported. */
@@ -83,7 +86,7 @@ export class MeshLinks implements LinkSource {
     const request = { ...wishes, database, access, receiver, signal }
     const { link, route, isDetour } = await (asksOwn
       ? this.#takeGreeted(request)
-      : inspection.postgresServers.take(request))
+      : this.#servers.take(request))
     handleRoute(route)
     consistency.handleTaken(
       access === 'read' ? { peerId: route.executedBy.peerId, hints: placed } : null,
@@ -98,10 +101,14 @@ export class MeshLinks implements LinkSource {
     })
   }
 
+  get #servers(): Pick<ServerTargets, 'take'> {
+    return this.#deps.role ?? this.#deps.inspection.postgresServers
+  }
+
   /** Takes the server that the node greets as: its own whatever the load, or else the primary. */
   async #takeGreeted(request: TakeRequest): ReturnType<ServerTargets['take']> {
     const { inspection, database } = this.#deps
-    const servers = inspection.postgresServers
+    const servers = this.#servers
     if (inspection.engineOf(database)?.role === 'replica')
       try {
         return await servers.take({ ...request, hints: { ...request.hints, localOnly: true } })
@@ -117,8 +124,15 @@ function namesPlace({ localOnly, preferRemote, zone, labels }: Partial<RouteHint
   return localOnly === true || preferRemote === true || (zone ?? labels ?? null) !== null
 }
 
-function statementsFor({ inspection, database }: MeshLinksDeps): StatementAccess {
+function statementsFor({ inspection, database, role }: MeshLinksDeps): StatementAccess {
   const engine = inspection.engineOf(database)
+  // Sessions with the same object share greetings, a listener and facts of the catalog. The session
+  // of a role must share none of these.
+  if (role !== undefined) {
+    const classifier =
+      engine?.kind === 'postgres' ? (engine as PostgresEngine) : inspection.postgresServers
+    return new StatementAccess((sql) => classifier.kindsOf(sql))
+  }
   if (engine?.kind === 'postgres') return localLinks(engine as PostgresEngine).statements
   let known = statementsElsewhere.get(inspection)
   if (known === undefined) statementsElsewhere.set(inspection, (known = new Map()))

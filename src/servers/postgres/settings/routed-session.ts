@@ -53,6 +53,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
     const links = new MeshLinks({
       inspection,
       database: login.database,
+      role: deps.role,
       hints: () => this.#commented ?? this.#settings.hintsOf(''),
       isExplaining: () => this.#settings.isExplaining,
       handleRoute: (route) => this.#handleRoute(route),

@@ -6,7 +6,9 @@
  */
 import { MeshError } from '../../../base/errors.ts'
 import type { Access } from '../../../engines/engine.ts'
+import { fieldsOf } from '../../../base/json-fields.ts'
 import { databaseNameForm } from '../../../base/name-forms.ts'
+import { passwordOf, type RoleLogin } from '../../../engines/postgres/connections/role-login.ts'
 import { decodeFailure, encodeFailure } from '../../../query-protocol/wire/failures.ts'
 import { decodeFrame } from '../../../query-protocol/wire/messages.ts'
 
@@ -36,6 +38,8 @@ export interface TakeBody {
   readonly id: number
   readonly database: string
   readonly access: Access
+  /** The client's own role, for a database with `roles=server`. */
+  readonly role?: RoleLogin | undefined
 }
 
 export interface TakenBody {
@@ -48,6 +52,8 @@ export interface TakenBody {
   readonly mayPin?: boolean
   /** Whether the database has `pool=session` at the peer. */
   readonly isForSession?: boolean
+  /** The role of the request, if the peer has logged in as that role. */
+  readonly user?: string | undefined
 }
 
 const HEAD_BYTES = 5
@@ -61,19 +67,30 @@ export function tunnelFrame(kind: number, body: Uint8Array = new Uint8Array(0)):
   return frame
 }
 
-export function takeFrame(body: TakeBody): Buffer {
-  return tunnelFrame(TunnelKind.take, Buffer.from(JSON.stringify(body)))
+/** @throws MeshError for a role without a password */
+export function takeFrame({ role, ...body }: TakeBody): Buffer {
+  const sent = { ...body, role: role && { user: role.user, password: passwordOf(role) } }
+  return tunnelFrame(TunnelKind.take, Buffer.from(JSON.stringify(sent)))
 }
 
 /** Returns null for a malformed request. */
 export function readTake(body: Buffer): TakeBody | null {
-  const { id, database, access } = readObject(body)
+  const { id, database, access, role } = readObject(body)
   const isValid =
     typeof id === 'number' &&
     typeof database === 'string' &&
     databaseNameForm.test(database) &&
     (access === 'read' || access === 'write')
-  return isValid ? { id, database, access } : null
+  if (!isValid) return null
+  if (role === undefined) return { id, database, access }
+  const { user, password } = fieldsOf(role)
+  if (!isLoginText(user) || !isLoginText(password)) return null
+  return { id, database, access, role: { user, password: () => password, mayBeTrusted: false } }
+}
+
+/** `pg` replaces an empty text with a default, and a zero byte would end the text early. */
+function isLoginText(text: unknown): text is string {
+  return typeof text === 'string' && text !== '' && !text.includes('\0')
 }
 
 export function takenFrame(taken: TakenBody): Buffer {
@@ -82,13 +99,14 @@ export function takenFrame(taken: TakenBody): Buffer {
 }
 
 export function readTaken(body: Buffer): TakenBody {
-  const { id, reported, processId, mayPin, isForSession } = readObject(body)
+  const { id, reported, processId, mayPin, isForSession, user } = readObject(body)
   const entries = Object.entries(typeof reported === 'object' && reported !== null ? reported : {})
   return {
     id: Number(id),
     ...(typeof processId === 'number' && { processId }),
     ...(typeof mayPin === 'boolean' && { mayPin }),
     ...(typeof isForSession === 'boolean' && { isForSession }),
+    ...(typeof user === 'string' && { user }),
     reported: new Map(
       entries.filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
     ),

@@ -37,7 +37,7 @@ beforeEach(async () => {
   const inspection = {
     ...node.inspection,
     engineOf: () => undefined,
-    postgresServers: { serves: () => false },
+    postgresServers: { serves: () => false, hasServerRoles: () => false },
     postgresClients: {
       cancels: new CancelRequests({
         peerId: 'here',

@@ -7,6 +7,7 @@ export interface DatabaseOffer {
   primary: boolean
   engine: string
   server?: CopyServer
+  serverRoles?: boolean
 }
 
 export namespace DatabaseOffer {
@@ -37,6 +38,11 @@ export namespace DatabaseOffer {
         if (obj.server != null) {
           w.uint32(34)
           CopyServer.codec().encode(obj.server, w)
+        }
+
+        if (obj.serverRoles != null) {
+          w.uint32(40)
+          w.bool(obj.serverRoles)
         }
 
         if (opts.lengthDelimited !== false) {
@@ -71,6 +77,10 @@ export namespace DatabaseOffer {
               obj.server = CopyServer.codec().decode(reader, reader.uint32(), {
                 limits: opts.limits?.server
               } as object)
+              break
+            }
+            case 5: {
+              obj.serverRoles = reader.bool()
               break
             }
             default: {

@@ -24,6 +24,7 @@ function open(connectionsMax: number) {
     state: { ready: true, role: 'primary', report: null } as ServerState,
     cause: null as unknown,
     poll: () => Promise.resolve(),
+    query: () => Promise.resolve([['100', null]]),
   }
   const links = new ServerLinks({
     server: new ServerLife(() => watch),

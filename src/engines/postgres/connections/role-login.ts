@@ -1,0 +1,78 @@
+/** Logs in to the server as a client's own role (`roles=server`), and reports its verdict. */
+import { MeshError } from '../../../base/errors.ts'
+import { codeOf } from '../error-fields.ts'
+
+export interface RoleLogin {
+  readonly user: string
+  /** Null if the client was not asked for one. A function, so that no log or JSON shows it. */
+  readonly password: (() => string) | null
+  /** Whether the client may enter if the server asks for no password (`trust`, `peer`). */
+  readonly mayBeTrusted: boolean
+}
+
+export const INVALID_PASSWORD = '28P01'
+export const INVALID_AUTHORIZATION = '28000'
+export const TOO_MANY_CONNECTIONS = '53300'
+/** SQLSTATEs of a server that is unavailable. A pooler refuses a password with 08P01. */
+const UNAVAILABLE = /^(?:57|08(?!P01))/
+
+/**
+ * Builds the error for a login that is refused. Routing does not retry its code elsewhere, and a
+ * tunnel carries its details.
+ */
+export function roleRefusal(
+  sqlState: string,
+  message: string,
+  { detail, hint }: { readonly detail?: string | undefined; readonly hint?: string | undefined },
+): MeshError {
+  return new MeshError('ERR_SQL', message, {
+    details: { refusedLogin: sqlState, detail: detail ?? null, hint: hint ?? null, started: 'no' },
+  })
+}
+
+export function isRoleRefusal(error: unknown): error is MeshError {
+  return error instanceof MeshError && typeof error.details['refusedLogin'] === 'string'
+}
+
+/** Turns the error of a login into a refusal, unless the server is only unavailable. */
+export function verdictOf(error: unknown): unknown {
+  if (isRoleRefusal(error)) return error
+  // A restriction of the URL, such as `require_auth`, forbids the method of this role.
+  if (error instanceof MeshError)
+    return roleRefusal(INVALID_AUTHORIZATION, error.message, { hint: error.nextStep })
+  const isOfServer = error instanceof Error && 'severity' in error
+  return isOfServer && !UNAVAILABLE.test(codeOf(error))
+    ? roleRefusal(codeOf(error), error.message, error as { detail?: string; hint?: string })
+    : error
+}
+
+/** @throws MeshError if the client has given none */
+export function passwordOf({ user, password }: RoleLogin): string {
+  if (password !== null) return password()
+  throw roleRefusal(INVALID_PASSWORD, `the server asks for the password of user "${user}"`, {
+    hint: 'Connect again, with the password.',
+  })
+}
+
+export function untrustedError({ user }: RoleLogin): MeshError {
+  return roleRefusal(
+    INVALID_AUTHORIZATION,
+    `the server checks no password for user "${user}", so the node cannot tell who this client is`,
+    { hint: "Set scram-sha-256 for this role and the node's address in pg_hba.conf." },
+  )
+}
+
+/** The error for a session that does not fit the `roles` in the URL at a node. */
+export function rolesMismatch(database: string, node: string, hasRole: boolean): MeshError {
+  return hasRole
+    ? roleRefusal(
+        INVALID_AUTHORIZATION,
+        `${node} does not have roles=server for database "${database}", so it cannot run this session as its role`,
+        { hint: 'Upgrade all nodes of the database, and add roles=server to its URL at each.' },
+      )
+    : roleRefusal(
+        INVALID_AUTHORIZATION,
+        `${node} has roles=server for database "${database}", and this session has not logged in as a role`,
+        { hint: 'Connect again. If that fails, upgrade the node that the client connects to.' },
+      )
+}
