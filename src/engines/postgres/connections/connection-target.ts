@@ -17,8 +17,8 @@ export interface ConnectionTarget {
   readonly connectionsMax: number
   /** How long a PostgreSQL client keeps a server connection for itself. */
   readonly pool: 'transaction' | 'session'
-  /** `server`: PostgreSQL clients log in to the server as their own roles. */
-  readonly roles: 'node' | 'server'
+  /** Present if PostgreSQL clients log in to the server as their own roles. */
+  readonly roles?: 'server'
   /** Path of the password file; null: PGPASSFILE, `~/.pgpass` or PGPASSWORD. */
   readonly passFile: string | null
   /** Parameters without a meaning here, which may be misspelt. */
@@ -96,7 +96,7 @@ export function parseConnectionTarget(database: string, url: string): Connection
     parameters,
     connectionsMax,
     pool: pool === 'session' ? pool : 'transaction',
-    roles,
+    ...(roles === 'server' && { roles }),
     passFile: passfile ?? null,
     unknown: [
       ...Object.keys(parameters).filter((name) => !isKnown(name)),

@@ -20,8 +20,8 @@ import { ServerRefusal } from '../relay/report.ts'
 import type { ServerTargets, TakeRequest, Target } from './server-targets.ts'
 import { REROUTE_MS } from './tunnel.ts'
 
-/** A login must fail with an error before the connection's own timeout of 10 s closes it. */
-const LOGIN_TIMEOUT_MS = 8_000
+/** Both tries of a login must end before the connection's own timeout of 10 s closes it. */
+const LOGIN_TIMEOUT_MS = { strong: 7_000, eventual: 2_500 } as const
 
 export interface RoleLinksDeps {
   readonly targets: Pick<ServerTargets, 'take' | 'isSplit' | 'ownerOf'>
@@ -65,14 +65,25 @@ export class RoleLinks {
    * @throws ServerRefusal with the server's verdict; MeshError if no server can be asked
    */
   async logIn(signal: AbortSignal): Promise<void> {
+    if (this.#hasPrimary())
+      try {
+        return await this.#logIn('strong', signal)
+      } catch (error) {
+        // The primary may have failed meanwhile.
+        if (error instanceof ServerRefusal || signal.aborted || this.#hasPrimary()) throw error
+      }
+    await this.#logIn('eventual', signal)
+  }
+
+  async #logIn(consistency: keyof typeof LOGIN_TIMEOUT_MS, signal: AbortSignal): Promise<void> {
     const { targets, database } = this.#deps
     const { link } = await this.take({
       database,
       access: targets.isSplit(database, {}) ? 'read' : 'write',
-      hints: { consistency: this.#hasPrimary() ? 'strong' : 'eventual' },
+      hints: { consistency },
       receiver: NO_RECEIVER,
       signal,
-      timeoutMs: LOGIN_TIMEOUT_MS,
+      timeoutMs: LOGIN_TIMEOUT_MS[consistency],
     })
     link.release('clean')
   }

@@ -38,6 +38,8 @@ export class MeshLinks implements LinkSource {
   readonly #deps: MeshLinksDeps
   readonly statements: StatementAccess
   readonly consistency: SessionConsistency
+  /** Whether the client has got its greeting. Until then, a connection reads no data. */
+  hasGreeted = false
   #isSplit = true
   #hints: Partial<RouteHints> | null = null
   #checkedAtMs = -Infinity
@@ -81,8 +83,14 @@ export class MeshLinks implements LinkSource {
     const asksOwn = about !== undefined && !namesPlace(hints)
     const isDataless = asksOwn && about === 'server'
     const placed: Partial<RouteHints> = isDataless ? { ...hints, consistency: 'eventual' } : hints
-    const wishes =
-      access === 'read' && !isDataless ? await consistency.forRead(hints) : { hints: placed }
+    // A role has no cached greeting to fall back on, so its login must not wait for a replica's
+    // data. `consistency` checks the server before the first read.
+    const wishes: Pick<TakeRequest, 'hints' | 'after'> =
+      this.#deps.role !== undefined && !this.hasGreeted
+        ? { hints: { ...hints, consistency: 'eventual' } }
+        : access === 'read' && !isDataless
+          ? await consistency.forRead(hints)
+          : { hints: placed }
     const request = { ...wishes, database, access, receiver, signal }
     const { link, route, isDetour } = await (asksOwn
       ? this.#takeGreeted(request)

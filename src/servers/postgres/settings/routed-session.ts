@@ -31,6 +31,7 @@ const HINTED_MAX = 1_000
 export class RoutedSession implements ClientSession, RelayedSession {
   readonly #deps: SessionDeps
   readonly #settings: SessionSettings
+  readonly #links: MeshLinks
   readonly #relay: RelaySession
   /** Hints in the comments of the latest statement; null without any. */
   #commented: Partial<RouteHints> | null = null
@@ -58,6 +59,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
       isExplaining: () => this.#settings.isExplaining,
       handleRoute: (route) => this.#handleRoute(route),
     })
+    this.#links = links
     const output = this.#output(deps.output, links)
     this.#relay = new RelaySession({ ...deps, output }, links, inspection.followRelayed(this))
   }
@@ -82,6 +84,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
   async begin(): Promise<Readonly<Record<string, string>>> {
     const { inspection, login } = this.#deps
     const reported = await this.#relay.begin()
+    this.#links.hasGreeted = true
     // Report the role of the local copy, even if the first connection leads to a peer: clients
     // choose a node by it. A node without a copy forwards writes, so it is no standby.
     const isStandby = inspection.engineOf(login.database)?.role === 'replica'

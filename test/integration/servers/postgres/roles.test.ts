@@ -263,7 +263,11 @@ describe.skipIf(postgresBin === null)('roles=server', () => {
       })
       const { row } = await logIn('replica', 'carol', { password: 'third' })
       expect(await row('SELECT current_user')).toEqual({ current_user: 'carol' })
+      // A new session's first read sees what was committed through its node.
+      await (await logIn('replica', 'ann')).row("UPDATE notes SET body = 'new'")
+      expect(await (await logIn('replica', 'ann')).row(WHERE)).toMatchObject({ body: 'new' })
     } finally {
+      await primary.sql("UPDATE notes SET body = 'of ' || owner")
       await replica.sql('SELECT pg_wal_replay_resume()')
     }
   })

@@ -1,9 +1,10 @@
-import { describe, expect, it } from 'vitest'
+import { describe, expect, it, vi } from 'vitest'
 import type { ServerLink } from '../../../../../src/engines/postgres/links/server-link.ts'
 import { MeshError } from '../../../../../src/base/errors.ts'
 import { ServedTunnels } from '../../../../../src/servers/postgres/links/served-tunnels.ts'
 import { PINNED_MAX, SLOTS } from '../../../../../src/servers/postgres/links/tunnel-slots.ts'
 import { Tunnels } from '../../../../../src/servers/postgres/links/tunnels.ts'
+import { readTake, takenFrame } from '../../../../../src/servers/postgres/wire/tunnel-frames.ts'
 import { ServerMessages } from '../../../../../src/servers/postgres/wire/server-messages.ts'
 import { settle, VirtualClock } from '../../../../support/clock.ts'
 import { HeldReceiver, type LentLink, lentServer } from '../../../../support/lent-server.ts'
@@ -49,6 +50,60 @@ function open(pieceBytes = 1 << 20, isAlone = true) {
   }
   return { clock, engine, forbidden, served, streams, tunnels, take }
 }
+
+describe('a session with its own role', () => {
+  const plain = { database: 'sales', access: 'read' } as const
+  const body = { ...plain, role: { user: 'ann', password: () => 'pencil', mayBeTrusted: true } }
+  const { signal } = new AbortController()
+
+  it('gives the peer its password, but not the trust of its own node', async () => {
+    const { tunnels, engine } = open()
+    const borrow = vi.spyOn(engine, 'borrow')
+    await tunnels.take('db2', body, new HeldReceiver(), signal)
+    const role = borrow.mock.calls[0]?.[3]
+    expect([role?.user, role?.password?.(), role?.mayBeTrusted]).toEqual(['ann', 'pencil', false])
+  })
+
+  it.each([body, plain])('passes its connection to no waiting session', async (other) => {
+    const { tunnels, engine, clock } = open()
+    const receiver = new HeldReceiver()
+    const link = await tunnels.take('db2', body, receiver, signal)
+    vi.spyOn(engine, 'borrow').mockReturnValue(new Promise(() => undefined))
+    const taken = vi.fn()
+    void tunnels.take('db2', other, new HeldReceiver(), signal).then(taken)
+    await settle()
+    link.park()
+    await clock.advance(30_000)
+    expect(receiver.losses).toEqual([])
+    engine.links[0]?.receiver.handleWanted?.()
+    await settle()
+    expect(receiver.losses).toEqual(['taken'])
+    expect(taken).not.toHaveBeenCalled()
+  })
+
+  it('refuses the connection of an older peer, which ignores the role', async () => {
+    const openStream = (): Promise<MemoryByteStream> => {
+      const { a, b } = memoryStreamPair({ windowBytes: 1_000, pieceBytes: 1_000 })
+      b.onBytes(() => void b.send(takenFrame({ id: 1, reported: new Map() })))
+      return Promise.resolve(a)
+    }
+    const streams = { open: openStream, openDirect: openStream }
+    const tunnels = new Tunnels({ streams, nameOf: (peerId) => peerId, clock: new VirtualClock() })
+    await expect(tunnels.take('db2', body, new HeldReceiver(), signal)).rejects.toThrow(
+      'does not have roles=server',
+    )
+  })
+
+  it.each([
+    null,
+    {},
+    { user: '', password: 'a' },
+    { user: 'ann' },
+    { user: 'a\0b', password: 'a' },
+  ])('is no valid request with the role %j', (role) => {
+    expect(readTake(Buffer.from(JSON.stringify({ ...plain, id: 1, role })))).toBeNull()
+  })
+})
 
 describe('a session with the PostgreSQL server of a peer', () => {
   it.each([1, 7, 1 << 20])('exchanges messages in pieces of %i bytes', async (pieceBytes) => {

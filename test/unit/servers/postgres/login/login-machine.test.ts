@@ -1,4 +1,5 @@
 /** Logins byte by byte. Those with a nonce were recorded from libpq 15. */
+import { inspect } from 'node:util'
 import { describe, expect, it } from 'vitest'
 import {
   LoginMachine,
@@ -51,6 +52,65 @@ const ann = {
   login: { user: 'ann', database: 'sales', settings: new Map([['application_name', 'psql']]) },
   minor: 0,
 }
+
+describe('a client of a database with roles=server', () => {
+  const ASKED = 'R\0\0\0\x08\0\0\0\x03'
+  const PASSWORD = 'p\0\0\0\x0bpencil\0'
+  const WRONG = { C: '28P01', M: 'wrong' }
+  const rules: LoginRules = { ...withUsers, roleLoginAt: () => 'password' }
+
+  it('is authenticated only once a server has accepted its password', () => {
+    const machine = new LoginMachine(rules)
+    expect(run(machine, STARTUP)).toEqual([ASKED])
+    const effects = run(machine, PASSWORD)
+    expect(effects).toMatchObject([
+      { kind: 'verify', database: 'sales', role: { user: 'ann', mayBeTrusted: false } },
+    ])
+    expect(JSON.stringify(effects) + inspect(effects, { depth: 9 })).not.toContain('pencil')
+    expect(machine.handleAccepted()).toEqual([
+      { kind: 'send', bytes: Buffer.from(AUTHENTICATED) },
+      ann,
+    ])
+  })
+
+  it('is not asked for its password without TLS from another host', () => {
+    const [[code]] = run(new LoginMachine({ ...rules, needsTls: true }), STARTUP) as [[string]]
+    expect(code).toBe('28000')
+  })
+
+  it.each([
+    ['28P01', ['wrong-password', 'end']],
+    ['28000', ['wrong-password', 'end']],
+    ['53300', ['end']],
+  ])('has the refusal %s counted as %j', (code, kinds) => {
+    const machine = new LoginMachine(rules)
+    run(machine, STARTUP)
+    run(machine, PASSWORD)
+    expect(machine.handleRefused({ C: code }).map(({ kind }) => kind)).toEqual(kinds)
+  })
+
+  it('reaches no server with an empty password, or once its address has to wait', () => {
+    let waitMs: number | null = null
+    const [empty, late] = [0, 1].map(
+      () => new LoginMachine({ ...rules, waitMs: () => waitMs }),
+    ) as [LoginMachine, LoginMachine]
+    for (const machine of [empty, late]) run(machine, STARTUP)
+    expect(run(empty, 'p\0\0\0\x05\0')).toMatchObject([
+      { kind: 'wrong-password' },
+      ['28P01', expect.any(String)],
+    ])
+    waitMs = 1_000
+    expect(run(late, PASSWORD)).toEqual([['28000', expect.stringContaining('wait 1 s')]])
+  })
+
+  it('is asked for a password only if the server asks, where it may be trusted', () => {
+    const machine = new LoginMachine({ ...open, roleLoginAt: () => 'trust' })
+    expect(run(machine, STARTUP)).toMatchObject([{ role: { password: null, mayBeTrusted: true } }])
+    expect(machine.handleRefused(WRONG)).toEqual([{ kind: 'send', bytes: Buffer.from(ASKED) }])
+    expect(run(machine, PASSWORD)).toMatchObject([{ kind: 'verify' }])
+    expect(machine.handleRefused(WRONG).at(-1)).toMatchObject({ kind: 'end' })
+  })
+})
 
 describe('a client', () => {
   it('of this host enters without a password while there are no users', () => {
