@@ -1,7 +1,7 @@
 /**
  * A primary, a lagging replica and a node beside each, started once for all seeds. The nodes serve
- * `shop`, and `ledger`, whose primary they reach through a proxy. `direct` is a twin of `shop` that
- * no node knows.
+ * `shop`, the same with `pool=session` as `own_shop`, and `ledger`, whose primary they reach through
+ * a proxy. `direct` is a twin of `shop` that no node knows.
  */
 import { freePort } from '../support/processes/free-port.ts'
 import { type NodeProcess, TestMesh, until } from '../support/processes/nodes.ts'
@@ -85,15 +85,20 @@ export class Cluster {
     const seeds: string[] = []
     for (const side of SIDES) {
       const { port } = this.#servers[side]
-      const ports = { shop: port, ledger: side === 'primary' ? this.proxy.port : port }
+      const ledgerPort = side === 'primary' ? this.proxy.port : port
+      const urls = {
+        shop: `${port}/shop?`,
+        own_shop: `${port}/shop?pool=session&`,
+        ledger: `${ledgerPort}/ledger?`,
+      }
       this.nodePorts[side] = await freePort()
       const node = await mesh.start(side, {
         seeds,
         checkout: this.#checkout,
         args: ['--postgres-listen', `127.0.0.1:${this.nodePorts[side]}`, '--overload-dwell', '0ms'],
-        databaseArgs: Object.entries(ports).flatMap(([name, at]) => [
+        databaseArgs: Object.entries(urls).flatMap(([name, url]) => [
           '--db',
-          `${name}=postgres://mesh@127.0.0.1:${at}/${name}?sslmode=disable&${POOL}`,
+          `${name}=postgres://mesh@127.0.0.1:${url}sslmode=disable&${POOL}`,
         ]),
       })
       seeds.push(...(await node.ready()).tcpMultiaddrs.slice(0, 1))
@@ -101,8 +106,7 @@ export class Cluster {
       await node.drill(10, 10)
     }
     await mesh.untilAllSee(mesh.nodes)
-    await this.untilWritable('shop')
-    await this.untilWritable('ledger')
+    for (const name of ['shop', 'own_shop', 'ledger']) await this.untilWritable(name)
     await this.setOverload(true)
     // Equal answers prove little unless reads really move.
     await until('reads to move from the overloaded node to the replica', async () => {
@@ -111,14 +115,14 @@ export class Cluster {
     })
   }
 
-  async #ask(side: Side, database: Database, sql: string): Promise<string[]> {
+  async #ask(side: Side, database: string, sql: string): Promise<string[]> {
     const connection = await Connection.open(this.nodePorts[side], database)
     const lines = await connection.query(sql)
     connection.close()
     return lines
   }
 
-  async untilWritable(database: Database): Promise<void> {
+  async untilWritable(database: string): Promise<void> {
     for (const side of SIDES)
       await until(`the ${side}'s node to take writes for ${database}`, async () => {
         const lines = await this.#ask(side, database, 'BEGIN; SELECT txid_current(); COMMIT')

@@ -1,7 +1,7 @@
 /** A client that speaks PostgreSQL's protocol raw, and reports every answer as a line. */
 import { connect, type Socket } from 'node:net'
 import { client, readServerMessages } from '../support/postgres-messages.ts'
-import { encodeRequest, type Request, simple } from './requests.ts'
+import { messagesOf, type Request, simple } from './requests.ts'
 
 /** A request without an answer after this time counts as hanging. No passing run waits for it. */
 export const PATIENCE_MS = 20_000
@@ -110,7 +110,15 @@ export class Connection {
 
   /** Sends the requests in one write. */
   send(requests: readonly Request[]): void {
-    if (!this.isClosed) this.#socket.write(Buffer.concat(requests.map(encodeRequest)))
+    if (!this.isClosed) this.#socket.write(Buffer.concat(requests.flatMap(messagesOf)))
+  }
+
+  /** Sends each message in a write of its own, with a pause in which it can arrive alone. */
+  async sendApart(requests: readonly Request[]): Promise<void> {
+    for (const message of requests.flatMap(messagesOf)) {
+      if (!this.isClosed) this.#socket.write(message)
+      await new Promise((resolve) => setTimeout(resolve, 1))
+    }
   }
 
   /** The answer to one request. Its last line is ReadyForQuery, `CLOSED` or `NO_ANSWER`. */

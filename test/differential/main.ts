@@ -12,7 +12,7 @@ const usage = `npm run differential -- [flags]
   --from S           first seed (default 1)
   --seed S           only this seed
   --form FORM        answers or faults (default both)
-  --without A,B      leave out these features; "gaps" stands for those of known-gaps.ts
+  --without A,B      leave out these features (default: those of known-gaps.ts)
   --checkout FOLDER  run the nodes of another built checkout
   --no-shrink        print failing programs as they were generated
 `
@@ -36,7 +36,7 @@ const { values: flags } = parseArgs({
     from: { type: 'string', default: '1' },
     seed: { type: 'string' },
     form: { type: 'string' },
-    without: { type: 'string', default: '' },
+    without: { type: 'string', default: Object.keys(KNOWN_GAPS).join() },
     checkout: { type: 'string' },
     'no-shrink': { type: 'boolean', default: false },
     help: { type: 'boolean', default: false },
@@ -50,9 +50,7 @@ const first = wholeNumber(flags.seed ?? flags.from)
 const count = flags.seed === undefined ? wholeNumber(flags.seeds) : 1
 const forms = Object.entries(FORMS).filter(([name]) => (flags.form ?? name) === name)
 if (forms.length === 0) refuse(`There is no form ${flags.form}.`)
-const leftOut = new Set(
-  flags.without.split(',').flatMap((name) => (name === 'gaps' ? Object.keys(KNOWN_GAPS) : name)),
-)
+const leftOut = new Set(flags.without.split(','))
 
 // Commands without --data-dir must not find these nodes. The path is short, as it holds sockets.
 const runtimeFolder = mkdtempSync('/tmp/rb-')

@@ -13,22 +13,25 @@ export interface Statement {
 export interface Request<S extends Statement = Statement> {
   readonly protocol: 'simple' | 'extended'
   readonly statements: readonly S[]
+  /** Whether a Flush follows each statement of the extended protocol. */
+  readonly flushes?: boolean
 }
 
 export const simple = (text: string): Request => ({ protocol: 'simple', statements: [{ text }] })
 
-export function encodeRequest({ protocol, statements }: Request): Buffer {
-  if (protocol === 'simple') return client.query(statements.map(({ text }) => text).join('; '))
-  const messages = statements.flatMap(
-    ({ text, messages }) =>
-      messages ?? [client.parse(text), client.bind(), client.describePortal(), client.execute()],
-  )
-  return Buffer.concat([...messages, client.sync()])
+export function messagesOf({ protocol, statements, flushes }: Request): Buffer[] {
+  if (protocol === 'simple') return [client.query(statements.map(({ text }) => text).join('; '))]
+  const messages = statements.flatMap(({ text, messages }) => [
+    ...(messages ?? [client.parse(text), client.bind(), client.describePortal(), client.execute()]),
+    ...(flushes === true ? [client.flush()] : []),
+  ])
+  return [...messages, client.sync()]
 }
 
-export function describeRequest({ protocol, statements }: Request): string {
+export function describeRequest({ protocol, statements, flushes }: Request): string {
   const texts = statements.map(({ text }) => text.replaceAll('\n', '\\n'))
-  return protocol === 'simple' ? texts.join('; ') : `extended [${texts.join('] [')}] Sync`
+  if (protocol === 'simple') return texts.join('; ')
+  return `extended ${texts.map((text) => `[${text}]${flushes === true ? ' Flush' : ''}`).join(' ')} Sync`
 }
 
 /** Comments that mislead a reader who takes a statement's first word, or splits at semicolons. */

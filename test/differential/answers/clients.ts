@@ -17,14 +17,16 @@ export class Clients {
   readonly #cluster: Cluster
   readonly #database: 'direct' | 'shop'
   readonly #entry: Program['entry']
+  readonly #features: Program['features']
   readonly #connections = new Map<number, Connection>()
   /** The message of the latest error of the latest step, for reports. */
   lastError = ''
 
-  constructor(cluster: Cluster, database: 'direct' | 'shop', entry: Program['entry']) {
+  constructor(cluster: Cluster, database: 'direct' | 'shop', { entry, features }: Program) {
     this.#cluster = cluster
     this.#database = database
     this.#entry = entry
+    this.#features = features
   }
 
   /** Returns what the clients saw. `expected` says only how many notifications to wait for. */
@@ -33,7 +35,9 @@ export class Clients {
     switch (step.kind) {
       case 'send': {
         const connection = await this.#connectionOf(step.client)
-        connection.send(step.requests)
+        if (this.#database === 'shop' && this.#features.includes('fragments'))
+          await connection.sendApart(step.requests)
+        else connection.send(step.requests)
         return await this.#readAnswers(connection, step.requests.length)
       }
       case 'cancel':
@@ -60,7 +64,8 @@ export class Clients {
   #open(client: number): Promise<Connection> {
     const isStrong = this.#entry === 'both' && sideOf(this.#entry, client) === 'replica'
     const options = isStrong ? '-c reedbase.consistency=strong' : undefined
-    return Connection.open(this.#portOf(client), this.#database, options)
+    const hasOwn = this.#database === 'shop' && this.#features.includes('session-pool')
+    return Connection.open(this.#portOf(client), hasOwn ? 'own_shop' : this.#database, options)
   }
 
   async #connectionOf(client: number): Promise<Connection> {

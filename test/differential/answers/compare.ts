@@ -30,8 +30,8 @@ export async function checkAnswers(
 
 async function compare(cluster: Cluster, program: Program): Promise<Difference | null> {
   await reset(cluster)
-  const direct = new Clients(cluster, 'direct', program.entry)
-  const relayed = new Clients(cluster, 'shop', program.entry)
+  const direct = new Clients(cluster, 'direct', program)
+  const relayed = new Clients(cluster, 'shop', program)
   const difference = await findDifference(cluster, program, direct, relayed).finally(() => {
     direct.drop()
     relayed.drop()

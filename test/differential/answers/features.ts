@@ -14,6 +14,8 @@ export const SHOP_SCHEMA = `
   CREATE TABLE checked (owner int, n int, UNIQUE (owner, n) DEFERRABLE INITIALLY DEFERRED);
   CREATE UNLOGGED TABLE scratch (n int);
   CREATE VIEW scratch_view AS SELECT n FROM scratch;
+  SELECT setseed(0.5);
+  CREATE TABLE first_random AS SELECT random();
   CREATE SCHEMA other;
   CREATE VIEW other.items AS SELECT 0 AS owner, -1 AS n;
   DO $$ BEGIN CREATE ROLE clerk SUPERUSER; EXCEPTION WHEN duplicate_object THEN NULL; END $$;
@@ -160,10 +162,23 @@ export const SCENES = {
     ['RESET work_mem', 'SHOW work_mem'],
     ["SELECT setting('work_mem'), setting('TimeZone'), setting('application_name')"],
   ],
-  'reset-all': ({ n }) => [
-    [`SET work_mem = '${n}MB'`, 'RESET ALL', 'SHOW work_mem'],
-    ['RESET ALL', 'SHOW application_name'],
+  'reset-all': ({ n }) => [[`SET work_mem = '${n}MB'`, 'RESET ALL', 'SHOW work_mem']],
+  'reset-within-request': () => [['RESET ALL', 'SHOW application_name']],
+  'session-modes': (deps) => [
+    ['SET default_transaction_read_only = on', insert(deps), 'RESET default_transaction_read_only'],
+    ['SET SESSION CHARACTERISTICS AS TRANSACTION ISOLATION LEVEL REPEATABLE READ', READ],
+    ['SET SESSION AUTHORIZATION clerk', 'SELECT session_user, current_user'],
+    ['RESET SESSION AUTHORIZATION', 'SELECT session_user'],
+    ["SET DateStyle = 'German'", "SELECT '2020-01-02'::date"],
+    ["SET client_encoding = 'LATIN1'", 'SELECT chr(228)'],
+    ['SET standard_conforming_strings = off', "SELECT length('a\\\\b')"],
+    ["SELECT session_user, setting('transaction_isolation'), '2020-01-02'::date, chr(228)"],
   ],
+  'computed-settings': ({ n }) => [
+    [`SELECT set_config('app.' || 'computed', '${n}', false)`, "SELECT setting('app.computed')"],
+    ["SELECT setting('app.computed')"],
+  ],
+  seeds: () => [['SELECT setseed(0.5)', 'SELECT random() = (TABLE first_random)']],
   'custom-settings': ({ n }) => [
     [`SET app."user" = '${n}'`, "SELECT setting('app.user')"],
     [`SELECT set_config('app.user', '${n}', false)`, "SELECT setting('app.user')"],
@@ -298,6 +313,7 @@ export const SCENES = {
     [`COPY (${READ}) TO STDOUT`],
     [copyIn(`${me},${n}`), READ],
     [copyIn(`${me},no number`)],
+    [copyIn(`${me},${n}`), copyIn(`${me},no number`), READ],
   ],
   'wal-functions': () => [["SELECT pg_current_wal_lsn() > '0/0'"], ['SELECT txid_current() > 0']],
   // Only for clients of the primary's node: the replica's node greets as a standby.
@@ -315,6 +331,8 @@ export const MANNERS = [
   'multi-statement',
   'extended',
   'pipelines',
+  'flushes',
+  'fragments',
   'blocks',
   'cancels',
   'cancels-at-other-node',
@@ -323,6 +341,7 @@ export const MANNERS = [
   'paused-replay',
   'changing-load',
   'both-nodes',
+  'session-pool',
 ] as const
 
 export type SceneFeature = keyof typeof SCENES

@@ -38,11 +38,14 @@ const isSceneFeature = (name: string): name is SceneFeature => name in SCENES
 /** Each program has only a few features, so that their statements meet often. */
 export function generateProgram(seed: number, leftOut: ReadonlySet<string>): Program {
   const chance = new Chance(seed)
+  const manners = MANNERS.filter(
+    (name) => chance.oneIn(name === 'session-pool' ? 8 : 2) && !leftOut.has(name),
+  )
+  const has = (name: (typeof MANNERS)[number]): boolean => manners.includes(name)
   const topics = chance
     .some(Object.keys(SCENES).filter(isSceneFeature), chance.between(2, 4))
-    .filter((name) => !leftOut.has(name))
-  const manners = MANNERS.filter((name) => chance.oneIn(2) && !leftOut.has(name))
-  const has = (name: (typeof MANNERS)[number]): boolean => manners.includes(name)
+    // On a shared connection, currval() fails once another client has had it.
+    .filter((name) => !leftOut.has(name) && (name !== 'currval' || has('session-pool')))
   const side = chance.pick<Side>(['primary', 'replica'])
   const entry = chance.oneIn(2) && has('both-nodes') ? 'both' : side
   let n = 10
@@ -72,7 +75,8 @@ export function generateProgram(seed: number, leftOut: ReadonlySet<string>): Pro
       const taken = statements.splice(0, count)
       const isExtended =
         taken.some(({ messages }) => messages !== undefined) || (has('extended') && chance.oneIn(2))
-      requests.push({ protocol: isExtended ? 'extended' : 'simple', statements: taken })
+      const flushes = isExtended && has('flushes') && chance.oneIn(2)
+      requests.push({ protocol: isExtended ? 'extended' : 'simple', statements: taken, flushes })
     }
     const steps: Step[] = []
     while (requests.length > 0) {

@@ -126,17 +126,21 @@ export class ServerLinks {
   }
 
   #reclaim(): void {
-    const [longest] = this.#parked
-    if (longest !== undefined) {
-      this.#parked.delete(longest)
-      longest.take()
-      return
-    }
-    for (const link of this.#open.keys()) if (link.askBack()) break
+    // The session that is asked may keep its connection after all, so the timer asks the others.
     this.#timer ??= setInterval(
       guarded(() => this.#endIdle()),
       IDLE_CHECK_MS,
     ).unref()
+    if (this.#takeParked()) return
+    for (const link of this.#open.keys()) if (link.askBack()) break
+  }
+
+  #takeParked(): boolean {
+    const [longest] = this.#parked
+    if (longest === undefined) return false
+    this.#parked.delete(longest)
+    longest.take()
+    return true
   }
 
   /** Closes idle links while other callers wait. */
@@ -146,6 +150,7 @@ export class ServerLinks {
       this.#timer = null
       return
     }
+    this.#takeParked()
     const nowMs = performance.now()
     for (const link of this.#open.keys())
       if (link.idleMs(nowMs) > IDLE_MS) link.lose('idle')

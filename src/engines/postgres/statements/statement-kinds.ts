@@ -41,7 +41,7 @@ const CURSOR_HOLD = 0x20
 const SERVER_VIEW =
   /^(?:pg_catalog\.|public\.)?pg_(?:stat_|statio_|replication_|(?:locks|settings|file_settings|prepared_xacts|hba_file_rules)$)/
 const SERVER_FUNCTION =
-  /^(?:pg_catalog\.)?pg_(?:stat_get_|last_wal_|last_xact_|(?:is_in_recovery|blocking_pids|postmaster_start_time|conf_load_time)$)/
+  /^(?:pg_catalog\.)?pg_(?:stat_get_|last_wal_|last_xact_|(?:is_in_recovery|backend_pid|blocking_pids|postmaster_start_time|conf_load_time)$)/
 const CATALOG_TABLE = /^(?:pg_|information_schema\.)/
 
 export function readKinds(parsed: unknown): StatementKind[] {

@@ -15,33 +15,39 @@ export interface OwnBatch {
   readonly batch: number
   /** Whether the client's messages must wait until this batch ends. */
   readonly isAwaited: boolean
+  hasResponse: boolean
   /** The last value that the batch returned. */
   value: string | null
   error: ReportFields | null
   readonly finish: (batch: OwnBatch) => void
 }
 
+const EARLY_COPIES_MAX = 10_000
+
 export class Batches {
   #sent = 0
   #ended = 0
-  /** The latest batch that is a simple query. */
-  #query = -1
+  /** The batch of the latest statement, and the Sync messages that the client has sent since. */
+  #statementBatch = 0
+  #syncs = 0
+  /** Data for COPY that the client has ended before the server asked for it. */
+  readonly #earlyCopies: Array<{ readonly batch: number; readonly syncs: number }> = []
+  /** Whether the server is receiving COPY data, during which it ignores Sync. */
+  #isCopying = false
   #own: OwnBatch[] = []
   /** The relay's own batch that the server is answering; null while it answers the client. */
   hidden: OwnBatch | null = null
   /** Whether the client has begun a batch and not ended it. */
   isOpen = false
-  /** Whether the server is receiving COPY data, during which it ignores Sync. */
-  isCopying = false
+  /** Statements in the batch that the client is sending. */
+  statements = 0
+  /** Statements that have succeeded in the batch being answered, and in the client's last one. */
+  #completing = 0
+  completed = 0
 
   /** Number of the batch that the next message belongs to. */
   get current(): number {
     return this.#sent
-  }
-
-  /** Number of batches that the server has answered. */
-  get ended(): number {
-    return this.#ended
   }
 
   /** Whether the server has answered everything and waits for the client. */
@@ -54,18 +60,42 @@ export class Batches {
     return this.#own.length > 0 && this.#own.some(({ isAwaited }) => isAwaited)
   }
 
+  /** Handles a Sync message. Returns false if the server ignores it. */
+  handleSync(): boolean {
+    if (this.#isCopying) return false
+    this.#syncs++
+    this.end()
+    return true
+  }
+
+  /** Handles a Query or an Execute message. */
+  handleStatement(): void {
+    this.statements++
+    this.#statementBatch = this.#sent
+    this.#syncs = 0
+  }
+
   end(): void {
     this.isOpen = false
+    this.statements = 0
     this.#sent++
   }
 
-  endQuery(): void {
-    this.#query = this.#sent++
+  /** Ends the client's open batch, which the server has answered, with a Sync of the relay. */
+  endOwn(): void {
+    this.isOpen = false
+    this.addOwn(true, () => undefined)
+    if (this.hidden !== null) this.hidden.hasResponse = true
+  }
+
+  handleCompleted(): void {
+    this.#completing++
   }
 
   /** Inserts a whole batch of the relay's own before the client's current one. */
   addOwn(isAwaited: boolean, finish: OwnBatch['finish']): void {
-    this.#own.push({ batch: this.#sent++, isAwaited, value: null, error: null, finish })
+    const batch = this.#sent++
+    this.#own.push({ batch, isAwaited, hasResponse: false, value: null, error: null, finish })
     this.#findHidden()
   }
 
@@ -74,18 +104,44 @@ export class Batches {
     this.hidden = next?.batch === this.#ended ? next : null
   }
 
-  handleCopyIn(): void {
-    this.isCopying = true
-    if (this.#query === this.#ended) return
-    // The server ignores the Sync that the client has already sent.
-    this.#sent = this.#ended
-    this.isOpen = true
+  /** Handles CopyDone or CopyFail of the client. */
+  handleCopyEnd(): void {
+    if (!this.#isCopying && !this.isQuiet && this.#earlyCopies.length < EARLY_COPIES_MAX)
+      this.#earlyCopies.push({ batch: this.#statementBatch, syncs: this.#syncs })
+    this.#isCopying = false
+    this.#syncs = 0
+  }
+
+  /** Handles CopyInResponse. Returns how many of the Sync messages so far the server ignores. */
+  handleCopyIn(): number {
+    const early = this.#earlyCopies[0]?.batch === this.#ended ? this.#earlyCopies.shift() : null
+    const ignored = early?.syncs ?? this.#syncs
+    if (early === null) this.#syncs = 0
+    this.#isCopying = early === null
+    this.#ended += ignored
+    this.isOpen ||= this.#sent === this.#ended
+    return ignored
+  }
+
+  /** After an error the server drops the rest of a COPY, and answers the next Sync. */
+  handleError(): void {
+    this.#isCopying = false
+  }
+
+  /**
+   * Whether a ReadyForQuery answers a Sync that was counted as ignored. That happens if a COPY
+   * fails before it reads its first message.
+   */
+  get expectsNoReady(): boolean {
+    return this.#sent === this.#ended || this.hidden?.hasResponse === false
   }
 
   /** Returns the number of the batch that has ended. */
   handleReady(): number {
-    this.isCopying = false
     const batch = this.#ended++
+    if (this.hidden === null) this.completed = this.#completing
+    this.#completing = 0
+    while ((this.#earlyCopies[0]?.batch ?? Infinity) <= batch) this.#earlyCopies.shift()
     if (this.#own.length > 0) {
       const { hidden } = this
       if (hidden !== null) this.#own.shift()
@@ -103,7 +159,10 @@ export class Batches {
     this.#own = []
     this.hidden = null
     this.isOpen = false
-    this.isCopying = false
+    this.#isCopying = false
+    this.#earlyCopies.length = 0
+    this.statements = 0
+    this.#completing = 0
     return { ended, isOpen }
   }
 }

@@ -3,9 +3,9 @@
  * clients log in with the cached settings, and need a connection only for their first statement.
  */
 import type { SessionDeps } from '../session.ts'
-import { startSettingsOf } from './start-settings.ts'
+import { startSettingsOf } from './state/start-settings.ts'
 import type { StatementAccess } from './statement-access.ts'
-import type { ReportedSettings } from './reported-settings.ts'
+import type { ReportedSettings } from './state/reported-settings.ts'
 import { RecentMap } from '../../../base/core/recent-map.ts'
 
 /** A login that could use cached settings waits this long for a connection. */

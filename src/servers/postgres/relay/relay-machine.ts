@@ -9,17 +9,18 @@
 import type { LinkState } from '../../../engines/postgres/links/server-link.ts'
 import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
 import { Batches, type LostBatches, type OwnBatch } from './batches.ts'
-import { ClientStatements, type Statement } from './client-statements.ts'
+import { ClientStatements, type Statement } from './state/client-statements.ts'
 import { textAt, valueAt } from '../../../engines/postgres/wire/message-fields.ts'
 import { BackendMessage, FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
-import { fatal, readReport } from './report.ts'
-import { PIN_REFUSED, ServerErrors } from './server-errors.ts'
-import { type Question, SessionTracker } from './session-tracker.ts'
+import { lostWith } from './failures/lost-work.ts'
+import { readReport } from './failures/report.ts'
+import { PIN_REFUSED, ServerErrors } from './failures/server-errors.ts'
+import { type Question, SessionTracker } from './state/session-tracker.ts'
 import { StatementRuns } from './statement-runs.ts'
-import { marksOf, type TextMarks, UNKNOWN_TEXT } from './statement-text.ts'
-import type { Listening } from './listening.ts'
-import { StoredCode } from './stored-code.ts'
-import { ReportedSettings } from './reported-settings.ts'
+import { marksOf, type TextMarks, UNKNOWN_TEXT } from './state/statement-text.ts'
+import type { Listening } from './listening/listening.ts'
+import { StoredCode } from './state/stored-code.ts'
+import { ReportedSettings } from './state/reported-settings.ts'
 import {
   MessageSplitter,
   MESSAGE_HEAD_BYTES,
@@ -54,11 +55,7 @@ const INSPECTED: ReadonlySet<number> = new Set([
 const INSPECTED_BYTES_MAX = 64 << 10
 
 const OWN_STATEMENT = 'reedbase_own'
-const STATE_LOST = fatal(
-  '57P01',
-  'the PostgreSQL server behind this session ended the connection, and what a function may have left there with it',
-  'Connect again.',
-)
+const STATE_LOST = lostWith('what a function may have left there')
 
 export interface RelayMachineDeps {
   /** What is known of the database's functions. All its sessions share it. */
@@ -120,6 +117,11 @@ export class RelayMachine {
   /** Whether the server refuses all statements up to the end of the transaction block. */
   get isFailed(): boolean {
     return this.#transaction === FAILED
+  }
+
+  /** The number of statements that have succeeded in the client's last batch. */
+  get completed(): number {
+    return this.#batches.completed
   }
 
   /** Whether the server has answered everything and waits for the client. */
@@ -186,11 +188,6 @@ export class RelayMachine {
     return this.#setUpError
   }
 
-  /** The error with which the server ended the connection; null if it sent none. */
-  get fatalError(): ReportFields | null {
-    return this.errors.fatal
-  }
-
   /** Begins to use a connection. Returns what to send first, or null. */
   attach(link: LinkState): Buffer | null {
     this.#link = link
@@ -247,10 +244,16 @@ export class RelayMachine {
     return this.#query(sql, ({ value, error }) => finish(error === null ? value : null))
   }
 
-  /** Returns the query that opens the client's block again. Its response is hidden. */
-  reopenBlock(sql: string): Buffer {
-    this.#tracker.handleRepeated()
-    return this.#query(sql, () => undefined)
+  /** Returns the query that opens the client's block again. `finish` takes its error. */
+  reopenBlock(sql: string, finish: (error: ReportFields | null) => void): Buffer {
+    this.#tracker.handleRepeated(marksOf(sql))
+    return this.#query(sql, ({ error }) => finish(error))
+  }
+
+  /** Returns a Sync that ends the client's batch, which has only prepared a statement. */
+  endPreparation(): Buffer {
+    this.#batches.endOwn()
+    return SYNC_MESSAGE
   }
 
   #setUp(link: LinkState): Buffer | null {
@@ -304,21 +307,21 @@ export class RelayMachine {
     const body = at + MESSAGE_HEAD_BYTES
     switch (messages[at]) {
       case FrontendMessage.sync:
-        // The server ignores Sync while it receives COPY data.
-        if (!this.#batches.isCopying) this.#endBatch()
+        if (this.#batches.handleSync()) this.#runs.handleSync()
         return
       case FrontendMessage.query:
         this.#handleQuery(messages.toString('utf8', body, end - 1))
         return
       case FrontendMessage.functionCall:
         this.#handleRun(UNKNOWN_TEXT)
-        this.#endBatch()
+        this.#batches.end()
+        this.#runs.handleSync()
         return
       case FrontendMessage.copyData:
         return
       case FrontendMessage.copyDone:
       case FrontendMessage.copyFail:
-        this.#batches.isCopying = false
+        this.#batches.handleCopyEnd()
         return
       case FrontendMessage.bind:
         this.#batches.isOpen = true
@@ -326,6 +329,7 @@ export class RelayMachine {
         return
       case FrontendMessage.execute:
         this.#batches.isOpen = true
+        this.#batches.handleStatement()
         this.#runs.handleExecute(messages, body, end)
         return
       case FrontendMessage.describe:
@@ -343,11 +347,6 @@ export class RelayMachine {
       default:
         this.#batches.isOpen = true
     }
-  }
-
-  #endBatch(): void {
-    this.#batches.end()
-    this.#runs.handleSync()
   }
 
   #bind(messages: Buffer, body: number): void {
@@ -390,7 +389,8 @@ export class RelayMachine {
   #prepare(message: Buffer): void {
     const name = textAt(message, MESSAGE_HEAD_BYTES)
     if (name !== '' && this.#statements.synced(name) === undefined) this.#provide(name)
-    const { marks, sql } = this.#statements.prepare(name, message, this.#batches.current)
+    const { current, statements } = this.#batches
+    const { marks, sql } = this.#statements.prepare(name, message, current, statements)
     this.#runs.handleParse(sql)
     if (marks.deallocates !== null) this.#use(marks.deallocates)
   }
@@ -406,7 +406,8 @@ export class RelayMachine {
       this.#replacement = new MessageWriter().query(`EXECUTE ${PIN_REFUSED}`).take()
     else if (marks.deallocates !== null) this.#use(marks.deallocates)
     this.#statements.handleQuery(this.#batches.current)
-    this.#batches.endQuery()
+    this.#batches.handleStatement()
+    this.#batches.end()
     this.#runs.handleQuery(sql)
   }
 
@@ -470,13 +471,15 @@ export class RelayMachine {
     const { hidden } = this.#batches
     if (type === BackendMessage.ready) {
       this.#transaction = chunk[at + MESSAGE_HEAD_BYTES] as number
+      if (this.#batches.expectsNoReady) return true
       if (hidden === null) {
         this.errors.refusal = null
         this.#runs.handleReady(this.#transaction !== IDLE)
       }
-      this.#statements.handleEnd(this.#batches.handleReady())
+      this.#statements.handleEnd(this.#batches.handleReady(), this.#batches.completed)
       return hidden === null
     }
+    if (hidden !== null && type !== BackendMessage.notification) hidden.hasResponse = true
     if (type === BackendMessage.parameterStatus)
       return this.#handleReport(chunk, at + MESSAGE_HEAD_BYTES)
     if (type === BackendMessage.notification) {
@@ -497,10 +500,11 @@ export class RelayMachine {
     if (type === BackendMessage.commandComplete) this.#handleTag(chunk, at)
     else if (type === BackendMessage.portalSuspended) this.#runs.handleSuspended()
     else if (type === BackendMessage.emptyQuery) this.#runs.handleEmpty()
-    else if (type === BackendMessage.copyIn) {
-      this.#batches.handleCopyIn()
-      this.#runs.handleCopyIn()
+    else {
+      if (type === BackendMessage.copyIn) this.#runs.handleCopyIn(this.#batches.handleCopyIn())
+      return true
     }
+    this.#batches.handleCompleted()
     return true
   }
 
@@ -534,6 +538,7 @@ export class RelayMachine {
     const report = readReport(chunk, at)
     const { hidden } = this.#batches
     if (hidden !== null) hidden.error = report
+    this.#batches.handleError()
     const passes = this.errors.handle(report, hidden !== null)
     if (hidden === null && this.errors.fatal === null) this.#runs.handleError(report['C'] ?? '')
     return passes

@@ -2,13 +2,10 @@
  * A session on a database of PostgreSQL servers: relays messages to the server that fits. The
  * client keeps its session when the server behind it changes.
  */
-import { setTimeout as sleep } from 'node:timers/promises'
 import {
   IN_HOT_STANDBY,
   type LinkLoss,
   type LinkReceiver,
-  ReplaceableReceiver,
-  type ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
 import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
 import { writeForbidden } from '../../../query-protocol/core/client-rights.ts'
@@ -17,62 +14,64 @@ import type { ClientSession, SessionDeps } from '../session.ts'
 import { background, guarded, reportUnexpected } from '../../../base/background.ts'
 import { cancelledError } from '../../../engines/engine-errors.ts'
 import { guardedReceiver, UNEXPECTED } from '../unexpected.ts'
-import { Listening } from './listening.ts'
-import { sharedListenerOf } from './shared-listener.ts'
+import { Listening } from './listening/listening.ts'
+import { sharedListenerOf } from './listening/shared-listener.ts'
 import { greet } from './greetings.ts'
-import type { LinkRequest, LinkSource } from './link-source.ts'
+import type { LinkSource } from './link-source.ts'
 import type { LostBatches } from './batches.ts'
 import {
   BLOCK_FAILED,
   FAILED_BLOCK,
+  FAILED_ON_PURPOSE,
   MovableBlock,
   type ReopenedBlock,
+  REPLICA_BEHIND,
   SNAPSHOT_ON_REPLICA,
-} from './client-block.ts'
-import { FATE_REPORTS, fateOf, isInBlockAfter, type LostWork } from './lost-work.ts'
-import { type Need, SessionAccess } from './session-access.ts'
-import { isIgnored, Refusals } from './refusals.ts'
-import { RelayMachine } from './relay-machine.ts'
-import { TOO_MANY_PINS } from './server-errors.ts'
-import { storedCodeOf } from './stored-code.ts'
-import { CONFLICT_CODES, isReplicaRefusal, ReplicaAnswer } from './replica-answer.ts'
-import { fatal, isFatal, reportOf, ServerRefusal, SHUTDOWN_CODES } from './report.ts'
+} from './failures/client-block.ts'
 import {
+  endOfSession,
+  FATE_REPORTS,
+  fateOf,
+  isInBlockAfter,
+  lostWith,
+  type LostWork,
+} from './failures/lost-work.ts'
+import { type Need, SessionAccess } from './session-access.ts'
+import { isIgnored, Refusals } from './failures/refusals.ts'
+import { RelayMachine } from './relay-machine.ts'
+import { SessionLink } from './session-link.ts'
+import type { Kinds } from './statement-access.ts'
+import { storedCodeOf } from './state/stored-code.ts'
+import { CONFLICT_CODES, isReplicaRefusal, ReplicaAnswer } from './failures/replica-answer.ts'
+import { isFatal, reportOf, ServerRefusal } from './failures/report.ts'
+import {
+  deferredFrom,
   endsBatch,
   firstBatch,
   type MessageTexts,
   opensPortal,
-  SentMessages,
   textsIn,
   typesIn,
-} from './sent-messages.ts'
-import { startSettingsOf } from './start-settings.ts'
+} from './client-batches.ts'
+import { SentMessages } from './failures/sent-messages.ts'
+import { startSettingsOf } from './state/start-settings.ts'
 import { type StatementObserver, StatementRuns } from './statement-runs.ts'
 
-/** After a server has failed, a session waits this long for another one. */
-const RECOVERY_MS = 10_000
-const RETRY_MS = 100
+/** Beyond this size, a batch is placed before its end has arrived. */
+const DEFERRED_BYTES_MAX = 256 << 10
+/** A read-only block waits this long for its replica before it moves to the primary. */
+const MOVE_BLOCK_AFTER_MS = 1_000
 /** Connections that may be lost for one request of the client. */
 const LOSSES_MAX = 3
 /** Makes the server refuse hidden writes, such as a view that calls a writing function. */
 const READ_ONLY = ['default_transaction_read_only', 'on'] as const
 const NO_BYTES = Buffer.alloc(0)
 const FATAL = { S: 'FATAL', V: 'FATAL' } as const
-const ADMIN_SHUTDOWN = '57P01'
 const CANCELLED = '57014'
 
 interface LostMessages extends Omit<LostWork, 'kinds' | 'isPipeline'> {
   readonly messages: Buffer | null
   readonly texts: readonly string[] | null
-}
-/** A read-only block waits this long for its replica before it moves to the primary. */
-const MOVE_BLOCK_AFTER_MS = 1_000
-const REPLICA_BEHIND: ReportFields = {
-  S: 'ERROR',
-  V: 'ERROR',
-  C: '40001',
-  M: 'the replica of this transaction does not have the commits that the statement must see',
-  H: "Run the transaction again, or accept older data: SET reedbase.consistency = 'eventual'.",
 }
 
 export class RelaySession implements ClientSession, LinkReceiver {
@@ -81,22 +80,16 @@ export class RelaySession implements ClientSession, LinkReceiver {
   readonly #runs: StatementRuns
   readonly #machine: RelayMachine
   readonly #access: SessionAccess
-  readonly #closed = new AbortController()
   readonly #sent = new SentMessages()
   readonly #refusals = new Refusals()
   readonly #replicaAnswer = new ReplicaAnswer()
   readonly #replicaBlock = new MovableBlock()
   readonly #fail = (): void => this.#end(UNEXPECTED)
-  readonly #guarded = guardedReceiver(this, this.#fail)
-  #receiver = new ReplaceableReceiver(this.#guarded)
   readonly #listening: Listening
-  #link: ServerLink | null = null
-  /** A replica gets one batch at a time, so that each can still go to the primary instead. */
-  #isOnReplica = false
-  #isParked = false
-  #isPinned = false
-  /** Another caller waits for the connection while the server is asked for the session's state. */
-  #isLettingGo = false
+  readonly #link: SessionLink
+  #isClosed = false
+  /** The start of a batch. It waits for the rest, which may need another server. */
+  #deferred: Buffer = NO_BYTES
   /** Messages that cannot be sent yet. */
   readonly #waiting: Buffer[] = []
   /** Messages that a server has lost or refused, and that are sent again before all others. */
@@ -108,12 +101,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
   /** Called when the link is ready for the client's messages, or lost. */
   #wake: (() => void) | null = null
   #whenIdle: (() => void) | null = null
-  /** Cancels the search for a connection. */
-  #search: AbortController | null = null
   #isClientPaused = false
   #hasBegun = false
-  /** When the server of the session failed; null once it has another. */
-  #failedAtMs: number | null = null
   #losses = 0
   /** The client's transaction block, if it began on another connection. */
   #block: ReopenedBlock | null = null
@@ -138,11 +127,11 @@ export class RelaySession implements ClientSession, LinkReceiver {
       shared: sharedListenerOf(source.statements),
       channels: () => this.#machine.channels,
       clock,
-      write: (messages) => this.#closed.signal.aborted || deps.output.write(messages),
+      write: (messages) => this.#isClosed || deps.output.write(messages),
       resume: guarded(() => {
-        if (this.#link !== null && this.#listening.isMoving && this.#machine.isQuiet) this.#settle()
+        if (this.#listening.isMoving) this.#settleIfQuiet()
       }, this.#fail),
-      takeLink: (receiver) => this.#handOver(receiver),
+      takeLink: (receiver) => this.#link.handOver(receiver),
       fail: () => this.#end(lostWith('LISTEN')),
     })
     this.#machine = new RelayMachine(
@@ -151,10 +140,17 @@ export class RelaySession implements ClientSession, LinkReceiver {
       {
         code: storedCodeOf(source.statements, clock),
         processId: deps.processId,
-        pin: () => this.#pinIfAllowed(),
+        pin: () => this.#link.pinIfAllowed(),
         listening: this.#listening,
       },
     )
+    this.#link = new SessionLink({
+      ...deps,
+      source,
+      machine: this.#machine,
+      listening: this.#listening,
+      receiver: guardedReceiver(this, this.#fail),
+    })
     if (deps.rights?.writes === false)
       this.#machine.errors.forbidden = reportOf(writeForbidden(deps.rights, 'write'))
   }
@@ -169,92 +165,90 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const reported = await greet(this.#deps, this.#source.statements, {
       reportedSettings: this.#machine.reportedSettings,
       connect: async () => this.#connect(await this.#access.find(Buffer.alloc(0), true)),
-      giveUp: () => this.#search?.abort(),
+      giveUp: () => this.#link.cancelWaits(),
     })
     this.#hasBegun = true
     this.#isPumping = false
-    if (this.#link !== null) this.#settle()
+    this.#settleIfQuiet()
     return reported
   }
 
-  receive(messages: Buffer): void {
-    // Copy the bytes: the connection reuses them, and they may be resent if the server is lost.
-    const copy = Buffer.from(messages)
-    const fits = !this.#isParked || this.#unpark()
-    const isReady =
-      fits && this.#link !== null && !this.#isPumping && this.#block === null && !this.#isBusy()
-    const isWhole = !this.#isOnReplica || firstBatch(copy).length === copy.length
-    if (isReady && isWhole && this.#access.fits(copy, this.#machine.isIdle)) this.#forward(copy)
+  receive(received: Buffer): void {
+    const messages = this.#takeDue(received)
+    if (messages.length === 0) return
+    const link = this.#link
+    const fits = link.unpark() && link.current !== null
+    const isReady = fits && !this.#isPumping && this.#block === null && !this.#isBusy()
+    const isWhole = !link.isOnReplica || firstBatch(messages).length === messages.length
+    if (isReady && isWhole && this.#access.fits(messages, this.#machine.isIdle))
+      this.#forward(messages)
     else {
-      this.#waiting.push(copy)
+      this.#waiting.push(messages)
       if (!this.#isPumping) background(this.#pump(), this.#fail)
     }
+  }
+
+  /** Returns the messages to send now, as a copy: the connection reuses its bytes. */
+  #takeDue(received: Buffer): Buffer {
+    const deferred = this.#deferred
+    const all = deferred.length === 0 ? Buffer.from(received) : Buffer.concat([deferred, received])
+    const isPlaced = !this.#source.isSplit() || all.length > DEFERRED_BYTES_MAX
+    const end = isPlaced ? all.length : deferredFrom(all)
+    this.#deferred = end === all.length ? NO_BYTES : all.subarray(end)
+    return end === all.length ? all : all.subarray(0, end)
   }
 
   /** Whether the client's messages have to wait for the server's answer, or for its end. */
   #isBusy(): boolean {
     const machine = this.#machine
-    if (!machine.isReady || machine.fatalError !== null) return true
-    return (this.#isOnReplica || this.#block !== null) && !machine.isQuiet && !machine.isBatchOpen
-  }
-
-  /** Takes the parked connection back. Returns whether the next transaction may run on it. */
-  #unpark(): boolean {
-    this.#isParked = false
-    if (this.#link?.unpark() === false) this.#link = null
-    return this.#link?.fits?.() !== false
+    const { isOnReplica } = this.#link
+    if (!machine.isReady || machine.errors.fatal !== null) return true
+    if (machine.isBatchOpen)
+      return isOnReplica && !this.#sent.isAnswered && this.#sent.isPreparation
+    return (isOnReplica || this.#block !== null) && !machine.isQuiet
   }
 
   letGo(): boolean {
-    this.#isLettingGo = this.#askBeforeLeaving()
-    if (this.#isLettingGo) this.#isParked = false
-    return !this.#isLettingGo && this.#link !== null
-  }
-
-  /** Gives up the connection without releasing it. Its events go to `receiver` from now on. */
-  #handOver(receiver: LinkReceiver = this.#guarded): ServerLink {
-    const link = this.#link as ServerLink
-    this.#receiver.current = receiver
-    this.#receiver = new ReplaceableReceiver(this.#guarded)
-    this.handleLost('taken')
-    return link
-  }
-
-  /** Asks the server what the session has left on its connection. Returns false if known. */
-  #askBeforeLeaving(): boolean {
-    this.#machine.leave()
-    const question = this.#machine.next()
-    if (question !== null) this.#link?.write(question)
-    return !this.#machine.isReady
+    return this.#link.letGo()
   }
 
   #forward(messages: Buffer): void {
-    const link = this.#link as ServerLink
     this.#sent.add(messages, this.#machine.isInTransaction)
-    if (!link.write(this.#machine.toServer(messages))) {
+    if (this.#link.current?.write(this.#machine.toServer(messages)) === false) {
       this.#isClientPaused = true
       this.#deps.output.setReading(false)
     }
-    if (this.#machine.isQuiet) this.#settle()
+    this.#settleIfQuiet()
   }
 
   handleData(chunk: Buffer): void {
     const sent = this.#sent
-    const isHeld = this.#isOnReplica && !sent.isEmpty && !sent.isAnswered
-    const answer = isHeld ? this.#replicaAnswer.push(chunk, this.#machine.isBatchOpen) : chunk
+    if (!this.#link.isOnReplica || sent.isEmpty || sent.isAnswered) {
+      this.#pass(chunk)
+      return
+    }
+    const answer = this.#replicaAnswer.push(chunk, this.#machine.isBatchOpen)
     if (!Buffer.isBuffer(answer)) this.#handleRefusal(answer)
-    else if (answer.length > 0) this.#pass(answer)
+    else if (sent.isPreparation) this.#passDescription(answer)
+    else this.#pass(answer)
   }
 
   #pass(chunk: Buffer): void {
+    if (chunk.length === 0) return
     const messages = this.#machine.toClient(chunk)
     if (messages.length > 0) {
-      // A prepared statement follows the session, so the rest of its batch can run elsewhere.
-      if (this.#isOnReplica && this.#replicaAnswer.isDescription) this.#sent.clearPreparation()
       this.#sent.isAnswered = true
-      if (!this.#deps.output.write(messages)) this.#link?.pause()
+      if (!this.#deps.output.write(messages)) this.#link.current?.pause()
     }
-    if (this.#machine.isQuiet) this.#settle()
+    this.#settleIfQuiet()
+  }
+
+  /** A prepared statement follows the session, so the rest of its batch can run elsewhere. */
+  #passDescription(chunk: Buffer): void {
+    this.#pass(chunk)
+    if (chunk.length > 0 && this.#replicaAnswer.isDescription)
+      this.#link.current?.write(this.#machine.endPreparation())
+    this.#wake?.()
   }
 
   /** Sends messages that a replica has refused to the primary, or fails them where they are. */
@@ -265,13 +259,17 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (report['R'] === 'GetSerializableTransactionSnapshot') this.#access.staysAtPrimary = true
     else if (messages !== null && !wasInBlock && !CONFLICT_CODES.has(report['C']))
       for (const sql of this.#textsOf(messages).named ?? []) statements.handleRefused(sql)
-    const canMove = messages !== null && this.#mayLeaveReplica()
-    if (!canMove || (wasInBlock && (!this.#replicaBlock.canMove || this.#sentTexts() === null))) {
+    const texts = this.#sentTexts()
+    const kinds = statements.known(texts)
+    const canMove = wasInBlock
+      ? texts !== null && this.#mayMoveBlock(kinds)
+      : messages !== null && this.#mayLeaveReplica()
+    if (!canMove) {
       this.#sent.isAnswered = true
       this.#pass(this.#replicaAnswer.take())
       return
     }
-    if (wasInBlock) this.#block = this.#replicaBlock.reopen(report)
+    if (wasInBlock) this.#block = this.#replicaBlock.reopen(report, kinds)
     this.#refusal = report
     this.#abandon()
     this.#losses++
@@ -281,70 +279,47 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   #mayLeaveReplica(): boolean {
-    return this.#isOnReplica && !this.#isPinned && this.#block === null
+    return this.#link.isOnReplica && !this.#link.isPinned && this.#block === null
+  }
+
+  #mayMoveBlock(next: Kinds): boolean {
+    return this.#mayLeaveReplica() && this.#replicaBlock.canMove(next)
   }
 
   /** Records that the server has answered the client's messages. */
   #handleAnswered(): void {
-    const machine = this.#machine
+    const { isFailed, isInTransaction, completed } = this.#machine
     this.#losses = 0
-    if (!machine.isFailed || this.#block !== FAILED_BLOCK) this.#block = null
-    if (this.#isOnReplica && machine.isInTransaction) {
-      const { messages } = this.#sent
-      const texts = this.#sentTexts()
-      if (messages === null || texts === null || machine.isFailed || opensPortal(messages))
-        this.#replicaBlock.fix()
-      for (const sql of texts ?? [])
-        this.#replicaBlock.add(sql, this.#source.statements.known([sql]))
-    } else if (this.#isOnReplica) this.#replicaBlock.clear()
+    if (!isFailed || this.#block !== FAILED_BLOCK) this.#block = null
+    if (this.#link.isOnReplica && isInTransaction)
+      this.#replicaBlock.add({
+        texts: this.#sentTexts(),
+        kindsOf: (sql) => this.#source.statements.known([sql]),
+        completed,
+        opensPortal: opensPortal(this.#sent.messages ?? NO_BYTES),
+        isFailed,
+      })
+    else if (this.#link.isOnReplica) this.#replicaBlock.clear()
     this.#sent.clear()
   }
 
-  /** Decides what comes next once the server has answered everything. */
-  #settle(): void {
+  /** Decides what comes next if the server has answered everything. */
+  #settleIfQuiet(): void {
     const machine = this.#machine
+    const link = this.#link
+    if (link.current === null || !machine.isQuiet) return
     if (!this.#sent.isEmpty) this.#handleAnswered()
     if (machine.isTerminated) this.#deps.output.end()
     if (machine.isTerminated) return
     const next = machine.next()
-    if (next !== null) {
-      this.#link?.write(next)
-      return
-    }
+    if (next !== null) link.current.write(next)
     if (!machine.isReady) return
     this.#wake?.()
     if (!machine.isIdle) return
     this.#whenIdle?.()
     // The caller that waits comes before the client's next messages.
-    const mayPark = !this.#isPumping || this.#isLettingGo
-    this.#isLettingGo = false
-    if (!mayPark || this.#updatePin()) return
-    this.#isParked = true
-    this.#link?.park()
-    if (this.#isPumping && this.#isParked) this.#unpark()
-  }
-
-  /** The reason why the session cannot leave its connection; null if it can. */
-  get #pin(): string | null {
-    return this.#machine.pin ?? (this.#link?.isForSession === true ? 'all its state' : null)
-  }
-
-  /** Pins or unpins the connection. Returns whether the session needs it pinned. */
-  #updatePin(): boolean {
-    const isNeeded =
-      this.#pin !== null || (this.#link !== null && this.#listening.keepsLink(this.#link))
-    if (isNeeded && !this.#isPinned) this.#link?.pin()
-    if (!isNeeded && this.#isPinned) this.#link?.unpin()
-    this.#isPinned = isNeeded
-    return isNeeded
-  }
-
-  #pinIfAllowed(): boolean {
-    if (!this.#isPinned && this.#link?.mayPin() === true) {
-      this.#isPinned = true
-      this.#link.pin()
-    }
-    return this.#isPinned
+    if (!this.#isPumping || link.isWanted) link.park()
+    if (this.#isPumping) link.unpark()
   }
 
   /** Sends the queued messages one chunk at a time, and pauses the client meanwhile. */
@@ -357,27 +332,28 @@ export class RelaySession implements ClientSession, LinkReceiver {
       await this.#recovery
       const messages = this.#rerun ?? this.#waiting.shift()
       this.#rerun = null
-      if (messages === undefined || this.#closed.signal.aborted) break
+      if (messages === undefined || this.#isClosed) break
       const { answer, rest } = this.#refusals.skip(messages)
       if (answer.length > 0) output.write(answer)
       if (rest.length > 0) await this.#send(rest)
     }
     this.#isPumping = false
     output.setReading(!this.#isClientPaused)
-    if (this.#link !== null && this.#machine.isQuiet) this.#settle()
+    this.#settleIfQuiet()
   }
 
   /** Sends or answers the messages, or their first batch. The rest is queued again. */
   async #send(received: Buffer): Promise<void> {
-    if (this.#link === null && received[0] === FrontendMessage.terminate) this.#end(null)
-    if (this.#link === null && typesIn(received).every(isIgnored)) return
+    const hasLink = this.#link.current !== null
+    if (!hasLink && received[0] === FrontendMessage.terminate) this.#end(null)
+    if (!hasLink && typesIn(received).every(isIgnored)) return
     const losses = this.#losses
     const isLimited = this.#deps.rights?.writes === false
     const messages = isLimited ? await this.#access.withoutWrites(received) : received
     let done = firstBatch(messages)
     if (this.#block !== FAILED_BLOCK || !(await this.#answersLostBlock(done))) {
       const failure = await this.#prepare(messages).then(() => null, reportOf)
-      if (this.#closed.signal.aborted) return
+      if (this.#isClosed) return
       // A loss may have ended the batch or the block that these messages belong to.
       if (this.#losses > losses) done = NO_BYTES
       else if (failure !== null && isFatal(failure)) this.#end(failure)
@@ -385,7 +361,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
         // Without a primary, the replica's own error says more.
         await this.#refuse(done, failure['C'] === CANCELLED ? failure : (this.#refusal ?? failure))
       } else {
-        if (!this.#isOnReplica && this.#block === null) done = messages
+        if (!this.#link.isOnReplica && this.#block === null) done = messages
         this.#refusal = null
         this.#forward(done)
       }
@@ -397,23 +373,34 @@ export class RelaySession implements ClientSession, LinkReceiver {
   async #prepare(messages: Buffer): Promise<void> {
     const machine = this.#machine
     const isIdle = machine.isIdle && (this.#block === null || this.#block === FAILED_BLOCK)
-    if (this.#isOnReplica && (!isIdle || this.#isPinned)) await this.#catchUp(messages)
+    if (this.#link.isOnReplica && (!isIdle || this.#link.isPinned)) await this.#catchUp(messages)
     const need = await this.#access.find(messages, isIdle, this.#refusal !== null)
     // The loss of earlier messages is dealt with first.
     if (this.#rerun !== null || this.#recovery !== null) return
-    const isInBlock = machine.isInTransaction && machine.isQuiet
-    if (need === 'write' && isInBlock && this.#mayLeaveReplica() && this.#replicaBlock.canMove) {
-      this.#block = this.#replicaBlock.reopen(SNAPSHOT_ON_REPLICA)
-      this.#abandon()
+    if (need === 'write' && this.#link.isOnReplica && machine.isInTransaction && machine.isQuiet) {
+      const kinds = this.#source.statements.known(this.#textsOf(firstBatch(messages)).run)
+      if (this.#mayMoveBlock(kinds)) this.#moveBlock(SNAPSHOT_ON_REPLICA, kinds)
     }
     await this.#connect(need)
-    const block = this.#block
-    if (block === null || !machine.isIdle) return
-    this.#link?.write(machine.reopenBlock(block.sql))
+    if (this.#block !== null && machine.isIdle) await this.#reopen(this.#block)
+  }
+
+  #moveBlock(refusal: ReportFields, next: Kinds): void {
+    this.#block = this.#replicaBlock.reopen(refusal, next)
+    this.#abandon()
+  }
+
+  /** Opens the client's block on the new connection. @throws MeshError if it cannot continue */
+  async #reopen({ sql, refusal }: ReopenedBlock): Promise<void> {
+    const outcome = { isRefused: false }
+    const query = this.#machine.reopenBlock(sql, (error) => {
+      outcome.isRefused = error !== null && error['C'] !== FAILED_ON_PURPOSE
+    })
+    this.#link.current?.write(query)
     await this.#untilReady()
-    if (block.refusal === null || !machine.isFailed) return
+    if (refusal === null || !outcome.isRefused) return
     this.#access.staysAtPrimary = true
-    throw new ServerRefusal(block.refusal)
+    throw new ServerRefusal(refusal)
   }
 
   /**
@@ -421,22 +408,19 @@ export class RelaySession implements ClientSession, LinkReceiver {
    * long, the session's block continues at the primary where it can. @throws MeshError
    */
   async #catchUp(messages: Buffer): Promise<void> {
-    const machine = this.#machine
     const { consistency, statements } = this.#source
-    const link = this.#link
-    if (link === null || machine.isFailed || consistency?.isConfirmed() !== false) return
+    const { current: link, signal } = this.#link
+    if (link === null || consistency?.isConfirmed() !== false) return
     const kinds = await statements.find(this.#textsOf(firstBatch(messages)).run)
     if (!this.#replicaBlock.takesSnapshot(kinds)) return
-    const canMove = this.#replicaBlock.canMove && !this.#isPinned && !machine.isBatchOpen
-    this.#search = new AbortController()
-    const signal = AbortSignal.any([this.#search.signal, this.#closed.signal])
+    const canMove =
+      this.#machine.isInTransaction && this.#machine.isQuiet && this.#mayMoveBlock(kinds)
     const limits = canMove ? { signal, withinMs: MOVE_BLOCK_AFTER_MS } : { signal }
-    if ((await consistency.catchUp(limits)) || this.#link !== link) return
+    if ((await consistency.catchUp(limits)) || this.#link.current !== link) return
     if (signal.aborted) throw cancelledError()
     if (!canMove) throw new ServerRefusal(REPLICA_BEHIND)
-    this.#block = this.#replicaBlock.reopen(REPLICA_BEHIND)
     this.#refusal = REPLICA_BEHIND
-    this.#abandon()
+    this.#moveBlock(REPLICA_BEHIND, kinds)
   }
 
   /** Answers a batch of a lost block that needs no server. Returns false for any other. */
@@ -494,7 +478,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
 
   /** Waits until the connection takes messages, or is lost. */
   async #untilReady(): Promise<void> {
-    while (this.#link !== null && this.#isBusy()) {
+    while (this.#link.current !== null && this.#isBusy()) {
       await new Promise<void>((resolve) => {
         this.#wake = resolve
       })
@@ -505,45 +489,35 @@ export class RelaySession implements ClientSession, LinkReceiver {
   /** Makes a connection ready for the next messages. @throws MeshError */
   async #connect(asked: Need): Promise<void> {
     const machine = this.#machine
-    // Only the primary has notifications.
-    const access = machine.channels.length > 0 ? 'write' : asked
-    if (machine.isIdle && !this.#updatePin()) {
-      const isOther = this.#access.use(access)
-      const isUnfit = isOther || this.#link?.fits?.() === false
-      if (this.#link !== null && (isUnfit || (await this.#source.consistency?.confirm()) === false))
-        await this.#leave()
+    const link = this.#link
+    // Only the primary has notifications. The server may reveal a LISTEN as the session leaves.
+    const need = (): Need => (machine.channels.length > 0 ? 'write' : asked)
+    if (link.current !== null && machine.isIdle && !link.updatePin()) {
+      const isUnfit = need() !== this.#access.current || link.current.fits?.() === false
+      if (isUnfit || (await this.#source.consistency?.confirm()) === false) await this.#leave()
     }
-    while (this.#link === null || this.#isBusy()) {
-      if (this.#link === null) await this.#take(access)
-      else await this.#untilReady()
+    while (link.current === null || this.#isBusy()) {
+      if (link.current !== null) await this.#untilReady()
+      else {
+        this.#access.current = need()
+        this.#replicaBlock.clear()
+        await link.take(this.#access.current)
+      }
     }
     const { setUpError } = machine
     if (setUpError !== null) {
-      this.#link.release('dirty')
-      this.#link = null
-      if (!this.#isOnReplica || !isReplicaRefusal(setUpError)) throw new ServerRefusal(setUpError)
+      link.release('dirty')
+      if (!link.isOnReplica || !isReplicaRefusal(setUpError)) throw new ServerRefusal(setUpError)
       await this.#connect('write')
     } else if (this.#hasBegun) this.#report()
   }
 
   /** Releases the connection, unless the server shows state there that cannot move. */
   async #leave(): Promise<void> {
+    const link = this.#link
     await this.#untilReady()
-    if (this.#link !== null && this.#askBeforeLeaving()) await this.#untilReady()
-    if (this.#updatePin()) return
-    this.#link?.release('clean')
-    this.#link = null
-  }
-
-  /** With `pool=session`, a session keeps one connection to the primary. @throws MeshError */
-  async #borrow(need: Need, signal: AbortSignal): Promise<ServerLink> {
-    const request: Pick<LinkRequest, 'access' | 'about'> =
-      need === 'write' || need === 'read' ? { access: need } : { access: 'read', about: need }
-    const link = await this.#source.take({ ...request, receiver: this.#receiver, signal })
-    if (!link.isForSession || (need === 'write' && link.mayPin())) return link
-    link.release('clean')
-    if (need === 'write') throw new ServerRefusal(TOO_MANY_PINS)
-    return await this.#borrow('write', signal)
+    if (link.current !== null && link.askBeforeLeaving()) await this.#untilReady()
+    if (!link.updatePin()) link.release('clean')
   }
 
   /** Reports to the client the settings that differ on its new connection, but not its role. */
@@ -557,90 +531,46 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#deps.output.write(messages.take())
   }
 
-  /** Takes a connection. After a failure it waits for a server. @throws MeshError */
-  async #take(need: Need): Promise<void> {
-    this.#search = new AbortController()
-    const signal = AbortSignal.any([this.#search.signal, this.#closed.signal])
-    for (;;) {
-      try {
-        this.#link = await this.#borrow(need, signal)
-        break
-      } catch (error) {
-        const { inspection } = this.#deps
-        const failedMs = inspection.clock.nowMs() - (this.#failedAtMs ?? -Infinity)
-        if (signal.aborted) throw cancelledError()
-        if (failedMs > RECOVERY_MS) throw error
-      }
-      // The next `take` reports an abort.
-      await sleep(RETRY_MS, undefined, { signal }).catch(() => undefined)
-    }
-    this.#search = null
-    this.#updatePin()
-    this.#replicaBlock.clear()
-    this.#isOnReplica = need !== 'write' && this.#link.state.reported.get(IN_HOT_STANDBY) === 'on'
-    const first = this.#machine.attach(this.#link.state)
-    if (first !== null) this.#link.write(first)
-    if (this.#failedAtMs !== null) this.#handleMoved()
-    this.#failedAtMs = null
-  }
-
-  #handleMoved(): void {
-    const { inspection, login } = this.#deps
-    inspection.publish({
-      type: 'session-moved',
-      atWallMs: inspection.clock.wallMs(),
-      reason: `A PostgreSQL client's session on ${login.database} continues on another server connection, because the earlier one ended.`,
-      peerId: null,
-      database: login.database,
-      table: null,
-    })
-  }
-
   handleLost(loss: LinkLoss): void {
-    const pin = this.#pin ?? (this.#listening.needsLink ? 'LISTEN' : null)
-    const { isInTransaction, isStateUnknown, isWithinMessage, fatalError } = this.#machine
+    if (loss === 'taken') this.#detach()
+    else this.#handleFailure(loss)
+    if (loss !== 'taken' || this.#isPumping) this.#resume()
+  }
+
+  #handleFailure(loss: LinkLoss): void {
+    const pin = this.#link.pin ?? (this.#listening.needsLink ? 'LISTEN' : null)
+    const { isInTransaction, isStateUnknown, isWithinMessage, errors } = this.#machine
     const { messages, isEmpty, wasInBlock } = this.#sent
     const isAnswered = !isEmpty && this.#sent.isAnswered
+    const lostState = isStateUnknown && (isAnswered || isEmpty) ? 'its last settings' : null
+    const end = endOfSession(loss, errors.fatal, pin ?? lostState)
     const lost = {
       messages,
       texts: this.#sentTexts(),
       wasInBlock: isEmpty ? isInTransaction : wasInBlock,
       isAnswered,
-      isReadOnly: this.#isOnReplica || this.#deps.rights?.writes === false,
+      isReadOnly: this.#link.isOnReplica || this.#deps.rights?.writes === false,
     }
     const batches = this.#detach()
-    if (loss === 'taken') return
-    const lostState =
-      pin ?? (isStateUnknown && (isAnswered || isEmpty) ? 'its last settings' : null)
-    // If the server runs on, an administrator has terminated this session.
-    const isTerminated = fatalError?.['C'] === ADMIN_SHUTDOWN && loss !== 'stopped'
+    this.#link.handleFailed()
+    this.#losses++
+    // No error can follow a part of a message.
     if (isWithinMessage) this.#end(null)
-    else if (loss === 'idle') this.#end(IDLE)
-    else if (fatalError !== null && (isTerminated || !SHUTDOWN_CODES.has(fatalError['C'])))
-      this.#end(fatalError)
-    else if (lostState !== null) this.#end(lostWith(lostState))
-    else {
-      this.#failedAtMs ??= this.#deps.inspection.clock.nowMs()
-      this.#losses++
-      if (batches.ended > 0 || batches.isOpen)
-        this.#recovery = this.#recover(batches, lost).catch((error: unknown) =>
-          reportUnexpected(error, this.#fail),
-        )
-      else if (this.#losses > LOSSES_MAX) this.#end(lostWith('each new one'))
-      else if (isInTransaction && this.#block === null) {
-        this.#block = FAILED_BLOCK
-        this.#isLossUntold = true
-      }
+    else if (end !== null) this.#end(end)
+    else if (batches.ended > 0 || batches.isOpen)
+      this.#recovery = this.#recover(batches, lost).catch((error: unknown) =>
+        reportUnexpected(error, this.#fail),
+      )
+    else if (this.#losses > LOSSES_MAX) this.#end(lostWith('each new one'))
+    else if (isInTransaction && this.#block === null) {
+      this.#block = FAILED_BLOCK
+      this.#isLossUntold = true
     }
-    this.#resume()
   }
 
   /** Forgets the connection. Returns the batches that the client still waits for. */
   #detach(): LostBatches {
-    this.#link = null
-    this.#isParked = false
-    this.#isPinned = false
-    this.#isLettingGo = false
+    this.#link.forget()
     this.#isClientPaused = false
     this.#sent.clear()
     this.#replicaAnswer.clear()
@@ -649,7 +579,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
 
   #abandon(): void {
     if (this.#listening.needsLink) this.#end(lostWith('LISTEN'))
-    this.#link?.release('broken')
+    this.#link.release('broken')
     this.#detach()
   }
 
@@ -685,7 +615,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
 
   /** Closes the client's connection, after the error if there is one. */
   #end(report: ReportFields | null): void {
-    this.#closed.abort()
+    this.#isClosed = true
+    this.#link.stop()
     this.#runs.handleLost(report?.['C'] ?? null)
     this.#deps.output.end(report === null ? undefined : new ServerMessages().error(report).take())
   }
@@ -700,12 +631,12 @@ export class RelaySession implements ClientSession, LinkReceiver {
       this.#isClientPaused = false
       if (!this.#isPumping) this.#deps.output.setReading(true)
     }
-    this.#link?.resume()
+    this.#link.current?.resume()
   }
 
   cancel(): void {
-    this.#search?.abort()
-    if (!this.#machine.isQuiet && this.#machine.isReady) this.#link?.cancel()
+    this.#link.cancelWaits()
+    if (!this.#machine.isQuiet && this.#machine.isReady) this.#link.current?.cancel()
   }
 
   async drain(signal: AbortSignal): Promise<void> {
@@ -717,26 +648,12 @@ export class RelaySession implements ClientSession, LinkReceiver {
   }
 
   close(): void {
-    this.#closed.abort()
+    this.#isClosed = true
+    this.#link.stop()
     this.#runs.handleLost(null)
     this.#listening.close()
-    const isClean = !this.#isPinned && this.#machine.isStateKnown
-    this.#link?.release(this.#machine.isIdle ? (isClean ? 'clean' : 'dirty') : 'broken')
-    this.#link = null
+    const isClean = !this.#link.isPinned && this.#machine.isStateKnown
+    this.#link.release(this.#machine.isIdle ? (isClean ? 'clean' : 'dirty') : 'broken')
     this.#wake?.()
   }
-}
-
-const IDLE = fatal(
-  '57P05',
-  'the session has kept a server connection for too long without using it, and others wait for one',
-  'Commit or roll back as soon as the work is done.',
-)
-
-function lostWith(lostState: string): ReportFields {
-  return fatal(
-    '57P01',
-    `the PostgreSQL server behind this session ended the connection, and ${lostState} with it`,
-    'Connect again.',
-  )
 }

@@ -10,8 +10,8 @@ import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts
 import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
 import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
 import type { LinkRequest, LinkSource } from './link-source.ts'
-import { type MessageTexts, typesIn } from './sent-messages.ts'
-import { FORBIDDEN_TEXT } from './server-errors.ts'
+import { leavesBatchOpen, type MessageTexts } from './client-batches.ts'
+import { FORBIDDEN_TEXT } from './failures/server-errors.ts'
 import type { Kinds } from './statement-access.ts'
 
 export type Need = Access | NonNullable<LinkRequest['about']>
@@ -27,7 +27,7 @@ export class SessionAccess {
   readonly #deps: SessionAccessDeps
   readonly #isLimited: boolean
   /** The access that the current connection was taken for. */
-  #access: Need = 'read'
+  current: Need = 'read'
   /** Set once replicas have proved unable to serve this session's transactions. */
   staysAtPrimary = false
 
@@ -43,12 +43,12 @@ export class SessionAccess {
   fits(messages: Buffer, isIdle: boolean): boolean {
     if (this.#isLimited) return false
     const { source } = this.#deps
-    if (!source.isSplit() || (!isIdle && this.#access === 'write')) return true
+    if (!source.isSplit() || (!isIdle && this.current === 'write')) return true
     if (source.consistency?.isConfirmed() === false) return false
     const kinds = source.statements.known(this.#deps.textsOf(messages).named)
     return (
       kinds !== null &&
-      (isIdle ? this.#needOf(messages, kinds) : this.#needInBlock(kinds)) === this.#access
+      (isIdle ? this.#needOf(messages, kinds) : this.#needInBlock(messages, kinds)) === this.current
     )
   }
 
@@ -56,20 +56,21 @@ export class SessionAccess {
   async find(messages: Buffer, isIdle: boolean, isRefused = false): Promise<Need> {
     const { source, textsOf } = this.#deps
     if (isRefused) return 'write'
-    if (!isIdle && this.#access === 'write') return 'write'
+    if (!isIdle && this.current === 'write') return 'write'
     if (isIdle && !source.isSplit()) return this.#isLimited ? 'read' : 'write'
     // The statements of a block on a replica decide whether it can move to the primary.
     const kinds = await source.statements.find(textsOf(messages).named)
-    return isIdle ? this.#needOf(messages, kinds) : this.#needInBlock(kinds)
+    return isIdle ? this.#needOf(messages, kinds) : this.#needInBlock(messages, kinds)
   }
 
   /** A read-only block asks for the primary where a replica would give another answer. */
-  #needInBlock(kinds: Kinds): Need {
+  #needInBlock(messages: Buffer, kinds: Kinds): Need {
     const expectsPrimary = this.#deps.source.expectsPrimary?.() === true
     const differs = kinds?.some(({ server, effect }) =>
       expectsPrimary ? server !== 'any' : server === 'primary' && effect !== 'write',
     )
-    return this.#access === 'read' && differs === true ? 'write' : this.#access
+    if (!this.#isLimited && leavesBatchOpen(messages)) return 'write'
+    return this.current === 'read' && differs === true ? 'write' : this.current
   }
 
   #needOf(messages: Buffer, kinds: Kinds): Need {
@@ -79,7 +80,7 @@ export class SessionAccess {
       relevant === null ||
       relevant.some(({ server }) => server === 'primary') ||
       this.staysAtPrimary ||
-      (!this.#isLimited && leavesTransactionOpen(messages))
+      (!this.#isLimited && leavesBatchOpen(messages))
     if (needsPrimary) return 'write'
     if (!relevant.some(({ server }) => server === 'own')) return 'read'
     return relevant.every(({ step, effect }) => step === null && effect === 'setting')
@@ -108,17 +109,4 @@ export class SessionAccess {
     }
     return Buffer.concat(parts)
   }
-
-  /** Records the access of the next messages. Returns whether it differs from the last one. */
-  use(access: Need): boolean {
-    const isOther = access !== this.#access
-    this.#access = access
-    return isOther
-  }
-}
-
-/** Whether the client awaits results without a Sync. A write may follow in that transaction. */
-function leavesTransactionOpen(messages: Buffer): boolean {
-  const types = typesIn(messages)
-  return types.at(-1) === FrontendMessage.flush && types.includes(FrontendMessage.bind)
 }

@@ -15,7 +15,7 @@ export interface StatementRunsDeps {
 /** A statement that was sent to the server, or is about to be. */
 interface Run extends StatementRun {
   /** Number of the client's batch that it belongs to. */
-  readonly batch: number
+  batch: number
   /** A simple query, which may have several statements and ends with its batch. */
   readonly isQuery: boolean
   /** Rows after which the server pauses; 0 for no limit. */
@@ -95,10 +95,11 @@ export class StatementRuns {
     })
   }
 
-  /** Handles CopyInResponse. The server then ignores a Sync that the client has already sent. */
-  handleCopyIn(): void {
+  /** Handles CopyInResponse, after which the server ignores some Sync messages. */
+  handleCopyIn(ignoredSyncs: number): void {
     this.#isCopyIn = true
-    if (this.#waiting[0]?.isQuery === false) this.#sent = this.#ended
+    this.#ended += ignoredSyncs
+    if (this.#waiting[0] !== undefined) this.#waiting[0].batch = this.#ended
   }
 
   /** Handles the tag of a SELECT, whose end is at `end`. */

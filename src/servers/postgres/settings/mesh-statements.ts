@@ -5,7 +5,7 @@
  * name with a dot.
  */
 import { splitAtSemicolons, withoutComments } from '../../../sql/statements.ts'
-import { quote } from '../relay/session-state.ts'
+import { quote } from '../relay/state/session-state.ts'
 import { MESH_PREFIX } from './mesh-settings.ts'
 import type { SessionSettings } from './session-settings.ts'
 import { SettingError } from './setting-error.ts'

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { greet } from '../../../../../src/servers/postgres/relay/greetings.ts'
 import { StatementAccess } from '../../../../../src/servers/postgres/relay/statement-access.ts'
-import { ReportedSettings } from '../../../../../src/servers/postgres/relay/reported-settings.ts'
+import { ReportedSettings } from '../../../../../src/servers/postgres/relay/state/reported-settings.ts'
 
 function open() {
   const statements = new StatementAccess(() => Promise.resolve([]))

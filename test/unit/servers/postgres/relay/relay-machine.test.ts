@@ -471,7 +471,7 @@ describe('a lost connection', () => {
     const session = attached()
     session.client('Q SELECT 1')
     expect(session.server('E FATAL 57P01')).toEqual([])
-    expect(session.machine.fatalError).toMatchObject({ C: '57P01' })
+    expect(session.machine.errors.fatal).toMatchObject({ C: '57P01' })
   })
 
   it('ends with the messages after Terminate', () => {

@@ -4,8 +4,8 @@ import {
   type Need,
   SessionAccess,
 } from '../../../../../src/servers/postgres/relay/session-access.ts'
-import { textsIn } from '../../../../../src/servers/postgres/relay/sent-messages.ts'
-import { FORBIDDEN_TEXT } from '../../../../../src/servers/postgres/relay/server-errors.ts'
+import { textsIn } from '../../../../../src/servers/postgres/relay/client-batches.ts'
+import { FORBIDDEN_TEXT } from '../../../../../src/servers/postgres/relay/failures/server-errors.ts'
 import { client } from '../../../../support/postgres-messages.ts'
 import { parsedStatements } from '../../../../support/statement-kinds.ts'
 
@@ -71,10 +71,10 @@ describe('where reads and writes go to different servers', () => {
   it('a known statement needs no waiting', async () => {
     const { access, fits, find } = open()
     expect(fits('SELECT 1')).toBe(false)
-    access.use(await find('SELECT 1'))
+    access.current = await find('SELECT 1')
     expect(fits('SELECT 1')).toBe(true)
     expect(fits('BEGIN')).toBe(false)
-    access.use(await find('BEGIN'))
+    access.current = await find('BEGIN')
     expect(access.fits(client.query('DELETE FROM t'), false)).toBe(true)
   })
 })

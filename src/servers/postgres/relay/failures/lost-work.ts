@@ -1,6 +1,8 @@
 /** Decides what becomes of a client's work when the server connection behind it has ended. */
-import type { ReportFields } from '../wire/server-messages.ts'
-import type { Kinds } from './statement-access.ts'
+import type { LinkLoss } from '../../../../engines/postgres/links/server-link.ts'
+import type { ReportFields } from '../../wire/server-messages.ts'
+import { fatal, SHUTDOWN_CODES } from './report.ts'
+import type { Kinds } from '../statement-access.ts'
 
 /**
  * - `rerun`: nothing can have been written and the client has no response, so it may be sent again.
@@ -70,4 +72,31 @@ export const FATE_REPORTS: Readonly<Record<'undone' | 'unknown', ReportFields>> 
     D: 'The write may have happened.',
     H: 'Look whether it is there before you send it again.',
   },
+}
+
+const ADMIN_SHUTDOWN = '57P01'
+const IDLE = fatal(
+  '57P05',
+  'the session has kept a server connection for too long without using it, and others wait for one',
+  'Commit or roll back as soon as the work is done.',
+)
+
+/**
+ * Returns the error that ends a session with its connection; null if it can go on at another.
+ * `said` is the server's last word, and `lostState` what the session cannot take along.
+ */
+export function endOfSession(
+  loss: LinkLoss,
+  said: ReportFields | null,
+  lostState: string | null,
+): ReportFields | null {
+  if (loss === 'idle') return IDLE
+  // If the server runs on, an administrator has terminated this session.
+  const isTerminated = said?.['C'] === ADMIN_SHUTDOWN && loss !== 'stopped'
+  if (said !== null && (isTerminated || !SHUTDOWN_CODES.has(said['C']))) return said
+  return lostState === null ? null : lostWith(lostState)
+}
+
+export function lostWith(lostState: string): ReportFields {
+  return fatal(ADMIN_SHUTDOWN, `${ENDED}, and ${lostState} with it`, 'Connect again.')
 }

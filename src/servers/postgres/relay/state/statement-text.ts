@@ -2,9 +2,9 @@
  * Reads from a statement's text what to ask the server about. The text never decides what the state
  * of a session is: it only shows when to ask, and which names the statement has used.
  */
-import { dependsOnStringSetting, SqlLexer } from '../../../sql/lexer.ts'
-import { nameValue } from '../../../sql/quoting.ts'
-import { withoutComments } from '../../../sql/statements.ts'
+import { dependsOnStringSetting, SqlLexer } from '../../../../sql/lexer.ts'
+import { nameValue } from '../../../../sql/quoting.ts'
+import { withoutComments } from '../../../../sql/statements.ts'
 
 export interface TextMarks {
   /** Words and quoted names, any of which may name a function, a view or a table with triggers. */
@@ -21,12 +21,12 @@ export interface TextMarks {
   readonly callsLastval: boolean
   /** True for a SET whose effect ends with the transaction. */
   readonly isLocalSet: boolean
-  /** True for `SET … TO DEFAULT`, which has the tag of SET rather than RESET. */
+  /** True for RESET, and for `SET … TO DEFAULT`, whose tag does not show it. */
   readonly resetsSetting: boolean
   /** Settings of extensions and applications, which the server does not list. */
   readonly settingNames: readonly string[]
-  /** Whether the statement names a setting by a parameter or an expression. */
-  readonly hasHiddenSetting: boolean
+  /** Whether the text leaves state that no query can read, such as a setting of unknown name. */
+  readonly hasHiddenState: boolean
   /** The prepared statement that this statement deallocates. */
   readonly deallocates: string | null
 }
@@ -40,6 +40,7 @@ const PLAIN_COMMANDS = wordsOf(
 )
 const QUERIES = wordsOf('select with values table insert update delete merge')
 const WRITES = wordsOf('insert update delete merge')
+const HIDDEN_STATE = wordsOf('setseed dblink_connect dblink_connect_u')
 const TEMPORARY = wordsOf('temp temporary')
 const BEFORE_TEMPORARY = wordsOf('create replace into local global')
 const SESSION_LOCK = /^pg_(?:try_)?advisory_lock(?:_shared)?$/
@@ -48,8 +49,7 @@ const UNREADABLE = /[^\0-\x7f]|^u&/i
 
 const SETS = /\bset(?:_config)?\b/i
 const SETS_BY_NAME = /\bset_config\b|\bset\s+(?:session\s+)?[\w$"]+\./i
-/** `set_config(…, true)` ends with the transaction. */
-const LOCAL_CONFIG = /\bset_config\s*\((?:[^()']|'(?:[^']|'')*'|\([^()]*\))*,\s*true\s*\)/gi
+const BLANK_CALL = ' '.repeat('set_config'.length)
 const CONFIG_NAME = /\bset_config"?\s*\(\s*(?:'([^']*)'\s*,)?/gi
 const LOCAL_SET = /^\s*set\s+(?:local|transaction|constraints)\s[^;]*;?\s*$/i
 const TO_DEFAULT = /\bset\b[^;]*(?:=|\bto\b)\s*default\b|\btime\s+zone\s+(?:default|local)\b/i
@@ -70,13 +70,13 @@ export const UNKNOWN_TEXT: TextMarks = {
   isLocalSet: false,
   resetsSetting: false,
   settingNames: [],
-  hasHiddenSetting: false,
+  hasHiddenState: false,
   deallocates: null,
 }
 
 export function marksOf(text: string): TextMarks {
   if (text.length > SEARCHED_CHARACTERS_MAX)
-    return { ...UNKNOWN_TEXT, changesState: true, hasHiddenSetting: SETS_BY_NAME.test(text) }
+    return { ...UNKNOWN_TEXT, changesState: true, hasHiddenState: SETS_BY_NAME.test(text) }
   const isAmbiguous = dependsOnStringSetting(text)
   const marks: Marks = { ...UNKNOWN_TEXT, mayLeaveState: isAmbiguous }
   const lexer = new SqlLexer(text, 'postgres')
@@ -91,6 +91,7 @@ export function marksOf(text: string): TextMarks {
     markStatement(marks, words)
   }
   if (SETS.test(text)) markSettings(marks, isAmbiguous ? text : withoutComments(text, 'postgres'))
+  marks.pins ||= marks.hasHiddenState
   marks.changesState ||= marks.pins
   return marks
 }
@@ -98,6 +99,8 @@ export function marksOf(text: string): TextMarks {
 function markStatement(marks: Marks, words: readonly string[]): void {
   const [command, second] = words
   if (command === undefined) return
+  if (command === 'load') marks.hasHiddenState = true
+  if (command === 'reset') marks.resetsSetting = true
   if (command === 'listen') marks.listens = true
   if (command === 'prepare' && second !== 'transaction') marks.pins = true
   if (command === 'deallocate' && words.at(-1) !== 'all') marks.deallocates = words.at(-1) ?? null
@@ -109,6 +112,7 @@ function markStatement(marks: Marks, words: readonly string[]): void {
     if (WRITES.has(word)) marks.writes = true
     // SELECT INTO creates a table, perhaps in pg_temp.
     else if (word === 'into') marks.mayLeaveState ||= !WRITES.has(before)
+    else if (HIDDEN_STATE.has(word)) marks.hasHiddenState = true
     else if (word === 'lastval') marks.callsLastval = true
     else if (word === 'hold') marks.pins ||= command === 'declare' && before === 'with'
     else if (TEMPORARY.has(word)) marks.pins ||= isLastingTemporary(words, before)
@@ -127,14 +131,34 @@ function isLastingTemporary(words: readonly string[], before: string): boolean {
 
 /** Searches strings, too: they may be the body of a DO block. */
 function markSettings(marks: Marks, sql: string): void {
-  const lasting = sql.replace(LOCAL_CONFIG, '')
+  const lasting = withoutLocalConfigs(sql)
   const configured = [...lasting.matchAll(CONFIG_NAME)].map(([, name]) => name)
   const set = [...sql.matchAll(DOTTED_SET)].map(([, name = '']) => name.replaceAll('"', ''))
   marks.changesState ||= configured.length > 0
   marks.isLocalSet = LOCAL_SET.test(sql)
-  marks.resetsSetting = TO_DEFAULT.test(sql)
+  marks.resetsSetting ||= TO_DEFAULT.test(sql)
   marks.settingNames = [...set, ...configured.flatMap((name) => (name?.includes('.') ? name : []))]
-  marks.hasHiddenSetting = configured.includes(undefined)
+  marks.hasHiddenState ||= configured.includes(undefined)
+}
+
+/** Removes the name of each call `set_config(…, true)`, whose effect ends with the transaction. */
+function withoutLocalConfigs(sql: string): string {
+  if (!/set_config/i.test(sql) || dependsOnStringSetting(sql)) return sql
+  const lexer = new SqlLexer(sql, 'postgres')
+  /** For each open parenthesis, the start of the `set_config` before it; null for other words. */
+  const calls: Array<number | null> = []
+  let lasting = sql
+  let last = { text: '', start: 0 }
+  let beforeLast = ''
+  while (lexer.next() !== null) {
+    if (lexer.isMark('(')) calls.push(last.text === 'SET_CONFIG' ? last.start : null)
+    const call = lexer.isMark(')') ? (calls.pop() ?? null) : null
+    if (call !== null && beforeLast === ',' && last.text === 'TRUE')
+      lasting = lasting.slice(0, call) + BLANK_CALL + lasting.slice(call + BLANK_CALL.length)
+    beforeLast = last.text
+    last = { text: lexer.keyword || lexer.text, start: lexer.start }
+  }
+  return lasting
 }
 
 const STATE_TAG =

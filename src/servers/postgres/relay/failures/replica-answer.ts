@@ -2,9 +2,12 @@
  * Holds back the start of a replica's answer. If the replica refuses the statement, or is lost,
  * neither the client nor the relay has seen anything of it, and another server can answer.
  */
-import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
-import { BackendMessage } from '../../../engines/postgres/wire/message-types.ts'
-import type { ReportFields } from '../wire/server-messages.ts'
+import {
+  MESSAGE_HEAD_BYTES,
+  messageEnd,
+} from '../../../../engines/postgres/wire/message-splitter.ts'
+import { BackendMessage } from '../../../../engines/postgres/wire/message-types.ts'
+import type { ReportFields } from '../../wire/server-messages.ts'
 import { isFatal, readReport } from './report.ts'
 
 const HELD_BYTES_MAX = 64 << 10

@@ -1,5 +1,5 @@
 /** Settings of a client's startup packet, which hold for each server connection of its session. */
-import { readOptions } from '../settings/start-settings.ts'
+import { readOptions } from '../../settings/start-settings.ts'
 
 /** Startup parameters that are not settings. */
 const OTHERS: ReadonlySet<string> = new Set(['user', 'database', 'options', 'replication'])

@@ -1,8 +1,8 @@
 /** Errors in the protocol's form: the server's own, and those of the mesh. */
-import { MeshError } from '../../../base/errors.ts'
-import type { ReportFields } from '../wire/server-messages.ts'
-import { reportFieldsAt } from '../../../engines/postgres/wire/message-fields.ts'
-import { MESSAGE_HEAD_BYTES } from '../../../engines/postgres/wire/message-splitter.ts'
+import { MeshError } from '../../../../base/errors.ts'
+import type { ReportFields } from '../../wire/server-messages.ts'
+import { reportFieldsAt } from '../../../../engines/postgres/wire/message-fields.ts'
+import { MESSAGE_HEAD_BYTES } from '../../../../engines/postgres/wire/message-splitter.ts'
 
 /** SQLSTATEs of a server that stops or has lost a process. Other errors concern the session. */
 export const SHUTDOWN_CODES: ReadonlySet<string | undefined> = new Set([

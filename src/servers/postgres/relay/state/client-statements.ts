@@ -8,8 +8,8 @@
  * responses. Its acknowledgements show which statements to carry to the next connection.
  */
 import { marksOf, type TextMarks } from './statement-text.ts'
-import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
-import { MESSAGE_HEAD_BYTES } from '../../../engines/postgres/wire/message-splitter.ts'
+import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.ts'
+import { MESSAGE_HEAD_BYTES } from '../../../../engines/postgres/wire/message-splitter.ts'
 
 export interface Statement {
   /** The client's Parse message. */
@@ -29,6 +29,8 @@ interface Awaited {
   readonly isOurs: boolean
   /** Whether the name was out of sync before the message. */
   readonly wasUnsynced: boolean
+  /** For a message that removes the unnamed statement: the statements before it in its batch. */
+  readonly after?: number
 }
 
 /** Size limit of a session's saved statements. Beyond it the session is pinned instead. */
@@ -96,14 +98,14 @@ export class ClientStatements {
       this.#awaited.push({ batch, name, statement, isOurs: true, wasUnsynced: true })
   }
 
-  /** Handles a Parse message of the client. */
-  prepare(name: string, message: Buffer, batch: number): Statement {
+  /** Handles a Parse message of the client, which follows `after` statements in its batch. */
+  prepare(name: string, message: Buffer, batch: number, after: number): Statement {
     const textStart = message.indexOf(0, MESSAGE_HEAD_BYTES) + 1
     const sql = message.toString('utf8', textStart, message.indexOf(0, textStart))
     const saved = this.isFull ? NO_BYTES : Buffer.from(message)
     const statement = { message: saved, sql: this.isFull ? '' : sql, marks: marksOf(sql) }
     const wasUnsynced = !this.#synced.has(name)
-    this.#awaited.push({ batch, name, statement, isOurs: false, wasUnsynced })
+    this.#awaited.push({ batch, name, statement, isOurs: false, wasUnsynced, after })
     this.#synced.set(name, statement)
     return statement
   }
@@ -115,7 +117,15 @@ export class ClientStatements {
 
   /** Handles a simple query of the client, which removes the statement without a name. */
   handleQuery(batch: number): void {
-    if (this.#awaited.length > 0) this.close('', batch)
+    if (this.#awaited.length > 0)
+      this.#awaited.push({
+        batch,
+        name: '',
+        statement: null,
+        isOurs: false,
+        wasUnsynced: false,
+        after: 0,
+      })
     if (this.#known.size === 0 && this.#prepared.size === 0) return
     this.#known.delete('')
     this.#prepared.delete('')
@@ -150,15 +160,17 @@ export class ClientStatements {
     return true
   }
 
-  /** Forgets messages of an ended batch that the server has skipped after an error. */
-  handleEnd(batch: number): void {
-    while (this.#awaited[0] !== undefined && this.#awaited[0].batch <= batch) {
-      const { name, wasUnsynced, isOurs } = this.#awaited.shift() as Awaited
+  /** Forgets messages of an ended batch that have failed, or that the server has skipped. */
+  handleEnd(batch: number, completed: number): void {
+    for (let isFirst = true; (this.#awaited[0]?.batch ?? Infinity) <= batch; isFirst = false) {
+      const { name, wasUnsynced, after = Infinity } = this.#awaited.shift() as Awaited
       if (name === null) continue
       // A Parse without a name removes the earlier statement even if it fails.
-      if (name === '' && !isOurs) this.#known.delete('')
-      if (name === '' || wasUnsynced) this.#prepared.set(name, null)
-      if (wasUnsynced) this.#synced.delete(name)
+      if (name === '' && isFirst && after <= completed) this.#known.delete('')
+      if (name !== '' && !wasUnsynced) continue
+      this.#prepared.set(name, null)
+      if (!this.#awaited.some((later) => later.name === name && later.batch > batch))
+        this.#synced.delete(name)
     }
   }
 

@@ -1,5 +1,5 @@
 /** Decides which errors of a server its client gets. */
-import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
+import { type ReportFields, ServerMessages } from '../../wire/server-messages.ts'
 import { isFatal, readReport, SHUTDOWN_CODES } from './report.ts'
 
 /** SQLSTATE `invalid_sql_statement_name`. */

@@ -8,9 +8,9 @@
  * what follows it from the new one. No notification is lost, doubled or reordered.
  */
 import { randomUUID } from 'node:crypto'
-import type { Clock, Timer } from '../../../base/time/clock.ts'
-import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
-import { MESSAGE_HEAD_BYTES } from '../../../engines/postgres/wire/message-splitter.ts'
+import type { Clock, Timer } from '../../../../base/time/clock.ts'
+import type { LinkReceiver, ServerLink } from '../../../../engines/postgres/links/server-link.ts'
+import { MESSAGE_HEAD_BYTES } from '../../../../engines/postgres/wire/message-splitter.ts'
 import {
   commandsFor,
   type ListeningSession,

@@ -3,8 +3,8 @@
  * what that code may leave in a session. A query whose names run no code cannot change its session,
  * so its connection passes to the next client without a question.
  */
-import { RecentMap } from '../../../base/core/recent-map.ts'
-import { HARMLESS_VOLATILE } from '../../../engines/postgres/statements/statement-policy.ts'
+import { RecentMap } from '../../../../base/core/recent-map.ts'
+import { HARMLESS_VOLATILE } from '../../../../engines/postgres/statements/statement-policy.ts'
 import { hexJson, quote, readHexJson, textArray } from './session-state.ts'
 
 /** Definitions that did not pass through this node are noticed after this time at the latest. */

@@ -1,54 +1,11 @@
-/**
- * Records what a client has sent since its server was last quiet. If the connection is lost, the
- * record decides whether the messages may run again on another server.
- */
+/** Reads the batches in a client's messages, and the SQL that they run. */
 import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
 import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
 import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
 
-/** Size limit of the record. Larger input, usually COPY data, is never resent. */
-const RECORDED_BYTES_MAX = 256 << 10
-const PREPARATION = [FrontendMessage.parse, FrontendMessage.describe, FrontendMessage.flush].join()
-
-export class SentMessages {
-  #messages: Buffer[] = []
-  #bytes = 0
-  /** Whether the client has received part of the response. */
-  isAnswered = false
-  /** Whether a transaction block was open before the first message. */
-  wasInBlock = false
-
-  get isEmpty(): boolean {
-    return this.#bytes === 0
-  }
-
-  /** The recorded messages; null if they exceeded the limit. */
-  get messages(): Buffer | null {
-    return this.#bytes <= RECORDED_BYTES_MAX ? Buffer.concat(this.#messages) : null
-  }
-
-  /** Records messages without copying them; the caller must not change them. */
-  add(messages: Buffer, isInBlock: boolean): void {
-    if (this.#bytes === 0) {
-      this.wasInBlock = isInBlock
-      this.isAnswered = false
-    }
-    this.#bytes += messages.length
-    if (this.#bytes <= RECORDED_BYTES_MAX) this.#messages.push(messages)
-    else this.#messages.length = 0
-  }
-
-  /** Clears the record if it only prepares and describes one statement. */
-  clearPreparation(): void {
-    const { messages } = this
-    if (messages !== null && typesIn(messages).join() === PREPARATION) this.clear()
-  }
-
-  clear(): void {
-    this.#messages.length = 0
-    this.#bytes = 0
-  }
-}
+const { parse, bind, describe, execute, close, flush } = FrontendMessage
+/** Messages whose answers the server may keep until a Sync or a Flush. */
+const DEFERRED: ReadonlySet<number | undefined> = new Set([parse, bind, describe, execute, close])
 
 /** Whether the server answers a message of this type with ReadyForQuery. */
 export function endsBatch(type: number | undefined): boolean {
@@ -73,11 +30,30 @@ export function typesIn(messages: Buffer): number[] {
   return types
 }
 
+/** Returns the offset of the last messages for which the client cannot expect an answer yet. */
+export function deferredFrom(messages: Buffer): number {
+  let from = 0
+  for (let at = 0; at < messages.length; at = messageEnd(messages, at))
+    if (!DEFERRED.has(messages[at])) from = messageEnd(messages, at)
+  return from
+}
+
+/** Whether the messages only prepare and describe one statement, and await that. */
+export function isPreparation(types: readonly number[]): boolean {
+  return types.length === 3 && types[0] === parse && types[1] === describe && types[2] === flush
+}
+
+/** Whether the messages end within a batch, in whose transaction anything may follow. */
+export function leavesBatchOpen(messages: Buffer): boolean {
+  const types = typesIn(messages)
+  const open = types.slice(types.findLastIndex(endsBatch) + 1)
+  return open.some((type) => DEFERRED.has(type)) && !isPreparation(open)
+}
+
 /** Whether the messages bind a named portal, which lasts until the end of its transaction. */
 export function opensPortal(messages: Buffer): boolean {
   for (let at = 0; at < messages.length; at = messageEnd(messages, at))
-    if (messages[at] === FrontendMessage.bind && messages[at + MESSAGE_HEAD_BYTES] !== 0)
-      return true
+    if (messages[at] === bind && messages[at + MESSAGE_HEAD_BYTES] !== 0) return true
   return false
 }
 
@@ -102,19 +78,19 @@ export function textsIn(
     const type = messages[at]
     const body = at + MESSAGE_HEAD_BYTES
     if (type === FrontendMessage.functionCall) return { named: null, run: null }
-    if (type === FrontendMessage.execute) run.push(portals.get(textAt(messages, body)))
+    if (type === execute) run.push(portals.get(textAt(messages, body)))
     else if (type === FrontendMessage.query) {
       const sql = textAt(messages, body)
       named.add(sql)
       run.push(sql)
-    } else if (type === FrontendMessage.parse) {
+    } else if (type === parse) {
       const name = textAt(messages, body)
       const sql = textAt(messages, messages.indexOf(0, body) + 1)
       // Once the messages are sent, `textOf` returns this text in place of the earlier one.
       if (lookedUp.has(name)) run.push(undefined)
       parsed.set(name, sql)
       named.add(sql)
-    } else if (type === FrontendMessage.bind) {
+    } else if (type === bind) {
       const name = textAt(messages, messages.indexOf(0, body) + 1)
       if (!parsed.has(name)) lookedUp.add(name)
       const sql = parsed.get(name) ?? textOf(name)

@@ -4,10 +4,10 @@ import {
   fateOf,
   isInBlockAfter,
   type LostWork,
-} from '../../../../../src/servers/postgres/relay/lost-work.ts'
-import { textsIn } from '../../../../../src/servers/postgres/relay/sent-messages.ts'
-import { client } from '../../../../support/postgres-messages.ts'
-import { parsedStatements } from '../../../../support/statement-kinds.ts'
+} from '../../../../../../src/servers/postgres/relay/failures/lost-work.ts'
+import { textsIn } from '../../../../../../src/servers/postgres/relay/client-batches.ts'
+import { client } from '../../../../../support/postgres-messages.ts'
+import { parsedStatements } from '../../../../../support/statement-kinds.ts'
 
 const statements = parsedStatements()
 const CALM = { wasInBlock: false, isPipeline: false, isReadOnly: false, isAnswered: false }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest'
-import { marksOf } from '../../../../../src/servers/postgres/relay/statement-text.ts'
+import { marksOf } from '../../../../../../src/servers/postgres/relay/state/statement-text.ts'
 
 it.each([
   ["SELECT set_config('app.a', 'v', true)", []],

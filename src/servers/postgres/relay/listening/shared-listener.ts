@@ -4,13 +4,13 @@
  * so that none has to wait for the pool.
  */
 import { randomBytes } from 'node:crypto'
-import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
-import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
-import { MessageReader } from '../../../engines/postgres/wire/message-reader.ts'
-import { BackendMessage } from '../../../engines/postgres/wire/message-types.ts'
-import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
-import { sqlIdentifier } from '../../../sql/quoting.ts'
-import { RESET_QUERY } from './session-state.ts'
+import type { LinkReceiver, ServerLink } from '../../../../engines/postgres/links/server-link.ts'
+import { textAt } from '../../../../engines/postgres/wire/message-fields.ts'
+import { MessageReader } from '../../../../engines/postgres/wire/message-reader.ts'
+import { BackendMessage } from '../../../../engines/postgres/wire/message-types.ts'
+import { MessageWriter } from '../../../../engines/postgres/wire/message-writer.ts'
+import { sqlIdentifier } from '../../../../sql/quoting.ts'
+import { RESET_QUERY } from '../state/session-state.ts'
 
 export interface ListeningSession {
   /** The payload of the session's markers. */

@@ -4,7 +4,7 @@
  * nothing, so the server is also asked before the connection is given up, unless its catalog proves
  * that the statements ran no such code.
  */
-import type { LinkState } from '../../../engines/postgres/links/server-link.ts'
+import type { LinkState } from '../../../../engines/postgres/links/server-link.ts'
 import type { ClientStatements } from './client-statements.ts'
 import {
   DISCARD_QUERY,
@@ -29,6 +29,7 @@ export interface Question {
 const NAMES_MAX = 1_000
 /** Limit for the application settings that are tracked for a session. */
 const SETTING_NAMES_MAX = 64
+const UNREPORTED = 'state that the server does not report'
 
 export class SessionTracker {
   readonly #statements: ClientStatements
@@ -57,7 +58,7 @@ export class SessionTracker {
   /** Pending SET LOCAL commands, which have the same tag as SET. */
   #localSets = 0
   readonly #settingNames = new Set<string>()
-  #hasHiddenSetting = false
+  #hasHiddenState = false
   #pin: string | null = null
   #isAsking = false
   #mustRestore = false
@@ -112,10 +113,10 @@ export class SessionTracker {
     if (marks.changesState) this.#mustAsk = true
     if (marks.resetsSetting) this.#hasReset = true
     if (marks.isLocalSet) this.#localSets++
-    if (marks.hasHiddenSetting) this.#hasHiddenSetting = true
+    if (marks.hasHiddenState) this.#hasHiddenState = true
     for (const name of marks.settingNames)
       if (this.#settingNames.size < SETTING_NAMES_MAX) this.#settingNames.add(name)
-      else this.#hasHiddenSetting = true
+      else this.#hasHiddenState = true
     if (marks === this.#lastMarks) return
     this.#lastMarks = marks
     for (const name of marks.names) if (this.#names.size < NAMES_MAX) this.#names.add(name)
@@ -141,7 +142,7 @@ export class SessionTracker {
     if (isDefinitionTag(tag)) this.#code.forget()
     if (!isStateTag(tag, this.#pin !== null)) return
     if (tag === 'DISCARD ALL' || tag === 'DISCARD SEQUENCES') this.#lastValue = null
-    if (tag === 'DISCARD ALL') this.#hasHiddenSetting = false
+    if (tag === 'DISCARD ALL') this.#hasHiddenState = false
     if (tag === 'SET' && this.#localSets > 0) this.#localSets--
     else this.#mustAsk = true
     if (tag === 'RESET' || tag === 'DISCARD ALL') this.#hasReset = true
@@ -161,10 +162,10 @@ export class SessionTracker {
     if (this.#localSets === 0) this.#mustAsk = true
   }
 
-  /** Handles statements of the client that the relay has run again, and that may set anything. */
-  handleRepeated(): void {
+  /** Handles statements of the client that the relay has run again, and whose tags it hides. */
+  handleRepeated({ resetsSetting }: TextMarks): void {
     this.#mustAsk = true
-    this.#hasReset = true
+    this.#hasReset ||= resetsSetting
   }
 
   handleTransactionEnd(): void {
@@ -185,7 +186,7 @@ export class SessionTracker {
     if (this.#hasWritten && this.#isPlain) return this.#askLastval()
     const { isKnown } = this
     if (!isKnown && this.#hasRunCode && this.#code.hidesSetting(this.#usedNames))
-      this.#hasHiddenSetting = true
+      this.#hasHiddenState = true
     if (!isKnown && !this.#code.areInert(this.#names)) this.#handleTraces(link)
     if (!isKnown) return this.#askState(link)
     this.#forgetStatements()
@@ -256,7 +257,7 @@ export class SessionTracker {
         this.#forgetStatements()
         if (value === null) {
           // The session cannot move.
-          this.#pin = 'a state that the server does not report'
+          this.#pin = UNREPORTED
           link.settings = null
           return
         }
@@ -264,7 +265,7 @@ export class SessionTracker {
         this.channels = channels
         this.#lastValue = lastValue ?? this.#lastValue
         this.#statements.reconcile(prepared)
-        this.#pin = pin ?? (this.#hasHiddenSetting ? 'a setting named by a parameter' : null)
+        this.#pin = pin ?? (this.#hasHiddenState ? UNREPORTED : null)
         link.settings = settingsQuery(settings)
         this.#settings = settingsQuery(this.#withStart(settings))
         this.#mustRestore = link.settings !== this.#settings

@@ -2,9 +2,12 @@
  * Answers a batch that no server answers, as PostgreSQL answers a batch with an error: the rest of
  * it is skipped up to its Sync, which is answered by ReadyForQuery.
  */
-import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
-import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
-import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/message-splitter.ts'
+import { type ReportFields, ServerMessages } from '../../wire/server-messages.ts'
+import { FrontendMessage } from '../../../../engines/postgres/wire/message-types.ts'
+import {
+  MESSAGE_HEAD_BYTES,
+  messageEnd,
+} from '../../../../engines/postgres/wire/message-splitter.ts'
 
 const NO_BYTES = Buffer.alloc(0)
 

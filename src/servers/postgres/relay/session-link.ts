@@ -1,0 +1,207 @@
+/**
+ * The server connection that a session has at the moment. The session takes one for a transaction,
+ * and parks it afterwards, so that others may have it. State that cannot move pins it instead.
+ */
+import { setTimeout as sleep } from 'node:timers/promises'
+import { cancelledError } from '../../../engines/engine-errors.ts'
+import {
+  IN_HOT_STANDBY,
+  type LinkReceiver,
+  ReplaceableReceiver,
+  type ServerLink,
+} from '../../../engines/postgres/links/server-link.ts'
+import type { SessionDeps } from '../session.ts'
+import type { LinkSource } from './link-source.ts'
+import type { Listening } from './listening/listening.ts'
+import type { RelayMachine } from './relay-machine.ts'
+import { ServerRefusal } from './failures/report.ts'
+import { TOO_MANY_PINS } from './failures/server-errors.ts'
+import type { Need } from './session-access.ts'
+
+/** After a server has failed, a session waits this long for another one. */
+const RECOVERY_MS = 10_000
+const RETRY_MS = 100
+
+export interface SessionLinkDeps extends Pick<SessionDeps, 'inspection' | 'login'> {
+  readonly source: LinkSource
+  readonly machine: RelayMachine
+  readonly listening: Listening
+  readonly receiver: LinkReceiver
+}
+
+export class SessionLink {
+  readonly #deps: SessionLinkDeps
+  #receiver: ReplaceableReceiver
+  current: ServerLink | null = null
+  /** A replica gets one batch at a time, so that each can still go to the primary instead. */
+  isOnReplica = false
+  #isParked = false
+  #isPinned = false
+  /** Another caller waits for the connection while the server is asked for the session's state. */
+  isWanted = false
+  /** Ends the session's waits. It is replaced after a cancel request. */
+  #waits = new AbortController()
+  #isClosed = false
+  /** When the server of the session failed; null once it has another. */
+  #failedAtMs: number | null = null
+
+  constructor(deps: SessionLinkDeps) {
+    this.#deps = deps
+    this.#receiver = new ReplaceableReceiver(deps.receiver)
+  }
+
+  get isPinned(): boolean {
+    return this.#isPinned
+  }
+
+  /** The reason why the session cannot leave its connection; null if it can. */
+  get pin(): string | null {
+    return this.#deps.machine.pin ?? (this.current?.isForSession === true ? 'all its state' : null)
+  }
+
+  /** Aborts when the client cancels its statement, or leaves. */
+  get signal(): AbortSignal {
+    return this.#waits.signal
+  }
+
+  cancelWaits(): void {
+    this.#waits.abort()
+    if (!this.#isClosed) this.#waits = new AbortController()
+  }
+
+  /** Ends the waits, and takes no connection any more. */
+  stop(): void {
+    this.#isClosed = true
+    this.cancelWaits()
+  }
+
+  /** Takes a connection and sets it up. After a failure it waits for a server. @throws MeshError */
+  async take(need: Need): Promise<void> {
+    const { inspection, machine } = this.#deps
+    const { signal } = this
+    let link: ServerLink | null = null
+    while (link === null)
+      try {
+        link = await this.#borrow(need, signal)
+      } catch (error) {
+        if (signal.aborted) throw cancelledError()
+        if (inspection.clock.nowMs() - (this.#failedAtMs ?? -Infinity) > RECOVERY_MS) throw error
+        // The next `take` reports an abort.
+        await sleep(RETRY_MS, undefined, { signal }).catch(() => undefined)
+      }
+    if (this.#isClosed) {
+      link.release('clean')
+      throw cancelledError()
+    }
+    this.current = link
+    this.updatePin()
+    this.isOnReplica = need !== 'write' && link.state.reported.get(IN_HOT_STANDBY) === 'on'
+    const first = machine.attach(link.state)
+    if (first !== null) link.write(first)
+    if (this.#failedAtMs !== null) this.#reportMove()
+    this.#failedAtMs = null
+  }
+
+  /** With `pool=session`, a session keeps one connection to the primary. @throws MeshError */
+  async #borrow(need: Need, signal: AbortSignal): Promise<ServerLink> {
+    const receiver = this.#receiver
+    const link = await this.#deps.source.take(
+      need === 'write' || need === 'read'
+        ? { access: need, receiver, signal }
+        : { access: 'read', about: need, receiver, signal },
+    )
+    if (!link.isForSession || (need === 'write' && link.mayPin())) return link
+    link.release('clean')
+    if (need === 'write') throw new ServerRefusal(TOO_MANY_PINS)
+    return await this.#borrow('write', signal)
+  }
+
+  #reportMove(): void {
+    const { inspection, login } = this.#deps
+    inspection.publish({
+      type: 'session-moved',
+      atWallMs: inspection.clock.wallMs(),
+      reason: `A PostgreSQL client's session on ${login.database} continues on another server connection, because the earlier one ended.`,
+      peerId: null,
+      database: login.database,
+      table: null,
+    })
+  }
+
+  /** Offers the connection to others, unless the session needs it pinned. */
+  park(): void {
+    this.isWanted = false
+    if (this.updatePin()) return
+    this.#isParked = true
+    this.current?.park()
+  }
+
+  /** Takes a parked connection back. Returns whether the next transaction may run on it. */
+  unpark(): boolean {
+    if (!this.#isParked) return true
+    this.#isParked = false
+    if (this.current?.unpark() === false) this.current = null
+    return this.current?.fits?.() !== false
+  }
+
+  /** Another caller needs the parked connection. Returns whether it may have it at once. */
+  letGo(): boolean {
+    this.isWanted = this.askBeforeLeaving()
+    if (this.isWanted) this.#isParked = false
+    return !this.isWanted && this.current !== null
+  }
+
+  /** Asks the server what the session has left on its connection. Returns false if known. */
+  askBeforeLeaving(): boolean {
+    const { machine } = this.#deps
+    machine.leave()
+    const question = machine.next()
+    if (question !== null) this.current?.write(question)
+    return !machine.isReady
+  }
+
+  /** Pins or unpins the connection. Returns whether the session needs it pinned. */
+  updatePin(): boolean {
+    const link = this.current
+    const isNeeded = this.pin !== null || (link !== null && this.#deps.listening.keepsLink(link))
+    if (isNeeded && !this.#isPinned) link?.pin()
+    if (!isNeeded && this.#isPinned) link?.unpin()
+    this.#isPinned = isNeeded
+    return isNeeded
+  }
+
+  /** Pins the connection before a statement that needs it. Returns false at the limit. */
+  pinIfAllowed(): boolean {
+    if (!this.#isPinned && this.current?.mayPin() === true) {
+      this.#isPinned = true
+      this.current.pin()
+    }
+    return this.#isPinned
+  }
+
+  /** Gives up the connection without releasing it. Its events go to `receiver` from now on. */
+  handOver(receiver: LinkReceiver = this.#deps.receiver): ServerLink {
+    const link = this.current as ServerLink
+    this.#receiver.current = receiver
+    this.#receiver = new ReplaceableReceiver(this.#deps.receiver)
+    this.#deps.receiver.handleLost('taken')
+    return link
+  }
+
+  release(state: Parameters<ServerLink['release']>[0]): void {
+    this.current?.release(state)
+    this.forget()
+  }
+
+  forget(): void {
+    this.current = null
+    this.#isParked = false
+    this.#isPinned = false
+    this.isWanted = false
+  }
+
+  /** The server has failed, so `take` waits for another. */
+  handleFailed(): void {
+    this.#failedAtMs ??= this.#deps.inspection.clock.nowMs()
+  }
+}
