@@ -8,7 +8,7 @@ import { toError } from './errors.ts'
 /** Ends the thing whose work has failed. */
 export type Ending = (error: Error) => void
 
-/** Pause of a repeating timer after an unexpected error, so that a lasting one causes no busy loop. */
+/** Pause of a repeating timer after an unexpected error, so that it causes no busy loop. */
 export const AFTER_BUG_MS = 1_000
 
 const watchers = new Set<(error: Error) => void>()

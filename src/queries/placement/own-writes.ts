@@ -127,6 +127,8 @@ export class OwnWrites {
     const giveUpMs = Math.min(query.deadlineMs - ANSWER_MS, roundStartedMs + PRIMARY_WAIT_MS)
     const lacking = new Set<string>()
     let behind: MeshError | null = null
+    /** Time that the copies of this round took to refuse, without waits for one that restarts. */
+    let tookMs = 0
     for (;;) {
       try {
         return await place(request, lacking)
@@ -136,15 +138,16 @@ export class OwnWrites {
         if (peerId !== null && !lacking.has(peerId) && !hints.localOnly) {
           lacking.add(peerId)
           behind = error as MeshError
+          tookMs = clock.nowMs() - roundStartedMs
           continue
         }
         if (behind === null || !(error instanceof MeshError) || !nobody.has(error.code)) throw error
         // The next round takes as long as this one, because each copy waits for the write.
-        const tookMs = clock.nowMs() - roundStartedMs
         if (clock.nowMs() + PAUSE_MS + tookMs >= giveUpMs) throw nowhereError(request, behind)
         await pause(clock, PAUSE_MS, signal)
         signal.throwIfAborted()
         roundStartedMs = clock.nowMs()
+        tookMs = 0
         lacking.clear()
       }
     }

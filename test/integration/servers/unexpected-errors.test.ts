@@ -1,4 +1,4 @@
-/** Bugs in callbacks of real sockets and timers, which Node.js would answer by ending the process. */
+/** Bugs in callbacks of real sockets and timers, for which Node.js would end the process. */
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer, type RequestListener } from 'node:http'

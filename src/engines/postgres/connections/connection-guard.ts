@@ -71,8 +71,8 @@ export function guardLogin(connection: pg.Connection, parameters: ConnectionPara
 }
 
 /**
- * The parser of `pg` throws at a login by GSSAPI or SSPI, which gets an explanation here, and at any
- * later message that is malformed, which ends the connection.
+ * The parser of `pg` throws at a login by GSSAPI or SSPI, which gets an explanation here, and at
+ * any later message that is malformed, which ends the connection.
  */
 function catchUnreadableLogin(connection: Connection, refuse: (error: Error) => void): void {
   const attach = connection.attachListeners.bind(connection)

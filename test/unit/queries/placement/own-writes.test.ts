@@ -71,6 +71,21 @@ describe('a session', () => {
     expect(sessions.targetOf('db', 's', [])).toBeNull()
   })
 
+  it('goes on asking after a long wait for a node that restarts', async () => {
+    const { ask, clock } = setUp()
+    let isBack = false
+    const asking = ask((_, lacking) => {
+      if (isBack) return answer()
+      if (lacking.size === 0) lacks('replica')
+      clock.advance(20_000)
+      isBack = true
+      return refuse('ERR_NO_HEALTHY_PEER')
+    })
+    await settle()
+    clock.advance(100)
+    await expect(asking).resolves.toBeUndefined()
+  })
+
   it('takes the later of its own position and that of its client', async () => {
     const { ask, asked } = setUp()
     await ask(() => answer('7/1/0/10'))
