@@ -27,6 +27,8 @@ export function roleRefusal(
 ): MeshError {
   return new MeshError('ERR_SQL', message, {
     details: { refusedLogin: sqlState, detail: detail ?? null, hint: hint ?? null, started: 'no' },
+    // A node of an older release shows only this to its client.
+    ...(hint !== undefined && { nextStep: hint }),
   })
 }
 
