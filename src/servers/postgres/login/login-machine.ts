@@ -42,7 +42,7 @@ export interface LoginRules {
   readonly verifierOf: ((user: string) => ScramVerifier | null) | null
   /**
    * Returns how a database with `roles=server` takes this client; null for any other database.
-   * `trust`: it needs a password only if the server asks for one. Absent: there is no such database.
+   * `trust`: it needs a password only if the server asks for one. Absent: always null.
    */
   readonly roleLoginAt?: (database: string) => 'password' | 'trust' | null
   /** Time until the client's address may try a password again; null if it may now. */
