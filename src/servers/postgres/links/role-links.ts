@@ -16,7 +16,7 @@ import {
   type ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
 import { cancelledError } from '../../../engines/engine-errors.ts'
-import { ServerRefusal } from '../relay/report.ts'
+import { ServerRefusal } from '../relay/failures/report.ts'
 import type { ServerTargets, TakeRequest, Target } from './server-targets.ts'
 import { REROUTE_MS } from './tunnel.ts'
 

@@ -21,7 +21,7 @@ import type { Placement } from '../../../queries/placement/placement.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
 import type { LinkRequest } from '../relay/link-source.ts'
-import { ServerRefusal } from '../relay/report.ts'
+import { ServerRefusal } from '../relay/failures/report.ts'
 import type { Tunnels } from './tunnels.ts'
 
 export interface TakeRequest extends LinkRequest {

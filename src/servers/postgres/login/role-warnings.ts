@@ -5,7 +5,6 @@
 import { RecentMap } from '../../../base/core/recent-map.ts'
 import { type Clock, waitAtMost } from '../../../base/time/clock.ts'
 import type { ServerRole } from '../../../engines/postgres/engine-options.ts'
-import type { Login } from '../session.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
 
 /** Logins with the same name and database share one answer for this long. */
@@ -40,7 +39,7 @@ export class RoleWarnings {
   async warningFor({
     database,
     user,
-  }: Pick<Login, 'database' | 'user'>): Promise<ReportFields | null> {
+  }: Readonly<Record<'database' | 'user', string>>): Promise<ReportFields | null> {
     const known = this.#lookUp(database, user.slice(0, NAME_LENGTH_MAX))
     await known.asking
     if (known.role?.isOtherRole !== true) return null
