@@ -6,6 +6,7 @@ import { postgresBin, TestServer } from '../../../../support/processes/postgres.
 import { RawClient } from '../../../../support/processes/relay-server.ts'
 
 const PORT = 'SELECT inet_server_port()'
+const SETTINGS = ['max_prepared_transactions = 2']
 
 describe.skipIf(postgresBin === null)('a session at the node of a replica', () => {
   let primary: TestServer
@@ -32,12 +33,12 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
     )
 
   beforeAll(async () => {
-    primary = await TestServer.create()
+    primary = await TestServer.create(SETTINGS)
     await primary.sql(`CREATE TABLE t (n int); CREATE UNLOGGED TABLE cache AS SELECT 7 AS n;
       CREATE SEQUENCE s; CREATE VIEW ticket AS SELECT nextval('s') AS n;
       CREATE FUNCTION cached() RETURNS int STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (TABLE cache); END';
       CREATE FUNCTION next_ticket() RETURNS int8 STABLE LANGUAGE plpgsql AS 'BEGIN RETURN (TABLE ticket); END'`)
-    replica = await TestServer.replicaOf(primary)
+    replica = await TestServer.replicaOf(primary, SETTINGS)
     mesh = await TestMesh.create()
     const args = [
       '--postgres-listen',
@@ -144,6 +145,14 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
     expect(await fixed.query(PORT)).toContain(`DataRow ${replica.port}`)
     expect(await fixed.query('TABLE cache')).toEqual(['ErrorResponse 0A000', 'ReadyForQuery E'])
     expect(await fixed.query('COMMIT')).toEqual(['CommandComplete ROLLBACK', 'ReadyForQuery I'])
+  })
+
+  it('commits at the primary what another session has prepared', async () => {
+    await (await enter()).query("BEGIN; CREATE TABLE twice AS SELECT 2; PREPARE TRANSACTION 'p'")
+    const raw = await enter()
+    expect(await raw.query('SELECT gid FROM pg_prepared_xacts')).toContain('DataRow p')
+    expect(await raw.query("COMMIT PREPARED 'p'")).toContain('CommandComplete COMMIT PREPARED')
+    expect(await raw.query('TABLE twice')).toContain('DataRow 2')
   })
 
   it('can write beside a held cursor, and still asks its own server about itself', async () => {

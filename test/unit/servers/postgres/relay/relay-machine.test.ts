@@ -102,6 +102,24 @@ describe('prepared statements', () => {
     ])
   })
 
+  it.each([
+    [
+      'skipped',
+      ['B ', 'E', 'P  SELECT 2', 'S'],
+      ['2', 'E ERROR 22012', 'Z I'],
+      ['P  SELECT 1', 'S'],
+    ],
+    ['failed', ['B ', 'E', 'P  SELEC', 'S'], ['2', 'C SELECT 1', 'E ERROR 42601', 'Z I'], []],
+  ])('without a name, after the next Parse has %s', (_, messages, answer, prepared) => {
+    const session = attached()
+    session.client('P  SELECT 1', 'S')
+    session.server('1', 'Z I')
+    session.client(...messages)
+    session.server(...answer)
+    session.attach(newLink())
+    expect(session.client('B ', 'E', 'S')).toEqual([...prepared, 'B ', 'E', 'S'])
+  })
+
   it('of another session are not to be had', () => {
     const link = newLink()
     const first = attached(link)
@@ -386,6 +404,34 @@ describe('COPY', () => {
     expect(session.machine.isIdle).toBe(false)
     session.client('d 1', 'c', 'S')
     session.server('C COPY 1', 'Z I')
+    expect(session.machine.isIdle).toBe(true)
+  })
+
+  it.each([
+    [['E', 'd 1', 'c', 'S'], 1],
+    [['E', 'S', 'd 1', 'c', 'S'], 1],
+    [['E', 'S', 'd 1', 'c', 'S', 'Q SELECT 1'], 2],
+  ])('whose data the client sends ahead: %j', (messages, answers) => {
+    const session = attached()
+    session.client('P  COPY t FROM STDIN', 'B ', ...messages)
+    session.server('1', '2', 'G', 'C COPY 1')
+    for (let answer = 0; answer < answers; answer++) {
+      expect(session.machine.isQuiet).toBe(false)
+      session.server('Z I')
+    }
+    expect(session.machine.isIdle).toBe(true)
+  })
+
+  it('that fails before it reads, so that the server answers both Syncs', () => {
+    const session = attached()
+    session.client('P  COPY a_view FROM STDIN', 'B ', 'E', 'S')
+    session.server('1', '2', 'G')
+    session.client('c', 'S')
+    session.server('E ERROR 42809', 'Z I')
+    session.machine.leave()
+    expect(session.next()).toHaveLength(1)
+    expect(session.server('Z I')).toEqual(['Z I'])
+    expect(session.server('D 7b7d', 'C SELECT 1', 'Z I')).toEqual([])
     expect(session.machine.isIdle).toBe(true)
   })
 
