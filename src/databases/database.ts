@@ -297,7 +297,8 @@ export class Database {
     const untilMs = clock.nowMs() + Math.min(withinMs, CATCH_UP_MS)
     let position: string | null = null
     while (!signal.aborted) {
-      position ??= await this.requiredAt(peerId, consistency)
+      if (position === null || this.#reads.isSuperseded(position))
+        position = await this.requiredAt(peerId, consistency)
       if (position !== null && (await this.reaches(peerId, position))) return true
       // The copy may have been promoted meanwhile.
       if (this.isPrimaryAt(peerId)) return true

@@ -17,10 +17,14 @@ import type { LocalCopy } from '../local/local-copy.ts'
 /** After this time, running the read at the primary is faster than waiting for a position. */
 const QUESTION_TIMEOUT_MS = 1_000
 /**
- * The position of a write is asked for after this time even if no read needs it, so that replicas
- * can go on answering when the primary fails. Lower: more questions while clients write.
+ * The position of a write is asked for even if no read needs it, so that replicas can go on
+ * answering when the primary fails. The first questions of each second follow their write at once,
+ * and further ones after `ASK_AFTER_WRITE_MS`, so that a busy primary gets few.
  */
+const PROMPT_QUESTIONS_PER_SECOND = 10
 export const ASK_AFTER_WRITE_MS = 100
+/** One write is reported several times while its answer passes. One question covers them all. */
+const ASK_PROMPTLY_MS = 2
 
 export interface ReadPositionsDeps {
   readonly self: { readonly peerId: string }
@@ -39,6 +43,8 @@ export class ReadPositions {
   /** The position that covers the first `writes` writes; empty before the first one. */
   #covered = { writes: 0, position: '' }
   #timer: Timer | null = null
+  /** The current second, and the questions that writes have scheduled in it. */
+  #second = { untilMs: -Infinity, questions: 0 }
 
   constructor(deps: ReadPositionsDeps) {
     this.#deps = deps
@@ -57,7 +63,7 @@ export class ReadPositions {
   /** Call it when a write may have been committed, before its client hears of it. */
   handleWritten(): void {
     this.#writes++
-    this.#timer ??= this.#deps.clock.setTimer(ASK_AFTER_WRITE_MS, () => {
+    this.#timer ??= this.#deps.clock.setTimer(this.#nextDelayMs(), () => {
       this.#timer = null
       if (this.#isOutdated()) background(this.#ofPrimary.ask())
     })
@@ -84,7 +90,10 @@ export class ReadPositions {
       leavesLocal ? this.#ofLocal.ask() : '',
     ])
     if (written === null || local === null) return null
-    return this.#isSuperseded(local) ? written : laterPosition(written, local)
+    // A replica may report the old timeline long after it has begun to follow the new primary.
+    // Only that primary's position is sure to cover what the local copy shows.
+    if (this.isSuperseded(local)) return await this.#ofPrimary.ask()
+    return laterPosition(written, local)
   }
 
   /**
@@ -92,7 +101,7 @@ export class ReadPositions {
    * a former answer, is returned again unless there has been a failover since.
    */
   async written(earlier: string | null = null): Promise<string | null> {
-    if (earlier !== null && !this.#isSuperseded(earlier)) return earlier
+    if (earlier !== null && !this.isSuperseded(earlier)) return earlier
     return this.#isOutdated() ? await this.#ofPrimary.ask() : this.#covered.position
   }
 
@@ -101,8 +110,23 @@ export class ReadPositions {
     return this.#deps.local()?.role === 'primary' ? await this.#ofLocal.ask() : null
   }
 
+  /** After a failover the new primary defines what exists: no copy may ever reach this position. */
+  isSuperseded(text: string): boolean {
+    const primary = this.#deps.primary()
+    const position = text === '' ? null : readPosition(text)
+    if (primary === null || position === null) return false
+    return position.system !== primary.system || position.timeline < primary.timeline
+  }
+
   stop(): void {
     this.#timer?.cancel()
+  }
+
+  #nextDelayMs(): number {
+    const nowMs = this.#deps.clock.nowMs()
+    if (nowMs >= this.#second.untilMs) this.#second = { untilMs: nowMs + 1_000, questions: 0 }
+    const isPrompt = this.#second.questions++ < PROMPT_QUESTIONS_PER_SECOND
+    return isPrompt ? ASK_PROMPTLY_MS : ASK_AFTER_WRITE_MS
   }
 
   #leavesLocal(peerId: string): boolean {
@@ -110,15 +134,7 @@ export class ReadPositions {
   }
 
   #isOutdated(): boolean {
-    return this.#covered.writes < this.#writes || this.#isSuperseded(this.#covered.position)
-  }
-
-  /** After a failover the new primary defines what exists: no copy may ever reach this position. */
-  #isSuperseded(text: string): boolean {
-    const primary = this.#deps.primary()
-    const position = text === '' ? null : readPosition(text)
-    if (primary === null || position === null) return false
-    return position.system !== primary.system || position.timeline < primary.timeline
+    return this.#covered.writes < this.#writes || this.isSuperseded(this.#covered.position)
   }
 
   async #askPrimary(): Promise<string | null> {

@@ -31,10 +31,12 @@ export interface ServerPositionsDeps {
 /**
  * Reads the end of the log after a commit on the same connection. Other sessions may have written
  * more meanwhile, so a failover at that moment may report a surviving write as lost. The name of
- * the WAL file starts with the timeline.
+ * the WAL file starts with the timeline. The sizes of segments and pages differ between servers.
  */
-export const POSITION_QUERY =
-  'SELECT pg_catalog.pg_current_wal_insert_lsn()::text, pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_insert_lsn())'
+export const POSITION_QUERY = `SELECT pg_catalog.pg_current_wal_insert_lsn()::text,
+  pg_catalog.pg_walfile_name(pg_catalog.pg_current_wal_insert_lsn()),
+  pg_catalog.pg_size_bytes(pg_catalog.current_setting('wal_segment_size'))::text,
+  pg_catalog.current_setting('wal_block_size')`
 
 /**
  * Reads the insert position, because an asynchronous commit is visible before it is written. The
@@ -50,8 +52,6 @@ const REPLAY_WAIT_MS = 100
 /** After a wait has timed out, reads skip the wait for this long. */
 const SKIP_WAIT_MS = 1_000
 const STATE_CHANGES_MAX = 3
-const PAGE_BYTES = 8_192n
-const SEGMENT_BYTES = 16n << 20n
 const PAGE_HEADER_BYTES = 24n
 const SEGMENT_HEADER_BYTES = 40n
 
@@ -97,7 +97,7 @@ export class ServerPositions {
     if (lineage === null) return null
     const isPrimary = watch.state.role === 'primary'
     const row = (await watch.query(isPrimary ? COMMITTED_QUERY : REPLAYED_QUERY, []))?.[0] ?? []
-    const [lsnText, , snapshot] = row
+    const [lsnText, , , , snapshot] = row
     if (typeof snapshot !== 'string') {
       const lsn = parseLsn(lsnText ?? '')
       return lsn === null ? null : writePosition({ ...lineage, lsn })
@@ -109,13 +109,14 @@ export class ServerPositions {
     return this.#committed.position
   }
 
-  #positionIn([lsnText, file]: PositionRow): string | null {
+  #positionIn([lsnText, file, segmentBytes, pageBytes]: PositionRow): string | null {
     const lineage = lineageOf(this.#deps.watch.state)
     const lsn = parseLsn(lsnText ?? '')
     const timeline = Number.parseInt(file?.slice(0, 8) ?? '', 16)
-    return lineage === null || lsn === null || !(timeline > 0)
-      ? null
-      : writePosition({ system: lineage.system, timeline, lsn: withoutHeader(lsn) })
+    if (lineage === null || lsn === null || !(timeline > 0) || !segmentBytes || !pageBytes)
+      return null
+    const end = withoutHeader(lsn, BigInt(segmentBytes), BigInt(pageBytes))
+    return writePosition({ system: lineage.system, timeline, lsn: end })
   }
 
   /** Implements `QueryEngine.awaitPosition`. */
@@ -303,9 +304,9 @@ function lineageOf({ history }: ServerState): Lineage | null {
  * At the start of a page the server reports the LSN after the page header. A replica that has
  * replayed everything stays before the header until the next record arrives.
  */
-function withoutHeader(lsn: bigint): bigint {
-  if (lsn % PAGE_BYTES === PAGE_HEADER_BYTES) return lsn - PAGE_HEADER_BYTES
-  return lsn % SEGMENT_BYTES === SEGMENT_HEADER_BYTES ? lsn - SEGMENT_HEADER_BYTES : lsn
+function withoutHeader(lsn: bigint, segmentBytes: bigint, pageBytes: bigint): bigint {
+  if (lsn % pageBytes === PAGE_HEADER_BYTES) return lsn - PAGE_HEADER_BYTES
+  return lsn % segmentBytes === SEGMENT_HEADER_BYTES ? lsn - SEGMENT_HEADER_BYTES : lsn
 }
 
 /** Lines of `TIMELINE<tab>LSN<tab>REASON`: where each earlier timeline ended. */

@@ -113,6 +113,26 @@ describe('the copies of a database', () => {
   })
 })
 
+describe('a read that cannot leave its replica', () => {
+  it('waits for the position of the new primary after a failover', async () => {
+    const { setMember, shop, clock } = setUp({
+      askCommitted: (peerId) => Promise.resolve(peerId === 'old' ? '7/1/0/50' : '7/2/0/60'),
+      askReached: (_peerId, _database, position) => Promise.resolve(position === '7/2/0/60'),
+    })
+    const report = { state: 'standby', system: '7', timeline: 1, startedUs: 9 } as const
+    const server = { report, isOrphaned: false, inUse: null }
+    setMember('old', [serverAt('old', 1)])
+    setMember('copy', [{ ...replica, engine: 'postgres', server }])
+    const signal = new AbortController().signal
+    const readable = shop().untilReadableAt('copy', 'strong', { withinMs: 500, signal })
+    for (let step = 0; step < 10; step++) {
+      await clock.pass(50)
+      if (step === 2) setMember('new', [serverAt('new', 2)])
+    }
+    expect(await readable).toBe(true)
+  })
+})
+
 describe('the writer of a database', () => {
   it('is the newer primary after a failover, and the old one counts as an orphaned replica', () => {
     const { setMember, shop } = setUp()

@@ -74,6 +74,33 @@ describe('the position that a read must see', () => {
     expect(await reads.required('self', 'node')).toBeNull()
   })
 
+  it('outlasts a primary that fails a few milliseconds after some writes', async () => {
+    const { clock, mesh, reads } = setUp('replica')
+    for (const position of ['7/1/0/50', '7/1/0/60', '7/1/0/70']) {
+      mesh.primary = position
+      reads.handleWritten()
+      await clock.pass(5)
+    }
+    mesh.primary = null
+    expect(await reads.required('self', 'node')).toBe('7/1/0/70')
+  })
+
+  it('costs some twenty questions a second while clients only write', async () => {
+    const { clock, mesh, reads } = setUp('replica')
+    for (let ms = 0; ms < 3_000; ms++) {
+      reads.handleWritten()
+      await clock.pass(1)
+    }
+    expect(mesh.asked).toBeGreaterThanOrEqual(30)
+    expect(mesh.asked).toBeLessThanOrEqual(60)
+  })
+
+  it('covers a local copy that still reports the old timeline after a failover', async () => {
+    const { mesh, reads } = setUp('replica')
+    Object.assign(mesh, { timeline: 2, primary: '7/2/0/90', local: '7/1/0/80' })
+    expect(await reads.required('peer', 'node')).toBe('7/2/0/90')
+  })
+
   it('comes from the new primary after a failover, even if that is lower', async () => {
     const { mesh, reads } = setUp('replica')
     reads.handleWritten()

@@ -51,15 +51,27 @@ afterEach(() => {
 })
 
 describe('the position of a write', () => {
+  const positionAt = (lsn: string, segmentMiB = 16, pageBytes = 8192) =>
+    positions.reader(true)?.([
+      lsn,
+      '0000000A0000000000000001',
+      `${segmentMiB << 20}`,
+      `${pageBytes}`,
+    ])
+
   it('has the timeline of the WAL file', () => {
-    expect(positions.reader(true)?.(['0/B0', '0000000A0000000000000001'])).toBe('7/10/0/B0')
+    expect(positionAt('0/B0')).toBe('7/10/0/B0')
   })
 
   it('is before the header of a page that has just begun', () => {
-    expect(positions.reader(true)?.(['0/2018', '000000010000000000000001'])).toBe('7/1/0/2000')
-    expect(positions.reader(true)?.(['0/2000028', '000000010000000000000001'])).toBe(
-      '7/1/0/2000000',
-    )
+    expect(positionAt('0/2018')).toBe('7/10/0/2000')
+    expect(positionAt('0/2000028')).toBe('7/10/0/2000000')
+  })
+
+  it("follows the server's sizes of WAL segments and pages", () => {
+    expect(positionAt('0/100028', 1)).toBe('7/10/0/100000')
+    expect(positionAt('0/1000028', 64)).toBe('7/10/0/1000028')
+    expect(positionAt('0/2018', 16, 16_384)).toBe('7/10/0/2018')
   })
 
   it('is read only if it is wanted, and the server reports its timeline', () => {
