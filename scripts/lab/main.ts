@@ -51,7 +51,7 @@ Runs real processes in network namespaces: this project's and serf's. Needs root
 
 report runs all that the project promises; smoke is a short form of kill and join that is skipped where namespaces are not allowed.
 
-npm run lab -- postgres breaks PostgreSQL servers, and npm run lab -- elect leaders of the coordination group. Both have flags of their own, which --help shows.`
+npm run lab -- postgres breaks PostgreSQL servers, npm run lab -- patroni primaries under Patroni, and npm run lab -- elect leaders of the coordination group. They have flags of their own, which --help shows.`
 
 function readArguments() {
   return readFlags(usage, {
@@ -75,6 +75,10 @@ async function main(): Promise<number> {
   if (process.argv[2] === 'postgres') {
     const { runPostgresLab } = await import('./postgres/main.ts')
     return await runPostgresLab(process.argv.slice(3))
+  }
+  if (process.argv[2] === 'patroni') {
+    const { runPatroniLab } = await import('./patroni/main.ts')
+    return await runPatroniLab(process.argv.slice(3))
   }
   if (process.argv[2] === 'elect') {
     const { runElectLab } = await import('./elect/main.ts')

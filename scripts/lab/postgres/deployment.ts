@@ -18,7 +18,8 @@ export const database = 'orders'
 const role = 'app'
 export const serverNames = ['db1', 'db2', 'db3'] as const
 export type ServerName = (typeof serverNames)[number]
-export type NodeName = ServerName | 'app'
+export const nodeNames = [...serverNames, 'app'] as const
+export type NodeName = (typeof nodeNames)[number]
 
 const settleMs = 60_000
 const pollMs = 20

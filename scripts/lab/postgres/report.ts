@@ -65,12 +65,12 @@ export function drawReports(reports: readonly RunReport[]): string {
   return drawTable(columns, rows, plainOutput)
 }
 
-function milliseconds(value: number): string {
+export function milliseconds(value: number): string {
   return Number.isFinite(value) ? `${Math.round(value)} ms` : 'never'
 }
 
 /** A table goes into files and logs, so it is never coloured. */
-const plainOutput: Pick<TextOutput, 'isTerminal' | 'columns' | 'style'> = {
+export const plainOutput: Pick<TextOutput, 'isTerminal' | 'columns' | 'style'> = {
   isTerminal: false,
   columns: () => 80,
   style: (_style, value) => value,

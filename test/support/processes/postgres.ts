@@ -28,7 +28,11 @@ if (postgresBin === null)
 
 const isRoot = process.getuid?.() === 0
 
-async function unprivileged(): Promise<{ readonly uid: number; readonly gid: number } | null> {
+/** The user that servers run as; null if that is the current one. */
+export async function unprivileged(): Promise<{
+  readonly uid: number
+  readonly gid: number
+} | null> {
   if (!isRoot) return null
   for (const name of ['postgres', 'nobody']) {
     try {

@@ -1,0 +1,101 @@
+/** The findings of the Patroni lab beside their targets. */
+import { drawTable } from '../../../src/cli/output/table.ts'
+import { milliseconds, plainOutput } from '../postgres/report.ts'
+import type { Event } from './events.ts'
+import {
+  type Findings,
+  type NodeEnd,
+  REQUEST_BOUND_MS,
+  RESUME_TARGET_MS,
+  type Violations,
+} from './judge.ts'
+
+/** A figure by node, over all changes of the primary. */
+type Spreads = Readonly<Record<string, { readonly p50: number; readonly max: number }>>
+
+export interface Report extends Findings {
+  readonly resumedMs: Spreads
+  readonly arrivedMs: Spreads
+  readonly nodes: readonly NodeEnd[]
+  /** How often clients got each error. */
+  readonly failures: Readonly<Record<string, number>>
+}
+
+const examplesMax = 3
+
+const titles: Readonly<Record<keyof Violations, string>> = {
+  lostWrites: 'acknowledged writes that are lost',
+  doubledWrites: 'writes that ran twice',
+  refusedButKept: 'refused writes that are kept',
+  halfTransfers: 'half transfers',
+  staleReads: 'reads that missed an acknowledged write',
+  hungRequests: `requests that took over ${REQUEST_BOUND_MS / 1000} s with a primary`,
+  endedNodes: 'nodes that ended',
+  nodesWithUnexpectedErrors: 'nodes with unexpected errors',
+}
+const rules = Object.keys(titles) as Array<keyof Violations>
+
+export function createReport(
+  findings: Findings,
+  nodes: readonly NodeEnd[],
+  events: readonly Event[],
+): Report {
+  const failures: Record<string, number> = {}
+  for (const { type, failure } of events)
+    if (failure !== null)
+      failures[`${type}: ${failure}`] = (failures[`${type}: ${failure}`] ?? 0) + 1
+  const spreads = (figure: 'resumedMs' | 'arrivedMs'): Spreads =>
+    Object.fromEntries(
+      nodes.map(({ name }) => {
+        const times = findings.changes
+          .map((change) => change[figure][name] ?? Infinity)
+          .sort((a, b) => a - b)
+        return [name, { p50: times[Math.ceil(times.length / 2) - 1] ?? 0, max: times.at(-1) ?? 0 }]
+      }),
+    )
+  return {
+    ...findings,
+    resumedMs: spreads('resumedMs'),
+    arrivedMs: spreads('arrivedMs'),
+    nodes,
+    failures,
+  }
+}
+
+export function drawReport(report: Report): string {
+  const { writes, reads, violations, balance, resumedMs, arrivedMs, failures } = report
+  const verdict = (isMet: boolean): string => (isMet ? 'met' : 'MISSED')
+  const rows = [
+    ...rules.map((rule) => {
+      const { length } = violations[rule]
+      return [titles[rule], '0', String(length), verdict(length === 0)]
+    }),
+    ['sum of all accounts', '0', String(balance), verdict(balance === 0)],
+    ...Object.entries(resumedMs).map(([node, { p50, max }]) => [
+      `writes resume at ${node}, p50 / max`,
+      milliseconds(RESUME_TARGET_MS),
+      `${milliseconds(p50)} / ${milliseconds(max)}`,
+      verdict(max <= RESUME_TARGET_MS),
+    ]),
+    ...Object.entries(arrivedMs).map(([node, { p50, max }]) => [
+      `promotion to first insert from ${node}, p50 / max`,
+      '',
+      `${milliseconds(p50)} / ${milliseconds(max)}`,
+      '',
+    ]),
+  ]
+  const columns = [
+    { title: 'figure' },
+    { title: 'target', align: 'right' },
+    { title: 'measured', align: 'right' },
+    { title: 'verdict' },
+  ] as const
+  const lines = [
+    `${writes.acknowledged} writes acknowledged, ${writes.refused} refused, ${writes.unknown} with an unknown outcome; ${reads} reads, ${report.readsOnOtherServers} of them on another server than their write`,
+    ...Object.entries(failures).map(([failure, count]) => `  ${count} × ${failure}`),
+    ...rules.flatMap((rule) =>
+      violations[rule].slice(0, examplesMax).map((one) => `${rule}: ${JSON.stringify(one)}`),
+    ),
+  ]
+  return `${lines.join('\n')}\n\n${drawTable(columns, rows, plainOutput)}`
+}
