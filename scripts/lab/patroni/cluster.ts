@@ -282,7 +282,12 @@ export class PatroniCluster {
           synchronous_mode: true,
           // Otherwise a new primary acknowledges commits before any replica has them.
           synchronous_mode_strict: true,
-          postgresql: { use_pg_rewind: true, parameters: { wal_keep_size: '512MB' } },
+          postgresql: {
+            use_pg_rewind: true,
+            // A new primary creates slots late, and replicas then retry only after 5 s.
+            use_slots: false,
+            parameters: { wal_keep_size: '512MB' },
+          },
         },
         initdb: ['no-sync', { encoding: 'UTF8' }, { locale: 'C.UTF-8' }],
       },

@@ -44,8 +44,8 @@ export interface Violations {
 export interface Resumption extends Change {
   /** By node: from the probe's commit to the first acknowledged write. Infinity if none came. */
   readonly resumedMs: Readonly<Record<string, number>>
-  /** By node: from the promotion until the first of these writes ran on the new primary. */
-  readonly arrivedMs: Readonly<Record<string, number>>
+  /** From the promotion until the first write of any node ran on the new primary. */
+  readonly arrivedMs: number
 }
 
 export interface Findings {
@@ -62,12 +62,7 @@ export interface Findings {
 
 /** A cancel request ends the wait for the replica. The server then warns, and reports success. */
 const NOT_REPLICATED = 'NoticeResponse 01000'
-const UNKNOWN_OUTCOME: readonly string[] = [
-  'ErrorResponse 08007',
-  NOT_REPLICATED,
-  CLOSED,
-  NO_ANSWER,
-]
+const UNKNOWN_OUTCOME: readonly string[] = ['ErrorResponse 08007', CLOSED, NO_ANSWER]
 
 export function outcomeOf({
   answers,
@@ -77,6 +72,8 @@ export function outcomeOf({
   // An error inside a block has undone the block, whatever happens to its COMMIT.
   if (!isCommitSent || answers.slice(0, -1).flat().some(isError)) return 'refused'
   const commit = answers.at(-1) ?? []
+  if (commit.includes(NOT_REPLICATED)) return 'unknown'
+  if (commit.includes('CommandComplete COMMIT')) return 'acknowledged'
   if (commit.some((line) => UNKNOWN_OUTCOME.includes(line))) return 'unknown'
   return commit.some(isError) || commit.includes('CommandComplete ROLLBACK')
     ? 'refused'
@@ -143,19 +140,17 @@ function resumptionOf(
       port === change.toPort && insertedMs >= change.startedMs && insertedMs < nextChangeMs,
   )
   // A client may be faster than the probe, which counts as no delay.
-  const leastByNode = (delayMs: (write: Write & Row) => number): Record<string, number> =>
-    Object.fromEntries(
-      nodes.map(({ name }) => [
-        name,
-        onNewPrimary
-          .filter(({ node }) => node === name)
-          .reduce((ms, write) => Math.min(ms, Math.max(0, delayMs(write))), Infinity),
-      ]),
-    )
+  const firstAfter = (sinceMs: number, timesMs: readonly number[]): number =>
+    timesMs.reduce((ms, atMs) => Math.min(ms, Math.max(0, Math.round(atMs - sinceMs))), Infinity)
+  const acknowledgedMs = (name: string): number[] =>
+    onNewPrimary.filter(({ node }) => node === name).map(({ endedMs }) => endedMs)
+  const insertedMs = onNewPrimary.map((write) => write.insertedMs)
   return {
     ...change,
-    resumedMs: leastByNode(({ endedMs }) => endedMs - change.endedMs),
-    arrivedMs: leastByNode(({ insertedMs }) => Math.round(insertedMs - change.promotedMs)),
+    resumedMs: Object.fromEntries(
+      nodes.map(({ name }) => [name, firstAfter(change.endedMs, acknowledgedMs(name))]),
+    ),
+    arrivedMs: firstAfter(change.promotedMs, insertedMs),
   }
 }
 

@@ -23,6 +23,11 @@ export const balanceQuery = 'SELECT sum(balance)::int AS balance FROM accounts'
 
 /** A client pauses for a random time up to this between two writes. */
 const pauseMsMax = 300
+/**
+ * A transfer pauses this long between its halves, and a message after its COMMIT. So almost every
+ * change of the primary hits a write that must not go on, and one that must not be sent again.
+ */
+const exposedMs = 100
 /** The cancel request comes before, during or after a statement that sleeps for half of this. */
 const cancelMsMax = 40
 /** A request may wait for a whole failover, which can exceed the patience of `Connection`. */
@@ -42,7 +47,7 @@ function requestsOf(kind: WriteKind, id: number, node: string): Request[] {
     case 'extended':
       return [extended(insert('only'))]
     case 'one-message':
-      return [simple(`BEGIN; ${insert('only')}; COMMIT`)]
+      return [simple(`BEGIN; ${insert('only')}; COMMIT; SELECT pg_sleep(${exposedMs / 1000})`)]
     case 'cancelled':
       return [simple(`${insert('only')} FROM pg_sleep(${cancelMsMax / 2 / 1000})`)]
     case 'transfer': {
@@ -118,7 +123,8 @@ export class Load {
     const answers: string[][] = []
     let failure: string | null = null
     // Like a careless script, the client goes on after an error inside its block.
-    for (const request of requests) {
+    for (const [index, request] of requests.entries()) {
+      if (index === requests.length / 2) await delay(exposedMs)
       const answer = await ask(connection, request)
       answers.push(answer)
       failure ??= failureOf(answer, connection)

@@ -1,14 +1,18 @@
 /** The nodes of the Patroni lab: one beside each server, and `app` without a server. */
 import { copyFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { MeshError } from '../../../src/base/errors.ts'
 import { freePort } from '../../../test/support/processes/free-port.ts'
-import { TestMesh, until } from '../../../test/support/processes/nodes.ts'
+import { type NodeProcess, TestMesh } from '../../../test/support/processes/nodes.ts'
 import { LabError } from '../lab-error.ts'
 import { database, nodeNames, serverNames } from '../postgres/deployment.ts'
 import type { PatroniCluster } from './cluster.ts'
 import type { NodeEnd } from './judge.ts'
 
 const scrapeTimeoutMs = 10_000
+const startMs = 120_000
+const pollMs = 100
 
 export class Nodes {
   /** The PostgreSQL port of each node. */
@@ -41,18 +45,7 @@ export class Nodes {
         databaseArgs: name === 'app' ? [] : ['--db', `${database}=${cluster.urlOf(name)}`],
       })
     }
-    for (const node of mesh.nodes) {
-      await node.ready()
-      // All share one machine, whose load says nothing about any of them.
-      await node.drill(0)
-    }
-    await mesh.untilAllSee(mesh.nodes)
-    for (const node of mesh.nodes)
-      await until(`${node.name} to know all copies`, async () => {
-        // A node that has not heard of any copy yet answers with an error.
-        const view = await node.nodes(database).catch(() => null)
-        return view?.nodes.length === serverNames.length
-      })
+    for (const node of mesh.nodes) await untilServing(node)
   }
 
   async stop(): Promise<void> {
@@ -88,4 +81,22 @@ export class Nodes {
     const count = /^reedbase_unexpected_errors_total\S* (\d+)/m.exec(text)?.[1]
     return count === undefined ? null : Number(count)
   }
+}
+
+async function untilServing(node: NodeProcess): Promise<void> {
+  const deadlineMs = performance.now() + startMs
+  while (!node.hasExited && performance.now() < deadlineMs) {
+    try {
+      // All share one machine, whose load says nothing about any of them.
+      await node.drill(0)
+      const { nodes } = await node.nodes(database)
+      if (nodes.length === serverNames.length) return
+    } catch (error) {
+      // The node does not answer yet, or has not heard of any copy.
+      if (!(error instanceof MeshError)) throw error
+    }
+    await delay(pollMs)
+  }
+  const log = (await node.log()).slice(-2000)
+  throw new LabError(`the node ${node.name} did not start, or did not find all servers:\n${log}`)
 }

@@ -10,12 +10,16 @@ import {
   type Violations,
 } from './judge.ts'
 
-/** A figure by node, over all changes of the primary. */
-type Spreads = Readonly<Record<string, { readonly p50: number; readonly max: number }>>
+/** A figure over all changes of the primary. */
+interface Spread {
+  readonly p50: number
+  readonly max: number
+}
 
 export interface Report extends Findings {
-  readonly resumedMs: Spreads
-  readonly arrivedMs: Spreads
+  /** By node. */
+  readonly resumedMs: Readonly<Record<string, Spread>>
+  readonly arrivedMs: Spread
   readonly nodes: readonly NodeEnd[]
   /** How often clients got each error. */
   readonly failures: Readonly<Record<string, number>>
@@ -44,45 +48,40 @@ export function createReport(
   for (const { type, failure } of events)
     if (failure !== null)
       failures[`${type}: ${failure}`] = (failures[`${type}: ${failure}`] ?? 0) + 1
-  const spreads = (figure: 'resumedMs' | 'arrivedMs'): Spreads =>
-    Object.fromEntries(
-      nodes.map(({ name }) => {
-        const times = findings.changes
-          .map((change) => change[figure][name] ?? Infinity)
-          .sort((a, b) => a - b)
-        return [name, { p50: times[Math.ceil(times.length / 2) - 1] ?? 0, max: times.at(-1) ?? 0 }]
-      }),
-    )
+  const { changes } = findings
+  const resumedAt = (node: string): Spread =>
+    spreadOf(changes.map(({ resumedMs }) => resumedMs[node] ?? Infinity))
   return {
     ...findings,
-    resumedMs: spreads('resumedMs'),
-    arrivedMs: spreads('arrivedMs'),
+    resumedMs: Object.fromEntries(nodes.map(({ name }) => [name, resumedAt(name)])),
+    arrivedMs: spreadOf(changes.map(({ arrivedMs }) => arrivedMs)),
     nodes,
     failures,
   }
 }
 
+function spreadOf(times: readonly number[]): Spread {
+  const sorted = times.toSorted((a, b) => a - b)
+  return { p50: sorted[Math.ceil(sorted.length / 2) - 1] ?? 0, max: sorted.at(-1) ?? 0 }
+}
+
 export function drawReport(report: Report): string {
   const { writes, reads, violations, balance, resumedMs, arrivedMs, failures } = report
   const verdict = (isMet: boolean): string => (isMet ? 'met' : 'MISSED')
+  const times = ({ p50, max }: Spread): string => `${milliseconds(p50)} / ${milliseconds(max)}`
   const rows = [
     ...rules.map((rule) => {
       const { length } = violations[rule]
       return [titles[rule], '0', String(length), verdict(length === 0)]
     }),
     ['sum of all accounts', '0', String(balance), verdict(balance === 0)],
-    ...Object.entries(resumedMs).map(([node, { p50, max }]) => [
+    ...Object.entries(resumedMs).map(([node, spread]) => [
       `writes resume at ${node}, p50 / max`,
       milliseconds(RESUME_TARGET_MS),
-      `${milliseconds(p50)} / ${milliseconds(max)}`,
-      verdict(max <= RESUME_TARGET_MS),
+      times(spread),
+      verdict(spread.max <= RESUME_TARGET_MS),
     ]),
-    ...Object.entries(arrivedMs).map(([node, { p50, max }]) => [
-      `promotion to first insert from ${node}, p50 / max`,
-      '',
-      `${milliseconds(p50)} / ${milliseconds(max)}`,
-      '',
-    ]),
+    ['promotion to first insert, p50 / max', '', times(arrivedMs), ''],
   ]
   const columns = [
     { title: 'figure' },

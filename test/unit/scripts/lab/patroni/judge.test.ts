@@ -36,6 +36,7 @@ describe('the outcome of a write', () => {
   it.each([
     ['acknowledged', [inserted]],
     ['acknowledged', [done('BEGIN'), inserted, done('COMMIT')]],
+    ['acknowledged', [['CommandComplete COMMIT', ...failed('08007')]]],
     ['refused', [failed('40001')]],
     ['refused', [['CommandComplete INSERT 0 1', ...failed('57014')]]],
     ['refused', [done('BEGIN'), inserted, done('ROLLBACK')]],
@@ -115,7 +116,7 @@ describe('the time until writes resume', () => {
   ])('is, for an acknowledgement at %i, %i ms', (endedMs, ms, missed) => {
     const events = [write(1, { startedMs: 2_000, endedMs })]
     expect(judged({ events, rows: [row(1, onNew)], changes: [change] })).toMatchObject({
-      changes: [{ resumedMs: { app: ms }, arrivedMs: { app: 200 } }],
+      changes: [{ resumedMs: { app: ms }, arrivedMs: 200 }],
       missed,
     })
   })
@@ -139,7 +140,7 @@ describe('the time until writes resume', () => {
     const changes = [300, Infinity, 100].map((ms) => ({
       ...change,
       resumedMs: { app: ms },
-      arrivedMs: { app: 0 },
+      arrivedMs: 0,
     }))
     const report = createReport({ ...judged({}), changes }, [node], [])
     expect(drawReport(report)).toMatch(/writes resume at app.*300 ms \/ never.*MISSED/)
