@@ -21,6 +21,8 @@ export interface NodeEnd {
 export interface Evidence {
   readonly events: readonly Event[]
   readonly changes: readonly Change[]
+  /** Nodes load their parsers and connect in this time, which counts against no request. */
+  readonly warmUp: Span
   readonly rows: readonly Row[]
   /** The sum of all accounts, which was 0 at the start. */
   readonly balance: number
@@ -80,7 +82,7 @@ export function outcomeOf({
     : 'acknowledged'
 }
 
-export function judge({ events, changes, rows, balance, nodes }: Evidence): Findings {
+export function judge({ events, changes, warmUp, rows, balance, nodes }: Evidence): Findings {
   const rowsById = Map.groupBy(rows, ({ id }) => id)
   const rowsOf = ({ id }: { readonly id: number }): readonly Row[] => rowsById.get(id) ?? []
   const partsOf = (write: Write): number => new Set(rowsOf(write).map(({ part }) => part)).size
@@ -96,7 +98,9 @@ export function judge({ events, changes, rows, balance, nodes }: Evidence): Find
     staleReads: reads.filter(
       ({ failure, foundAtPort }) => failure === null && foundAtPort === null,
     ),
-    hungRequests: events.filter((event) => timeWithPrimaryMs(event, changes) > REQUEST_BOUND_MS),
+    hungRequests: events.filter(
+      (event) => timeOutsideMs(event, [warmUp, ...changes]) > REQUEST_BOUND_MS,
+    ),
     endedNodes: nodes.filter(({ hasEnded }) => hasEnded),
     nodesWithUnexpectedErrors: nodes.filter(({ unexpectedErrors }) => (unexpectedErrors ?? 0) > 0),
   }
@@ -154,10 +158,10 @@ function resumptionOf(
   }
 }
 
-function timeWithPrimaryMs({ startedMs, endedMs }: Span, changes: readonly Span[]): number {
-  return changes.reduce(
-    (ms, change) =>
-      ms - Math.max(0, Math.min(endedMs, change.endedMs) - Math.max(startedMs, change.startedMs)),
+function timeOutsideMs({ startedMs, endedMs }: Span, spans: readonly Span[]): number {
+  return spans.reduce(
+    (ms, span) =>
+      ms - Math.max(0, Math.min(endedMs, span.endedMs) - Math.max(startedMs, span.startedMs)),
     endedMs - startedMs,
   )
 }

@@ -10,7 +10,7 @@ import { readFlags } from '../../flags.ts'
 import { LabError } from '../lab-error.ts'
 import { enterFolder } from '../postgres/folder.ts'
 import { installCommand, missingPrograms, PatroniCluster } from './cluster.ts'
-import type { Change, Row } from './events.ts'
+import type { Change, Row, Span } from './events.ts'
 import { judge, REQUEST_BOUND_MS } from './judge.ts'
 import { balanceQuery, Load, rowsQuery, schema } from './load.ts'
 import { Nodes } from './nodes.ts'
@@ -31,6 +31,7 @@ Runs three PostgreSQL servers under Patroni and four nodes. Changes the primary 
 const changesMax = 200
 /** Longest wait for all clients to write again. The judge reports those that did not. */
 const resumeWaitMs = 2 * REQUEST_BOUND_MS
+const warmUpMsMax = 30_000
 const pollMs = 50
 
 interface Lab {
@@ -110,7 +111,7 @@ async function measure({ plan, checkout, logFolder }: Lab): Promise<Report> {
     progress('starting four nodes')
     await nodes.start(cluster, checkout)
     load.start()
-    await untilAllWrite(load, nodes)
+    const warmUp = await untilAllWrite(load, nodes, warmUpMsMax)
     for (const kind of plan) {
       const change = await changePrimary(cluster, kind)
       changes.push(change)
@@ -118,7 +119,7 @@ async function measure({ plan, checkout, logFolder }: Lab): Promise<Report> {
       progress(
         `${changes.length} of ${plan.length}: ${kind}, ${change.from} to ${change.to} in ${seconds} s`,
       )
-      await untilAllWrite(load, nodes)
+      await untilAllWrite(load, nodes, resumeWaitMs)
       if (kind === 'kill') cluster.start(change.from)
     }
     // The return of the last old primary is part of the run.
@@ -128,7 +129,14 @@ async function measure({ plan, checkout, logFolder }: Lab): Promise<Report> {
     const [sum] = await cluster.sql<{ balance: number }>(primary, balanceQuery)
     const ends = await nodes.ends()
     const { events } = load
-    const findings = judge({ events, changes, rows, balance: sum?.balance ?? NaN, nodes: ends })
+    const findings = judge({
+      events,
+      changes,
+      warmUp,
+      rows,
+      balance: sum?.balance ?? NaN,
+      nodes: ends,
+    })
     return createReport(findings, ends, events)
   } finally {
     if (logFolder !== undefined) {
@@ -154,10 +162,10 @@ async function changePrimary(cluster: PatroniCluster, kind: Change['kind']): Pro
   return { kind, from, to, toPort: cluster.portOf(to), startedMs, ...times }
 }
 
-async function untilAllWrite(load: Load, nodes: Nodes): Promise<void> {
-  const sinceMs = Date.now()
-  while (Date.now() < sinceMs + resumeWaitMs) {
-    if (nodes.running.every((node) => load.hasWritten(node, sinceMs))) return
-    await delay(pollMs)
-  }
+/** Resolves with the time that it waited. */
+async function untilAllWrite(load: Load, nodes: Nodes, withinMs: number): Promise<Span> {
+  const startedMs = Date.now()
+  const isDone = (): boolean => nodes.running.every((node) => load.hasWritten(node, startedMs))
+  while (!isDone() && Date.now() < startedMs + withinMs) await delay(pollMs)
+  return { startedMs, endedMs: Date.now() }
 }

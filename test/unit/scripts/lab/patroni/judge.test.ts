@@ -29,7 +29,16 @@ function row(id: number, fields: Partial<Row> = {}): Row {
 }
 
 function judged(evidence: Partial<Evidence>) {
-  return judge({ events: [], changes: [], rows: [], balance: 0, nodes: [node], ...evidence })
+  const warmUp = { startedMs: 0, endedMs: 500 }
+  return judge({
+    events: [],
+    changes: [],
+    warmUp,
+    rows: [],
+    balance: 0,
+    nodes: [node],
+    ...evidence,
+  })
 }
 
 describe('the outcome of a write', () => {
@@ -90,11 +99,11 @@ describe('the judge of the Patroni lab', () => {
     })
   })
 
-  it('bounds a request without the time in which there was no primary', () => {
+  it('bounds a request without the warm-up and the time in which there was no primary', () => {
     const hung = (endedMs: number) =>
       judged({ events: [{ ...common, type: 'login', endedMs }], changes: [change] }).violations
         .hungRequests.length
-    expect([hung(14_000), hung(14_001)]).toEqual([0, 1])
+    expect([hung(14_500), hung(14_501)]).toEqual([0, 1])
   })
 
   it('reports nodes that ended or counted an unexpected error', () => {
