@@ -303,7 +303,7 @@ export const SCENES = {
   'hidden-writes': ({ me, n }) => [
     ['SELECT * FROM visiting'],
     [`SELECT visit(${n})`],
-    [`SELECT stable_visit(${n})`],
+    [`SELECT stable_visit(${n})`, 'SELECT n FROM visits ORDER BY n'],
     [`WITH w AS (INSERT INTO visits VALUES (${n}) RETURNING n) SELECT n FROM w`],
     [`CALL visit_twice(${n})`],
     [`SELECT n FROM items WHERE owner = ${me} ORDER BY n FOR UPDATE`],

@@ -116,7 +116,11 @@ export class ServerTargets {
         ),
       ),
     )
-    const signal = AbortSignal.any([asked.signal, limit.signal])
+    // `AbortSignal.any` is too slow for a step of each transaction.
+    const { signal } = limit
+    const abort = (): void => limit.abort(asked.signal.reason)
+    if (asked.signal.aborted) abort()
+    asked.signal.addEventListener('abort', abort)
     try {
       const { connection: link, ...placed } = await placement.connect({
         database,
@@ -143,10 +147,11 @@ export class ServerTargets {
       })
       return { link, ...placed }
     } catch (error) {
-      if (limit.signal.aborted) throw limit.signal.reason
+      if (signal.aborted && !asked.signal.aborted) throw signal.reason
       throw isRoleRefusal(error) ? refusalOf(error) : error
     } finally {
       timer.cancel()
+      asked.signal.removeEventListener('abort', abort)
     }
   }
 

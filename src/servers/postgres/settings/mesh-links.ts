@@ -83,14 +83,12 @@ export class MeshLinks implements LinkSource {
     const asksOwn = about !== undefined && !namesPlace(hints)
     const isDataless = asksOwn && about === 'server'
     const placed: Partial<RouteHints> = isDataless ? { ...hints, consistency: 'eventual' } : hints
-    // A role has no cached greeting to fall back on, so its login must not wait for a replica's
-    // data. `consistency` checks the server before the first read.
-    const wishes: Pick<TakeRequest, 'hints' | 'after'> =
-      this.#deps.role !== undefined && !this.hasGreeted
-        ? { hints: { ...hints, consistency: 'eventual' } }
-        : access === 'read' && !isDataless
-          ? await consistency.forRead(hints)
-          : { hints: placed }
+    // A login must not wait for a replica's data. `consistency` checks it before the first read.
+    const wishes: Pick<TakeRequest, 'hints' | 'after'> = !this.hasGreeted
+      ? { hints: { ...hints, consistency: 'eventual' } }
+      : access === 'read' && !isDataless
+        ? await consistency.forRead(hints)
+        : { hints: placed }
     const request = { ...wishes, database, access, receiver, signal }
     const { link, route, isDetour } = await (asksOwn
       ? this.#takeGreeted(request)

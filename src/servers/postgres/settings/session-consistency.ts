@@ -12,6 +12,7 @@ type Owner = Pick<
   Database,
   | 'consistencyOf'
   | 'handleWritten'
+  | 'isPrimaryAt'
   | 'knownRequiredAt'
   | 'requiredAt'
   | 'reaches'
@@ -57,9 +58,10 @@ export class SessionConsistency {
 
   /** Messages go to the server. `isClassified` is false if reads go the way of writes. */
   handleSent(isClassified: boolean): void {
-    if (this.#server !== null) return
-    this.#isWriting = true
-    if (isClassified) this.#ownPosition = null
+    const server = this.#server
+    // At the primary, what looks like a read may write through a function.
+    this.#isWriting = server === null || this.#owner().isPrimaryAt(server.peerId)
+    if (server === null && isClassified) this.#ownPosition = null
   }
 
   /** Call it before anything is sent to the client, since any answer may report a commit. */
