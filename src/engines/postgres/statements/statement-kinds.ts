@@ -39,9 +39,14 @@ export const WRITE: StatementKind = { ...SESSION, effect: 'write', server: 'prim
 const CURSOR_HOLD = 0x20
 /** Views that describe one server, and differ between a primary and its replicas. */
 const SERVER_VIEW =
-  /^(?:pg_catalog\.|public\.)?pg_(?:stat_|statio_|replication_|(?:locks|settings|file_settings|prepared_xacts|hba_file_rules)$)/
+  /^(?:pg_catalog\.|public\.)?pg_(?:stat_|statio_|replication_|(?:locks|settings|file_settings|hba_file_rules)$)/
 const SERVER_FUNCTION =
   /^(?:pg_catalog\.)?pg_(?:stat_get_|last_wal_|last_xact_|(?:is_in_recovery|backend_pid|blocking_pids|postmaster_start_time|conf_load_time)$)/
+/**
+ * Relations that a replica shows otherwise, without an error. A node with a server also finds
+ * sequences of other names in its catalog.
+ */
+const PRIMARY_RELATION = /^(?:pg_catalog\.)?pg_(?:prepared_xacts|sequences)$|_seq$/
 const CATALOG_TABLE = /^(?:pg_|information_schema\.)/
 
 export function readKinds(parsed: unknown): StatementKind[] {
@@ -113,7 +118,11 @@ function kindOfQuery(facts: StatementFacts): StatementKind {
   return {
     ...SESSION,
     effect: isDataless ? 'setting' : 'read',
-    server: isAboutServer ? 'own' : 'any',
+    server: tables.some((name) => PRIMARY_RELATION.test(name))
+      ? 'primary'
+      : isAboutServer
+        ? 'own'
+        : 'any',
     ...(isDataless ? {} : { snapshot: 'takes' }),
     functions,
     tables,

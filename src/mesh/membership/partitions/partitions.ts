@@ -123,14 +123,19 @@ export class PartitionDriver {
     return { hasQuorum: quorum.hasQuorum, ...quorum.count, policy }
   }
 
+  /** As `refusalOf`, for a caller that refuses nothing yet. */
+  allows(access: 'read' | 'write' | 'unknown'): boolean {
+    const { quorum, policy } = this.#deps
+    return policy === 'serve' || (policy === 'read-only' && access === 'read') || quorum.hasQuorum
+  }
+
   /**
    * Returns why this node must refuse such a query now, or null. `unknown` access counts as a
    * write.
    */
   refusalOf(access: 'read' | 'write' | 'unknown'): MeshError | null {
     const { quorum, policy, selfName } = this.#deps
-    if (quorum.hasQuorum || policy === 'serve' || (policy === 'read-only' && access === 'read'))
-      return null
+    if (this.allows(access)) return null
     this.counters.minorityRefusals++
     return new MeshError(
       'ERR_QUORUM_LOST',

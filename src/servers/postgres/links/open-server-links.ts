@@ -55,6 +55,7 @@ export async function openServerLinks(deps: ServerLinksDeps): Promise<ServerLink
       classifier,
       tunnels,
       nameOf,
+      partitions,
       handleRefusal: (peerId, error) => routing.refusals.handleRefusal(peerId, error),
       clock,
     })

@@ -17,6 +17,7 @@ import {
 } from '../../../engines/postgres/connections/role-login.ts'
 import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
 import type { StatementClassifier } from '../../../engines/postgres/statements/classifier.ts'
+import type { PartitionDriver } from '../../../mesh/membership/partitions/partitions.ts'
 import type { Placement } from '../../../queries/placement/placement.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
@@ -30,6 +31,8 @@ export interface TakeRequest extends LinkRequest {
   /** Position of the session's own last write, if its consistency does not cover that. */
   readonly after?: string | undefined
   readonly timeoutMs?: number
+  /** An earlier route to the local server that still holds, so that no placement is needed. */
+  readonly localRoute?: RouteReport | null
   /** The client's own role, for a database with `roles=server`. */
   readonly role?: RoleLogin
   /** Replaces `open` of the chosen target, for a session that may have a connection there. */
@@ -53,6 +56,7 @@ export interface ServerTargetsDeps {
   /** Called when a peer forbids sessions of this node. */
   readonly handleRefusal: (peerId: string, error: MeshError) => void
   readonly nameOf: (peerId: string) => string
+  readonly partitions: Pick<PartitionDriver, 'allows' | 'refusalOf'>
   readonly clock: Clock
 }
 
@@ -94,7 +98,12 @@ export class ServerTargets {
 
   /** Whether reads and writes may need different servers. */
   isSplit(database: string, hints: Partial<RouteHints>): boolean {
-    return this.#deps.placement.isSplit(database, hints)
+    return !this.partitions.allows('write') || this.#deps.placement.isSplit(database, hints)
+  }
+
+  /** The minority policy. It also holds for a session that has a connection already. */
+  get partitions(): ServerTargetsDeps['partitions'] {
+    return this.#deps.partitions
   }
 
   /** @throws MeshError for the same reasons as the start of a transaction */
@@ -122,6 +131,15 @@ export class ServerTargets {
     if (asked.signal.aborted) abort()
     asked.signal.addEventListener('abort', abort)
     try {
+      const route = asked.localRoute ?? null
+      if (route !== null)
+        try {
+          const link = await this.#engine(database).borrow(receiver, signal, access)
+          return { link, route, isDetour: false }
+        } catch (error) {
+          // The placement finds another server, or waits for one.
+          if (signal.aborted || !(error instanceof MeshError)) throw error
+        }
       const { connection: link, ...placed } = await placement.connect({
         database,
         access,
@@ -148,7 +166,7 @@ export class ServerTargets {
       return { link, ...placed }
     } catch (error) {
       if (signal.aborted && !asked.signal.aborted) throw signal.reason
-      throw isRoleRefusal(error) ? refusalOf(error) : error
+      throw isRoleRefusal(error) ? refusedLogin(error) : error
     } finally {
       timer.cancel()
       asked.signal.removeEventListener('abort', abort)
@@ -192,7 +210,7 @@ export class ServerTargets {
 }
 
 /** A refused login ends the session, unless the server is only full. */
-function refusalOf({ message, details }: MeshError): ServerRefusal {
+function refusedLogin({ message, details }: MeshError): ServerRefusal {
   const textOf = (name: string): string | undefined =>
     typeof details[name] === 'string' ? details[name] : undefined
   const sqlState = textOf('refusedLogin')

@@ -1,6 +1,7 @@
 /** Source of the connections of a session on PostgreSQL servers. */
 import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
+import type { MeshError } from '../../../base/errors.ts'
 import type { Access } from '../../../engines/engine.ts'
 import { StatementAccess } from './statement-access.ts'
 
@@ -21,6 +22,8 @@ export interface LinkSource {
   isSplit(): boolean
   /** Whether the session expects the primary's answers about the server itself. Absent: no. */
   expectsPrimary?(): boolean
+  /** Why no such transaction may begin now, on any connection. Absent: it may. */
+  refusalOf?(access: Access): MeshError | null
   /** @throws MeshError */
   take(request: LinkRequest): Promise<ServerLink>
   /** Checks that the server of the last connection has what a read must see. Absent: it has. */

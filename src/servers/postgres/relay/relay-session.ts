@@ -177,7 +177,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     const messages = this.#takeDue(received)
     if (messages.length === 0) return
     const link = this.#link
-    const fits = link.unpark() && link.current !== null
+    const fits = link.unpark(this.#machine.isIdle)
     const isReady = fits && !this.#isPumping && this.#block === null && !this.#isBusy()
     const isWhole = !link.isOnReplica || firstBatch(messages).length === messages.length
     if (isReady && isWhole && this.#access.fits(messages, this.#machine.isIdle))
@@ -319,7 +319,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#whenIdle?.()
     // The caller that waits comes before the client's next messages.
     if (!this.#isPumping || link.isWanted) link.park()
-    if (this.#isPumping) link.unpark()
+    if (this.#isPumping) link.unpark(false)
   }
 
   /** Sends the queued messages one chunk at a time, and pauses the client meanwhile. */
@@ -496,6 +496,10 @@ export class RelaySession implements ClientSession, LinkReceiver {
       const isUnfit = need() !== this.#access.current || link.current.fits?.() === false
       if (isUnfit || (await this.#source.consistency?.confirm()) === false) await this.#leave()
     }
+    // No placement checks a session that stays where it is.
+    const isStaying = link.isPinned && machine.isIdle
+    const refusal = isStaying ? this.#source.refusalOf?.(asked === 'write' ? asked : 'read') : null
+    if (refusal instanceof Error) throw refusal
     while (link.current === null || this.#isBusy()) {
       if (link.current !== null) await this.#untilReady()
       else {

@@ -136,12 +136,11 @@ export class SessionLink {
     this.current?.park()
   }
 
-  /** Takes a parked connection back. Returns whether the next transaction may run on it. */
-  unpark(): boolean {
-    if (!this.#isParked) return true
+  /** Takes a parked connection back. Returns whether the client's messages may run on it. */
+  unpark(beginsTransaction: boolean): boolean {
+    if (this.#isParked && this.current?.unpark() === false) this.current = null
     this.#isParked = false
-    if (this.current?.unpark() === false) this.current = null
-    return this.current?.fits?.() !== false
+    return this.current !== null && (!beginsTransaction || this.current.fits?.() !== false)
   }
 
   /** Another caller needs the parked connection. Returns whether it may have it at once. */

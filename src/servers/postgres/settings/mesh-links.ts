@@ -4,6 +4,7 @@
  */
 import type { PostgresEngine } from '../../../engines/postgres/engine-options.ts'
 import type { ServerLink } from '../../../engines/postgres/links/server-link.ts'
+import type { Access } from '../../../engines/engine.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { RoleLinks } from '../links/role-links.ts'
@@ -43,6 +44,8 @@ export class MeshLinks implements LinkSource {
   #isSplit = true
   #hints: Partial<RouteHints> | null = null
   #checkedAtMs = -Infinity
+  /** While the local primary takes everything, its route holds until the next check. */
+  #localRoute: RouteReport | null = null
 
   constructor(deps: MeshLinksDeps) {
     this.#deps = deps
@@ -60,6 +63,7 @@ export class MeshLinks implements LinkSource {
     if (hints !== this.#hints || nowMs - this.#checkedAtMs > recheckMs) {
       this.#hints = hints
       this.#checkedAtMs = nowMs
+      this.#localRoute = null
       this.#isSplit = inspection.postgresServers.isSplit(database, hints)
     }
     return this.#isSplit
@@ -74,9 +78,13 @@ export class MeshLinks implements LinkSource {
     this.consistency.handleSent(this.#isSplit)
   }
 
+  refusalOf(access: Access): MeshError | null {
+    return this.#deps.inspection.postgresServers.partitions.refusalOf(access)
+  }
+
   /** @throws MeshError */
   async take({ access, about, receiver, signal }: LinkRequest): Promise<ServerLink> {
-    const { inspection, database, handleRoute } = this.#deps
+    const { inspection, database, role, isExplaining, handleRoute } = this.#deps
     const hints = this.#deps.hints()
     const isSplit = this.isSplit()
     const { consistency } = this
@@ -89,19 +97,30 @@ export class MeshLinks implements LinkSource {
       : access === 'read' && !isDataless
         ? await consistency.forRead(hints)
         : { hints: placed }
-    const request = { ...wishes, database, access, receiver, signal }
+    const request: TakeRequest = {
+      hints: wishes.hints,
+      after: wishes.after,
+      localRoute: role === undefined && !isExplaining() ? this.#localRoute : null,
+      database,
+      access,
+      receiver,
+      signal,
+    }
     const { link, route, isDetour } = await (asksOwn
       ? this.#takeGreeted(request)
       : this.#servers.take(request))
     handleRoute(route)
+    const isLocal = route.decision !== 'forward' && access === 'write'
+    this.#localRoute = isLocal && !this.isSplit() ? route : null
     consistency.handleTaken(
       access === 'read' ? { peerId: route.executedBy.peerId, hints: placed } : null,
     )
-    const takenMs = inspection.clock.nowMs()
+    const takenMs = isDetour ? inspection.clock.nowMs() : 0
     return new RoutedLink(link, this, () => {
       // The replica that was behind may have caught up.
       if (isDetour && inspection.clock.nowMs() - takenMs > DETOUR_MS) return false
-      if (this.#deps.isExplaining() || hints !== this.#deps.hints()) return false
+      if (isExplaining() || hints !== this.#deps.hints()) return false
+      if (!inspection.postgresServers.partitions.allows(access)) return false
       // Once the split ends, statements are not classified, so writes would reach this server.
       return !isSplit || this.isSplit()
     })
@@ -154,16 +173,20 @@ function statementsFor({ inspection, database, role }: MeshLinksDeps): Statement
 class RoutedLink implements ServerLink {
   readonly #link: ServerLink
   readonly #links: MeshLinks
-  readonly fits: () => boolean
+  readonly #fits: () => boolean
   readonly state: ServerLink['state']
   readonly isForSession: boolean
 
   constructor(link: ServerLink, links: MeshLinks, fits: () => boolean) {
     this.#links = links
     this.#link = link
-    this.fits = () => link.fits?.() !== false && fits()
+    this.#fits = fits
     this.isForSession = link.isForSession
     this.state = link.state
+  }
+
+  fits(): boolean {
+    return this.#link.fits?.() !== false && this.#fits()
   }
 
   write(messages: Buffer): boolean {

@@ -68,9 +68,9 @@ export const FATE_REPORTS: Readonly<Record<'undone' | 'unknown', ReportFields>> 
     S: 'ERROR',
     V: 'ERROR',
     C: '08007',
-    M: `${ENDED} before it confirmed the write`,
-    D: 'The write may have happened.',
-    H: 'Look whether it is there before you send it again.',
+    M: `${ENDED} before the outcome was known`,
+    D: 'Whatever the statement writes may have been committed.',
+    H: 'Repeat a read. Look whether a write is there before you send it again.',
   },
 }
 

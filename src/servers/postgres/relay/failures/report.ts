@@ -41,6 +41,7 @@ const SQLSTATES: Readonly<Record<string, string>> = {
   ERR_NOT_PRIMARY: '25006',
   ERR_NO_PRIMARY: '25006',
   ERR_FORBIDDEN: '42501',
+  ERR_QUORUM_LOST: '57P03',
 }
 
 /** Builds an error that fails the batch and leaves the session open. */

@@ -37,7 +37,10 @@ export class ReportedSettings {
   takeReports(): ReadonlyArray<readonly [name: string, value: string]> {
     const reported = this.#ofServer
     this.#greeted ??= new Map(reported)
-    const changed = [...reported].filter(([name, value]) => this.#ofClient.get(name) !== value)
+    const changed: Array<[string, string]> = []
+    reported.forEach((value, name) => {
+      if (this.#ofClient.get(name) !== value) changed.push([name, value])
+    })
     if (changed.length > 0) this.#ofClient = new Map(reported)
     return changed
   }

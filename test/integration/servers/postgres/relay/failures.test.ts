@@ -1,5 +1,5 @@
 /** What a PostgreSQL client sees when a replica refuses its statement, or its server fails. */
-import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { client } from '../../../../support/postgres-messages.ts'
 import { TestMesh, until } from '../../../../support/processes/nodes.ts'
 import { postgresBin, TestServer } from '../../../../support/processes/postgres.ts'
@@ -223,4 +223,38 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
     await replica.promote()
     expect(await answer).toEqual(['ErrorResponse 40001', 'ReadyForQuery E'])
   })
+})
+
+it.skipIf(postgresBin === null)('holds open sessions to the minority policy', async () => {
+  const server = await TestServer.create()
+  const mesh = await TestMesh.create()
+  onTestFinished(async () => {
+    await mesh.stop()
+    await server.remove()
+  })
+  await server.sql('CREATE TABLE t (n int)')
+  const args = ['--minority-policy', 'read-only', '--quorum-min', '2']
+  const node = await mesh.start('pg1', {
+    args: [...args, '--postgres-listen', '127.0.0.1:0'],
+    databaseArgs: ['--db', `shop=${server.url()}`],
+  })
+  const seeds = (await node.ready()).tcpMultiaddrs.slice(0, 1)
+  const witness = await mesh.start('witness', { seeds, args, databaseArgs: [] })
+  await witness.ready()
+  await mesh.untilAllSee([node, witness])
+  const address = await until('the address', async () => (await node.status()).postgres)
+  const login = { user: 'mesh', database: 'shop' }
+  const { raw: parked } = await RawClient.open(Number(address.split(':')[1]), login)
+  const { raw: pinned } = await RawClient.open(Number(address.split(':')[1]), login)
+  expect(await parked.query('INSERT INTO t VALUES (1)')).toContain('CommandComplete INSERT 0 1')
+  await pinned.query('SELECT pg_advisory_lock(1)')
+
+  witness.child.kill('SIGKILL')
+  for (const raw of [parked, pinned]) {
+    await until('a refused write', async () =>
+      (await raw.query('UPDATE t SET n = 1')).includes('ErrorResponse 57P03'),
+    )
+    await until('a read', async () => (await raw.query('TABLE t')).includes('DataRow 1'))
+    raw.close()
+  }
 })
