@@ -246,8 +246,10 @@ it.skipIf(postgresBin === null)('holds open sessions to the minority policy', as
   const login = { user: 'mesh', database: 'shop' }
   const { raw: parked } = await RawClient.open(Number(address.split(':')[1]), login)
   const { raw: pinned } = await RawClient.open(Number(address.split(':')[1]), login)
-  expect(await parked.query('INSERT INTO t VALUES (1)')).toContain('CommandComplete INSERT 0 1')
-  await pinned.query('SELECT pg_advisory_lock(1)')
+  await until('the quorum', async () =>
+    (await parked.query('INSERT INTO t VALUES (1)')).includes('CommandComplete INSERT 0 1'),
+  )
+  expect(await pinned.query('SELECT pg_try_advisory_lock(1)')).toContain('DataRow t')
 
   witness.child.kill('SIGKILL')
   for (const raw of [parked, pinned]) {
