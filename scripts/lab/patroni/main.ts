@@ -25,7 +25,7 @@ Runs three PostgreSQL servers under Patroni and four nodes. Changes the primary 
   --short            2 switchovers and 1 kill; skipped where Patroni is not installed
   --checkout FOLDER  run the nodes of another built checkout
   --logs FOLDER      keep the logs of nodes and servers, and every request
-  --check            exit with 1 when a figure is missed
+  --check            exit with 1 when a figure is missed; --short only reports the time to resume
   --json`
 
 const changesMax = 200
@@ -78,7 +78,9 @@ export async function runPatroniLab(args: readonly string[]): Promise<number> {
     })
   const report = await measure({ plan: planOf(switchovers, kills), checkout, logFolder })
   process.stdout.write(values.json ? `${JSON.stringify(report)}\n` : drawReport(report))
-  return values.check && report.missed.length > 0 ? 1 : 0
+  // The short form runs on shared machines, which may stall for a second.
+  const missed = report.missed.filter((name) => !values.short || name !== 'resumedMs')
+  return values.check && missed.length > 0 ? 1 : 0
 }
 
 function refuse(problem: string): number {

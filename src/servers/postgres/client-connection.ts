@@ -57,7 +57,8 @@ export interface ConnectionDeps {
 export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder {
   readonly #deps: ConnectionDeps
   readonly #messages = new ClientMessages(LOGIN_MESSAGE_BYTES_MAX)
-  readonly #closed = new AbortController()
+  /** Ends the waits of the login; null after it. */
+  #loginWaits: AbortController | null = new AbortController()
   #socket: Socket
   /** Runs the login; null once the login has ended. */
   #machine: LoginMachine | null
@@ -177,7 +178,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
 
   #handleClosed(): void {
     this.#isEnding = true
-    this.#closed.abort()
+    this.#loginWaits?.abort()
     this.#deps.services.cancels.keys.delete(this.#processId)
     this.#deps.memory.hold(this, 0)
     this.#deps.handleClosed(this)
@@ -264,7 +265,7 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
   /** Lets a server check the client's role. The client is not read meanwhile. */
   async #verify(database: string, role: RoleLogin): Promise<void> {
     const machine = this.#machine as LoginMachine
-    const { signal } = this.#closed
+    const { signal } = this.#loginWaits as AbortController
     this.#machine = null
     this.setReading(false)
     const links = this.#deps.linksOf(database, role)
@@ -294,7 +295,9 @@ export class ClientConnection implements ClientOutput, SlotHolder, MessageHolder
     }
     this.#login = login
     this.setReading(false)
-    const unserved = await services.checkServed(login.database, this.#closed.signal)
+    const { signal } = this.#loginWaits as AbortController
+    const unserved = await services.checkServed(login.database, signal)
+    this.#loginWaits = null
     if (unserved !== null) this.#refuse('refused', unserved)
     if (this.#isEnding) return
     const { processId, key } = services.cancels.keys.add(

@@ -145,7 +145,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
       },
     )
     this.#link = new SessionLink({
-      ...deps,
+      inspection: deps.inspection,
+      login: deps.login,
       source,
       machine: this.#machine,
       listening: this.#listening,

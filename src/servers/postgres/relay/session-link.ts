@@ -39,8 +39,8 @@ export class SessionLink {
   #isPinned = false
   /** Another caller waits for the connection while the server is asked for the session's state. */
   isWanted = false
-  /** Ends the session's waits. It is replaced after a cancel request. */
-  #waits = new AbortController()
+  /** Ends the session's waits. An idle session has none. */
+  #waits: AbortController | null = null
   #isClosed = false
   /** When the server of the session failed; null once it has another. */
   #failedAtMs: number | null = null
@@ -61,12 +61,12 @@ export class SessionLink {
 
   /** Aborts when the client cancels its statement, or leaves. */
   get signal(): AbortSignal {
-    return this.#waits.signal
+    return this.#isClosed ? AbortSignal.abort() : (this.#waits ??= new AbortController()).signal
   }
 
   cancelWaits(): void {
-    this.#waits.abort()
-    if (!this.#isClosed) this.#waits = new AbortController()
+    this.#waits?.abort()
+    this.#waits = null
   }
 
   /** Ends the waits, and takes no connection any more. */
@@ -130,6 +130,7 @@ export class SessionLink {
 
   /** Offers the connection to others, unless the session needs it pinned. */
   park(): void {
+    if (!this.isWanted) this.#waits = null
     this.isWanted = false
     if (this.updatePin()) return
     this.#isParked = true

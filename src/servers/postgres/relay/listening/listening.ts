@@ -7,7 +7,6 @@
  * connections listen, and a marker is sent: the client gets what precedes it from the old one, and
  * what follows it from the new one. No notification is lost, doubled or reordered.
  */
-import { randomUUID } from 'node:crypto'
 import type { Clock, Timer } from '../../../../base/time/clock.ts'
 import type { LinkReceiver, ServerLink } from '../../../../engines/postgres/links/server-link.ts'
 import { MESSAGE_HEAD_BYTES } from '../../../../engines/postgres/wire/message-splitter.ts'
@@ -43,9 +42,11 @@ export interface ListeningDeps {
 /** Yields SQL for the session's connection, or null to wait. */
 type Steps = Generator<string | null, void, void>
 
+let sessions = 0
+
 export class Listening implements ListeningSession {
   readonly #deps: ListeningDeps
-  readonly id = randomUUID()
+  readonly id = String(++sessions)
   /** Whether the client gets its notifications from the shared listener. */
   #isShared = false
   #steps: Steps | null = null
