@@ -1,5 +1,6 @@
 /** The public API of reedbase-mesh: all of it, and nothing else. */
 export { connect } from './client/connect.ts'
+export { toJson, type JsonOptions } from './client/to-json.ts'
 export type {
   Client,
   ConnectOptions,

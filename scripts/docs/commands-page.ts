@@ -12,12 +12,12 @@ interface Group {
 }
 
 export async function commandsPage(): Promise<string> {
-  const groups = groupsIn(await helpOf([]))
+  const groups = groupsIn(await outputOf(['help', '--all']))
   const sections: string[] = []
   for (const { title, commands } of groups) {
     sections.push(`## ${title}`)
     for (const { name } of commands)
-      sections.push(`### rdb ${name}`, `\`\`\`text\n${await helpOf([name])}\`\`\``)
+      sections.push(`### rdb ${name}`, `\`\`\`text\n${await outputOf([name, '--help'])}\`\`\``)
   }
   return `${notice}
 # Commands
@@ -40,7 +40,7 @@ ${sections.join('\n\n')}
 `
 }
 
-/** Reads the list of commands in `rdb --help`. */
+/** Reads the list of commands in `rdb help --all`. */
 function groupsIn(help: string): Group[] {
   const unwrapped = help.replaceAll(/\n {3,}/g, ' ')
   return [...unwrapped.matchAll(/^(\w[\w ]*):\n((?: {2}[a-z].*\n)+)/gm)].map(
@@ -55,8 +55,8 @@ function groupsIn(help: string): Group[] {
   )
 }
 
-async function helpOf(command: readonly string[]): Promise<string> {
-  const { stdout } = await promisify(execFile)(process.execPath, [rdb, ...command, '--help'], {
+async function outputOf(args: readonly string[]): Promise<string> {
+  const { stdout } = await promisify(execFile)(process.execPath, [rdb, ...args], {
     env: {},
   })
   return stdout

@@ -22,7 +22,7 @@ export interface ViewFlags extends NodeFlags {
   readonly watch?: true
 }
 
-interface Help {
+export interface Help {
   /** Lines between the options and the examples. Long ones are wrapped. */
   readonly notes?: string
   readonly examples: readonly string[]

@@ -24,7 +24,7 @@ export function unmarked(argument: unknown): unknown {
 }
 
 /** Returns whether the argument after this one is its value. */
-function takesValue(arg: string, options: readonly ValueOption[]): boolean {
+export function takesValue(arg: string, options: readonly ValueOption[]): boolean {
   return options.some(
     ({ long, short, required }) =>
       required && (arg === long || (/^-\w+$/.test(arg) && `-${arg.at(-1)}` === short)),

@@ -3,24 +3,33 @@ import { Command, CommanderError } from 'commander'
 import { commandNames, unknownCommandText, withJoinedName } from './command-names.ts'
 import { commandGroups, completeCommand } from './commands/list.ts'
 import { type CliContext, Exit, OutputClosed } from './context.ts'
+import { addDatabaseFlag, withDatabaseArgument } from './database-flag.ts'
 import { errorExitCode, errorText } from './output/error-text.ts'
 import { markComments, separateCommand } from './own-arguments.ts'
+import { asksForAllCommands, shortHelp } from './short-help.ts'
 
 type StreamName = 'stdout' | 'stderr'
 
 const usageExitCode = 2
 const noColor = ['--no-color', 'print plain text, like with NO_COLOR set'] as const
+const exitCodesHelp = `
+Exit codes: 0 success, 1 the SQL failed or the output could not be written,
+2 wrong usage or configuration, 3 no node reachable, 4 timeout, 130 interrupted.
+Help for a command: rdb <command> --help`
 
 /** Runs one command and returns its exit code. */
 export async function run(given: readonly string[], context: CliContext): Promise<number> {
-  const args = withJoinedName(given)
+  const showsAll = asksForAllCommands(given)
+  const args = showsAll ? ['--help'] : withJoinedName(given)
   // commander writes synchronously, so buffer its output and write it at the end.
   const texts: Array<readonly [StreamName, string]> = []
   const program = await createProgram(args, context, (stream, text) => texts.push([stream, text]))
+  if (showsAll) program.addHelpText('after', exitCodesHelp)
+  else program.helpInformation = () => shortHelp(program.description())
   try {
     checkName(args, program)
     const options = program.commands.flatMap((command) => command.options)
-    const separated = separateCommand(args, program)
+    const separated = separateCommand(withDatabaseArgument(args, program), program)
     await program.parseAsync(markComments(separated, options), { from: 'user' })
     return 0
   } catch (error) {
@@ -55,14 +64,10 @@ async function createProgram(
       getErrHasColors: () => false,
     })
     .commandsGroup('Other:')
-    .helpCommand('help [command]', 'show the help of a command')
+    .helpCommand('help [command]', 'show the help of a command; --all lists all commands')
     .option('-V, --version', 'show the version')
     .option(...noColor)
-    .addHelpText(
-      'after',
-      '\nExit codes: 0 success, 1 the SQL failed or the output could not be written, 2 wrong usage or configuration, 3 no node reachable, 4 timeout, 130 interrupted.\nHelp for a command: rdb <command> --help',
-    )
-    .showHelpAfterError('Usage: rdb <command> [options]\nnext: rdb --help lists the commands.')
+    .showHelpAfterError('Usage: rdb <command> [options]\nnext: rdb help --all lists the commands.')
     .allowExcessArguments()
     // Refuses --version after a command, instead of ignoring it.
     .enablePositionalOptions()
@@ -104,6 +109,7 @@ async function addCommands(
       // The program allows excess arguments only so that it can name an unknown command.
       command.allowExcessArguments(false)
       configure(command, context)
+      addDatabaseFlag(command)
       command.option(...noColor)
       command.showHelpAfterError(`Usage: rdb ${name} ${command.usage()}\nnext: rdb ${name} --help`)
     }

@@ -48,14 +48,14 @@ export class ClientQueryResult implements QueryResult {
     for await (const batch of this.#take()) yield this.#decoder.decode(batch.bytes)
   }
 
-  async *rows(): AsyncGenerator<Readonly<Record<string, ResultValue>>, void, void> {
+  async *rows<Row = Readonly<Record<string, ResultValue>>>(): AsyncGenerator<Row, void, void> {
     const names = uniqueNames(this.columns)
     for await (const batch of this) {
       for (let rowIndex = 0; rowIndex < batch.rowCount; rowIndex++) {
         const row: Record<string, ResultValue> = {}
         for (let columnIndex = 0; columnIndex < names.length; columnIndex++)
           setField(row, names[columnIndex] as string, batch.value(rowIndex, columnIndex))
-        yield row
+        yield row as Row
       }
     }
   }

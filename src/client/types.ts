@@ -75,7 +75,10 @@ export interface RouteWishes {
 export interface QueryResult extends AsyncIterable<ResultBatch> {
   readonly columns: readonly ResultColumn[]
   readonly route: RouteReport | null
+  /** The rows as objects by column name. 64-bit integers are `bigint`: `toJson` writes them. */
   rows(): AsyncIterable<Readonly<Record<string, ResultValue>>>
+  /** The same rows, with the type that the caller states. The type is not checked. */
+  rows<Row>(): AsyncIterable<Row>
   /** The result as an Arrow IPC stream, instead of an iteration. */
   arrowStream(): AsyncIterable<Uint8Array>
   /** Null until the result has been read to the end. */

@@ -134,7 +134,7 @@ const ofOthers = /`[^`\n]*(?:npm run|curl|etcd )[^`\n]*`|`-- [^`\n]*`|^(?:curl|n
 
 describe('flags that guides show', () => {
   it.each(guides)('%s', async (guide) => {
-    const { stdout } = await new FakeProcess().run('--help')
+    const { stdout } = await new FakeProcess().run('help', '--all')
     const names = [...stdout.matchAll(/^ {2}([a-z]+(?::[a-z-]+)*) {2}/gm)].map(
       ([, name]) => name ?? '',
     )

@@ -5,6 +5,8 @@ import type { CliContext } from '../context.ts'
 export interface CommandEntry {
   readonly name: string
   readonly summary: string
+  /** `rdb --help` shows the command. That list must fit on one screen. */
+  readonly isEveryday?: true
   /** The command stops or deletes something, so only a near miss of its name suggests it. */
   readonly isDestructive?: true
   /** Returns the function that adds arguments, options, help and the action. */
@@ -16,28 +18,33 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'start',
       summary: 'start a node that serves databases',
+      isEveryday: true,
       load: async () => (await import('./node/start.ts')).configureStart,
     },
     {
       name: 'stop',
       summary: 'stop the local node and wait for its end',
+      isEveryday: true,
       isDestructive: true,
       load: async () => (await import('./node/leave.ts')).configureStop,
     },
     {
       name: 'restart',
       summary: 'restart the local node, or all nodes one after the other',
+      isEveryday: true,
       isDestructive: true,
       load: async () => (await import('./node/restart.ts')).configureRestart,
     },
     {
       name: 'status',
       summary: 'show the state of the local node',
+      isEveryday: true,
       load: async () => (await import('./node/status.ts')).configureStatus,
     },
     {
       name: 'doctor',
       summary: 'find problems and show how to fix them',
+      isEveryday: true,
       load: async () => (await import('./doctor/doctor.ts')).configureDoctor,
     },
     {
@@ -88,11 +95,13 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'db:query',
       summary: 'run a query on the nearest healthy copy',
+      isEveryday: true,
       load: async () => (await import('./queries/query.ts')).configureQuery,
     },
     {
       name: 'shell',
       summary: 'run SQL interactively or from a file',
+      isEveryday: true,
       load: async () => (await import('./queries/shell.ts')).configureShell,
     },
     {
@@ -103,11 +112,13 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'db:databases',
       summary: 'list the databases of the mesh and the nodes that serve them',
+      isEveryday: true,
       load: async () => (await import('./databases/nodes.ts')).configureDatabases,
     },
     {
       name: 'db:tables',
       summary: 'show the tables of a database, their columns and files',
+      isEveryday: true,
       load: async () => (await import('./databases/tables.ts')).configureTables,
     },
     {
@@ -146,11 +157,13 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'top',
       summary: 'watch nodes, load, latency and query rates live',
+      isEveryday: true,
       load: async () => (await import('./top/top.ts')).configureTop,
     },
     {
       name: 'invite',
       summary: 'print the command that starts another node in this mesh',
+      isEveryday: true,
       load: async () => (await import('./mesh/invite.ts')).configureInvite,
     },
     {
@@ -161,6 +174,7 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'members',
       summary: 'list or watch the members of the mesh',
+      isEveryday: true,
       load: async () => (await import('./mesh/members.ts')).configureMembers,
     },
     {

@@ -38,3 +38,9 @@ const writeArrow: ResultWriter = async (result, output) => {
   for await (const bytes of result.arrowStream()) await output.write(bytes)
   return 0
 }
+
+export function jsonOption(): Option {
+  return new Option('--json', 'the same as --format json')
+    .implies({ format: 'json' })
+    .conflicts('format')
+}

@@ -3,8 +3,8 @@ import { MeshError } from '../../../src/base/errors.ts'
 import { FakeProcess } from './fake-context.ts'
 
 describe('rdb', () => {
-  it.each([[[]], [['--help']], [['-h']], [['help']]])(
-    '%j prints the help on stdout',
+  it.each([[['help', '--all']], [['--help', '--all']], [['--help-all']]])(
+    '%j lists all commands on stdout',
     async (args: string[]) => {
       const { code, stdout, stderr } = await new FakeProcess().run(...args)
       expect([code, stderr]).toEqual([0, ''])
@@ -68,19 +68,19 @@ describe('rdb', () => {
   it.each([
     [
       ['member'],
-      'error: unknown command "member"; did you mean members? (ERR_OPTION_UNKNOWN)\nUsage: rdb <command> [options]\nnext: rdb --help lists the commands.\n',
+      'error: unknown command "member"; did you mean members? (ERR_OPTION_UNKNOWN)\nUsage: rdb <command> [options]\nnext: rdb help --all lists the commands.\n',
     ],
     [
       ['xyzzy'],
-      'error: unknown command "xyzzy" (ERR_OPTION_UNKNOWN)\nUsage: rdb <command> [options]\nnext: rdb --help lists the commands.\n',
+      'error: unknown command "xyzzy" (ERR_OPTION_UNKNOWN)\nUsage: rdb <command> [options]\nnext: rdb help --all lists the commands.\n',
     ],
     [
       ['help', 'nosuch'],
-      'error: unknown command "nosuch" (ERR_OPTION_UNKNOWN)\nUsage: rdb <command> [options]\nnext: rdb --help lists the commands.\n',
+      'error: unknown command "nosuch" (ERR_OPTION_UNKNOWN)\nUsage: rdb <command> [options]\nnext: rdb help --all lists the commands.\n',
     ],
     [
       ['help', 'member'],
-      'error: unknown command "member"; did you mean members? (ERR_OPTION_UNKNOWN)\nUsage: rdb <command> [options]\nnext: rdb --help lists the commands.\n',
+      'error: unknown command "member"; did you mean members? (ERR_OPTION_UNKNOWN)\nUsage: rdb <command> [options]\nnext: rdb help --all lists the commands.\n',
     ],
     [
       ['members', '--jsn'],

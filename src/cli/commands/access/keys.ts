@@ -10,7 +10,7 @@ import {
 import { MeshError } from '../../../base/errors.ts'
 import type { KeysMemberView, KeysView } from '../../../mesh/membership/keys/views.ts'
 import { keyFingerprint } from '../../../mesh/transport/cluster.ts'
-import { jsonText, nodeCommand, type NodeFlags, type ViewFlags } from '../../command.ts'
+import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { drawTable } from '../../output/table.ts'
@@ -19,12 +19,13 @@ export function configureGenerate(command: Command, context: CliContext): void {
   command
     .option('--use', 'use the new key immediately; the first key of a keyring always is')
     .option('--print', 'also print the secret, with which anyone can join the mesh')
+    .option('--json', 'print JSON')
   nodeCommand(command, context, {
     isOwnFolder: true,
     examples: ['rdb keys:generate', 'rdb keys:generate --data-dir /var/lib/reedbase'],
     run: async (
       node,
-      flags: NodeFlags & { readonly use?: true; readonly print?: true },
+      flags: ViewFlags & { readonly use?: true; readonly print?: true },
     ): Promise<void> => {
       const { dataDir } = node
       const { inUse } = await loadKeyring(dataDir)
@@ -38,15 +39,17 @@ export function configureGenerate(command: Command, context: CliContext): void {
       const key = generateKey()
       await addKey(dataDir, key, { use })
       const path = join(dataDir, 'keyring')
+      const fingerprint = keyFingerprint(key)
+      const secret = flags.print === true ? Buffer.from(key).toString('base64url') : undefined
       await context.stdout.write(
-        `Cluster key ${keyFingerprint(key)} is in ${path}${use ? ' and in use' : ', not in use yet'}.\n`,
+        flags.json === true
+          ? jsonText({ fingerprint, path, inUse: use, key: secret })
+          : `Cluster key ${fingerprint} is in ${path}${use ? ' and in use' : ', not in use yet'}.\n${secret === undefined ? '' : `${secret}\n`}`,
       )
-      if (flags.print === true)
-        await context.stdout.write(`${Buffer.from(key).toString('base64url')}\n`)
       await context.stderr.write(
         inUse === null
           ? `next: Start this node, then bring the key to each other one with rdb invite. Or copy ${path} to their data folders, with mode 0600.\n`
-          : rotationSteps(keyFingerprint(key), keyFingerprint(inUse), path),
+          : rotationSteps(fingerprint, keyFingerprint(inUse), path),
       )
     },
   })

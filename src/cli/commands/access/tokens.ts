@@ -9,15 +9,15 @@ import {
 } from '../../../servers/access/tokens/tokens-file.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { databaseNameForm, labelForm } from '../../../base/name-forms.ts'
-import { nodeCommand, type NodeFlags, viewCommand } from '../../command.ts'
+import { jsonText, nodeCommand, type ViewFlags, viewCommand } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { repeated } from '../../flag-values.ts'
 import { rightsTable, rightsText } from './rights.ts'
 
-interface AddFlags extends NodeFlags {
+interface AddFlags extends ViewFlags {
   readonly readOnly?: true
-  readonly db?: readonly string[]
+  readonly database?: readonly string[]
 }
 
 export function configureTokensAdd(command: Command, context: CliContext): void {
@@ -25,29 +25,33 @@ export function configureTokensAdd(command: Command, context: CliContext): void 
     .argument('<name>', 'name of the client, shown in the query log')
     .option('--read-only', 'refuse statements that write')
     .option(
-      '--db <name>',
+      '--db, --database <name>',
       'a database that the client may use; repeat it for several (default: all)',
       repeated,
     )
+    .option('--json', 'print JSON')
   nodeCommand(command, context, {
     notes: `Prints the token once; the data folder keeps only its digest. Once a node has a token, HTTP asks every client for one, except for health checks.`,
     examples: [
       'rdb tokens:add grafana --read-only',
-      'rdb tokens:add webshop --db orders --db stock',
+      'rdb tokens:add webshop --database orders --database stock',
     ],
-    run: async (node, { readOnly, db }: AddFlags, name: string) => {
+    run: async (node, { readOnly, database, json }: AddFlags, name: string) => {
       const tokens = await loadHttpTokens(node.dataDir)
-      checkNew(name, db ?? [], tokens)
+      checkNew(name, database ?? [], tokens)
       const secret = randomBytes(32).toString('hex')
       const token: HttpToken = {
         name,
         digest: createHash('sha256').update(secret).digest('hex'),
-        databases: db ?? 'all',
+        databases: database ?? 'all',
         writes: readOnly !== true,
         createdWallMs: context.wallMs(),
       }
       await saveHttpTokens(node.dataDir, [...tokens, token])
-      await context.stdout.write(`${secret}\n`)
+      const { digest: _, ...shown } = token
+      await context.stdout.write(
+        json === true ? jsonText({ ...shown, token: secret }) : `${secret}\n`,
+      )
       await reportReload(node, context, `${name} may ${rightsText(token)}`)
     },
   })
@@ -64,11 +68,11 @@ export function configureTokensList(command: Command, context: CliContext): void
 }
 
 export function configureTokensRemove(command: Command, context: CliContext): void {
-  command.argument('<name>', 'name of the client')
+  command.argument('<name>', 'name of the client').option('--json', 'print JSON')
   nodeCommand(command, context, {
     notes: `The token is refused at once, and its browser sessions end. Without any token, users of the node's host may send HTTP requests without one.`,
     examples: ['rdb tokens:remove grafana'],
-    run: async (node, _flags: NodeFlags, name: string) => {
+    run: async (node, { json }: ViewFlags, name: string) => {
       const tokens = await loadHttpTokens(node.dataDir)
       const others = tokens.filter((token) => token.name !== name)
       if (others.length === tokens.length)
@@ -88,6 +92,7 @@ export function configureTokensRemove(command: Command, context: CliContext): vo
           { nextStep: 'Create another token first: rdb tokens:add NAME.', cause: error },
         )
       }
+      if (json === true) await context.stdout.write(jsonText({ name, tokensLeft: others.length }))
       if (others.length === 0)
         await context.stderr.write(
           `note: ${name} was the last token. Unless http.tokenFile is set, every user of this host may now read and write over HTTP without one. To prevent it, create another: rdb tokens:add NAME\n`,
@@ -112,7 +117,10 @@ function checkNew(name: string, databases: readonly string[], tokens: readonly H
     )
   const wrong = databases.find((database) => !databaseNameForm.test(database))
   if (wrong !== undefined)
-    throw refuse(`--db is ${JSON.stringify(wrong)}`, 'Name a database, as rdb db:databases does.')
+    throw refuse(
+      `--database is ${JSON.stringify(wrong)}`,
+      'Name a database, as rdb db:databases does.',
+    )
   if (tokens.length >= HTTP_TOKENS_MAX)
     throw refuse(`${HTTP_TOKENS_MAX} tokens exist, which is the limit`, 'Remove unused tokens.')
 }

@@ -109,7 +109,8 @@ function valueOf(flag: string, words: readonly string[]): string | undefined {
 
 /** Offers the tables of the database that the command names. */
 async function tableValues(node: LocalNode, words: readonly string[]): Promise<Offer[]> {
-  const [, database = ''] = words.filter((word) => !word.startsWith('-'))
+  const [, first = ''] = words.filter((word) => !word.startsWith('-'))
+  const database = valueOf('--database', words) ?? first
   const reports = await node.ask('tables', { database })
   return reports.map(({ name, files }) => ({ value: name, meaning: listed(files, 1) }))
 }

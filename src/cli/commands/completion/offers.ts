@@ -26,6 +26,7 @@ export interface Offers {
 }
 
 const nothing: Offers = { offers: [], values: { kind: 'none', prefix: '' } }
+const allCommands: Offer = { value: '--all', meaning: 'list all commands' }
 
 /** Choices that commander does not know. */
 const choicesOfFlags: Readonly<Record<string, readonly string[]>> = {
@@ -60,6 +61,7 @@ const kindsOfArguments: Readonly<Record<string, ValueKind>> = {
   fingerprint: 'fingerprints',
   setting: 'settings',
   path: 'files',
+  file: 'files',
 }
 
 export interface OffersInput {
@@ -89,8 +91,10 @@ export function offersFor({ program, words, nodeChoices }: OffersInput): Offers 
       current,
     )
   const name = given[at]
-  if (name === 'help')
-    return given.length === at + 1 ? offersStartingWith(commands, current) : nothing
+  if (name === 'help') {
+    const offers = current.startsWith('-') ? [allCommands] : commands
+    return given.length === at + 1 ? offersStartingWith(offers, current) : nothing
+  }
   const command = program.commands.find((known) => known.name() === name)
   return command === undefined
     ? nothing
@@ -134,6 +138,8 @@ function commandOffers(command: Command, { given, current, nodeChoices }: Comman
     return offersStartingWith(left.flatMap(optionOffers), current)
   }
   const list = command.registeredArguments
+  const hasDatabaseFlag = given.some((word) => /^--database(?:=|$)/.test(word))
+  if (hasDatabaseFlag && list[0]?.name() === 'database') argumentCount++
   const last = list.at(-1)
   const argument = list[argumentCount] ?? (last?.variadic === true ? last : undefined)
   if (argument === undefined) return offersStartingWith(options.flatMap(optionOffers), current)
@@ -144,8 +150,8 @@ function commandOffers(command: Command, { given, current, nodeChoices }: Comman
       current,
     )
   }
-  const isKnownName = argument.name() === 'name' && command.name() === 'db:unregister'
-  const kind = isKnownName ? 'databases' : (kindsOfArguments[argument.name()] ?? 'none')
+  const isNewName = argument.name() === 'database' && command.name() === 'db:register'
+  const kind = isNewName ? 'none' : (kindsOfArguments[argument.name()] ?? 'none')
   return { offers: [], values: { kind, prefix: '' } }
 }
 

@@ -36,7 +36,7 @@ interface RegisterFlags extends RegistryFlags {
 
 export function configureRegister(command: Command, context: CliContext): void {
   command
-    .argument('<name>', 'name of the database, the same on every node that serves a copy')
+    .argument('<database>', 'name of the database, the same on every node that serves a copy')
     .argument(
       '<path>',
       'a .duckdb file, a folder of data files (CSV, JSON, Excel, Parquet), one such file, or a postgres:// URL without a password',
@@ -95,7 +95,7 @@ export function configureRegister(command: Command, context: CliContext): void {
 
 export function configureUnregister(command: Command, context: CliContext): void {
   command
-    .argument('<name>', 'name of the database')
+    .argument('<database>', 'name of the database')
     .option('--force', 'roll back transactions that are still open after the --drain of the node')
   addFileOptions(command, 'remove a database that every node serves')
   viewCommand(command, context, {

@@ -3,13 +3,13 @@ import { DRILL_MS_MAX } from '../../../mesh/load/core/types.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { writeDuration } from '../../../base/options/core/quantity.ts'
 import type { LoadView } from '../../../mesh/load/views.ts'
-import { nodeCommand, type NodeFlags } from '../../command.ts'
+import { jsonText, nodeCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { durationFlag, percentFlag } from '../../flag-values.ts'
 import { formatPercent } from '../../output/format.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
 
-interface Flags extends NodeFlags {
+interface Flags extends ViewFlags {
   readonly cpu?: string
   readonly memory?: string
   readonly for: string
@@ -26,6 +26,7 @@ export function configureDrill(command: Command, context: CliContext): void {
       '30s',
     )
     .option('--end', 'end the drill now')
+    .option('--json', 'print JSON')
   nodeCommand(command, context, {
     notes: `The local node only reports this load, and the mesh routes queries accordingly. Every table marks the values as a drill.`,
     examples: [
@@ -43,6 +44,7 @@ export function configureDrill(command: Command, context: CliContext): void {
             nextStep: 'End the drill with rdb drill --end.',
           })
         const load = await node.ask('drill-end')
+        if (flags.json === true) return await context.stdout.write(jsonText(load))
         return await context.stdout.write(`The drill is over. Measured: ${loadText(load)}\n`)
       }
       if (isEmpty)
@@ -51,6 +53,7 @@ export function configureDrill(command: Command, context: CliContext): void {
         })
       const forMs = durationFlag('--for', flags.for, { maxMs: DRILL_MS_MAX })
       const load = await node.ask('drill-start', { cpuPercent, memoryPercent, forMs })
+      if (flags.json === true) return await context.stdout.write(jsonText(load))
       await context.stdout.write(
         `Drill for ${formatDuration(forMs)}: this node reports ${loadText(load)}\nEnd it early with rdb drill --end.\n`,
       )

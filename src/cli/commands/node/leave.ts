@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
 import { background } from '../../../base/background.ts'
 import type { LeavingView } from '../../../node/restarts/views.ts'
-import { jsonText, nodeCommand, type NodeFlags, type ViewFlags } from '../../command.ts'
+import { type Help, jsonText, nodeCommand, type NodeFlags, type ViewFlags } from '../../command.ts'
 import type { CliContext, TextOutput } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../local-node.ts'
@@ -23,9 +23,27 @@ export interface LeaveFlags extends NodeFlags {
 const notes = `The node announces that it leaves, lets running queries finish within its --drain, closes its databases and exits.`
 
 export function configureStop(command: Command, context: CliContext): void {
-  nodeCommand(addTimeoutOption(command).option('--json', 'print JSON'), context, {
+  stopCommand(command, context, {
     notes: `${notes} The command returns when the process has ended.`,
     examples: ['rdb stop', 'rdb stop --node paris-a', 'rdb stop --timeout 2m --json'],
+  })
+}
+
+export function configureLeave(command: Command, context: CliContext): void {
+  stopCommand(command, context, { notes, examples: ['rdb leave', 'rdb leave --timeout 2m'] })
+}
+
+export function configureMeasureStop(command: Command, context: CliContext): void {
+  command.argument('[database]', 'accepted like in the other commands, but all databases stop')
+  stopCommand(command, context, {
+    notes: `${notes}\nTo stop serving one database, run rdb db:unregister.`,
+    examples: ['rdb db:measure:stop', 'rdb db:measure:stop --timeout 2m'],
+  })
+}
+
+function stopCommand(command: Command, context: CliContext, help: Help): void {
+  nodeCommand(addTimeoutOption(command).option('--json', 'print JSON'), context, {
+    ...help,
     run: async (node, flags: LeaveFlags & ViewFlags) => {
       if (flags.json !== true) {
         await stopNode(node, flags, context)
@@ -38,23 +56,6 @@ export function configureStop(command: Command, context: CliContext): void {
       const view = { name, pid, dataDir: node.dataDir, finishedQueries: inFlight, tookMs }
       await context.stdout.write(jsonText(view))
     },
-  })
-}
-
-export function configureLeave(command: Command, context: CliContext): void {
-  nodeCommand(addTimeoutOption(command), context, {
-    notes,
-    examples: ['rdb leave', 'rdb leave --timeout 2m'],
-    run: (node, flags: LeaveFlags) => stopNode(node, flags, context),
-  })
-}
-
-export function configureMeasureStop(command: Command, context: CliContext): void {
-  command.argument('[database]', 'accepted like in the other commands, but all databases stop')
-  nodeCommand(addTimeoutOption(command), context, {
-    notes: `${notes}\nTo stop serving one database, run rdb db:unregister.`,
-    examples: ['rdb db:measure:stop', 'rdb db:measure:stop --timeout 2m'],
-    run: (node, flags: LeaveFlags) => stopNode(node, flags, context),
   })
 }
 

@@ -2,6 +2,7 @@
 import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
 import { inspectDatabasePath } from '../../../engines/duckdb/database-path.ts'
 import { loadNodeConfiguration } from '../../../node/config/options.ts'
+import { jsonText } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { interruptible, LocalNode } from '../../local-node.ts'
 import { argsOf, nodeLogName } from '../../node-process/start-file.ts'
@@ -15,6 +16,7 @@ const databasesShown = 5
 export async function startBackground(
   { flags, defaultName, notes }: StartPlan,
   context: CliContext,
+  { isJson }: { readonly isJson: boolean },
 ): Promise<void> {
   const { env, cwd, stdout, stderr } = context
   // Check options and paths here, so that the error is not buried in a log and no data folder is
@@ -27,7 +29,9 @@ export async function startBackground(
   await interruptible(context, async (signal) => {
     const node = new LocalNode(context, dataDir, signal)
     await startInBackground(node, { args: argsOf(flags, { withSecrets: true }), env, cwd }, context)
-    const { name, databases, http, pid } = await node.ask('status')
+    const status = await node.ask('status')
+    if (isJson) return await stdout.write(jsonText(status))
+    const { name, databases, http, pid } = status
     const served = databases.map((database) => database.name)
     const what = served.length === 0 ? 'runs' : `serves ${listed(served, databasesShown)}`
     await stdout.write(

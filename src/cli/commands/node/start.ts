@@ -22,6 +22,11 @@ import { repeated } from '../../flag-values.ts'
 
 const startGraceMs = 5_000
 
+interface OwnFlags {
+  readonly background?: true
+  readonly json?: true
+}
+
 export function configureStart(command: Command, context: CliContext): void {
   command
     .argument(
@@ -29,6 +34,7 @@ export function configureStart(command: Command, context: CliContext): void {
       'databases to serve: folders of data files, .duckdb files, single data files or postgres:// URLs, each named after its last part or as in name=path',
     )
     .option('--background', 'return when the node is ready, and keep it running')
+    .option('--json', 'log JSON lines; with --background, print the state of the node as JSON')
   addStartOptions(command)
   addHelpAll(command)
   addHelp(command, {
@@ -40,12 +46,14 @@ export function configureStart(command: Command, context: CliContext): void {
       'rdb start --config reedbase.yaml',
     ],
   })
-  command.action(async (sources: readonly string[], { background }: { background?: true }) => {
+  command.action(async (sources: readonly string[], { background, json }: OwnFlags) => {
     const { planStart } = await import('../../node-process/start-plan.ts')
-    const plan = await planStart(flagValues(command), sources, context)
+    const flags = flagValues(command)
+    if (json === true && background !== true) flags['logFormat'] ??= 'json'
+    const plan = await planStart(flags, sources, context)
     if (background !== true) return await start(plan, context)
     const { startBackground } = await import('./start-background.ts')
-    await startBackground(plan, context)
+    await startBackground(plan, context, { isJson: json === true })
   })
 }
 
@@ -62,7 +70,8 @@ function addStartOptions(command: Command): void {
 function flagOf({ flag, form, listMax, help, default: fallback, group }: NodeOption): Option {
   const value = form.placeholder === null ? '' : ` <${form.placeholder}>`
   const shown = fallback === null || fallback === false ? '' : ` (default ${String(fallback)})`
-  const option = new Option(`${flag}${value}`, `${help}${shown}`).helpGroup(`${group}:`)
+  const names = flag === '--db' ? '--database, --db' : flag
+  const option = new Option(`${names}${value}`, `${help}${shown}`).helpGroup(`${group}:`)
   return listMax === undefined ? option : option.argParser(repeated)
 }
 
@@ -72,6 +81,7 @@ function addHelpAll(command: Command): void {
   command.on('option:help-all', () => command.help())
   const shown = [
     '--background',
+    '--json',
     '--config',
     ...BASIC_OPTIONS.map(({ flag }) => flag),
     '--help-all',

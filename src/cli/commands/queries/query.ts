@@ -17,6 +17,7 @@ import { Progress, readingText } from '../../query/progress.ts'
 import { addQueryOptions, type QueryFlags, readStatements, splitDatabase } from './query-flags.ts'
 import {
   decimalsOption,
+  jsonOption,
   loadWriter,
   type OutputFormat,
   printed,
@@ -60,6 +61,7 @@ export function configureQuery(command: Command, context: CliContext): void {
         resultFormats,
       ),
     )
+    .addOption(jsonOption())
     .addOption(decimalsOption())
     .option('--escape-formulas', 'in CSV for spreadsheets: an apostrophe before texts such as =1+1')
     .option('-t, --transaction', 'run all statements on one copy, and commit all changes or none')

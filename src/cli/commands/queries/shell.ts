@@ -3,7 +3,7 @@ import { addHelp, addNodeOptions, findDataDir, type NodeFlags } from '../../comm
 import type { DecimalForm } from '../../../query-protocol/results/types.ts'
 import { type CliContext, Exit } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
-import { decimalsOption, type OutputFormat } from '../../query/result-writer.ts'
+import { decimalsOption, jsonOption, type OutputFormat } from '../../query/result-writer.ts'
 import { interruptible, LocalNode } from '../../local-node.ts'
 import { helpText } from '../../shell/dot-commands.ts'
 
@@ -25,6 +25,7 @@ export function configureShell(command: Command, context: CliContext): void {
         'csv',
       ]),
     )
+    .addOption(jsonOption())
     .addOption(decimalsOption())
     .option('--timeout <duration>', 'time limit of a statement (ms, s, m, h)', '5m')
     .option('--bail', 'stop at the first statement that fails, if the input is not a terminal')

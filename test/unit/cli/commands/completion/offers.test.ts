@@ -119,7 +119,7 @@ describe('completion', () => {
     expect(lines).toContain('shell\trun SQL interactively or from a file')
     expect(lines.every((line) => /^[a-z:-]+\t.+/.test(line))).toBe(true)
     expect(lines.some((line) => line.startsWith('complete\t'))).toBe(false)
-    expect((await new FakeProcess().run('--help')).stdout).not.toMatch(/^ {2}complete /m)
+    expect((await new FakeProcess().run('help', '--all')).stdout).not.toMatch(/^ {2}complete /m)
   })
 
   it('omits names with characters that a shell interprets', async () => {
