@@ -27,6 +27,9 @@ const idleSettleMs = 30_000
 /** A member that was overloaded in the last minute gets more time, and starts overload them all. */
 const calmMs = 100_000
 const pauseMs = 3000
+const stallMs = 2500
+/** Time after a stall within which a suspicion that it caused has ended, either way. */
+const afterStallMs = 4000
 
 interface Detection {
   readonly firstMs: number
@@ -238,6 +241,43 @@ const pause: Experiment = async (fleet, { seconds }) => {
   )
 }
 
+/**
+ * Kills a node, starts it again and then stalls it, run after run. A member that has refuted a
+ * suspicion gets more time for a minute, so each stall hits a new process.
+ */
+const deployed: Experiment = async (fleet, { runs, progress }) => {
+  const kills: Detection[] = []
+  let failedStalls = 0
+  for (let run = 0; run < runs; run++) {
+    const victim = fleet.hosts[run % fleet.hosts.length] ?? 0
+    const killedMs = performance.now()
+    fleet.kill(victim)
+    const found = await detection(fleet, [victim], killedMs)
+    kills.push(found)
+    await backAgain(fleet, [victim])
+    const stalledMs = performance.now()
+    fleet.signal(victim, 'SIGSTOP')
+    await delay(stallMs)
+    fleet.signal(victim, 'SIGCONT')
+    await delay(afterStallMs)
+    const failures = fleet.sightings.since('failed', stalledMs).length
+    if (failures > 0) failedStalls++
+    progress(
+      `run ${run + 1} of ${runs}: the kill is known to all after ${Math.round(found.lastMs)} ms; ${failures} failures reported in the stall`,
+    )
+    await fleet.agreed()
+  }
+  return [
+    ...detectionFigures(`SIGKILL of one of ${fleet.network.size}`, kills, 500),
+    {
+      name: `stalls of ${stallMs / 1000} s that failed a member, of ${runs}`,
+      value: failedStalls,
+      unit: 'count',
+      target: 0,
+    },
+  ]
+}
+
 /** Measures the time from the first report of a change to the last. */
 const spread: Experiment = async (fleet, { runs, progress }) => {
   const spans = { left: [] as number[], joined: [] as number[], failed: [] as number[] }
@@ -400,4 +440,5 @@ export const experiments: Readonly<Record<string, Experiment>> = {
   idle,
   join,
   heal,
+  deployed,
 }

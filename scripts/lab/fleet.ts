@@ -210,11 +210,16 @@ export class Fleet {
    * As the kernel sees it, which is the same for both programs and before anything that they say.
    */
   #isListening(host: number, { child }: Running): boolean {
-    const local = `${hexAddress(addressOf(host))}:${this.program.port.toString(16).toUpperCase().padStart(4, '0')} `
+    const port = this.program.port.toString(16).toUpperCase().padStart(4, '0')
+    const locals = [addressOf(host), '0.0.0.0'].map(
+      (address) => `: ${hexAddress(address)}:${port} `,
+    )
     try {
       const sockets = (protocol: string): string =>
         readFileSync(`/proc/${child.pid ?? 0}/net/${protocol}`, 'utf8')
-      return sockets('tcp').includes(local) && sockets('udp').includes(local)
+      return locals.some(
+        (local) => sockets('tcp').includes(local) && sockets('udp').includes(local),
+      )
     } catch (error) {
       if (['ENOENT', 'ESRCH', 'EINVAL'].includes((error as NodeJS.ErrnoException).code ?? ''))
         return false

@@ -11,7 +11,13 @@ import { Fleet } from './fleet.ts'
 import { LabError } from './lab-error.ts'
 import { LabNetwork, type PathLimits } from './network.ts'
 import { checkMachine, createFolder, removeFolder, removeLeftovers } from './ownership.ts'
-import { createMeshProgram, createSerfProgram, type System } from './programs.ts'
+import {
+  createDeployedProgram,
+  createMeshProgram,
+  createSerfProgram,
+  type Program,
+  type System,
+} from './programs.ts'
 
 interface Step {
   readonly experiment: string
@@ -28,6 +34,8 @@ interface Lab {
   readonly settings: Settings
   readonly limits: PathLimits
   readonly logFolder: string | null
+  /** True if the hosts have a Docker bridge, and the nodes the configuration of docs/deploy. */
+  readonly isDeployed: boolean
 }
 
 const settleMs = 10_000
@@ -38,8 +46,9 @@ const usage = `npm run lab -- <${Object.keys(experiments).join('|')}|report|smok
 
 Runs real processes in network namespaces: this project's and serf's. Needs root and: apt-get install -y iproute2 nftables serf
 
-  --nodes N        hosts, 3 to 60 (default 10; report 30; smoke ${smokeNodes})
-  --runs R         repetitions of kill, cut, hang, kill-third, spread and join (default 5; in a report kill-third 3, join 50)
+  --nodes N        hosts, 3 to 60 (default 10; report 30; smoke ${smokeNodes}; deployed 3)
+  --runs R         repetitions of kill, cut, hang, kill-third, spread and join (default 5; in a report kill-third 3, join 50) and of deployed (20)
+  --short          one run
   --seconds S      how long loss, pause, idle and heal last (default 60; heal 120)
   --percent P      packets that loss drops (default 30)
   --only SYSTEM    mesh or serf
@@ -49,7 +58,7 @@ Runs real processes in network namespaces: this project's and serf's. Needs root
   --check          exit with 1 when a figure of ours is missed
   --json
 
-report runs all that the project promises; smoke is a short form of kill and join that is skipped where namespaces are not allowed.
+deployed kills and stalls nodes that run docs/deploy/reedbase.yaml. report runs all that the project promises; smoke is a short form of kill and join that is skipped where namespaces are not allowed.
 
 npm run lab -- postgres breaks PostgreSQL servers, npm run lab -- patroni primaries under Patroni, and npm run lab -- elect leaders of the coordination group. They have flags of their own, which --help shows.`
 
@@ -65,6 +74,7 @@ function readArguments() {
       rate: { type: 'string' },
       delay: { type: 'string' },
       logs: { type: 'string' },
+      short: { type: 'boolean', default: false },
       check: { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
     },
@@ -99,6 +109,7 @@ async function main(): Promise<number> {
   }
   const isReport = name === 'report'
   const isSmoke = name === 'smoke'
+  const isDeployed = name === 'deployed'
   if (
     positionals.length !== 1 ||
     (!isReport && !isSmoke && !Object.hasOwn(experiments, name)) ||
@@ -111,8 +122,13 @@ async function main(): Promise<number> {
     )
     return 2
   }
-  const nodes = whole(values.nodes, isReport ? 30 : isSmoke ? smokeNodes : 10, 3, 60)
-  const runs = whole(values.runs, 5, 1, 1000)
+  const nodes = whole(
+    values.nodes,
+    isReport ? 30 : isSmoke ? smokeNodes : isDeployed ? 3 : 10,
+    3,
+    60,
+  )
+  const runs = whole(values.runs, values.short ? 1 : isDeployed ? 20 : 5, 1, 1000)
   const settings: Settings = {
     runs,
     seconds: whole(values.seconds, name === 'heal' ? 120 : 60, 1, 3600),
@@ -126,9 +142,14 @@ async function main(): Promise<number> {
       delayMs: values.delay === undefined ? null : whole(values.delay, 0, 1, 10_000),
     },
     logFolder: values.logs ?? null,
+    isDeployed,
   }
   const systems: readonly System[] =
-    values.only === undefined ? (isSmoke ? ['mesh'] : ['mesh', 'serf']) : [values.only as System]
+    values.only === undefined
+      ? isSmoke || isDeployed
+        ? ['mesh']
+        : ['mesh', 'serf']
+      : [values.only as System]
   try {
     checkMachine(systems.includes('serf') ? ['serf'] : [])
   } catch (error) {
@@ -142,7 +163,7 @@ async function main(): Promise<number> {
       `removed what an earlier lab left behind: ${leftovers.length} namespaces and folders\n`,
     )
   const parts = isReport
-    ? reportParts(nodes, values.runs === undefined ? 50 : runs)
+    ? reportParts(nodes, values.runs === undefined && !values.short ? 50 : runs)
     : isSmoke
       ? smokeParts(nodes)
       : [{ nodes, steps: [{ experiment: name }] }]
@@ -203,6 +224,11 @@ async function measure(system: System, parts: readonly Part[], lab: Lab): Promis
   return figures
 }
 
+function createProgram(system: System, folder: string, { isDeployed }: Lab): Program {
+  if (system === 'serf') return createSerfProgram(folder)
+  return isDeployed ? createDeployedProgram(folder) : createMeshProgram(folder)
+}
+
 /** Adds to `figures`; returns the steps that are left when one failed. */
 async function onOneFleet({
   system,
@@ -218,7 +244,7 @@ async function onOneFleet({
   readonly figures: Figure[]
 }): Promise<readonly Step[]> {
   const folder = createFolder()
-  const { settings, limits, logFolder } = lab
+  const { settings, limits, logFolder, isDeployed } = lab
   let network: LabNetwork | null = null
   // Also when the process ends otherwise than by returning from here; nothing of it may wait.
   const cleanUp = (): void => {
@@ -229,10 +255,11 @@ async function onOneFleet({
   process.on('exit', cleanUp)
   try {
     network = new LabNetwork(nodes, limits)
+    if (isDeployed) network.addDockerBridges()
     await network.ready()
     const fleet = new Fleet({
       network,
-      program: system === 'mesh' ? createMeshProgram(folder) : createSerfProgram(folder),
+      program: createProgram(system, folder, lab),
       logFolder: logFolder === null ? null : join(logFolder, `${system}${nodes}`),
     })
     await fleet.startAll((text) => process.stderr.write(`${system}: ${text}\n`))

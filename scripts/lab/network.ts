@@ -59,6 +59,17 @@ export class LabNetwork {
       await once(this.#relay.stdout, 'data', { signal: AbortSignal.timeout(relayStartMs) })
   }
 
+  /** Gives every host the same private address on a link that leads nowhere, as Docker does. */
+  addDockerBridges(): void {
+    for (const host of this.#hosts())
+      ipBatch(this.#space(host), [
+        'link add docker0 type veth peer name veth0',
+        'addr add 172.17.0.1/16 dev docker0',
+        'link set veth0 up',
+        'link set docker0 up',
+      ])
+  }
+
   /** Of every packet that crosses the bridge. */
   setLoss(percent: number): void {
     // What is relayed crosses twice.

@@ -3,9 +3,10 @@
  */
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { copyFileSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { addressOf } from './addresses.ts'
 import type { Said, Sighting } from './sightings.ts'
 
 export type System = 'mesh' | 'serf'
@@ -55,7 +56,7 @@ export function createMeshProgram(folder: string): Program {
     port: 7400,
     leaveSignal: 'SIGTERM',
     read: readMeshLine,
-    command: (host, { own, seed, isNew }) => [
+    command: (host, { seed, isNew }) => [
       process.execPath,
       rdbPath,
       'start',
@@ -64,13 +65,35 @@ export function createMeshProgram(folder: string): Program {
       '--name',
       nameOf(host),
       '--listen',
-      `${own}:7400`,
+      '0.0.0.0:7400',
       '--membership-preset',
       'lan',
       '--log-format',
       'json',
       ...(seed === null ? [] : ['--seed', `${seed}:7400`]),
     ],
+  }
+}
+
+/** Puts the lab's addresses where the documentation has 10.0.0.1, 10.0.0.2 and so on. */
+export function withLabAddresses(text: string): string {
+  return text.replaceAll(/\b10\.0\.0\.(\d+)\b/g, (_all, last: string) =>
+    addressOf(Number(last) - 1),
+  )
+}
+
+/** A node as docs/deploy sets it up: all options but its name come from reedbase.yaml there. */
+export function createDeployedProgram(folder: string): Program {
+  const path = new URL('../../docs/deploy/reedbase.yaml', import.meta.url)
+  const config = withLabAddresses(readFileSync(path, 'utf8'))
+  return {
+    ...createMeshProgram(folder),
+    command: (host, { isNew }) => {
+      const dataDir = prepareDataDir(folder, host, isNew)
+      writeFileSync(join(dataDir, 'reedbase.yaml'), config, { mode: 0o600 })
+      const flags = ['--data-dir', dataDir, '--name', nameOf(host), '--log-format', 'json']
+      return [process.execPath, rdbPath, 'start', ...flags]
+    },
   }
 }
 

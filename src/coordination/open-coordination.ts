@@ -146,7 +146,7 @@ function openGroup(
     pace: options.coordinationPace === 'fast' ? FAST_PACE : DEFAULT_PACE,
     streams: mesh,
     probePort,
-    addressesOf: (peerId) => members.member(peerId)?.signed.record.tcpMultiaddrs ?? [],
+    addressesOf: (peerId) => membership.addresses.listenerOf(peerId),
     listeners: new Listeners<CoordinationListener>(log),
     members: () => [
       localMember(members.self.record, nameOf),

@@ -10,6 +10,7 @@ import type { MemberView } from './membership/views.ts'
 
 export interface MemberViewsDeps {
   readonly membership: Pick<MembershipPlane, 'members' | 'names' | 'nameOf'> & {
+    readonly addresses: Pick<MembershipPlane['addresses'], 'reached'>
     readonly access: Pick<MembershipPlane['access'], 'isAllowed'>
   }
   readonly load: Pick<LoadPlane, 'monitor' | 'peers'>
@@ -75,7 +76,7 @@ export class MemberViews {
     const { peers: loads } = this.#deps.load
     const { access, names, nameOf } = membership
     const { state, stateSinceMs, suspectedBy, probationUntilMs, flapping, removedBy } = member
-    const { record } = member.signed
+    const record = membership.addresses.reached(member.signed.record)
     const { peerId } = record
     const load = loads.get(peerId)
     const latency = latencies.summary(peerId)

@@ -10,6 +10,7 @@ import type { Databases } from '../databases/databases.ts'
 import type { Engines } from '../databases/local/open-engines.ts'
 import type { LatencyPlane } from '../mesh/latency/open-latency.ts'
 import type { LoadPlane } from '../mesh/load/open-load.ts'
+import { writeHostPort } from '../base/options/values.ts'
 import type { MemberViews } from '../mesh/member-views.ts'
 import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
 import type { NodeContext } from './context.ts'
@@ -77,7 +78,7 @@ export function nodeStatus(
     alerts: firingAlerts(alerts()),
     listen: {
       tcpMultiaddrs: mesh.multiaddrs(),
-      udp: `${datagrams.local.host}:${datagrams.local.port}`,
+      udp: writeHostPort(datagrams.local),
     },
     databases: databaseViews.localCopies(),
     refusedPrimaries: databaseViews.refusedPrimaries(),

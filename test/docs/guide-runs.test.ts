@@ -26,6 +26,7 @@ const runBy: Readonly<Record<string, string>> = {
   'docs/guides/connect.md': 'guide-connect',
   'docs/guides/coordination.md': 'guide-coordination',
   'docs/guides/developer.md': 'guide-developer',
+  'docs/guides/hosts.md': 'guide-hosts',
   'docs/guides/http-api.md': 'guide-operations',
   'docs/guides/key-rotation.md': 'guide-operations',
   'docs/guides/latency.md': 'guide-operations',

@@ -5,6 +5,7 @@
 import type {
   DatagramCounters,
   DatagramDrop,
+  DatagramHandler,
   DatagramPeer,
   Datagrams,
 } from '../../src/mesh/transport/datagrams.ts'
@@ -19,6 +20,7 @@ export interface MemoryDatagramsOptions {
 
 interface Flight {
   readonly from: string
+  readonly fromPort: number
   readonly senderEpoch: number
   readonly receiverEpoch: number
   readonly clusterKey: Uint8Array | null
@@ -62,7 +64,7 @@ class MemoryDatagrams implements Datagrams {
   #isAllowed: (peerId: string) => boolean = () => true
   readonly #network: MemoryDatagramNetwork
   readonly #peers = new Map<string, DatagramPeer>()
-  #handler: (from: string, payload: Uint8Array) => boolean = () => false
+  #handler: DatagramHandler = () => false
   #closed = false
   readonly #counts = {
     sent: 0,
@@ -125,6 +127,7 @@ class MemoryDatagrams implements Datagrams {
     this.#counts.sentBytes += payload.length
     this.#network.deliver(peer.port, {
       from: this.#options.peerId,
+      fromPort: this.local.port,
       senderEpoch: this.local.epoch,
       receiverEpoch: peer.epoch,
       clusterKey: this.#clusterKeys[0] ?? null,
@@ -132,7 +135,7 @@ class MemoryDatagrams implements Datagrams {
     })
   }
 
-  onReceive(handler: (from: string, payload: Uint8Array) => boolean): void {
+  onReceive(handler: DatagramHandler): void {
     this.#handler = handler
   }
 
@@ -160,7 +163,9 @@ class MemoryDatagrams implements Datagrams {
     if (peer.epoch !== flight.senderEpoch || flight.receiverEpoch !== this.local.epoch)
       return 'epoch'
     if (!this.#holds(flight.clusterKey)) return 'forged'
-    return this.#handler(flight.from, flight.payload) ? null : 'malformed'
+    return this.#handler(flight.from, flight.payload, { host, port: flight.fromPort })
+      ? null
+      : 'malformed'
   }
 
   #holds(key: Uint8Array | null): boolean {

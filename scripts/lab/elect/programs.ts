@@ -63,7 +63,7 @@ export function createWorkers(folder: string): Elector {
       const node = {
         name: `host${host}`,
         dataDir: prepareDataDir(folder, host, isNew),
-        listen: `${addressOf(host)}:7400`,
+        listen: '0.0.0.0:7400',
         seeds: [`${seedOf(host)}:7400`],
         membership: { preset: 'lan' },
         http: { listen: 'off' },

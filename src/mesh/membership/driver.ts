@@ -15,6 +15,7 @@ import { decodeAnnouncement, decodePacket, encodeAnnouncement, encodePacket } fr
 import type { Listeners } from '../../base/listeners.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 import { withoutDeniedInPacket, withoutDeniedUpdates } from './access/denied-peer-filter.ts'
+import type { MemberAddresses } from './addresses/member-addresses.ts'
 import { countRecipients, relayVerdict } from './relaying.ts'
 import { permittedUpdates } from './access/removals.ts'
 import { SyncDriver, type SyncDriverDeps } from './sync.ts'
@@ -54,7 +55,6 @@ export interface MembershipDriverDeps extends Omit<SyncDriverDeps, 'perform'> {
   readonly datagrams: Datagrams
   readonly mesh: Pick<
     Mesh,
-    | 'setMembers'
     | 'publish'
     | 'subscribers'
     | 'request'
@@ -64,6 +64,7 @@ export interface MembershipDriverDeps extends Omit<SyncDriverDeps, 'perform'> {
     | 'connectedPeers'
     | 'hangUp'
   >
+  readonly addresses: MemberAddresses
   readonly probePort: PortProbe
   readonly listeners: Listeners<MemberListener>
 }
@@ -106,8 +107,9 @@ export class MembershipDriver {
   }
 
   async start(): Promise<void> {
-    const { datagrams, mesh, verifier } = this.#deps
-    datagrams.onReceive((from, payload) => {
+    const { datagrams, mesh, addresses, verifier } = this.#deps
+    datagrams.onReceive((from, payload, source) => {
+      addresses.handleDatagram(from, source)
       const decoded = decodePacket(payload, verifier)
       if (!decoded.ok) return false
       this.#counters.updatesUnverified += decoded.unverified
@@ -121,6 +123,7 @@ export class MembershipDriver {
     await this.#syncs.start()
     mesh.onConnection(({ peerId, kind, clean }) => {
       if (this.#isStopped) return
+      if (kind === 'opened') addresses.handleConnection(peerId)
       if (kind === 'refused' || (kind === 'closed' && !clean))
         this.#perform(this.#membership.handleEvidence(this.#nowMs, peerId, kind))
       // After a partition heals, a new connection is the moment to exchange what each side missed.
@@ -224,7 +227,7 @@ export class MembershipDriver {
   }
 
   #perform(effects: readonly MembershipEffect[]): void {
-    const { listeners, datagrams } = this.#deps
+    const { listeners, datagrams, addresses } = this.#deps
     let isTableChanged = false
     for (const effect of effects) {
       switch (effect.kind) {
@@ -253,6 +256,7 @@ export class MembershipDriver {
           background(this.#connect(effect))
           break
         case 'lost':
+          addresses.handleLost(effect.peerId)
           listeners.notify((listener) => listener.handleLost?.(effect.peerId))
           break
         case 'load':
@@ -262,7 +266,7 @@ export class MembershipDriver {
           background(this.sync(effect.peerId))
           break
         case 'forgotten':
-          datagrams.removePeer(effect.peerId)
+          addresses.forget(effect.peerId)
           listeners.notify((listener) => listener.handleGone?.(effect.peerId))
           listeners.notify((listener) => listener.handleForgotten?.(effect.peerId))
           break
@@ -271,7 +275,7 @@ export class MembershipDriver {
           break
       }
     }
-    if (isTableChanged) this.#updateMesh()
+    if (isTableChanged) addresses.handleTable(this.#membership.members())
     this.#timer.rearm()
   }
 
@@ -299,8 +303,8 @@ export class MembershipDriver {
     peerId,
     timeoutMs,
   }: Extract<MembershipEffect, { kind: 'connect' }>): Promise<void> {
-    const { tcpMultiaddrs = [] } = this.#membership.member(peerId)?.signed.record ?? {}
-    const result = await this.#deps.probePort(tcpMultiaddrs, timeoutMs)
+    const { probePort, addresses } = this.#deps
+    const result = await probePort(addresses.listenerOf(peerId), timeoutMs)
     if (result !== null && !this.#isStopped)
       this.#perform(this.#membership.handleConnect(this.#nowMs, { peerId, result }))
   }
@@ -318,13 +322,11 @@ export class MembershipDriver {
   }
 
   #handleEvent(event: MemberEvent): void {
-    const { datagrams, listeners, mesh, log } = this.#deps
+    const { addresses, listeners, mesh, log } = this.#deps
     const { type, record } = event
-    const { peerId, udpHost: host, udpPort: port, datagramPublicKey, datagramEpoch: epoch } = record
-    if (type === 'member-left') datagrams.removePeer(peerId)
-    // A failed member keeps its keys here: without them its refutation could not be read.
-    else if (peerId !== this.#membership.self.record.peerId)
-      datagrams.setPeer({ peerId, host, port, publicKey: datagramPublicKey, epoch })
+    const { peerId } = record
+    if (peerId !== this.#membership.self.record.peerId)
+      addresses.handleRecord(record, { hasLeft: type === 'member-left' })
     listeners.notify((listener) => listener.handleEvent?.(event))
     if (type === 'member-failed') {
       listeners.notify((listener) => listener.handleUnreachable?.(peerId))
@@ -336,17 +338,5 @@ export class MembershipDriver {
     }
     if (type === 'member-failed' || type === 'member-left')
       listeners.notify((listener) => listener.handleGone?.(peerId))
-  }
-
-  #updateMesh(): void {
-    this.#deps.mesh.setMembers(
-      this.#membership
-        .members()
-        .filter(({ state }) => state !== 'left')
-        .map(({ signed: { record } }) => ({
-          peerId: record.peerId,
-          multiaddrs: record.tcpMultiaddrs,
-        })),
-    )
   }
 }

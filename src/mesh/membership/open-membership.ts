@@ -12,6 +12,10 @@ import {
 } from './snapshot/member-snapshot.ts'
 import type { Mesh } from '../transport/libp2p/mesh.ts'
 import { probePort } from '../transport/port-probe.ts'
+import { hostAddresses } from '../transport/host-addresses.ts'
+import { ownAddressTowards } from '../transport/udp/own-address.ts'
+import { MemberAddresses } from './addresses/member-addresses.ts'
+import { OwnAddresses } from './addresses/own-addresses.ts'
 import { NameRegistry } from './core/members/names.ts'
 import { PartitionMonitor } from './partitions/core/partition.ts'
 import { QuorumWatch } from './partitions/core/quorum.ts'
@@ -20,7 +24,7 @@ import { Membership } from './core/membership.ts'
 import type { Datagrams } from '../transport/datagrams.ts'
 import { createRecordSigner, createRecordVerifier } from './wire/signatures.ts'
 import { type Closers, openPlane, type Stoppable } from '../../base/closers.ts'
-import type { DatabaseOffer } from './core/types.ts'
+import type { DatabaseOffer, Member } from './core/types.ts'
 import { ReachabilityService } from './reachability/reachability.ts'
 import { Listeners } from '../../base/listeners.ts'
 import { memberEventView } from './to-views.ts'
@@ -64,6 +68,7 @@ export interface MembershipPlane extends AccessControl, Stoppable, Omit<Joining,
   readonly mesh: Mesh
   readonly datagrams: Datagrams
   readonly members: Membership
+  readonly addresses: MemberAddresses
   readonly listeners: Listeners<MemberListener>
   readonly driver: MembershipDriver
   readonly coordinates: NetworkCoordinates
@@ -87,6 +92,7 @@ interface Table {
   readonly datagrams: Datagrams
   readonly memory: MemberMemory
   readonly members: Membership
+  readonly addresses: MemberAddresses
   readonly names: NameRegistry
   readonly nameOf: (peerId: string) => string
   readonly addressesOf: (peerId: string) => readonly string[]
@@ -114,7 +120,21 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
     })
     closers.keep('libp2p', mesh)
     closers.add('datagrams', () => datagrams.close())
-    const table = await openTable(deps, { mesh, datagrams })
+    const own: OwnAddresses = new OwnAddresses({
+      mesh,
+      addressTowards: ownAddressTowards,
+      record: () => members.self.record,
+      update: (patch) => driver.updateSelf(patch),
+    })
+    const addresses = new MemberAddresses({
+      mesh,
+      datagrams,
+      hostAddresses,
+      onReached: (address) => own.handleReached(address),
+      clock,
+      log,
+    })
+    const table = await openTable(deps, { mesh, datagrams, addresses })
     const listeners = new Listeners<MemberListener>(log)
     const accessControl = await openAccess(
       { ...deps, ...table, loaded: keyring, listeners },
@@ -126,6 +146,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       membership: members,
       datagrams,
       mesh,
+      addresses,
       probePort,
       verifier: createRecordVerifier(),
       clock,
@@ -137,6 +158,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
     })
     const watches = watchMembers(deps, closers, { ...table, listeners, driver })
     closers.keep('membership', driver)
+    closers.keep('own addresses', own)
     const seeds = new Seeds({
       seeds: options.seeds,
       target,
@@ -160,7 +182,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
       mesh,
       clock,
       paths: () => members.paths(),
-      members: () => members.members(),
+      members: () => reachedMembers(table),
       isAllowed: access.isAllowed,
       nameOf: table.nameOf,
     })
@@ -213,7 +235,7 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
 
 async function openTable(
   { options, dataDir, identity, offers, alertReceivers, clock, random, log }: MembershipDeps,
-  { mesh, datagrams }: Pick<Table, 'mesh' | 'datagrams'>,
+  { mesh, datagrams, addresses }: Pick<Table, 'mesh' | 'datagrams' | 'addresses'>,
 ): Promise<Table> {
   const memory = new MemberMemory({
     loaded: await loadMemberSnapshot(dataDir, { wallMs: clock.wallMs(), log }),
@@ -256,8 +278,21 @@ async function openTable(
     const known = lastKnown(peerId)
     return known === undefined ? peerId : names.shownName(peerId, known.name)
   }
-  const addressesOf = (peerId: string): readonly string[] => lastKnown(peerId)?.tcpMultiaddrs ?? []
-  return { mesh, datagrams, memory, members, names, nameOf, addressesOf }
+  const addressesOf = (peerId: string): readonly string[] => {
+    const record = members.member(peerId)?.signed.record
+    return (
+      (record === undefined ? lastKnown(peerId) : addresses.reached(record))?.tcpMultiaddrs ?? []
+    )
+  }
+  return { mesh, datagrams, memory, members, addresses, names, nameOf, addressesOf }
+}
+
+/** The members with the addresses at which this node reaches them, to show or to store. */
+function reachedMembers({ members, addresses }: Pick<Table, 'members' | 'addresses'>): Member[] {
+  return members.members().map((member) => ({
+    ...member,
+    signed: { ...member.signed, record: addresses.reached(member.signed.record) },
+  }))
 }
 
 /** Subscribes this plane's own components to member events, ahead of later planes. */
@@ -267,6 +302,7 @@ function watchMembers(
   {
     memory,
     members,
+    addresses,
     names,
     nameOf,
     listeners,
@@ -275,7 +311,7 @@ function watchMembers(
 ) {
   const { options, dataDir, publish, clock, random, log } = deps
   const snapshots = new SnapshotWriter({
-    collect: () => memory.collect(members.members()),
+    collect: () => memory.collect(reachedMembers({ members, addresses })),
     save: (snapshot) => saveMemberSnapshot(dataDir, snapshot),
     clock,
     log,
@@ -293,7 +329,8 @@ function watchMembers(
       nameWatch.handleEvent(event)
       snapshots.handleChange()
       const partition = partitions.handleEvent(event)
-      publish(memberEventView(event, { clock, nameOf }), partition)
+      const record = addresses.reached(event.record)
+      publish(memberEventView({ ...event, record }, { clock, nameOf }), partition)
       if (event.type === 'member-left') coordinates.forget(event.record.peerId)
     },
     handleForgotten: (peerId) => {

@@ -67,6 +67,7 @@ export interface LocalHealthView {
 }
 
 export interface MemberView {
+  /** Has the addresses at which this node reaches the member, the one in use first. */
   readonly record: MemberRecordView
   /**
    * The shown name: `record.name`, or `record.name~abc123` while an older member has the same name.

@@ -1,10 +1,13 @@
 /** Sealed datagrams between members. The adapter manages keys, counters and replay windows. */
+import type { HostPort } from '../../base/options/values.ts'
 
-/** The datagram address and key of a member, from its signed record. */
+/** The address at which a member is reached, and the key from its signed record. */
 export interface DatagramPeer {
   readonly peerId: string
   readonly host: string
   readonly port: number
+  /** Further addresses that get a copy of each datagram. The member accepts only one copy. */
+  readonly alternatives?: readonly HostPort[]
   /** X25519 key of 32 bytes, created at each start of the member. */
   readonly publicKey: Uint8Array
   /** Unix milliseconds of that start. */
@@ -34,6 +37,9 @@ export interface DatagramCounters {
   readonly dropped: Readonly<Record<DatagramDrop, number>>
 }
 
+/** Gets the authenticated sender, and the address that the datagram came from. */
+export type DatagramHandler = (from: string, payload: Uint8Array, source: HostPort) => boolean
+
 export interface Datagrams {
   readonly local: {
     readonly host: string
@@ -58,11 +64,8 @@ export interface Datagrams {
   setClusterKeys(keys: readonly Uint8Array[]): void
   /** Counts errors and unknown peers; never throws. */
   send(peerId: string, payload: Uint8Array): void
-  /**
-   * Sets the handler, which gets the authenticated sender. When it returns false, the payload
-   * counts as malformed.
-   */
-  onReceive(handler: (from: string, payload: Uint8Array) => boolean): void
+  /** Sets the handler. When it returns false, the payload counts as malformed. */
+  onReceive(handler: DatagramHandler): void
   counters(): DatagramCounters
   close(): Promise<void>
 }

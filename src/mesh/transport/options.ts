@@ -11,7 +11,7 @@ export const TRANSPORT_OPTION_SPECS = {
   advertise: {
     form: host,
     default: null,
-    help: 'Host or host:port at which other nodes reach this one; the default is the address it listens on. Set it behind NAT or in a container.',
+    help: 'Host or host:port at which other nodes reach this one; by default they find it themselves. Set it behind NAT that forwards another port, or to invite from behind NAT.',
   },
   cluster: {
     form: label,

@@ -11,7 +11,7 @@ export type PortProbe = (
   timeoutMs: number,
 ) => Promise<ConnectOutcome>
 
-/** Tries the first usable address: a node listens on one port. */
+/** Tries the first usable address. Returns null without one. */
 export const probePort: PortProbe = async (multiaddrs, timeoutMs) => {
   for (const text of multiaddrs) {
     const target = targetOf(text)

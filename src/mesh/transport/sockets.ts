@@ -7,7 +7,7 @@
  */
 import { lookup } from 'node:dns/promises'
 import { isIP } from 'node:net'
-import { networkInterfaces } from 'node:os'
+import { announcedHosts, hostAddresses, isLoopback, isWildcard } from './host-addresses.ts'
 import { tcpMultiaddr } from './libp2p/connections/address.ts'
 import { createMesh, type Mesh } from './libp2p/mesh.ts'
 import type { MeshOptions } from './libp2p/network.ts'
@@ -112,7 +112,7 @@ async function openPair(
   try {
     const mesh = await createMesh({
       privateKey: identity,
-      host,
+      host: datagrams.local.host,
       port: datagrams.local.port,
       clusterKeys,
       cluster,
@@ -135,7 +135,7 @@ async function openPair(
 
 /**
  * The address that peers send datagrams to: the advertised one, or the one listened on; when that
- * means every address, the first that is not loopback. A record carries an IP address, never a
+ * means every address, the first that it announces. A record carries an IP address, never a
  * name, so that checking it needs no name server.
  * @throws MeshError ERR_ADDRESS_UNAVAILABLE for an advertised name that does not resolve
  */
@@ -146,18 +146,10 @@ export async function reachableUdp(
   const { advertise } = options
   if (advertise !== null)
     return { udpHost: await resolveName(advertise.host), udpPort: advertise.port ?? local.port }
-  if (local.host !== '0.0.0.0' && local.host !== '::')
-    return { udpHost: local.host, udpPort: local.port }
-  const family = local.host === '::' ? 'IPv6' : 'IPv4'
-  const all = Object.values(networkInterfaces())
-    .flatMap((addresses) => addresses ?? [])
-    .filter((address) => address.family === family)
-  const outside =
-    all.find((address) => !address.internal && !address.address.startsWith('fe80:')) ?? all[0]
-  return {
-    udpHost: outside?.address ?? (family === 'IPv6' ? '::1' : '127.0.0.1'),
-    udpPort: local.port,
-  }
+  const [udpHost = local.host] = isWildcard(local.host)
+    ? announcedHosts(local.host, hostAddresses(), null)
+    : []
+  return { udpHost, udpPort: local.port }
 }
 
 async function resolveName(host: string): Promise<string> {
@@ -170,8 +162,4 @@ async function resolveName(host: string): Promise<string> {
       cause: error,
     })
   }
-}
-
-export function isLoopback(host: string): boolean {
-  return host === 'localhost' || host === '::1' || /^127\.\d+\.\d+\.\d+$/.test(host)
 }

@@ -196,7 +196,7 @@ async function listen(
 
 /** Describes the running node, for the clients of this host and for the next start. */
 function noteOf(
-  { options, membership: { members, datagrams }, clock }: ControlDeps,
+  { options, membership: { members, addresses, datagrams }, clock }: ControlDeps,
   { httpUrl, postgres }: Announced,
 ): RestartNote {
   return {
@@ -208,7 +208,7 @@ function noteOf(
     members: members
       .members()
       .filter(({ state }) => state === 'alive')
-      .flatMap(({ signed: { record } }) => record.tcpMultiaddrs.slice(0, 1))
+      .flatMap(({ signed: { record } }) => addresses.reached(record).tcpMultiaddrs.slice(0, 1))
       .slice(0, MEMBERS_NOTED),
   }
 }

@@ -7,28 +7,17 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { addressOf } from '../../../scripts/lab/addresses.ts'
 import { LabNetwork } from '../../../scripts/lab/network.ts'
-import { checkMachine, runCommand } from '../../../scripts/lab/ownership.ts'
+import { runCommand } from '../../../scripts/lab/ownership.ts'
 import { addKey, generateKey } from '../../../src/mesh/membership/keys/keyring-file.ts'
 import { callControlOnce } from '../../../src/base/control/control-client.ts'
 import type { NodeStatusView } from '../../../src/node/status-view.ts'
 import type { MemberView } from '../../../src/mesh/membership/views.ts'
+import { hasLabHosts } from '../../support/processes/lab-hosts.ts'
 import { runRdb, until } from '../../support/processes/nodes.ts'
 
 const rdbPath = fileURLToPath(new URL('../../../bin/rdb.js', import.meta.url))
 
-function whyNot(): string | null {
-  try {
-    checkMachine([])
-    return null
-  } catch (error) {
-    return (error as Error).message
-  }
-}
-
-const obstacle = whyNot()
-if (obstacle !== null) process.stderr.write(`!!! tests of joining hosts are SKIPPED: ${obstacle}\n`)
-
-describe.skipIf(obstacle !== null)('nodes of several hosts', () => {
+describe.skipIf(!hasLabHosts('tests of joining hosts'))('nodes of several hosts', () => {
   let network: LabNetwork
   let folder: string
   const nodes: ChildProcess[] = []

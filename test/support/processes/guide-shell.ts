@@ -39,6 +39,8 @@ export interface GuideShellOptions {
   /** Where the scripts run. */
   readonly folder: string
   readonly dataDir?: string
+  /** The command that runs bash on another host, such as `ip netns exec NAME`. */
+  readonly prefix?: readonly string[]
   /** What stands in the guide, and what has its place in the test: ports, mostly. */
   readonly replacements?: ReadonlyArray<readonly [string, string]>
 }
@@ -64,7 +66,7 @@ export class GuideShell {
   }
 
   async run(script: string): Promise<CommandResult> {
-    const { folder, dataDir, replacements = [] } = this.#options
+    const { folder, dataDir, prefix = [], replacements = [] } = this.#options
     const adapted = replacements.reduce(
       (text, [shown, real]) => text.replaceAll(shown, real),
       script,
@@ -75,7 +77,8 @@ export class GuideShell {
       PATH: `${this.#binFolder}:${process.env['PATH'] ?? ''}`,
       ...(dataDir === undefined ? {} : { REEDBASE_DATA_DIR: dataDir }),
     }
-    const child = spawn('bash', ['-o', 'pipefail', '-euc', adapted], {
+    const [program = 'bash', ...args] = [...prefix, 'bash', '-o', 'pipefail', '-euc', adapted]
+    const child = spawn(program, args, {
       cwd: folder,
       stdio: ['ignore', 'pipe', 'pipe'],
       env,

@@ -8,7 +8,7 @@ import { ownAddressTowards } from '../../../mesh/transport/udp/own-address.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { NodeOptions } from '../../../node/config/options.ts'
 import { type HostPort, writeHostPort } from '../../../base/options/values.ts'
-import { isLoopback } from '../../../mesh/transport/sockets.ts'
+import { isLoopback } from '../../../mesh/transport/host-addresses.ts'
 import { fail, type Finding, ok, warn } from './finding.ts'
 
 const dialMs = 2_000

@@ -14,7 +14,7 @@ import { type InvitationText, isInvitation } from './wire/invitation.ts'
 import type { KeysAnswer } from '../keys/wire/keys.ts'
 import type { TransportOptions } from '../../transport/options.ts'
 import { type JoiningOptions, LOCAL_TARGET } from './options.ts'
-import { isLoopback } from '../../transport/sockets.ts'
+import { isLoopback } from '../../transport/host-addresses.ts'
 import { inviteFromLocalNode } from './local-node.ts'
 import {
   addressTarget,

@@ -25,7 +25,7 @@ import {
 import type { InvitationView } from './views.ts'
 import { writeHostPort } from '../../../base/options/values.ts'
 import { MachineTimer } from '../../../base/time/machine-timer.ts'
-import { isLoopback } from '../../transport/sockets.ts'
+import { isLoopback } from '../../transport/host-addresses.ts'
 
 interface InvitationServiceDeps {
   readonly mesh: Pick<Mesh, 'peerId' | 'multiaddrs' | 'setInvitations'>

@@ -10,7 +10,7 @@ import type { JoinView } from './views.ts'
 import { LOCAL_TARGET, readJoinTarget } from './options.ts'
 import type { KeyringService } from '../keys/keyring.ts'
 import type { Seeds } from './seeds.ts'
-import { isLoopback } from '../../transport/sockets.ts'
+import { isLoopback } from '../../transport/host-addresses.ts'
 import { inviteFromLocalNode } from './local-node.ts'
 import { addressTarget, checkInvitation, type JoinTarget, redeem } from './target.ts'
 

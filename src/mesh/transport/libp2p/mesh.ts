@@ -9,9 +9,11 @@ import {
 } from '../direct/direct-streams.ts'
 import { TICKET_BYTES } from '../direct/handshake.ts'
 import { listenError } from '../../../base/streams/listen-error.ts'
-import { hostPort, parseAddress } from './connections/address.ts'
+import type { HostPort } from '../../../base/options/values.ts'
+import { announcedHosts, hostAddresses, isWildcard } from '../host-addresses.ts'
+import { hostPort, parseAddress, tcpMultiaddr } from './connections/address.ts'
 import type { ConnectionEvent } from './connections/connection-table.ts'
-import { Connections, GOODBYE_PROTOCOL } from './connections/connections.ts'
+import { Connections, GOODBYE_PROTOCOL, type RemoteEnds } from './connections/connections.ts'
 import type { PeerAddresses } from './connections/redial.ts'
 import { createCounters } from './counters.ts'
 import { notRunning } from './errors.ts'
@@ -57,6 +59,7 @@ export class Mesh implements PeerStreams {
   readonly #gossip: Gossip
   readonly #pings: PingClient
   #port = 0
+  #preferredHost: string | null = null
   #phase: 'created' | 'started' | 'stopped' = 'created'
 
   constructor(deps: MeshDeps) {
@@ -137,16 +140,37 @@ export class Mesh implements PeerStreams {
     return this.#port
   }
 
-  /** Addresses for other nodes, each with `/p2p/…` at the end. */
+  /** True if the node listens on every address of its host, and none was named for others. */
+  get announcesEveryAddress(): boolean {
+    const { announce = [], host, client = false } = this.#deps.options
+    return !client && announce.length === 0 && isWildcard(host)
+  }
+
+  /** Addresses for other nodes, the most promising first, each with `/p2p/…` at the end. */
   multiaddrs(): string[] {
-    const announced = this.#deps.options.announce ?? []
-    const addresses =
-      announced.length > 0
-        ? announced.map((address) => address.replace(/\/tcp\/0(?=\/|$)/, `/tcp/${this.#port}`))
-        : this.#deps.network.getMultiaddrs().map((address) => address.toString())
-    return addresses.map((address) =>
+    return this.#announced().map((address) =>
       address.includes('/p2p/') ? address : `${address}/p2p/${this.peerId}`,
     )
+  }
+
+  /** Puts an address of this host first in `multiaddrs`. Returns false if it is not among them. */
+  preferHost(host: string): boolean {
+    const [first] = announcedHosts(this.#deps.options.host, hostAddresses(), host)
+    if (first === host) this.#preferredHost = host
+    return first === host
+  }
+
+  #announced(): string[] {
+    const { options, network } = this.#deps
+    const { announce = [], host } = options
+    if (announce.length > 0)
+      return announce.map((address) => address.replace(/\/tcp\/0(?=\/|$)/, `/tcp/${this.#port}`))
+    const addresses = this.announcesEveryAddress
+      ? announcedHosts(host, hostAddresses(), this.#preferredHost).map((one) =>
+          tcpMultiaddr(one, this.#port),
+        )
+      : network.getMultiaddrs()
+    return addresses.map((address) => address.toString())
   }
 
   /** @throws MeshError ERR_PORT_BUSY, ERR_ADDRESS_UNAVAILABLE, ERR_OPTION_INVALID */
@@ -204,6 +228,18 @@ export class Mesh implements PeerStreams {
    */
   async dial(address: string, signal?: AbortSignal): Promise<string> {
     return (await this.#connections.dial(address, signal)).remotePeer.toString()
+  }
+
+  /**
+   * Dials a member although it may be connected, and returns the address at which it answers.
+   * @throws MeshError ERR_PEER_UNREACHABLE, ERR_CLUSTER_KEY
+   */
+  async findListener(peer: PeerAddresses): Promise<HostPort | null> {
+    return hostPort((await this.#connections.dialAgain(peer)).remoteAddr)
+  }
+
+  remoteEnds(peerId: string): RemoteEnds {
+    return this.#connections.remoteEnds(peerId)
   }
 
   /** Says goodbye to a peer and closes its connections, if there are any. */

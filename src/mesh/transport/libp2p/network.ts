@@ -88,9 +88,7 @@ export async function createNetwork(
   { encrypters, admission, acceptDirect }: NetworkDeps,
 ): Promise<Network> {
   const isClient = options.client === true
-  const listen = isClient
-    ? []
-    : [tcpMultiaddr(await resolveHost(options.host), options.port).toString()]
+  const listen = isClient ? [] : listenAddresses(await resolveHost(options.host), options.port)
   const pending = new PendingShare({
     clock: options.clock,
     perHostMax: limits.inboundPendingPerHostMax,
@@ -146,7 +144,7 @@ export async function createNetwork(
       inboundConnectionThreshold: limits.inboundPerSecondMax,
       maxIncomingPendingConnections: limits.inboundPendingMax,
       reconnectRetries: 0,
-      // Keeps the order in which the member gives its addresses. The default prefers public ones.
+      // Keeps the order in which the addresses are given. The default prefers public ones.
       addressSorter: () => 0,
     },
     ...(process.env['DEBUG'] === undefined ? { logger: silentLogger } : {}),
@@ -156,6 +154,12 @@ export async function createNetwork(
       ...(isClient ? {} : { gossip: createGossipService() }),
     },
   })
+}
+
+/** `::` means both IP versions, as for the datagram socket. libp2p binds it for IPv6 alone. */
+function listenAddresses(host: string, port: number): string[] {
+  const hosts = host === '::' && port !== 0 ? [host, '0.0.0.0'] : [host]
+  return hosts.map((one) => tcpMultiaddr(one, port).toString())
 }
 
 async function resolveHost(host: string): Promise<string> {

@@ -1,11 +1,11 @@
 /** The UDP socket: sends, receives and counts sealed datagrams. */
-import { createSocket, type Socket } from 'node:dgram'
+import { createSocket, type RemoteInfo, type Socket } from 'node:dgram'
 import { lookup } from 'node:dns/promises'
 import { once } from 'node:events'
 import { isIP } from 'node:net'
 import { MeshError } from '../../../base/errors.ts'
 import type { Clock } from '../../../base/time/clock.ts'
-import type { DatagramCounters, DatagramPeer, Datagrams } from '../datagrams.ts'
+import type { DatagramCounters, DatagramHandler, DatagramPeer, Datagrams } from '../datagrams.ts'
 import { listenError } from '../../../base/streams/listen-error.ts'
 import { payloadBytesMax } from './datagram-header.ts'
 import { createLocalKeys, type LocalKeys } from './key-agreement.ts'
@@ -101,7 +101,7 @@ class UdpDatagrams implements Datagrams {
   readonly #socket: Socket
   readonly #sealing: Sealing
   readonly #isIpv6: boolean
-  #handler: (from: string, payload: Uint8Array) => boolean = () => false
+  #handler: DatagramHandler = () => false
   #closed: Promise<void> | null = null
   readonly #counters = {
     sent: 0,
@@ -131,7 +131,7 @@ class UdpDatagrams implements Datagrams {
     this.#isIpv6 = family === 'IPv6'
     socket.on(
       'message',
-      guarded((datagram) => this.#receive(datagram)),
+      guarded((datagram, source) => this.#receive(datagram, source)),
     )
     // After binding, the socket reports errors of earlier sends here.
     socket.on('error', () => {
@@ -173,10 +173,16 @@ class UdpDatagrams implements Datagrams {
       this.#counters.sendErrors++
       return
     }
-    for (const sealed of [datagram, ...copies]) this.#transmit(sealed, peer.port, host)
+    for (const sealed of [datagram, ...copies]) {
+      this.#transmit(sealed, peer.port, host)
+      for (const other of peer.alternatives ?? []) {
+        const otherHost = this.#reachableHost(other.host)
+        if (otherHost !== null && isPort(other.port)) this.#transmit(sealed, other.port, otherHost)
+      }
+    }
   }
 
-  onReceive(handler: (from: string, payload: Uint8Array) => boolean): void {
+  onReceive(handler: DatagramHandler): void {
     this.#handler = handler
   }
 
@@ -195,12 +201,18 @@ class UdpDatagrams implements Datagrams {
     this.#socket.send(datagram, 0, datagram.length, port, host, this.#countSendError)
   }
 
-  #receive(datagram: Buffer): void {
+  #receive(datagram: Buffer, { address, port }: RemoteInfo): void {
     this.#counters.received++
     this.#counters.receivedBytes += datagram.length
     const opened = this.#sealing.open(datagram)
-    if (!opened.ok) this.#counters.dropped[opened.drop]++
-    else if (!this.#handler(opened.from, opened.payload)) this.#counters.dropped.malformed++
+    if (!opened.ok) {
+      this.#counters.dropped[opened.drop]++
+      return
+    }
+    // An IPv6 socket reports an IPv4 sender by its mapped address.
+    const host = this.#isIpv6 ? address.replace(/^::ffff:(?=\d+\.)/, '') : address
+    if (!this.#handler(opened.from, opened.payload, { host, port }))
+      this.#counters.dropped.malformed++
   }
 
   /**

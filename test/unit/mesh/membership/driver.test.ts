@@ -1,5 +1,6 @@
 /** The driver between the real machine, the real codecs and signatures, and a mesh in memory. */
 import { beforeEach, describe, expect, it } from 'vitest'
+import { MemberAddresses } from '../../../../src/mesh/membership/addresses/member-addresses.ts'
 import { Membership } from '../../../../src/mesh/membership/core/membership.ts'
 import { parseMembershipOptions } from '../../../../src/mesh/membership/core/options.ts'
 import type {
@@ -73,10 +74,21 @@ class Node {
       log: silentLog,
       mayRemove: () => true,
       verifier: createRecordVerifier(),
-      mesh: {
-        setMembers: (members) => {
-          this.wanted.push(members.map(({ peerId }) => peerId))
+      addresses: new MemberAddresses({
+        datagrams,
+        mesh: {
+          setMembers: (members) => {
+            this.wanted.push(members.map(({ peerId }) => peerId))
+          },
+          remoteEnds: () => ({}),
+          findListener: () => Promise.resolve(null),
         },
+        hostAddresses: () => [],
+        onReached: () => undefined,
+        clock: world.clock,
+        log: silentLog,
+      }),
+      mesh: {
         publish: (_topic, bytes) => {
           this.published.push(bytes)
           return Promise.resolve()

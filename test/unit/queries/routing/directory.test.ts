@@ -98,6 +98,7 @@ function setUp({
     members: membership,
     names: new NameRegistry(),
     nameOf: (peerId: string) => peerId,
+    addresses: { reached: <Given>(record: Given): Given => record },
     access: { isAllowed },
   }
   const latencies = new PeerLatencies({}, createRandom(1))

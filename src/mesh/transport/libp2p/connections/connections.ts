@@ -1,5 +1,5 @@
 /**
- * Keeps this node connected: dials members by the addresses they announce, replaces connections
+ * Keeps this node connected: dials members at the addresses given for them, replaces connections
  * that were made with a removed key, and hangs up the ones that nobody uses.
  */
 import { randomInt } from 'node:crypto'
@@ -16,7 +16,8 @@ import { GossipRepair } from '../gossip-repair.ts'
 import { ADDRESSES_PER_PEER_MAX, type MeshDeps } from '../network.ts'
 import { withDeadline } from '../../../../base/time/with-deadline.ts'
 import { PING_PROTOCOL } from '../streams/ping.ts'
-import { parseAddress } from './address.ts'
+import type { HostPort } from '../../../../base/options/values.ts'
+import { hostPort, parseAddress } from './address.ts'
 import { type ConnectionEvent, ConnectionTable } from './connection-table.ts'
 import { explainDialError, isRefused } from './dial-error.ts'
 import { type PeerAddresses, Redial } from './redial.ts'
@@ -43,6 +44,14 @@ export interface ConnectionsDeps extends MeshDeps {
   readonly sayGoodbye: (connection: Connection) => Promise<unknown>
   /** Whether the peer answers on this connection in time. Never rejects. */
   readonly isAnswering: (connection: Connection) => Promise<boolean>
+}
+
+/** The far ends of the open connections to a peer. */
+export interface RemoteEnds {
+  /** The address that this node dialled. */
+  readonly dialled?: HostPort
+  /** The host that the peer dialled from. */
+  readonly connectionFrom?: string
 }
 
 interface DialOptions {
@@ -196,6 +205,23 @@ export class Connections {
     return await this.#dial([parseAddress(address)], address, { signal })
   }
 
+  /** Opens a connection to a member, even if there is one. A refusal is not reported. */
+  async dialAgain(peer: PeerAddresses): Promise<Connection> {
+    return await this.#dial(memberAddresses(peer), peer.peerId, { force: true })
+  }
+
+  remoteEnds(peerId: string): RemoteEnds {
+    const latest = (direction: Connection['direction']): HostPort | null => {
+      const connection = this.#table.all(peerId).findLast((one) => one.direction === direction)
+      return connection === undefined ? null : hostPort(connection.remoteAddr)
+    }
+    const [dialled, from] = [latest('outbound'), latest('inbound')]
+    return {
+      ...(dialled === null ? {} : { dialled }),
+      ...(from === null ? {} : { connectionFrom: from.host }),
+    }
+  }
+
   /** The best open connection to a peer, or a new one. */
   async connect(peerId: string, signal: AbortSignal): Promise<Connection> {
     const connection = this.#table.best(peerId)
@@ -214,9 +240,7 @@ export class Connections {
     await this.#table.close(peerId)
   }
 
-  /**
-   * Returns the peer's listening addresses: the dialled one, or those that the member announces.
-   */
+  /** Returns the peer's listening addresses: the dialled one, or those given for the member. */
   addressesOf(connection: Connection): Multiaddr[] {
     if (connection.direction === 'outbound') return [connection.remoteAddr]
     const member = this.#redial.addresses(connection.remotePeer.toString())
@@ -321,7 +345,7 @@ export class Connections {
   }
 }
 
-/** The addresses of a member that can be dialled, in its own order. */
+/** The addresses of a member that can be dialled, in the given order. */
 function memberAddresses({ peerId, multiaddrs }: PeerAddresses): Multiaddr[] {
   return multiaddrs.slice(0, ADDRESSES_PER_PEER_MAX).flatMap((text) => {
     try {

@@ -1,0 +1,57 @@
+/** The IP addresses of this host, and those that a listener on every address announces. */
+import { isIP } from 'node:net'
+import { networkInterfaces } from 'node:os'
+
+export interface HostAddress {
+  /** Name of the interface. */
+  readonly link: string
+  readonly host: string
+}
+
+/** Most addresses that a member record holds. */
+const ANNOUNCED_MAX = 8
+/** Interfaces of container runtimes and hypervisors, which other hosts rarely reach. */
+const virtualLink = /^(?:docker|br-|veth|virbr|cni|podman|lx[cd]br|flannel|kube-|vmnet|vboxnet)/
+const linkLocal = /^(?:169\.254\.|fe80:)/
+
+export function isLoopback(host: string): boolean {
+  return host === 'localhost' || host === '::1' || /^127\.\d+\.\d+\.\d+$/.test(host)
+}
+
+export function isWildcard(host: string): boolean {
+  return host === '0.0.0.0' || host === '::'
+}
+
+/** The addresses of the interfaces that are up; none where a sandbox forbids listing them. */
+export function hostAddresses(): HostAddress[] {
+  try {
+    return Object.entries(networkInterfaces()).flatMap(([link, addresses = []]) =>
+      addresses.map(({ address }) => ({ link, host: address })),
+    )
+  } catch {
+    // Peers then take this node's address from its connections and datagrams.
+    return []
+  }
+}
+
+/**
+ * The hosts that a listener on `0.0.0.0` or `::` announces, the most promising first: nodes of
+ * version 0.2 probe only the first. Loopback comes last, and shows peers that the node listens on
+ * every address.
+ * @param preferred the address that is known to reach other members
+ */
+export function announcedHosts(
+  wildcard: string,
+  addresses: readonly HostAddress[],
+  preferred: string | null,
+): string[] {
+  const family = isIP(wildcard)
+  const rank = ({ link, host }: HostAddress): number =>
+    host === preferred ? 0 : 1 + (virtualLink.test(link) ? 2 : 0) + (isIP(host) === family ? 0 : 1)
+  const outside = addresses
+    .filter(({ host }) => !isLoopback(host) && !linkLocal.test(host))
+    .filter(({ host }) => family === 6 || isIP(host) === 4)
+    .sort((one, other) => rank(one) - rank(other))
+    .map(({ host }) => host)
+  return [...[...new Set(outside)].slice(0, ANNOUNCED_MAX - 1), family === 6 ? '::1' : '127.0.0.1']
+}

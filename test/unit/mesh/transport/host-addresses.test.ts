@@ -1,0 +1,27 @@
+import { expect, it } from 'vitest'
+import { announcedHosts } from '../../../../src/mesh/transport/host-addresses.ts'
+
+const addresses = [
+  { link: 'lo', host: '127.0.0.1' },
+  { link: 'lo', host: '::1' },
+  { link: 'docker0', host: '172.17.0.1' },
+  { link: 'eth0', host: '10.0.0.1' },
+  { link: 'eth0', host: 'fe80::1' },
+  { link: 'eth0', host: 'fd00::1' },
+  { link: 'eth1', host: '169.254.3.4' },
+]
+
+it.each([
+  ['0.0.0.0', null, ['10.0.0.1', '172.17.0.1', '127.0.0.1']],
+  ['0.0.0.0', '172.17.0.1', ['172.17.0.1', '10.0.0.1', '127.0.0.1']],
+  ['::', null, ['fd00::1', '10.0.0.1', '172.17.0.1', '::1']],
+  ['::', '10.0.0.1', ['10.0.0.1', 'fd00::1', '172.17.0.1', '::1']],
+])('a listener on %s that prefers %s announces %j', (wildcard, preferred, hosts) => {
+  expect(announcedHosts(wildcard, addresses, preferred)).toEqual(hosts)
+})
+
+it('announces no more addresses than a record holds, with the preferred one and loopback', () => {
+  const many = Array.from({ length: 30 }, (_, at) => ({ link: `eth${at}`, host: `10.${at}.0.1` }))
+  const hosts = announcedHosts('0.0.0.0', many, '10.29.0.1')
+  expect([hosts.length, hosts[0], hosts.at(-1)]).toEqual([8, '10.29.0.1', '127.0.0.1'])
+})
