@@ -1325,6 +1325,7 @@ components:
               { tcpMultiaddrs: { type: array, items: { type: string } }, udp: { type: string } },
           }
         http: { type: [string, 'null'] }
+        isHttpOpen: { type: boolean, description: HTTP serves clients without a token. }
         postgres:
           {
             type: [string, 'null'],
@@ -1699,6 +1700,12 @@ components:
         traceId: { type: [string, 'null'] }
         client:
           { type: string, description: Name of the client's token or user; absent without one. }
+        credential:
+          {
+            type: string,
+            enum: [user, token],
+            description: What has proved that name; absent for a client that needed nothing.,
+          }
         application:
           { type: string, description: What the program calls itself; absent if it does not. }
         isSlow:

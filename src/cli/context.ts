@@ -15,6 +15,7 @@ import type { NodeOptions } from '../node/config/options.ts'
 import type { NodeOrigin } from '../node/control/open-control.ts'
 import type { Log } from '../base/log.ts'
 import type { DetachedNode, DetachedStart } from './node-process/daemon.ts'
+import { markOwn, terminalText } from './output/terminal-text.ts'
 
 export type StopSignal = 'SIGINT' | 'SIGTERM'
 export const signalExitCodes: Readonly<Record<StopSignal, number>> = { SIGINT: 130, SIGTERM: 143 }
@@ -30,6 +31,10 @@ export interface TextOutput {
   /**
    * Resolves when the output can take more. On stdout, rejects with OutputClosed if the reader has
    * closed the pipe, and with MeshError ERR_OUTPUT if the data cannot be written.
+   *
+   * Control characters in a string are shown as text, except for line feeds, tabs and the colours
+   * of `style`. Bytes pass unchanged: use them for formats that programs read, and to move the
+   * cursor.
    */
   write(data: string | Uint8Array): Promise<void>
   /** Returns the text unchanged if colours are off. */
@@ -210,7 +215,8 @@ function textOutput(
     isTerminal,
     columns: () => (isTerminal ? stream.columns : 80),
     rows: () => (isTerminal ? stream.rows : 24),
-    async write(data) {
+    async write(given) {
+      const data = typeof given === 'string' ? terminalText(given) : given
       if (failure === null)
         await writeAll(stream, data).catch((error: unknown) => {
           failure ??= writeFailure(error as NodeJS.ErrnoException)
@@ -218,8 +224,16 @@ function textOutput(
       // Ignore a broken stderr, so that the result still reaches stdout.
       if (failure !== null && isResult) throw failure
     },
-    style: (style, text) => (hasColor ? styleText(style, text, { validateStream: false }) : text),
+    style: (style, text) => (hasColor ? styled(style, text) : text),
   }
+}
+
+function styled(style: Style, text: string): string {
+  const [open = '', close = ''] = markOwn(styleText(style, ' ', { validateStream: false })).split(
+    ' ',
+  )
+  // An inner style ends with the same sequence as this one, which then has to start again.
+  return `${open}${text.replaceAll(close, close + open)}${close}`
 }
 
 async function writeAll(stream: NodeJS.WriteStream, data: string | Uint8Array): Promise<void> {

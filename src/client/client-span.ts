@@ -9,6 +9,7 @@ import { spanForm } from '../query-protocol/span-form.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
 import { writeTraceparent } from '../query-protocol/wire/traceparent.ts'
+import { loggedError } from '../query-protocol/logged-error.ts'
 
 /** The global registry of OpenTelemetry's API. */
 const telemetryRegistry = Symbol.for('opentelemetry.js.api.1')
@@ -52,7 +53,7 @@ export async function withClientSpan(
       ...response,
       batches: new PassedBatches(response.batches, {
         explain: (error) => {
-          fail(span, error)
+          fail(span, loggedError(error, request.sql))
           return error
         },
         handleEnded: () => {
@@ -61,7 +62,7 @@ export async function withClientSpan(
       }),
     }
   } catch (error) {
-    fail(span, error)
+    fail(span, loggedError(error, request.sql))
     span.end()
     throw error
   }

@@ -8,6 +8,7 @@ import type { QueryValue } from '../query-protocol/core/query-value.ts'
 import { MeshError } from '../base/errors.ts'
 import type { TableDigest, TableReport } from './file-tables.ts'
 import type { EngineResult } from '../query-protocol/results/encoded-result.ts'
+import type { ClientRights } from '../query-protocol/core/client-rights.ts'
 
 export type DatabaseRole = 'primary' | 'replica'
 /**
@@ -34,6 +35,8 @@ export interface EngineRequest {
   readonly dividesIntegers?: boolean | undefined
   /** The caller wants `EngineResult.position` of a write. Engines without positions ignore it. */
   readonly wantsPosition?: boolean
+  /** The caller's rights, for a private engine, whose rows may depend on them. Absent: all. */
+  readonly reader?: ClientRights | undefined
 }
 
 /** The error for a write to an engine that is always read-only. */

@@ -17,6 +17,8 @@ export interface NodeStatusView extends MonitoredStatus {
   readonly listen: { readonly tcpMultiaddrs: readonly string[]; readonly udp: string }
   /** URL of the HTTP server; null without one. */
   readonly http: string | null
+  /** True if HTTP serves clients without a token. Older nodes omit it. */
+  readonly isHttpOpen?: boolean
   /** `host:port` for PostgreSQL clients; null without them, absent from older nodes. */
   readonly postgres?: string | null
   /** Alerts that are firing. */

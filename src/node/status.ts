@@ -40,6 +40,7 @@ export interface StatusDeps extends NodeContext {
 export interface Announced {
   /** URL of the HTTP server; null while none runs. */
   httpUrl: string | null
+  isHttpOpen: () => boolean
   /** `host:port` for PostgreSQL clients; null while none are served. */
   postgres: string | null
   alerts: () => readonly AlertView[]
@@ -62,7 +63,7 @@ export function nodeStatus(
     startedWallMs,
     clock,
   }: StatusDeps,
-  { httpUrl, postgres, alerts }: Announced,
+  { httpUrl, isHttpOpen, postgres, alerts }: Announced,
 ): NodeStatusView {
   const { mesh, datagrams, members, names, partitions } = membership
   return {
@@ -74,6 +75,7 @@ export function nodeStatus(
     build: softwareBuild,
     uptimeMs: clock.wallMs() - startedWallMs,
     http: httpUrl,
+    isHttpOpen: isHttpOpen(),
     postgres,
     alerts: firingAlerts(alerts()),
     listen: {

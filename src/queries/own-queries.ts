@@ -17,6 +17,7 @@ import type { QueryHandler, QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
 import { encodeValue } from '../query-protocol/wire/values.ts'
 import { guarded } from '../base/background.ts'
+import { loggedError } from '../query-protocol/logged-error.ts'
 
 export interface OwnQueriesDeps {
   readonly handler: QueryHandler
@@ -223,7 +224,7 @@ class OwnQuery implements AsyncIterableIterator<EngineBatch, undefined> {
     const failure = toMeshError(error)
     if (failure.code === 'ERR_INTERNAL')
       this.#deps.log.error(
-        { err: failure.cause ?? failure },
+        { err: loggedError(failure.cause ?? failure, this.#request.sql) },
         'a query failed because of a bug in this program',
       )
     return failure

@@ -3,7 +3,11 @@
  * the transactions, or classifies and places it. Relayed results are passed on undecoded.
  */
 import { relayDecision } from '../mesh/latency/core/relay-decision.ts'
-import { checkAccess, checkDatabase } from '../query-protocol/core/client-rights.ts'
+import {
+  checkAccess,
+  checkDatabase,
+  type ClientRights,
+} from '../query-protocol/core/client-rights.ts'
 import type { TransactionOptions } from './transactions/core/transaction-table.ts'
 import { MeshError, notStarted } from '../base/errors.ts'
 import { type QueryEngine, readOnlyError } from '../engines/engine.ts'
@@ -152,7 +156,8 @@ export class QueryService {
       signal,
       deadlineMs,
       watch,
-      runHere: (covered, route, position) => this.#runHere(covered, placed, route, position),
+      runHere: (covered, route, position) =>
+        this.#runHere(covered, { placed, rights }, route, position),
     }
     try {
       return await this.#placement.place(placed)
@@ -242,10 +247,11 @@ export class QueryService {
 
   async #runHere(
     request: QueryRequest,
-    { signal, deadlineMs, hints, watch }: PlacedRequest,
+    { placed, rights }: { readonly placed: PlacedRequest; readonly rights: ClientRights | null },
     route: RouteReport,
     position: string | undefined,
   ): Promise<QueryResponse> {
+    const { signal, deadlineMs, hints, watch } = placed
     const { self, sessions, sharedReads } = this.#deps
     const { database, access, after } = request
     const engine = this.#engineOf(database)
@@ -256,8 +262,9 @@ export class QueryService {
     const noteWrite = (): void => {
       if (!isRead) sessions.handleQuery(request, session, self.peerId)
     }
+    const reader = engine.isPrivate === true ? readerOf(request, rights) : undefined
     const start = (own: AbortSignal): Promise<EngineResult> =>
-      executeAdmitted(this.#deps, engine, { ...request, deadlineMs, signal: own, watch })
+      executeAdmitted(this.#deps, engine, { ...request, deadlineMs, signal: own, watch, reader })
     noteWrite()
     this.#countRunning(1)
     return await runLocally(this.#deps, {
@@ -287,4 +294,14 @@ export class QueryService {
     this.#inFlight += change
     this.#deps.inFlightChanged(this.#inFlight)
   }
+}
+
+/** A peer asks for clients whose rights are unknown here, so it reads nobody's statements. */
+const PEER: ClientRights = { client: 'node', credential: 'peer', databases: 'all', writes: false }
+
+function readerOf(
+  { visited }: QueryRequest,
+  rights: ClientRights | null,
+): ClientRights | undefined {
+  return visited.length > 0 ? PEER : (rights ?? undefined)
 }

@@ -2,6 +2,7 @@
 import { pino } from 'pino'
 import type { NodeOptions } from '../../node/config/options.ts'
 import type { Log } from '../../base/log.ts'
+import { escapeControls } from '../output/terminal-text.ts'
 
 export interface LoggerOptions {
   readonly level: NodeOptions['logLevel']
@@ -35,8 +36,10 @@ export async function createLogger({
     // A failing log must not stop the node, and there is nowhere else to report the failure.
   })
   if (format !== 'pretty' && !(format === 'auto' && isTerminal)) {
+    // JSON leaves some control characters as they are. Their escapes mean the same in JSON.
+    const write = (line: string): boolean => destination.write(escapeControls(line))
     // The type leaves out pino's index signature, which a promise cannot carry.
-    const log: Log = pino(settings, destination)
+    const log: Log = pino(settings, { write })
     return log
   }
   const { prettyFactory } = await import('pino-pretty')
@@ -51,7 +54,12 @@ export async function createLogger({
   })
   // pino-pretty's own stream would close for good after a failed write.
   const log: Log = pino(settings, {
-    write: (line: string) => destination.write(prettify(line)),
+    write: (line: string) => destination.write(prettify(JSON.parse(line, escapeField))),
   })
   return log
+}
+
+/** Escapes each text before the colours of the line are added. */
+function escapeField(_key: string, value: unknown): unknown {
+  return typeof value === 'string' ? escapeControls(value) : value
 }

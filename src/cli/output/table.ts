@@ -2,6 +2,7 @@
 import { stripVTControlCharacters } from 'node:util'
 import type { TextOutput } from '../context.ts'
 import { displayWidth } from './display-width.ts'
+import { escapeControls } from './terminal-text.ts'
 
 export interface TableColumn {
   readonly title: string
@@ -93,5 +94,5 @@ function widthOf(text: string): number {
 }
 
 function oneLine(text: string): string {
-  return text.replaceAll('\n', ' ')
+  return escapeControls(text).replaceAll('\n', ' ')
 }

@@ -1,6 +1,7 @@
 /** Repeats a view until Ctrl-C. */
 import { setTimeout as delay } from 'node:timers/promises'
 import type { TextOutput } from '../context.ts'
+import { terminalText } from './terminal-text.ts'
 
 export interface WatchOptions {
   /** Pause between the end of one rendering and the start of the next. */
@@ -48,14 +49,14 @@ async function redrawing(output: TextOutput): Promise<(text: string) => Promise<
       return output.rows()
     },
     write: (data: string): boolean => {
-      written = output.write(data)
+      written = output.write(Buffer.from(data))
       return true
     },
   }
   // Keep the cursor visible: a second Ctrl-C ends the process before it could be restored.
   const draw = createLogUpdate(terminal as unknown as NodeJS.WritableStream, { showCursor: true })
   return async (text) => {
-    draw(text)
+    draw(terminalText(text))
     await written
   }
 }

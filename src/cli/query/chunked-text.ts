@@ -11,10 +11,10 @@ const chunkCharactersMax = 64 * 1024
 
 /** Joins short lines into writes of a useful size. */
 export class ChunkedText {
-  readonly #output: TextOutput
+  readonly #output: { write(text: string): Promise<void> }
   #text = ''
 
-  constructor(output: TextOutput) {
+  constructor(output: { write(text: string): Promise<void> }) {
     this.#output = output
   }
 

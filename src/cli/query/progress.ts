@@ -4,6 +4,7 @@ import type { CliContext } from '../context.ts'
 import { counted, formatPercent, listed } from '../output/format.ts'
 import { formatDuration } from '../../base/duration-text.ts'
 import type { LocalNode } from '../local-node.ts'
+import { visible } from '../output/display-width.ts'
 
 const firstAfterMs = 500
 const intervalMs = 200
@@ -57,7 +58,7 @@ export class Progress {
 
   /** Clears the line until the next tick, so that something else can be written. */
   async pause(): Promise<void> {
-    if (this.#isShown) await this.#context.stderr.write(clearLine)
+    if (this.#isShown) await this.#context.stderr.write(Buffer.from(clearLine))
     this.#isShown = false
   }
 
@@ -90,9 +91,8 @@ export class Progress {
     this.#isShown = true
     if (this.#rows === 0) this.#ask(elapsedMs)
     const rows = this.#rows === 0 ? (this.#waitsFor ?? 'no rows yet') : counted(this.#rows, 'row')
-    this.#context.stderr
-      .write(`${clearLine}${formatDuration(elapsedMs)}, ${rows}, Ctrl-C cancels`)
-      .catch(() => this.#stop())
+    const line = visible(`${formatDuration(elapsedMs)}, ${rows}, Ctrl-C cancels`)
+    this.#context.stderr.write(Buffer.from(clearLine + line)).catch(() => this.#stop())
   }
 }
 

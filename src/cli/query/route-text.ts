@@ -6,6 +6,7 @@ import type { TextOutput } from '../context.ts'
 import { cutToWidth, displayWidth, visible } from '../output/display-width.ts'
 import { counted, formatCount, formatLatency, formatPercent } from '../output/format.ts'
 import { formatDuration } from '../../base/duration-text.ts'
+import { maskSecrets } from '../../sql/secrets.ts'
 
 /** Returns one line for stderr, or nothing if the query simply ran on the local node. */
 export function routeNotice(
@@ -53,12 +54,7 @@ const statementWidthMax = 500
 
 /** The statement in one line, for `--verbose`. */
 export function statementLine(sql: string): string {
-  const text = visible(
-    sql
-      .trim()
-      .slice(0, 2 * statementWidthMax)
-      .replace(/\s+/g, ' '),
-  )
+  const text = visible(maskSecrets(sql.trim().slice(0, 2 * statementWidthMax)).replace(/\s+/g, ' '))
   return `Statement: ${displayWidth(text) > statementWidthMax ? cutToWidth(text, statementWidthMax) : text}\n`
 }
 

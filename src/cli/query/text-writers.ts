@@ -49,7 +49,10 @@ async function writeRows(
     lineOf,
   }: { readonly head: string; readonly lineOf: (row: readonly ResultValue[]) => string },
 ): Promise<void> {
-  const text = new ChunkedText(output)
+  // Programs get every character as it is; a terminal gets control characters as text.
+  const text = new ChunkedText({
+    write: (chunk) => output.write(output.isTerminal ? chunk : Buffer.from(chunk)),
+  })
   // Buffer the header until the first rows arrive, so that a failed query writes nothing.
   text.add(head)
   for await (const batch of result) {

@@ -105,7 +105,9 @@ export class Shell {
         return await stdout.write(helpText())
       case '.clear':
         // Moves to the top left, then clears the screen and what was scrolled out of it.
-        return stdout.isTerminal ? await stdout.write('\x1b[H\x1b[2J\x1b[3J') : undefined
+        return stdout.isTerminal
+          ? await stdout.write(Buffer.from('\x1b[H\x1b[2J\x1b[3J'))
+          : undefined
       case '.nodes':
         return await stdout.write(nodesTable(await this.nodes(signal), this.#context))
       case '.explain':

@@ -15,6 +15,7 @@ import { dotCommand } from './dot-commands.ts'
 import { asOneLine, historyPath, HISTORY_ENTRIES_MAX, shouldSave, ShellHistory } from './history.ts'
 import type { Shell } from './shell.ts'
 import { StatementReader, INPUT_CHARACTERS_MAX } from './statements.ts'
+import { holdsSecret } from '../../sql/secrets.ts'
 
 /** Maximum number of typed or pasted lines that are queued while a statement runs. */
 const linesWaitingMax = 10_000
@@ -228,6 +229,8 @@ class TerminalShell {
     // readline also keeps a line that starts with a space.
     if (lines.length === 1 && lines[0]?.startsWith(' ') === true && this.#entries[0] === lines[0])
       this.#entries.shift()
+    // The file outlives the session, so it gets no line of a statement with a secret.
+    if (holdsSecret(lines.join('\n'))) return
     for (const entry of whole === null ? lines : [whole])
       if (shouldSave(entry)) await this.#history?.add(entry).catch(() => undefined)
   }

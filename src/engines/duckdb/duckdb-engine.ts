@@ -40,6 +40,10 @@ import { isShort, type StatementClassifier } from './statements/classifier.ts'
 import { describeStatement } from './statements/description.ts'
 import { checkStatementType, leavesConnectionState } from './statements/statement-policy.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
+import { maskSecrets } from '../../sql/secrets.ts'
+
+/** Length of a statement in a log line. */
+const LOGGED_CHARS_MAX = 1_000
 
 interface Execution {
   readonly access: Access
@@ -320,7 +324,7 @@ export class Engine implements DuckDbEngine {
       return this.#translate(reason, run.signal, request.sql)
     }
     this.#log.error(
-      { database: this.database, sql: request.sql },
+      { database: this.database, sql: maskSecrets(request.sql.slice(0, LOGGED_CHARS_MAX)) },
       `The engine ended a result of ${this.database} early, and a second run did not say why.`,
     )
     return new MeshError('ERR_INTERNAL', 'The engine ended the result early and gave no reason.', {

@@ -11,6 +11,8 @@ import { isMemberEvent } from '../events/views.ts'
 import type { QueryRecord } from '../../queries/log/views.ts'
 import type { AlertsSource } from '../alerts/alerts.ts'
 import { summariseRoutes } from './route-summary.ts'
+import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
+import { seesStatement } from '../../queries/log/recorded-statement.ts'
 
 export interface LiveSources {
   readonly inspection: Pick<
@@ -20,6 +22,8 @@ export interface LiveSources {
   /** All leases, read before a query of the table `leases`. */
   readonly leases?: readonly LeaseView[]
   readonly alerts: Pick<AlertsSource, 'list'> | null
+  /** The client whose statements the tables show; absent for those of all clients. */
+  readonly reader?: ClientRights | undefined
 }
 
 /** Names of DuckDB types. */
@@ -75,6 +79,13 @@ function liveTable<Row>(
 function rounded(column: string, value: LiveValue): LiveValue {
   const steps = column.endsWith('_ms') ? 1_000 : column.endsWith('_percent') ? 100 : null
   return steps === null || typeof value !== 'number' ? value : Math.round(value * steps) / steps
+}
+
+function seenBy<Row extends QueryRecord>(
+  reader: LiveSources['reader'],
+  records: readonly Row[],
+): Row[] {
+  return records.filter((record) => seesStatement(reader ?? null, record))
 }
 
 const QUERY_COLUMNS: ReadonlyArray<Column<QueryRecord>> = [
@@ -194,8 +205,12 @@ export const LIVE_TABLES: readonly LiveTable[] = [
     ['ttl_ms', 'DOUBLE', ({ ttlMs }) => ttlMs],
     ['waiting', 'VARCHAR[]', ({ waiting }) => waiting.map(({ name }) => name)],
   ]),
-  liveTable('queries', ({ inspection }) => inspection.recentQueries(), QUERY_COLUMNS),
-  liveTable('slow_queries', ({ inspection }) => inspection.slowQueries(), [
+  liveTable(
+    'queries',
+    ({ inspection, reader }) => seenBy(reader, inspection.recentQueries()),
+    QUERY_COLUMNS,
+  ),
+  liveTable('slow_queries', ({ inspection, reader }) => seenBy(reader, inspection.slowQueries()), [
     ...QUERY_COLUMNS,
     ['plan', 'VARCHAR', ({ plan }) => plan],
     ['plan_problem', 'VARCHAR', ({ planProblem }) => planProblem],

@@ -18,9 +18,12 @@ import {
   SELECTION_FORM,
   type Tree,
 } from './member-conditions.ts'
+import type { Semaphore } from '../../base/semaphore.ts'
 
 export interface MemberTablesDeps {
   readonly inspection: Pick<NodeInspection, 'clock' | 'members' | 'askMember'>
+  /** Bounds the queries that hold rows of members, in all databases of the node together. */
+  readonly slots: Semaphore
   readonly engine: Pick<QueryEngine, 'execute'> & {
     define(statements: readonly OwnStatement[], signal: AbortSignal): Promise<void>
   }
@@ -43,14 +46,13 @@ const ANSWER_TIMEOUT_MS = 10_000
 /** Maximum number of rows from all members together. */
 const MEMBER_ROWS_MAX = 100_000
 /** Maximum number of queries that hold rows of members at the same time. */
-const QUERIES_MAX = 4
+export const MEMBER_QUERIES_MAX = 4
 const NAME = /^(?:"(?:[^"]|"")*"|[^\s.,();"]+)(?:\s*\.\s*(?:"(?:[^"]|"")*"|[^\s.,();"]+))*/
 
 type Cells = ReadonlyArray<string | null>
 
 export class MemberTables {
   readonly #deps: MemberTablesDeps
-  #running = 0
   #sequence = 0
 
   constructor(deps: MemberTablesDeps) {
@@ -69,12 +71,15 @@ export class MemberTables {
     )
     const asked = askedTables(tree, { tables: names, parameters })
     if (asked.length === 0) return null
-    if (this.#running >= QUERIES_MAX)
-      throw notStarted('ERR_OVERLOADED', `${QUERIES_MAX} queries of other members are running`)
-    this.#running++
+    const releaseSlot = this.#deps.slots.tryAcquire()
+    if (releaseSlot === null)
+      throw notStarted(
+        'ERR_OVERLOADED',
+        `${MEMBER_QUERIES_MAX} queries of other members are running`,
+      )
     const made: string[] = []
     const release = (): void => {
-      this.#running--
+      releaseSlot()
       const drops = made.map((name) => ({ sql: `DROP TABLE IF EXISTS ${sqlIdentifier(name)}` }))
       // Fails only if the engine has ended, with all its tables.
       this.#deps.engine.define(drops, new AbortController().signal).catch(() => undefined)

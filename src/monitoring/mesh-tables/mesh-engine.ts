@@ -1,6 +1,9 @@
 /**
  * Serves the mesh database through the engine port. It lives in the memory of an engine process,
  * which gets the current rows of a table before each query that reads it.
+ *
+ * A client that may read only its own statements gets a database of its own, which never holds
+ * those of others. So no query, however it names a table and whenever it runs, can reach them.
  */
 import { MeshError } from '../../base/errors.ts'
 import type { EngineProcesses } from '../../engines/processes/engine-processes.ts'
@@ -13,7 +16,7 @@ import type { EngineResult } from '../../query-protocol/results/encoded-result.t
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import { MESH_DATABASE } from '../../base/name-forms.ts'
 import type { LiveSources } from './live-tables.ts'
-import { type AskedStatement, MemberTables } from './member-tables.ts'
+import { type AskedStatement, MEMBER_QUERIES_MAX, MemberTables } from './member-tables.ts'
 import {
   currentHistoryStatements,
   explainError,
@@ -21,6 +24,9 @@ import {
   openingContent,
   readsHistory,
 } from './mesh-tables.ts'
+import { LruMap } from '../../base/core/lru-map.ts'
+import { Semaphore } from '../../base/semaphore.ts'
+import { audienceOf } from '../../queries/log/recorded-statement.ts'
 
 /** Sources of the tables; available once the node runs. */
 export interface MeshSources extends LiveSources {
@@ -32,6 +38,14 @@ export interface MeshSources extends LiveSources {
   readonly flush: () => Promise<void>
 }
 
+/** One database in the memory of an engine process. */
+interface Tables {
+  readonly engine: RemoteEngine
+  readonly sources: MeshSources
+  readonly members: MemberTables
+}
+
+const AUDIENCES_MAX = 256
 const FLUSH_WAIT_MS = 2_000
 const MEMORY_BYTES_MAX = 256 * 2 ** 20
 const THREADS = 2
@@ -44,23 +58,29 @@ export class MeshEngine implements QueryEngine {
   readonly role = 'replica'
   readonly isReadOnly = true
   readonly isPrivate = true
-  #sources: MeshSources | null = null
-  #engine: RemoteEngine | null = null
-  #members: MemberTables | null = null
+  /** The tables with the statements of all clients. */
+  #all: Tables | null = null
+  readonly #ofAudience = new LruMap<Tables>(AUDIENCES_MAX)
+  readonly #memberSlots = new Semaphore({ slots: MEMBER_QUERIES_MAX, waitingMax: 0 })
   readonly #started = Promise.withResolvers<void>()
 
   /** Provides the data of the tables. Queries wait until then. */
   bind(sources: MeshSources): void {
-    const { clock, processes } = sources
-    this.#sources = sources
-    this.#engine = new RemoteEngine(
+    this.#all = this.#createTables(this.database, sources)
+    this.#started.resolve()
+  }
+
+  /** The engine processes open the database at its first query, and close it when it is idle. */
+  #createTables(database: string, sources: MeshSources): Tables {
+    const { clock, processes, inspection } = sources
+    const engine = new RemoteEngine(
       {
-        database: this.database,
+        database,
         role: this.role,
         isReadOnly: true,
         bytes: 0,
         options: () => ({
-          database: this.database,
+          database,
           path: ':memory:',
           role: this.role,
           memoryLimitBytes: MEMORY_BYTES_MAX,
@@ -72,11 +92,23 @@ export class MeshEngine implements QueryEngine {
       },
       { clock, processes },
     )
-    this.#started.resolve()
+    const members = new MemberTables({ engine, inspection, slots: this.#memberSlots })
+    return { engine, sources, members }
+  }
+
+  #tablesOf({ reader }: EngineRequest): Tables {
+    const all = this.#open()
+    const audience = audienceOf(reader ?? null)
+    if (audience === null) return all
+    const tables =
+      this.#ofAudience.get(audience) ??
+      this.#createTables(`${this.database} of ${audience}`, { ...all.sources, reader })
+    this.#ofAudience.set(audience, tables)
+    return tables
   }
 
   isReady(): boolean {
-    return this.#engine?.isReady() === true
+    return this.#all?.engine.isReady() === true
   }
 
   /** The data change all the time, so results must not be cached. */
@@ -101,18 +133,19 @@ export class MeshEngine implements QueryEngine {
 
   /** Retries once if a file was moved or deleted after the views were made. */
   async execute(request: EngineRequest): Promise<EngineResult> {
-    const { engine } = this.#open()
+    const own = this.#tablesOf(request)
+    const { engine } = own
     try {
       await engine.classify(request.sql, request.signal)
       const tables = engine.tablesOf(request.sql)
-      await this.#refresh(tables, request.signal)
-      const asked = readsHistory(tables) ? await this.#askMembers(request) : null
-      if (asked !== null) return await this.#executeAsked(request, asked)
+      await this.#refresh(own, tables, request.signal)
+      const asked = readsHistory(tables) ? await this.#askMembers(own, request) : null
+      if (asked !== null) return await this.#executeAsked(own, request, asked)
       try {
         return await engine.execute(request)
       } catch (error) {
         if (!isMissingFile(error) || !readsHistory(tables)) throw error
-        await this.#refresh(tables, request.signal)
+        await this.#refresh(own, tables, request.signal)
         return await engine.execute(request)
       }
     } catch (error) {
@@ -121,21 +154,23 @@ export class MeshEngine implements QueryEngine {
   }
 
   /** The condition on `node` may name any column of the table `nodes`. */
-  async #askMembers(request: EngineRequest): Promise<AskedStatement | null> {
+  async #askMembers(
+    { engine, sources, members }: Tables,
+    request: EngineRequest,
+  ): Promise<AskedStatement | null> {
     // Most queries never mention `node` and need not be parsed.
     if (!/\bnode\b/i.test(request.sql)) return null
-    const { engine, sources } = this.#open()
-    this.#members ??= new MemberTables({ engine, inspection: sources.inspection })
     await engine.define(liveStatements(['nodes'], sources), request.signal)
-    return await this.#members.ask(request)
+    return await members.ask(request)
   }
 
   async #executeAsked(
+    { engine }: Tables,
     request: EngineRequest,
     { sql, release }: AskedStatement,
   ): Promise<EngineResult> {
     try {
-      const result = await this.#open().engine.execute({ ...request, sql })
+      const result = await engine.execute({ ...request, sql })
       return { ...result, batches: new PassedBatches(result.batches, { handleEnded: release }) }
     } catch (error) {
       release()
@@ -145,21 +180,24 @@ export class MeshEngine implements QueryEngine {
 
   async close(): Promise<void> {
     this.#started.resolve()
-    await this.#engine?.close()
+    await this.#all?.engine.close()
   }
 
-  #open(): { readonly engine: RemoteEngine; readonly sources: MeshSources } {
-    if (this.#engine === null || this.#sources === null || !this.#engine.isReady())
+  #open(): Tables {
+    if (this.#all?.engine.isReady() !== true)
       throw new MeshError(
         'ERR_NOT_SERVING',
         `the database ${MESH_DATABASE} is not available while the node starts or stops`,
         { details: { started: 'no' }, nextStep: 'Try again in a moment.' },
       )
-    return { engine: this.#engine, sources: this.#sources }
+    return this.#all
   }
 
-  async #refresh(tables: readonly string[], signal: AbortSignal): Promise<void> {
-    const { engine, sources } = this.#open()
+  async #refresh(
+    { engine, sources }: Tables,
+    tables: readonly string[],
+    signal: AbortSignal,
+  ): Promise<void> {
     const leases = tables.includes('leases') ? await sources.inspection.leases() : []
     const statements = liveStatements(tables, { ...sources, leases })
     if (readsHistory(tables)) {

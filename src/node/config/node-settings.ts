@@ -179,6 +179,7 @@ export interface NodeSettings {
   readonly http?: {
     readonly listen?: string
     readonly tokenFile?: string
+    readonly requireToken?: boolean
     readonly tlsCert?: string
     readonly tlsKey?: string
     readonly requestsMax?: number

@@ -77,7 +77,7 @@ export interface Control extends Stoppable {
   readonly reloading: Reloading
   readonly meshSettings: MeshSettingsPlane
   status(): NodeStatusView
-  announceHttp(url: string): Promise<void>
+  announceHttp(url: string, isOpen: () => boolean): Promise<void>
   announcePostgres(address: string): Promise<void>
   announceAlerts(alerts: Announced['alerts']): void
 }
@@ -86,7 +86,12 @@ export interface Control extends Stoppable {
 export async function openControl(deps: ControlDeps): Promise<Control> {
   const { origin, dataDir, clock, log } = deps
   return await openPlane(log, async (closers) => {
-    const announced: Announced = { httpUrl: null, postgres: null, alerts: () => [] }
+    const announced: Announced = {
+      httpUrl: null,
+      isHttpOpen: () => false,
+      postgres: null,
+      alerts: () => [],
+    }
     const settings = presentSettings(deps.knownSettings.records)
     const configuration = origin?.configuration ?? null
     const reloading = new Reloading({ own: deps.own, configuration, settings, log })
@@ -141,7 +146,7 @@ export async function openControl(deps: ControlDeps): Promise<Control> {
       reloading,
       meshSettings,
       status,
-      announceHttp: (httpUrl) => announceAddress({ httpUrl }),
+      announceHttp: (httpUrl, isHttpOpen) => announceAddress({ httpUrl, isHttpOpen }),
       announcePostgres: (postgres) => announceAddress({ postgres }),
       announceAlerts: (alerts) => {
         announced.alerts = alerts

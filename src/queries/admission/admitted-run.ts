@@ -4,7 +4,7 @@
  */
 import { queryKind } from './core/query-kind.ts'
 import type { Clock } from '../../base/time/clock.ts'
-import type { QueryEngine } from '../../engines/engine.ts'
+import type { EngineRequest, QueryEngine } from '../../engines/engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
 import type { TraceSpan } from '../../base/tracing.ts'
 import { type BatchObserver, PassedBatches } from '../../query-protocol/passed-batches.ts'
@@ -14,6 +14,7 @@ import type { AdmissionDriver, Ticket } from './admission-driver.ts'
 import type { ServiceRun } from '../routing/service-times.ts'
 import type { EngineUses } from '../../databases/local/uses.ts'
 import { guarded } from '../../base/background.ts'
+import { loggedError } from '../../query-protocol/logged-error.ts'
 
 export interface AdmittedRunDeps {
   readonly admission: Pick<AdmissionDriver, 'tryEnter' | 'enter' | 'admit' | 'services'>
@@ -36,6 +37,7 @@ export interface AdmittedRequest extends Pick<
   readonly deadlineMs: number
   readonly signal: AbortSignal
   readonly watch?: QueryWatch | undefined
+  readonly reader?: EngineRequest['reader']
 }
 
 /** An engine, or one of its transactions. */
@@ -54,7 +56,7 @@ export async function executeAdmitted(
   request: AdmittedRequest,
 ): Promise<EngineResult> {
   const { sql, parameters, deadlineMs, signal, formats, after, transaction, timeZone } = request
-  const { dividesIntegers } = request
+  const { dividesIntegers, reader } = request
   const run = new EngineRun(deps, engine, request)
   try {
     if (!run.tryEnter()) await run.enter()
@@ -65,6 +67,7 @@ export async function executeAdmitted(
       formats,
       timeZone,
       dividesIntegers,
+      reader,
       wantsPosition: after !== undefined && transaction === undefined,
       timeoutMs: Math.max(1, deadlineMs - deps.clock.nowMs()),
     })
@@ -159,7 +162,7 @@ class EngineRun implements BatchObserver {
     const explained = this.#request.signal.aborted
       ? error
       : (this.#deps.uses?.explain(this.#engine.database, error) ?? error)
-    this.#span?.end(explained)
+    this.#span?.end(loggedError(explained, this.#request.sql))
     return explained
   }
 

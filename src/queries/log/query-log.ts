@@ -13,8 +13,10 @@ import type {
   QueryWatch,
 } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
-import { LOGGED_SQL_CHARS_MAX, RelayedQuery } from './relayed-queries.ts'
+import { type Caller, callerOf, recordedAttempts, recordedSql } from './recorded-statement.ts'
+import { RelayedQuery } from './relayed-queries.ts'
 import type { QueryDecision, QueryRecord } from './views.ts'
+import { loggedError } from '../../query-protocol/logged-error.ts'
 
 /** Number of records kept. */
 export const QUERY_LOG_SIZE = 1_000
@@ -136,14 +138,6 @@ export class QueryLog {
       onEnd(record, query.request)
     }
   }
-}
-
-type Caller = Pick<QueryRecord, 'client' | 'application'>
-
-function callerOf(rights: ClientRights | null | undefined): Caller | null {
-  if (rights === null || rights === undefined) return null
-  const { client, application } = rights
-  return application === undefined ? { client } : { client, application }
 }
 
 interface QueryEnd {
@@ -298,7 +292,7 @@ class WatchedQuery implements QueryWatch {
       durationMs,
       firstAnswerMs: this.#firstAnswerMs,
       database,
-      sql: mode === 'full' ? sql.slice(0, LOGGED_SQL_CHARS_MAX) : '',
+      sql: mode === 'full' ? recordedSql(sql) : '',
       access: this.#access,
       priority: this.#priority,
       sentBy: entry === undefined ? null : nameOf(entry),
@@ -308,7 +302,7 @@ class WatchedQuery implements QueryWatch {
       latencyMs: route?.latencyMs ?? null,
       reason: route?.reason ?? this.#reason,
       strategy: route?.strategy ?? this.#strategy,
-      failedAttempts: route?.failedAttempts ?? [],
+      failedAttempts: recordedAttempts(route?.failedAttempts ?? [], sql),
       decisionUs: this.#decisionUs,
       rows,
       engineMs,
@@ -331,7 +325,7 @@ class WatchedQuery implements QueryWatch {
       ...(executedBy === undefined ? {} : { 'reedbase.executed_by': executedBy.name }),
     })
     // A caller that leaves early is no error.
-    this.span.end(outcome === 'error' ? error : undefined)
+    this.span.end(outcome === 'error' ? loggedError(error, this.request.sql) : undefined)
   }
 }
 
@@ -343,7 +337,7 @@ function startSpan(tracing: Tracing, request: QueryRequest, mode: QueryLogDeps['
     parent,
     attributes: {
       ...attributes,
-      ...(mode === 'full' ? { 'db.query.text': sql.slice(0, LOGGED_SQL_CHARS_MAX) } : {}),
+      ...(mode === 'full' ? { 'db.query.text': recordedSql(sql) } : {}),
       'reedbase.hops': visited.length,
       ...(transaction === undefined ? {} : { 'reedbase.transaction': transaction.id }),
     },

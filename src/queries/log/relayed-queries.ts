@@ -7,8 +7,8 @@ import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
 import type { QueryRecord } from './views.ts'
+import { LOGGED_SQL_CHARS_MAX, recordedSql } from './recorded-statement.ts'
 
-export const LOGGED_SQL_CHARS_MAX = 1_000
 /** Listeners get a record for this many statements a second, and sums for the rest. */
 export const REPORTED_PER_SECOND = 100
 /** A sum is reported as soon as it holds this many durations. */
@@ -174,7 +174,7 @@ export class RelayedQuery {
   readonly run: StatementRun
   readonly database: string
   readonly route: RouteReport | null
-  readonly #client: string | undefined
+  readonly #rights: ClientRights | null
   readonly #application: string
   id = 0
   isSlow = false
@@ -183,20 +183,21 @@ export class RelayedQuery {
     this.run = run
     this.database = database
     this.route = route
-    this.#client = rights?.client
+    this.#rights = rights
     this.#application = application
   }
 
   toRecord(clock: Pick<Clock, 'nowMs' | 'wallMs'>): QueryRecord {
     const { run, route } = this
     const { startedMs, durationMs, sql, access, rows, outcome, code } = run
+    const { client, credential } = this.#rights ?? {}
     return {
       id: this.id,
       startedWallMs: clock.wallMs() - (clock.nowMs() - startedMs),
       durationMs,
       firstAnswerMs: null,
       database: this.database,
-      sql,
+      sql: recordedSql(sql),
       access,
       priority: 'normal',
       sentBy: null,
@@ -213,7 +214,8 @@ export class RelayedQuery {
       outcome,
       code,
       traceId: null,
-      ...(this.#client === undefined ? {} : { client: this.#client }),
+      ...(client === undefined ? {} : { client }),
+      ...(credential === undefined ? {} : { credential }),
       ...(this.#application === '' ? {} : { application: this.#application }),
       isSlow: this.isSlow,
     }

@@ -7,6 +7,8 @@ import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import type { QueryRecord, SlowQueryView } from './views.ts'
 import { MESH_DATABASE } from '../../base/name-forms.ts'
 import { formatDuration } from '../../base/duration-text.ts'
+import { holdsSecret } from '../../sql/secrets.ts'
+import { recordedAttempts, recordedSql } from './recorded-statement.ts'
 
 /** Number of slow queries kept in memory. */
 export const SLOW_QUERIES_MAX = 1_000
@@ -29,6 +31,11 @@ export interface SlowLimits {
 
 /** Answer of `EXPLAIN` for a statement, or the reason why there is none. */
 export type Plan = Pick<SlowQueryView, 'plan' | 'planProblem'>
+
+export const SECRET_PLAN: Plan = {
+  plan: null,
+  planProblem: 'A plan shows values, and the statement holds a secret.',
+}
 
 export interface SlowQueriesDeps {
   readonly clock: Clock
@@ -91,8 +98,8 @@ export class SlowQueries {
   restore(earlier: readonly SlowQueryView[]): void {
     const isRedacted = this.#deps.mode === 'redacted'
     const all = [
-      // Texts may have been stored before redaction was turned on.
-      ...earlier.map((query) => (isRedacted ? { ...query, sql: '', plan: null } : query)),
+      // Texts may have been stored before redaction was turned on, or by a version without masks.
+      ...earlier.map((query) => (isRedacted ? { ...query, sql: '', plan: null } : masked(query))),
       ...this.#recent.list(),
     ]
     this.#recent = new Ring(SLOW_QUERIES_MAX)
@@ -130,4 +137,10 @@ export class SlowQueries {
       `slow query on ${database}: ${formatDuration(durationMs)}, ${rows} ${rows === 1 ? 'row' : 'rows'}, ran on ${node}${text === '' ? '' : `: ${text}`}`,
     )
   }
+}
+
+function masked(query: SlowQueryView): SlowQueryView {
+  if (!holdsSecret(query.sql)) return query
+  const failedAttempts = recordedAttempts(query.failedAttempts, query.sql)
+  return { ...query, sql: recordedSql(query.sql), failedAttempts, ...SECRET_PLAN }
 }

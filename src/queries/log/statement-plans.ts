@@ -10,10 +10,11 @@ import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 import { firstWord } from '../../sql/statements.ts'
 import type { QueryRecord } from './views.ts'
 import { executeAdmitted, type AdmittedRunDeps } from '../admission/admitted-run.ts'
-import type { Plan } from './slow-queries.ts'
+import { type Plan, SECRET_PLAN } from './slow-queries.ts'
 import { Semaphore } from '../../base/semaphore.ts'
 import { cancelledError } from '../../engines/engine-errors.ts'
 import { errorMessage } from '../../base/errors.ts'
+import { holdsSecret } from '../../sql/secrets.ts'
 
 export const PLAN_CHARS_MAX = 10_000
 const PLAN_TIMEOUT_MS = 10_000
@@ -53,6 +54,7 @@ export class StatementPlans {
     const { database, sql } = request
     const engine = engines.get(database)
     if (mode !== 'full') return noPlan('A plan shows values, and queryLog is redacted.')
+    if (holdsSecret(sql)) return SECRET_PLAN
     if (executedBy !== null && executedBy.peerId !== self.peerId)
       return noPlan(`${executedBy.name} ran the query: look into its own slow_queries.`)
     // A query that failed before its first answer names no node, but was running here.

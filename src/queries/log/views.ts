@@ -1,5 +1,6 @@
 /** Queries that have ended, as the HTTP API and the mesh tables show them. */
 import type { Priority } from '../../base/core/priority.ts'
+import type { Credential } from '../../query-protocol/core/client-rights.ts'
 
 export type QueryDecision = 'local' | 'forward' | 'local-overloaded' | 'refused' | 'failed'
 
@@ -13,7 +14,7 @@ export interface QueryRecord {
   /** Time from arrival to the first answer, before any row; null without an answer. */
   readonly firstAnswerMs: number | null
   readonly database: string
-  /** The first 1,000 characters; empty when texts are not kept. */
+  /** The first 1,000 characters, with secrets masked; empty when texts are not kept. */
   readonly sql: string
   /** `unknown`: the statement was not classified here. */
   readonly access: 'read' | 'write' | 'unknown'
@@ -48,6 +49,8 @@ export interface QueryRecord {
   readonly traceId: string | null
   /** Name of the client's token or user; absent for a client without one. */
   readonly client?: string
+  /** What has proved that name; absent for a client that needed no password or token. */
+  readonly credential?: Credential
   /** The client's `application_name`; absent if it set none. */
   readonly application?: string
   /** The client waited longer, or got more rows, than the options for slow queries allow. */

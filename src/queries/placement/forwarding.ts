@@ -18,6 +18,7 @@ import type { FailedAttempt, QueryRequest } from '../../query-protocol/wire/type
 import { copyBehind } from './own-writes.ts'
 import { describeFailed, type Exhausted, isBreak } from './exhausted-error.ts'
 import { askPeer, type PeerAttemptDeps, type PeerTarget } from './peer-attempt.ts'
+import { loggedError } from '../../query-protocol/logged-error.ts'
 
 export interface ForwardingDeps extends PeerAttemptDeps, SilentPeersDeps {
   readonly peerName: (peerId: string) => string
@@ -342,7 +343,7 @@ export class Forwarding {
           return { attempt, result }
         },
         (error: unknown) => {
-          span?.end(error)
+          span?.end(loggedError(error, request.sql))
           return { attempt, result: toError(error) }
         },
       ),

@@ -2,14 +2,21 @@
 import { MeshError } from '../../base/errors.ts'
 import { type Allowed, isAllowed } from '../../base/core/allowed.ts'
 
+/** `user`: the password of a user of the mesh, or of a PostgreSQL role. `peer`: a node's key. */
+export type Credential = 'user' | 'token' | 'peer'
+
 export interface ClientRights {
   /** Name of the credentials, for the query log and refusals. */
   readonly client: string
+  /** What has proved the name; absent for a PostgreSQL client that needed no password. */
+  readonly credential?: Credential
   /** Name that the program gives itself, for the query log. */
   readonly application?: string
   readonly databases: Allowed
   /** False: only statements that read. */
   readonly writes: boolean
+  /** True: the client may read the statements of all clients, and not only its own. */
+  readonly monitors?: boolean
 }
 
 /**

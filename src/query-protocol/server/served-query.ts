@@ -17,6 +17,7 @@ import { HEAD_DELAY_MS, INLINE_BATCHES_MAX, INLINE_BYTES_MAX } from '../limits.t
 import type { ServerContext } from './context.ts'
 import type { QueryResponse } from '../types.ts'
 import type { QueryRequest } from '../wire/types.ts'
+import { loggedError } from '../logged-error.ts'
 
 /** The stream of a query. Shared by all queries of the stream, to save closures for each query. */
 export interface QueryHost {
@@ -288,7 +289,7 @@ export class ServedQuery {
     else this.#context.counters.failed++
     if (error.code === 'ERR_INTERNAL')
       this.#context.log?.error(
-        { err: error.cause ?? error },
+        { err: loggedError(error.cause ?? error, this.#request.sql) },
         'a query failed because of a bug in this program',
       )
     const frame = encodeFailure(this.id, error, error.details.started !== 'no')

@@ -98,6 +98,7 @@ export async function createHttpApp(deps: HttpDeps, protection: Protection): Pro
     app,
     protect: (next) => {
       guard.use(next)
+      streams.handleTokensChanged()
       if (next.tls !== null && 'setSecureContext' in app.server)
         (app.server as unknown as Server).setSecureContext(next.tls)
     },

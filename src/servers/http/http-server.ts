@@ -2,7 +2,7 @@
 import { listenForClients } from '../listening/listen.ts'
 import { createHttpApp } from './http-app.ts'
 import type { HttpDeps } from './http-context.ts'
-import type { Protection } from './protection/protection.ts'
+import { type Protection, requiresToken } from './protection/protection.ts'
 import { ProtectionReload, RELOADED_PROTECTION } from './protection/protection-reload.ts'
 
 const DEFAULT_ADDRESS = { host: '127.0.0.1', port: 7480 }
@@ -36,11 +36,11 @@ export async function startHttp(deps: HttpDeps, protection: Protection): Promise
   })
   const urlHost = host.includes(':') ? `[${host}]` : host
   const url = `${protection.tls === null ? 'http' : 'https'}://${urlHost}:${port}`
-  await inspection.announceHttp(url)
-  const hasToken = protection.token !== null || (protection.tokens ?? []).length > 0
+  await inspection.announceHttp(url, () => !requiresToken(reload.inUse))
+  const hasToken = requiresToken(protection)
   log.info(
     { url, token: hasToken },
-    `Serving HTTP on ${url}${hasToken ? '' : ', open to every user of this host; set http.tokenFile to require a token'}`,
+    `Serving HTTP on ${url}${hasToken ? '' : ', open to every user of this host; set http.requireToken or http.tokenFile to require a token'}`,
   )
   return () => reload.inUse
 }

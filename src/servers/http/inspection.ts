@@ -44,7 +44,7 @@ export interface HttpInspection
   /** @throws MeshError ERR_SQL, ERR_READ_ONLY, ERR_OPTION_INVALID */
   explain(request: ExplainRequest, signal: AbortSignal): Promise<ExplainView>
   /** Adds the URL of the HTTP server to the status and to the runtime file. */
-  announceHttp(url: string): Promise<void>
+  announceHttp(url: string, isOpen: () => boolean): Promise<void>
 }
 
 /** The fields of the node's status that the server reads. `/api/v1/status` sends all fields. */

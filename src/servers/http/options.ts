@@ -1,5 +1,5 @@
 /** Options for HTTP: dashboard, API, metrics and health checks. */
-import { httpListen, inRange, path } from '../../base/options/forms.ts'
+import { httpListen, inRange, onOff, path } from '../../base/options/forms.ts'
 import type { Fields, OptionSpecs } from '../../base/options/specs.ts'
 
 export const HTTP_OPTION_SPECS = {
@@ -12,6 +12,11 @@ export const HTTP_OPTION_SPECS = {
     form: path,
     default: null,
     help: 'File with the bearer token that HTTP clients must send. Set it on hosts that you share: without it, every local user can query the node.',
+  },
+  'http.requireToken': {
+    form: onOff,
+    default: false,
+    help: 'Refuse HTTP clients without a token, even while the node has no token. Health checks stay open. Set it when the mesh has users: they protect only the port of PostgreSQL clients.',
   },
   'http.tlsCert': {
     form: path,

@@ -158,6 +158,8 @@ export class Clients {
         databases: 'all',
         writes: true,
       }),
+      // A role shares its statements with the user of its name, as it shares that user's limits.
+      ...(isRole ? { credential: 'user' } : {}),
       ...(application === '' ? {} : { application }),
     }
   }

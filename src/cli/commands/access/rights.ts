@@ -6,11 +6,17 @@ import { drawTable } from '../../output/table.ts'
 export interface Rights {
   readonly databases: Allowed
   readonly writes: boolean
+  readonly monitors?: boolean
 }
 
+export const MONITOR_FLAG = [
+  '--monitor',
+  'show it the statements of all clients (default: only its own)',
+] as const
+
 /** For example `read and write all databases`. */
-export function rightsText({ databases, writes }: Rights): string {
-  return `${accessText(writes)} ${databases === 'all' ? 'all databases' : databasesText(databases)}`
+export function rightsText({ databases, writes, monitors }: Rights): string {
+  return `${accessText(writes)} ${databases === 'all' ? 'all databases' : databasesText(databases)}${monitors === true ? ', and see the statements of all clients' : ''}`
 }
 
 /** @param dateTitle title of the column that shows the day of `wallMsOf` */
@@ -25,7 +31,7 @@ export function rightsTable<Holder extends Rights & { readonly name: string }>(
     holders.map((holder) => [
       holder.name,
       databasesText(holder.databases),
-      accessText(holder.writes),
+      `${accessText(holder.writes)}${holder.monitors === true ? ', monitor' : ''}`,
       new Date(wallMsOf(holder)).toISOString().slice(0, 10),
     ]),
     output,

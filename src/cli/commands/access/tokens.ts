@@ -13,10 +13,11 @@ import { jsonText, nodeCommand, type ViewFlags, viewCommand } from '../../comman
 import type { CliContext } from '../../context.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { repeated } from '../../flag-values.ts'
-import { rightsTable, rightsText } from './rights.ts'
+import { MONITOR_FLAG, rightsTable, rightsText } from './rights.ts'
 
 interface AddFlags extends ViewFlags {
   readonly readOnly?: true
+  readonly monitor?: true
   readonly database?: readonly string[]
 }
 
@@ -24,6 +25,7 @@ export function configureTokensAdd(command: Command, context: CliContext): void 
   command
     .argument('<name>', 'name of the client, shown in the query log')
     .option('--read-only', 'refuse statements that write')
+    .option(...MONITOR_FLAG)
     .option(
       '--db, --database <name>',
       'a database that the client may use; repeat it for several (default: all)',
@@ -36,7 +38,7 @@ export function configureTokensAdd(command: Command, context: CliContext): void 
       'rdb tokens:add grafana --read-only',
       'rdb tokens:add webshop --database orders --database stock',
     ],
-    run: async (node, { readOnly, database, json }: AddFlags, name: string) => {
+    run: async (node, { readOnly, monitor, database, json }: AddFlags, name: string) => {
       const tokens = await loadHttpTokens(node.dataDir)
       checkNew(name, database ?? [], tokens)
       const secret = randomBytes(32).toString('hex')
@@ -45,6 +47,7 @@ export function configureTokensAdd(command: Command, context: CliContext): void 
         digest: createHash('sha256').update(secret).digest('hex'),
         databases: database ?? 'all',
         writes: readOnly !== true,
+        monitors: monitor === true,
         createdWallMs: context.wallMs(),
       }
       await saveHttpTokens(node.dataDir, [...tokens, token])
@@ -95,7 +98,7 @@ export function configureTokensRemove(command: Command, context: CliContext): vo
       if (json === true) await context.stdout.write(jsonText({ name, tokensLeft: others.length }))
       if (others.length === 0)
         await context.stderr.write(
-          `note: ${name} was the last token. Unless http.tokenFile is set, every user of this host may now read and write over HTTP without one. To prevent it, create another: rdb tokens:add NAME\n`,
+          `note: ${name} was the last token. Unless http.tokenFile or http.requireToken is set, every user of this host may now read and write over HTTP without one. To prevent it, create another: rdb tokens:add NAME\n`,
         )
     },
   })

@@ -17,10 +17,14 @@ import type { CliContext } from '../../context.ts'
 import { type PasswordFlags, readNewPassword } from './new-password.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { repeated } from '../../flag-values.ts'
-import { type Rights, rightsTable, rightsText } from './rights.ts'
+import { MONITOR_FLAG, type Rights, rightsTable, rightsText } from './rights.ts'
+import type { NodeStatusView } from '../../../node/status-view.ts'
+import { loadHttpTokens } from '../../../servers/access/tokens/tokens-file.ts'
+import { OPEN_HTTP_REMEDY, OPEN_HTTP_RISK } from './open-http.ts'
 
 interface AddFlags extends ViewFlags, PasswordFlags {
   readonly readOnly?: true
+  readonly monitor?: true
   readonly database?: readonly string[]
 }
 
@@ -30,6 +34,7 @@ const passwordNotes =
 export function configureUsersAdd(command: Command, context: CliContext): void {
   addPasswordOptions(command)
     .option('--read-only', 'refuse statements that write')
+    .option(...MONITOR_FLAG)
     .option(
       '--database <name>',
       'a database that the user may use; repeat it for several (default: all)',
@@ -42,18 +47,24 @@ export function configureUsersAdd(command: Command, context: CliContext): void {
       'rdb users:add grafana --read-only --database flights --password-file grafana.txt',
     ],
     run: async (node, flags: AddFlags, name: string) => {
-      const { readOnly, database } = flags
+      const { readOnly, monitor, database } = flags
       checkNames(name, database ?? [])
       for (const wanted of database ?? []) await noteUnserved(wanted, node, context)
       const isFirst = presentUsers(await loadUsers(node.dataDir)).length === 0
       const verifier = await readVerifier(name, flags, { context, node })
-      const access = { verifier, databases: database ?? 'all', writes: readOnly !== true } as const
+      const access = {
+        verifier,
+        databases: database ?? 'all',
+        writes: readOnly !== true,
+        ...(monitor === true ? { monitors: true } : {}),
+      } as const
       const done = `${name} may ${rightsText(access)}`
       await change(node, { action: 'add', name, access }, { flags, context, done })
       if (isFirst)
         await context.stderr.write(
           `note: ${name} is the first user. From now on PostgreSQL clients need a name and a password, also on this host.\n`,
         )
+      await noteOpenHttp(node, context)
     },
   })
 }
@@ -112,6 +123,22 @@ async function noteUnserved(
     if (error.code !== 'ERR_DATABASE_UNKNOWN') throw error
     await stderr.write(`note: ${error.message}\n`)
   }
+}
+
+/** Warns that users do not protect HTTP, unless the local node is known to require a token. */
+async function noteOpenHttp(node: LocalNode, { stderr }: CliContext): Promise<void> {
+  let status: NodeStatusView | null = null
+  try {
+    status = await node.ask('status')
+  } catch (error) {
+    if (!(error instanceof MeshError && error.code === 'ERR_NO_NODE')) throw error
+  }
+  if (status?.http === null) return
+  const isOpen = status?.isHttpOpen
+  // The options of a node that is older or not running are unknown here.
+  if (!(isOpen ?? (await loadHttpTokens(node.dataDir)).length === 0)) return
+  const state = isOpen === true ? 'HTTP is still open' : 'HTTP is open unless an option closes it'
+  await stderr.write(`note: ${state}: ${OPEN_HTTP_RISK}. ${OPEN_HTTP_REMEDY}\n`)
 }
 
 function addPasswordOptions(command: Command): Command {
@@ -205,10 +232,13 @@ interface ShownUser extends Rights {
 }
 
 function shownUsers(users: Users): ShownUser[] {
-  return presentUsers(users).map(({ name, version, access: { databases, writes } }) => ({
-    name,
-    databases,
-    writes,
-    changedWallMs: version,
-  }))
+  return presentUsers(users).map(
+    ({ name, version, access: { databases, writes, monitors = false } }) => ({
+      name,
+      databases,
+      writes,
+      monitors,
+      changedWallMs: version,
+    }),
+  )
 }

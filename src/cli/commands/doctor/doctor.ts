@@ -48,10 +48,11 @@ export function configureDoctor(command: Command, context: CliContext): void {
 }
 
 async function examine(node: LocalNode, flags: Flags, context: CliContext): Promise<Finding[]> {
-  const [host, folder, network] = await Promise.all([
+  const [host, folder, network, access] = await Promise.all([
     import('./host-checks.ts'),
     import('./folder-checks.ts'),
     import('./network-checks.ts'),
+    import('./access-checks.ts'),
   ])
   const { env, cwd } = context
   const isNamed = flags.config !== undefined || env[CONFIG_ENV] !== undefined
@@ -91,6 +92,12 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
       : options === null
         ? []
         : await network.networkFindings({ ...options, dataDir })),
+    ...(options === null
+      ? []
+      : await access.httpAccessFindings(
+          { ...options, dataDir },
+          state.isAnswering ? node.at(dataDir) : null,
+        )),
     host.yearFinding(context.wallMs()),
     state.exists ? await host.diskFinding(dataDir) : null,
     await host.filesFinding(state.isAnswering ? (state.runtime?.pid ?? null) : null),

@@ -295,8 +295,9 @@ function drawn(
 ): string {
   let left = columns
   let line = ''
-  for (const { text, style } of spans) {
+  for (const { text: given, style } of spans) {
     if (left <= 0) break
+    const text = visible(given)
     const width = displayWidth(text)
     const shown = width <= left ? text : cutToWidth(text, left)
     left -= width

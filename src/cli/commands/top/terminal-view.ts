@@ -7,6 +7,7 @@ import { type CliContext, Exit, signalExitCodes } from '../../context.ts'
 import { ordered, type SortKey, sortKeys, type SortOrder } from './order.ts'
 import { nodeRoom, screenLines, type ScreenSize } from './screen.ts'
 import { type TopSample, type TopSnapshot, toSnapshot } from './snapshot.ts'
+import { terminalText } from '../../output/terminal-text.ts'
 
 /** Alternate screen, hidden cursor, no line wrap. */
 const enterScreen = '\u001b[?1049h\u001b[?25l\u001b[?7l'
@@ -120,7 +121,9 @@ class TerminalView {
     )
     // A single write avoids flicker. Each line is cleared first: clearing after a full line would
     // erase its last character.
-    process.stdout.write(`\u001b[H${lines.map((line) => `\u001b[2K${line}`).join('\r\n')}`)
+    process.stdout.write(
+      `\u001b[H${lines.map((line) => `\u001b[2K${terminalText(line)}`).join('\r\n')}`,
+    )
   }
 
   handleKey({ name, ctrl, sequence }: Key): void {

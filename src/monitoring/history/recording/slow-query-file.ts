@@ -104,7 +104,9 @@ function queriesOf(text: string): SlowQueryView[] {
     .flatMap((line) => {
       try {
         const query = JSON.parse(line) as Partial<SlowQueryView> | null
-        return typeof query?.startedWallMs === 'number' && typeof query.database === 'string'
+        return typeof query?.startedWallMs === 'number' &&
+          typeof query.database === 'string' &&
+          typeof query.sql === 'string'
           ? [query as SlowQueryView]
           : []
       } catch {

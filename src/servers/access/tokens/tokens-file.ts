@@ -18,8 +18,12 @@ export interface HttpToken {
   readonly digest: string
   readonly databases: Allowed
   readonly writes: boolean
+  /** True allows reading the statements of all clients. */
+  readonly monitors: boolean
   readonly createdWallMs: number
 }
+
+type StoredToken = Omit<HttpToken, 'monitors'> & { readonly monitors?: boolean }
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE when the file is damaged or readable by others */
 export async function loadHttpTokens(folderPath: string): Promise<readonly HttpToken[]> {
@@ -29,7 +33,7 @@ export async function loadHttpTokens(folderPath: string): Promise<readonly HttpT
     read: ({ tokens }) => (isListOf(tokens, isToken, HTTP_TOKENS_MAX) ? tokens : null),
     nextStep: 'Restore it, or delete it and create the tokens again with rdb tokens:add.',
   })
-  return stored ?? []
+  return stored?.map(withMonitoring) ?? []
 }
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
@@ -40,14 +44,20 @@ export async function saveHttpTokens(
   await writeJsonFile(join(folderPath, HTTP_TOKENS_FILE), { tokens })
 }
 
-function isToken(value: unknown): value is HttpToken {
-  const { name, digest, databases, writes, createdWallMs } = fieldsOf(value)
+/** A token from before 0.3.0 may monitor if it has no limits, and so is an operator's. */
+function withMonitoring(token: StoredToken): HttpToken {
+  return { ...token, monitors: token.monitors ?? (token.writes && token.databases === 'all') }
+}
+
+function isToken(value: unknown): value is StoredToken {
+  const { name, digest, databases, writes, monitors = false, createdWallMs } = fieldsOf(value)
   return (
     isLabel(name) &&
     typeof digest === 'string' &&
     /^[0-9a-f]{64}$/.test(digest) &&
     (databases === 'all' || isListOf(databases, isDatabaseName, databasesMax)) &&
     typeof writes === 'boolean' &&
+    typeof monitors === 'boolean' &&
     typeof createdWallMs === 'number'
   )
 }

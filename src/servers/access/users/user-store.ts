@@ -86,6 +86,7 @@ export class UserStore {
 function isSameRights(one: UserAccess, other: UserAccess | null): boolean {
   return (
     one.writes === other?.writes &&
+    (one.monitors === true) === (other.monitors === true) &&
     JSON.stringify(one.databases) === JSON.stringify(other.databases)
   )
 }

@@ -6,17 +6,17 @@
 import { Ring } from '../../../base/core/ring.ts'
 import type { HttpInspection } from '../inspection.ts'
 import type { AlertsSource } from '../../../monitoring/alerts/alerts.ts'
+import type { QueryRecord } from '../../../queries/log/views.ts'
 
 export const FEED_ITEMS_MAX = 1_000
 /** Query events per second; further queries in that second are only counted. */
 export const FEED_QUERIES_PER_SECOND = 100
 
-export interface FeedItem {
-  readonly sequence: number
-  readonly id: string
-  readonly kind: 'mesh' | 'query' | 'alert' | 'skipped'
-  readonly data: unknown
-}
+type FeedContent =
+  | { readonly kind: 'query'; readonly data: QueryRecord }
+  | { readonly kind: 'mesh' | 'alert' | 'skipped'; readonly data: unknown }
+
+export type FeedItem = FeedContent & { readonly sequence: number; readonly id: string }
 
 export class EventFeed {
   readonly #epoch: string
@@ -31,18 +31,18 @@ export class EventFeed {
     this.#epoch = Math.round(inspection.startedWallMs).toString(36)
     this.#nowMs = () => inspection.clock.nowMs()
     inspection.observe({
-      handleEvent: (event) => this.#add('mesh', event),
+      handleEvent: (event) => this.#add({ kind: 'mesh', data: event }),
       handleQuerySum: ({ durationsMs }) => this.#countQueries(durationsMs.length),
       handleQuery: (query) => {
         this.#countQueries(1)
-        if (this.#queries <= FEED_QUERIES_PER_SECOND) this.#add('query', query)
+        if (this.#queries <= FEED_QUERIES_PER_SECOND) this.#add({ kind: 'query', data: query })
       },
     })
   }
 
   /** Adds alerts until the signal aborts. */
   async followAlerts(alerts: AlertsSource, signal: AbortSignal): Promise<void> {
-    for await (const alert of alerts.changes(signal)) this.#add('alert', alert)
+    for await (const alert of alerts.changes(signal)) this.#add({ kind: 'alert', data: alert })
   }
 
   subscribe(reader: (item: FeedItem) => void): void {
@@ -67,16 +67,16 @@ export class EventFeed {
     const second = Math.floor(this.#nowMs() / 1_000)
     if (second !== this.#second) {
       const skipped = this.#queries - FEED_QUERIES_PER_SECOND
-      if (skipped > 0) this.#add('skipped', { queries: skipped })
+      if (skipped > 0) this.#add({ kind: 'skipped', data: { queries: skipped } })
       this.#second = second
       this.#queries = 0
     }
     this.#queries += queries
   }
 
-  #add(kind: FeedItem['kind'], data: unknown): void {
+  #add(content: FeedContent): void {
     const sequence = ++this.#sequence
-    const item: FeedItem = { sequence, id: `${this.#epoch}-${sequence}`, kind, data }
+    const item: FeedItem = { sequence, id: `${this.#epoch}-${sequence}`, ...content }
     this.#recent.push(item)
     for (const reader of this.#readers) reader(item)
   }

@@ -4,6 +4,8 @@ import type { Clock, Timer } from '../../../base/time/clock.ts'
 import type { Log } from '../../../base/log.ts'
 import type { LiveStateView } from '../../../monitoring/live-views.ts'
 import type { EventFeed, FeedItem } from './event-feed.ts'
+import type { ClientRights } from '../../../query-protocol/core/client-rights.ts'
+import { seesStatement } from '../../../queries/log/recorded-statement.ts'
 
 const stateIntervalMs = 1_000
 const heartbeatIntervalMs = 15_000
@@ -25,11 +27,14 @@ export interface Subscription {
   /** Resumes after this event; null to start with `recent` events. */
   readonly lastId: string | null
   readonly recent: number
+  /** Rights of the client; null without a token. They decide whose queries it gets. */
+  readonly rights: ClientRights | null
+  /** Whether the client would still get those rights. */
+  readonly isAdmitted: () => boolean
 }
 
-interface Stream {
+interface Stream extends Pick<Subscription, 'withState' | 'rights' | 'isAdmitted'> {
   readonly body: EventBody
-  readonly withState: boolean
   /** Last state sent, without its time. */
   state: string
 }
@@ -47,17 +52,17 @@ export class EventStreams {
   constructor(deps: EventStreamsDeps) {
     this.#deps = deps
     deps.feed.subscribe((item) => {
-      for (const { body } of this.#streams) this.#sendItem(body, item)
+      for (const stream of this.#streams) this.#sendItem(stream, item)
       if (this.#streams.size > 0 && item.kind === 'query') this.#sendQueriesSoon()
     })
   }
 
-  open({ withState, lastId, recent }: Subscription): EventBody {
+  open({ withState, lastId, recent, rights, isAdmitted }: Subscription): EventBody {
     const { feed, log, clock } = this.#deps
     const body = new EventBody(() =>
       log.warn({}, 'Closed an event stream: its client reads too slowly'),
     )
-    const stream: Stream = { body, withState, state: '' }
+    const stream: Stream = { body, withState, rights, isAdmitted, state: '' }
     this.#streams.add(stream)
     body.once('close', () => {
       this.#streams.delete(stream)
@@ -67,7 +72,7 @@ export class EventStreams {
     const { items, isBroken } =
       lastId === null ? { items: feed.last(recent), isBroken: false } : feed.since(lastId)
     if (isBroken) body.send('lost', '{}')
-    for (const item of items) this.#sendItem(body, item)
+    for (const item of items) this.#sendItem(stream, item)
     body.flush()
     if (withState) this.#sendState([stream])
     if (this.#timer === null) {
@@ -86,7 +91,17 @@ export class EventStreams {
     this.#stopTimer()
   }
 
-  #sendItem(body: EventBody, item: FeedItem): void {
+  /** Ends the streams of clients whose token was removed or changed, or that now need one. */
+  handleTokensChanged(): void {
+    for (const stream of this.#streams) {
+      if (stream.isAdmitted()) continue
+      this.#streams.delete(stream)
+      stream.body.finish()
+    }
+  }
+
+  #sendItem({ body, rights }: Stream, item: FeedItem): void {
+    if (item.kind === 'query' && !seesStatement(rights, item.data)) return
     if (this.#lastItem !== item) {
       this.#lastItem = item
       this.#lastJson = JSON.stringify(item.data)

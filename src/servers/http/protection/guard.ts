@@ -6,11 +6,12 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
 import { isIP } from 'node:net'
+import { isDeepStrictEqual } from 'node:util'
 import type { ClientRights } from '../../../query-protocol/core/client-rights.ts'
 import { MeshError } from '../../../base/errors.ts'
 import { isLoopback } from '../../listening/client-address.ts'
 import { fileToken, findToken, type KnownToken, namedToken } from './known-tokens.ts'
-import type { Protection } from './protection.ts'
+import { type Protection, requiresToken } from './protection.ts'
 
 export const SESSION_COOKIE = 'reedbase_session'
 export const SESSION_MS = 12 * 3_600_000
@@ -29,6 +30,7 @@ export const SECURITY_HEADERS = {
 export class Guard {
   #tokens: readonly KnownToken[] = []
   #isSecure = false
+  #requiresToken = false
   /** Signs sessions; new in each process, so a restart ends all of them. */
   readonly #secret = randomBytes(32)
   readonly #wallMs: () => number
@@ -39,13 +41,15 @@ export class Guard {
   }
 
   /** Replaces the tokens, which ends the sessions of removed tokens. */
-  use({ token, tokens = [], tls }: Protection): void {
+  use(protection: Protection): void {
+    const { token, tokens = [], tls } = protection
+    this.#requiresToken = requiresToken(protection)
     this.#tokens = [...(token === null ? [] : [fileToken(token)]), ...tokens.map(namedToken)]
     this.#isSecure = tls !== null
   }
 
   get requiresToken(): boolean {
-    return this.#tokens.length > 0
+    return this.#requiresToken
   }
 
   /**
@@ -102,7 +106,20 @@ export class Guard {
     throw new MeshError(
       'ERR_TOKEN',
       authorization === undefined ? 'the request has no token' : 'the token is wrong',
+      this.#tokens.length === 0
+        ? { nextStep: 'Create a token on the node: rdb tokens:add NAME' }
+        : {},
     )
+  }
+
+  /** Whether a request that was admitted earlier would get the same rights now. */
+  stillGrants(headers: IncomingHttpHeaders, rights: ClientRights | null): boolean {
+    try {
+      return isDeepStrictEqual(this.checkToken(headers), rights)
+    } catch (error) {
+      if (error instanceof MeshError && error.code === 'ERR_TOKEN') return false
+      throw error
+    }
   }
 
   find(token: string): KnownToken | null {

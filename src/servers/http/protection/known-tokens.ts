@@ -13,12 +13,21 @@ export interface KnownToken {
 export function fileToken(token: string): KnownToken {
   return {
     digest: digestOf(token),
-    rights: { client: 'token file', databases: 'all', writes: true },
+    rights: {
+      client: 'token file',
+      credential: 'token',
+      databases: 'all',
+      writes: true,
+      monitors: true,
+    },
   }
 }
 
-export function namedToken({ name, digest, databases, writes }: HttpToken): KnownToken {
-  return { digest: Buffer.from(digest, 'hex'), rights: { client: name, databases, writes } }
+export function namedToken({ name, digest, databases, writes, monitors }: HttpToken): KnownToken {
+  return {
+    digest: Buffer.from(digest, 'hex'),
+    rights: { client: name, credential: 'token', databases, writes, monitors },
+  }
 }
 
 /** Takes the same time for every wrong token, whatever its length. */

@@ -5,7 +5,12 @@ import type { HttpOptions } from '../options.ts'
 import type { PreparedReload } from '../../../base/options/reload.ts'
 import { loadProtection, type Protection, type ProtectionDeps } from './protection.ts'
 
-export const RELOADED_PROTECTION = ['http.tokenFile', 'http.tlsCert', 'http.tlsKey'] as const
+export const RELOADED_PROTECTION = [
+  'http.tokenFile',
+  'http.requireToken',
+  'http.tlsCert',
+  'http.tlsKey',
+] as const
 
 export class ProtectionReload {
   #inUse: Protection
@@ -35,6 +40,7 @@ export class ProtectionReload {
     return {
       changed: [
         ...(next.token === inUse.token ? [] : ['http.tokenFile']),
+        ...(next.requireToken === inUse.requireToken ? [] : ['http.requireToken']),
         ...(isDeepStrictEqual(next.tokens, inUse.tokens) ? [] : [HTTP_TOKENS_FILE]),
         ...(isDeepStrictEqual(next.tls?.cert, inUse.tls?.cert) ? [] : ['http.tlsCert']),
         ...(isDeepStrictEqual(next.tls?.key, inUse.tls?.key) ? [] : ['http.tlsKey']),

@@ -15,7 +15,14 @@ export interface Protection {
   readonly token: string | null
   /** Named tokens with their rights. The server requires a token as soon as one exists. */
   readonly tokens?: readonly HttpToken[]
+  /** True refuses clients without a token even while the node has none. */
+  readonly requireToken?: boolean
   readonly tls: LoadedTls | null
+}
+
+/** False if every user of the host may read and write without credentials. */
+export function requiresToken({ token, tokens = [], requireToken = false }: Protection): boolean {
+  return requireToken || token !== null || tokens.length > 0
 }
 
 export interface ProtectionDeps {
@@ -29,7 +36,7 @@ export interface ProtectionDeps {
  * ERR_OPTION_INVALID for an unusable file
  */
 export async function loadProtection(
-  { listen, tokenFile, tlsCert, tlsKey }: HttpOptions,
+  { listen, tokenFile, requireToken, tlsCert, tlsKey }: HttpOptions,
   { dataDir, log }: ProtectionDeps,
 ): Promise<Protection> {
   const tokens = await loadHttpTokens(dataDir)
@@ -46,6 +53,7 @@ export async function loadProtection(
   }
   return {
     tokens,
+    requireToken,
     token: tokenFile === null ? null : await readToken(tokenFile, log),
     tls: await loadTls('http', { tlsCert, tlsKey }, log),
   }

@@ -3,6 +3,7 @@ import * as z from 'zod'
 import { FEED_ITEMS_MAX } from '../events/event-feed.ts'
 import type { HttpContext } from '../http-context.ts'
 import { preferredType, readParameters } from './request-input.ts'
+import { rightsOf } from './request-rights.ts'
 
 const parameters = z.strictObject({
   state: z.enum(['0', '1']).default('0'),
@@ -11,7 +12,7 @@ const parameters = z.strictObject({
 
 export function addEventRoutes(
   app: FastifyInstance,
-  { inspection, slots, streams }: HttpContext,
+  { inspection, guard, slots, streams }: HttpContext,
 ): void {
   app.get('/api/v1/events', (request, reply) => {
     const { state, recent } = readParameters(parameters, request.query)
@@ -19,10 +20,13 @@ export function addEventRoutes(
     if (preferredType(accept, ['text/event-stream', 'application/json']) === 'application/json')
       return reply.send({ events: inspection.recentEvents() })
     const signal = slots.hold('event-stream', reply)
+    const rights = rightsOf(request)
     const body = streams.open({
       withState: state === '1',
       lastId: typeof lastId === 'string' && lastId !== '' ? lastId : null,
       recent,
+      rights,
+      isAdmitted: () => guard.stillGrants(request.headers, rights),
     })
     // A HEAD request never reads the body, so close it with the response.
     signal.addEventListener('abort', () => body.destroy())

@@ -17,6 +17,7 @@ import {
 import { preferredType } from './request-input.ts'
 import { FOR_ANY_CLIENT, rightsOf } from './request-rights.ts'
 import { startRequestSpan } from './request-span.ts'
+import { loggedError } from '../../../query-protocol/logged-error.ts'
 
 const acceptedTypes = Object.keys(RESULT_FORMATS) as Array<keyof typeof RESULT_FORMATS>
 
@@ -75,7 +76,10 @@ export function addQueryRoutes(
     )
     signal.addEventListener('abort', () => body.destroy())
     body.once('error', (error) =>
-      log.debug({ err: error, database: query.database }, 'Broke off an HTTP response'),
+      log.debug(
+        { err: loggedError(error, query.sql), database: query.database },
+        'Broke off an HTTP response',
+      ),
     )
     reply.headers({ 'content-type': contentType, ...routeHeaders(result.route) })
     const hasTrailers = request.raw.httpVersion !== '1.0'

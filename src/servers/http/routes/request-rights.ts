@@ -8,6 +8,8 @@ import { isAllowed } from '../../../base/core/allowed.ts'
 import { checkAllDatabases, type ClientRights } from '../../../query-protocol/core/client-rights.ts'
 import type { HttpContext } from '../http-context.ts'
 import { checkToken } from './session-routes.ts'
+import { seesStatement } from '../../../queries/log/recorded-statement.ts'
+import type { QueryRecord } from '../../../queries/log/views.ts'
 
 declare module 'fastify' {
   interface FastifyContextConfig {
@@ -29,6 +31,11 @@ export function rightsOf(request: FastifyRequest): ClientRights | null {
 export function sees(request: FastifyRequest, database: string): boolean {
   const rights = rightsOf(request)
   return rights === null || isAllowed(rights.databases, database)
+}
+
+/** Whether the client may read a record of the query log. */
+export function seesQuery(request: FastifyRequest, query: QueryRecord): boolean {
+  return sees(request, query.database) && seesStatement(rightsOf(request), query)
 }
 
 /** Makes every route of `app` require a token and check its rights. */

@@ -3,7 +3,7 @@ import * as z from 'zod'
 import { SLOW_QUERIES_MAX } from '../../../queries/log/slow-queries.ts'
 import type { HttpContext } from '../http-context.ts'
 import { readParameters } from './request-input.ts'
-import { FOR_ANY_CLIENT, sees } from './request-rights.ts'
+import { FOR_ANY_CLIENT, seesQuery } from './request-rights.ts'
 
 const parameters = z.strictObject({
   database: z.string().min(1).optional(),
@@ -17,7 +17,7 @@ export function addSlowQueryRoutes(app: FastifyInstance, { inspection }: HttpCon
     const queries = inspection
       .slowQueries()
       .filter((query) => database === undefined || query.database === database)
-      .filter((query) => sees(request, query.database))
+      .filter((query) => seesQuery(request, query))
       .reverse()
     if (order === 'slowest') queries.sort((one, other) => other.durationMs - one.durationMs)
     return reply.header('cache-control', 'no-store').send({ queries: queries.slice(0, limit) })

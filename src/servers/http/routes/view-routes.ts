@@ -1,12 +1,12 @@
 /** Views of the mesh as JSON. */
-import type { FastifyInstance, RouteShorthandOptions } from 'fastify'
+import type { FastifyInstance, FastifyRequest, RouteShorthandOptions } from 'fastify'
 import * as z from 'zod'
 import { MeshError } from '../../../base/errors.ts'
 import { QUERY_LOG_SIZE } from '../../../queries/log/query-log.ts'
 import { LATENCY_HOURS_MAX, LATENCY_HOURS_MIN } from '../../../mesh/latency/views.ts'
 import type { HttpContext } from '../http-context.ts'
 import { readParameters } from './request-input.ts'
-import { FOR_ANY_CLIENT, sees } from './request-rights.ts'
+import { FOR_ANY_CLIENT, sees, seesQuery } from './request-rights.ts'
 
 const none = z.strictObject({})
 /** `mesh=1` asks every member for its state of the settings. */
@@ -28,12 +28,16 @@ export function addViewRoutes(
   const addView = <T>(
     path: string,
     schema: z.ZodType<T>,
-    view: (parameters: T, sees: (database: string) => boolean) => object | Promise<object>,
+    view: (
+      parameters: T,
+      sees: (database: string) => boolean,
+      request: FastifyRequest,
+    ) => object | Promise<object>,
     options: RouteShorthandOptions = {},
   ): void => {
     app.get(path, options, async (request, reply) => {
       const parameters = readParameters(schema, request.query)
-      const body = await view(parameters, (database) => sees(request, database))
+      const body = await view(parameters, (database) => sees(request, database), request)
       return reply.header('cache-control', 'no-store').send(body)
     })
   }
@@ -49,10 +53,10 @@ export function addViewRoutes(
   addFiltered('/api/v1/nodes', nodesParameters, ({ database }, isSeen) =>
     inspection.nodes(known(database, isSeen)),
   )
-  addFiltered('/api/v1/routes', routesParameters, ({ limit }, isSeen) => ({
+  addFiltered('/api/v1/routes', routesParameters, ({ limit }, _, request) => ({
     queries: inspection
       .recentQueries()
-      .filter(({ database }) => isSeen(database))
+      .filter((query) => seesQuery(request, query))
       .slice(-limit)
       .reverse(),
   }))

@@ -52,8 +52,10 @@ export function usersOfMesh(directory: UserDirectory): PostgresUsers {
     },
     rightsOf: (user) => {
       const access = directory.accessOf(user)
-      if (access !== null)
-        return { client: user, databases: access.databases, writes: access.writes }
+      if (access !== null) {
+        const { databases, writes, monitors = false } = access
+        return { client: user, credential: 'user', databases, writes, monitors }
+      }
       // A user who was removed during the login gets no rights.
       return directory.isEmpty ? null : { client: user, databases: 'none', writes: false }
     },

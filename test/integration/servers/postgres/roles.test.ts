@@ -318,6 +318,15 @@ describe.skipIf(postgresBin === null)('roles=server', () => {
       expect(await row('UPDATE notes SET body = body RETURNING owner')).toEqual({ owner: 'ann' })
   }, 90_000)
 
+  it("hides a role's statements from a client that only gives its name", async () => {
+    await (await logIn('primary', 'ann')).row("SELECT 'of ann', 'password=secret-of-ann'")
+    const statements = "SELECT max(sql) AS sql FROM queries WHERE sql LIKE 'SELECT ''of ann%'"
+    const { stdout } = await nodes.primary.rdb(['db:query', 'reedbase', statements])
+    expect(stdout).toContain("'of ann', 'password=***'")
+    const stranger = await logIn('primary', 'ann', { database: 'reedbase', password: 'wrong' })
+    expect(await stranger.row(statements)).toEqual({ sql: null })
+  })
+
   it('needs no user of the mesh, but keeps the limits of one with the same name', async () => {
     const added = await nodes.primary.rdb(['users:add', 'ann', '--read-only'], {
       stdin: 'of the mesh\n',

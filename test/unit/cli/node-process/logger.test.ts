@@ -13,15 +13,16 @@ afterAll(() => {
 })
 
 /** Returns the text written when the call returns: a process may end right after it. */
-async function logged(options: Pick<LoggerOptions, 'format' | 'isTerminal'>): Promise<string> {
+async function logged(
+  options: Pick<LoggerOptions, 'format' | 'isTerminal'>,
+  message = 'seed a:1 is not reachable',
+): Promise<string> {
   const path = join(folder, `${options.format}-${options.isTerminal}`)
   const fd = openSync(path, 'w')
   try {
     const log = await createLogger({ level: 'info', color: false, fd, ...options })
     log.debug({}, 'not at this level')
-    log
-      .child({ part: 'seeds' })
-      .warn({ seed: 'a:1', nextStep: 'Start it.' }, 'seed a:1 is not reachable')
+    log.child({ part: 'seeds' }).warn({ seed: 'a:1', nextStep: 'Start it.' }, message)
     return readFileSync(path, 'utf8')
   } finally {
     closeSync(fd)
@@ -29,6 +30,11 @@ async function logged(options: Pick<LoggerOptions, 'format' | 'isTerminal'>): Pr
 }
 
 describe('the log', () => {
+  it.each(['pretty', 'json'] as const)('shows terminal escapes as text in %s', async (format) => {
+    const text = await logged({ format, isTerminal: true }, 'a\u001b[2J\u009bb')
+    expect(text).toContain(String.raw`a\u001b[2J\u009bb`)
+  })
+
   it.each([
     { format: 'json', isTerminal: true },
     { format: 'auto', isTerminal: false },

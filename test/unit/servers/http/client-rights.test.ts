@@ -10,6 +10,7 @@ const grafana: HttpToken = {
   digest: digestOf(secret).toString('hex'),
   databases: ['stock'],
   writes: false,
+  monitors: true,
   createdWallMs: 0,
 }
 const authorization = `Bearer ${secret}`

@@ -11,6 +11,9 @@ export interface Statement {
 export const STATEMENTS_MAX = 50
 const CHARACTERS_MAX = 10_000
 const storageKey = 'reedbase.statements'
+/** The page has no lexer, so every statement that mentions a secret stays in memory. */
+const mentionsSecret =
+  /passw|passphrase|pwd|secret|token|credential|identified|authorization|crypt|hmac|[_.]key\b|sig(?:nature)?=|:\/\/[^/\s]*:/i
 
 export class StatementHistory {
   readonly #storage: Pick<Storage, 'getItem' | 'setItem' | 'removeItem'> | null
@@ -55,9 +58,10 @@ export class StatementHistory {
   }
 
   #store(): void {
+    const stored = this.#statements.filter(({ sql }) => !mentionsSecret.test(sql))
     try {
-      if (this.#isPrivate || this.#statements.length === 0) this.#storage?.removeItem(storageKey)
-      else this.#storage?.setItem(storageKey, JSON.stringify(this.#statements))
+      if (this.#isPrivate || stored.length === 0) this.#storage?.removeItem(storageKey)
+      else this.#storage?.setItem(storageKey, JSON.stringify(stored))
     } catch {
       // A full storage keeps what it has; the statements of this page stay in memory.
     }

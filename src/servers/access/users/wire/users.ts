@@ -8,6 +8,7 @@
  * records of the question.
  *
  * RECORD is `{ "name", "version", "tag", "access": { "verifier", "databases", "writes" } | null }`.
+ * `access` also has `"monitors": true` for a user with that right.
  * DIGEST is SHA-256 in hexadecimal digits over the sorted versions. An unknown REFUSAL reads as
  * `failed`.
  */
@@ -102,8 +103,13 @@ export function readUserRecords(value: unknown, countMax: number): UserRecord[] 
 }
 
 function isUserAccess(value: unknown): value is UserAccess {
-  const { verifier, databases, writes } = fieldsOf(value)
-  return isVerifier(verifier) && isAllowedDatabases(databases) && typeof writes === 'boolean'
+  const { verifier, databases, writes, monitors = false } = fieldsOf(value)
+  return (
+    isVerifier(verifier) &&
+    isAllowedDatabases(databases) &&
+    typeof writes === 'boolean' &&
+    typeof monitors === 'boolean'
+  )
 }
 
 /** Returns null for a malformed command. */
@@ -131,8 +137,9 @@ function isAllowedDatabases(value: unknown): value is Allowed {
 /** Leaves out fields that a later version may add. */
 function copyRecord({ name, version, tag, access }: UserRecord): UserRecord {
   if (access === null) return { name, version, tag, access }
-  const { verifier, databases, writes } = access
-  return { name, version, tag, access: { verifier, databases, writes } }
+  const { verifier, databases, writes, monitors } = access
+  const rights = { databases, writes, ...(monitors === true ? { monitors } : {}) }
+  return { name, version, tag, access: { verifier, ...rights } }
 }
 
 function readVersions(value: unknown): UserVersion[] | undefined {

@@ -25,6 +25,8 @@ it('creates a token that the server knows, with its rights, and removes it', asy
   const known = (await loadHttpTokens(dataDir)).map(namedToken)
   expect(findToken(known, stdout.trim())?.rights).toEqual({
     client: 'grafana',
+    credential: 'token',
+    monitors: false,
     databases: ['stock'],
     writes: false,
   })

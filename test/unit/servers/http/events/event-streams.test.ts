@@ -88,7 +88,14 @@ function setUp(): SetUp {
       live: { view: () => fixture.live },
     }),
     open: (given: Partial<Subscription> = {}) =>
-      fixture.streams.open({ withState: false, lastId: null, recent: 0, ...given }),
+      fixture.streams.open({
+        withState: false,
+        lastId: null,
+        recent: 0,
+        rights: null,
+        isAdmitted: () => true,
+        ...given,
+      }),
   }
   return fixture
 }

@@ -40,7 +40,13 @@ it('reports which files have changed, and applies them', async () => {
   expect(await reload.prepare(plain)).toMatchObject({ changed: [], needsRestart: [] })
 
   await write('token', 'other-sixteen-letters')
-  const token = { name: 'grafana', digest: '0'.repeat(64), writes: false, createdWallMs: 1 }
+  const token = {
+    name: 'grafana',
+    digest: '0'.repeat(64),
+    writes: false,
+    monitors: false,
+    createdWallMs: 1,
+  }
   await saveHttpTokens(dataDir, [{ ...token, databases: 'all' }])
   const changes = await reload.prepare(plain)
   expect(changes.changed).toEqual(['http.tokenFile', HTTP_TOKENS_FILE])

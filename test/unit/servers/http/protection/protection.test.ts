@@ -54,6 +54,7 @@ describe('listening beyond loopback', () => {
     expect(await load({ listen: '0.0.0.0:7480', ...files })).toEqual({
       token: 'a-token-of-20-letters',
       tokens: [],
+      requireToken: false,
       tls: {
         certPath: expect.stringMatching(/\/c1$/) as string,
         cert: Buffer.from(CERTIFICATE),
@@ -67,7 +68,12 @@ describe('listening on loopback', () => {
   it.each(['auto', 'off', '127.0.0.1:7480', '[::1]:0', '127.5.5.5:80'])(
     'at %s needs no files',
     async (listen) => {
-      expect(await load({ listen })).toEqual({ token: null, tokens: [], tls: null })
+      expect(await load({ listen })).toEqual({
+        token: null,
+        tokens: [],
+        requireToken: false,
+        tls: null,
+      })
     },
   )
 

@@ -1,0 +1,53 @@
+/** What the query log keeps of a statement and its client, and who may read that. */
+import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
+import { WITHHELD_MESSAGE } from '../../query-protocol/logged-error.ts'
+import { holdsSecret, maskSecrets } from '../../sql/secrets.ts'
+import type { QueryRecord } from './views.ts'
+
+export const LOGGED_SQL_CHARS_MAX = 1_000
+
+export type Caller = Pick<QueryRecord, 'client' | 'credential' | 'application'>
+
+/** Cuts the text and masks its secrets. Every record and span gets its statement from here. */
+export function recordedSql(sql: string): string {
+  return maskSecrets(sql.slice(0, LOGGED_SQL_CHARS_MAX)).slice(0, LOGGED_SQL_CHARS_MAX)
+}
+
+/** Drops the messages of the attempts if they may quote a secret of the statement. */
+export function recordedAttempts(
+  attempts: QueryRecord['failedAttempts'],
+  sql: string,
+): QueryRecord['failedAttempts'] {
+  return attempts.length > 0 && holdsSecret(sql)
+    ? attempts.map((attempt) => ({ ...attempt, message: WITHHELD_MESSAGE }))
+    : attempts
+}
+
+export function callerOf(rights: ClientRights | null | undefined): Caller | null {
+  if (rights === null || rights === undefined) return null
+  const { client, credential, application } = rights
+  return {
+    client,
+    ...(credential === undefined ? {} : { credential }),
+    ...(application === undefined ? {} : { application }),
+  }
+}
+
+/**
+ * Names whose statements a client may read: two clients with the same audience read the same
+ * records. Null stands for all statements.
+ */
+export function audienceOf(rights: ClientRights | null): string | null {
+  return rights === null || rights.monitors === true ? null : ownerOf(rights)
+}
+
+/** Whether the client may read the record. Every table, route and stream of records asks here. */
+export function seesStatement(rights: ClientRights | null, record: Caller): boolean {
+  const audience = audienceOf(rights)
+  return audience === null || audience === ownerOf(record)
+}
+
+/** A name counts only if a password or a token has proved it. */
+function ownerOf({ client = '', credential }: Caller): string {
+  return credential === undefined ? 'clients without credentials' : `${credential} ${client}`
+}
