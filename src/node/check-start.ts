@@ -8,7 +8,6 @@ import { loadMemberSnapshot } from '../mesh/membership/snapshot/member-snapshot.
 import { loadPeerLists } from '../mesh/membership/access/peer-lists-file.ts'
 import { loadPrimaryMemories } from '../databases/writer/primaries-file.ts'
 import { isUrl } from '../engines/postgres/connections/connection-target.ts'
-import { systemClock } from '../base/time/system-clock.ts'
 import { inspectDatabasePath } from '../engines/duckdb/database-path.ts'
 import { MeshError } from '../base/errors.ts'
 import type { DatabaseOptions } from '../databases/options.ts'
@@ -51,10 +50,7 @@ export async function checkStart(
     { area: 'data folder', run: () => loadIdentity(dataDir) },
     { area: 'data folder', run: () => loadPeerLists(dataDir) },
     { area: 'data folder', run: (log) => loadPrimaryMemories(dataDir, log) },
-    {
-      area: 'data folder',
-      run: (log) => loadMemberSnapshot(dataDir, { wallMs: systemClock.wallMs(), log }),
-    },
+    { area: 'data folder', run: (log) => loadMemberSnapshot(dataDir, { log }) },
     { area: 'ports', run: () => checkListen(options) },
     { area: 'reachability', run: () => reachableUdp(options, options.listen) },
     { area: 'reachability', run: () => checkJoin(options) },

@@ -238,7 +238,7 @@ async function openTable(
   { mesh, datagrams, addresses }: Pick<Table, 'mesh' | 'datagrams' | 'addresses'>,
 ): Promise<Table> {
   const memory = new MemberMemory({
-    loaded: await loadMemberSnapshot(dataDir, { wallMs: clock.wallMs(), log }),
+    loaded: await loadMemberSnapshot(dataDir, { log }),
     selfName: options.name,
     clock,
   })

@@ -1,4 +1,7 @@
-/** Remembers the members of the mesh over restarts. */
+/**
+ * Remembers the members of the mesh over restarts. Only the time that this node runs counts towards
+ * forgetting a member, never the date: one start with a wrong clock would forget all of them.
+ */
 import {
   type MemberSnapshot,
   newestMembers,
@@ -23,12 +26,15 @@ export class MemberMemory {
   readonly remembered: readonly SnapshotMember[]
   /** Members of this run and of earlier ones, by PeerId. */
   #known: ReadonlyMap<string, SnapshotMember>
+  /** Monotonic time up to which `#known` counts the absence of members. */
+  #countedMs: number
 
   constructor(deps: MemberMemoryDeps) {
     this.#deps = deps
     const { loaded, selfName, clock } = deps
     this.remembered = loaded?.members ?? []
     this.#known = byPeerId(this.remembered)
+    this.#countedMs = Math.round(clock.nowMs())
     const nowWallMs = Math.round(clock.wallMs())
     // Capped, because the clock may have been set back since.
     this.nameSinceWallMs =
@@ -39,7 +45,8 @@ export class MemberMemory {
   expected(ageMs: number): SnapshotMember[] {
     const sinceMs = this.#deps.clock.wallMs() - ageMs
     return this.remembered.filter(
-      ({ hasLeft, lastSeenWallMs }) => !hasLeft && lastSeenWallMs >= sinceMs,
+      ({ hasLeft, lastSeenWallMs, absentMs = 0 }) =>
+        !hasLeft && lastSeenWallMs >= sinceMs && absentMs <= ageMs,
     )
   }
 
@@ -51,10 +58,12 @@ export class MemberMemory {
   collect(members: readonly Member[]): MemberSnapshot {
     const { clock, selfName: name } = this.#deps
     const nowWallMs = Math.round(clock.wallMs())
+    const passedMs = Math.round(clock.nowMs()) - this.#countedMs
+    this.#countedMs += passedMs
     const known = byPeerId(
-      [...this.#known.values()].filter(
-        ({ lastSeenWallMs }) => nowWallMs - lastSeenWallMs <= SNAPSHOT_AGE_MS_MAX,
-      ),
+      [...this.#known.values()]
+        .map((member) => ({ ...member, absentMs: (member.absentMs ?? 0) + passedMs }))
+        .filter(({ absentMs }) => absentMs <= SNAPSHOT_AGE_MS_MAX),
     )
     for (const { signed, state, stateSinceMs, removedBy } of members) {
       const { peerId, name: memberName, tcpMultiaddrs } = signed.record
@@ -68,6 +77,7 @@ export class MemberMemory {
           name: memberName,
           tcpMultiaddrs,
           lastSeenWallMs: Math.max(0, nowWallMs - awayMs),
+          absentMs: Math.max(0, awayMs),
           hasLeft: state === 'left',
         })
     }

@@ -18,7 +18,7 @@ const version = 1
 /** Room for 64 members with 8 addresses of 256 characters. */
 const bytesMax = 256 << 10
 export const SNAPSHOT_MEMBERS_MAX = 64
-/** Time after which a member is forgotten. */
+/** Running time of this node after which it forgets an absent member. */
 export const SNAPSHOT_AGE_MS_MAX = 7 * 24 * 3_600_000
 const addressesMax = 8
 const charactersMax = 256
@@ -28,8 +28,6 @@ const writeIntervalMs = 10_000
 const settleMs = 1_000
 /** Time after which the file is written without a change, to update its times. */
 const refreshIntervalMs = 3_600_000
-/** Tolerance for a clock that was ahead when the file was written. */
-const futureMsMax = 24 * 3_600_000
 
 export interface SnapshotMember {
   readonly peerId: string
@@ -37,6 +35,11 @@ export interface SnapshotMember {
   readonly tcpMultiaddrs: readonly string[]
   /** Unix milliseconds when the member was last considered alive. */
   readonly lastSeenWallMs: number
+  /**
+   * How long this node has run without the member, over all its runs. It is measured by the
+   * monotonic clock, so a wrong date cannot change it. Files of older versions omit it.
+   */
+  readonly absentMs?: number
   /** The member left deliberately. It may return, but is not expected. */
   readonly hasLeft: boolean
 }
@@ -49,22 +52,16 @@ export interface MemberSnapshot {
   readonly members: readonly SnapshotMember[]
 }
 
-/**
- * Reads the file. Null without one, or with a warning for an invalid one. Leaves out members that
- * were last seen more than 7 days ago. Never throws.
- */
+/** Reads the file. Null without one, or with a warning for an invalid one. Never throws. */
 export async function loadMemberSnapshot(
   folderPath: string,
-  { wallMs, log }: { readonly wallMs: number; readonly log: Log },
+  { log }: { readonly log: Log },
 ): Promise<MemberSnapshot | null> {
   const path = join(folderPath, fileName)
   try {
     if ((await stat(path)).size > bytesMax) throw new Error('it is far too long')
     const snapshot = parse(await readFile(path, 'utf8'))
-    return {
-      ...snapshot,
-      members: newestMembers(snapshot.members.filter((member) => isFresh(member, wallMs))),
-    }
+    return { ...snapshot, members: newestMembers(snapshot.members) }
   } catch (error) {
     if (!isMissing(error))
       log.warn(
@@ -187,13 +184,13 @@ function identityOf({ name, nameSinceWallMs, members }: MemberSnapshot): string 
 /** The members to keep: those that have not left, then the most recently seen. */
 export function newestMembers(members: readonly SnapshotMember[]): SnapshotMember[] {
   return [...members]
-    .sort((a, b) => Number(a.hasLeft) - Number(b.hasLeft) || b.lastSeenWallMs - a.lastSeenWallMs)
+    .sort(
+      (a, b) =>
+        Number(a.hasLeft) - Number(b.hasLeft) ||
+        (a.absentMs ?? 0) - (b.absentMs ?? 0) ||
+        b.lastSeenWallMs - a.lastSeenWallMs,
+    )
     .slice(0, SNAPSHOT_MEMBERS_MAX)
-}
-
-function isFresh({ lastSeenWallMs }: SnapshotMember, wallMs: number): boolean {
-  const ageMs = wallMs - lastSeenWallMs
-  return ageMs <= SNAPSHOT_AGE_MS_MAX && ageMs >= -futureMsMax
 }
 
 function parse(text: string): MemberSnapshot {
@@ -212,11 +209,12 @@ function parse(text: string): MemberSnapshot {
 
 function isMember(value: unknown): value is SnapshotMember {
   if (!isMapping(value)) return false
-  const { peerId, name, tcpMultiaddrs, lastSeenWallMs, hasLeft } = value
+  const { peerId, name, tcpMultiaddrs, lastSeenWallMs, absentMs = 0, hasLeft } = value
   return (
     isShortText(peerId) &&
     isShortText(name) &&
     isCount(lastSeenWallMs) &&
+    isCount(absentMs) &&
     typeof hasLeft === 'boolean' &&
     isListOf(tcpMultiaddrs, isShortText, addressesMax)
   )

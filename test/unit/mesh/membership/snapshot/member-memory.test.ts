@@ -28,6 +28,7 @@ function memoryOf(
   }))
   const memory = new MemberMemory({ loaded, selfName: 'local1', clock })
   return {
+    clock,
     nameSinceWallMs: memory.nameSinceWallMs,
     expected: (ageMs: number) => memory.expected(ageMs),
     collect: () => memory.collect(table),
@@ -95,7 +96,11 @@ describe('the remembered members', () => {
   it('keep unseen members for seven days unless the member table knows better', () => {
     const memory = memoryOf(
       [['back', 'alive']],
-      loadedOf(old('back', 3 * DAY_MS), old('absent', 3 * DAY_MS), old('stale', 8 * DAY_MS)),
+      loadedOf(
+        old('back', 3 * DAY_MS),
+        old('absent', 3 * DAY_MS),
+        old('stale', 8 * DAY_MS, { absentMs: 8 * DAY_MS }),
+      ),
     )
     expect(
       memory
@@ -105,6 +110,16 @@ describe('the remembered members', () => {
       ['back', 100],
       ['absent', 97],
     ])
+  })
+
+  it('are forgotten by the running time of this node over all runs, not by the date', () => {
+    const first = memoryOf([], loadedOf(old('past', 90 * DAY_MS), old('future', -700 * DAY_MS)))
+    first.clock.advance(4 * DAY_MS)
+    const second = memoryOf([], first.collect())
+    second.clock.advance(3 * DAY_MS)
+    expect(second.collect().members.map(({ peerId }) => peerId)).toEqual(['future', 'past'])
+    second.clock.advance(1)
+    expect(second.collect().members).toEqual([])
   })
 
   it('have their names for as long, whichever run saw them last', () => {

@@ -36,7 +36,7 @@ afterEach(async () => {
   await rm(path, { recursive: true, force: true })
 })
 
-const load = (log = createRecordingLog()) => loadMemberSnapshot(path, { wallMs: nowWallMs, log })
+const load = (log = createRecordingLog()) => loadMemberSnapshot(path, { log })
 
 describe('the file', () => {
   it('is read as it was written, and is for this user only', async () => {
@@ -64,7 +64,7 @@ describe('the file', () => {
     ]).toEqual([64, 'here0', 'here59', 4])
   })
 
-  it('drops members not seen for seven days, or seen in the future', async () => {
+  it('keeps members whatever their dates, because the clock may be wrong', async () => {
     const ages = {
       fresh: 0,
       old: SNAPSHOT_AGE_MS_MAX,
@@ -79,7 +79,12 @@ describe('the file', () => {
         ),
       ),
     )
-    expect((await load())?.members.map(({ peerId }) => peerId)).toEqual(['fresh', 'old'])
+    expect((await load())?.members.map(({ peerId }) => peerId)).toEqual([
+      'ahead',
+      'fresh',
+      'old',
+      'stale',
+    ])
   })
 
   it('may be missing', async () => {
