@@ -2,7 +2,8 @@
  * Joins at the start of a node, before its sockets open: redeems the invitation, which brings the
  * cluster keys, and chooses the address to listen on.
  */
-import { readJoined, writeJoined } from './joined-file.ts'
+import { networkInterfaces } from 'node:os'
+import { type Joined, type JoinedRoute, readJoined, writeJoined } from './joined-file.ts'
 import { loadKeyring, saveKeyring } from '../keys/keyring-file.ts'
 import { hostPort, parseAddress } from '../../transport/libp2p/connections/address.ts'
 import { invitationId } from '../../transport/libp2p/handshake/invitations.ts'
@@ -45,18 +46,61 @@ interface JoinedStart {
  */
 export async function joinAtStart(deps: StartDeps): Promise<JoinedStart> {
   const target = await targetAtStart(deps)
-  const { options, log } = deps
-  const { listen } = options
-  const [address] = target?.addresses ?? []
-  if (address === undefined || options.isListenGiven) return { listen, target }
-  const endpoint = hostPort(parseAddress(address.replace(/^dns:/, '')))
-  const host = endpoint === null ? null : await ownAddressTowards(endpoint.host, endpoint.port)
-  if (host === null || isLoopback(host)) return { listen, target }
+  const { listen, isListenGiven } = deps.options
+  const host = isListenGiven ? null : await hostToListenOn(target, deps)
+  return { listen: host === null ? listen : { ...listen, host }, target }
+}
+
+/**
+ * Returns the address of this host at which the joined node reaches it, and remembers it for starts
+ * without `--join`. Null if the node has not joined another host.
+ */
+async function hostToListenOn(target: JoinTarget | null, deps: StartDeps): Promise<string | null> {
+  const { dataDir, log } = deps
+  const joined = await readJoined(dataDir)
+  const route = (await routeTowards(target?.addresses[0])) ?? (await keptRoute(joined.route, deps))
+  if (route === null) return null
+  const { host, towards } = route
+  if (host !== joined.route?.host || towards !== joined.route.towards)
+    await writeJoined(dataDir, { ...joined, route }).catch((error: unknown) => {
+      log.warn({ err: error }, `${host} was not saved; the next start needs --join or --listen`)
+    })
   log.info(
-    { host, address },
-    `listens on ${host}, endpoint ${endpoint?.host ?? address} reaches this node; set --listen for another address`,
+    { host, address: towards },
+    `listens on ${host}, where ${endpointOf(towards)?.host ?? towards} reaches this node; set --listen for another address`,
   )
-  return { listen: { ...listen, host }, target }
+  return host
+}
+
+/** Returns the route of an earlier start, with a new address if the host has lost the old one. */
+async function keptRoute(
+  route: JoinedRoute | null,
+  { options, dataDir, log }: StartDeps,
+): Promise<JoinedRoute | null> {
+  if (route === null) return null
+  // A node whose keyring was taken away has left its mesh, and may listen only on loopback.
+  if (!options.insecure && (await loadKeyring(dataDir)).keys.length === 0) return null
+  const own = Object.values(networkInterfaces()).flatMap((addresses) => addresses ?? [])
+  if (own.some(({ address }) => address === route.host)) return route
+  const moved = await routeTowards(route.towards)
+  if (moved === null)
+    log.warn(
+      { ...route, nextStep: 'Run rdb restart when the network is up, or set --listen.' },
+      `this host no longer has the address ${route.host} and no route to its mesh, so the node listens only on loopback`,
+    )
+  return moved
+}
+
+/** Returns null without an address, without a route to it, or if it is on this host's loopback. */
+async function routeTowards(towards: string | undefined): Promise<JoinedRoute | null> {
+  if (towards === undefined) return null
+  const endpoint = endpointOf(towards)
+  const host = endpoint === null ? null : await ownAddressTowards(endpoint.host, endpoint.port)
+  return host === null || isLoopback(host) ? null : { host, towards }
+}
+
+function endpointOf(address: string): ReturnType<typeof hostPort> {
+  return hostPort(parseAddress(address.replace(/^dns:/, '')))
 }
 
 async function targetAtStart(deps: StartDeps): Promise<JoinTarget | null> {
@@ -66,7 +110,7 @@ async function targetAtStart(deps: StartDeps): Promise<JoinTarget | null> {
   if (join !== LOCAL_TARGET && !isInvitation(join)) return addressTarget(join)
   const joined = await readJoined(dataDir)
   if (join !== LOCAL_TARGET) return await redeemOnce(checkInvitation(join, cluster), joined, deps)
-  const text = await inviteFromLocalNode(dataDir, { isNeeded: joined === null })
+  const text = await inviteFromLocalNode(dataDir, { isNeeded: joined.invitation === null })
   if (text !== null) return await redeemOnce(checkInvitation(text, cluster), joined, deps)
   log.info({}, 'no other node of yours runs on this host; this one joins the members it knows')
   return null
@@ -75,16 +119,16 @@ async function targetAtStart(deps: StartDeps): Promise<JoinTarget | null> {
 /** Redeems an invitation, unless this node has already used it before a restart. */
 async function redeemOnce(
   invitation: InvitationText,
-  joined: string | null,
+  joined: Joined,
   { dataDir, identity, log }: StartDeps,
 ): Promise<JoinTarget> {
   const id = invitationId(invitation.secret, invitation.label)
-  if (joined === id) return targetOf(invitation)
+  if (joined.invitation === id) return targetOf(invitation)
   const target = await redeem(invitation, {
     identity,
     accept: async (keys) => {
       await storeKeys(dataDir, keys)
-      await writeJoined(dataDir, id)
+      await writeJoined(dataDir, { invitation: id, route: null })
     },
   })
   log.info({ peerId: invitation.peerId }, `invited by the node at ${invitation.addresses[0] ?? ''}`)

@@ -101,9 +101,9 @@ export class Joiner {
     if (host === null || isLoopback(host)) return
     throw new MeshError(
       'ERR_OPTION_INVALID',
-      `this node listens on ${ownHost}, endpoint the node at ${address} cannot reach it`,
+      `this node listens on ${ownHost}, where the node at ${address} cannot reach it`,
       {
-        nextStep: `Stop this node and start it with --join, or with --listen ${host}:7400.`,
+        nextStep: `Run rdb restart --listen ${host}:7400 first, or start the node with --join.`,
         details: { address },
       },
     )

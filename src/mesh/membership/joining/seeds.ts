@@ -10,7 +10,11 @@
  * A name (`dns:mesh.local:7400`) stands for all its current addresses, as with a headless service.
  * Some of them are dialled at once, drawn anew each time. Names are visited forever, since they
  * never lead to one known node.
+ *
+ * Backoff does not apply to seeds with a host name while the node is alone: a name server learns of
+ * new nodes at any moment, and those nodes may not know this one.
  */
+import { isIP } from 'node:net'
 import { MeshError, errorMessage } from '../../../base/errors.ts'
 import { background } from '../../../base/background.ts'
 import { type Random, jittered } from '../../../base/core/random.ts'
@@ -21,6 +25,8 @@ import { type HostPort, readHostPort, writeHostPort } from '../../../base/option
 import { withDeadline } from '../../../base/time/with-deadline.ts'
 
 const firstRetryMs = 500
+/** Time between two checks whether this node is alone. If it is, it visits its host names. */
+const aloneCheckMs = 2_000
 const dialTimeoutMs = 5_000
 /** Remembered members dialled in one round. The next round continues with the next ones. */
 const rememberedAtOnce = 8
@@ -63,6 +69,8 @@ interface Contact {
   /** Set for a seed whose addresses a name server knows. */
   readonly name: HostPort | null
   readonly kind: 'seed' | 'remembered member'
+  /** Failures of this visit get no warning, because the rounds of `join` report them. */
+  readonly isQuiet?: true
   /** Null until a seed has answered. */
   peerId: string | null
 }
@@ -73,6 +81,9 @@ export class Seeds {
   readonly #seeds: Contact[] = []
   readonly #remembered: readonly Contact[]
   #retry: Timer | null = null
+  /** Whether `#retry` waits the long pause of a node that has peers. */
+  #isRetrySlow = false
+  #aloneCheck: Timer | null = null
   #hasBegun = false
   #failedRounds = 0
   #nextRemembered = 0
@@ -98,6 +109,7 @@ export class Seeds {
     this.#hasBegun = true
     const contacts = [...this.#seeds, ...this.#takeRemembered()]
     if (contacts.length === 0) return
+    if (this.#aloneCheck === null) this.#armAloneCheck()
     this.counters.joinRounds++
     const visits = contacts.map((contact) => this.#visit(contact))
     const round = Promise.all(visits).then((answers) => {
@@ -119,12 +131,15 @@ export class Seeds {
       return
     const name = first.startsWith(namePrefix) ? readHostPort(first.slice(namePrefix.length)) : null
     this.#seeds.push({ addresses, name, kind: 'seed', peerId })
-    if (this.#hasBegun && this.#retry === null) this.#armRetry()
+    if (!this.#hasBegun || this.#aloneCheck !== null) return
+    this.#armRetry()
+    this.#armAloneCheck()
   }
 
   stop(): void {
     this.#stop.abort()
     this.#retry?.cancel()
+    this.#aloneCheck?.cancel()
   }
 
   #handleRound(isAnswered: boolean): void {
@@ -158,7 +173,9 @@ export class Seeds {
       others === 0
         ? Math.min(retryMsMax, firstRetryMs * 2 ** Math.min(16, this.#failedRounds))
         : Math.min(visitPauseMsMax, retryMsMax * (1 + others))
+    this.#isRetrySlow = others > 0
     this.#retry = clock.setTimer(jittered(random, pauseMs), () => {
+      this.#isRetrySlow = false
       if (this.#stop.signal.aborted) return
       if (aliveCount() === 0) background(this.join())
       else
@@ -168,6 +185,25 @@ export class Seeds {
           }),
         )
     })
+  }
+
+  #armAloneCheck(): void {
+    if (this.#stop.signal.aborted) return
+    this.#aloneCheck = this.#deps.clock.setTimer(aloneCheckMs, () => {
+      background(this.#checkAlone().finally(() => this.#armAloneCheck()))
+    })
+  }
+
+  async #checkAlone(): Promise<void> {
+    if (this.#deps.aliveCount() > 0) return
+    if (this.#isRetrySlow) {
+      // The node has lost its last peer, and must not wait out a pause of up to an hour.
+      this.#retry?.cancel()
+      this.#failedRounds = 0
+      this.#armRetry()
+    }
+    const named = this.#seeds.filter(hasHostName)
+    await Promise.all(named.map((contact) => this.#visit({ ...contact, isQuiet: true })))
   }
 
   /** Visits the next address that leads to no known member. */
@@ -258,9 +294,16 @@ export class Seeds {
   }
 
   /** Warns only of seeds, which a person may have mistyped, and only while the node is alone. */
-  #logFailure({ kind }: Contact, fields: object, message: string): void {
+  #logFailure({ kind, isQuiet }: Contact, fields: object, message: string): void {
     if (this.#stop.signal.aborted) return
     const { log, aliveCount } = this.#deps
-    log[kind === 'seed' && aliveCount() === 0 ? 'warn' : 'debug'](fields, message)
+    const isWarning = kind === 'seed' && isQuiet !== true && aliveCount() === 0
+    log[isWarning ? 'warn' : 'debug'](fields, message)
   }
+}
+
+function hasHostName({ name, addresses: [address = ''] }: Contact): boolean {
+  if (name !== null || address.startsWith('/dns')) return true
+  const host = readHostPort(address)?.host
+  return host !== undefined && isIP(host) === 0
 }

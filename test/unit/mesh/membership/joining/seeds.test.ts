@@ -133,6 +133,31 @@ describe('a node that is alone', () => {
     expect(new Set(dialled).size).toBe(20)
   })
 
+  it.each(['dns:mesh.local:7400', 'mesh.local:7400'])(
+    'finds a node behind %s within seconds, however long it was alone',
+    async (seed) => {
+      const names: Record<string, readonly string[]> = {}
+      const listening: Record<string, string> = {}
+      const { seeds, synced, pass, log } = setUp({ seeds: [seed], names, listening })
+      await seeds.join()
+      await pass(100_000)
+      expect(log.lines.filter((line) => line.startsWith('warn')).length).toBeLessThan(25)
+      names['mesh.local'] = ['10.0.0.2']
+      Object.assign(listening, { '10.0.0.2:7400': 'two', 'mesh.local:7400': 'two' })
+      await pass(2_500)
+      expect(synced).toContain('two')
+    },
+  )
+
+  it('dials its seeds within seconds after it has lost its last peer', async () => {
+    const { seeds, dialled, pass, world } = setUp({ seeds: ['s1'], alive: 50 })
+    await seeds.join()
+    await pass(10_000)
+    world.alive = 0
+    await pass(3_000)
+    expect(dialled).toEqual(['s1', 's1'])
+  })
+
   it('joins a seed that starts later', async () => {
     const listening: Record<string, string> = {}
     const { seeds, synced, pass, log } = setUp({ remembered: ['a'], listening })
