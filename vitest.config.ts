@@ -34,6 +34,7 @@ const long = [
     'operators',
     'partition',
     'rejoin',
+    'returning',
     'rolling-restart',
     'slow-node',
     'transactions',

@@ -41,7 +41,7 @@ The configuration file is the one that \`--config\` or \`REEDBASE_CONFIG\` names
 - **Units**: write durations as \`500ms\`, \`30s\`, \`2m\` or \`1h\`, sizes as \`512MB\` or \`1GB\` (decimal) or \`512MiB\` (binary), and percentages as plain
   numbers.
 - **Lists**: repeat the flag, write a YAML list, or separate the items of a variable with \`;\`. In YAML, \`databases\` and \`alerts.rules\` are mappings. A list
-  replaces the whole list of a lower source.
+  replaces the whole list of a lower source, except for databases that \`rdb db:register\` has saved.
 - **Paths** start from the working directory; in a configuration file, from the folder of that file.
 - A node does not start with an unknown option, variable or key, or with a value out of range.
 - \`REEDBASE_DEBUG=1\` adds stack traces to error messages.

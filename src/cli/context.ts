@@ -99,10 +99,10 @@ export interface CliContext {
   /** Ends the process immediately with this signal. */
   exitNow(signal: StopSignal): void
   /**
-   * Replaces this process with `rdb` and these arguments; process id, terminal and environment stay
-   * the same. Null where the system or Node does not support that.
+   * Replaces this process with `rdb` and these arguments and variables; process id and terminal
+   * stay the same. Null where the system or Node does not support that.
    */
-  readonly replaceProcess: ((args: readonly string[]) => never) | null
+  readonly replaceProcess: ((args: readonly string[], env: CliContext['env']) => never) | null
 }
 
 /** The reader of stdout has closed the pipe, like `head` does. Commands then end quietly. */
@@ -177,12 +177,12 @@ export function processContext(argv: readonly string[]): CliContext {
   }
 }
 
-function replace(args: readonly string[]): never {
+function replace(args: readonly string[], env: CliContext['env']): never {
   const [program = ''] = process.argv.slice(1)
   return process.execve?.(
     process.execPath,
     [process.execPath, ...process.execArgv, program, ...args],
-    process.env,
+    env,
   ) as never
 }
 

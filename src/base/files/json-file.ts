@@ -1,4 +1,5 @@
 /** JSON files of the data folder, which are replaced atomically. */
+import { readFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { MeshError } from '../errors.ts'
 import { isMissing, writeFileAtomically } from './atomic-write.ts'
@@ -31,13 +32,29 @@ export async function readJsonFile<Value>(
     content = await readFile(path)
   } catch (error) {
     if (isMissing(error)) return null
-    throw new MeshError(
-      'ERR_DATA_DIR_UNUSABLE',
-      `${path} cannot be read: ${(error as Error).message}.`,
-      { cause: error, details: { path } },
-    )
+    throw unreadable(path, error)
   }
   return parseJsonFile(path, content, form)
+}
+
+/** Works like `readJsonFile`, for the options, which are read synchronously. */
+export function readJsonFileSync<Value>(path: string, form: JsonForm<Value>): Value | null {
+  let content: Buffer
+  try {
+    content = readFileSync(path)
+  } catch (error) {
+    if (isMissing(error)) return null
+    throw unreadable(path, error)
+  }
+  return parseJsonFile(path, content, form)
+}
+
+function unreadable(path: string, error: unknown): MeshError {
+  return new MeshError(
+    'ERR_DATA_DIR_UNUSABLE',
+    `${path} cannot be read: ${(error as Error).message}.`,
+    { cause: error, details: { path } },
+  )
 }
 
 /**

@@ -4,13 +4,13 @@
  */
 import { createHash } from 'node:crypto'
 import { constants } from 'node:fs'
-import { access, lstat, mkdir, realpath, unlink } from 'node:fs/promises'
+import { access, lstat, mkdir, realpath } from 'node:fs/promises'
 import { tmpdir, userInfo } from 'node:os'
 import { join, resolve } from 'node:path'
 import { MeshError } from '../errors.ts'
 import { openToOthers, pipePath } from '../process/platform.ts'
-import { ignoreMissing } from '../files/atomic-write.ts'
-import { areTexts, readJsonFile, writeJsonFile } from '../files/json-file.ts'
+import { removeKeepingSpace, writeReusingSpace } from '../files/full-disk.ts'
+import { areTexts, readJsonFile } from '../files/json-file.ts'
 
 const fileName = 'node.json'
 const bytesMax = 64 << 10
@@ -23,6 +23,8 @@ export interface RuntimeFile {
   readonly name: string
   readonly startedWallMs: number
   readonly version: string
+  /** The commit that the program was built from; absent if that is unknown. */
+  readonly build?: string
   readonly tcpMultiaddrs: readonly string[]
   /** `host:port`, with IPv6 in brackets. */
   readonly udp: string
@@ -35,11 +37,11 @@ export interface RuntimeFile {
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
 export async function writeRuntimeFile(folderPath: string, runtime: RuntimeFile): Promise<void> {
-  await writeJsonFile(join(folderPath, fileName), runtime)
+  await writeReusingSpace(join(folderPath, fileName), runtime)
 }
 
 export async function removeRuntimeFile(folderPath: string): Promise<void> {
-  await unlink(join(folderPath, fileName)).catch(ignoreMissing)
+  await removeKeepingSpace(join(folderPath, fileName))
 }
 
 /**
@@ -61,7 +63,7 @@ export async function readRuntimeFile(folderPath: string): Promise<RuntimeFile> 
 }
 
 function isRuntimeFile(fields: object): fields is RuntimeFile {
-  const { pid, startedWallMs, tcpMultiaddrs, http, postgres, ...texts } = fields as Record<
+  const { pid, startedWallMs, tcpMultiaddrs, http, postgres, build, ...texts } = fields as Record<
     string,
     unknown
   >
@@ -72,6 +74,7 @@ function isRuntimeFile(fields: object): fields is RuntimeFile {
     Number.isSafeInteger(pid) &&
     typeof startedWallMs === 'number' &&
     areTexts(tcpMultiaddrs) &&
+    (build === undefined || typeof build === 'string') &&
     (http === undefined || typeof http === 'string') &&
     (postgres === undefined || typeof postgres === 'string')
   )

@@ -1,4 +1,4 @@
-/** Starts the node of this process again, with the arguments of its first start. */
+/** Starts the node of this process again, with its flags as commands have changed them. */
 import { execFile } from 'node:child_process'
 import { resolve } from 'node:path'
 import {
@@ -9,7 +9,13 @@ import {
 } from '../../base/local/restart-note.ts'
 import { isRestartedBySystemd } from '../../base/process/service-manager.ts'
 import { errorMessage, MeshError } from '../../base/errors.ts'
-import type { NodeConfiguration, NodeOptions } from '../../node/config/options.ts'
+import {
+  loadNodeConfiguration,
+  type NodeConfiguration,
+  type NodeOptions,
+} from '../../node/config/options.ts'
+import { type FlagChange, withChange } from '../../node/config/start-flags.ts'
+import type { NextStart } from '../../node/restarts/next-start.ts'
 import type { Restarter } from '../../node/restarts/own-restart.ts'
 import { checkStart } from '../../node/check-start.ts'
 import {
@@ -18,6 +24,8 @@ import {
   RESTART_PROTOCOL,
 } from '../../node/restarts/wire/restarts.ts'
 import { type CliContext, Exit } from '../context.ts'
+import { checkNewAddresses } from './new-addresses.ts'
+import { argsOf } from './start-file.ts'
 
 /** Exit code that makes a service manager start the node again (EX_TEMPFAIL). */
 const restartExitCode = 75
@@ -36,10 +44,15 @@ export interface ProcessRestarter extends Restarter {
 
 export function processRestarter(
   configuration: NodeConfiguration,
+  nextStart: Pick<NextStart, 'sources'>,
   context: Pick<CliContext, 'env' | 'replaceProcess'>,
 ): ProcessRestarter {
   const { options } = configuration
+  const first = nextStart.sources
   let isDue = false
+  let checked: FlagChange | undefined
+  const sourcesWith = (change?: FlagChange): NextStart['sources'] =>
+    change === undefined ? nextStart.sources : withChange(nextStart.sources, change)
   // Read the note early: the node removes it when it answers, and may still fail after that.
   const noted = readRestartNote(options.dataDir).catch(() => null)
   return {
@@ -48,20 +61,37 @@ export function processRestarter(
       if (note !== null) await reportFailure(options, note, error)
     },
     upgradeCommand: () => configuration.reread().options.upgradeCommand,
-    check: async (isUpgraded) => {
-      if (!(await isRestartedBySystemd(context.env)) && context.replaceProcess === null)
+    check: async (isUpgraded, change) => {
+      const isService = await isRestartedBySystemd(context.env)
+      if (isService && change !== undefined)
+        throw new MeshError(
+          'ERR_CANNOT_RESTART',
+          'systemd starts this node with the flags of its unit',
+          {
+            nextStep: `Set the option in ${configuration.file} or in the unit, then run rdb restart without it.`,
+          },
+        )
+      if (!isService && context.replaceProcess === null)
         throw new MeshError(
           'ERR_CANNOT_RESTART',
           `Node ${process.versions.node} cannot replace a process on this system`,
           { nextStep: 'Use Node 24, or run rdb db:measure:restart on the host of the node.' },
         )
-      const problems = await checkStart(configuration.reread().options, { connects: false })
+      const sources = sourcesWith(change)
+      const { dataDir } = options
+      const next = loadNodeConfiguration({
+        ...sources,
+        flags: { ...sources.flags, dataDir },
+      }).options
+      const problems = await checkStart(next, { connects: false })
       const refusal = problems.find(({ isRefusal }) => isRefusal)
       if (refusal !== undefined)
         throw new MeshError('ERR_CANNOT_RESTART', `it would not start again: ${refusal.text}`, {
           ...(refusal.nextStep === null ? {} : { nextStep: refusal.nextStep }),
         })
+      await checkNewAddresses(options, next)
       if (isUpgraded) await checkProgram()
+      checked = change
     },
     handleStopped: () => {
       isDue = true
@@ -70,7 +100,12 @@ export function processRestarter(
       // Remove the note, in case a user stopped the node while it was about to restart.
       if (!isDue) return await removeRestartNote(options.dataDir)
       if (await isRestartedBySystemd(context.env)) throw new Exit(restartExitCode)
-      context.replaceProcess?.(argumentsOf(process.argv.slice(2), options.dataDir))
+      const next = sourcesWith(checked)
+      const args =
+        next === first
+          ? process.argv.slice(2)
+          : ['start', ...argsOf(next.flags, { withSecrets: true })]
+      context.replaceProcess?.(argumentsOf(args, options.dataDir), next.env)
     },
   }
 }

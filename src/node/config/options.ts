@@ -1,7 +1,7 @@
 /**
  * Loads a node's options from all sources, checks them once and freezes them. The precedence is
  * flags, environment variables, the configuration file, defaults. A list replaces the whole list of
- * a lower source.
+ * a lower source, except for the databases that commands have registered.
  */
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
@@ -27,6 +27,7 @@ import {
   type SourcedOptions,
   type SourcedValue,
 } from './sources.ts'
+import { readRegistered, withRegistered } from './registered-file.ts'
 import { CONFIG_ENV, DATA_DIR_CONFIG, OPTION_TABLE } from './table.ts'
 import { DATA_DIR_OPTION_SPECS, PROCESS_OPTION_SPECS } from '../options.ts'
 import { queriesOptionsOf } from '../../queries/options.ts'
@@ -88,7 +89,7 @@ export function loadNodeConfiguration(sources: OptionSources): NodeConfiguration
       ? new Map()
       : new Map([['name', { value: defaultName, source: 'the default name', folder: cwd }]])
   const load = (lower: readonly SourcedOptions[]): OwnOptions => {
-    const built = build([...higher, ...lower, defaults], cwd)
+    const built = build([keptDatabases(higher, lower, cwd), ...higher, ...lower, defaults], cwd)
     const { options } = built
     if (named === undefined && options.dataDir !== dirname(file)) {
       throw new MeshError(
@@ -113,10 +114,26 @@ export function loadNodeConfiguration(sources: OptionSources): NodeConfiguration
   }
 }
 
+/** Returns the databases of a flag or variable with those that commands have saved in the file. */
+function keptDatabases(
+  higher: readonly SourcedOptions[],
+  lower: readonly SourcedOptions[],
+  cwd: string,
+): SourcedOptions {
+  const [flagged, inFile] = [firstValue(higher, 'databases'), firstValue(lower, 'databases')]
+  if (flagged === undefined || inFile === undefined) return new Map()
+  const registered = readRegistered(resolve(cwd, dataDirOf([...higher, ...lower], cwd)))
+  return new Map([['databases', withRegistered(flagged, inFile, registered)]])
+}
+
+function firstValue(sources: readonly SourcedOptions[], key: string): SourcedValue | undefined {
+  return sources.find((source) => source.has(key))?.get(key)
+}
+
 /** Reads the data folder ahead of the other options, because it decides which file is read. */
 function dataDirOf(sources: readonly SourcedOptions[], cwd: string): string {
-  const given = sources.find((source) => source.has('dataDir'))?.get('dataDir')?.value
-  return path.read(given, cwd) ?? DATA_DIR_OPTION_SPECS.dataDir.default
+  const given = firstValue(sources, 'dataDir')
+  return path.read(given?.value, given?.folder ?? cwd) ?? DATA_DIR_OPTION_SPECS.dataDir.default
 }
 
 /**

@@ -33,7 +33,10 @@ import { type Announced, nodeStatus, type StatusDeps } from '../status.ts'
 import type { MessagesPlane } from '../../mesh/messages/open-messages.ts'
 import { type RestartsPlane, RETURN_MS } from '../restarts/open-restarts.ts'
 import type { Restarter } from '../restarts/own-restart.ts'
-import { softwareVersion } from '../../base/version.ts'
+import type { NextStart } from '../restarts/next-start.ts'
+import { isDiskFull } from '../../base/files/full-disk.ts'
+import { StartNotes } from './start-notes.ts'
+import { softwareBuild, softwareVersion } from '../../base/version.ts'
 import { DatabaseRegistry } from '../databases/database-registry.ts'
 import { DatabaseRouting, NODE_ROUTING_KEYS } from '../databases/database-routing.ts'
 import { controlMethods } from './methods.ts'
@@ -56,7 +59,9 @@ const MEMBERS_NOTED = 32
 /** The configuration and start command of a node that the command line started. */
 export interface NodeOrigin {
   readonly configuration: NodeConfiguration
-  readonly start: StartFile
+  readonly nextStart: NextStart
+  /** Returns the current content of `start.json`. */
+  readonly start: () => StartFile
   readonly restarter: Restarter
 }
 
@@ -126,18 +131,20 @@ export async function openControl(deps: ControlDeps): Promise<Control> {
       await socket.close({ abort: true })
       await stopped
     })
-    const writeRuntime = async (): Promise<void> => {
-      await writeRuntimeFile(dataDir, runtimeOf(deps, announced, socketPath))
-    }
+    const writes = [
+      // Write the start file first: a command that finds the runtime file may read it at once.
+      ...(origin === null ? [] : [() => writeStartFile(dataDir, origin.start())]),
+      () => writeRuntimeFile(dataDir, runtimeOf(deps, announced, socketPath)),
+    ]
+    const notes = new StartNotes({ writes, clock, log })
     const announceAddress = async (address: Partial<Announced>): Promise<void> => {
       Object.assign(announced, address)
-      await writeRuntime()
+      await notes.write()
     }
-    // Write the start file first: a command that finds the runtime file may read it at once.
-    if (origin !== null) await writeStartFile(dataDir, origin.start)
-    await writeRuntime()
-    await removeRestartNote(dataDir)
     closers.add('runtime file', () => removeRuntimeFile(dataDir))
+    closers.keep('start notes', notes)
+    await notes.write()
+    await removeRestartNote(dataDir)
     closers.add('note for commands', await registerRunningNode(dataDir, { clock, log }))
     return {
       formerPorts: { http: former?.httpPort ?? null, postgres: former?.postgresPort ?? null },
@@ -167,7 +174,10 @@ function openShutdown(deps: ControlDeps, announced: Announced): Shutdown {
     log,
   })
   restarts.own.onStop(async (reason) => {
-    await writeRestartNote(dataDir, noteOf(deps, announced))
+    await writeRestartNote(dataDir, noteOf(deps, announced)).catch((error: unknown) => {
+      if (!isDiskFull(error)) throw error
+      log.warn({ err: error }, 'The disk is full, so local clients do not wait for this restart')
+    })
     background(shutdown.restart(reason))
   })
   return shutdown
@@ -229,6 +239,7 @@ function runtimeOf(
     name,
     startedWallMs,
     version: softwareVersion,
+    ...(softwareBuild === null ? {} : { build: softwareBuild }),
     tcpMultiaddrs: mesh.multiaddrs(),
     udp: `${datagrams.local.host}:${datagrams.local.port}`,
     socketPath,
@@ -276,7 +287,7 @@ function openSettings(
   const { monitor, driver: loadDriver } = deps.load
   const { peers: latencies, driver: latencyDriver } = deps.latency
   const config = origin === null ? null : configFileOf(origin, reloading)
-  const overriddenBy = origin?.configuration.overriddenBy ?? new Map<string, string>()
+  const nextStart = origin?.nextStart ?? null
   const nodeName = (): string => memberViews.self().name
   reloading.add(NODE_ROUTING_KEYS, (changed) => databaseRouting.prepare(changed))
   const databaseRouting: DatabaseRouting = new DatabaseRouting({
@@ -285,7 +296,7 @@ function openSettings(
     strategyOf: plugins.strategyOf,
     standardStrategy: plugins.strategy,
     config,
-    overriddenBy,
+    nextStart,
     monitor,
     loadDriver,
     strategies: queries.strategies,
@@ -297,7 +308,7 @@ function openSettings(
     served: () => databases.served().map(({ name }) => name),
     databaseOf: (name) => registry.get(name),
     uptimeMs: () => clock.wallMs() - deps.startedWallMs,
-    logFile: origin?.start.logFile ?? null,
+    logFile: origin?.start().logFile ?? null,
   })
   const registry: DatabaseRegistry = new DatabaseRegistry({
     options,
@@ -306,7 +317,7 @@ function openSettings(
     uses,
     routing: databaseRouting,
     config,
-    overriddenBy,
+    nextStart,
     clock,
     log,
     nodeName,

@@ -17,7 +17,8 @@ import type { EngineUses } from '../../databases/local/uses.ts'
 import type { DatabaseOptions } from '../../databases/options.ts'
 import { type NodeOptions, parseNodeOptions } from '../config/options.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
-import { type DatabaseRouting, overrideNote, UNSAVED_NOTE } from './database-routing.ts'
+import { type DatabaseRouting, UNSAVED_NOTE } from './database-routing.ts'
+import type { NextStart } from '../restarts/next-start.ts'
 
 const progressMs = 500
 const databasesMax = 256
@@ -42,7 +43,8 @@ export interface DatabaseRegistryDeps {
   readonly slowQueries: Pick<SlowQueries, 'setLimits'>
   /** The configuration file; null when a program gave the options. */
   readonly config: Pick<ConfigFile, 'path' | 'change'> | null
-  readonly overriddenBy: ReadonlyMap<string, string>
+  /** Null when a program gave the options. */
+  readonly nextStart: Pick<NextStart, 'register' | 'unregister'> | null
   readonly nodeName: () => string
   readonly databases: () => readonly DatabaseView[]
   readonly isDraining: () => boolean
@@ -95,7 +97,7 @@ export class DatabaseRegistry {
    * ERR_OPTION_UNKNOWN, ERR_CONFIG_FILE, ERR_DRAINING; the signal's reason
    */
   async register({ name, entry, save }: Registration, caller?: AbortSignal): Promise<RegistryView> {
-    const { config, engines, log, open, clock } = this.#deps
+    const { config, nextStart, engines, log, open, clock } = this.#deps
     const database = this.#parse(name, entry)
     this.#checkFree(name)
     this.#opening.add(name)
@@ -113,13 +115,15 @@ export class DatabaseRegistry {
         clock,
         log,
       })
+      let notes: readonly string[] = []
       try {
         if (isSaved)
           await config.change(
             (tree) => {
               tree.set(['databases', name], shortened(entry))
             },
-            () => {
+            async () => {
+              notes = (await nextStart?.register(name)) ?? []
               this.#adopt(database, engine)
             },
           )
@@ -129,7 +133,7 @@ export class DatabaseRegistry {
         throw error
       }
       log.info({ database: name, path: database.path }, `registered ${name}`)
-      return this.#view(name, engines.get(name) ?? null, { isSaved, ended: 0 })
+      return this.#view(name, engines.get(name) ?? null, { isSaved, ended: 0, notes })
     } finally {
       this.#opening.delete(name)
     }
@@ -146,7 +150,7 @@ export class DatabaseRegistry {
     save,
     force,
   }: Unregistration): AsyncGenerator<RegistryProgress, void, void> {
-    const { config, engines, uses, clock, log, nodeName } = this.#deps
+    const { config, nextStart, engines, uses, clock, log, nodeName } = this.#deps
     const engine = engines.get(name)
     if (engine !== undefined && !this.#databases.has(name))
       throw new MeshError(
@@ -173,6 +177,7 @@ export class DatabaseRegistry {
         'ERR_DATABASE_UNKNOWN',
         `${nodeName()} does not serve ${name}${didYouMean(name, [...this.#databases.keys()])}`,
       )
+    const notes = isSaved ? ((await nextStart?.unregister(name)) ?? []) : []
     let ended = 0
     if (closing !== null) {
       log.info({ database: name, running: uses.running(name) }, `unregistered ${name}`)
@@ -191,7 +196,8 @@ export class DatabaseRegistry {
         await waitAtMost(clock, progressMs, done)
       }
     }
-    yield { kind: 'done', view: this.#view(name, null, { isSaved: wasInFile && isSaved, ended }) }
+    const view = this.#view(name, null, { isSaved: wasInFile && isSaved, ended, notes })
+    yield { kind: 'done', view }
   }
 
   /** Closes the databases that are still draining, without waiting for their queries. */
@@ -304,9 +310,9 @@ export class DatabaseRegistry {
   #view(
     name: string,
     engine: QueryEngine | null,
-    { isSaved, ended }: { readonly isSaved: boolean; readonly ended: number },
+    { isSaved, ended, notes }: Pick<RegistryView, 'isSaved' | 'ended' | 'notes'>,
   ): RegistryView {
-    const { config, overriddenBy, nodeName, databases } = this.#deps
+    const { config, nodeName, databases } = this.#deps
     const copies = databases().find((database) => database.name === name)?.copies ?? []
     return {
       name,
@@ -327,12 +333,9 @@ export class DatabaseRegistry {
       notes:
         config === null
           ? [UNSAVED_NOTE]
-          : [
-              ...overrideNote(overriddenBy, 'databases', config.path),
-              ...(isSaved || overriddenBy.has('databases')
-                ? []
-                : [`${config.path} is unchanged and applies at the next start.`]),
-            ],
+          : isSaved || notes.length > 0
+            ? notes
+            : [`${config.path} is unchanged and applies at the next start.`],
     }
   }
 }

@@ -22,6 +22,7 @@ import type { LatencyDriver } from '../../mesh/latency/latency-driver.ts'
 import type { LoadDriver } from '../../mesh/load/load-driver.ts'
 import type { DatabaseStrategies } from '../../queries/routing/database-strategies.ts'
 import type { PreparedReload } from '../../base/options/reload.ts'
+import type { NextStart } from '../restarts/next-start.ts'
 
 type NodeRoutingOptions = Parameters<typeof thresholdsOf>[0] &
   Pick<NodeOptions, 'strategy' | 'pingIntervalMs'>
@@ -34,7 +35,8 @@ export interface DatabaseRoutingDeps {
   readonly strategyOf: ReadonlyMap<string, string>
   /** The configuration file; null when a program gave the options. */
   readonly config: Pick<ConfigFile, 'path' | 'change'> | null
-  readonly overriddenBy: ReadonlyMap<string, string>
+  /** Null when a program gave the options. */
+  readonly nextStart: Pick<NextStart, 'changeDatabase' | 'changeOption'> | null
   readonly nodeName: () => string
   /** @throws MeshError ERR_DATABASE_UNKNOWN */
   readonly nodes: (database: string) => NodesView
@@ -207,13 +209,22 @@ export class DatabaseRouting {
       }
     }
     const isSaved = save && config !== null
+    let notes: readonly string[] = [
+      config === null ? UNSAVED_NOTE : 'Not saved: the change is lost when the node stops.',
+    ]
     if (isSaved)
-      await config.change((tree) => {
-        this.#edit(tree, database, change)
-      }, apply)
+      await config.change(
+        (tree) => {
+          this.#edit(tree, database, change)
+        },
+        async () => {
+          notes = await this.#keep(database, change)
+          apply()
+        },
+      )
     else apply()
     log.info({ database, change: { ...change }, saved: isSaved }, `changed routing of ${database}`)
-    return this.view(database, isSaved, this.#notesOn(change, isSaved))
+    return this.view(database, isSaved, notes)
   }
 
   /** @throws MeshError ERR_DATABASE_UNKNOWN */
@@ -244,7 +255,7 @@ export class DatabaseRouting {
   #checkServed(database: string, change: RoutingChange): void {
     const { nodes, served } = this.#deps
     const servers = nodes(database).nodes.map(({ name }) => name)
-    if (!changesDatabase(change) || served().includes(database)) return
+    if (settingsOf(change).length === 0 || served().includes(database)) return
     throw new MeshError(
       'ERR_NOT_SERVING',
       `this node does not serve ${database}, so it cannot change its thresholds or strategy`,
@@ -261,18 +272,9 @@ export class DatabaseRouting {
       latencyDriver.setPingInterval(pingIntervalMs)
   }
 
-  #edit(
-    tree: ConfigTree,
-    database: string,
-    { cpuThresholdPercent, memoryThresholdPercent, strategy, pingIntervalMs }: RoutingChange,
-  ): void {
-    const changes = {
-      cpuThreshold: cpuThresholdPercent,
-      memoryThreshold: memoryThresholdPercent,
-      strategy,
-    }
-    for (const [key, value] of Object.entries(changes)) {
-      if (value === undefined) continue
+  #edit(tree: ConfigTree, database: string, change: RoutingChange): void {
+    const { pingIntervalMs } = change
+    for (const [key, value] of settingsOf(change)) {
       // A database given with --db is not in the file yet, and its entry needs a path.
       const known = this.#deps.databaseOf(database)
       if (!tree.has(['databases', database]) && known !== undefined)
@@ -282,15 +284,15 @@ export class DatabaseRouting {
     if (pingIntervalMs !== undefined) tree.set(['pingInterval'], writeDuration(pingIntervalMs))
   }
 
-  #notesOn(change: RoutingChange, isSaved: boolean): readonly string[] {
-    const { config, overriddenBy } = this.#deps
-    if (config === null) return [UNSAVED_NOTE]
-    if (!isSaved) return ['Not saved: the change is lost when the node stops.']
-    const keys = [
-      ...(changesDatabase(change) ? ['databases'] : []),
-      ...(change.pingIntervalMs === undefined ? [] : ['pingInterval']),
+  /** Keeps a saved change from the flags of the next start. Returns notes for the operator. */
+  async #keep(database: string, change: RoutingChange): Promise<readonly string[]> {
+    const { nextStart } = this.#deps
+    if (nextStart === null) return []
+    const keys = settingsOf(change).map(([key]) => key)
+    return [
+      ...(await nextStart.changeDatabase(database, keys)),
+      ...(change.pingIntervalMs === undefined ? [] : await nextStart.changeOption('pingInterval')),
     ]
-    return keys.flatMap((key) => overrideNote(overriddenBy, key, config.path))
   }
 }
 
@@ -304,22 +306,11 @@ function keysOf({ thresholds, strategy }: Overrides): RoutingConfigView['own'] {
 export const UNSAVED_NOTE =
   'A program gave this node its options: the change is lost when the node stops.'
 
-/** Warns that a flag or variable hides a change of the file at the next start. */
-export function overrideNote(
-  overriddenBy: ReadonlyMap<string, string>,
-  key: string,
-  file: string,
-): readonly string[] {
-  const source = overriddenBy.get(key)
-  return source === undefined
-    ? []
-    : [`The node was started with ${source}, which overrides ${key} in ${file} at the next start.`]
-}
-
-function changesDatabase(change: RoutingChange): boolean {
-  const { cpuThresholdPercent, memoryThresholdPercent, strategy } = change
-  return [cpuThresholdPercent, memoryThresholdPercent, strategy].some(
-    (value) => value !== undefined,
+/** Returns the changed settings of the database, by their keys in the configuration file. */
+function settingsOf(change: RoutingChange): Array<readonly [string, string | number | null]> {
+  const { cpuThresholdPercent: cpuThreshold, memoryThresholdPercent: memoryThreshold } = change
+  return Object.entries({ cpuThreshold, memoryThreshold, strategy: change.strategy }).flatMap(
+    ([key, value]) => (value === undefined ? [] : [[key, value] as const]),
   )
 }
 
@@ -347,6 +338,8 @@ export function entryOf({
   memoryBytes,
   strategy,
   consistency,
+  serveStaleMs,
+  slowQueries,
   thresholds,
 }: Omit<DatabaseOptions, 'strategy' | 'name'> & Pick<Overrides, 'strategy'>): DatabaseEntry {
   const entry = {
@@ -356,6 +349,9 @@ export function entryOf({
     memory: memoryBytes === null ? null : writeSize(memoryBytes),
     strategy,
     consistency,
+    serveStale: serveStaleMs === null ? null : writeDuration(serveStaleMs),
+    slowAfter: slowQueries.afterMs === undefined ? null : writeDuration(slowQueries.afterMs),
+    slowRows: slowQueries.rows,
     cpuThreshold: thresholds.cpuPercent,
     memoryThreshold: thresholds.memoryPercent,
     overloadLeaveMargin: thresholds.leaveMarginPercent,

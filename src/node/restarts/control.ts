@@ -1,6 +1,9 @@
 /** Control methods of `rdb restart`, `rdb stop` and `rdb leave`. */
 import { flag, invalid, nullable, within } from '../../base/control/fields.ts'
 import { method } from '../../base/control/methods.ts'
+import { areTexts } from '../../base/files/json-file.ts'
+import { isMapping } from '../../base/json-fields.ts'
+import type { FlagChange } from '../config/start-flags.ts'
 import type { Log } from '../../base/log.ts'
 import type { LoadView } from '../../mesh/load/views.ts'
 import { memberName } from '../../mesh/membership/control.ts'
@@ -32,6 +35,10 @@ export const restartMethods = {
   }),
   /** Restarts the local node. */
   restart: method({ upgrade: flag }, (deps: Deps, { upgrade }) => restarting(deps, upgrade)),
+  /** Restarts the local node with changed flags. Older nodes refuse this method. */
+  'restart-changed': method({ upgrade: flag, change: flagChange }, (deps: Deps, request) =>
+    restarting(deps, request.upgrade, request.change),
+  ),
   /**
    * Restarts the named nodes one after the other; null for all nodes. Each may be away for
    * `awayMsMax`.
@@ -55,9 +62,10 @@ export const restartMethods = {
 async function* restarting(
   { restarts: { own }, membership, memberViews, options }: Deps,
   isUpgrade: boolean,
+  change?: FlagChange,
 ): AsyncGenerator<RestartStep, void, void> {
   if (isUpgrade && own.inability(true) === null) yield { kind: 'upgrading' }
-  await own.begin({ plan: null, isUpgrade, reason: 'rdb restart' })
+  await own.begin({ plan: null, isUpgrade, reason: 'rdb restart', change })
   yield {
     kind: 'stopping',
     pid: process.pid,
@@ -66,6 +74,16 @@ async function* restarting(
     drainMs: options.drainMs,
     startedWallMs: own.run,
   }
+}
+
+function flagChange(value: unknown): FlagChange {
+  const { flags, unset } = isMapping(value) ? value : {}
+  const isArgument = (given: unknown): boolean =>
+    given === true ||
+    [given].flat().every((text) => typeof text === 'string' && !text.includes('\0'))
+  if (isMapping(flags) && Object.values(flags).every(isArgument) && areTexts(unset))
+    return { flags, unset }
+  throw invalid('a change of flags needs their texts by option key, and a list of keys to unset')
 }
 
 function memberNames(value: unknown): readonly string[] {

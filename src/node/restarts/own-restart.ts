@@ -7,6 +7,7 @@ import { runShellCommand } from '../../base/process/shell-command.ts'
 import type { NodeReport } from './core/restart-machine.ts'
 import { errorMessage, MeshError } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
+import type { FlagChange } from '../config/start-flags.ts'
 import type { Log } from '../../base/log.ts'
 
 /** Maximum duration of an upgrade command. */
@@ -17,8 +18,11 @@ const outputLinesShown = 8
 export interface Restarter {
   /** Returns the upgrade command, read again from the configuration file. */
   upgradeCommand(): string | null
-  /** @throws MeshError that says why the node would not start again */
-  check(isUpgraded: boolean): Promise<void>
+  /**
+   * Checks the next start, and uses `change` for it if the check passes.
+   * @throws MeshError that says why the node would not start again
+   */
+  check(isUpgraded: boolean, change?: FlagChange): Promise<void>
   /** Called when the node has stopped and is to start again. */
   handleStopped(): void
 }
@@ -110,10 +114,12 @@ export class OwnRestart {
     plan,
     isUpgrade,
     reason,
+    change,
   }: {
     readonly plan: string | null
     readonly isUpgrade: boolean
     readonly reason: string
+    readonly change?: FlagChange | undefined
   }): Promise<void> {
     const { restarter, announce, log } = this.#deps
     const inability = this.inability(isUpgrade)
@@ -127,7 +133,7 @@ export class OwnRestart {
     this.#attempt = attempt
     try {
       if (isUpgrade) await this.#upgrade(restarter)
-      await restarter.check(isUpgrade)
+      await restarter.check(isUpgrade, change)
       await announce()
       await this.#stop(reason)
     } catch (error) {

@@ -4,7 +4,8 @@
  * only their names are stored.
  */
 import { join } from 'node:path'
-import { areTexts, readJsonFile, writeJsonFile } from '../../base/files/json-file.ts'
+import { writeReusingSpace } from '../../base/files/full-disk.ts'
+import { areTexts, readJsonFile } from '../../base/files/json-file.ts'
 import type { Fields } from '../../base/json-fields.ts'
 
 const fileName = 'start.json'
@@ -26,7 +27,7 @@ export interface StartFile {
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
 export async function writeStartFile(folderPath: string, start: StartFile): Promise<void> {
-  await writeJsonFile(join(folderPath, fileName), start)
+  await writeReusingSpace(join(folderPath, fileName), start)
 }
 
 /**

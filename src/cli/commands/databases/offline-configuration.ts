@@ -1,7 +1,8 @@
 /** Shows and changes the configuration file of a node that is not running. */
-import { access } from 'node:fs/promises'
+import { access, mkdir } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { ConfigFile } from '../../../node/config/config-file.ts'
+import { addRegistered, removeRegistered } from '../../../node/config/registered-file.ts'
 import { readStartFile } from '../../../node/restarts/start-file.ts'
 import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
@@ -35,7 +36,7 @@ export async function registerOffline(
   offline: OfflineOptions,
   context: CliContext,
 ): Promise<RegistryView> {
-  const { file, configuration } = await openConfiguration(offline, context)
+  const { file } = await openConfiguration(offline, context)
   // Checks the entry alone, so that an error names nothing else.
   parseNodeOptions({ databases: { [name]: entry } }, '/')
   if (!isUrl(entry.path))
@@ -54,11 +55,13 @@ export async function registerOffline(
         })
       tree.set(['databases', name], Object.keys(entry).length === 1 ? entry.path : entry)
     },
-    () => undefined,
+    async () => {
+      await mkdir(offline.dataDir, { recursive: true, mode: 0o700 })
+      await addRegistered(offline.dataDir, { databases: [name] })
+    },
   )
   return registryView(name, file, [
     `No node is running on ${offline.dataDir}. The next start serves ${name}.`,
-    ...overrides(configuration, ['databases']),
   ])
 }
 
@@ -74,7 +77,7 @@ export async function unregisterOffline(
       if (!tree.has(['databases', name])) throw unknownDatabase(name, file)
       tree.set(['databases', name], null)
     },
-    () => undefined,
+    () => removeRegistered(offline.dataDir, name),
   )
   return registryView(name, file, [
     `No node is running on ${offline.dataDir}. Only the file was changed.`,

@@ -8,6 +8,8 @@ import { durationFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { counted } from '../../output/format.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
+import type { FlagChange } from '../../../node/config/start-flags.ts'
+import { addChangeOptions, flagChangeOf } from './restart-flags.ts'
 import { followRestart, restartText } from './restart-progress.ts'
 
 const waits = { pauseMs: 2_000, awayMs: 120_000 } as const
@@ -38,29 +40,35 @@ export function configureRestart(command: Command, context: CliContext): void {
     .option('--status', 'show the last restart of several nodes')
     .option('--cancel', 'restart no further node')
     .option('--json', 'print JSON')
+  addChangeOptions(command)
   nodeCommand(command, context, {
-    notes: `Without --all or --nodes it restarts the local node, in the way in which it was started. Clients on its host wait for it, and other copies answer meanwhile.\nSeveral nodes restart one after the other, replicas before primaries: each lets its running queries finish, and must be back with all its databases before the next. The first that stays away ends the restart. It needs a coordination group (rdb coordination:init), and goes on without this command: Ctrl-C only stops the display. Exits with 0 only if all of them were restarted.`,
+    notes: `Without --all or --nodes it restarts the local node, in the way in which it was started. Clients on its host wait for it, and other copies answer meanwhile. Any option of rdb start changes that option, for this restart and later ones; a repeatable one replaces its whole list. The node keeps running if it would not start with them.\nSeveral nodes restart one after the other, replicas before primaries: each lets its running queries finish, and must be back with all its databases before the next. The first that stays away ends the restart. It needs a coordination group (rdb coordination:init), and goes on without this command: Ctrl-C only stops the display. Exits with 0 only if all of them were restarted.`,
     examples: [
       'rdb restart',
+      'rdb restart --cpu-threshold 70 --unset rack',
       'rdb restart --all --pause 30s',
       'rdb restart --nodes db1,db2 --upgrade',
       'rdb restart --status --json',
     ],
     run: async (node, flags: RestartFlags) => {
-      checkFlags(flags)
+      const change = flagChangeOf(command, context.cwd)
+      checkFlags(flags, change)
       if (flags.status === true) return await showStatus(node, flags, context)
       if (flags.cancel === true) return await cancel(node, flags, context)
       await withInterruptNote(node, context, async () => {
         if (flags.all === true || flags.nodes !== undefined)
           await restartNodes(node, flags, context)
-        else await restartHere(node, flags, context)
+        else await restartHere(node, { ...flags, change }, context)
       })
     },
   })
 }
 
 /** @throws MeshError ERR_OPTION_INVALID */
-function checkFlags({ all, nodes, pause, status, cancel: isCancel, upgrade }: RestartFlags): void {
+function checkFlags(
+  { all, nodes, pause, status, cancel: isCancel, upgrade }: RestartFlags,
+  change: FlagChange | null,
+): void {
   const chosen = [
     ...(all === true ? ['--all'] : []),
     ...(nodes === undefined ? [] : ['--nodes']),
@@ -72,6 +80,11 @@ function checkFlags({ all, nodes, pause, status, cancel: isCancel, upgrade }: Re
       nextStep: 'Leave one of them out.',
     })
   const [only = ''] = chosen
+  if (change !== null && only !== '')
+    throw new MeshError('ERR_OPTION_INVALID', `${only} takes no options of rdb start`, {
+      nextStep:
+        'Run rdb restart with them on each host, or use rdb settings:set with --everywhere.',
+    })
   if (pause !== undefined && !['--all', '--nodes'].includes(only))
     throw new MeshError('ERR_OPTION_INVALID', '--pause is the time between two nodes', {
       nextStep: 'Add --all or --nodes, or leave it out.',
@@ -99,7 +112,7 @@ async function withInterruptNote(
 
 async function restartHere(
   node: LocalNode,
-  { upgrade, timeout, json }: RestartFlags,
+  { upgrade, timeout, json, change }: RestartFlags & { readonly change: FlagChange | null },
   { modules, stdout, wallMs }: CliContext,
 ): Promise<void> {
   const awayMs = timeout === undefined ? waits.awayMs : durationFlag('--timeout', timeout)
@@ -108,7 +121,12 @@ async function restartHere(
   }
   const { untilRestarted } = await modules.control()
   let stopping: Extract<RestartStep, { kind: 'stopping' }> | null = null
-  for await (const step of node.stream('restart', { upgrade: upgrade === true })) {
+  const request = { upgrade: upgrade === true }
+  const steps =
+    change === null
+      ? node.stream('restart', request)
+      : node.stream('restart-changed', { ...request, change })
+  for await (const step of steps) {
     if (step.kind === 'upgrading') await write('Running the upgrade command…\n')
     else {
       stopping = step
@@ -124,15 +142,16 @@ async function restartHere(
   const stoppedWallMs = wallMs()
   const late = AbortSignal.timeout(Math.ceil(drainMs + awayMs))
   try {
-    const { pid, version } = await untilRestarted(
-      node.dataDir,
-      startedWallMs,
-      AbortSignal.any([node.signal, late]),
-    )
+    const {
+      pid,
+      version,
+      build = null,
+    } = await untilRestarted(node.dataDir, startedWallMs, AbortSignal.any([node.signal, late]))
     const tookMs = Math.round(wallMs() - stoppedWallMs)
-    await write(` back after ${formatDuration(tookMs)}, version ${version}.\n`)
+    const built = build === null ? '' : `, build ${build}`
+    await write(` back after ${formatDuration(tookMs)}, version ${version}${built}.\n`)
     if (json === true)
-      await stdout.write(jsonText({ name, pid, version, dataDir: node.dataDir, tookMs }))
+      await stdout.write(jsonText({ name, pid, version, build, dataDir: node.dataDir, tookMs }))
   } catch (error) {
     await write('\n')
     if (!late.aborted || node.signal.aborted) throw error

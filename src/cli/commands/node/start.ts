@@ -7,6 +7,8 @@ import {
   OPTION_TABLE,
   type Option as NodeOption,
 } from '../../../node/config/table.ts'
+import type { OptionSources } from '../../../node/config/options.ts'
+import type { StartFile } from '../../../node/restarts/start-file.ts'
 import type { Log } from '../../../base/log.ts'
 import { addHelp } from '../../command.ts'
 import {
@@ -58,13 +60,16 @@ export function configureStart(command: Command, context: CliContext): void {
 }
 
 function addStartOptions(command: Command): void {
-  command.addOption(
-    new Option(
-      '--config <file>',
-      'YAML file with any of these options (env REEDBASE_CONFIG)',
-    ).helpGroup('Identity and network:'),
-  )
-  for (const option of OPTION_TABLE) command.addOption(flagOf(option))
+  for (const option of startOptions()) command.addOption(option)
+}
+
+/** Creates the flags of all options of a node. */
+export function startOptions(): Option[] {
+  const config = new Option(
+    '--config <file>',
+    'YAML file with any of these options (env REEDBASE_CONFIG)',
+  ).helpGroup('Identity and network:')
+  return [config, ...OPTION_TABLE.map(flagOf)]
 }
 
 function flagOf({ flag, form, listMax, help, default: fallback, group }: NodeOption): Option {
@@ -102,7 +107,7 @@ function addHelpAll(command: Command): void {
 }
 
 /** Returns the given flags under the option keys that `loadNodeConfiguration` reads. */
-function flagValues(command: Command): Record<string, unknown> {
+export function flagValues(command: Command): Record<string, unknown> {
   const values = command.opts<Record<string, unknown>>()
   const given: Record<string, unknown> = { config: values['config'] }
   for (const { key, flag } of OPTION_TABLE) given[key] = values[new Option(flag).attributeName()]
@@ -145,6 +150,8 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     { readyMessage, startFileOf },
     { serviceManager },
     { processRestarter },
+    { NextStart },
+    { writeStartFile },
   ] = await Promise.all([
     import('../../../node/config/options.ts'),
     import('../../node-process/logger.ts'),
@@ -153,8 +160,11 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
     import('../../node-process/start-file.ts'),
     import('../../../base/process/service-manager.ts'),
     import('../../node-process/restarter.ts'),
+    import('../../../node/restarts/next-start.ts'),
+    import('../../../node/restarts/start-file.ts'),
   ])
-  const configuration = loadNodeConfiguration({ flags, env, cwd, defaultName })
+  const sources = { flags, env, cwd, defaultName }
+  const configuration = loadNodeConfiguration(sources)
   const { options } = configuration
   const log = await createLogger({
     level: options.logLevel,
@@ -167,17 +177,20 @@ async function start({ flags, defaultName, notes }: StartPlan, context: CliConte
   boundHeapGrowth()
   const signals = watchSignals(context)
   try {
-    const lastStart = startFileOf(flags, {
-      dataDir: options.dataDir,
-      env,
-      cwd,
-      defaultName,
+    const { dataDir } = options
+    const fileOf = (given: OptionSources): StartFile =>
+      startFileOf(given.flags, { ...given, dataDir })
+    const nextStart = new NextStart({
+      dataDir,
+      sources,
+      overriddenBy: configuration.overriddenBy,
+      save: (changed) => writeStartFile(dataDir, fileOf(changed)),
     })
     const { startOperatedNode } = await context.modules.node()
-    const restarter = processRestarter(configuration, context)
+    const restarter = processRestarter(configuration, nextStart, context)
     const starting = startOperatedNode(options, {
       log,
-      origin: { configuration, start: lastStart, restarter },
+      origin: { configuration, nextStart, start: () => fileOf(nextStart.sources), restarter },
     }).catch(async (error: unknown) => {
       await restarter.reportFailure(error).catch((cause: unknown) => {
         log.debug({ err: cause }, 'the failed start could not be reported')

@@ -124,7 +124,10 @@ function setUp({
             }
           },
         },
-    overriddenBy: new Map(overridden ? [['databases', '--db']] : []),
+    nextStart: {
+      register: (name) => Promise.resolve(overridden ? [`--db sets ${name}`] : []),
+      unregister: () => Promise.resolve([]),
+    },
     nodeName: () => 'local1',
     isDraining: () => false,
     databases: () => [
@@ -268,7 +271,7 @@ describe('register', () => {
 
   it('names settings that will override the file at the next start', async () => {
     expect((await setUp({ overridden: true }).registry.register(orders)).notes).toEqual([
-      'The node was started with --db, which overrides databases in /etc/reedbase.yaml at the next start.',
+      '--db sets orders',
     ])
     expect((await setUp().registry.register({ ...orders, save: false })).notes).toEqual([
       '/etc/reedbase.yaml is unchanged and applies at the next start.',

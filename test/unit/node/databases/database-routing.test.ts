@@ -33,10 +33,10 @@ const nodesView = (database: string): NodesView =>
   ({ database, nodes: (nodesOf[database] ?? []).map(node) }) as unknown as NodesView
 
 function setUp({
-  overriddenBy = [],
+  overridden = false,
   fails = false,
 }: {
-  readonly overriddenBy?: ReadonlyArray<readonly [string, string]>
+  readonly overridden?: boolean
   readonly fails?: boolean
 } = {}) {
   const edits: unknown[] = []
@@ -56,7 +56,11 @@ function setUp({
     standardStrategy: null,
     thresholdsOf: new Map(),
     strategyOf: new Map(),
-    overriddenBy: new Map(overriddenBy),
+    nextStart: {
+      changeDatabase: (name, keys) =>
+        Promise.resolve(overridden ? [`${name}: ${keys.join()}`] : []),
+      changeOption: (key) => Promise.resolve(overridden ? [key] : []),
+    },
     log: createRecordingLog(),
     config: {
       path: '/etc/reedbase.yaml',
@@ -218,12 +222,7 @@ describe('a change of routing settings', () => {
   })
 
   it('adds the database to a file without it, and names overriding settings', async () => {
-    const { routing, edits, inFile } = setUp({
-      overriddenBy: [
-        ['databases', '--db'],
-        ['pingInterval', 'REEDBASE_PING_INTERVAL'],
-      ],
-    })
+    const { routing, edits, inFile } = setUp({ overridden: true })
     inFile.clear()
     expect(
       (
@@ -233,10 +232,7 @@ describe('a change of routing settings', () => {
           { save: true },
         )
       ).notes,
-    ).toEqual([
-      'The node was started with --db, which overrides databases in /etc/reedbase.yaml at the next start.',
-      'The node was started with REEDBASE_PING_INTERVAL, which overrides pingInterval in /etc/reedbase.yaml at the next start.',
-    ])
+    ).toEqual(['users: cpuThreshold', 'pingInterval'])
     expect(edits.slice(0, 2)).toEqual([
       [
         'databases.users',

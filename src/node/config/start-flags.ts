@@ -1,0 +1,93 @@
+/** Changes the flags and variables of a start, for the restart of its node. */
+import { resolve } from 'node:path'
+import { MeshError } from '../../base/errors.ts'
+import { path } from '../../base/options/forms.ts'
+import { isUrl } from '../../engines/postgres/connections/connection-target.ts'
+import type { OptionSources } from './options.ts'
+import type { FlagValues } from './sources.ts'
+import { CONFIG_ENV, OPTION_TABLE } from './table.ts'
+
+const DATABASES_ENV = 'REEDBASE_DATABASES'
+
+/** What `rdb restart` changes. */
+export interface FlagChange {
+  /** New values by option key. A list replaces the whole list. */
+  readonly flags: FlagValues
+  /** Keys of the options that no flag or variable sets any longer. */
+  readonly unset: readonly string[]
+}
+
+/** @throws MeshError ERR_OPTION_INVALID for a change of the data folder */
+export function withChange(sources: OptionSources, { flags, unset }: FlagChange): OptionSources {
+  if (flags['dataDir'] !== undefined || unset.includes('dataDir'))
+    throw new MeshError('ERR_OPTION_INVALID', 'a restart cannot change the data folder', {
+      nextStep: 'Run rdb stop, move the folder, and start the node with the new --data-dir.',
+    })
+  const rest = unset.reduce(withoutOption, sources)
+  return { ...rest, flags: { ...rest.flags, ...flags } }
+}
+
+/** Removes the flag and the variable of an option, so that the configuration file decides. */
+export function withoutOption(sources: OptionSources, key: string): OptionSources {
+  const variable = key === 'config' ? CONFIG_ENV : OPTION_TABLE.find((one) => one.key === key)?.env
+  return {
+    ...sources,
+    flags: Object.fromEntries(Object.entries(sources.flags).filter(([name]) => name !== key)),
+    env: Object.fromEntries(Object.entries(sources.env).filter(([name]) => name !== variable)),
+  }
+}
+
+/** Returns the items of `--db` or of its variable; null if neither is given. */
+export function databaseTexts({ flags, env }: OptionSources): readonly string[] | null {
+  const listed = env[DATABASES_ENV]?.split(';').map((item) => item.trim())
+  const flagged = flags['databases'] as readonly string[] | undefined
+  return flagged ?? listed?.filter((item) => item !== '') ?? null
+}
+
+export function namesDatabase(sources: OptionSources, name: string): boolean {
+  return databaseTexts(sources)?.some((text) => text.startsWith(`${name}=`)) === true
+}
+
+export function withoutDatabase(sources: OptionSources, name: string): OptionSources {
+  return editDatabase(sources, name, () => [])
+}
+
+/** Removes settings such as `,cpuThreshold=70` from the item of a database. */
+export function withoutSettings(
+  sources: OptionSources,
+  name: string,
+  keys: readonly string[],
+): OptionSources {
+  const isKept = (part: string, index: number): boolean =>
+    index === 0 || !keys.some((key) => part.startsWith(`${key}=`))
+  return editDatabase(sources, name, (text) => [text.split(',').filter(isKept).join(',')])
+}
+
+function editDatabase(
+  sources: OptionSources,
+  name: string,
+  edit: (text: string) => readonly string[],
+): OptionSources {
+  const texts = databaseTexts(sources)?.flatMap((text) =>
+    text.startsWith(`${name}=`) ? edit(text) : [text],
+  )
+  if (texts === undefined) return sources
+  if (sources.flags['databases'] !== undefined && texts.length > 0)
+    return { ...sources, flags: { ...sources.flags, databases: texts } }
+  // Only the variable can give an empty list, which keeps the other databases of the file hidden.
+  const rest = withoutOption(sources, 'databases')
+  return { ...rest, env: { ...rest.env, [DATABASES_ENV]: texts.join(';') } }
+}
+
+/** Makes the paths in flags absolute, for a node that has another working directory. */
+export function withAbsolutePaths(flags: FlagValues, cwd: string): FlagValues {
+  const database = (text: string): string =>
+    text.replace(/(?<=^[^=]*=)[^,]+/, (start) => (isUrl(start) ? start : resolve(cwd, start)))
+  return Object.fromEntries(
+    Object.entries(flags).map(([key, value]) => {
+      if (key === 'databases') return [key, (value as readonly string[]).map(database)]
+      const isPath = key === 'config' || OPTION_TABLE.find((one) => one.key === key)?.form === path
+      return [key, isPath ? (path.read(value, cwd) ?? value) : value]
+    }),
+  )
+}
