@@ -29,7 +29,7 @@ export const coordinationMetrics: Metrics<CoordinationSnapshot> = [
   ),
   gauge(
     'coordination_etcd_up',
-    '1 while etcd answers this node. Absent unless the nodes agree through etcd.',
+    '1 while etcd answers this node and is not full. Absent unless the nodes agree through etcd.',
     ({ etcd }) => (etcd === null || etcd === undefined ? null : etcd.problem === null),
     'state',
   ),

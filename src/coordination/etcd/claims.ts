@@ -154,7 +154,7 @@ export class EtcdClaims {
       await this.#gateway.call('lease/grant', lease, signal)
     } catch (error) {
       // The etcd lease exists already, because the claim is repeated.
-      if (!isRefusal(error, 'precondition')) throw error
+      if (!isRefusal(error, 'precondition', /lease already exists/)) throw error
     }
   }
 

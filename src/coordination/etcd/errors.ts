@@ -12,12 +12,14 @@ export const grpcCode = {
   unauthenticated: 16,
 } as const
 
+/** Codes with which another server, or a later try, would answer as well. */
 const finalCodes: ReadonlySet<number> = new Set([
   grpcCode.invalid,
   grpcCode.notFound,
   grpcCode.denied,
   grpcCode.exhausted,
   grpcCode.precondition,
+  grpcCode.unauthenticated,
 ])
 
 /** A refusal by etcd that a repetition would not change. */
@@ -31,13 +33,34 @@ export class EtcdRefusal extends Error {
   }
 }
 
-export function isRefusal(error: unknown, code: keyof typeof grpcCode): boolean {
-  return error instanceof EtcdRefusal && error.code === grpcCode[code]
+/**
+ * A server has not run a call that another one can. etcd 3.6 gives such answers the code of lasting
+ * refusals, so their text decides, as in etcd's own client.
+ */
+export class WrongServer extends Error {
+  override readonly name = 'WrongServer'
 }
 
-/** Reports whether another server, or a later try, would answer with the same code. */
-export function isFinal(code: number): boolean {
-  return finalCodes.has(code)
+/** Returns the error for an answer of etcd with this code and text. */
+export function errorOf(code: number, message: string): Error {
+  if (/^etcdserver: (?:rpc not supported for learner|not leader|not capable)$/.test(message))
+    return new WrongServer(message)
+  return finalCodes.has(code) ? new EtcdRefusal(code, message) : new Error(message)
+}
+
+/**
+ * Reports whether a login may help: tokens expire, a restart or a change of users voids them, and
+ * authentication may have been switched on since the last login.
+ */
+export function needsLogin(error: unknown): boolean {
+  return (
+    isRefusal(error, 'unauthenticated') ||
+    isRefusal(error, 'invalid', /revision of auth store is old|user name is empty/)
+  )
+}
+
+export function isRefusal(error: unknown, code: keyof typeof grpcCode, text = /^/): boolean {
+  return error instanceof EtcdRefusal && error.code === grpcCode[code] && text.test(error.message)
 }
 
 export function unavailable(problem: string, nextStep: string): MeshError {

@@ -1,6 +1,6 @@
 /**
- * Calls etcd's JSON gateway. A call moves on to the next server when one is unreachable, slow, or
- * without a leader, so every call must be safe to repeat.
+ * Calls etcd's JSON gateway. A call moves on to the next server when one is unreachable, slow, a
+ * learner or without a leader, so every call must be safe to repeat.
  */
 import { readFile } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
@@ -10,13 +10,15 @@ import { type Clock, pause } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { EtcdView } from '../views.ts'
 import {
+  errorOf,
   EtcdRefusal,
   grpcCode,
-  isFinal,
   isRefusal,
+  needsLogin,
   nextStepFor,
   refused,
   unavailable,
+  WrongServer,
 } from './errors.ts'
 import type { EtcdAnswer, EtcdHttp } from './http.ts'
 import { JsonObjects } from './json-objects.ts'
@@ -40,6 +42,9 @@ const unsentCodes: ReadonlySet<string> = new Set([
   'EAI_AGAIN',
 ])
 
+const NO_SPACE =
+  'etcd is full and refuses leases and changes (alarm NOSPACE); compact and defragment it, then run etcdctl alarm disarm'
+
 export interface Called<Result> {
   /** Results of the call: one, or several from a stream. */
   readonly results: readonly Result[]
@@ -48,6 +53,10 @@ export interface Called<Result> {
 }
 
 export type EtcdStatus = EtcdView['etcd']
+
+interface WireAlarms {
+  readonly alarms?: ReadonlyArray<{ readonly alarm?: string }>
+}
 
 interface GatewayDeps {
   readonly target: EtcdTarget
@@ -63,6 +72,7 @@ export class EtcdGateway {
   #current: number
   #token: string | null = null
   #problem: string | null = null
+  #isFull = false
 
   constructor(deps: GatewayDeps) {
     this.#deps = deps
@@ -71,7 +81,10 @@ export class EtcdGateway {
   }
 
   get status(): EtcdStatus {
-    return { server: nameOf(this.#server), problem: this.#problem }
+    return {
+      server: nameOf(this.#server),
+      problem: this.#problem ?? (this.#isFull ? NO_SPACE : null),
+    }
   }
 
   /**
@@ -99,6 +112,8 @@ export class EtcdGateway {
       try {
         const results = await this.#try(server, path, text, signal)
         this.#report(null)
+        // A full etcd refuses exactly these calls.
+        if (path === 'lease/grant' || text.includes('"request_put"')) this.#reportFull(false)
         return { results: results as Result[], isRepeated }
       } catch (error) {
         if (signal.aborted) {
@@ -106,6 +121,7 @@ export class EtcdGateway {
           this.#leave(server)
           continue
         }
+        if (isRefusal(error, 'exhausted', /database space exceeded/)) this.#reportFull(true)
         if (error instanceof EtcdRefusal) throw error
         if (error instanceof MeshError) {
           // A file with the password or for TLS cannot be read.
@@ -113,7 +129,9 @@ export class EtcdGateway {
           throw error
         }
         const tlsProblem = tlsProblemOf(error, target)
-        const isUnsent = unsentCodes.has((error as NodeJS.ErrnoException).code ?? '')
+        const isUnsent =
+          error instanceof WrongServer ||
+          unsentCodes.has((error as NodeJS.ErrnoException).code ?? '')
         isRepeated ||= tlsProblem === null && !isUnsent
         const problem = `${nameOf(server)}: ${tlsProblem?.reason ?? reasonOf(error)}`
         lastProblem = problem
@@ -131,7 +149,7 @@ export class EtcdGateway {
   }
 
   /**
-   * Makes a small call, after which `status` shows whether etcd answers this node.
+   * Makes small calls, after which `status` shows whether etcd answers this node and has room.
    * @param key any key that the node may read
    * @throws MeshError ERR_NO_COORDINATION; the signal's reason
    */
@@ -144,6 +162,22 @@ export class EtcdGateway {
       const refusal = refused(error, this.#deps.target.user)
       this.#report(refusal.message)
       throw refusal
+    }
+    await this.#checkAlarms(signal)
+  }
+
+  async #checkAlarms(signal: AbortSignal): Promise<void> {
+    try {
+      const { results } = await this.call<WireAlarms>(
+        'maintenance/alarm',
+        { action: 'GET' },
+        signal,
+      )
+      this.#reportFull(results[0]?.alarms?.some(({ alarm }) => alarm === 'NOSPACE') === true)
+    } catch (error) {
+      if (!(error instanceof EtcdRefusal)) throw error
+      // Some versions show alarms to root only. The outcome of each write then decides.
+      this.#deps.log.debug({ err: error }, 'etcd does not list its alarms')
     }
   }
 
@@ -204,16 +238,14 @@ export class EtcdGateway {
     body: string,
     signal: AbortSignal,
   ): Promise<unknown[]> {
-    const post = async (): Promise<unknown[]> => {
-      const headers = await this.#headers(server, signal)
-      return await this.#post(server, path, body, headers, signal)
-    }
+    const headers = await this.#headers(server, signal)
     try {
-      return await post()
+      return await this.#post(server, path, body, headers, signal)
     } catch (error) {
-      if (!isOutdated(error)) throw error
-      this.#token = null
-      return await post()
+      if (this.#deps.target.user === null || !needsLogin(error)) throw error
+      // Another call may have logged in meanwhile.
+      if (this.#token === (headers.authorization ?? '')) this.#token = null
+      return await this.#post(server, path, body, await this.#headers(server, signal), signal)
     }
   }
 
@@ -269,9 +301,16 @@ export class EtcdGateway {
       const [answer] = await this.#post(server, 'auth/authenticate', body, {}, signal)
       return (answer as { readonly token?: string }).token ?? ''
     } catch (error) {
-      if (isRefusal(error, 'precondition')) return ''
+      if (isRefusal(error, 'precondition', /authentication is not enabled/)) return ''
       throw error
     }
+  }
+
+  #reportFull(isFull: boolean): void {
+    const { log } = this.#deps
+    if (isFull && !this.#isFull) log.warn({}, NO_SPACE)
+    if (!isFull && this.#isFull) log.info({}, 'etcd has room again')
+    this.#isFull = isFull
   }
 
   #report(problem: string | null): void {
@@ -283,19 +322,12 @@ export class EtcdGateway {
   }
 }
 
-/**
- * Reports whether a new token may help: tokens expire, and a restart or a change of users voids
- * them.
- */
-function isOutdated(error: unknown): boolean {
-  return (
-    isRefusal(error, 'unauthenticated') ||
-    (isRefusal(error, 'invalid') && /revision of auth store is old/.test((error as Error).message))
-  )
-}
-
-interface Failure {
-  readonly error?: { readonly message?: string }
+/** An error as the gateway sends it. Before etcd 3.6, streams name the code `grpc_code`. */
+interface WireError {
+  readonly code?: number
+  readonly grpc_code?: number
+  readonly message?: string
+  readonly error?: string | WireError
 }
 
 /** @throws EtcdRefusal, Error */
@@ -306,21 +338,13 @@ function resultsOf(answer: EtcdAnswer): unknown[] {
   const results = new JsonObjects().push(answer.text)
   if (results.length === 0) throw new Error(`an empty answer with the status ${answer.status}`)
   // A stream reports its errors in the body, after a successful status.
-  const failed = results.find((result) => typeof (result as Failure).error === 'object')
-  if (failed !== undefined) throw new Error((failed as Failure).error?.message ?? 'a stream broke')
-  if (answer.status === 200) return results
-  const {
-    code = 0,
-    error,
-    message,
-  } = results[0] as {
-    readonly code?: number
-    readonly error?: string
-    readonly message?: string
-  }
-  const text = message ?? error ?? `status ${answer.status}`
-  if (isFinal(code) || code === grpcCode.unauthenticated) throw new EtcdRefusal(code, text)
-  throw new Error(text)
+  const inStream = (results as WireError[])
+    .map(({ error }) => error)
+    .find((error) => typeof error === 'object')
+  if (inStream === undefined && answer.status === 200) return results
+  const { code, grpc_code: streamCode, message, error } = inStream ?? (results[0] as WireError)
+  const text = message ?? (typeof error === 'string' ? error : `status ${answer.status}`)
+  throw errorOf(code ?? streamCode ?? 0, text)
 }
 
 async function readPassword(path: string | null): Promise<string> {

@@ -32,7 +32,6 @@ interface WireWatchMessage {
   readonly result?: {
     readonly header?: { readonly revision?: string }
     readonly canceled?: boolean
-    readonly compact_revision?: string
     readonly events?: ReadonlyArray<{
       readonly type?: string
       readonly kv?: { readonly key?: string }
@@ -67,6 +66,9 @@ export class EtcdWatch {
       } catch (error) {
         if (this.#stopped.signal.aborted) return
         this.#isInterrupted = true
+        // etcd may have compacted the revision, or been restored to an earlier one. `onGap` makes
+        // up for the changes in between.
+        this.#nextRevision = null
         log.debug({ err: error }, 'the watch of etcd was interrupted')
         await pause(clock, pauseMs, this.#stopped.signal)
         pauseMs = Math.min(PAUSE_MS_MAX, 2 * pauseMs)
@@ -104,11 +106,7 @@ export class EtcdWatch {
   #handle({ result }: WireWatchMessage): void {
     const { onChange, onGap } = this.#deps
     if (result === undefined) throw new Error('etcd refuses the watch')
-    if (result.canceled === true) {
-      // etcd has compacted the revision to continue from.
-      if (result.compact_revision !== undefined) this.#nextRevision = null
-      throw new Error('etcd canceled the watch')
-    }
+    if (result.canceled === true) throw new Error('etcd canceled the watch')
     this.#nextRevision = Number(result.header?.revision ?? 0) + 1
     if (this.#isInterrupted) {
       // Reads that failed in the meantime are due again.

@@ -5,7 +5,7 @@ import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { type EtcdCoordination, openEtcd } from '../../../../src/coordination/etcd/open-etcd.ts'
 import { readEtcdUrl } from '../../../../src/coordination/etcd/target.ts'
 import { systemClock as clock } from '../../../../src/base/time/system-clock.ts'
@@ -194,6 +194,40 @@ describe.skipIf(etcdBin === null)('etcd with users', () => {
       await etcd.remove()
       await rm(folder, { recursive: true })
     }
+  })
+})
+
+describe.skipIf(etcdBin === null)('an etcd that changes while nodes use it', () => {
+  it('is used on after authentication was switched on', async () => {
+    const etcd = await TestEtcd.start()
+    onTestFinished(() => etcd.remove())
+    await etcd.call('auth/user/add', { name: 'root', password: 'r00t' })
+    await etcd.call('auth/user/grant', { user: 'root', role: 'root' })
+    const node = await open(etcd.url('', 'root:r00t@'))
+    const claim = claimOf('report')
+    const held = await node.claim(claim, signal)
+    await etcd.call('auth/enable', {})
+    expect(await node.renew([claim.id], signal)).toEqual([held])
+    expect(await node.claim(claimOf('other'), signal)).toMatchObject({ kind: 'held' })
+  })
+
+  it('is shown as full during the alarm NOSPACE, also by a node that writes nothing', async () => {
+    const etcd = await TestEtcd.start()
+    onTestFinished(() => etcd.remove())
+    const { header } = (await etcd.call('kv/range', { key: 'YQ==' })) as {
+      readonly header: { readonly member_id: string }
+    }
+    const alarm = { alarm: 'NOSPACE', memberID: header.member_id }
+    await etcd.call('maintenance/alarm', { ...alarm, action: 'ACTIVATE' })
+    const node = await open(etcd.url())
+    await vi.waitFor(() => {
+      expect(node.status.problem).toContain('NOSPACE')
+    }, 10_000)
+    await node.values('', signal)
+    expect(node.status.problem).toContain('etcdctl alarm disarm')
+    await etcd.call('maintenance/alarm', { ...alarm, action: 'DEACTIVATE' })
+    await set(node, 'fits')
+    expect(node.status.problem).toBeNull()
   })
 })
 
