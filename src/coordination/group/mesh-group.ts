@@ -339,8 +339,10 @@ export class MeshGroup {
     this.#dismissal.handleVoters(voterPeerIds)
     if (leaderPeerId !== selfPeerId) this.#disks.handleNotice(notice.diskFailures)
     const votes = this.voter !== null && voterPeerIds.includes(selfPeerId)
-    if (term >= (this.#leader?.term ?? 0) && !votes) {
-      if (leaderPeerId !== this.leader) this.#handleLeader({ peerId: leaderPeerId, term })
+    // A voter learns its leader from consensus. It takes the list of voters like any other node,
+    // because an earlier notice may have left it out.
+    if (term >= (votes ? this.term : (this.#leader?.term ?? 0))) {
+      if (!votes && leaderPeerId !== this.leader) this.#handleLeader({ peerId: leaderPeerId, term })
       this.belonging.setVoters(voterPeerIds)
     }
     if (claimsChanged) listeners.notify((one) => one.handleClaimsChanged?.())

@@ -204,8 +204,9 @@ export class Voter {
 
   #handleProgress(entries: readonly Entry[]): void {
     this.#appliedIndex = entries.at(-1)?.index ?? this.#appliedIndex
-    for (const entry of entries)
-      if (entry.kind === 'configuration') this.#handleConfiguration(entry.configuration)
+    // A restarted voter applies its whole log again. Report only the voters that it ends with.
+    const last = entries.findLast((entry) => entry.kind === 'configuration')
+    if (last !== undefined) this.#handleConfiguration(last.configuration)
     if (this.#appliedIndex - this.#snapshotIndex < this.#deps.entriesKept) return
     this.#snapshotIndex = this.#appliedIndex
     const index = this.#appliedIndex

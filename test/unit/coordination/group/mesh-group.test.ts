@@ -1,3 +1,5 @@
+import { stat, truncate } from 'node:fs/promises'
+import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { retire, RETIRE_MS } from '../../../../src/coordination/voters/retirement.ts'
 import { coordinationContract } from '../../../contract/coordination.ts'
@@ -75,6 +77,48 @@ describe('the coordination group', () => {
       const voters = votersOf(nodes.find(({ group }) => group.isLeading))
       return voters.length === 3 && !voters.includes(restarted)
     })
+  })
+
+  it('is listed whole by every node after its leader and another voter restart', async () => {
+    const nodes = await startAll(3)
+    await mesh.until('three voters', () => nodes.every((node) => votersOf(node).length === 3))
+    // The voter that was added last stays. Its first configurations do not name it.
+    const last = nodes[0]?.group.belonging.group?.voters.at(-1)
+    const staying = nodes.find(({ peerId }) => peerId === last) as GroupNode
+    const others = nodes.filter((node) => node !== staying).map(({ peerId }) => peerId)
+    for (let round = 0; round < 4; round++) {
+      for (const peerId of others) await mesh.end(peerId, 'killed')
+      await mesh.until('no leader', () => staying.group.leader === null)
+      const all = [staying]
+      for (const peerId of others) all.push(await mesh.start(peerId))
+      await mesh.until('a leader', () => all.every(({ group }) => group.leader !== null))
+      await mesh.pass(1_000)
+      expect(all.map((node) => votersOf(node).length)).toEqual([3, 3, 3])
+    }
+  })
+
+  it('refills a voter whose log was cut short', async () => {
+    const nodes = await startAll(3)
+    await mesh.until('three voters', () => nodes.every((node) => votersOf(node).length === 3))
+    const leader = nodes.find(({ group }) => group.isLeading) as GroupNode
+    const { peerId } = nodes.find((node) => node !== leader) as GroupNode
+    const set = async (): Promise<void> => {
+      const change = { key: 'a', value: 'b', ifVersion: null }
+      await Promise.all([
+        leader.group.client.change(change, new AbortController().signal),
+        mesh.pass(200),
+      ])
+    }
+    const path = join(mesh.dataDirOf(peerId), 'coordination', 'log')
+    const { size } = await stat(path)
+    await set()
+    await mesh.end(peerId, 'killed')
+    await truncate(path, size)
+    const { group } = await mesh.start(peerId)
+    await set()
+    const lastIndex = leader.group.voter?.consensus.lastIndex
+    await mesh.until('the whole log', () => group.voter?.consensus.commitIndex === lastIndex, 5_000)
+    expect(group.voter?.state.values('')).toEqual(leader.group.voter?.state.values(''))
   })
 
   it('takes no votes from nodes that come and go', async () => {
