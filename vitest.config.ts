@@ -65,6 +65,7 @@ const long = [
   'test/integration/coordination/etcd/nodes.test.ts',
   'test/integration/coordination/etcd/tls.test.ts',
   'test/integration/lab/addresses.test.ts',
+  'test/integration/coordination/restores.test.ts',
   'test/integration/lab/joining.test.ts',
   'test/integration/lab/network.test.ts',
   'test/integration/lab/two-hop.test.ts',

@@ -406,6 +406,10 @@ export const ERRORS = {
     'A lease ended before it was released: it could not be renewed in time, or an operator ended it.',
     'Stop the work that the lease protects, then acquire it again.',
   ),
+  ERR_TOKENS_BEHIND: refused(
+    'A lease could get a fencing token that was given before: the agreed log, etcd or a data folder has gone back to an earlier state.',
+    'Bring back the latest data if you can. Otherwise run rdb coordination:raise-tokens once.',
+  ),
   ERR_OUTPUT: entry(
     'no',
     'safe',

@@ -1,11 +1,13 @@
 /** Control methods of `rdb coordination:…` and `rdb leader`. */
+import { nullable, within } from '../base/control/fields.ts'
 import { method } from '../base/control/methods.ts'
 import { MeshError } from '../base/errors.ts'
 import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
+import { TOKEN_MAX } from './fencing/core/record.ts'
 import { groupView } from './group/group-view.ts'
 import type { CoordinationPlane } from './open-coordination.ts'
 import { rivalsOf } from './rivals.ts'
-import type { EtcdView, GroupView } from './views.ts'
+import type { CoordinationView } from './views.ts'
 
 export interface Deps {
   readonly coordination: CoordinationPlane
@@ -29,12 +31,24 @@ export const coordinationMethods = {
     await group.belonging.recover()
     return groupView({ group, membership })
   }),
+  /** Continues the fencing tokens above all earlier ones, after the store has gone back. */
+  'coordination-raise-tokens': method(
+    { above: nullable(within(0, TOKEN_MAX / 2, 'the token to stay above')) },
+    async ({ coordination }: Deps, { above }, signal) => ({
+      above: await coordination.fencing.raise(above ?? 0, signal),
+    }),
+  ),
   'coordination-status': method(
     {},
-    ({ coordination: { etcd, group }, membership }: Deps): GroupView | EtcdView => {
-      if (etcd !== null) return { etcd: etcd.status }
+    ({ coordination: { etcd, group, fencing }, membership }: Deps): CoordinationView => {
+      const tokens = fencing.problem === null ? {} : { tokenProblem: fencing.problem }
+      if (etcd !== null) return { etcd: etcd.status, ...tokens }
       const rivals = rivalsOf(membership.members).map(({ peerId }) => membership.nameOf(peerId))
-      return { ...groupView({ group, membership }), ...(rivals.length === 0 ? {} : { rivals }) }
+      return {
+        ...groupView({ group, membership }),
+        ...(rivals.length === 0 ? {} : { rivals }),
+        ...tokens,
+      }
     },
   ),
 }

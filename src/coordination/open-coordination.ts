@@ -15,6 +15,8 @@ import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
 import type { MessagesPlane } from '../mesh/messages/open-messages.ts'
 import { Agreement } from './agreement.ts'
 import { CoordinationEvents } from './events.ts'
+import type { Fencing } from './fencing/fencing.ts'
+import { openFencing } from './fencing/open-fencing.ts'
 import { localMember, managedMember } from './voters/managed-member.ts'
 import { MeshGroup } from './group/mesh-group.ts'
 import { markOf } from './group/foreign-groups.ts'
@@ -42,6 +44,7 @@ interface CoordinationDeps extends PlaneDeps {
 export interface CoordinationPlane extends Stoppable {
   readonly agreement: Agreement
   readonly leases: Leases
+  readonly fencing: Fencing
   readonly forCommands: LeasesOfCommands
   /** The coordination group; unused with etcd. */
   readonly group: MeshGroup
@@ -69,6 +72,8 @@ export async function openCoordination(deps: CoordinationDeps): Promise<Coordina
       new CoordinationEvents({ clock, nameOf: membership.nameOf, publish }),
     )
     agreement.observe({ handleLeaderChanged: (peerId) => events.handleLeader(peerId) })
+    const store = options.coordination === 'on' ? 'the log of the coordination group' : 'etcd'
+    const fencing = await openFencing({ ...deps, agreement, store }, closers)
     const group = closers.keep('coordination group', openGroup(deps, { agreement, events }))
     const etcd =
       options.coordination === 'on' ? null : await openEtcdFor(deps, options.coordination)
@@ -80,6 +85,7 @@ export async function openCoordination(deps: CoordinationDeps): Promise<Coordina
     messages.product.handle(RETIRE_TYPE, ({ from }) => group.retire(from.peerId, RETIRE_MS))
     const leases = new Leases({
       agreement,
+      fencing,
       holder: () => membership.self,
       clock,
       log,
@@ -90,6 +96,7 @@ export async function openCoordination(deps: CoordinationDeps): Promise<Coordina
     return {
       agreement,
       leases,
+      fencing,
       forCommands,
       group,
       etcd,

@@ -18,9 +18,15 @@ export interface EtcdView {
   readonly etcd: {
     /** The server in use. */
     readonly server: string
-    /** Why the last call failed; null if it succeeded. A node calls etcd every few seconds. */
+    /** Why the last call failed, or that etcd is full; else null. Checked every few seconds. */
     readonly problem: string | null
   }
+}
+
+/** The answer of `rdb coordination:status`. */
+export type CoordinationView = (GroupView | EtcdView) & {
+  /** Why this node refuses leases although a quorum may answer; otherwise absent. */
+  readonly tokenProblem?: string
 }
 
 export interface GroupView {

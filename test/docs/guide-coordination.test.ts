@@ -45,7 +45,7 @@ afterAll(() => mesh.stop())
 
 describe('docs/guides/coordination.md', () => {
   it('its commands do what they are shown to do', () => {
-    expect(results.size).toBe(4)
+    expect(results.size).toBe(5)
     for (const [line, { code, stderr }] of results)
       expect([line, code, stderr]).toEqual([line, 0, ''])
     expect(results.get('rdb coordination:status')?.stdout).toContain('1 voter may fail.\n')

@@ -15,17 +15,24 @@ export interface AtomicWriteOptions {
   readonly owner?: { readonly uid: number; readonly gid: number }
 }
 
-/** @throws MeshError ERR_DATA_DIR_UNUSABLE */
+/**
+ * @param content the content, or a function that makes it from the creation time of the new file
+ * @throws MeshError ERR_DATA_DIR_UNUSABLE
+ */
 export async function writeFileAtomically(
   path: string,
-  content: string | Uint8Array,
+  content: string | Uint8Array | ((birthtimeNs: bigint) => string),
   { mode, permissions, owner }: AtomicWriteOptions,
 ): Promise<void> {
   const temporary = `${path}.${randomBytes(6).toString('hex')}.tmp`
   try {
     const file = await open(temporary, 'wx', 0o600)
     try {
-      await file.writeFile(content)
+      await file.writeFile(
+        typeof content === 'function'
+          ? content((await file.stat({ bigint: true })).birthtimeNs)
+          : content,
+      )
       if (owner !== undefined) await file.chown(owner.uid, owner.gid)
       // Set the permissions with `chmod`, because `open` would apply the umask.
       if (permissions !== undefined) await file.chmod(permissions)

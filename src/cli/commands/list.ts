@@ -214,6 +214,12 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
         (await import('./coordination/coordination.ts')).configureCoordinationRecover,
     },
     {
+      name: 'coordination:raise-tokens',
+      summary: 'continue fencing tokens above all earlier ones',
+      load: async () =>
+        (await import('./coordination/coordination.ts')).configureCoordinationRaiseTokens,
+    },
+    {
       name: 'lease:run',
       summary: 'run a command on one node at a time',
       load: async () => (await import('./coordination/lease.ts')).configureLeaseRun,

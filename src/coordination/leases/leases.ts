@@ -11,6 +11,7 @@ import { writeDuration } from '../../base/options/core/quantity.ts'
 import { MeshError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { ClaimState, Coordination, LeaseHolder, LeaseView } from '../coordination.ts'
+import type { Fencing } from '../fencing/fencing.ts'
 import type { Log } from '../../base/log.ts'
 import { MachineTimer } from '../../base/time/machine-timer.ts'
 
@@ -55,7 +56,8 @@ export interface LeaseService {
   /**
    * Waits in the queue for the lease and then holds it.
    * @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID; ERR_LEASE_BUSY if another node holds
-   * it after `waitMs`; ERR_NO_COORDINATION if no quorum answers
+   * it after `waitMs`; ERR_NO_COORDINATION if no quorum answers; ERR_TOKENS_BEHIND if the
+   * fencing token might have been given before
    */
   acquire(name: string, options?: LeaseOptions): Promise<Lease>
   /**
@@ -66,7 +68,7 @@ export interface LeaseService {
 }
 
 interface OwnClaim {
-  /** Resolves to the token; null if the claim ended before its turn. */
+  /** Resolves to the log index or revision of the claim; null if the claim ended before its turn. */
   readonly held: PromiseWithResolvers<number | null>
   readonly lost: AbortController
   readonly name: string
@@ -74,6 +76,8 @@ interface OwnClaim {
 
 interface LeasesDeps {
   readonly agreement: Coordination
+  /** Checks and records the tokens. Without it, they are those of `agreement`. */
+  readonly fencing?: Pick<Fencing, 'beforeClaim' | 'withTokens'>
   readonly holder: () => Omit<LeaseHolder, 'purpose'>
   readonly clock: Clock
   readonly log: Log
@@ -112,7 +116,10 @@ export class Leases implements LeaseService {
   }
 
   async list(): Promise<readonly LeaseView[]> {
-    return await this.#deps.agreement.leases(this.#stopped.signal)
+    const { agreement, fencing } = this.#deps
+    const { signal } = this.#stopped
+    const leases = await agreement.leases(signal)
+    return (await fencing?.withTokens(leases, signal)) ?? leases
   }
 
   async acquire(name: string, options: LeaseOptions = {}): Promise<Lease> {
@@ -124,10 +131,8 @@ export class Leases implements LeaseService {
     if (this.#isStopping) throw stoppedError()
     const { clock, onLease } = this.#deps
     const stopWaiting = new AbortController()
-    const ended = [this.#stopped.signal, stopWaiting.signal]
-    const signal = AbortSignal.any(
-      options.signal === undefined ? ended : [...ended, options.signal],
-    )
+    const ended = [this.#stopped.signal, ...(options.signal === undefined ? [] : [options.signal])]
+    const signal = AbortSignal.any([...ended, stopWaiting.signal])
     const timers: Timer[] = []
     const untilMs = clock.nowMs() + (waitMs ?? 0)
     const limitWait = (msMin: number): void => {
@@ -140,7 +145,7 @@ export class Leases implements LeaseService {
     const onAnswer = (): void => limitWait(0)
     try {
       for (;;) {
-        const lease = await this.#claim({ name, ttlMs, waitMs, purpose, onAnswer }, signal)
+        const lease = await this.#claim({ name, ttlMs, waitMs, purpose, onAnswer, ended }, signal)
         if (lease === null) continue
         this.#counts.acquired++
         onLease?.('lease-acquired', name, purpose)
@@ -161,17 +166,22 @@ export class Leases implements LeaseService {
       waitMs,
       purpose,
       onAnswer,
+      ended,
     }: Required<Omit<LeaseOptions, 'signal' | 'waitMs'>> & {
       readonly name: string
       readonly waitMs: number | null
       /** Called when a quorum has answered the claim. */
       readonly onAnswer: () => void
+      /** The signals that still count when the wait is over and the claim holds the lease. */
+      readonly ended: readonly AbortSignal[]
     },
     signal: AbortSignal,
   ): Promise<Lease | null> {
+    const { agreement, fencing, holder, clock } = this.#deps
+    const grant = fencing === undefined ? null : await fencing.beforeClaim()
+    if (this.#isStopping) throw stoppedError()
     if (this.#claims.size >= CLAIMS_MAX)
       throw new MeshError('ERR_OVERLOADED', `this node has ${CLAIMS_MAX} leases already`)
-    const { agreement, holder, clock } = this.#deps
     const id = randomBytes(16).toString('hex')
     const held = Promise.withResolvers<number | null>()
     // The promise may reject before anyone awaits it.
@@ -187,8 +197,11 @@ export class Leases implements LeaseService {
       if (state.kind === 'waiting' && waitMs === 0) throw busy(name, waitMs)
       this.#perform(this.#keeper.add(clock.nowMs(), { id, ttlMs, sentMs }, state))
       onAnswer()
-      const token = await held.promise
-      return token === null ? null : this.#lease(id, own, token)
+      const position = await held.promise
+      if (position === null) return null
+      const token = await grant?.(position, AbortSignal.any([...ended, own.lost.signal]))
+      own.lost.signal.throwIfAborted()
+      return this.#lease(id, own, token ?? position)
     } catch (error) {
       const isConfirmed = this.#keeper.isConfirmed(clock.nowMs(), id)
       background(this.#release(id))

@@ -8,6 +8,7 @@ import {
   type CachedSettings,
   type SettingsSource,
   acceptSettings,
+  hasGoneBack,
   type AcceptedSettings,
 } from './core/accept-settings.ts'
 import type { Random } from '../../base/core/random.ts'
@@ -201,8 +202,10 @@ export class SettingsFollower {
 
   async #accept(before: SettingRecords, source: SettingsSource): Promise<void> {
     const { mayChange, apply } = this.#deps
-    const { mayRollBack, id } = source
+    const { id } = source
     const agreed = this.#agreed ?? new Map<string, never>()
+    const mayRollBack =
+      source.mayRollBack || (id === this.#acceptedFrom && hasGoneBack(before, agreed))
     const { accepted, refused } = acceptSettings(before, agreed, { mayChange, mayRollBack })
     const isNew = this.#logChanges(this.#accepted, accepted) || id !== this.#acceptedFrom
     this.#accepted = accepted

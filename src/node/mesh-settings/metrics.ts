@@ -5,7 +5,7 @@ import type { SettingsStatusView } from './views.ts'
 export const settingsMetrics: Metrics<{ readonly settings?: SettingsStatusView }> = [
   gauge(
     'settings_failed',
-    'Settings of the whole mesh that this node cannot apply, or refuses because etcd has an older value.',
+    'Settings of the whole mesh that this node cannot apply, or refuses because etcd or the coordination group has an older value.',
     ({ settings }) => settings?.problems.length ?? null,
   ),
   gauge(

@@ -62,12 +62,14 @@ function explain(
       }
     case 'older':
       return {
-        reason: 'etcd has an older value than this node has seen, which stays in force',
-        nextStep: `Set it again: ${set}. If etcd was restored on purpose, take over its settings: rdb settings:forget`,
+        reason:
+          'etcd or the coordination group has an older value than this node has seen, which stays in force',
+        nextStep: `Set it again: ${set}. After a restore on purpose, take over the older settings: rdb settings:forget`,
       }
     case 'missing':
       return {
-        reason: 'gone from etcd, though nobody has removed it; it stays in force here',
+        reason:
+          'gone from etcd or the coordination group, though nobody has removed it; it stays in force here',
         nextStep: `Remove it: rdb settings:unset ${key} --everywhere. Or set it again: ${set}`,
       }
   }

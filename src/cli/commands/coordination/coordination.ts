@@ -1,7 +1,7 @@
 /** `rdb coordination:…` and `rdb leader`: manage the coordination group of the mesh. */
 import type { Command } from 'commander'
 import { MeshError } from '../../../base/errors.ts'
-import type { GroupView } from '../../../coordination/views.ts'
+import type { CoordinationView, GroupView } from '../../../coordination/views.ts'
 import { viewCommand, type ViewFlags } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
 import { counted, formatAddress, listed } from '../../output/format.ts'
@@ -20,14 +20,16 @@ export function configureCoordinationInit(command: Command, context: CliContext)
 export function configureCoordinationStatus(command: Command, context: CliContext): void {
   viewCommand(command, context, {
     canWatch: true,
-    notes: `Exits with code 3 while nothing can be agreed.`,
+    notes: `Exits with code 3 while nothing can be agreed, or leases are refused.`,
     examples: ['rdb coordination:status', 'rdb coordination:status --json'],
     look: (node, _flags: ViewFlags) => node.ask('coordination-status'),
     text: (view) =>
-      'etcd' in view
+      ('etcd' in view
         ? `The nodes agree through etcd at ${view.etcd.server}, which ${view.etcd.problem === null ? 'answers' : `fails: ${view.etcd.problem}`}.\n`
-        : `${votersTable(view, context)}${problemsText(view)}${rivalsText(view)}${survivalText(view)}\n`,
+        : `${votersTable(view, context)}${problemsText(view)}${rivalsText(view)}${survivalText(view)}\n`) +
+      tokensText(view),
     exitCode: (view) =>
+      view.tokenProblem !== undefined ||
       ('etcd' in view ? view.etcd.problem !== null : view.leader === null || view.spareVoters < 0)
         ? 3
         : 0,
@@ -53,6 +55,22 @@ export function configureCoordinationRecover(command: Command, context: CliConte
     },
     text: ({ group }) =>
       `The coordination group ${group.slice(0, 8)} continues from the local copy. Other nodes join it within moments.\n`,
+  })
+}
+
+export function configureCoordinationRaiseTokens(command: Command, context: CliContext): void {
+  command.option('--above <token>', 'the highest token that a guarded resource has seen')
+  viewCommand(command, context, {
+    notes: `Run it once, on any node, when leases are refused with ERR_TOKENS_BEHIND: after a restore of etcd or of all data folders, or with a new group or etcd. It is safe at any time.\nTokens continue above the highest one that a member knows, and above the Unix time in microseconds. They then have 16 digits, so guarded resources must store 64 bits.`,
+    examples: ['rdb coordination:raise-tokens'],
+    look: (node, { above }: ViewFlags & { readonly above?: string }) => {
+      if (above !== undefined && !/^\d{1,16}$/.test(above))
+        throw new MeshError('ERR_OPTION_INVALID', `--above ${above} is not a fencing token`, {
+          nextStep: 'Give a whole number of at most 16 digits.',
+        })
+      return node.ask('coordination-raise-tokens', { above: Number(above ?? 0) })
+    },
+    text: ({ above }) => `Fencing tokens continue above ${above}.\n`,
   })
 }
 
@@ -100,6 +118,12 @@ function problemsText({ voters }: GroupView): string {
       problem === undefined ? [] : [`${name} cannot vote, because its disk fails: ${problem}\n`],
     )
     .join('')
+}
+
+function tokensText({ tokenProblem }: CoordinationView): string {
+  return tokenProblem === undefined
+    ? ''
+    : `Leases are refused, because ${tokenProblem}. See rdb coordination:raise-tokens --help.\n`
 }
 
 function rivalsText({ rivals }: GroupView): string {

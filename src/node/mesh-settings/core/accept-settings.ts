@@ -1,5 +1,5 @@
 /** Decides which of the agreed settings a node accepts. */
-import { isSameChange, type SettingRecord, type SettingRecords } from './records.ts'
+import { isSameChange, type SettingRecord, type SettingRecords, versionOf } from './records.ts'
 
 /** The coordination group or the etcd in which settings were agreed on. */
 export interface SettingsSource {
@@ -8,7 +8,8 @@ export interface SettingsSource {
   readonly continues: (earlierId: string) => boolean
   /**
    * Whether the source may lose changes or bring back old ones. That can happen to an etcd that
-   * others write to or that was restored, but not to a coordination group.
+   * others write to or that was restored. A coordination group only does so together with its
+   * log, which `hasGoneBack` detects.
    */
   readonly mayRollBack: boolean
 }
@@ -48,6 +49,18 @@ export interface AcceptRules {
 
 /** Maximum number of removals that a node remembers after etcd has dropped their records. */
 export const REMOVALS_REMEMBERED_MAX = 1_000
+
+/** Returns whether a coordination group lacks changes that this node has accepted from it. */
+export function hasGoneBack(before: SettingRecords, agreed: SettingRecords): boolean {
+  return (
+    versionOf(agreed) < versionOf(before) ||
+    // Later changes hide the loss from the versions. A record that was found missing has version 0.
+    [...before.values()].some(({ key, version, atWallMs }) => {
+      const record = agreed.get(key)
+      return record === undefined ? version === 0 : record.atWallMs < atWallMs
+    })
+  )
+}
 
 /** Filters the agreed records. If a change is refused, the last accepted record stays in force. */
 export function acceptSettings(

@@ -84,6 +84,7 @@ export const STATUS_OF: Readonly<Record<ErrorCode, number>> = {
   ERR_VALUE_CHANGED: 409,
   ERR_LEASE_BUSY: 503,
   ERR_LEASE_LOST: 409,
+  ERR_TOKENS_BEHIND: 409,
   ERR_OUTPUT: 500,
   ERR_INTERNAL: 500,
 }

@@ -3,6 +3,7 @@ import type { SettingRecord } from '../../../../../src/node/mesh-settings/core/r
 import {
   REMOVALS_REMEMBERED_MAX,
   acceptSettings,
+  hasGoneBack,
 } from '../../../../../src/node/mesh-settings/core/accept-settings.ts'
 
 const recordOf = (key: string, value: string | null, atWallMs: number): SettingRecord => ({
@@ -18,6 +19,17 @@ const recordOf = (key: string, value: string | null, atWallMs: number): SettingR
 const mapOf = (...records: readonly SettingRecord[]) =>
   new Map(records.map((record) => [record.key, record]))
 const open = { mayChange: () => true, mayRollBack: false }
+
+it('notices a group whose log has gone back, also after later changes', () => {
+  const before = mapOf(recordOf('a', 'new', 5), recordOf('b', 'added', 6))
+  const later = recordOf('c', 'later', 9)
+  const short = mapOf(recordOf('a', 'new', 5))
+  const { accepted } = acceptSettings(before, short, { ...open, mayRollBack: true })
+  expect(hasGoneBack(before, short)).toBe(true)
+  expect(hasGoneBack(accepted, mapOf(...short.values(), later))).toBe(true)
+  expect(hasGoneBack(before, mapOf(recordOf('a', 'old', 2), later))).toBe(true)
+  expect(hasGoneBack(before, mapOf(...before.values(), later))).toBe(false)
+})
 
 it('lets voters return to earlier settings, as after a recovery', () => {
   const before = mapOf(recordOf('a', 'new', 5), recordOf('b', 'added', 6))

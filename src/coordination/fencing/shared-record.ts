@@ -1,0 +1,156 @@
+/** Keeps this node's record of fencing tokens on disk, and exchanges it with the other members. */
+import { background } from '../../base/background.ts'
+import type { Log } from '../../base/log.ts'
+import { type Clock, type Timer, waitAtMost } from '../../base/time/clock.ts'
+import { isSameRecord, mergeRecords, readRecord, type TokenRecord } from './core/record.ts'
+import type { RecordFile } from './record-file.ts'
+
+/** Pause after the record was sent to all, for each receiver: at most 20 messages a second. */
+const PAUSE_MS_PER_PEER = 50
+/** Maximum time for which a lease waits for the records of other members. */
+const EXCHANGE_MS_MAX = 1_000
+
+export interface SharedRecordDeps {
+  readonly file: Pick<RecordFile, 'write'>
+  /** The record on disk; null without one. */
+  readonly stored: TokenRecord | null
+  /** Returns the PeerIds of the members that are up and share this node's leases. */
+  readonly peers: () => readonly string[]
+  /** Sends the record to a member's `handleRecord`, and returns the answer. */
+  readonly ask: (peerId: string, record: TokenRecord) => Promise<unknown>
+  readonly clock: Clock
+  readonly log: Log
+}
+
+export class SharedRecord {
+  readonly #deps: SharedRecordDeps
+  #record: TokenRecord
+  #stored: TokenRecord | null
+  /** False while this node has had nothing to do with leases: it then writes and sends nothing. */
+  #isInUse: boolean
+  #writing: Promise<void> = Promise.resolve()
+  #isDiskFailing = false
+  #pause: Timer | null = null
+  #isSendDue = false
+  #isStopped = false
+
+  constructor(deps: SharedRecordDeps) {
+    this.#deps = deps
+    this.#stored = deps.stored
+    this.#isInUse = deps.stored !== null
+    const sinceWallMs = Math.max(1, Math.trunc(deps.clock.wallMs()))
+    this.#record = deps.stored ?? { highest: 0, sinceWallMs, isRestored: false }
+  }
+
+  get record(): TokenRecord {
+    return this.#record
+  }
+
+  /** Starts the record when this node first has a group or etcd, so that each backup has it. */
+  begin(): void {
+    if (this.#isInUse) return
+    this.#isInUse = true
+    this.#storeInBackground()
+    this.#sendSoon()
+  }
+
+  /**
+   * Adds news of this node. Resolves once it is on disk: here, or else at another member.
+   * @throws MeshError ERR_DATA_DIR_UNUSABLE
+   */
+  async add(news: Partial<TokenRecord>): Promise<void> {
+    this.#isInUse = true
+    this.#record = mergeRecords(this.#record, { ...this.#record, ...news })
+    this.#sendSoon()
+    try {
+      await this.#store()
+    } catch (error) {
+      if (!(await this.exchangeWithAll())) throw error
+    }
+  }
+
+  /**
+   * Merges the record of a member, and answers with the result once it is on disk. Returns null for
+   * a malformed record.
+   * @throws MeshError ERR_DATA_DIR_UNUSABLE
+   */
+  async handleRecord(body: unknown): Promise<TokenRecord | null> {
+    if (!this.#merge(body)) return null
+    await this.#store()
+    return this.#record
+  }
+
+  handleJoined(peerId: string): void {
+    if (this.#isInUse) background(this.#exchange(peerId))
+  }
+
+  /** Exchanges records with all members. Returns whether any of them has stored this one. */
+  async exchangeWithAll(): Promise<boolean> {
+    const { peers, clock } = this.#deps
+    const answers: boolean[] = []
+    const exchanges = peers().map(async (peerId) => answers.push(await this.#exchange(peerId)))
+    await waitAtMost(clock, EXCHANGE_MS_MAX, Promise.all(exchanges))
+    return answers.includes(true)
+  }
+
+  async stop(): Promise<void> {
+    this.#pause?.cancel()
+    if (this.#isSendDue) await this.exchangeWithAll()
+    this.#isStopped = true
+    await this.#writing
+  }
+
+  async #exchange(peerId: string): Promise<boolean> {
+    try {
+      if (!this.#merge(await this.#deps.ask(peerId, this.#record))) return false
+      this.#storeInBackground()
+      return true
+    } catch (error) {
+      // The next token, or the member's return, sends the record again.
+      this.#deps.log.debug({ err: error, peerId }, 'a member did not take the highest token')
+      return false
+    }
+  }
+
+  #merge(body: unknown): boolean {
+    const other = readRecord(body)
+    if (other === null || this.#isStopped) return false
+    this.#isInUse = true
+    this.#record = mergeRecords(this.#record, other)
+    return true
+  }
+
+  /** Sends the record to all members: at once, or after the pause that follows the last time. */
+  #sendSoon(): void {
+    this.#isSendDue = this.#pause !== null
+    if (this.#isSendDue || this.#isStopped) return
+    const peers = this.#deps.peers()
+    for (const peerId of peers) background(this.#exchange(peerId))
+    this.#pause = this.#deps.clock.setTimer(peers.length * PAUSE_MS_PER_PEER, () => {
+      this.#pause = null
+      if (this.#isSendDue) this.#sendSoon()
+    })
+  }
+
+  /** Writes the record. Callers that wait for the same write share it. */
+  async #store(): Promise<void> {
+    const write = this.#writing.then(async () => {
+      const record = this.#record
+      if (this.#stored !== null && isSameRecord(this.#stored, record)) return
+      await this.#deps.file.write(record)
+      this.#stored = record
+      this.#isDiskFailing = false
+    })
+    this.#writing = write.catch((error: unknown) => {
+      if (!this.#isDiskFailing)
+        this.#deps.log.warn({ err: error }, 'the highest fencing token could not be stored')
+      this.#isDiskFailing = true
+    })
+    await write
+  }
+
+  #storeInBackground(): void {
+    // `#store` has logged the error.
+    this.#store().catch(() => undefined)
+  }
+}
