@@ -1,7 +1,7 @@
 /**
  * Finds passwords, keys and tokens in SQL, so that no log shows them. The text need not parse, and
  * may be cut anywhere. Where the end of a secret is in doubt, more is masked. A value counts as a
- * secret by what stands before it, so `SELECT 'hunter2'` has none.
+ * secret by the name beside it, so `SELECT 'hunter2'` has none.
  */
 import { SqlLexer, type TokenKind } from './lexer.ts'
 
@@ -31,7 +31,7 @@ const NAMING_STRING = new RegExp(`^'[\\w.-]{0,64}(?:${NAMES}|${HTTP_NAMES})'$`, 
 /** Text within a literal that a secret follows: `password=`, `"token": ` or SQL's `PASSWORD '`. */
 const BEFORE_INNER_SECRET = new RegExp(
   String.raw`(?:${NAMES}|${HTTP_NAMES})(?:["'\\]{0,3}\s*(?::=|=>|[=:]|%3D)\s*|` +
-    String.raw`(?:\s+to)?\s*(?=(?:e|u&)?(?:\\?'|\$)|/\*|--)(?<=\s)|\s+(?=["%]|$)|(?='))|` +
+    String.raw`(?:\s+to)?\s*(?=(?:e|u&)?(?:\\?'|\$))(?<=\s)|\s+(?=["%]|$)|\s*(?='|/\*|--))|` +
     String.raw`(?:${FUNCTIONS})\s*\((?=.)`,
   'gi',
 )
@@ -91,7 +91,7 @@ class SecretFinder {
   readonly #found: Secret[] = []
   #at = 0
   #isQuery = false
-  /** True between INSERT and its rows. */
+  /** True in the list of columns of an INSERT, or of `SET (…) =`. */
   #isInColumns = false
   /** True once any further string of the statement may be a secret. */
   #masksStrings = false
@@ -126,13 +126,16 @@ class SecretFinder {
     const { kind, text, keyword } = token
     if (text === ';') this.#isQuery = this.#isInColumns = this.#masksStrings = false
     else if (kind === 'string') this.#readString(token)
+    else if (kind === 'name' && this.#masksStrings && !this.#isQuery) this.#maskLiteral(token)
     else if (kind === 'name') {
       this.#searchInside(token)
       this.#readName(text.slice(1, -1))
     } else if (keyword === 'SECRET' && this.#isDefinition()) this.#masksStrings = true
     else if (kind === 'word') {
       this.#isQuery ||= QUERY_WORDS.has(keyword)
-      if (keyword === 'INSERT') this.#isInColumns = true
+      if (keyword === 'OPTIONS' && this.#next?.text === '(') this.#isQuery = false
+      else if (keyword === 'INSERT' || (keyword === 'SET' && this.#next?.text === '('))
+        this.#isInColumns = true
       else if (keyword === 'VALUES' || keyword === 'SELECT') this.#isInColumns = false
       this.#readName(text)
     }
@@ -155,6 +158,7 @@ class SecretFinder {
   #readString(token: Token): void {
     const before = this.#tokens[this.#at - 2]?.keyword ?? ''
     if (this.#masksStrings && !PUBLIC_OPTIONS.has(before)) this.#maskLiteral(token)
+    else if (this.#isNamedAfter()) this.#maskLiteral(token)
     else if (NAMING_STRING.test(token.text)) {
       if (this.#next?.text !== ',' && this.#next?.text !== ':') return
       this.#at++
@@ -164,6 +168,12 @@ class SecretFinder {
       if (this.#goesOn(token)) this.#maskToEnd(token.end, '')
       else if (this.#next?.text === '||' || /%[Ls]/.test(token.text)) this.#maskFurtherStrings()
     }
+  }
+
+  /** Whether the name of a secret follows the value: `'…' AS password`, `'…' = password`. */
+  #isNamedAfter(): boolean {
+    if (this.#next?.keyword !== 'AS' && this.#next?.text !== '=') return false
+    return SECRET_NAME.test(this.#tokens[this.#at + 1]?.text.replaceAll('"', '') ?? '')
   }
 
   /** The values may also be parameters, so the statement holds a secret even without a string. */
@@ -271,20 +281,22 @@ class SecretFinder {
       const start = URL_USER.lastIndex
       URL_REST.lastIndex = start
       const [rest = ''] = URL_REST.exec(sql) ?? []
-      const end = start + rest.length
+      let end = start + rest.length
       const host = rest.lastIndexOf('@')
       // The last @ may have been cut off with the end of the text.
       if (end === sql.length) this.#found.push({ start, end, shown: MASK })
       else if (host >= 0) this.#found.push({ start, end: start + host, shown: MASK })
-      else if (!/^\d+(?:[/?#,]|$)/.test(rest)) this.#maskOpenUrl(start)
+      else if (!/^\d+(?:[/?#,]|$)/.test(rest)) end = this.#maskOpenUrl(start)
       URL_USER.lastIndex = end
     }
   }
 
-  /** Masks a password with a space in it, or one that is concatenated, up to the host. */
-  #maskOpenUrl(start: number): void {
+  /** Masks a password with a space in it, or one that is concatenated, and returns its end. */
+  #maskOpenUrl(start: number): number {
     const host = this.#sql.indexOf('@', start)
-    this.#found.push({ start, end: host < 0 ? this.#sql.length : host, shown: MASK })
+    const end = host < 0 ? this.#sql.length : host
+    this.#found.push({ start, end, shown: MASK })
+    return end
   }
 }
 

@@ -54,12 +54,23 @@ const SECRETS = [
   `DO $$ BEGIN EXECUTE format('ALTER ROLE ann PASSWORD %L', 'hunter2'); END $$`,
   `SELECT format('ALTER ROLE ann PASSWORD %L', 'hunter2')`,
   `SELECT dblink_exec('c', 'ALTER ROLE ann PASSWORD ''hunter2''')`,
+  `DO $$ BEGIN ALTER ROLE ann PASSWORD/* new */'hunter2'; END $$`,
+  `UPDATE users SET (name, password) = ('ann', 'hunter2')`,
+  `CREATE FOREIGN TABLE t (a int) SERVER s OPTIONS (key 'hunter2')`,
+  `CREATE SECRET s (TYPE s3, ANYTHING "hunter2")`,
   `SELECT 1 -- ALTER ROLE ann PASSWORD 'hunter2'`,
   `/* postgres://ann:hunter2@host */ SELECT 1`,
 ]
 
+/** Only the text after these secrets shows that they are secrets, or where they end. */
+const MARKED_BY_THEIR_END = [
+  `ALTER ROLE ann PASSWORD 'hunt' er2'`,
+  `SELECT 'hunter2' AS password`,
+  `SELECT 1 FROM users WHERE 'hunter2' = "password"`,
+]
+
 describe('maskSecrets', () => {
-  it.each([...SECRETS, `ALTER ROLE ann PASSWORD 'hunt' er2'`])('masks %s', (sql) => {
+  it.each([...SECRETS, ...MARKED_BY_THEIR_END])('masks %s', (sql) => {
     expect(maskSecrets(sql)).not.toMatch(/hunt|er2/)
     expect(holdsSecret(sql)).toBe(true)
   })
