@@ -14,6 +14,7 @@ import { NO_PLUGINS, type NodePlugins } from './plugins.ts'
 import type { Log } from '../base/log.ts'
 import type { Tracing } from '../base/tracing.ts'
 import { Alerts } from '../monitoring/alerts/alerts.ts'
+import { openIncidentsFile } from '../monitoring/alerts/incidents-file.ts'
 import type { ServedCertificate } from '../monitoring/alerts/certificate-signals.ts'
 import { loadProtection, type Protection } from '../servers/http/protection/protection.ts'
 import type { TlsFiles } from '../servers/listening/tls-files.ts'
@@ -62,7 +63,7 @@ export async function startOperatedNode(
       : await (await import('../servers/postgres/protection.ts')).loadPostgresTls(options, log)
   const libp2pMetrics = (await import('../mesh/transport/libp2p-metrics.ts')).createLibp2pMetrics()
   const { meshEngine, plugins: withMesh } = withMeshDatabase(plugins)
-  const traces = await openTraces(options)
+  const traces = await openTraces(options, log)
   const tracing = traces?.tracing ?? null
   const node = await startNode(options, {
     log: traces === null ? log : tracedLog(log, traces.traceId),
@@ -83,18 +84,17 @@ export async function startOperatedNode(
  * Sends traces to the configured endpoint, or to the OpenTelemetry SDK that the program registered.
  * Returns null, and loads no library, without either.
  */
-async function openTraces({
-  traces: { endpoint, sampleRatio },
-  name,
-  cluster,
-}: NodeOptions): Promise<OpenTracing | null> {
+async function openTraces(
+  { traces: { endpoint, sampleRatio }, name, cluster }: NodeOptions,
+  log: Log,
+): Promise<OpenTracing | null> {
   if (endpoint === null && !isTelemetryRegistered()) return null
   const { createTracing, openOtlp, programTracer } =
     await import('../monitoring/traces/open-telemetry.ts')
   return createTracing(
     endpoint === null
       ? programTracer()
-      : await openOtlp({ endpoint, sampleRatio, node: { name, cluster } }),
+      : await openOtlp({ endpoint, sampleRatio, node: { name, cluster }, log }),
   )
 }
 
@@ -142,7 +142,8 @@ async function operate(
     const tls = protectionInUse()?.tls ?? null
     return tls === null ? [] : [{ path: tls.certPath, pem: tls.cert }]
   }
-  const alerts = new Alerts({ inspection, recording, certificates })
+  const incidents = await openIncidentsFile(inspection.dataDir, inspection.log)
+  const alerts = new Alerts({ inspection, recording, certificates }, incidents)
   if (recording !== null && inspection.options.queryLog !== 'off')
     background(
       (await import('../monitoring/history/recording/slow-query-file.ts')).recordSlowQueries({

@@ -12,9 +12,12 @@ import type { NodeInspection } from '../inspection.ts'
 import { type Timer, wallOf } from '../../base/time/clock.ts'
 import type { AlertView } from './views.ts'
 import { AlertSignals, type SignalSources } from './signals.ts'
+import type { IncidentStore } from './incidents-file.ts'
 import { Pager } from './pager.ts'
 
 const intervalMs = 10_000
+/** Interval while an alert fires, so that its end is reported soon. */
+const firingIntervalMs = 5_000
 /** One evaluation covers all events of a burst. */
 const burstMs = 100
 
@@ -30,12 +33,12 @@ export class Alerts implements AlertsSource {
   #dueMs = 0
 
   /** Starts evaluating at once. */
-  constructor(sources: SignalSources) {
+  constructor(sources: SignalSources, incidents?: IncidentStore) {
     const { inspection } = sources
     this.#inspection = inspection
     this.#book = new AlertBook(alertRulesOf(inspection.options.alerts.rules))
     this.#signals = new AlertSignals(sources)
-    this.#pager = new Pager(inspection)
+    this.#pager = new Pager(inspection, undefined, incidents)
     this.#unobserve = inspection.observe(this.#signals)
     // Evaluate events of the mesh at once, without waiting for the next interval.
     this.#unlisten = inspection.observe({
@@ -71,8 +74,8 @@ export class Alerts implements AlertsSource {
     this.#timer?.cancel()
     this.#unobserve()
     this.#unlisten()
-    this.#pager.stop()
     this.#changes.end()
+    await this.#pager.stop()
   }
 
   /** Evaluates after the delay, unless that happens earlier anyway. */
@@ -84,10 +87,12 @@ export class Alerts implements AlertsSource {
     this.#dueMs = dueMs
     this.#timer = clock.setTimer(delayMs, () => {
       this.#timer = null
+      const evaluatedMs = clock.nowMs()
       this.#evaluate()
       const nowMs = clock.nowMs()
-      const pendingMs = (this.#book.nextDeadlineMs() ?? Infinity) - nowMs
-      this.#arm(Math.min(intervalMs, Math.max(burstMs, pendingMs)))
+      const pendingMs = (this.#book.nextDeadlineMs(evaluatedMs) ?? Infinity) - nowMs
+      const isFiring = this.#book.list(nowMs).some(({ state }) => state === 'firing')
+      this.#arm(Math.min(isFiring ? firingIntervalMs : intervalMs, Math.max(burstMs, pendingMs)))
     })
   }
 
@@ -98,8 +103,8 @@ export class Alerts implements AlertsSource {
     const changes = this.#book
       .handleSignals(nowMs, this.#signals.read())
       .map((effect) => this.#report(effect))
-    const firing = this.list().filter(({ state }) => state === 'firing')
-    this.#pager.handle(changes, firing)
+    const open = this.list().filter(({ state }) => state !== 'resolved')
+    this.#pager.handle(changes, open)
   }
 
   #report({ kind, alert }: AlertEffect): AlertView {

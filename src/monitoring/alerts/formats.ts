@@ -8,11 +8,16 @@ import { ALERT_RULES, type AlertRuleName } from './core/rules.ts'
 import type { AlertReceiver } from './receiver-option.ts'
 import type { AlertView } from './views.ts'
 
+export interface PostedAlert extends AlertView {
+  /** Key of its incident at PagerDuty. It outlives a change of the node's name or cluster. */
+  readonly dedupKey?: string
+}
+
 export interface Notice {
   /** Identifies the notice; retries reuse it. */
   readonly id: string
   /** At least one; only one for receivers that do not take several. */
-  readonly alerts: readonly AlertView[]
+  readonly alerts: readonly PostedAlert[]
   readonly node: { readonly peerId: string; readonly name: string }
   /** Label of the cluster, which tells two meshes apart. */
   readonly cluster: string
@@ -30,10 +35,24 @@ const ALERTMANAGER_LIFE_MS = 240_000
 
 /** Maximum lengths that PagerDuty accepts. */
 const pagerDutyMax = { key: 255, summary: 1_024 }
+/** Slack asks clients to split longer messages. */
 const slackCharactersMax = 4_000
 
-export function takesSeveral({ format }: Pick<AlertReceiver, 'format'>): boolean {
-  return format === 'slack' || format === 'alertmanager'
+/** Returns the alerts of one request that takes `alert` after `alerts`; null if none can. */
+export function joined(
+  { format }: AlertReceiver,
+  cluster: string,
+  alerts: readonly PostedAlert[],
+  alert: PostedAlert,
+): PostedAlert[] | null {
+  // Alertmanager keeps only the latest state of an alert.
+  if (format === 'alertmanager')
+    return [
+      ...alerts.filter(({ rule, subject }) => rule !== alert.rule || subject !== alert.subject),
+      alert,
+    ]
+  const all = [...alerts, alert]
+  return format === 'slack' && slackText(all, cluster).length <= slackCharactersMax ? all : null
 }
 
 export function isOfMesh({ rule }: AlertView): boolean {
@@ -72,27 +91,32 @@ export function requestOf({ format, url }: AlertReceiver, notice: Notice): Alert
 }
 
 function slackMessage({ alerts, cluster }: Notice): object {
-  const lines = alerts.map(
-    ({ state, severity, summary }) =>
-      `[${state === 'resolved' ? 'resolved' : severity}] ${cluster}: ${summary}`,
-  )
-  const text = lines.join('\n').slice(0, slackCharactersMax)
-  return {
-    text: text.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;'),
-    mrkdwn: false,
-  }
+  return { text: slackText(alerts, cluster), mrkdwn: false }
+}
+
+function slackText(alerts: readonly AlertView[], cluster: string): string {
+  return alerts.map((alert) => slackLine(alert, cluster)).join('\n')
+}
+
+/** Shortens only an alert that fills a message by itself. */
+function slackLine({ state, severity, summary }: AlertView, cluster: string): string {
+  const line = `[${state === 'resolved' ? 'resolved' : severity}] ${cluster}: ${summary}`
+    .replaceAll('&', '&amp;')
+    .replaceAll('<', '&lt;')
+    .replaceAll('>', '&gt;')
+  if (line.length <= slackCharactersMax) return line
+  return `${line.slice(0, slackCharactersMax - 1).replace(/&\w*$/, '')}…`.toWellFormed()
 }
 
 function pagerDutyEvent(routingKey: string, { alerts, node, cluster }: Notice): object {
-  const [alert] = alerts
-  if (alert === undefined) throw new RangeError('a notice without an alert')
+  const [first] = alerts
+  if (first === undefined) throw new RangeError('a notice without an alert')
+  const { dedupKey = dedupKeyOf(first, { node, cluster }), ...alert } = first
   const { rule, severity, subject, state, summary, sinceWallMs } = alert
-  const key = Object.values(identityOf(alert, { node, cluster })).join('/')
   return {
     routing_key: routingKey,
     event_action: state === 'resolved' ? 'resolve' : 'trigger',
-    dedup_key:
-      key.length <= pagerDutyMax.key ? key : createHash('sha256').update(key).digest('hex'),
+    dedup_key: dedupKey,
     client: 'ReedbaseMesh',
     payload: {
       summary: summary.slice(0, pagerDutyMax.summary).toWellFormed(),
@@ -105,6 +129,11 @@ function pagerDutyEvent(routingKey: string, { alerts, node, cluster }: Notice): 
       custom_details: alert,
     },
   }
+}
+
+export function dedupKeyOf(alert: AlertView, origin: Pick<Notice, 'node' | 'cluster'>): string {
+  const key = Object.values(identityOf(alert, origin)).join('/')
+  return key.length <= pagerDutyMax.key ? key : createHash('sha256').update(key).digest('hex')
 }
 
 function alertmanagerAlert(alert: AlertView, { node, cluster, atWallMs }: Notice): object {

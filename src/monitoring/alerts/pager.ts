@@ -4,7 +4,9 @@
  * receiver. When it is gone, the next takes over and repeats alerts that may have been lost. Fire
  * drills page nobody.
  */
-import { isOfMesh } from './formats.ts'
+import { dedupKeyOf, isOfMesh, type PostedAlert } from './formats.ts'
+import type { IncidentStore } from './incidents-file.ts'
+import { HANDOVER_MS, Incidents } from './incidents.ts'
 import { type AlertReceiver, receiverMark } from './receiver-option.ts'
 import type { NodeInspection } from '../inspection.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
@@ -13,8 +15,6 @@ import { Webhook } from './webhook.ts'
 
 /** Interval for repeating firing alerts to Alertmanager, which would otherwise end them. */
 const repeatMs = 60_000
-/** An alert that fired within this time before a takeover may not have been posted. */
-const handoverMs = 120_000
 
 interface Channel {
   readonly format: AlertReceiver['format']
@@ -22,17 +22,30 @@ interface Channel {
   readonly webhook: Webhook
   /** Whether this node posts the mesh-wide alerts; null before the first evaluation. */
   speaksForMesh: boolean | null
-  postedAtMs: number
+  /** Time at which all firing alerts were last sent to Alertmanager. */
+  repeatedAtMs: number
+  /** Null for receivers other than PagerDuty. */
+  readonly incidents: Incidents | null
+}
+
+/** Outcome of one evaluation, without fire drills. */
+interface Evaluation {
+  readonly members: readonly MemberView[]
+  readonly changes: readonly AlertView[]
+  readonly open: readonly AlertView[]
 }
 
 export class Pager {
   readonly #inspection: NodeInspection
   readonly #post: typeof fetch | undefined
+  readonly #store: IncidentStore | undefined
+  #saved = Promise.resolve()
   #channels: readonly Channel[] = []
 
-  constructor(inspection: NodeInspection, post?: typeof fetch) {
+  constructor(inspection: NodeInspection, post?: typeof fetch, store?: IncidentStore) {
     this.#inspection = inspection
     this.#post = post
+    this.#store = store
     this.changeReceivers(inspection.options.alerts.receivers)
   }
 
@@ -48,69 +61,110 @@ export class Pager {
 
   #channelTo(receiver: AlertReceiver): Channel {
     const { peerId, name, clock, log, options } = this.#inspection
-    const post = this.#post
+    const mark = receiverMark(receiver)
+    const incidents =
+      receiver.format === 'pagerduty'
+        ? new Incidents(clock.nowMs(), this.#store?.restored[mark] ?? [], () => this.#save())
+        : null
     return {
       format: receiver.format,
-      mark: receiverMark(receiver),
+      mark,
       webhook: new Webhook({
         receiver,
         node: { peerId, name },
         cluster: options.cluster,
         clock,
         log,
-        ...(post === undefined ? {} : { post }),
+        post: this.#post,
+        onSettled: (alert, isAnswered) => incidents?.handleSettled(alert, isAnswered),
       }),
       speaksForMesh: null,
-      postedAtMs: 0,
+      repeatedAtMs: -Infinity,
+      incidents,
     }
   }
 
-  /** Posts the outcome of one evaluation. `changes` are the alerts that fired or were resolved. */
-  handle(changes: readonly AlertView[], firing: readonly AlertView[]): void {
+  /**
+   * Posts the outcome of one evaluation. `changes` are the alerts that fired or were resolved, and
+   * `open` are those that are pending or firing.
+   */
+  handle(changes: readonly AlertView[], open: readonly AlertView[]): void {
     if (this.#channels.length === 0) return
-    const members = this.#inspection.members()
-    for (const channel of this.#channels) this.#handleChannel(channel, { members, changes, firing })
+    const evaluation = {
+      members: this.#inspection.members(),
+      changes: changes.filter(({ isDrill }) => !isDrill),
+      open: open.filter(({ isDrill }) => !isDrill),
+    }
+    for (const channel of this.#channels) this.#handleChannel(channel, evaluation)
   }
 
-  stop(): void {
+  /** Resolves when the open incidents are stored. */
+  async stop(): Promise<void> {
     for (const { webhook } of this.#channels) webhook.stop()
+    await this.#saved
   }
 
-  #handleChannel(
-    channel: Channel,
-    {
-      members,
-      changes,
-      firing,
-    }: {
-      readonly members: readonly MemberView[]
-      readonly changes: readonly AlertView[]
-      readonly firing: readonly AlertView[]
-    },
-  ): void {
+  #handleChannel(channel: Channel, evaluation: Evaluation): void {
+    const { members, changes, open } = evaluation
     const { clock } = this.#inspection
-    const nowMs = clock.nowMs()
     const speaksForMesh = isSpeaker(members, channel.mark)
     const hasTakenOver = speaksForMesh && channel.speaksForMesh === false
     channel.speaksForMesh = speaksForMesh
-    const isOwn = (alert: AlertView): boolean =>
-      !alert.isDrill && (speaksForMesh || !isOfMesh(alert))
-    const isRepeatDue = channel.format === 'alertmanager' && nowMs - channel.postedAtMs >= repeatMs
-    const repeated = firing.filter(
-      (alert) =>
-        isRepeatDue ||
-        (hasTakenOver &&
-          isOfMesh(alert) &&
-          clock.wallMs() - (alert.firedAtWallMs ?? 0) <= handoverMs),
+    const isRepeatDue =
+      channel.format === 'alertmanager' &&
+      (hasTakenOver || clock.nowMs() - channel.repeatedAtMs >= repeatMs)
+    if (isRepeatDue) channel.repeatedAtMs = clock.nowMs()
+    const mayBeLost = (alert: AlertView): boolean =>
+      hasTakenOver && isOfMesh(alert) && clock.wallMs() - (alert.firedAtWallMs ?? 0) <= HANDOVER_MS
+    const repeated = open.filter(
+      (alert) => alert.state === 'firing' && (isRepeatDue || mayBeLost(alert)),
     )
     const due = [...new Map([...repeated, ...changes].map((alert) => [keyOf(alert), alert]))]
       .map(([, alert]) => alert)
-      .filter(isOwn)
-    // Repetitions alone do not queue up behind a receiver that does not answer.
-    if (due.length === 0 || (isRepeatDue && changes.length === 0 && channel.webhook.waiting > 0))
-      return
-    channel.postedAtMs = nowMs
-    channel.webhook.send(due)
+      .filter((alert) => speaksForMesh || !isOfMesh(alert))
+    const { incidents } = channel
+    channel.webhook.send(
+      incidents === null ? due : this.#pagerDutyEvents({ ...channel, incidents }, due, evaluation),
+    )
+  }
+
+  /** Returns the triggers among `due`, and the resolutions of the incidents that are over. */
+  #pagerDutyEvents(
+    { incidents, webhook, speaksForMesh }: Channel & { readonly incidents: Incidents },
+    due: readonly AlertView[],
+    { changes, open }: Evaluation,
+  ): PostedAlert[] {
+    const { peerId, name, options, clock } = this.#inspection
+    const dedupKey = (alert: AlertView): string =>
+      dedupKeyOf(alert, { node: { peerId, name }, cluster: options.cluster })
+    const triggers = due.filter(({ state }) => state === 'firing')
+    for (const alert of new Set([...changes, ...triggers]))
+      if (alert.state === 'firing')
+        incidents.handleFiring({
+          alert: { ...alert, dedupKey: dedupKey(alert) },
+          isPosted: triggers.includes(alert),
+        })
+    const resolutions = incidents.resolve(
+      { nowMs: clock.nowMs(), wallMs: clock.wallMs() },
+      {
+        openKeys: new Set(open.map(dedupKey)),
+        speaksForMesh: speaksForMesh === true,
+        // Further resolutions wait for the next evaluation, so that they push out no trigger.
+        countMax: webhook.room - triggers.length,
+      },
+    )
+    return [...triggers, ...resolutions]
+  }
+
+  #save(): void {
+    if (this.#store === undefined) return
+    this.#saved = this.#store.save(() =>
+      Object.fromEntries(
+        this.#channels.flatMap(({ mark, incidents }) =>
+          incidents === null ? [] : [[mark, incidents.list()] as const],
+        ),
+      ),
+    )
   }
 }
 
@@ -135,6 +189,6 @@ function isOlder(one: MemberView['record'], other: MemberView['record']): boolea
     : one.incarnation < other.incarnation
 }
 
-function keyOf({ rule, subject, isDrill }: AlertView): string {
-  return `${rule}\n${subject}\n${isDrill}`
+function keyOf({ rule, subject }: AlertView): string {
+  return `${rule}\n${subject}`
 }

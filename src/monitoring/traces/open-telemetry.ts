@@ -14,9 +14,12 @@ import {
   type Tracer,
 } from '@opentelemetry/api'
 import { errorMessage, MeshError } from '../../base/errors.ts'
+import type { Log } from '../../base/log.ts'
+import { systemClock } from '../../base/time/system-clock.ts'
 import { softwareVersion } from '../../base/version.ts'
 import type { SpanAttributes, SpanKind, SpanStart, TraceSpan, Tracing } from '../../base/tracing.ts'
 import { readTraceparent, writeTraceparent } from '../../query-protocol/wire/traceparent.ts'
+import { withLoggedLosses } from './collector-log.ts'
 
 const kinds: Readonly<Record<SpanKind, OtelKind>> = {
   server: OtelKind.SERVER,
@@ -45,10 +48,12 @@ export async function openOtlp({
   endpoint,
   sampleRatio,
   node,
+  log,
 }: {
   readonly endpoint: string
   readonly sampleRatio: number
   readonly node: { readonly name: string; readonly cluster: string }
+  readonly log: Log
 }): Promise<TracerSource> {
   const [
     { BatchSpanProcessor, ParentBasedSampler, TraceIdRatioBasedSampler, TracerProvider },
@@ -59,6 +64,8 @@ export async function openOtlp({
     import('@opentelemetry/exporter-trace-otlp-http'),
     import('@opentelemetry/resources'),
   ])
+  const userAgent = `${tracerName}/${softwareVersion} (${node.name})`
+  const exporter = new OTLPTraceExporter({ url: endpoint, userAgent })
   const provider = new TracerProvider({
     resource: resourceFromAttributes({
       'service.name': tracerName,
@@ -69,7 +76,7 @@ export async function openOtlp({
     sampler: new ParentBasedSampler({ root: new TraceIdRatioBasedSampler(sampleRatio) }),
     spanProcessors: [
       new BatchSpanProcessor({
-        exporter: new OTLPTraceExporter({ url: endpoint }),
+        exporter: withLoggedLosses(exporter, { endpoint, userAgent, clock: systemClock, log }),
         maxQueueSize: queuedSpansMax,
       }),
     ],

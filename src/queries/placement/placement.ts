@@ -63,6 +63,8 @@ export interface PlacementDeps extends ForwardingDeps {
 }
 
 export interface PlacementCounters {
+  /** Decisions about queries that entered the mesh at this node. */
+  ofClients: number
   local: number
   forwarded: number
   localOverloaded: number
@@ -142,6 +144,7 @@ export class Placement {
   readonly #forwarding: Forwarding
   readonly #ownWrites: OwnWrites
   readonly #counters: PlacementCounters = {
+    ofClients: 0,
     local: 0,
     forwarded: 0,
     localOverloaded: 0,
@@ -323,7 +326,7 @@ export class Placement {
     const failedAttempts = [...report.failedAttempts, ...outcome.failed]
     const { ifNobody } = decision
     if (ifNobody === null) {
-      this.#count(request, 'refused')
+      this.#countDecision(request, 'refused')
       const hasTime = Math.floor(round.deadlineMs - clock.nowMs()) > 0
       // The local server has already failed under the query, so it gets no further try.
       const breaks = lost === null ? outcome.breaks : null
@@ -425,7 +428,7 @@ export class Placement {
     // A replica in a minority still refuses a forwarded write as a replica, so that the policy of
     // the primary decides.
     if (refusal === null || (kind === 'refuse' && request.visited.length > 0)) return
-    this.#count(request, 'refused')
+    this.#countDecision(request, 'refused')
     throw refusal
   }
 
@@ -433,7 +436,7 @@ export class Placement {
     { code, explanation }: Extract<Decision, { kind: 'refuse' }>,
     { request, hints: { localOnly }, isLast }: Round,
   ): Promise<MeshError> {
-    this.#count(request, 'refused')
+    this.#countDecision(request, 'refused')
     const unable = this.#withoutTransactions(request)
     if (unable !== null) return unsupportedError(unable)
     const { database, transaction } = request
@@ -508,7 +511,7 @@ export class Placement {
   ): QueryResponse {
     const { sessions, latencyTo, peerName } = this.#deps
     const { database, transaction } = request
-    this.#count(request, 'forwarded')
+    this.#countDecision(request, 'forwarded')
     if (isWrite(request)) this.handleWritten(database, session, peerId)
     else if (transaction === undefined) {
       // The session returns to the copy that lacked its write.
@@ -556,10 +559,19 @@ export class Placement {
     if (transaction === undefined) this.#counters[counter]++
   }
 
+  #countDecision(
+    request: QueryRequest,
+    decision: 'local' | 'forwarded' | 'localOverloaded' | 'refused',
+  ): void {
+    this.#count(request, decision)
+    if (request.visited.length === 0) this.#count(request, 'ofClients')
+  }
+
   #countLocal(request: QueryRequest, decision: 'local' | 'local-overloaded'): void {
-    if (decision === 'local-overloaded') this.#count(request, 'localOverloaded')
+    if (decision === 'local-overloaded') this.#countDecision(request, 'localOverloaded')
     // A query on a private engine had no choice.
-    else if (this.#engineOf(request.database)?.isPrivate !== true) this.#count(request, 'local')
+    else if (this.#engineOf(request.database)?.isPrivate !== true)
+      this.#countDecision(request, 'local')
   }
 }
 

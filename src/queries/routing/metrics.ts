@@ -32,6 +32,11 @@ export const routingMetrics: Metrics<RoutingSnapshot> = [
     'Queries by routing decision. decision: local, forward, local-overloaded (ran here despite overload) or refused.',
   ),
   counted(
+    'client_queries',
+    'queriesOfClients',
+    "Routed queries of this node's own clients: reedbase_queries_total without those from peers.",
+  ),
+  counted(
     'routing_failures',
     'queriesRefused',
     'Queries that no node could run: refused by the router or by every node that was asked.',

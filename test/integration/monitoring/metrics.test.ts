@@ -1,6 +1,6 @@
 /** The metrics of two nodes that run in one process, as Prometheus gets them. */
 import { spawnSync } from 'node:child_process'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -76,6 +76,21 @@ it('counts HTTP requests, including those for metrics', async () => {
     await figure(entry, 'reedbase_http_requests_total{route="/metrics",status="2xx"}'),
   ).toBeGreaterThan(0)
   expect(await figure(entry, 'reedbase_http_requests_active{kind="query"}')).toBe(0)
+})
+
+it("counts a forwarded query once in the guide's share of forwarded queries", async () => {
+  const guide = await readFile(
+    new URL('../../../docs/guides/monitoring.md', import.meta.url),
+    'utf8',
+  )
+  const [, formula = ''] = /share of forwarded queries +\| `(.*?)`/.exec(guide) ?? []
+  const sums = await Promise.all(
+    formula.split(' / ').map(async (term) => {
+      const [, series = ''] = /^sum\(rate\((.*)\[10m\]\)\)$/.exec(term) ?? []
+      return (await figure(entry, series)) + (await figure(server, series))
+    }),
+  )
+  expect(sums).toEqual([1, 1])
 })
 
 it('counts a forwarded query at both nodes', async () => {

@@ -5,9 +5,9 @@
  *
  * The counter restarts with the reporter, so numbers are compared only within one **epoch** (the
  * record's `datagramEpoch`: unix ms of that start by the reporter's clock). A snapshot made before
- * the epoch began is a straggler of the previous process. If a clock or counter runs backwards, the
- * peer is not locked out for long: figures that were not renewed for `supersededAfterMs` give way
- * to any report.
+ * the epoch began is a straggler of the previous process, or comes from a clock that was set back.
+ * If a clock or counter runs backwards, the peer is not locked out for long: figures that were not
+ * renewed for `supersededAfterMs` give way to any report.
  *
  * The age of a figure is that of its measurement, not of its arrival. Two clocks cannot be
  * compared, but their difference can be bounded: among all snapshots of a reporter, the one with
@@ -48,6 +48,12 @@ interface Entry {
   offsetMs: number
   offsetBeforeMs: number
   offsetSinceMs: number
+  /** Receipt less creation of the last two snapshots, or of one after the clock was set back. */
+  recentOffsetsMs: readonly number[]
+  /** Creation of this epoch's last snapshot, by the reporter's clock; null without one. */
+  lastWallMs: number | null
+  /** Time of the first report of this epoch. */
+  readonly sinceMs: number
 }
 
 export class PeerLoads {
@@ -74,18 +80,21 @@ export class PeerLoads {
 
   /** `epoch` comes from the reporter's current record. Returns false if nothing was new. */
   handleSnapshot(nowMs: number, snapshot: LoadSnapshot, epoch = 0): boolean {
-    // Both times are by the reporter's clock.
-    if (snapshot.atWallMs < epoch) return false
+    if (isStraggler(nowMs, this.#entries.get(snapshot.peerId), snapshot, epoch)) return false
     const { peerId, readyDatabases, lagsMs, serviceTimesMs = {}, sequence } = snapshot
     const entry = this.#entryFor(nowMs, peerId, epoch)
     if (entry === null) return false
+    const isNewReady = sequence > entry.readySequence
+    const isSetBack = isNewReady && snapshot.atWallMs < (entry.lastWallMs ?? -Infinity)
+    const earlierMs = isSetBack ? [] : entry.recentOffsetsMs.slice(-1)
+    entry.recentOffsetsMs = [...earlierMs, nowMs - snapshot.atWallMs]
+    entry.lastWallMs = snapshot.atWallMs
     const isNewFigures = this.#takeFigures(
       nowMs,
       entry,
       nowMs - latenessMs(nowMs, entry, snapshot.atWallMs),
       snapshot,
     )
-    const isNewReady = sequence > entry.readySequence
     if (isNewReady) {
       entry.readySequence = sequence
       entry.load = { ...entry.load, readyDatabases, lagsMs, serviceTimesMs }
@@ -100,12 +109,12 @@ export class PeerLoads {
   }
 
   /**
-   * How far the local clock is ahead of the reporter's, by its fastest snapshot; negative if
-   * behind, null without a snapshot. `nowMs` and `wallMs` must be of the same moment.
+   * How far the local clock is ahead of the reporter's, by the faster of its last two
+   * snapshots, so that a corrected clock shows soon. Negative if behind, null without a snapshot.
+   * `nowMs` and `wallMs` must be of the same moment.
    */
   clockAheadMs(nowMs: number, wallMs: number, peerId: string): number | null {
-    const entry = this.#entries.get(peerId)
-    const offsetMs = entry === undefined ? Infinity : Math.min(entry.offsetMs, entry.offsetBeforeMs)
+    const offsetMs = Math.min(...(this.#entries.get(peerId)?.recentOffsetsMs ?? []))
     return offsetMs === Infinity ? null : offsetMs + wallMs - nowMs
   }
 
@@ -126,6 +135,9 @@ export class PeerLoads {
       offsetMs: known?.offsetMs ?? Infinity,
       offsetBeforeMs: known?.offsetBeforeMs ?? Infinity,
       offsetSinceMs: known?.offsetSinceMs ?? nowMs,
+      recentOffsetsMs: [],
+      lastWallMs: null,
+      sinceMs: nowMs,
       load: {
         epoch,
         reportedAtMs: nowMs,
@@ -173,6 +185,22 @@ export class PeerLoads {
     }
     return true
   }
+}
+
+/** Whether the snapshot may come from the reporter's previous process. */
+function isStraggler(
+  nowMs: number,
+  entry: Entry | undefined,
+  { atWallMs }: LoadSnapshot,
+  epoch: number,
+): boolean {
+  // Both times are by the reporter's clock.
+  if (atWallMs >= epoch) return false
+  if (entry?.load.epoch !== epoch) return true
+  // No snapshot travels for so long, so the reporter's clock was set back in either case.
+  const isLongAfter = nowMs - entry.sinceMs >= supersededAfterMs
+  const isLongBefore = entry.lastWallMs !== null && epoch - atWallMs >= supersededAfterMs
+  return !isLongAfter && !isLongBefore
 }
 
 /** How much longer the snapshot travelled than the fastest one of this reporter. */

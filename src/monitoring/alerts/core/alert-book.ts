@@ -94,12 +94,17 @@ export class AlertBook {
     return [...open, ...this.#resolved].sort((one, other) => changedAtMs(other) - changedAtMs(one))
   }
 
-  /** Returns when the next pending alert is due to fire; null if none is pending. */
-  nextDeadlineMs(): number | null {
-    const dueMs = [...this.#open.values()]
-      .filter(({ firedAtMs }) => firedAtMs === null)
-      .map(({ rule, sinceMs }) => sinceMs + this.#rules[rule].forMs)
-    return dueMs.length === 0 ? null : Math.min(...dueMs)
+  /**
+   * Returns when the next alert is due to fire or to be resolved; null if none is. Leaves out
+   * deadlines up to `afterMs`: those alerts wait for a value.
+   */
+  nextDeadlineMs(afterMs = -Infinity): number | null {
+    const dueMs = [...this.#open.values()].flatMap(({ rule, sinceMs, firedAtMs, belowSinceMs }) => {
+      if (firedAtMs === null) return sinceMs + this.#rules[rule].forMs
+      return belowSinceMs === null ? [] : belowSinceMs + resolveDelayMs(this.#rules[rule])
+    })
+    const laterMs = dueMs.filter((atMs) => atMs > afterMs)
+    return laterMs.length === 0 ? null : Math.min(...laterMs)
   }
 
   /**
@@ -142,7 +147,7 @@ export class AlertBook {
       return []
     }
     open.belowSinceMs ??= nowMs
-    return nowMs - open.belowSinceMs >= Math.min(resolveDelayMsMax, settings.forMs / 4)
+    return nowMs - open.belowSinceMs >= resolveDelayMs(settings)
       ? [this.#resolve(nowMs, key, open)]
       : []
   }
@@ -193,6 +198,10 @@ export class AlertBook {
       ({ resolvedAtMs }) => nowMs - (resolvedAtMs ?? nowMs) < resolvedForMs,
     )
   }
+}
+
+function resolveDelayMs({ forMs }: AlertRuleSettings): number {
+  return Math.min(resolveDelayMsMax, forMs / 4)
 }
 
 function keyOf({ rule, subject = '', isDrill = false }: Signal): string {

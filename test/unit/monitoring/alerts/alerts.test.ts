@@ -256,4 +256,18 @@ describe('Alerts', () => {
     expect(figures.receivers).toHaveLength(1)
     await alerts.stop()
   })
+
+  it('end the clock alert within seconds after the clock is right', async () => {
+    const { inspection, figures, clock } = inspected({
+      alerts: { rules: { clock: { for: '1s' } } },
+    })
+    const alerts = new Alerts({ inspection, ...plain })
+    figures.offsetsMs = [-3_600_000]
+    clock.advance(11_000)
+    expect(alerts.list()).toMatchObject([{ rule: 'clock', state: 'firing' }])
+    figures.offsetsMs = [0]
+    clock.advance(5_250)
+    expect(alerts.list()).toMatchObject([{ rule: 'clock', state: 'resolved' }])
+    await alerts.stop()
+  })
 })

@@ -3,6 +3,7 @@ import { receiverMark } from '../../../../src/monitoring/alerts/receiver-option.
 import { parseNodeOptions } from '../../../../src/node/config/options.ts'
 import type { NodeInspection } from '../../../../src/monitoring/inspection.ts'
 import { Pager } from '../../../../src/monitoring/alerts/pager.ts'
+import type { IncidentsByReceiver } from '../../../../src/monitoring/alerts/incidents-file.ts'
 import type { AlertView } from '../../../../src/monitoring/alerts/views.ts'
 import { settle, VirtualClock } from '../../../support/clock.ts'
 import { createRecordingLog } from '../../../support/log.ts'
@@ -108,5 +109,134 @@ describe('Pager', () => {
       await settle()
     }
     expect(got).toEqual(['memberFailed', 'memberFailed', 'memberFailed'])
+  })
+
+  it('repeats an alert for Alertmanager while another one comes and goes', async () => {
+    const { pager, got, clock } = mesh(alertmanager, 0)
+    const lasting = alert('noPrimary', { summary: '' })
+    pager.handle([lasting], [lasting])
+    for (let step = 1; step <= 60; step++) {
+      await settle()
+      clock.advance(10_000)
+      const other = alert('cpu', { summary: '', state: step % 2 === 0 ? 'firing' : 'resolved' })
+      pager.handle(step % 5 === 0 ? [other] : [], [lasting])
+    }
+    await settle()
+    expect(got.filter((rule) => rule === 'noPrimary')).toHaveLength(11)
+  })
+})
+
+describe('incidents at PagerDuty', () => {
+  const receiver = { format: 'pagerduty', url: 'http://key@pd.test/' } as const
+
+  /** A host whose node can be started several times, beside one peer. */
+  function host() {
+    const clock = new VirtualClock()
+    const events: string[] = []
+    const world = { status: 202, isPeerOlder: false, stored: {} as IncidentsByReceiver }
+    const post = (async (_url: string, { body }: { readonly body: string }) => {
+      const event = JSON.parse(body) as { event_action: string; dedup_key: string }
+      if (world.status === 202) events.push(`${event.event_action} ${event.dedup_key}`)
+      return new Response(null, { status: world.status })
+    }) as unknown as typeof fetch
+    const member = (peerId: string, incarnation: number) => ({
+      local: peerId === 'self',
+      state: 'alive',
+      denied: false,
+      record: { peerId, incarnation, alertReceivers: [receiverMark(receiver)] },
+    })
+    const start = (name = 'n1') => {
+      const inspection = {
+        clock,
+        log: createRecordingLog(),
+        peerId: 'self',
+        name,
+        options: { cluster: 'c', alerts: { receivers: [receiver] } },
+        members: () => [member('self', 5), member('peer', world.isPeerOlder ? 1 : 9)],
+      } as unknown as NodeInspection
+      const pager = new Pager(inspection, post, {
+        restored: world.stored,
+        save: async (current) => {
+          world.stored = structuredClone(current())
+        },
+      })
+      const after = async (ms: number, changes: AlertView[] = [], open = changes) => {
+        clock.advance(ms)
+        pager.handle(changes, open)
+        await settle()
+      }
+      return { after, stop: () => pager.stop() }
+    }
+    return { events, world, start }
+  }
+
+  it('are resolved after a restart, also under another name', async () => {
+    const { events, world, start } = host()
+    const first = start()
+    await first.after(0, [alert('cpu')])
+    await first.stop()
+    const second = start('renamed')
+    await second.after(10_000)
+    expect(events).toEqual(['trigger c/cpu/n1'])
+    await second.after(20_000)
+    await second.after(10_000)
+    expect(events).toEqual(['trigger c/cpu/n1', 'resolve c/cpu/n1'])
+    expect(Object.values(world.stored).flat()).toEqual([])
+  })
+
+  it('stay open after a restart while their condition is pending', async () => {
+    const { events, start } = host()
+    const first = start()
+    await first.after(0, [alert('cpu')])
+    await first.stop()
+    const second = start()
+    await second.after(60_000, [], [alert('cpu', { state: 'pending' })])
+    expect(events).toHaveLength(1)
+    await second.after(10_000)
+    expect(events.at(-1)).toBe('resolve c/cpu/n1')
+  })
+
+  it('are resolved after an outage of PagerDuty that outlasts the queue and the node', async () => {
+    const { events, world, start } = host()
+    const first = start()
+    await first.after(0, [alert('cpu')])
+    world.status = 503
+    await first.after(10_000, [alert('cpu', { state: 'resolved' })], [])
+    await first.after(4_000_000)
+    await first.stop()
+    world.status = 202
+    await start().after(30_000)
+    expect(events).toEqual(['trigger c/cpu/n1', 'resolve c/cpu/n1'])
+  })
+
+  it('are resolved by the node that triggered them, although an older one is back', async () => {
+    const { events, world, start } = host()
+    const node = start()
+    await node.after(0, [alert('quorum')])
+    world.isPeerOlder = true
+    await node.after(10_000, [alert('quorum', { state: 'resolved' })], [])
+    expect(events).toEqual(['trigger c/quorum', 'resolve c/quorum'])
+  })
+
+  it('are resolved by the next node if they end during a takeover', async () => {
+    const { events, world, start } = host()
+    world.isPeerOlder = true
+    const node = start()
+    await node.after(0, [alert('quorum')])
+    await node.after(10_000, [alert('quorum', { state: 'resolved' })], [])
+    expect(events).toEqual([])
+    world.isPeerOlder = false
+    await node.after(10_000)
+    expect(events).toEqual(['resolve c/quorum'])
+  })
+
+  it('of the mesh are left to an older member after a restart', async () => {
+    const { events, world, start } = host()
+    const first = start()
+    await first.after(0, [alert('quorum')])
+    await first.stop()
+    world.isPeerOlder = true
+    await start().after(600_000)
+    expect(events).toEqual(['trigger c/quorum'])
   })
 })

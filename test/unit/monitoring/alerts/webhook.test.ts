@@ -133,4 +133,51 @@ describe('Webhook', () => {
     webhook.send(alert('b'))
     expect([webhook.waiting, clock.pending]).toEqual([0, 0])
   })
+
+  it.each([
+    [{ 'retry-after': '4' }, 4_000],
+    [
+      { 'retry-after': 'Fri, 01 May 2026 10:00:07 GMT', date: 'Fri, 01 May 2026 10:00:00 GMT' },
+      7_000,
+    ],
+    [{ 'retry-after': '99999999' }, 3_600_000],
+    [{ 'retry-after': 'soon' }, 1_000],
+  ])('waits as %j asks', async (headers, waitMs) => {
+    const { webhook, got, clock } = receiver(() => new Response(null, { status: 429, headers }))
+    webhook.send(alert('a'))
+    await settle()
+    clock.advance(waitMs - 1)
+    webhook.send(alert('b'))
+    expect(got).toHaveLength(1)
+    clock.advance(1)
+    expect(got).toHaveLength(2)
+  })
+
+  it('gives Slack every alert, in messages that fit, one a second', async () => {
+    const clock = new VirtualClock()
+    const messages: Array<{ readonly text: string; readonly atMs: number }> = []
+    const webhook = new Webhook({
+      receiver: { format: 'slack', url: 'http://127.0.0.1/hook' },
+      node: { peerId: 'p', name: 'n' },
+      cluster: 'c',
+      clock,
+      log: createRecordingLog(),
+      post: (async (_url: string, { body }: { readonly body: string }) => {
+        messages.push({ ...(JSON.parse(body) as { text: string }), atMs: clock.nowMs() })
+        return new Response(null)
+      }) as unknown as typeof fetch,
+    })
+    const names = Array.from({ length: 300 }, (_, at) => `shop_${at}`)
+    for (const name of names) {
+      const summary = `${name} ${'&'.repeat(name === 'shop_7' ? 2_000 : 40)}`
+      webhook.send([{ state: 'firing', severity: 'critical', summary } as AlertView])
+    }
+    for (let second = 0; second < 30; second++) {
+      await settle()
+      clock.advance(1_000)
+    }
+    expect(messages.flatMap(({ text }) => text.match(/shop_\d+/g))).toEqual(names)
+    expect(Math.max(...messages.map(({ text }) => text.length))).toBeLessThanOrEqual(4_000)
+    expect(messages.map(({ atMs }) => atMs)).toEqual(messages.map((_, at) => at * 1_000))
+  })
 })

@@ -86,6 +86,23 @@ describe('peer loads', () => {
     expect(loads.clockAheadMs(20_000, 5_020_000, 'a')).toBe(3_020)
   })
 
+  it('follows a clock that is set back to before the start of its node', () => {
+    const loads = new PeerLoads()
+    const epoch = 8_600_000
+    loads.handleSnapshot(1_000, snapshot(1, { atWallMs: epoch + 1_000 }), epoch)
+    expect(loads.clockAheadMs(1_000, 5_001_000, 'a')).toBe(-3_600_000)
+    expect(loads.handleSnapshot(2_000, snapshot(2, { atWallMs: 5_002_000 }), epoch)).toBe(true)
+    expect(loads.clockAheadMs(2_000, 5_002_000, 'a')).toBe(0)
+  })
+
+  it('follows a small correction of a clock with the second snapshot', () => {
+    const loads = new PeerLoads()
+    loads.handleSnapshot(0, snapshot(1, { atWallMs: 5_003_000 }))
+    loads.handleSnapshot(30_000, snapshot(2, { atWallMs: 5_030_000 }))
+    loads.handleSnapshot(60_000, snapshot(3, { atWallMs: 5_060_000 }))
+    expect(loads.clockAheadMs(60_000, 5_060_000, 'a')).toBe(0)
+  })
+
   describe('the age of figures', () => {
     const wallMs = 5_000_000
 
