@@ -57,6 +57,8 @@ spec:
     metadata:
       labels: { app: reedbase-mesh }
     spec:
+      # Nodes find each other by DNS. Older ones refuse the REEDBASE_MESH_… variables of Services.
+      enableServiceLinks: false
       # More than the drain, so that running queries end by themselves.
       terminationGracePeriodSeconds: 30
       securityContext:
@@ -72,13 +74,18 @@ spec:
         # folder belongs to the cluster, so the node has one of its own in it.
         - name: folders
           image: reedbase-mesh:0.3.0
+          # This runs again whenever the pod's sandbox is made anew, with the volumes as they were.
           command:
-            [
-              sh,
-              -ec,
-              'umask 077; mkdir -p /data/node; chmod 0700 /data/node; test -e /data/node/keyring ||
-              cp /secrets/keyring /data/node/keyring; cp /secrets/token /run/reedbase/token',
-            ]
+            - sh
+            - -ec
+            - |
+              mkdir -p /data/node
+              chmod -R go= /data/node
+              if ! test -e /data/node/keyring; then
+                install -m 0600 /secrets/keyring /data/keyring.new
+                mv /data/keyring.new /data/node/keyring
+              fi
+              install -m 0600 /secrets/token /run/reedbase/token
           volumeMounts:
             - { name: data, mountPath: /data }
             - { name: secrets, mountPath: /secrets, readOnly: true }

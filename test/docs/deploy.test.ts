@@ -1,11 +1,11 @@
 /** Holds docs/deploy to the options and paths that there are. */
 import { execFile } from 'node:child_process'
-import { copyFile, mkdir, mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
+import { chown, copyFile, mkdir, mkdtemp, readFile, readdir, rm, stat } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { parseAllDocuments, parse } from 'yaml'
 import {
   ALERT_RULE_NAMES,
@@ -47,6 +47,7 @@ interface Manifest {
     readonly template?: {
       readonly spec: {
         readonly terminationGracePeriodSeconds: number
+        readonly initContainers: ReadonlyArray<{ readonly command: readonly string[] }>
         readonly containers: readonly Container[]
       }
     }
@@ -269,6 +270,34 @@ describe('a node from these files', () => {
     const [, start = ''] =
       /^ExecStart=\S+ start (.*)$/m.exec(await textOf('reedbase-mesh.service')) ?? []
     await startsAndLeaves(start.replace('/var/lib/reedbase-mesh', dataDir).split(' '))
+  })
+
+  it("gets private files from the pod's first container, however often that runs", async () => {
+    const set = parseAllDocuments(await textOf('kubernetes.yaml'))
+      .map((document) => document.toJS() as Manifest)
+      .find(({ kind }) => kind === 'StatefulSet')
+    const [shell = '', ...args] = set?.spec.template?.spec.initContainers[0]?.command ?? []
+    const cwd = await mkdtemp(join(tmpdir(), 'reedbase-pod-'))
+    onTestFinished(() => rm(cwd, { recursive: true, force: true }))
+    // Root could overwrite a read-only file, and the pod's user cannot.
+    const user = process.getuid?.() === 0 ? { uid: 1000, gid: 1000 } : {}
+    if (user.uid !== undefined) await chown(cwd, user.uid, user.gid)
+    const inPod = (...command: string[]) => promisify(execFile)(shell, command, { cwd, ...user })
+    const init = args.map((arg) => arg.replaceAll(/ \/(?=data|secrets|run)/g, ' ./'))
+    await inPod(
+      '-ec',
+      'mkdir -p data secrets run/reedbase; echo first | tee secrets/keyring secrets/token; chmod 440 secrets/*',
+    )
+    await inPod(...init)
+    // A rotation changes the keyring, and fsGroup may open the volume's files to the group.
+    await inPod('-ec', 'echo rotated > data/node/keyring; chmod -R g+rw data')
+    await inPod(...init)
+    const files = ['data/node/keyring', 'run/reedbase/token'].map((path) => join(cwd, path))
+    expect(await Promise.all(files.map((path) => readFile(path, 'utf8')))).toEqual([
+      'rotated\n',
+      'first\n',
+    ])
+    for (const path of files) expect((await stat(path)).mode & 0o777).toBe(0o600)
   })
 
   it('starts as a pod starts it, in folders made as its first container makes them', async () => {

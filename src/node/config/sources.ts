@@ -9,6 +9,7 @@ import { yaml } from '../../base/files/yaml.ts'
 import { MeshError } from '../../base/errors.ts'
 import { ROUTING_OPTION_TABLE } from '../../queries/routing/options.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
+import { isServiceVariable } from './service-variables.ts'
 import { COMMAND_ENV, CONFIG_ENV, DEBUG_ENV, OPTION_TABLE, type Option } from './table.ts'
 import { isMapping } from '../../base/json-fields.ts'
 
@@ -67,7 +68,7 @@ export function fromEnvironment(
       const items = text.split(';').map((item) => item.trim())
       const value = option.listMax === undefined ? text : items.filter((item) => item !== '')
       found.set(option.key, { value: valueOfTexts(option, value), source: name, folder: cwd })
-    } else if (!names.includes(name))
+    } else if (!names.includes(name) && !isServiceVariable(name, text))
       unknown.push(`the environment variable ${name} is not an option${didYouMean(name, names)}`)
   }
   refuseUnknown(unknown)

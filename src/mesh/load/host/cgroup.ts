@@ -104,9 +104,14 @@ function cpuQuota2(folder: string): CpuQuota[] {
 }
 
 function memoryLimit2(folder: string): MemoryLimit[] {
-  const limitBytes = readNumberFile(join(folder, 'memory.max'))
-  const currentBytes = limitBytes === null ? null : readNumberFile(join(folder, 'memory.current'))
-  if (limitBytes === null || currentBytes === null) return []
+  // Above `memory.high` the kernel throttles the group; at `memory.max` it kills a process.
+  const limitBytes = Math.min(
+    readNumberFile(join(folder, 'memory.high')) ?? Infinity,
+    readNumberFile(join(folder, 'memory.max')) ?? Infinity,
+  )
+  if (limitBytes === Infinity) return []
+  const currentBytes = readNumberFile(join(folder, 'memory.current'))
+  if (currentBytes === null) return []
   const reclaimableBytes =
     fieldOf(readPseudoFile(join(folder, 'memory.stat')) ?? '', 'inactive_file') ?? 0
   return [{ path: folder, limitBytes, usedBytes: Math.max(0, currentBytes - reclaimableBytes) }]

@@ -36,6 +36,21 @@ describe('version 2', () => {
     expect(reading.memory).toEqual([{ path: '/', limitBytes: 536_870_912, usedBytes: 250_000_000 }])
   })
 
+  it.each([
+    ['1000', 'max', 1000],
+    ['1000', '2000', 1000],
+    ['3000', '2000', 2000],
+    ['max', '2000', 2000],
+  ])('takes the lower of memory.high %s and memory.max %s', (high, max, limitBytes) => {
+    const reading = read('0::/node.service\n', {
+      ...v2,
+      'node.service/memory.high': `${high}\n`,
+      'node.service/memory.max': `${max}\n`,
+      'node.service/memory.current': '900\n',
+    })
+    expect(reading.memory).toEqual([{ path: '/node.service', limitBytes, usedBytes: 900 }])
+  })
+
   it('takes every level that limits, and passes over those that do not', () => {
     const reading = read('0::/pods/pod1/node\n', {
       ...v2,
