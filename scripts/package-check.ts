@@ -1,6 +1,7 @@
 /**
  * Makes the package, installs it in an empty folder as a user would, and uses it: the command, a
- * node with a query, the library, its types.
+ * node with a query, the library, its types. Meanwhile it installs the last commit globally from
+ * its git URL.
  *
  *     npm run package [-- --json]
  *
@@ -8,11 +9,11 @@
  * when anything of it fails, or when the package holds what is of no use to its users.
  */
 import { execFile, spawn } from 'node:child_process'
-import { existsSync } from 'node:fs'
+import { existsSync, globSync } from 'node:fs'
 import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 import { promisify } from 'node:util'
 import { readFlags } from './flags.ts'
 
@@ -23,6 +24,7 @@ const run = promisify(execFile)
 const repository = fileURLToPath(new URL('..', import.meta.url))
 const folder = await mkdtemp(join(tmpdir(), 'reedbase-package-'))
 const app = join(folder, 'app')
+const rdb = join(app, 'node_modules/.bin/rdb')
 const say = (line: string): void => {
   process.stderr.write(`${line}\n`)
 }
@@ -37,7 +39,37 @@ interface PackedFile {
 /** What only whoever works on the package has a use for. */
 const devFile = /^(src|test|scripts|\.ci)\/|\.map$|\.tsbuildinfo$|(^|\/)tsconfig.*\.json$|\.test\./
 
+/** Builds and installs the last commit as `npm install -g` does it for a git URL. */
+async function installFromGit(): Promise<void> {
+  if (!existsSync(join(repository, '.git'))) {
+    say('SKIPPED: this is no git checkout, so the installation from a git URL is not tested')
+    return
+  }
+  const prefix = join(folder, 'from-git')
+  const url = `git+${pathToFileURL(repository).href}`
+  await run('npm', ['install', '-g', '--prefix', prefix, '--prefer-offline', url], {
+    cwd: folder,
+    env,
+    maxBuffer: 64 << 20,
+  })
+  await expectQuery(join(prefix, 'bin/rdb'), join(folder, 'git-app'))
+}
+
 async function main(): Promise<void> {
+  const outcomes = await Promise.allSettled([installFromFile(), installFromGit()])
+  const [fromFile] = outcomes
+  for (const outcome of outcomes) if (outcome.status === 'rejected') throw outcome.reason
+  if (fromFile.status === 'fulfilled') await report(fromFile.value)
+}
+
+interface Sizes {
+  readonly packageBytes: number
+  readonly unpackedBytes: number
+  readonly files: number
+  readonly installedBytes: number
+}
+
+async function installFromFile(): Promise<Sizes> {
   say('packing')
   const { stdout } = await run('npm', ['pack', '--json', '--pack-destination', folder], {
     cwd: repository,
@@ -51,26 +83,30 @@ async function main(): Promise<void> {
     readonly files: readonly PackedFile[]
   }>
   if (packed === undefined) throw new Error('npm pack made nothing')
-  const odd = packed.files.filter(({ path }) => devFile.test(path)).map(({ path }) => path)
+  const paths = packed.files.map(({ path }) => path)
+  const protos = globSync('src/**/*.proto', { cwd: repository })
+  expect(
+    'reading the .proto files',
+    protos.every((path) => paths.includes(path)),
+  )
+  const odd = paths.filter((path) => devFile.test(path) && !protos.includes(path))
   if (odd.length > 0)
     throw new Error(
       `the package holds development files: ${odd.slice(0, 5).join(', ')}${odd.length > 5 ? ` and ${odd.length - 5} more` : ''}`,
     )
 
   say('installing it in an empty folder')
-  await mkdir(join(app, 'data', 'numbers'), { recursive: true })
+  await mkdir(app)
   await writeFile(
     join(app, 'package.json'),
     JSON.stringify({ name: 'app', private: true, type: 'module' }),
   )
-  await writeFile(join(app, 'data/numbers/primes.csv'), 'n,prime\n1,2\n2,3\n3,5\n')
   await run('npm', ['install', '--no-audit', '--no-fund', join(folder, packed.filename)], {
     cwd: app,
     env,
     maxBuffer: 64 << 20,
   })
   const { stdout: size } = await run('du', ['-sk', 'node_modules'], { cwd: app })
-  const rdb = join(app, 'node_modules/.bin/rdb')
 
   say('installing it globally')
   const tarball = join(folder, packed.filename)
@@ -90,14 +126,7 @@ async function main(): Promise<void> {
   const { stdout: versionLine } = await run(rdb, ['version'], { cwd: app, env })
   expect('rdb version', versionLine.includes(version))
   expect('the build', versionLine.includes('build') === existsSync(join(repository, '.git')))
-  await withNode(rdb, async () => {
-    const answered = await run(
-      rdb,
-      ['db:query', 'numbers', 'SELECT sum(prime) AS total FROM primes', '--format', 'json'],
-      { cwd: app, env },
-    )
-    expect('a query', answered.stdout.includes('10'))
-  })
+  await expectQuery(rdb, app)
 
   say('the library and its types')
   await writeFile(
@@ -140,11 +169,17 @@ export const isError = (error: unknown): boolean => error instanceof MeshError
     (await run(process.execPath, ['use.ts'], { cwd: app, env })).stdout.includes('most: 5'),
   )
 
-  const figures = {
+  return {
     packageBytes: packed.size,
     unpackedBytes: packed.unpackedSize,
     files: packed.files.length,
     installedBytes: Number.parseInt(size, 10) * 1024,
+  }
+}
+
+async function report(sizes: Sizes): Promise<void> {
+  const figures = {
+    ...sizes,
     bareNodeMs: await quickest(process.execPath, ['-e', '0']),
     versionMs: await quickest(rdb, ['version']),
     helpMs: await quickest(rdb, ['--help']),
@@ -165,21 +200,39 @@ function expect(what: string, holds: boolean): void {
   if (!holds) throw new Error(`${what} does not work from the package`)
 }
 
-async function withNode(rdb: string, use: () => Promise<void>): Promise<void> {
+/** Starts a node with a small database in the folder, and queries it. */
+async function expectQuery(command: string, cwd: string): Promise<void> {
+  await mkdir(join(cwd, 'data/numbers'), { recursive: true })
+  await writeFile(join(cwd, 'data/numbers/primes.csv'), 'n,prime\n1,2\n2,3\n3,5\n')
+  await withNode(command, cwd, async () => {
+    const answered = await run(
+      command,
+      ['db:query', 'numbers', 'SELECT sum(prime) AS total FROM primes', '--format', 'json'],
+      { cwd, env },
+    )
+    expect('a query', answered.stdout.includes('10'))
+  })
+}
+
+async function withNode(command: string, cwd: string, use: () => Promise<void>): Promise<void> {
   const node = spawn(
-    rdb,
+    command,
     [
       'start',
       '--listen',
       '127.0.0.1:0',
       '--http-listen',
       'off',
+      '--postgres-listen',
+      'off',
+      '--data-dir',
+      '.reedbase',
       '--db',
       'numbers=./data/numbers',
       '--log-format',
       'json',
     ],
-    { cwd: app, env, stdio: ['ignore', 'pipe', 'inherit'] },
+    { cwd, env, stdio: ['ignore', 'pipe', 'inherit'] },
   )
   const ended = new Promise<number | null>((resolve) => node.once('exit', resolve))
   try {

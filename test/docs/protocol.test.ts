@@ -1,5 +1,6 @@
 /** Holds docs/PROTOCOL.md to the code. */
-import { readFile } from 'node:fs/promises'
+import { glob, readFile } from 'node:fs/promises'
+import { basename } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { describe, expect, it } from 'vitest'
 import { withConstants } from '../../scripts/docs/constant-tables.ts'
@@ -49,5 +50,51 @@ describe('docs/PROTOCOL.md', () => {
     const names = new Set(spoken.join('\n').match(/\/reedbase\/[a-z]+\/[\d.]+/g))
     expect(names.size).toBeGreaterThan(3)
     expect([...names].filter((name) => !page.includes(`\`${name}\``))).toEqual([])
+  })
+
+  describe('enumerations', () => {
+    const rows = new Map(
+      [...page.matchAll(/^\| `(\w+)` +\| `(\w+\.\w+)` +\| (\d.*?) +\|$/gm)].map(
+        ([, file = '', field = '', values = '']) => [`${file} ${field}`, values],
+      ),
+    )
+
+    it('are all listed', async () => {
+      const enumerated =
+        /uint32 (kind|state|cause|evidence|verdict|form|format|encoding|access|priority|decision|compression|transactionStep) =/g
+      const fields: string[] = []
+      for await (const path of glob('src/**/*.proto', { cwd: new URL('../..', import.meta.url) }))
+        for (const [body, name = ''] of (await read(path)).matchAll(/^message (\w+).*?^}/gms))
+          for (const [, field = ''] of body.matchAll(enumerated))
+            fields.push(`${basename(path, '.proto')} ${name}.${field}`)
+      expect([...rows.keys()].toSorted()).toEqual(fields.toSorted())
+    })
+
+    it.each([
+      ['query Request.access', 'query-protocol/wire/messages', 'accesses'],
+      ['query Request.priority', 'query-protocol/wire/messages', 'priorities'],
+      ['query Candidate.verdict', 'query-protocol/wire/routes', 'verdicts'],
+      ['query Route.decision', 'query-protocol/wire/routes', 'decisions'],
+      ['query Response.format', 'query-protocol/results/encoded-result', 'RESULT_FORMATS'],
+      ['membership Update.kind', 'mesh/membership/wire/codec', 'updateKinds'],
+      ['membership Update.evidence', 'mesh/membership/wire/codec', 'evidences'],
+      ['membership Report.verdict', 'mesh/membership/wire/codec', 'verdicts'],
+      ['membership Probe.kind', 'mesh/membership/wire/codec', 'probeKinds'],
+      ['membership SyncRequest.kind', 'mesh/membership/wire/sync', 'requestKinds'],
+      ['messages Message.kind', 'mesh/messages/wire/codec', 'kinds'],
+      ['coordination Message.kind', 'coordination/wire/consensus', 'messageKinds'],
+      ['coordination Answer.kind', 'coordination/wire/frames', 'answerKinds'],
+      ['coordination Reply.kind', 'coordination/wire/frames', 'replyKinds'],
+      ['coordination ClaimState.kind', 'coordination/wire/frames', 'stateKinds'],
+    ])('%s has the numbers of the code', async (field, file, constant) => {
+      const [, items = ''] =
+        new RegExp(`const ${constant}\\b[^=]*= [[{]([^\\]}]*)`).exec(
+          await read(`src/${file}.ts`),
+        ) ?? []
+      const values = [...items.matchAll(/([a-z-]+)'?(?:: (\d+))?/g)].flatMap(
+        ([, name = '', number], index) => (name === 'null' ? [] : `${number ?? index} ${name}`),
+      )
+      expect(rows.get(field)).toBe(values.join(', '))
+    })
   })
 })

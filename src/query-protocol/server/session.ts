@@ -138,13 +138,9 @@ export class ServerSession implements QueryHost {
     this.context.counters.requests++
     const request = decodeRequest(wire)
     if (this.#queries.has(wire.id)) return false
-    const refusal = request === null ? refusalOfRequest(wire) : this.#refusal(request, frameBytes)
-    if (refusal !== null) {
-      this.context.counters.requestsRefused++
-      this.send(encodeFailure(wire.id, refusal, false))
-      return true
-    }
-    if (request === null) return false
+    if (request === null) return this.#refuse(wire.id, refusalOfRequest(wire))
+    const refusal = this.#refusal(request, frameBytes)
+    if (refusal !== null) return this.#refuse(wire.id, refusal)
     this.#requestBytes += frameBytes
     const query = new ServedQuery(this, {
       id: wire.id,
@@ -154,6 +150,13 @@ export class ServerSession implements QueryHost {
     })
     this.#queries.set(wire.id, query)
     query.start()
+    return true
+  }
+
+  /** Returns true: the stream goes on with its other queries. */
+  #refuse(id: number, refusal: MeshError): boolean {
+    this.context.counters.requestsRefused++
+    this.send(encodeFailure(id, refusal, false))
     return true
   }
 

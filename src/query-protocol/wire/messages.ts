@@ -45,6 +45,9 @@ const steps = ['begin', 'statement', 'commit', 'rollback'] as const
 /** Requests with a longer timeout are refused. */
 export const TIMEOUT_MS_MAX = 24 * 3_600_000
 
+/** Timeout of a request that names none. */
+const timeoutMsDefault = 30_000
+
 export function encodeFrame(frame: Frame): Uint8Array {
   return Frame.encode(frame)
 }
@@ -128,24 +131,9 @@ export function encodeRequest(
 export function decodeRequest(wire: Request): QueryRequest | null {
   const access = accesses[wire.access]
   const priority = priorities[wire.priority]
-  if (
-    access === undefined ||
-    priority === undefined ||
-    !(wire.timeoutMs > 0 && wire.timeoutMs <= TIMEOUT_MS_MAX) ||
-    // Only clients may leave the database out.
-    (wire.database === '' && wire.visited.length > 0) ||
-    wire.finalPeerId.length > finalPeerIdCharactersMax ||
-    (wire.after?.length ?? 0) > POSITION_CHARACTERS_MAX ||
-    (wire.timeZone !== undefined && !timeZoneForm.test(wire.timeZone))
-  )
-    return null
+  if (access === undefined || priority === undefined || faultOf(wire) !== null) return null
   // Avoid the index -1: V8 would look for a property of that name, which is slow.
   const step = wire.transactionStep === 0 ? undefined : steps[wire.transactionStep - 1]
-  if (
-    wire.transaction.length !== (wire.transactionStep === 0 ? 0 : TRANSACTION_ID_BYTES) ||
-    (step === undefined) !== (wire.transactionStep === 0)
-  )
-    return null
   const parameters = wire.parameters.map(decodeValue)
   if (!parameters.every(isKnown)) return null
   const hints = readHints(wire.hints)
@@ -156,7 +144,7 @@ export function decodeRequest(wire: Request): QueryRequest | null {
     parameters,
     access,
     priority,
-    timeoutMs: wire.timeoutMs,
+    timeoutMs: wire.timeoutMs === 0 ? timeoutMsDefault : wire.timeoutMs,
     visited: wire.visited,
     explain: wire.explain,
     lastResort: wire.lastResort,
@@ -177,6 +165,29 @@ export function decodeRequest(wire: Request): QueryRequest | null {
   }
 }
 
+/** Describes the first invalid field, apart from parameters and hints; null without one. */
+function faultOf(wire: Request): string | null {
+  if (wire.access >= accesses.length) return `has the unknown access ${wire.access}`
+  if (wire.priority >= priorities.length) return `has the unknown priority ${wire.priority}`
+  if (!(wire.timeoutMs >= 0 && wire.timeoutMs <= TIMEOUT_MS_MAX))
+    return `has timeoutMs ${wire.timeoutMs}, which is not from 0 to ${TIMEOUT_MS_MAX}`
+  // Only clients may leave the database out.
+  if (wire.database === '' && wire.visited.length > 0) return 'is forwarded and lacks database'
+  if (wire.finalPeerId.length > finalPeerIdCharactersMax)
+    return `has a finalPeerId of more than ${finalPeerIdCharactersMax} characters`
+  if ((wire.after?.length ?? 0) > POSITION_CHARACTERS_MAX)
+    return `has more than ${POSITION_CHARACTERS_MAX} characters in after`
+  if (wire.timeZone !== undefined && !timeZoneForm.test(wire.timeZone))
+    return 'has a timeZone that is no name of a time zone'
+  if (wire.transactionStep > steps.length)
+    return `has the unknown transactionStep ${wire.transactionStep}`
+  if (wire.transactionStep === 0)
+    return wire.transaction.length === 0 ? null : 'has a transaction and lacks transactionStep'
+  return wire.transaction.length === TRANSACTION_ID_BYTES
+    ? null
+    : `has a transactionStep and lacks a transaction of ${TRANSACTION_ID_BYTES} bytes`
+}
+
 function isKnown(value: QueryValue | undefined): value is QueryValue {
   return value !== undefined
 }
@@ -191,19 +202,19 @@ function readHints(text: string): QueryRequest['hints'] | MeshError {
 }
 
 /**
- * The error for a request that fails to decode only because of its hints or a parameter. A newer
- * version may send some that this one does not know, and its other queries must go on. Null if more
- * is wrong with the request.
+ * Explains why `decodeRequest` returned null. Only this request fails: a newer version may send
+ * values that this one does not know, and its other queries must go on.
  */
-export function refusalOfRequest(wire: Request): MeshError | null {
-  const index = wire.parameters.findIndex((value) => decodeValue(value) === undefined)
+export function refusalOfRequest(wire: Request): MeshError {
+  const fault = faultOf(wire)
+  if (fault !== null)
+    return new MeshError('ERR_PROTOCOL', `the request ${fault}`, {
+      nextStep:
+        'Correct the client by the section Queries of docs/PROTOCOL.md, or update the node.',
+    })
   const hints = readHints(wire.hints)
-  if (
-    (index < 0 && !(hints instanceof MeshError)) ||
-    decodeRequest({ ...wire, parameters: [], hints: '' }) === null
-  )
-    return null
   if (hints instanceof MeshError) return hints
+  const index = wire.parameters.findIndex((value) => decodeValue(value) === undefined)
   return new MeshError(
     'ERR_PROTOCOL',
     `parameter ${index + 1} has a type that this node does not know, or is out of range`,

@@ -229,8 +229,7 @@ describe('a value of an unknown kind', () => {
     expect(
       refusalOfRequest({ ...raw, parameters: [{ compound: Uint8Array.of(99) }] }),
     ).toMatchObject({ code: 'ERR_PROTOCOL', details: { parameter: 1 } })
-    expect(refusalOfRequest({ ...raw, parameters: [{ text: 'a' }] })).toBeNull()
-    expect(refusalOfRequest({ ...raw, parameters: [{}], access: 9 })).toBeNull()
+    expect(refusalOfRequest({ ...raw, parameters: [{}], access: 9 }).message).toContain('access 9')
   })
 
   it('is a refusal that names an unknown hint', () => {
@@ -240,6 +239,6 @@ describe('a value of an unknown kind', () => {
       code: 'ERR_OPTION_INVALID',
       message: '"colour" is no hint',
     })
-    expect(refusalOfRequest({ ...hinted, access: 9 })).toBeNull()
+    expect(refusalOfRequest({ ...hinted, access: 9 }).message).toContain('access 9')
   })
 })

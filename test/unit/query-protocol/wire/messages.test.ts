@@ -6,6 +6,7 @@ import type { QueryValue } from '../../../../src/query-protocol/core/query-value
 import {
   decodeFrame,
   decodeRequest,
+  refusalOfRequest,
   encodeBatch,
   encodeBatchHead,
   encodeFrame,
@@ -251,7 +252,6 @@ describe('requests', () => {
   it.each([
     ['access', { access: 9 }],
     ['priority', { priority: 4 }],
-    ['timeoutMs', { timeoutMs: 0 }],
     ['timeoutMs', { timeoutMs: NaN }],
     ['timeoutMs', { timeoutMs: -1 }],
     ['database', { database: '', visited: ['a'] }],
@@ -267,6 +267,18 @@ describe('requests', () => {
   ])('are invalid with a bad %s', (_what, change) => {
     expect(decodeRequest({ ...raw, ...change })).toBeNull()
     expect(decodeRequest(raw)).not.toBeNull()
+    expect(refusalOfRequest({ ...raw, ...change }).message).toMatch(/^(the request|parameter 1) /)
+  })
+
+  it('get a timeout if they name none', () => {
+    expect(decodeRequest({ ...raw, timeoutMs: 0 })?.timeoutMs).toBe(30_000)
+  })
+
+  it('are refused with the name of the field that they lack', () => {
+    expect(refusalOfRequest({ ...raw, transaction: new Uint8Array(16) })).toMatchObject({
+      code: 'ERR_PROTOCOL',
+      message: 'the request has a transaction and lacks transactionStep',
+    })
   })
 })
 
