@@ -73,6 +73,7 @@ const long = [
     'dashboard',
     'dashboard-accessibility',
     'dashboard-activity',
+    'dashboard-databases',
     'history-packing',
     'member-tables',
     'mesh-tables',

@@ -440,6 +440,26 @@ paths:
               },
           }
         default: { $ref: '#/components/responses/Problem' }
+  /api/v1/statements:
+    get:
+      tags: [views]
+      operationId: getStatements
+      summary: The queries of `/api/v1/routes`, grouped by shape, the most time first.
+      parameters:
+        - { name: database, in: query, schema: { type: string } }
+      responses:
+        '200':
+          description: 'None with `queryLog: off`.'
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [statements]
+                properties:
+                  statements:
+                    { type: array, items: { $ref: '#/components/schemas/StatementGroup' } }
+                additionalProperties: false
+        default: { $ref: '#/components/responses/Problem' }
   /api/v1/slow-queries:
     get:
       tags: [views]
@@ -1512,6 +1532,22 @@ components:
         flapping: { type: boolean }
         removedBy: { type: [string, 'null'] }
         path: { type: [string, 'null'] }
+    StatementGroup:
+      description: Recent queries that differ only in values, comments, spacing and case.
+      type: object
+      required: [shape, lastSql, count, fromPeers, forwarded, failed, totalMs, longestMs]
+      properties:
+        shape:
+          type: string
+          description: The statement with `?` for its values; empty when texts are not kept.
+        lastSql: { type: string, description: Text of the latest query. }
+        count: { type: integer }
+        fromPeers: { type: integer, description: Queries that peers forwarded to this node. }
+        forwarded: { type: integer, description: Queries of its clients that this node forwarded. }
+        failed: { type: integer }
+        totalMs: { type: number }
+        longestMs: { type: number }
+      additionalProperties: false
     Database:
       type: object
       required: [name, path, copies]
@@ -1531,6 +1567,7 @@ components:
                 role: { type: string },
                 engine: { type: string },
                 ready: { type: boolean },
+                lagMs: { type: number, description: Absent for a primary and if unknown. },
               }
         differences:
           description: Tables that are not the same on all nodes, at most 20.

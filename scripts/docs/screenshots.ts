@@ -57,9 +57,18 @@ const pictures: readonly Picture[] = [
     ...wide,
     height: 700,
     scheme: 'light',
+    isFullPage: true,
     hash: '#/node/tokyo-5',
   },
-  { name: 'dashboard-database', nodes: 5, ...wide, scheme: 'light', hash: '#/database/crm' },
+  {
+    name: 'dashboard-database',
+    nodes: 5,
+    ...wide,
+    scheme: 'light',
+    isFullPage: true,
+    hash: '#/database/crm',
+    prepare: preview,
+  },
   {
     name: 'dashboard-settings',
     nodes: 5,
@@ -279,6 +288,12 @@ async function take(
     for (let query = 0; query < (nodes > 1 ? 6 : 0); query++)
       server.send('query', mesh.query(Date.now()))
     await prepare?.(page, server)
+    // The browser paints the entries of lists only near the window.
+    if (isFullPage)
+      await page.setViewportSize({
+        width,
+        height: Number(await page.evaluate('document.documentElement.scrollHeight')),
+      })
     await page.evaluate('scrollTo(0, 0)')
     // Lists are drawn four times a second.
     await page.waitForTimeout(600)
@@ -359,6 +374,11 @@ async function ask(page: Page): Promise<void> {
     'SELECT customer_id, name, sum(total) AS spent\nFROM invoices JOIN customers USING (customer_id)\nGROUP BY ALL ORDER BY spent DESC',
   )
   await page.click('#query-run')
+  await page.waitForSelector('.result')
+}
+
+async function preview(page: Page): Promise<void> {
+  await page.getByRole('button', { name: 'customers', exact: true }).click()
   await page.waitForSelector('.result')
 }
 

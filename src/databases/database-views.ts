@@ -83,14 +83,7 @@ export class DatabaseViews {
         return {
           name,
           path: paths.find((known) => known.name === name)?.path ?? null,
-          copies: group.map(({ peerId, role, engine }): DatabaseCopyView => ({
-            peerId,
-            node: membership.nameOf(peerId),
-            isLocal: peerId === self.peerId,
-            role,
-            engine,
-            ready: database.isReadyAt(peerId),
-          })),
+          copies: group.map((offer) => this.#copyView(database, offer)),
           differences: this.#differencesOf(database),
         }
       })
@@ -129,6 +122,27 @@ export class DatabaseViews {
         nextStep,
       })),
     )
+  }
+
+  #copyView(
+    database: Database,
+    { peerId, role, engine }: Pick<DatabaseCopyView, 'peerId' | 'role' | 'engine'>,
+  ): DatabaseCopyView {
+    const { membership, load } = this.#deps
+    const isLocal = peerId === membership.members.self.record.peerId
+    const reportedMs = isLocal
+      ? database.local?.lagMs
+      : load.peers.get(peerId)?.lagsMs[database.name]
+    const lagMs = shownLagMs(role, reportedMs ?? null)
+    return {
+      peerId,
+      node: membership.nameOf(peerId),
+      isLocal,
+      role,
+      engine,
+      ready: database.isReadyAt(peerId),
+      ...(lagMs === null ? {} : { lagMs }),
+    }
   }
 
   #differencesOf({ differences }: Database): TableDifferenceView[] {

@@ -61,6 +61,8 @@ export interface DatabaseCopyView {
   readonly role: string
   readonly engine: string
   readonly ready: boolean
+  /** See `NodeView.lagMs`. Absent for a primary, and if unknown. */
+  readonly lagMs?: number
 }
 
 export interface NodesView {

@@ -64,3 +64,19 @@ export interface SlowQueryView extends QueryRecord {
   /** The reason why there is no plan; null if there is one. */
   readonly planProblem: string | null
 }
+
+/** The recent queries that differ only in their values. */
+export interface StatementGroupView {
+  /** The statement with `?` for its values; empty when texts are not kept. */
+  readonly shape: string
+  /** Text of the latest query, as the query log has it. */
+  readonly lastSql: string
+  readonly count: number
+  /** Queries that peers forwarded to this node. The others came from its clients. */
+  readonly fromPeers: number
+  /** Queries of this node's clients that it forwarded to a peer. */
+  readonly forwarded: number
+  readonly failed: number
+  readonly totalMs: number
+  readonly longestMs: number
+}

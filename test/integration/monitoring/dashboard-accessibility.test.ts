@@ -67,6 +67,10 @@ describe.skipIf(chromiumPath === null)('the dashboard', () => {
         resolvedAtWallMs: null,
       },
     ]
+    mesh.alerts = mesh.alerts.flatMap((alert) => [
+      alert,
+      { ...alert, rule: 'lastCopy', subject: 'crm', node: mesh.members.at(-1)?.name ?? null },
+    ])
     const { page, problems } = await dashboard.open(6, {
       width: 360,
       mesh,
@@ -97,10 +101,13 @@ describe.skipIf(chromiumPath === null)('the dashboard', () => {
     'is accessible at %s',
     async (hash) => {
       const settings = simulatedSettings(6, ['lyon-1', 'milan-2', 'oslo-3'])
-      const { page, server } = await dashboard.open(5, { width: 360, settings })
+      const mesh = new SimulatedMesh({ nodes: 5, seed: 7 })
+      const queries = Array.from({ length: 20 }, () => mesh.query(Date.now()))
+      const { page, server } = await dashboard.open(5, { width: 360, settings, mesh, queries })
       await page.evaluate(`location.hash = ${JSON.stringify(hash)}`)
       await page.locator('.details h2').waitFor()
       await page.locator('.details td').first().waitFor()
+      if (hash.includes('database')) await page.locator('.columns').first().waitFor()
       server.tick()
       expect(await violations(page)).toEqual([])
       expect(await overflow(page)).toBe(0)

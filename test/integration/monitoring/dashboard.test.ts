@@ -241,6 +241,85 @@ describe.skipIf(chromiumPath === null)('the dashboard', () => {
     expect(problems).toEqual([])
   })
 
+  it('shows only the peer in the charts of its page', async () => {
+    const { page } = await dashboard.open(3, { rememberedMinutes: 15 })
+    const lines = (): Promise<string[]> => page.locator('.legend-label:visible').allTextContents()
+    await page.locator('.nodes a', { hasText: 'oslo-3' }).click()
+    await expect.poll(lines).toEqual(['oslo-3', 'oslo-3'])
+    await page.getByRole('radio', { name: '24 h' }).check()
+    await page.locator('#chart-cpu .hint', { hasText: /^last 24 h$/ }).waitFor()
+    expect(await lines()).toEqual(['oslo-3', 'oslo-3'])
+    await page.getByRole('link', { name: 'Overview' }).click()
+    await expect.poll(lines).toContain('Forwarded')
+  })
+
+  it('lists 100 databases, and keeps the banner short when their node fails', async () => {
+    const { page, server } = await dashboard.open(3)
+    const { mesh } = server
+    const row = (name: string): Promise<string[]> =>
+      page.locator('#databases tr', { hasText: name }).first().locator('th, td').allTextContents()
+    await expect
+      .poll(() => row('shop'))
+      .toEqual(['shop', 'Degraded', '2 of 3', 'lyon-1', '420 ms', 'duckdb'])
+    const databases = Array.from({ length: 100 }, (_, at) => ({ name: `d${at}`, role: 'replica' }))
+    mesh.change('oslo-3', { databases })
+    mesh.alerts = databases.map(({ name }) => ({
+      rule: 'noReadyCopy',
+      severity: 'critical',
+      subject: name,
+      node: 'oslo-3',
+      isDrill: false,
+      state: 'firing',
+      value: 1,
+      threshold: null,
+      unit: '',
+      summary: `No node can answer queries on ${name}.`,
+      sinceWallMs: Date.now(),
+      firedAtWallMs: Date.now(),
+      resolvedAtWallMs: null,
+    }))
+    server.sendState()
+    await page.getByText('102 databases').waitFor()
+    expect(await page.locator('#notices li li').allTextContents()).toEqual([
+      'No ready copy: d0, d1, d2 and 97 more',
+    ])
+    await page.fill('#database-filter', 'D99')
+    expect(await page.locator('#databases tbody th').allTextContents()).toEqual(['d99'])
+    expect((await row('d99')).slice(0, 3)).toEqual(['d99', 'Down', '0 of 1'])
+  })
+
+  it('reports tables and statements that fail to load, and browses 2,000 tables by keyboard', async () => {
+    const { page, server } = await dashboard.open(3)
+    server.failing.add('/api/v1/query').add('/api/v1/statements')
+    await page.locator('#databases a', { hasText: 'crm' }).click()
+    await page.locator('#tables .problem', { hasText: 'the node is busy' }).waitFor()
+    await page.locator('#shapes', { hasText: 'Not loaded: the node is busy' }).waitFor()
+    server.failing.clear()
+    server.catalogRows = Array.from({ length: 2_000 }, (_, at) => [
+      null,
+      'main',
+      at === 0 ? 'slow' : `t${at}`,
+      'id',
+      'INTEGER',
+    ])
+    await page.click('#tables-reload')
+    await page.getByText('2,000 tables').waitFor()
+    const press = async (...keys: string[]): Promise<void> => {
+      for (const key of keys) await page.keyboard.press(key)
+    }
+    await press('Tab', 'Tab', 'Enter')
+    expect(await page.inputValue('#query-sql')).toBe('SELECT * FROM "main"."slow" LIMIT 100')
+    await page.locator('#query-stop:enabled').waitFor()
+    // The next choice replaces the query that still runs.
+    await press('ArrowDown', 'ArrowDown', 'ArrowDown', 'Enter', 'ArrowDown', 'Enter')
+    await page.locator('#query-status', { hasText: /^3 rows in / }).waitFor()
+    expect(await page.inputValue('#query-sql')).toBe('SELECT "id" FROM "main"."t1" LIMIT 100')
+    await page.getByRole('button', { name: 'Show more' }).click()
+    expect(await page.evaluate('document.activeElement.textContent')).toBe('t200')
+    await page.fill('#table-filter', 't1999')
+    expect(await page.locator('.query-name').allTextContents()).toEqual(['t1999', 'id'])
+  })
+
   it('lists the settings of the whole mesh, failing ones first, as text', async () => {
     const view = simulatedSettings(6, ['lyon-1', 'milan-2', 'oslo-3'])
     const settings = view.settings.map((setting) =>

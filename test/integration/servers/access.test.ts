@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import pg from 'pg'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { Finding } from '../../../src/cli/commands/doctor/finding.ts'
+import type { StatementGroupView } from '../../../src/queries/log/views.ts'
 import { type NodeProcess, TestMesh, until } from '../../support/processes/nodes.ts'
 
 const PASSWORD = 'a-long-password'
@@ -117,6 +118,15 @@ it('shows a user its own statements, and a monitor all, however they ask', async
     await ops('FROM queries')
     expect(sendersIn(await ann(sql))).toEqual(['of-ann'])
   }
+})
+
+it('groups only the statements that a token may see', async () => {
+  const counted = async (token: string): Promise<number> => {
+    const response = await request(token, '/api/v1/statements?database=numbers')
+    const { statements } = (await response.json()) as { statements: StatementGroupView[] }
+    return statements.reduce((sum, { count }) => sum + count, 0)
+  }
+  expect([await counted(tokens.ann), await counted(tokens.ops)]).toEqual([1, 3])
 })
 
 it.each(['/api/v1/routes', '/api/v1/slow-queries'])('filters %s', async (path) => {

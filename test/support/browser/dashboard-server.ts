@@ -9,7 +9,8 @@ import type { HistoryEventView, HistoryMetric } from '../../../src/monitoring/hi
 import type { QueryRecord } from '../../../src/queries/log/views.ts'
 import { MESH_DATABASE } from '../../../src/base/name-forms.ts'
 import type { MeshSettingsView } from '../../../src/node/mesh-settings/views.ts'
-import type { SimulatedMesh } from './simulated-mesh.ts'
+import { statementGroups } from '../../../src/queries/log/statement-groups.ts'
+import { CATALOG_ROWS, type SimulatedMesh } from './simulated-mesh.ts'
 
 export type ServedFiles = ReadonlyMap<
   string,
@@ -46,6 +47,10 @@ export class DashboardServer {
   isDown = false
   /** While true, the event stream opens but sends no first state. */
   isSilent = false
+  /** Paths that answer with an error. */
+  readonly failing = new Set<string>()
+  /** The answer to the query for tables and columns. */
+  catalogRows = CATALOG_ROWS
   readonly #options: DashboardServerOptions
   readonly #streams = new Set<ServerResponse>()
   readonly #server = createServer((request, response) => {
@@ -117,7 +122,17 @@ export class DashboardServer {
       !(request.headers.cookie ?? '').includes(`session=${token}`)
     )
       return problem(response, 401, 'ERR_TOKEN', 'this node asks for a token')
+    if (this.failing.has(path))
+      return problem(response, 503, 'ERR_OVERLOADED', 'the node is busy', 'Try again.')
     switch (path) {
+      case '/api/v1/statements':
+        return json(response, {
+          statements: statementGroups(
+            (this.#options.queries ?? []).filter(
+              ({ database }) => database === searchParams.get('database'),
+            ),
+          ),
+        })
       case '/api/v1/events':
         return this.#events(request, response)
       case '/api/v1/routes':
@@ -217,6 +232,7 @@ export class DashboardServer {
     response: ServerResponse,
   ): void {
     const { decision, to, reason } = this.mesh.route(database)
+    if (sql.includes('information_schema')) return json(response, { rows: this.catalogRows })
     if (sql.includes('slow')) {
       response.once('close', () => {
         this.cancelled += 1

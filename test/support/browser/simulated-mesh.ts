@@ -49,6 +49,18 @@ const statements: Readonly<Record<'shop' | 'crm', readonly string[]>> = {
   ],
 }
 
+/** The tables of every database, with the name and type of each column. */
+const tables = {
+  customers: { customer_id: 'INTEGER', name: 'VARCHAR', spent: 'DECIMAL(10,2)' },
+  invoices: { id: 'INTEGER', customer_id: 'INTEGER', total: 'DECIMAL(10,2)', due: 'DATE' },
+  notes: { customer_id: 'INTEGER', text: 'VARCHAR' },
+}
+
+/** The answer to the dashboard's query for tables and columns. */
+export const CATALOG_ROWS: readonly unknown[] = Object.entries(tables).flatMap(([table, columns]) =>
+  Object.entries(columns).map(([column, type]) => [null, 'main', table, column, type]),
+)
+
 interface SimulatedMember {
   view: LiveMemberView
   readonly site: Site
@@ -183,13 +195,25 @@ export class SimulatedMesh {
   }
 
   databases(): DatabaseView[] {
-    return ['crm', 'shop'].map((name) => ({
+    const names = new Set(
+      this.members.flatMap(({ databases }) => databases.map(({ name }) => name)),
+    )
+    const serving = this.members.filter(({ state }) => state !== 'failed' && state !== 'left')
+    return [...names].sort().map((name) => ({
       name,
       path: name === 'shop' ? 'shop.duckdb' : null,
-      copies: this.members.flatMap(({ peerId, name: node, isLocal, databases }) =>
+      copies: serving.flatMap(({ peerId, name: node, isLocal, databases }) =>
         databases
           .filter((database) => database.name === name)
-          .map(({ role }) => ({ peerId, node, isLocal, role, engine: 'duckdb', ready: true })),
+          .map(({ role }) => ({
+            peerId,
+            node,
+            isLocal,
+            role,
+            engine: 'duckdb',
+            ready: true,
+            ...(role === 'primary' ? {} : { lagMs: 420 }),
+          })),
       ),
     }))
   }
@@ -237,9 +261,11 @@ export class SimulatedMesh {
             ? `CPU ${cpuPercent ?? 0}% exceeds threshold 80%`
             : status === 'healthy'
               ? null
-              : 'round trip above 200 ms',
+              : status === 'unhealthy'
+                ? 'failed'
+                : 'round trip above 200 ms',
           role,
-          lagMs: role === 'primary' ? null : 420,
+          lagMs: role === 'primary' || status === 'unhealthy' ? null : 420,
         } as unknown as NodeView
       })
   }
@@ -247,6 +273,7 @@ export class SimulatedMesh {
   slowQueries(atWallMs: number, database: string): QueryRecord[] {
     return [8_410, 3_120, 1_260].map((durationMs, index) => ({
       ...this.query(atWallMs - index * 60_000),
+      sql: statements[database === 'crm' ? 'crm' : 'shop'][0] ?? '',
       database,
       durationMs,
     }))
@@ -442,8 +469,7 @@ export class SimulatedMesh {
         inFlight: null,
       }
     const busy = this.#members[Math.floor(this.#members.length / 2)]
-    if (busy !== undefined && busy !== last)
-      busy.view = { ...busy.view, status: 'degraded', overloaded: true, cpuPercent: 93 }
+    if (busy !== undefined && busy !== last) this.overload(busy.view.name, 93)
     if (this.#members.length < 20) return
     const [suspect, joining, left] = [this.#members[7], this.#members[11], this.#members[13]]
     if (suspect !== undefined)

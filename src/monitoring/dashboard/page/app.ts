@@ -16,7 +16,7 @@ import {
   queriesCame,
   routeChanged,
 } from './state/dashboard-state.ts'
-import { createDetailsLoader } from './state/details.ts'
+import { createDatabasesLoader, createDetailsLoader } from './state/details.ts'
 import { History } from './state/history.ts'
 import { LiveStream } from './state/live-stream.ts'
 import { getLatency, getList, getLiveHistory } from './state/node-requests.ts'
@@ -25,6 +25,7 @@ import { hrefOf, routeOf } from './state/route.ts'
 import { Store } from './state/store.ts'
 import { createAlertsView } from './views/alerts-view.ts'
 import { announcement } from './views/announcer.ts'
+import { createDatabasesView } from './views/databases-view.ts'
 import { byId, setText } from './views/elements.ts'
 import { createEventsView } from './views/events-view.ts'
 import { createHeaderView } from './views/header-view.ts'
@@ -33,6 +34,8 @@ import { createMapView } from './views/map-view.ts'
 import { createNodesView } from './views/nodes-view.ts'
 import { createNoticesView } from './views/notices-view.ts'
 import { createPageView } from './views/pages/page-view.ts'
+import { createStatementsView } from './views/pages/statements-view.ts'
+import { createTablesView } from './views/pages/tables-view.ts'
 import { createQueriesView } from './views/queries-view.ts'
 import { createQueryView } from './views/query-view.ts'
 import { createSignIn } from './views/sign-in.ts'
@@ -45,6 +48,7 @@ const openSignIn = createSignIn(retryNow)
 const openNode = (name: string): void => {
   location.hash = hrefOf({ page: 'node', name, query: '' })
 }
+const queryBox = createQueryView({ signIn: openSignIn })
 const store = new Store([
   createLayoutView(),
   createPageView(),
@@ -52,11 +56,14 @@ const store = new Store([
   createHeaderView(),
   createNoticesView({ retryNow }),
   createNodesView(),
+  createDatabasesView(),
   createAlertsView(),
   createMapView({ openNode }),
   createEventsView(),
   createQueriesView(),
-  createQueryView({ signIn: openSignIn }),
+  queryBox.view,
+  createTablesView({ run: queryBox.run }),
+  createStatementsView(),
   (state, before) => {
     const text = announcement(state, before)
     if (text !== '') setText(byId('announcer'), text)
@@ -68,6 +75,8 @@ const store = new Store([
 const queries = new Batch<QueryRecord>({ waitMs: 1_100, max: QUERIES_MAX }, (items) =>
   store.change(queriesCame(items)),
 )
+
+const refreshDatabases = createDatabasesLoader({ change: (change) => store.change(change) })
 
 const stream = new LiveStream({
   events: ({ state, mesh, query, alert }) => {
@@ -83,6 +92,7 @@ const stream = new LiveStream({
     // Draw queries and state in one frame, because painting is this page's largest cost.
     queries.flush()
     store.change(liveStateCame(latest))
+    refreshDatabases()
   },
   connection: (connection) => store.change(connectionChanged(connection)),
   connected: () => void loadPast(),

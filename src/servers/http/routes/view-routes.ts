@@ -3,6 +3,8 @@ import type { FastifyInstance, FastifyRequest, RouteShorthandOptions } from 'fas
 import * as z from 'zod'
 import { MeshError } from '../../../base/errors.ts'
 import { QUERY_LOG_SIZE } from '../../../queries/log/query-log.ts'
+import { statementGroups } from '../../../queries/log/statement-groups.ts'
+import type { QueryRecord } from '../../../queries/log/views.ts'
 import { LATENCY_HOURS_MAX, LATENCY_HOURS_MIN } from '../../../mesh/latency/views.ts'
 import type { HttpContext } from '../http-context.ts'
 import { readParameters } from './request-input.ts'
@@ -15,6 +17,7 @@ const nodesParameters = z.strictObject({ database: z.string().min(1) })
 const routesParameters = z.strictObject({
   limit: z.coerce.number().int().min(1).max(QUERY_LOG_SIZE).default(100),
 })
+const statementsParameters = z.strictObject({ database: z.string().min(1).optional() })
 const latencyParameters = z.strictObject({
   database: z.string().min(1).optional(),
   hours: z.coerce.number().min(LATENCY_HOURS_MIN).max(LATENCY_HOURS_MAX).default(1),
@@ -54,11 +57,12 @@ export function addViewRoutes(
     inspection.nodes(known(database, isSeen)),
   )
   addFiltered('/api/v1/routes', routesParameters, ({ limit }, _, request) => ({
-    queries: inspection
-      .recentQueries()
-      .filter((query) => seesQuery(request, query))
-      .slice(-limit)
-      .reverse(),
+    queries: queriesFor(request).slice(-limit).reverse(),
+  }))
+  addFiltered('/api/v1/statements', statementsParameters, ({ database }, _, request) => ({
+    statements: statementGroups(
+      queriesFor(request).filter((query) => database === undefined || query.database === database),
+    ),
   }))
   addFiltered('/api/v1/latency', latencyParameters, ({ database, hours }, isSeen) =>
     database === undefined
@@ -82,6 +86,9 @@ export function addViewRoutes(
   addView('/api/v1/alerts', none, () => ({ alerts: alerts.list() }))
   addView('/api/v1/live', none, () => live.view())
   addView('/api/v1/live/history', none, () => live.history())
+
+  const queriesFor = (request: FastifyRequest): QueryRecord[] =>
+    inspection.recentQueries().filter((query) => seesQuery(request, query))
 
   const known = (database: string, isSeen: (name: string) => boolean): string => {
     if (isSeen(database)) return database

@@ -255,6 +255,7 @@ describe('a server with a token', () => {
     '/api/v1/databases',
     '/api/v1/nodes?database=users',
     '/api/v1/routes',
+    '/api/v1/statements',
     '/api/v1/latency',
     '/api/v1/load',
     '/api/v1/alerts',

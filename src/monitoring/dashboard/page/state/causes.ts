@@ -4,13 +4,19 @@
  */
 import type { LiveMemberView } from '../../../live-views.ts'
 import type { AlertView } from '../../../alerts/views.ts'
-import type { DashboardState } from './dashboard-state.ts'
+import { alertKey, type DashboardState } from './dashboard-state.ts'
 import { asSentence } from './sentence.ts'
 
 /** The page of the node or database to look at. */
 export interface SubjectPage {
   readonly page: 'node' | 'database'
   readonly name: string
+}
+
+/** Databases that a failed node has left in the same trouble. */
+export interface Consequence {
+  readonly title: string
+  readonly databases: readonly string[]
 }
 
 export interface Cause {
@@ -21,6 +27,8 @@ export interface Cause {
   /** Follows the name of the node or database; empty when `detail` says it all. */
   readonly title: string
   readonly detail: string
+  /** The worst first; absent for other causes than a failed node. */
+  readonly consequences?: readonly Consequence[]
   readonly sinceWallMs: number | null
   readonly isDrill: boolean
   /** True if an operator ordered it, so nobody needs to act. */
@@ -28,6 +36,13 @@ export interface Cause {
 }
 
 type CauseSource = Pick<DashboardState, 'live' | 'alerts' | 'events'>
+
+/** Titles of the alert rules about a database that has lost a copy, the worst first. */
+const consequenceTitles = new Map([
+  ['noReadyCopy', 'No ready copy'],
+  ['noPrimary', 'No primary'],
+  ['lastCopy', 'One copy left'],
+])
 
 /** A partition is noticed after its first members have failed. */
 const partitionNoticeMs = 60_000
@@ -38,7 +53,9 @@ const partitionNoticeMs = 60_000
  */
 export function causesOf({ live, alerts, events }: CauseSource): Cause[] {
   if (live === null) return []
-  const firing = alerts.filter(({ state }) => state === 'firing')
+  // The page's own list of alerts is newer than the live state, but cut after the first hundred.
+  const all = new Map([...alerts, ...live.alerts, ...alerts].map((one) => [alertKey(one), one]))
+  const firing = [...all.values()].filter(({ state }) => state === 'firing')
   const failed = live.members.filter(({ state }) => state === 'failed')
   const lost = failed.filter((member) => isBeyondPartition(member, live.partition))
   const lostNames = new Set(lost.map(({ name }) => name))
@@ -140,16 +157,20 @@ function failureCause(
   { firing, reason }: { readonly firing: readonly AlertView[]; readonly reason: string },
 ): Cause {
   const related = firing.filter((alert) => !alert.isDrill && nodeOf(alert) === name)
-  // Its databases may lack a copy or a primary, which matters more than why it failed.
-  const consequences = related.filter(({ subject }) => subject !== name && subject !== '')
+  const consequences = [...consequenceTitles].map(([rule, title]) => ({
+    title,
+    databases: related
+      .filter((alert) => alert.rule === rule)
+      .map(({ subject }) => subject)
+      .sort((one, other) => one.localeCompare(other, 'en', { numeric: true })),
+  }))
   return {
     key: `node ${peerId}`,
     weight: 'bad',
     subjectPage: { page: 'node', name },
     title: 'failed',
-    detail: [asSentence(reason), ...consequences.map(({ summary }) => summary)]
-      .filter((text) => text !== '')
-      .join(' '),
+    detail: asSentence(reason),
+    consequences: consequences.filter(({ databases }) => databases.length > 0),
     sinceWallMs: stateSinceWallMs,
     isDrill: false,
   }

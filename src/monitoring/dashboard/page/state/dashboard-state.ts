@@ -6,9 +6,14 @@ import type { MemberView } from '../../../../mesh/membership/views.ts'
 import type { EventView } from '../../../events/views.ts'
 import type { LiveMemberView, LiveStateView } from '../../../live-views.ts'
 import type { AlertView } from '../../../alerts/views.ts'
-import type { QueryRecord, SlowQueryView } from '../../../../queries/log/views.ts'
+import type {
+  QueryRecord,
+  SlowQueryView,
+  StatementGroupView,
+} from '../../../../queries/log/views.ts'
 import type { DatabaseView, NodeView } from '../../../../databases/views.ts'
 import type { MeshSettingsView } from '../../../../node/mesh-settings/views.ts'
+import type { Loaded } from './node-requests.ts'
 import { OVERVIEW, type Route } from './route.ts'
 
 export type Connection =
@@ -38,7 +43,9 @@ export interface Details {
   readonly members: readonly MemberView[]
   /** Copies of the database; on the page of a node, of its first database. */
   readonly copies: readonly NodeView[]
-  readonly slowest: readonly SlowQueryView[]
+  /** Null on other pages than that of a database, like `slowest`. */
+  readonly statements: Loaded<StatementGroupView> | null
+  readonly slowest: Loaded<SlowQueryView> | null
   /** Settings of the whole mesh; null on other pages, and if the node gave none. */
   readonly settings: MeshSettingsView | null
 }

@@ -1,9 +1,9 @@
 /** Loads what the page of a node, a database or the settings shows beside the live state. */
 import type { MemberView } from '../../../../mesh/membership/views.ts'
-import type { NodeView } from '../../../../databases/views.ts'
-import type { SlowQueryView } from '../../../../queries/log/views.ts'
-import type { Change, Details } from './dashboard-state.ts'
-import { getList, getSettings } from './node-requests.ts'
+import type { DatabaseView, NodeView } from '../../../../databases/views.ts'
+import type { SlowQueryView, StatementGroupView } from '../../../../queries/log/views.ts'
+import { type Change, databasesCame, type Details } from './dashboard-state.ts'
+import { getSettings, loadList } from './node-requests.ts'
 import type { Route } from './route.ts'
 
 /** Details change rarely, so they are loaded less often than the live state. */
@@ -43,14 +43,44 @@ export function createDetailsLoader({
   }
 }
 
-const none: Details = { members: [], copies: [], slowest: [], settings: null }
+/**
+ * Returns a function to call with each live state. It loads the readiness and lag of all copies
+ * when they are due, so nothing is asked of a node that is unreachable or wants a token.
+ */
+export function createDatabasesLoader({
+  change,
+}: {
+  readonly change: (change: Change) => void
+}): () => void {
+  let dueMs = performance.now() + refreshMs
+  const load = async (): Promise<void> => {
+    dueMs = Number.POSITIVE_INFINITY
+    const { items, problem } = await loadList<DatabaseView>('/api/v1/databases', 'databases')
+    dueMs = performance.now() + refreshMs
+    // Without an answer, the last known copies stay.
+    if (problem === null) change(databasesCame(items))
+  }
+  return () => {
+    if (!document.hidden && performance.now() >= dueMs) void load()
+  }
+}
+
+const none: Details = { members: [], copies: [], statements: null, slowest: null, settings: null }
 
 async function detailsOf(route: DetailsRoute): Promise<Details> {
   if (route.page === 'settings') return { ...none, settings: await getSettings().catch(() => null) }
   const { page, name } = route
   if (page === 'database') {
-    const [copies, slowest] = await Promise.all([copiesOf(name), slowestOf(name)])
-    return { ...none, copies, slowest }
+    const database = `database=${encodeURIComponent(name)}`
+    const [copies, statements, slowest] = await Promise.all([
+      copiesOf(name),
+      loadList<StatementGroupView>(`/api/v1/statements?${database}`, 'statements'),
+      loadList<SlowQueryView>(
+        `/api/v1/slow-queries?${database}&order=slowest&limit=${slowestMax}`,
+        'queries',
+      ),
+    ])
+    return { ...none, copies, statements, slowest }
   }
   const members = await listOf<MemberView>('/api/v1/members', 'members')
   const member = members.find((other) => other.name === name || other.record.peerId === name)
@@ -63,12 +93,7 @@ async function copiesOf(database: string): Promise<readonly NodeView[]> {
   return await listOf(`/api/v1/nodes?database=${encodeURIComponent(database)}`, 'nodes')
 }
 
-async function slowestOf(database: string): Promise<readonly SlowQueryView[]> {
-  const query = `database=${encodeURIComponent(database)}&order=slowest&limit=${slowestMax}`
-  return await listOf(`/api/v1/slow-queries?${query}`, 'queries')
-}
-
 /** Returns an empty list if the request fails; the page still shows the live state. */
 async function listOf<T>(path: string, name: string): Promise<readonly T[]> {
-  return await getList<T>(path, name).catch(() => [])
+  return (await loadList<T>(path, name)).items
 }

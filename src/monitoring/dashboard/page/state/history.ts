@@ -246,6 +246,23 @@ export class History {
   }
 }
 
+/**
+ * Returns only the line of one member. Drops the recorded times before its first value, because the
+ * node remembers only its own load.
+ */
+export function onlyLine({ times, lines, seenSince }: Lines, name: string): Lines {
+  // The lines of members follow those of the spread, such as "Median".
+  const line = lines.findLast(({ label }) => label === name)
+  if (line === undefined) return { times, lines: [], seenSince }
+  const first = line.values.findIndex((value) => value !== null)
+  if (seenSince === null || first <= 0) return { times, lines: [line], seenSince }
+  return {
+    times: times.slice(first),
+    lines: [{ ...line, values: line.values.slice(first) }],
+    seenSince: (times[first] as number) < seenSince ? seenSince : null,
+  }
+}
+
 /** NaN stands for an unknown value. */
 function emptySlots(): Float32Array {
   return new Float32Array(HISTORY_SECONDS).fill(Number.NaN)

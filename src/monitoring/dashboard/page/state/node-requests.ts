@@ -28,6 +28,23 @@ export class RequestProblem extends Error {
   }
 }
 
+/** Returns the node's answer to a failed request, or says that there was none. */
+export function problemFrom(error: unknown): Problem {
+  return error instanceof RequestProblem
+    ? error.problem
+    : {
+        code: '',
+        message: 'Cannot reach the node.',
+        nextStep: 'Try again when the page is connected.',
+      }
+}
+
+/** A list from the node; empty with a problem if the request failed. */
+export interface Loaded<T> {
+  readonly items: readonly T[]
+  readonly problem: Problem | null
+}
+
 /** Reads problem details (RFC 9457); proxies may answer with anything else. */
 export function problemOf(status: number, body: unknown): Problem {
   const fields = (body ?? {}) as Readonly<Record<string, unknown>>
@@ -48,6 +65,15 @@ export function problemOf(status: number, body: unknown): Problem {
 export async function getList<T>(path: string, name: string): Promise<readonly T[]> {
   const list = ((await send(path)) as Readonly<Record<string, unknown>>)[name]
   return Array.isArray(list) ? (list as readonly T[]) : []
+}
+
+/** Like `getList`, but never rejects. */
+export async function loadList<T>(path: string, name: string): Promise<Loaded<T>> {
+  try {
+    return { items: await getList<T>(path, name), problem: null }
+  } catch (error) {
+    return { items: [], problem: problemFrom(error) }
+  }
 }
 
 export async function getLiveHistory(): Promise<LiveHistoryView> {
@@ -96,8 +122,8 @@ export async function postQuery(
   query: {
     readonly database: string
     readonly sql: string
-    readonly timeoutMs: number
-    readonly firstRows: number
+    readonly timeoutMs?: number
+    readonly firstRows?: number
   },
   signal: AbortSignal,
 ): Promise<unknown> {

@@ -1,5 +1,6 @@
 /** Charts of latency, load and queries over time, with a common range, cursor and marks. */
 import type { HistoryEventView, HistoryMetric, HistoryView } from '../../../history/views.ts'
+import type { LiveMemberView } from '../../../live-views.ts'
 import {
   CHART_RANGES,
   type ChartRange,
@@ -8,7 +9,7 @@ import {
   withRange,
 } from '../state/chart-range.ts'
 import type { DashboardState } from '../state/dashboard-state.ts'
-import { type History, HISTORY_SECONDS, type Lines } from '../state/history.ts'
+import { type History, HISTORY_SECONDS, type Lines, onlyLine } from '../state/history.ts'
 import { getHistory, getList } from '../state/node-requests.ts'
 import { eventsNear, recordedLines } from '../state/recorded-lines.ts'
 import { hrefOf } from '../state/route.ts'
@@ -170,23 +171,34 @@ class ChartsView {
     clearTimeout(this.#due)
     this.#due = undefined
     this.#drawnMs = performance.now()
-    for (const { kind, chart } of this.#charts) chart.draw(this.#contentOf(kind))
+    const member = this.#state?.live?.members.find(({ peerId }) => peerId === this.#selected)
+    for (const { kind, chart } of this.#charts) {
+      // The rates are those of the local node's clients, so they say nothing about a peer.
+      const isHidden = kind.metric === 'queries' && member?.isLocal === false
+      byId(kind.id).hidden = isHidden
+      if (!isHidden) chart.draw(this.#contentOf(kind, member))
+    }
   }
 
-  #contentOf(kind: ChartKind): ChartContent {
-    const live = kind.lines(this.#history, this.#selected)
+  /** `member` is the node whose page is open. */
+  #contentOf(kind: ChartKind, member: LiveMemberView | undefined): ChartContent {
+    // The page of the local node keeps its rates, and its round trips to all peers.
+    const isOfOne = member !== undefined && (kind.metric === 'cpu' || !member.isLocal)
+    const shown = (all: Lines): Lines => (isOfOne ? onlyLine(all, member.name) : all)
+    const live = shown(kind.lines(this.#history, this.#selected))
+    const none = isOfOne ? 'nothing recorded' : 'no peers'
     const recorded = this.#recorded.get(kind.metric)
     const events = this.#events
     // A node that records no history has only the live lines.
     if (recorded === undefined || recorded.problem !== null) {
       const isLoading = this.#range !== LIVE_RANGE && recorded === undefined
       const span =
-        live.lines.length === 0 ? 'no peers' : isLoading ? 'loading …' : spanText(live, kind.gap)
+        live.lines.length === 0 ? none : isLoading ? 'loading …' : spanText(live, kind.gap)
       return { lines: live, span, spanSeconds: null, events }
     }
     const { words, ms } = CHART_RANGES[this.#range]
-    const lines = recordedLines(recorded, live)
-    const span = lines.lines.length === 0 ? 'no peers' : `last ${words}`
+    const lines = shown(recordedLines(recorded, live))
+    const span = lines.lines.length === 0 ? none : `last ${words}`
     return { lines, span, spanSeconds: ms / 1000, events }
   }
 

@@ -44,6 +44,11 @@ export function setAttribute(target: Element, name: string, value: string | null
   else target.setAttribute(name, value)
 }
 
+/** Makes `content` the only child. If it is that already, it keeps its focus and scroll position. */
+export function showOnly(region: Element, content: Element): void {
+  if (region.firstElementChild !== content) region.replaceChildren(content)
+}
+
 /** Joins the names whose value is true. */
 export function classNames(names: Readonly<Record<string, boolean>>): string | undefined {
   const shown = Object.keys(names).filter((name) => names[name])

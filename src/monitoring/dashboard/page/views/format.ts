@@ -31,6 +31,13 @@ export function formatCount(count: number, noun: string): string {
   return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`
 }
 
+/** Returns "a, b", or "a, b and 7 more". */
+export function formatNames(names: readonly string[]): string {
+  return names.length > 3
+    ? `${names.slice(0, 2).join(', ')} and ${names.length - 2} more`
+    : names.join(', ')
+}
+
 /** Returns "812 B", "3.4 kB" or "1.2 GB". */
 export function formatBytes(bytes: number): string {
   const power = Math.min(4, Math.floor(Math.log10(Math.max(1, bytes)) / 3))
@@ -84,6 +91,7 @@ export function formatPlace(place: string): string {
 }
 
 export function formatDatabases({ databases }: Pick<LiveMemberView, 'databases'>): string {
+  if (databases.length > 3) return formatCount(databases.length, 'database')
   return databases
     .map(({ name, role, differsFrom = [] }) => {
       const others = differsFrom.length > 2 ? `${differsFrom.length} nodes` : differsFrom.join(', ')

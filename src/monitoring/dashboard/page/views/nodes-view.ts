@@ -12,6 +12,7 @@ import {
   emptyNote,
   setAttribute,
   setText,
+  showOnly,
 } from './elements.ts'
 import { formatCount, formatMs, formatPercent, formatPlace, UNKNOWN } from './format.ts'
 import { makeSingleTabStop } from './tab-stop.ts'
@@ -161,8 +162,7 @@ class NodesTable {
       else if (isHiddenDue || this.#visible.has(row.row)) this.#drawRow(member, row)
     }
     this.#arrange(shown.map(({ peerId }) => peerId))
-    const content = shown.length === 0 ? this.#noMatch : this.#table
-    if (this.#region.firstElementChild !== content) this.#region.replaceChildren(content)
+    showOnly(this.#region, shown.length === 0 ? this.#noMatch : this.#table)
   }
 
   #drawRow(member: LiveMemberView, { row, link, mark, texts, bar }: Row): void {

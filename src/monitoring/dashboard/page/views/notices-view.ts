@@ -1,12 +1,13 @@
-/** One bar for each cause of trouble, and one for a lost connection to the node. */
-import { type Cause, causesOf } from '../state/causes.ts'
+/** A short list of the causes of trouble, and a bar for a lost connection to the node. */
+import { type Cause, causesOf, type Consequence } from '../state/causes.ts'
 import { type Connection, type DashboardState, freshnessOf } from '../state/dashboard-state.ts'
 import type { View } from '../state/store.ts'
 import { byId, element, pageLink, setText } from './elements.ts'
 import { formatClock, formatSince } from './format.ts'
 
 /** More bars would push the mesh off the screen. */
-const barsMax = 5
+const barsMax = 4
+const databasesNamedMax = 3
 
 interface Bar {
   readonly signature: string
@@ -35,7 +36,7 @@ function createCauseBars(
   region: HTMLElement,
 ): (causes: readonly Cause[], state: DashboardState) => void {
   let bars = new Map<string, Bar>()
-  const more = element('p', { class: 'notice-more' }, element('a', { href: '#alerts' }))
+  const more = element('li', { class: 'notice-more' }, element('a', { href: '#alerts' }))
   return (causes, { live }) => {
     const nowMs = live?.atWallMs ?? 0
     const shown = causes.length > barsMax ? causes.slice(0, barsMax - 1) : causes
@@ -50,7 +51,7 @@ function createCauseBars(
     )
     const rest = causes.length - shown.length
     if (more.firstElementChild !== null)
-      setText(more.firstElementChild, `${rest} more below, under Nodes and Alerts`)
+      setText(more.firstElementChild, `${rest} more on the overview, under Nodes and Alerts`)
     const wanted: HTMLElement[] = [...bars.values()].map(({ bar }) => bar)
     if (rest > 0) wanted.push(more)
     if (
@@ -61,7 +62,8 @@ function createCauseBars(
   }
 }
 
-function createBar({ weight, subjectPage, title, detail, isDrill }: Cause, signature: string): Bar {
+function createBar(cause: Cause, signature: string): Bar {
+  const { weight, subjectPage, title, detail, isDrill, consequences = [] } = cause
   const since = element('span', { class: 'notice-since' })
   const head = element(
     'strong',
@@ -70,7 +72,7 @@ function createBar({ weight, subjectPage, title, detail, isDrill }: Cause, signa
     subjectPage === null || title === '' ? title : ` ${title}`,
   )
   const bar = element(
-    'div',
+    'li',
     { class: 'notice', 'data-weight': weight },
     element(
       'p',
@@ -80,8 +82,20 @@ function createBar({ weight, subjectPage, title, detail, isDrill }: Cause, signa
       element('span', { class: 'notice-detail' }, detail),
     ),
     since,
+    consequences.length === 0
+      ? null
+      : element('ul', { class: 'consequences' }, ...consequences.map(consequenceItem)),
   )
   return { signature, bar, since }
+}
+
+/** Returns an item such as "No primary: crm, sales, shop and 12 more". */
+function consequenceItem({ title, databases }: Consequence): HTMLElement {
+  const links = databases
+    .slice(0, databasesNamedMax)
+    .flatMap((name, index) => [index === 0 ? null : ', ', pageLink({ page: 'database', name })])
+  const rest = databases.length - databasesNamedMax
+  return element('li', {}, `${title}: `, ...links, rest > 0 ? ` and ${rest} more` : null)
 }
 
 function createConnectionBar(

@@ -1,6 +1,12 @@
 /** The query form: runs a statement through the mesh, or explains where it would run. */
 import { type DashboardState, localMember } from '../state/dashboard-state.ts'
-import { postExplain, postQuery, type Problem, RequestProblem } from '../state/node-requests.ts'
+import {
+  postExplain,
+  postQuery,
+  type Problem,
+  problemFrom,
+  RequestProblem,
+} from '../state/node-requests.ts'
 import { readResult, ROWS_SHOWN_MAX } from '../state/query-result.ts'
 import {
   DOWNLOAD_FORMATS,
@@ -17,26 +23,33 @@ import { StatementMenu } from './statement-menu.ts'
 
 /** Repeats MESH_DATABASE, because the page can import only types from the rest of src. */
 const meshDatabase = 'reedbase'
+/** Room that the first rows of a result need in the window. */
+const rowsVisiblePx = 150
 const writeProblem: Problem = {
   code: '',
   message: 'Only the rows of reads can be saved, because the statement runs again for it.',
   nextStep: 'Select the rows that it changed.',
 }
-const unreachable: Problem = {
-  code: '',
-  message: 'Cannot reach the node.',
-  nextStep: 'Try again when the page is connected.',
+
+export interface QueryBox {
+  readonly view: View
+  /** Puts a statement into the box and runs it. */
+  readonly run: (statement: Statement) => void
 }
 
-export function createQueryView({ signIn }: { readonly signIn: () => void }): View {
+export function createQueryView({ signIn }: { readonly signIn: () => void }): QueryBox {
   const form = new QueryForm(signIn)
-  return (state, before) => {
+  const view: View = (state, before) => {
+    const { route, queries, databases, live } = state
     // The latest query shows whether the node records SQL text.
-    const [latest] = state.queries
+    const [latest] = queries
     if (latest !== undefined) form.statements.setPrivate(latest.query.sql === '')
-    if (state.databases !== before?.databases || state.live?.members !== before?.live?.members)
-      form.listDatabases(databaseNames(state))
+    const isOtherList = databases !== before?.databases || live?.members !== before.live?.members
+    if (isOtherList) form.listDatabases(databaseNames(state))
+    if (isOtherList || route !== before.route)
+      form.keepTo(route.page === 'database' ? route.name : null)
   }
+  return { view, run: (statement) => form.run(statement) }
 }
 
 class QueryForm {
@@ -49,17 +62,18 @@ class QueryForm {
   readonly #explain = byId<HTMLButtonElement>('query-explain')
   readonly #status = byId('query-status')
   readonly #output = byId('query-output')
+  readonly #invitation = emptyNote(
+    'Query the mesh',
+    'The node runs the statement here or on the nearest healthy copy, and shows why.',
+  )
   #abort: AbortController | null = null
+  /** The statement whose outcome is shown. */
+  #shown: Statement | null = null
   #isDatabaseChosen = false
 
   constructor(signIn: () => void) {
     this.#signIn = signIn
-    this.#output.append(
-      emptyNote(
-        'Query the mesh',
-        'The node runs the statement here or on the nearest healthy copy, and shows why.',
-      ),
-    )
+    this.#output.append(this.#invitation)
     const form = byId<HTMLFormElement>('query-form')
     form.addEventListener('submit', (event) => {
       event.preventDefault()
@@ -76,8 +90,7 @@ class QueryForm {
     this.#stop.addEventListener('click', () => this.#abort?.abort())
     new StatementMenu(this.statements, ({ database, sql }) => {
       this.#sql.value = sql
-      if ([...this.#database.options].some(({ value }) => value === database))
-        this.#database.value = database
+      if (!this.#database.disabled) this.#choose(database)
       this.#sql.focus()
     })
     void forgetDownloads().catch(() => undefined) // Nothing was downloaded, or nothing can be.
@@ -98,6 +111,32 @@ class QueryForm {
     select.replaceChildren(...names.map((name) => element('option', { value: name }, name)))
     if (names.includes(selected) && (this.#isDatabaseChosen || selected !== meshDatabase))
       select.value = selected
+  }
+
+  /** On the page of a database, the box queries only that one. Null frees the choice. */
+  keepTo(database: string | null): void {
+    this.#database.disabled = database !== null
+    if (database === null) return
+    this.#choose(database)
+    // The statement and rows of another database would pass for this one's. A running one goes on.
+    if (this.#shown === null || this.#shown.database === database || this.#abort !== null) return
+    if (this.#sql.value === this.#shown.sql) this.#sql.value = ''
+    this.#shown = null
+    this.#show('', [this.#invitation])
+  }
+
+  run({ database, sql }: Statement): void {
+    this.#choose(database)
+    this.#sql.value = sql
+    void this.#perform('Running', (signal) => this.#runQuery(signal))
+    const { top } = this.#output.getBoundingClientRect()
+    if (top < 0 || top > innerHeight - rowsVisiblePx)
+      this.#output.closest('section')?.scrollIntoView()
+  }
+
+  #choose(database: string): void {
+    if ([...this.#database.options].some(({ value }) => value === database))
+      this.#database.value = database
   }
 
   async #runQuery(signal: AbortSignal): Promise<[string, ...HTMLElement[]]> {
@@ -158,6 +197,7 @@ class QueryForm {
     if (this.#sql.value.trim() === '') return this.#sql.focus()
     this.#abort?.abort()
     const abort = (this.#abort = new AbortController())
+    this.#shown = this.#request()
     this.#run.disabled = this.#explain.disabled = true
     this.#stop.disabled = false
     const startedMs = performance.now()
@@ -166,31 +206,32 @@ class QueryForm {
     showElapsed()
     const timer = setInterval(showElapsed, 1000)
     this.#output.setAttribute('aria-busy', 'true')
-    try {
-      const [status, ...content] = await request(abort.signal)
+    const [outcome] = await Promise.allSettled([request(abort.signal)])
+    clearInterval(timer)
+    // A later statement has taken over the box.
+    if (this.#abort !== abort) return
+    this.#abort = null
+    if (outcome.status === 'fulfilled') {
+      const [status, ...content] = outcome.value
       this.#show(status, content)
-    } catch (error) {
-      if (abort.signal.aborted)
-        this.#show(
-          `Stopped after ${formatMs(performance.now() - startedMs)}. The engine was told to stop.`,
-          [],
-        )
-      else {
-        const isAnswered = error instanceof RequestProblem
-        const { problem } = isAnswered ? error : { problem: unreachable }
-        this.#show('', [problemBox(problem, this.#sql.value)])
-        if (problem.position !== undefined) this.#select(problem.position)
-        if (isAnswered && error.status === 401) this.#signIn()
-      }
-    } finally {
-      clearInterval(timer)
-      this.#output.removeAttribute('aria-busy')
-      this.#run.disabled = this.#explain.disabled = false
-      const hadFocus = document.activeElement === this.#stop
-      this.#stop.disabled = true
-      if (hadFocus) this.#run.focus()
-      if (this.#abort === abort) this.#abort = null
-    }
+    } else if (abort.signal.aborted)
+      this.#show(
+        `Stopped after ${formatMs(performance.now() - startedMs)}. The engine was told to stop.`,
+        [],
+      )
+    else this.#showFailure(outcome.reason)
+    this.#output.removeAttribute('aria-busy')
+    this.#run.disabled = this.#explain.disabled = false
+    const hadFocus = document.activeElement === this.#stop
+    this.#stop.disabled = true
+    if (hadFocus) this.#run.focus()
+  }
+
+  #showFailure(error: unknown): void {
+    const problem = problemFrom(error)
+    this.#show('', [problemBox(problem, this.#sql.value)])
+    if (problem.position !== undefined) this.#select(problem.position)
+    if (error instanceof RequestProblem && error.status === 401) this.#signIn()
   }
 
   /** Selects the word at the error, unless the reader has gone elsewhere. */

@@ -1,6 +1,7 @@
 /** Facts and tables whose texts change in place, so that links keep the focus. */
 import { conditionMark, element, setAttribute, setText } from '../elements.ts'
 import type { Condition } from '../../state/condition.ts'
+import { makeSingleTabStop } from '../tab-stop.ts'
 
 export class FactSheet {
   readonly element = element('dl', { class: 'facts' })
@@ -44,11 +45,12 @@ export class TextTable {
   readonly element: HTMLElement
   readonly #body = element('tbody')
   readonly #rows = new Map<string, DrawnRow>()
-  readonly #classes: readonly string[]
+  readonly #heads: ReadonlyArray<readonly [label: string, className: string]>
 
   /** @param heads label and class of each column */
   constructor(label: string, heads: ReadonlyArray<readonly [label: string, className: string]>) {
-    this.#classes = heads.map(([, className]) => className)
+    this.#heads = heads
+    makeSingleTabStop(this.#body, 'a')
     const cells = heads.map(([text, className]) =>
       element('th', { scope: 'col', class: className }, text),
     )
@@ -65,6 +67,7 @@ export class TextTable {
   }
 
   draw(rows: readonly RowOfTexts[]): void {
+    const focused = document.activeElement
     const keys = new Set(rows.map(({ key }) => key))
     for (const [key, { row }] of this.#rows)
       if (!keys.has(key)) {
@@ -80,19 +83,24 @@ export class TextTable {
       setAttribute(row, 'data-condition', condition)
       mark.replaceChildren(conditionMark(condition))
     }
+    // Moving a row takes the focus away from it.
+    if (focused instanceof HTMLElement && this.#body.contains(focused))
+      focused.focus({ preventScroll: true })
   }
 
   #add(key: string, href: string | undefined): DrawnRow {
     const mark = element('span', { class: 'row-mark' })
-    const texts = this.#classes.map((_, index) =>
-      index === 0 && href !== undefined ? element('a', { href }) : element('span'),
-    )
-    const [first, ...others] = texts.map((text, index) =>
-      index === 0
-        ? element('th', { scope: 'row', class: this.#classes[0] }, text)
-        : element('td', { class: this.#classes[index] }, index === 1 ? mark : null, text),
-    )
-    const row = element('tr', {}, first ?? null, ...others)
+    const texts: HTMLElement[] = []
+    const cells = this.#heads.map(([label, className], index) => {
+      const text = index === 0 && href !== undefined ? element('a', { href }) : element('span')
+      texts.push(text)
+      // Narrow layouts without a head row show the label in the cell.
+      const attributes = { class: className, 'data-label': label }
+      return index === 0
+        ? element('th', { scope: 'row', ...attributes }, text)
+        : element('td', attributes, index === 1 ? mark : null, text)
+    })
+    const row = element('tr', {}, ...cells)
     const added = { row, texts, mark }
     this.#rows.set(key, added)
     return added

@@ -1,6 +1,5 @@
-/** The page of a database: its copies, how far they are behind, and its slowest queries. */
+/** The top of the page of a database: its copies, and how far they are behind. */
 import type { LiveMemberView } from '../../../../live-views.ts'
-import type { QueryRecord } from '../../../../../queries/log/views.ts'
 import type { DatabaseCopyView, NodeView } from '../../../../../databases/views.ts'
 import { conditionOf, conditionWord } from '../../state/condition.ts'
 import type { DashboardState } from '../../state/dashboard-state.ts'
@@ -9,15 +8,7 @@ import { hrefOf } from '../../state/route.ts'
 import { asSentence } from '../../state/sentence.ts'
 import { type RowOfTexts, TextTable } from './changing-parts.ts'
 import { element, emptyNote, setText } from '../elements.ts'
-import {
-  formatCount,
-  formatMoment,
-  formatMs,
-  formatPercent,
-  formatRate,
-  UNKNOWN,
-} from '../format.ts'
-import { statementTitle } from '../summaries.ts'
+import { formatMs, formatPercent, formatRate, UNKNOWN } from '../format.ts'
 
 export class DatabasePage {
   readonly #name = element('h2', { tabindex: '-1' })
@@ -34,14 +25,6 @@ export class DatabasePage {
     ['In flight', 'number'],
     ['Reason', 'why'],
   ])
-  readonly #slowest = new TextTable('Slowest queries', [
-    ['Duration', 'number'],
-    ['Statement', 'statement'],
-    ['Ran on', ''],
-    ['Rows', 'number'],
-    ['Ended', 'number'],
-  ])
-  readonly #noSlow = element('p', { class: 'quiet' }, 'No slow query is on record.')
   readonly element = element(
     'div',
     { class: 'details' },
@@ -49,9 +32,6 @@ export class DatabasePage {
     this.#why,
     element('h3', {}, 'Copies'),
     this.#copies.element,
-    element('h3', {}, 'Slowest queries'),
-    this.#slowest.element,
-    this.#noSlow,
   )
   readonly unknown = emptyNote(
     'No node serves this database',
@@ -82,10 +62,6 @@ export class DatabasePage {
           }),
         ),
     )
-    const slowest = details?.slowest ?? []
-    this.#slowest.draw(slowest.map((query) => slowRow(query, live.atWallMs)))
-    this.#slowest.element.hidden = slowest.length === 0
-    this.#noSlow.hidden = slowest.length > 0
     return true
   }
 }
@@ -130,20 +106,6 @@ function copyRow(
       formatPercent(member.cpuPercent),
       String(member.inFlight ?? UNKNOWN),
       asSentence(view?.statusReason ?? ''),
-    ],
-  }
-}
-
-function slowRow(query: QueryRecord, nowMs: number): RowOfTexts {
-  const { id, startedWallMs, durationMs, rows, executedBy } = query
-  return {
-    key: `${startedWallMs}-${id}`,
-    cells: [
-      formatMs(durationMs),
-      statementTitle(query),
-      executedBy?.name ?? UNKNOWN,
-      formatCount(rows, 'row'),
-      formatMoment(startedWallMs + durationMs, nowMs),
     ],
   }
 }

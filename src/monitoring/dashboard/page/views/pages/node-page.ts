@@ -1,9 +1,10 @@
 /** The page of a node: why and since when it is in its state, where it runs, and its databases. */
 import type { MemberRecordView, MemberView } from '../../../../../mesh/membership/views.ts'
+import type { DatabaseView } from '../../../../../databases/views.ts'
 import type { EventView } from '../../../../events/views.ts'
 import type { LiveMemberView, LiveStateView } from '../../../../live-views.ts'
-import { conditionOf, conditionWord } from '../../state/condition.ts'
-import type { DashboardState } from '../../state/dashboard-state.ts'
+import { conditionOf, conditionWord, isUp } from '../../state/condition.ts'
+import { type DashboardState, endedWallMs, type ShownQuery } from '../../state/dashboard-state.ts'
 import { hrefOf } from '../../state/route.ts'
 import { asSentence } from '../../state/sentence.ts'
 import { FactSheet, TextTable } from './changing-parts.ts'
@@ -19,9 +20,11 @@ import {
   formatSpan,
   UNKNOWN,
 } from '../format.ts'
+import { routePhrase, statementTitle } from '../summaries.ts'
 
 const nearestShown = 4
 const eventsShown = 20
+const queriesShown = 5
 
 export class NodePage {
   readonly #mark = element('span')
@@ -32,10 +35,25 @@ export class NodePage {
   readonly #databases = new TextTable('Databases of the node', [
     ['Database', 'name'],
     ['Role', ''],
+    ['Ready', ''],
+    ['Lag', 'number'],
     ['Engine', ''],
     ['Differs from', ''],
   ])
   readonly #noDatabase = element('p', { class: 'quiet' }, 'It serves no database.')
+  readonly #queries = new TextTable('Last queries to and from the node', [
+    ['Statement', 'statement'],
+    ['Database', ''],
+    ['Route', ''],
+    ['Duration', 'number'],
+    ['Ended', 'number'],
+  ])
+  readonly #exchange = element(
+    'div',
+    { class: 'details-part' },
+    element('h3', {}, 'Last queries to and from it'),
+    this.#queries.element,
+  )
   readonly #eventRegion = element('div', { class: 'details-events' })
   readonly #events = new FeedList(this.#eventRegion, {
     title: 'No events',
@@ -50,6 +68,7 @@ export class NodePage {
     element('h3', {}, 'Databases'),
     this.#databases.element,
     this.#noDatabase,
+    this.#exchange,
     element('h3', {}, 'Events'),
     this.#eventRegion,
   )
@@ -59,7 +78,7 @@ export class NodePage {
   )
 
   /** Returns whether the mesh has the node. */
-  draw({ live, selected, details, events }: DashboardState): boolean {
+  draw({ live, selected, details, events, databases, queries }: DashboardState): boolean {
     const member = live?.members.find(({ peerId }) => peerId === selected)
     if (live === null || member === undefined) return false
     const known = details?.members.find(({ record }) => record.peerId === selected) ?? null
@@ -78,7 +97,8 @@ export class NodePage {
     )
     this.#why.hidden = this.#why.textContent === ''
     this.#facts.draw(factsOf(member, { live, known, events: own.map(({ event }) => event) }))
-    this.#drawDatabases(member, known)
+    this.#drawDatabases(member, known, databases)
+    this.#drawQueries(member, queries, live.atWallMs)
     this.#events.draw(
       own.slice(0, eventsShown).map(({ key, event }) => ({
         key: String(key),
@@ -106,18 +126,51 @@ export class NodePage {
     setText(this.#state, `${conditionWord(member)}${since}`)
   }
 
-  #drawDatabases({ databases }: LiveMemberView, known: MemberView | null): void {
+  #drawDatabases(
+    member: LiveMemberView,
+    known: MemberView | null,
+    views: readonly DatabaseView[],
+  ): void {
+    const { databases, peerId } = member
     this.#databases.element.hidden = databases.length === 0
     this.#noDatabase.hidden = databases.length > 0
+    const copies = new Map(
+      views.map(({ name, copies }) => [name, copies.find((copy) => copy.peerId === peerId)]),
+    )
     this.#databases.draw(
-      databases.map(({ name, role, differsFrom = [] }) => ({
-        key: name,
-        href: hrefOf({ page: 'database', name, query: '' }),
+      databases.map(({ name, role, differsFrom = [] }) => {
+        const copy = isUp(member) ? copies.get(name) : { ready: false, lagMs: null }
+        return {
+          key: name,
+          href: hrefOf({ page: 'database', name, query: '' }),
+          cells: [
+            name,
+            role,
+            copy === undefined ? UNKNOWN : copy.ready ? 'yes' : 'no',
+            formatMs(copy?.lagMs ?? null),
+            known?.record.databases.find((offer) => offer.name === name)?.engine ?? UNKNOWN,
+            differsFrom.join(', ') || UNKNOWN,
+          ],
+        }
+      }),
+    )
+  }
+
+  /** Shows the last queries that the local node sent to the peer, or got from it. */
+  #drawQueries(peer: LiveMemberView, queries: readonly ShownQuery[], nowMs: number): void {
+    const exchanged = queries
+      .filter(({ query }) => query.executedBy?.peerId === peer.peerId || query.sentBy === peer.name)
+      .slice(0, queriesShown)
+    this.#exchange.hidden = peer.isLocal || exchanged.length === 0
+    this.#queries.draw(
+      exchanged.map(({ key, query }) => ({
+        key,
         cells: [
-          name,
-          role,
-          known?.record.databases.find((offer) => offer.name === name)?.engine ?? UNKNOWN,
-          differsFrom.join(', ') || UNKNOWN,
+          statementTitle(query),
+          query.database,
+          routePhrase(query),
+          formatMs(query.durationMs),
+          formatMoment(endedWallMs(query), nowMs),
         ],
       })),
     )
@@ -153,7 +206,7 @@ function factsOf(
   const { clockAheadMs = null, record } = known ?? {}
   return [
     ['Last seen', lastSeenText(member, { live, known, events })],
-    ['Round trip', isLocal ? 'this node' : formatMs(latencyMs)],
+    ['Round trip', isLocal ? 'this node' : formatMs(isUp(member) ? latencyMs : null)],
     ['CPU', `${formatPercent(cpuPercent)}${member.isDrill === true ? ' (drill)' : ''}`],
     ['Memory', formatPercent(memoryPercent)],
     ['Queries in flight', String(inFlight ?? UNKNOWN)],
@@ -167,7 +220,7 @@ function factsOf(
         ? ''
         : `${formatSpan(Math.abs(clockAheadMs))} ${clockAheadMs > 0 ? 'behind' : 'ahead of'} this node`,
     ],
-    ['Nearest', nearestTo(peerId, live)],
+    ['Nearest', isUp(member) ? nearestTo(peerId, live) : ''],
     ['Address', record?.tcpMultiaddrs.join('\n') ?? ''],
     ['PostgreSQL', isLocal ? (live.postgres ?? '') : ''],
     ['UDP', record === undefined ? '' : `${record.udpHost}:${record.udpPort}`],

@@ -3,7 +3,7 @@ import { type DashboardState, freshnessOf } from '../../state/dashboard-state.ts
 import { hrefOf, type Route } from '../../state/route.ts'
 import type { View } from '../../state/store.ts'
 import { DatabasePage } from './database-page.ts'
-import { byId, emptyNote } from '../elements.ts'
+import { byId, emptyNote, setAttribute, showOnly } from '../elements.ts'
 import { NodePage } from './node-page.ts'
 import { SettingsPage } from './settings-page.ts'
 
@@ -37,7 +37,10 @@ export function createPageView(): View {
     )
       return
     const content = contentOf(state)
-    if (region.firstElementChild !== content) region.replaceChildren(content)
+    showOnly(region, content)
+    // The other cards of a page make sense only for a node or database that exists.
+    const isFound = [node, database, settings].some((page) => page.element === content)
+    setAttribute(byId('main'), 'data-subject', isFound ? 'found' : 'missing')
     // Screen readers start at the title, as after the load of a page.
     if (isNewPage && before !== null) content.querySelector('h2')?.focus({ preventScroll: true })
   }

@@ -65,10 +65,22 @@ describe('the causes of trouble', () => {
       {
         subjectPage: { page: 'node', name: 'milan-2' },
         title: 'failed',
-        detail: 'crm has one copy.',
+        consequences: [{ title: 'One copy left', databases: ['crm'] }],
         sinceWallMs: failed.stateSinceWallMs,
       },
       { subjectPage: { page: 'node', name: 'lyon-1' }, detail: 'cpu is wrong.' },
+    ])
+  })
+
+  it('group the databases of a failed node by their trouble, however many they are', () => {
+    mesh.change('milan-2', failed)
+    const lost = Array.from({ length: 150 }, (_, index) =>
+      alert(index < 30 ? 'lastCopy' : 'noPrimary', { subject: `d${index}`, node: 'milan-2' }),
+    )
+    const found = causes(...lost).flatMap(({ consequences = [] }) => consequences)
+    expect(found.map(({ title, databases }) => [title, databases.length])).toEqual([
+      ['No primary', 120],
+      ['One copy left', 30],
     ])
   })
 
