@@ -58,7 +58,7 @@ export class LeasesOfCommands {
     })
     // The error is thrown again below.
     acquired.catch(() => undefined)
-    if (waitMs !== 0) yield* this.#waiting(name, acquired)
+    if (waitMs !== 0) yield* this.#waiting({ name, purpose }, acquired)
     const lease = await acquired
     this.#held.add(lease)
     try {
@@ -96,7 +96,10 @@ export class LeasesOfCommands {
     for (const lease of this.#held) lease.abandon()
   }
 
-  async *#waiting(name: string, acquired: Promise<Lease>): AsyncGenerator<LeaseUpdate, void, void> {
+  async *#waiting(
+    { name, purpose }: Pick<HoldRequest, 'name' | 'purpose'>,
+    acquired: Promise<Lease>,
+  ): AsyncGenerator<LeaseUpdate, void, void> {
     const settled = acquired.then(
       () => null,
       () => null,
@@ -105,7 +108,8 @@ export class LeasesOfCommands {
     // Without a quorum there is no list, and `acquired` reports the reason.
     const leases = await Promise.race([settled, this.#leases.list().catch(() => null)])
     const held = leases?.find((lease) => lease.name === name)
-    if (held !== undefined)
+    // The holder may be this very claim, while a slow disk records its token.
+    if (held !== undefined && (held.waiting.length > 0 || held.holder.purpose !== purpose))
       yield { kind: 'waiting', holder: held.holder.name, purpose: held.holder.purpose }
   }
 }

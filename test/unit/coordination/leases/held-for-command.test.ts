@@ -32,6 +32,26 @@ beforeEach(() => {
 })
 
 describe('leases of commands', () => {
+  it('do not report that a command waits for itself while its token is recorded', async () => {
+    const recorded = Promise.withResolvers<number>()
+    const leases = new Leases({
+      agreement: group.join('one'),
+      fencing: {
+        beforeClaim: () => Promise.resolve(() => recorded.promise),
+        withTokens: (listed) => {
+          setImmediate(() => recorded.resolve(7))
+          return Promise.resolve(listed)
+        },
+      },
+      holder: () => ({ peerId: 'one', name: 'one' }),
+      clock,
+      log: createRecordingLog(),
+    })
+    const commands = new LeasesOfCommands(leases)
+    expect((await commands.hold(request, never).next()).value).toMatchObject({ token: 7 })
+    commands.stop()
+  })
+
   it('last until their time is over when the node stops, because the command may go on', async () => {
     const leases = leasesOf('one')
     const commands = new LeasesOfCommands(leases)
