@@ -1,6 +1,7 @@
 import { Option } from 'commander'
 import type { QueryResult } from '../../client/types.ts'
 import { type DecimalForm, decimalForms } from '../../query-protocol/results/types.ts'
+import type { TextOutput } from '../context.ts'
 import type { ResultWriter } from './chunked-text.ts'
 
 export const resultFormats = ['table', 'json', 'jsonl', 'csv', 'arrow'] as const
@@ -40,7 +41,12 @@ const writeArrow: ResultWriter = async (result, output) => {
 }
 
 export function jsonOption(): Option {
-  return new Option('--json', 'the same as --format json')
-    .implies({ format: 'json' })
-    .conflicts('format')
+  return new Option('--json', 'the same as --format json').conflicts('format')
+}
+
+export function chosenFormat(
+  { format, json }: { readonly format?: OutputFormat; readonly json?: true },
+  { isTerminal }: Pick<TextOutput, 'isTerminal'>,
+): OutputFormat {
+  return json === true ? 'json' : (format ?? (isTerminal ? 'table' : 'jsonl'))
 }

@@ -16,6 +16,7 @@ import { parseParameter } from './parameters.ts'
 import { Progress, readingText } from '../../query/progress.ts'
 import { addQueryOptions, type QueryFlags, readStatements, splitDatabase } from './query-flags.ts'
 import {
+  chosenFormat,
   decimalsOption,
   jsonOption,
   loadWriter,
@@ -34,6 +35,7 @@ import { sqlExcerpt } from '../../query/sql-excerpt.ts'
 
 interface Flags extends QueryFlags {
   readonly format?: OutputFormat
+  readonly json?: true
   readonly decimals: DecimalForm
   readonly escapeFormulas?: true
   readonly timeout: string
@@ -94,7 +96,7 @@ export function configureQuery(command: Command, context: CliContext): void {
       const { dataDir, signal } = node
       const timeoutMs = durationFlag('--timeout', flags.timeout)
       const parameters = (flags.param ?? []).map(parseParameter)
-      const format = flags.format ?? (context.stdout.isTerminal ? 'table' : 'jsonl')
+      const format = chosenFormat(flags, context.stdout)
       if (format === 'arrow') checkArrow(flags, given, context)
       const statements = await readStatements(given, flags, context, signal)
       const isRemote = isNodeAddress(flags.node)

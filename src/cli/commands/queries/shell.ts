@@ -3,12 +3,18 @@ import { addHelp, addNodeOptions, findDataDir, type NodeFlags } from '../../comm
 import type { DecimalForm } from '../../../query-protocol/results/types.ts'
 import { type CliContext, Exit } from '../../context.ts'
 import { durationFlag } from '../../flag-values.ts'
-import { decimalsOption, jsonOption, type OutputFormat } from '../../query/result-writer.ts'
+import {
+  chosenFormat,
+  decimalsOption,
+  jsonOption,
+  type OutputFormat,
+} from '../../query/result-writer.ts'
 import { interruptible, LocalNode } from '../../local-node.ts'
 import { helpText } from '../../shell/dot-commands.ts'
 
 interface Flags extends NodeFlags {
   readonly format?: OutputFormat
+  readonly json?: true
   readonly decimals: DecimalForm
   readonly timeout: string
   readonly bail?: true
@@ -43,7 +49,7 @@ If the input is a file or a pipe, the shell runs all its statements, even after 
     const { stdin, stdout } = context
     const isInteractive = stdin.isTerminal && stdout.isTerminal
     const { Shell } = await import('../../shell/shell.ts')
-    const format = flags.format ?? (stdout.isTerminal ? 'table' : 'jsonl')
+    const format = chosenFormat(flags, stdout)
     const dataDir = await findDataDir(flags, context)
     const database = await interruptible(context, (signal) =>
       new LocalNode(context, dataDir, signal).databaseOf(named),
