@@ -17,6 +17,7 @@ const heapTests = [
 const long = [
   ...[
     'admission',
+    'backup',
     'compression',
     'configuration',
     'differing-copies',

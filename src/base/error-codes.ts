@@ -57,6 +57,10 @@ export const ERRORS = {
     'The data folder cannot be created, read or written.',
     'Check its owner, its permissions and the free disk space.',
   ),
+  ERR_BACKUP_FILE: misuse(
+    'A backup cannot be written or read, is damaged, or has the format of a later version.',
+    'Copy the file again, or restore another backup.',
+  ),
   ERR_KEY_FILE_DAMAGED: misuse(
     'The key file of this node is not a valid Ed25519 key.',
     'Restore the file from a backup, or move it away to start with a new identity.',

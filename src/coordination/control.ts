@@ -28,7 +28,7 @@ export const coordinationMethods = {
   'coordination-recover': method({}, async ({ coordination, membership }: Deps) => {
     const { group } = coordination
     refuseWithEtcd(coordination)
-    await group.belonging.recover()
+    await group.recover()
     return groupView({ group, membership })
   }),
   /** Continues the fencing tokens above all earlier ones, after the store has gone back. */

@@ -11,6 +11,7 @@ import { isUrl } from '../engines/postgres/connections/connection-target.ts'
 import { inspectDatabasePath } from '../engines/duckdb/database-path.ts'
 import { MeshError } from '../base/errors.ts'
 import type { DatabaseOptions } from '../databases/options.ts'
+import { checkComplete } from './backup/folder-check.ts'
 import type { NodeOptions } from './config/options.ts'
 import { LOCAL_TARGET } from '../mesh/membership/joining/options.ts'
 import { checkInvitation } from '../mesh/membership/joining/target.ts'
@@ -48,7 +49,7 @@ export async function checkStart(
       run: (log) => checkDatabase(database, { log, connects }),
     })),
     { area: 'data folder', run: () => loadIdentity(dataDir) },
-    { area: 'data folder', run: () => loadPeerLists(dataDir) },
+    { area: 'data folder', run: () => checkFiles(dataDir) },
     { area: 'data folder', run: (log) => loadPrimaryMemories(dataDir, log) },
     { area: 'data folder', run: (log) => loadMemberSnapshot(dataDir, { log }) },
     { area: 'ports', run: () => checkListen(options) },
@@ -68,6 +69,11 @@ async function problemsOf({ area, run }: Check): Promise<readonly StartProblem[]
     const { message: text, nextStep } = error
     return [...warnings, { area, isRefusal: true, text, nextStep }]
   }
+}
+
+async function checkFiles(dataDir: string): Promise<void> {
+  checkComplete(dataDir)
+  await loadPeerLists(dataDir)
 }
 
 async function checkHttp({ http, dataDir }: NodeOptions, log: Log): Promise<void> {

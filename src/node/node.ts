@@ -5,6 +5,7 @@ import { systemClock } from '../base/time/system-clock.ts'
 import { createRandom } from '../base/core/random.ts'
 import type { Log } from '../base/log.ts'
 import { Closers } from '../base/closers.ts'
+import { checkAtStart } from './backup/folder-check.ts'
 import type { NodeOptions, OwnOptions } from './config/options.ts'
 import type { NodeContext } from './context.ts'
 import { openCoordination } from '../coordination/open-coordination.ts'
@@ -121,6 +122,7 @@ async function readFolder(
     observation,
   }: StartDeps & Pick<NodeContext, 'observation'>,
 ) {
+  await checkAtStart(folder.path, observation.log)
   const identity = await loadOrCreateIdentity(folder)
   const { options, ...settings } = await optionsAtStart(own, folder.path)
   const startedWallMs = systemClock.wallMs()

@@ -66,6 +66,8 @@ function argumentsOf(command: string): string[] {
 /** They would change this machine. */
 const changing = new Set([
   'start',
+  'backup',
+  'restore',
   'keys:generate',
   'users:add',
   'db:routing:config',

@@ -3,7 +3,7 @@
  * the folder so that the new name survives a crash.
  */
 import { randomBytes } from 'node:crypto'
-import { link, open, rename, unlink } from 'node:fs/promises'
+import { link, open, rename, unlink, writeFile } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { MeshError } from '../errors.ts'
 
@@ -21,14 +21,15 @@ export interface AtomicWriteOptions {
  */
 export async function writeFileAtomically(
   path: string,
-  content: string | Uint8Array | ((birthtimeNs: bigint) => string),
+  content: string | Uint8Array | AsyncIterable<Uint8Array> | ((birthtimeNs: bigint) => string),
   { mode, permissions, owner }: AtomicWriteOptions,
 ): Promise<void> {
   const temporary = `${path}.${randomBytes(6).toString('hex')}.tmp`
   try {
     const file = await open(temporary, 'wx', 0o600)
     try {
-      await file.writeFile(
+      await writeFile(
+        file,
         typeof content === 'function'
           ? content((await file.stat({ bigint: true })).birthtimeNs)
           : content,
@@ -56,7 +57,7 @@ export async function writeFileAtomically(
 }
 
 /** Syncs a folder, except on Windows: it cannot open folders, and NTFS journals names. */
-async function syncFolder(path: string): Promise<void> {
+export async function syncFolder(path: string): Promise<void> {
   if (process.platform === 'win32') return
   const folder = await open(path, 'r')
   try {

@@ -48,6 +48,18 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./doctor/doctor.ts')).configureDoctor,
     },
     {
+      name: 'backup',
+      summary: 'save everything that the local node cannot recreate',
+      isEveryday: true,
+      load: async () => (await import('./backup/backup.ts')).configureBackup,
+    },
+    {
+      name: 'restore',
+      summary: 'fill a data folder from a backup',
+      isDestructive: true,
+      load: async () => (await import('./backup/restore.ts')).configureRestore,
+    },
+    {
       name: 'monitor',
       summary: 'follow the events and the log of the local node',
       load: async () => (await import('./node/monitor.ts')).configureMonitor,
@@ -118,7 +130,6 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
     {
       name: 'db:tables',
       summary: 'show the tables of a database, their columns and files',
-      isEveryday: true,
       load: async () => (await import('./databases/tables.ts')).configureTables,
     },
     {

@@ -3,7 +3,7 @@
  * and on disk. Changes are made one after the other.
  */
 import { randomBytes } from 'node:crypto'
-import { ConsensusLog } from '../raft/log-file.ts'
+import { ConsensusLog, readRestoredLog, removeRestoredLog } from '../raft/log-file.ts'
 import { type KnownGroup, readGroup, writeGroup } from './group-file.ts'
 import { foundGroup, joinGroup, recoverGroup } from '../raft/core/founding.ts'
 import type { SavedState } from '../raft/core/types.ts'
@@ -95,27 +95,26 @@ export class Belonging {
   /**
    * Continues with this node as the only voter, after most of the others were lost for good.
    * Changes that only the lost voters had agreed on are lost as well.
-   * @throws MeshError ERR_OPTION_INVALID if the group has a leader or this node does not vote;
-   * ERR_DATA_DIR_UNUSABLE
+   * @param isLeaderUp whether a member that this node knows as the leader is up
+   * @throws MeshError ERR_OPTION_INVALID if the group has a leader, or this node has neither a
+   * voter nor the log of a backup; ERR_DATA_DIR_UNUSABLE
    */
-  async recover(): Promise<void> {
+  async recover(isLeaderUp = false): Promise<void> {
     await this.#inTurn(async () => {
       const former = this.#group
-      if (former === null || this.#voter === null) throw noCopy()
+      if (former === null) throw noCopy()
       // A removed voter only has the changes from before its removal.
       if (!former.voters.includes(this.#deps.selfPeerId)) throw noCopy()
-      if (this.#voter.consensus.leader !== null)
+      if (this.#voter === null ? isLeaderUp : this.#voter.consensus.leader !== null)
         throw new MeshError('ERR_OPTION_INVALID', 'the coordination group has a leader', {
           nextStep: 'There is nothing to recover: see rdb coordination:status.',
         })
-      await this.#endVoter()
-      const opened = await ConsensusLog.open(this.#deps.dataDir)
-      if (opened.kind !== 'whole') throw noCopy()
-      await opened.log.close()
-      const data = agreedState(opened.state)
+      const saved = await this.#takeSaved()
+      if (saved === null) throw noCopy()
+      const data = agreedState(saved)
       const replaced = [...former.replaced, former.id].slice(-REPLACED_MAX)
       await this.#createOwn('group-recovered', replaced, (voter) =>
-        recoverGroup(opened.state, voter, data),
+        recoverGroup(saved, voter, data),
       )
     })
   }
@@ -148,6 +147,7 @@ export class Belonging {
       const isFree = former === null || former === givenUp || group.replaced.includes(former)
       if (!isFree || this.#isStopped) return false
       await this.#endVoter()
+      await removeRestoredLog(this.#deps.dataDir)
       const taken = { ...group, voterId: null }
       await writeGroup(this.#deps.dataDir, taken)
       this.#use('group-joined', taken)
@@ -224,6 +224,17 @@ export class Belonging {
     await this.#log?.close()
   }
 
+  /** Stops the voter and returns its log. Without a voter, returns the log of a backup. */
+  async #takeSaved(): Promise<SavedState | null> {
+    const { dataDir } = this.#deps
+    if (this.#voter === null) return await readRestoredLog(dataDir)
+    await this.#endVoter()
+    const opened = await ConsensusLog.open(dataDir)
+    if (opened.kind !== 'whole') return null
+    await opened.log.close()
+    return opened.state
+  }
+
   async #inTurn<T>(change: () => Promise<T>): Promise<T> {
     const turn = this.#changing.then(change)
     this.#changing = turn.catch(() => undefined)
@@ -255,6 +266,7 @@ export class Belonging {
     await writeGroup(dataDir, group)
     this.#use(event, group)
     this.#vote(group.voterId ?? '', log, state)
+    await removeRestoredLog(dataDir)
   }
 
   #use(event: Parameters<GroupHandler>[0], group: KnownGroup): void {

@@ -171,6 +171,12 @@ export class MeshGroup {
     await this.belonging.found()
   }
 
+  /** @throws MeshError as `Belonging.recover` */
+  async recover(): Promise<void> {
+    const leader = this.#deps.members().find(({ peerId }) => peerId === this.leader)
+    await this.belonging.recover(leader?.awayMs === 0)
+  }
+
   /**
    * Loads the group of the last run of this node.
    * @throws MeshError ERR_DATA_DIR_UNUSABLE

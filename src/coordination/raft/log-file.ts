@@ -10,7 +10,9 @@ import { encodeSave, joinSaves, readLog } from '../wire/log.ts'
 import { isMissing, writeFileAtomically } from '../../base/files/atomic-write.ts'
 
 export const COORDINATION_FOLDER = 'coordination'
-const fileName = 'log'
+/** Paths within the data folder. */
+export const LOG_FILE = `${COORDINATION_FOLDER}/log`
+export const RESTORED_LOG_FILE = `${LOG_FILE}.restored`
 
 export type OpenedLog =
   | { readonly kind: 'none' }
@@ -29,7 +31,7 @@ export class ConsensusLog {
 
   /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
   static async open(dataDir: string): Promise<OpenedLog> {
-    const path = join(dataDir, COORDINATION_FOLDER, fileName)
+    const path = join(dataDir, LOG_FILE)
     try {
       const read = readLog(await readFile(path))
       if (read.kind === 'damaged') {
@@ -55,7 +57,7 @@ export class ConsensusLog {
    * @throws MeshError ERR_DATA_DIR_UNUSABLE
    */
   static async create(dataDir: string, state: SavedState): Promise<ConsensusLog> {
-    const path = join(dataDir, COORDINATION_FOLDER, fileName)
+    const path = join(dataDir, LOG_FILE)
     try {
       await mkdir(dirname(path), { recursive: true, mode: 0o700 })
       await writeFileAtomically(path, encodeSave(state), { mode: 'replace' })
@@ -96,6 +98,29 @@ export class ConsensusLog {
     await this.#file.appendFile(content)
     await this.#file.datasync()
   }
+}
+
+/**
+ * Reads the log that came from a backup. Returns null without one, or if it is damaged.
+ * @throws MeshError ERR_DATA_DIR_UNUSABLE
+ */
+export async function readRestoredLog(dataDir: string): Promise<SavedState | null> {
+  const path = join(dataDir, RESTORED_LOG_FILE)
+  try {
+    const read = readLog(await readFile(path))
+    return read.kind === 'whole' ? read.state : null
+  } catch (error) {
+    if (isMissing(error)) return null
+    throw unusable(path, error)
+  }
+}
+
+/** @throws MeshError ERR_DATA_DIR_UNUSABLE */
+export async function removeRestoredLog(dataDir: string): Promise<void> {
+  const path = join(dataDir, RESTORED_LOG_FILE)
+  await rm(path, { force: true }).catch((error: unknown) => {
+    throw unusable(path, error)
+  })
 }
 
 function unusable(path: string, error: unknown): MeshError {

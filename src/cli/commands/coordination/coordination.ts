@@ -39,7 +39,7 @@ export function configureCoordinationStatus(command: Command, context: CliContex
 export function configureCoordinationRecover(command: Command, context: CliContext): void {
   command.option('--lose-what-others-agreed', 'confirm that you accept the loss')
   viewCommand(command, context, {
-    notes: `Use it after most voters were lost for good: the local node, which must be a voter, continues alone, and the others join it. Run it once, on the voter that ran longest.\nThe mesh loses leases and settings that only the lost voters had agreed on. Two nodes may hold a lease at the same time until the old one ends. Fencing tokens continue far above the old ones.\nIf the lost voters can be started again, start them instead: then nothing is lost.`,
+    notes: `Use it after most voters were lost for good: the local node, which must be a voter or restored from the backup of one, continues alone, and the others join it. Run it once, on the voter that ran longest.\nThe mesh loses leases and settings that only the lost voters had agreed on. Two nodes may hold a lease at the same time until the old one ends. Fencing tokens continue far above the old ones.\nIf the lost voters can be started again, start them instead: then nothing is lost.`,
     examples: ['rdb coordination:recover --lose-what-others-agreed'],
     look: (node, flags: ViewFlags & { readonly loseWhatOthersAgreed?: true }) => {
       if (flags.loseWhatOthersAgreed !== true)

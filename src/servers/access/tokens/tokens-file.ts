@@ -5,7 +5,7 @@
 import { join } from 'node:path'
 import type { Allowed } from '../../../base/core/allowed.ts'
 import { isLabel, isDatabaseName } from '../../../base/name-forms.ts'
-import { writeJsonFile, readPrivateJsonFile } from '../../../base/files/json-file.ts'
+import { readAccessFile, writeAccessFile } from '../../../base/files/access-file.ts'
 import { fieldsOf, isListOf } from '../../../base/json-fields.ts'
 
 export const HTTP_TOKENS_FILE = 'http-tokens.json'
@@ -27,11 +27,12 @@ type StoredToken = Omit<HttpToken, 'monitors'> & { readonly monitors?: boolean }
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE when the file is damaged or readable by others */
 export async function loadHttpTokens(folderPath: string): Promise<readonly HttpToken[]> {
-  const stored = await readPrivateJsonFile(join(folderPath, HTTP_TOKENS_FILE), {
+  const stored = await readAccessFile(join(folderPath, HTTP_TOKENS_FILE), {
     what: 'The file of HTTP tokens',
     bytesMax: 64 << 10,
     read: ({ tokens }) => (isListOf(tokens, isToken, HTTP_TOKENS_MAX) ? tokens : null),
-    nextStep: 'Restore it, or delete it and create the tokens again with rdb tokens:add.',
+    nextStep:
+      'Restore it, or delete it and http-tokens.required, and create the tokens again with rdb tokens:add.',
   })
   return stored?.map(withMonitoring) ?? []
 }
@@ -41,7 +42,7 @@ export async function saveHttpTokens(
   folderPath: string,
   tokens: readonly HttpToken[],
 ): Promise<void> {
-  await writeJsonFile(join(folderPath, HTTP_TOKENS_FILE), { tokens })
+  await writeAccessFile(join(folderPath, HTTP_TOKENS_FILE), { tokens })
 }
 
 /** A token from before 0.3.0 may monitor if it has no limits, and so is an operator's. */

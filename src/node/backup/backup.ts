@@ -1,0 +1,204 @@
+/**
+ * Writes the backup of a data folder. It only reads files and takes no lock, so it works the same
+ * whether the node runs or not.
+ */
+import { existsSync } from 'node:fs'
+import { readdir, readFile, realpath, stat } from 'node:fs/promises'
+import { basename, dirname, isAbsolute, join, relative, sep } from 'node:path'
+import { setTimeout as delay } from 'node:timers/promises'
+import { errorMessage, MeshError } from '../../base/errors.ts'
+import { isMissing, writeFileAtomically } from '../../base/files/atomic-write.ts'
+import { readRuntimeFile } from '../../base/local/runtime-file.ts'
+import { LOG_FILE } from '../../coordination/raft/log-file.ts'
+import {
+  type ArchivedFile,
+  BACKUP_FORMAT,
+  encodeArchive,
+  FILE_BYTES_MAX,
+  isArchivable,
+  type Manifest,
+  readManifest,
+} from './archive.ts'
+import { checkComplete, peerIdIn } from './folder-check.ts'
+import { classOf, hasListedFiles } from './folder-contents.ts'
+
+const readsMax = 50
+const rereadDelayMs = 20
+
+export interface BackupOptions {
+  readonly dataDir: string
+  /** Absolute path of the backup. */
+  readonly file: string
+  readonly withHistory: boolean
+  /** Absolute paths of the files that the node's options name, such as certificates. */
+  readonly optionFiles: readonly string[]
+  readonly cluster: string | null
+  readonly version: string
+  readonly wallMs: number
+  readonly signal: AbortSignal
+}
+
+export interface BackupView extends Manifest {
+  readonly file: string
+  readonly sizeBytes: number
+  readonly files: readonly string[]
+  /** Files and folders in the data folder that are not the node's, and so not in the backup. */
+  readonly unknownFiles: readonly string[]
+}
+
+/** @throws MeshError ERR_BACKUP_FILE, ERR_DATA_DIR_UNUSABLE, ERR_KEY_FILE_DAMAGED */
+export async function writeBackup(options: BackupOptions): Promise<BackupView> {
+  const { dataDir, file, optionFiles, cluster, version, wallMs, signal } = options
+  checkComplete(dataDir)
+  const peerId = await peerIdIn(dataDir)
+  if (peerId === null)
+    throw new MeshError('ERR_DATA_DIR_UNUSABLE', `no node has ever started on ${dataDir}`, {
+      nextStep: 'Name the data folder of the node with --data-dir.',
+    })
+  await checkTarget(file, dataDir, peerId)
+  const isInside = (path: string): boolean => isArchivable(nameIn(dataDir, path))
+  const named = optionFiles.filter(isInside).map((path) => nameIn(dataDir, path))
+  const state = await readState(dataDir, named, signal)
+  const manifest: Manifest = {
+    format: BACKUP_FORMAT,
+    version,
+    createdWallMs: wallMs,
+    peerId,
+    tcpMultiaddrs: await addressesOf(dataDir),
+    cluster,
+    outsideFiles: optionFiles.filter((path) => !isInside(path)),
+  }
+  const present = await listFolder(dataDir)
+  const files = state.map(({ name }) => name)
+  async function* allFiles(): AsyncGenerator<ArchivedFile, void, void> {
+    yield* state
+    if (!options.withHistory) return
+    for (const name of present.filter((one) => classOf(one) === 'history' && isArchivable(one))) {
+      signal.throwIfAborted()
+      // The node may have packed or pruned the file since the listing.
+      const read = await readOne(dataDir, name)
+      if (read === null) continue
+      files.push(name)
+      yield read
+    }
+  }
+  try {
+    await writeFileAtomically(file, encodeArchive(manifest, allFiles()), { mode: 'replace' })
+  } catch (error) {
+    const { cause } = error as Error
+    throw cause instanceof MeshError ? cause : unwritable(file, cause ?? error)
+  }
+  const unknownFiles = present
+    .filter(
+      (name) => classOf(name) === null || (classOf(name) !== 'recreated' && !isArchivable(name)),
+    )
+    .filter((name) => !files.some((kept) => `${kept}/`.startsWith(`${name}/`)))
+  return { ...manifest, file, sizeBytes: (await stat(file)).size, files, unknownFiles }
+}
+
+function nameIn(folder: string, path: string): string {
+  return relative(folder, path).replaceAll(sep, '/')
+}
+
+/** Refuses a backup that would be lost with the folder, or would replace some other file. */
+async function checkTarget(file: string, dataDir: string, peerId: string): Promise<void> {
+  const folder = await realpath(dirname(file)).catch((error: unknown) => {
+    throw unwritable(file, error)
+  })
+  const within = nameIn(await realpath(dataDir), join(folder, basename(file)))
+  if (!within.startsWith('../') && !isAbsolute(within))
+    throw new MeshError('ERR_BACKUP_FILE', `${file} is in the data folder ${dataDir}`, {
+      nextStep: 'Name a file outside of it, so that the backup is not lost with the folder.',
+    })
+  if (!existsSync(file)) return
+  const earlier = await readManifest(file).catch((error: unknown) => {
+    if (error instanceof MeshError) return null
+    throw error
+  })
+  if (earlier?.peerId !== peerId)
+    throw new MeshError('ERR_BACKUP_FILE', `${file} exists, and is not a backup of this node`, {
+      nextStep: 'Name another file, or delete this one first.',
+    })
+}
+
+/**
+ * Returns the state as it was at one moment. The node replaces each file atomically, so two equal
+ * readings show what all files held between them. The agreed log may grow meanwhile: its beginning
+ * is a valid log.
+ */
+async function readState(
+  dataDir: string,
+  named: readonly string[],
+  signal: AbortSignal,
+): Promise<readonly ArchivedFile[]> {
+  const readAll = async (): Promise<ArchivedFile[]> => {
+    const listed = (await listFolder(dataDir)).filter((name) => classOf(name) === 'state')
+    const names = [...new Set([...listed.filter(isArchivable), ...named])]
+    const files = await Promise.all(names.map((name) => readOne(dataDir, name)))
+    return files.filter((file) => file !== null)
+  }
+  const isUnchanged = ({ name, content }: ArchivedFile, later?: ArchivedFile): boolean =>
+    later?.name === name &&
+    content.equals(name === LOG_FILE ? later.content.subarray(0, content.length) : later.content)
+  for (let reads = 0; reads < readsMax; reads++) {
+    const [first, second] = [await readAll(), await readAll()]
+    if (first.length === second.length && first.every((file, at) => isUnchanged(file, second[at])))
+      return first
+    await delay(rereadDelayMs, undefined, { signal })
+  }
+  throw new MeshError('ERR_DATA_DIR_UNUSABLE', `the files in ${dataDir} change all the time`, {
+    nextStep: 'Run the command again, or stop the node first.',
+  })
+}
+
+/** Lists a data folder. Enters only the folders that hold files for a backup. */
+async function listFolder(dataDir: string, folder = ''): Promise<string[]> {
+  const path = join(dataDir, folder)
+  const entries = await readdir(path).catch((error: unknown) => {
+    if (isMissing(error)) return []
+    throw unreadable(path, error)
+  })
+  const lists = entries.toSorted().map(async (entry) => {
+    const name = folder === '' ? entry : `${folder}/${entry}`
+    const isEntered = classOf(name) !== 'recreated' && hasListedFiles(name)
+    return isEntered ? await listFolder(dataDir, name) : [name]
+  })
+  return (await Promise.all(lists)).flat()
+}
+
+/** Returns null if the file is gone. Follows a link, such as one to a mounted secret. */
+async function readOne(dataDir: string, name: string): Promise<ArchivedFile | null> {
+  const path = join(dataDir, name)
+  try {
+    const found = await stat(path)
+    if (!found.isFile()) throw new Error('it is not a plain file')
+    if (found.size > FILE_BYTES_MAX) throw new Error('it is larger than 1 GiB')
+    return { name, content: await readFile(path), modifiedWallMs: found.mtimeMs }
+  } catch (error) {
+    if (isMissing(error)) return null
+    throw unreadable(path, error)
+  }
+}
+
+async function addressesOf(dataDir: string): Promise<readonly string[]> {
+  try {
+    return (await readRuntimeFile(dataDir)).tcpMultiaddrs
+  } catch (error) {
+    if (error instanceof MeshError && error.code === 'ERR_NO_NODE') return []
+    throw error
+  }
+}
+
+function unreadable(path: string, cause: unknown): MeshError {
+  return new MeshError('ERR_DATA_DIR_UNUSABLE', `${path} cannot be read: ${errorMessage(cause)}`, {
+    cause,
+    details: { path },
+  })
+}
+
+function unwritable(file: string, cause: unknown): MeshError {
+  return new MeshError('ERR_BACKUP_FILE', `${file} cannot be written: ${errorMessage(cause)}`, {
+    nextStep: 'Check its folder, the permissions and the free disk space.',
+    cause,
+  })
+}

@@ -1,0 +1,75 @@
+/**
+ * Everything that a node puts into its data folder, and whether a backup keeps it. Tests hold this
+ * table to docs/DATA-FOLDER.md, and to the folder of a node that has used its features.
+ */
+
+/**
+ * - `state`: a backup keeps it, as of one moment.
+ * - `history`: a backup keeps it, unless told otherwise.
+ * - `recreated`: the node makes it again, or does not need it.
+ */
+export type FileClass = 'state' | 'history' | 'recreated'
+
+export const UNFINISHED_RESTORE_FILE = 'restore.unfinished'
+export const ACCESS_FILES = ['users.json', 'http-tokens.json', 'peers.json'] as const
+
+/** `*` stands for any part of a name, and a final `/` for a folder with all that is in it. */
+export const FOLDER_CONTENTS: Readonly<Record<string, FileClass>> = {
+  'identity.key': 'state',
+  keyring: 'state',
+  'peers.json': 'state',
+  'http-tokens.json': 'state',
+  'users.json': 'state',
+  '*.required': 'state',
+  'members.json': 'state',
+  'joined.json': 'state',
+  'mesh-settings.json': 'state',
+  'primaries.json': 'state',
+  'coordination/group.json': 'state',
+  'coordination/log': 'state',
+  'coordination/log.restored': 'state',
+  'reedbase.yaml': 'state',
+  'start.json': 'state',
+  'registered.json': 'state',
+  'fencing.json': 'state',
+  'incidents.json': 'state',
+  'latency.csv': 'history',
+  'load.csv': 'history',
+  'metrics/p2p.csv': 'history',
+  'history/': 'history',
+  'slow-queries*.jsonl': 'history',
+  'nodes.csv': 'recreated',
+  'coordination/log.damaged': 'recreated',
+  'node.json': 'recreated',
+  'node.json.spare': 'recreated',
+  'restarting.json': 'recreated',
+  'node.log': 'recreated',
+  'node.sock': 'recreated',
+  'e*.sock': 'recreated',
+  'lock.*': 'recreated',
+  'spill/': 'recreated',
+  'table-cache/': 'recreated',
+  '*.tmp': 'recreated',
+  [UNFINISHED_RESTORE_FILE]: 'recreated',
+  'replaced-*/': 'recreated',
+}
+
+const patterns = Object.entries(FOLDER_CONTENTS).map(([pattern, fileClass]) => {
+  const form = pattern.replaceAll('.', '\\.').replaceAll('*', '[^/]*').replace(/\/$/, '(?:/.*)?')
+  return { form: new RegExp(`^${form}$`), fileClass }
+})
+
+/**
+ * Returns null for a file that is not the node's.
+ * @param name path within the data folder, with forward slashes
+ */
+export function classOf(name: string): FileClass | null {
+  // Unfinished writes lie beside their file, in any folder.
+  if (name.endsWith('.tmp')) return 'recreated'
+  return patterns.find(({ form }) => form.test(name))?.fileClass ?? null
+}
+
+/** Whether the table names files within this folder. */
+export function hasListedFiles(folder: string): boolean {
+  return Object.keys(FOLDER_CONTENTS).some((pattern) => pattern.startsWith(`${folder}/`))
+}

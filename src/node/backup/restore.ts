@@ -1,0 +1,162 @@
+/**
+ * Restores a data folder from a backup. The files are unpacked and checked in a folder of their
+ * own, then moved into place. The data folder itself is never renamed: it may be a mount point.
+ */
+import { existsSync } from 'node:fs'
+import { lchown, mkdir, readdir, rename, rm, rmdir, stat, utimes } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { errorMessage, MeshError } from '../../base/errors.ts'
+import { syncFolder, writeFileAtomically } from '../../base/files/atomic-write.ts'
+import { openDataFolder } from '../../base/files/data-folder.ts'
+import { markRestored } from '../../coordination/fencing/record-file.ts'
+import { type RestoredVote, revokeRestoredVote } from '../../coordination/group/restored-vote.ts'
+import { damaged, type Manifest, readArchive, readManifest } from './archive.ts'
+import { peerIdIn } from './folder-check.ts'
+import { classOf, hasListedFiles, UNFINISHED_RESTORE_FILE } from './folder-contents.ts'
+
+const stagingName = 'restore.tmp'
+
+export interface RestoreOptions {
+  readonly dataDir: string
+  /** Absolute path of the backup. */
+  readonly file: string
+  /** Whether the backup may take the place of a node that the folder has. */
+  readonly replaces: boolean
+  readonly wallMs: number
+  readonly signal: AbortSignal
+}
+
+export interface RestoreView extends Manifest {
+  readonly dataDir: string
+  readonly files: readonly string[]
+  /** The folder to which earlier files were moved; null if there were none. */
+  readonly replacedDir: string | null
+  readonly vote: RestoredVote
+}
+
+/**
+ * @throws MeshError ERR_BACKUP_FILE; ERR_DATA_DIR_LOCKED while a node runs on the folder;
+ * ERR_OPTION_INVALID if it has a node; ERR_DATA_DIR_UNUSABLE
+ */
+export async function restoreBackup(options: RestoreOptions): Promise<RestoreView> {
+  // A wrong path must not create the data folder.
+  await readManifest(options.file)
+  const folder = await openDataFolder(options.dataDir)
+  const dataDir = folder.path
+  const staging = join(dataDir, stagingName)
+  const removeStaging = (): Promise<void> => rm(staging, { recursive: true, force: true })
+  try {
+    await removeStaging()
+    const { manifest, files } = await unpack(staging, options)
+    const vote = await revokeRestoredVote(staging, manifest.peerId)
+    await markRestored(staging)
+    await giveToOwner(staging, dataDir)
+    const earlier = await entriesToReplace(dataDir, staging, options)
+    options.signal.throwIfAborted()
+    const time = new Date(options.wallMs).toISOString().replaceAll(/[-:.]/g, '')
+    const replacedDir = join(dataDir, `replaced-${time}`)
+    await moveIntoPlace({ dataDir, staging, replacedDir }, earlier)
+    await removeStaging()
+    await folder.release()
+    return {
+      ...manifest,
+      dataDir,
+      files,
+      vote,
+      replacedDir: earlier.length > 0 ? replacedDir : null,
+    }
+  } catch (error) {
+    await removeStaging()
+    await folder.abandon()
+    if (error instanceof MeshError) throw error
+    throw new MeshError(
+      'ERR_DATA_DIR_UNUSABLE',
+      `${dataDir} cannot be restored: ${errorMessage(error)}`,
+      { cause: error, details: { path: dataDir } },
+    )
+  }
+}
+
+async function unpack(
+  staging: string,
+  { file, signal }: RestoreOptions,
+): Promise<{ readonly manifest: Manifest; readonly files: readonly string[] }> {
+  const files: string[] = []
+  const manifest = await readArchive(file, async ({ name, content, modifiedWallMs }) => {
+    signal.throwIfAborted()
+    const path = join(staging, name)
+    await mkdir(dirname(path), { recursive: true, mode: 0o700 })
+    await writeFileAtomically(path, content, { mode: 'replace' })
+    await utimes(path, new Date(modifiedWallMs), new Date(modifiedWallMs))
+    files.push(name)
+  })
+  if ((await peerIdIn(staging)) !== manifest.peerId)
+    throw damaged(file, 'it does not hold the identity of its node')
+  return { manifest, files }
+}
+
+/** Lets a service read the files that root restores into its folder. */
+async function giveToOwner(staging: string, dataDir: string): Promise<void> {
+  const { uid, gid } = await stat(dataDir)
+  if (process.getuid?.() !== 0 || uid === 0) return
+  for (const name of await readdir(staging, { recursive: true }))
+    await lchown(join(staging, name), uid, gid)
+}
+
+/** Returns what the folder has of an earlier node, and what else is in the way of the backup. */
+async function entriesToReplace(
+  dataDir: string,
+  staging: string,
+  { replaces }: RestoreOptions,
+): Promise<readonly string[]> {
+  const staged = await readdir(staging)
+  const earlier = (await readdir(dataDir)).filter(
+    (name) =>
+      classOf(name) !== 'recreated' &&
+      (classOf(name) !== null || hasListedFiles(name) || staged.includes(name)),
+  )
+  if (earlier.length > 0 && !replaces && !existsSync(join(dataDir, UNFINISHED_RESTORE_FILE)))
+    throw new MeshError(
+      'ERR_OPTION_INVALID',
+      `${dataDir} has files of a node already: ${earlier.slice(0, 5).join(', ')}`,
+      { nextStep: 'Name an empty folder with --data-dir, or add --force to move them aside.' },
+    )
+  return earlier
+}
+
+/**
+ * Undoes its moves if one fails. After a crash, `restore.unfinished` remains and keeps a node from
+ * starting on a part of its files.
+ */
+async function moveIntoPlace(
+  {
+    dataDir,
+    staging,
+    replacedDir,
+  }: Readonly<Record<'dataDir' | 'staging' | 'replacedDir', string>>,
+  earlier: readonly string[],
+): Promise<void> {
+  const marker = join(dataDir, UNFINISHED_RESTORE_FILE)
+  const wasUnfinished = existsSync(marker)
+  const moves = [
+    ...earlier.map((name) => [join(dataDir, name), join(replacedDir, name)] as const),
+    ...(await readdir(staging)).map((name) => [join(staging, name), join(dataDir, name)] as const),
+  ]
+  if (earlier.length > 0) await mkdir(replacedDir, { mode: 0o700 })
+  let moved = 0
+  try {
+    await writeFileAtomically(marker, '', { mode: 'replace' })
+    for (const [from, to] of moves) {
+      await rename(from, to)
+      moved++
+    }
+    await syncFolder(dataDir)
+  } catch (error) {
+    for (const [from, to] of moves.slice(0, moved).toReversed()) await rename(to, from)
+    if (earlier.length > 0) await rmdir(replacedDir)
+    if (!wasUnfinished) await rm(marker, { force: true })
+    throw error
+  }
+  await rm(marker)
+  await syncFolder(dataDir)
+}

@@ -1,0 +1,202 @@
+import { execFileSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { Readable } from 'node:stream'
+import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { openDataFolder } from '../../../../src/base/files/data-folder.ts'
+import { silentLog } from '../../../../src/base/log.ts'
+import { readGroup, writeGroup } from '../../../../src/coordination/group/group-file.ts'
+import { loadOrCreateIdentity } from '../../../../src/mesh/identity.ts'
+import { encodeArchive, type Manifest } from '../../../../src/node/backup/archive.ts'
+import { type BackupOptions, writeBackup } from '../../../../src/node/backup/backup.ts'
+import { checkAtStart } from '../../../../src/node/backup/folder-check.ts'
+import { FOLDER_CONTENTS } from '../../../../src/node/backup/folder-contents.ts'
+import { restoreBackup } from '../../../../src/node/backup/restore.ts'
+import {
+  loadHttpTokens,
+  saveHttpTokens,
+} from '../../../../src/servers/access/tokens/tokens-file.ts'
+
+const { signal } = new AbortController()
+let folder: string
+const at = (name: string): string => join(folder, name)
+
+async function put(name: string, content: string | Buffer = name): Promise<void> {
+  await mkdir(dirname(at(name)), { recursive: true })
+  await writeFile(at(name), content, { mode: 0o600 })
+}
+
+function backUp(options: Partial<BackupOptions> = {}) {
+  const given = { dataDir: at('old'), file: at('b.tar'), withHistory: true, optionFiles: [] }
+  return writeBackup({ ...given, cluster: null, version: '1', wallMs: 0, signal, ...options })
+}
+
+function restore(replaces = false) {
+  return restoreBackup({ dataDir: at('new'), file: at('b.tar'), replaces, wallMs: 0, signal })
+}
+
+async function writeArchive(manifest: Manifest, names: readonly string[]): Promise<void> {
+  const files = names.map((name) => ({ name, content: Buffer.from('x'), modifiedWallMs: 0 }))
+  await writeFile(at('b.tar'), encodeArchive(manifest, Readable.from(files)))
+}
+
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'reedbase-backup-'))
+  for (const name of ['users.json', 'history/events.csv', 'node.log']) await put(`old/${name}`)
+  await loadOrCreateIdentity({ path: at('old') })
+})
+
+afterEach(() => rm(folder, { recursive: true }))
+
+describe('a backup', () => {
+  it('is private, and tar and sha256sum read it', async () => {
+    await backUp()
+    expect((await stat(at('b.tar'))).mode & 0o777).toBe(0o600)
+    const script = 'tar -xf b.tar && sha256sum -c SHA256SUMS'
+    expect(execFileSync('sh', ['-c', script], { cwd: folder, encoding: 'utf8' })).toBe(
+      'reedbase-backup.json: OK\nidentity.key: OK\nusers.json: OK\nhistory/events.csv: OK\n',
+    )
+  })
+
+  it('keeps files in the folder that options name, and reports what it leaves out', async () => {
+    for (const name of ['old/tls/cert.pem', 'old/notes.txt', 'key.pem']) await put(name)
+    const optionFiles = [at('old/tls/cert.pem'), at('key.pem')]
+    expect(await backUp({ optionFiles, withHistory: false })).toMatchObject({
+      files: ['identity.key', 'users.json', 'tls/cert.pem'],
+      outsideFiles: [at('key.pem')],
+      unknownFiles: ['notes.txt'],
+    })
+  })
+
+  it('replaces only an earlier backup of the same node', async () => {
+    await backUp()
+    await backUp()
+    await put('other/letter.txt')
+    await loadOrCreateIdentity({ path: at('other') })
+    await expect(backUp({ dataDir: at('other') })).rejects.toThrow('not a backup of this node')
+    await expect(backUp({ file: at('other/letter.txt') })).rejects.toThrow('exists')
+    await expect(backUp({ file: at('old/b.tar') })).rejects.toThrow('is in the data folder')
+    await expect(backUp({ file: at('no/b.tar') })).rejects.toThrow('cannot be written')
+    await expect(backUp({ dataDir: at('no') })).rejects.toThrow('no node has ever started')
+  })
+
+  it('leaves the earlier one as it was when it fails', async () => {
+    await backUp()
+    const before = await readFile(at('b.tar'))
+    await mkdir(at('old/load.csv'))
+    await expect(backUp()).rejects.toThrow('load.csv cannot be read')
+    expect(await readFile(at('b.tar'))).toEqual(before)
+    expect(await readdir(folder)).toEqual(['b.tar', 'old'])
+  })
+})
+
+describe('a restore', () => {
+  it('refuses a changed or cut-off file, and leaves nothing', async () => {
+    await backUp()
+    const whole = await readFile(at('b.tar'))
+    const changed = ['old/users.json', 'users.json', 'createdWallMs', 'SHA256SUMS'].map((text) => {
+      const copy = Buffer.from(whole)
+      copy.write('X', whole.indexOf(text))
+      return copy
+    })
+    const cut = [0, 100, 1024, 2048, -1024, -1].map((end) => whole.subarray(0, end))
+    for (const content of [...changed, ...cut]) {
+      await put('b.tar', content)
+      await expect(restore()).rejects.toMatchObject({ code: 'ERR_BACKUP_FILE' })
+      expect(existsSync(at('new'))).toBe(false)
+    }
+  })
+
+  it('refuses a later format, and names that a data folder must not get', async () => {
+    const manifest = await backUp()
+    await writeArchive({ ...manifest, format: 2 }, [])
+    await expect(restore()).rejects.toThrow('has format 2')
+    for (const name of [
+      '../x',
+      '../../x',
+      at('x'),
+      'history/../../x',
+      'a\\b',
+      'lock.1',
+      'a.tmp/b',
+    ]) {
+      await writeArchive(manifest, [name])
+      await expect(restore()).rejects.toThrow('cannot be a file of a data folder')
+    }
+    await writeArchive(manifest, ['users.json'])
+    await expect(restore()).rejects.toThrow('does not hold the identity')
+    expect(await readdir(folder)).toEqual(['b.tar', 'old'])
+  })
+
+  it('refuses a folder in use, and replaces a node only when told to', async () => {
+    await backUp()
+    const used = await openDataFolder(at('new'))
+    await expect(restore(true)).rejects.toMatchObject({ code: 'ERR_DATA_DIR_LOCKED' })
+    await used.release()
+    for (const name of ['peers.json', 'coordination/log', 'notes.txt']) await put(`new/${name}`)
+    await expect(restore()).rejects.toThrow('has files of a node already')
+    expect(await readdir(at('new'))).toEqual(['coordination', 'notes.txt', 'peers.json'])
+    const { replacedDir } = await restore(true)
+    expect(await readdir(replacedDir ?? '')).toEqual(['coordination', 'peers.json'])
+    expect((await readdir(at('new'))).filter((name) => !name.startsWith('replaced-'))).toEqual([
+      'history',
+      'identity.key',
+      'notes.txt',
+      'users.json',
+    ])
+  })
+
+  it('keeps a node from starting after a crash, until it has run again', async () => {
+    await backUp()
+    for (const name of ['restore.unfinished', 'users.json']) await put(`new/${name}`)
+    await expect(checkAtStart(at('new'), silentLog)).rejects.toThrow('did not finish')
+    await restore()
+    await checkAtStart(at('new'), silentLog)
+    expect(await readFile(at('new/users.json'), 'utf8')).toBe('old/users.json')
+  })
+
+  it.each([
+    ['abcd', ['group.json', 'log.restored']],
+    [null, ['group.json']],
+  ])('never gives the voter id %s or its log back to a voter', async (voterId, names) => {
+    await writeGroup(at('old'), { id: 'a'.repeat(32), voters: ['p'], replaced: [], voterId })
+    await put('old/coordination/log')
+    await backUp()
+    await restore()
+    expect(await readGroup(at('new'))).toMatchObject({ voterId: null })
+    expect(await readdir(at('new/coordination'))).toEqual(names)
+  })
+})
+
+describe('a lost access file', () => {
+  it('is an error, also if an older version wrote the file', async () => {
+    await checkAtStart(at('old'), silentLog)
+    await rm(at('old/users.json'))
+    await expect(checkAtStart(at('old'), silentLog)).rejects.toThrow('users.json is missing')
+    await expect(backUp()).rejects.toThrow('users.json is missing')
+    await saveHttpTokens(at('old'), [])
+    await rm(at('old/http-tokens.json'))
+    await expect(loadHttpTokens(at('old'))).rejects.toThrow('http-tokens.json is missing')
+    await rm(at('old/http-tokens.required'))
+    expect(await loadHttpTokens(at('old'))).toEqual([])
+  })
+
+  it('gets a warning where only single files were copied', async () => {
+    const warnings: string[] = []
+    await checkAtStart(at('old'), { ...silentLog, warn: (_, text) => warnings.push(text) })
+    expect(warnings).toEqual([expect.stringContaining('without http-tokens.json, peers.json')])
+  })
+})
+
+it('docs/DATA-FOLDER.md lists the same files, in the same classes', async () => {
+  const page = await readFile(new URL('../../../../docs/DATA-FOLDER.md', import.meta.url), 'utf8')
+  const words = { state: 'yes', history: 'history', recreated: 'no' }
+  const rows = [...page.matchAll(/^\| (`[^|]*)\|[^|]*\| (\w+) +\|/gm)].flatMap(([, names, word]) =>
+    [...(names ?? '').matchAll(/`([^`]+)`/g)].map(([, name]) => [name, word]),
+  )
+  expect(Object.fromEntries(rows)).toEqual(
+    Object.fromEntries(Object.entries(FOLDER_CONTENTS).map(([name, kind]) => [name, words[kind]])),
+  )
+})
