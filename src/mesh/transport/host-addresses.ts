@@ -36,7 +36,7 @@ export function hostAddresses(): HostAddress[] {
 
 /**
  * The hosts that a listener on `0.0.0.0` or `::` announces, the most promising first: nodes of
- * version 0.2 probe only the first. Loopback comes last, and shows peers that the node listens on
+ * earlier builds probe only the first. Loopback comes last, and shows peers that the node listens on
  * every address.
  * @param preferred the address that is known to reach other members
  */

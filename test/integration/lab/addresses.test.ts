@@ -89,6 +89,21 @@ describe.skipIf(!hasLabHosts('tests of addresses'))('nodes on separate hosts', (
     await expectCrashFound(0, [1])
   })
 
+  it('move to a second network when the first one fails', async () => {
+    for (const host of [0, 1]) shell(host, `ip addr add 10.88.0.${host + 1}/24 dev eth0`)
+    start(0, '0.0.0.0:7400', null)
+    await untilLogged(0, 'host0 listens')
+    start(1, '0.0.0.0:7400', `${addressOf(0)}:7400`)
+    await untilReached(1, 0, `${addressOf(0)}:7400`)
+    for (const host of [0, 1]) shell(host, `ip route add blackhole ${addressOf(1 - host)}`)
+    await untilReached(1, 0, '10.88.0.1:7400')
+    await untilReached(0, 1, '10.88.0.2:7400')
+    await until('a connection over the second network', () =>
+      shell(1, 'ss -Htn state established dst 10.88.0.1').includes(':7400'),
+    )
+    expect(nodes.get(1)?.log).not.toContain('host0 failed')
+  })
+
   it('reach a node on [::] by IPv4 and by IPv6', async () => {
     shell(0, 'ip addr add fd77::1/64 dev eth0 nodad')
     shell(1, 'ip addr add fd77::2/64 dev eth0 nodad')

@@ -23,7 +23,7 @@ import {
   routesOf,
 } from './core/routes.ts'
 
-/** Least time between two dials that look for the listener of a member behind NAT. */
+/** Least time between two dials that look for the listener of a member. */
 const searchIntervalMs = 60_000
 /** Time for which the list of this host's addresses is reused. */
 const ownHostsAgeMsMax = 5_000
@@ -46,6 +46,11 @@ interface Entry {
   /** `routes.dial` as multiaddrs. */
   multiaddrs: readonly string[]
   hasLeft: boolean
+  /**
+   * True from a change of the datagrams' source until the next dial. The open connection may run
+   * over a network that has failed, and a newer one replaces it.
+   */
+  hasMoved: boolean
   nextSearchMs: number
 }
 
@@ -91,6 +96,7 @@ export class MemberAddresses {
       routes: routesOf(announced, NO_EVIDENCE, this.#local),
       evidence: NO_EVIDENCE,
       multiaddrs: [],
+      hasMoved: false,
       nextSearchMs: -Infinity,
       ...kept,
       record,
@@ -127,6 +133,7 @@ export class MemberAddresses {
     // A link-local source names an interface, which no multiaddr of a member holds.
     if (entry === undefined || source.host.includes('%')) return
     const { datagramFrom, isUnheard } = entry.evidence
+    if (datagramFrom !== null && datagramFrom.host !== source.host) entry.hasMoved = true
     if (isUnheard || datagramFrom?.host !== source.host || datagramFrom.port !== source.port)
       this.#learn(entry, { datagramFrom: source, isUnheard: false })
     else this.#searchIfDue(entry)
@@ -175,9 +182,10 @@ export class MemberAddresses {
   }
 
   #searchIfDue(entry: Entry): void {
-    if (!entry.routes.needsDial) return
+    if (!entry.routes.needsDial && !entry.hasMoved) return
     const nowMs = this.#deps.clock.nowMs()
     if (nowMs < entry.nextSearchMs) return
+    entry.hasMoved = false
     entry.nextSearchMs = nowMs + searchIntervalMs
     background(this.#search(entry))
   }
@@ -192,7 +200,7 @@ export class MemberAddresses {
     } catch (error) {
       log.debug(
         { peerId, addresses: routes.dial.map(writeHostPort), err: error },
-        `${name} is behind NAT and accepts no connection from this node`,
+        `${name} accepts no connection from this node at any of its addresses`,
       )
     }
   }
