@@ -55,13 +55,16 @@ describe.skipIf(!hasLabHosts('tests of addresses'))('nodes on separate hosts', (
 
   /** Waits until `by` shows `host` at this address, and gets answers to its datagrams. */
   async function untilReached(by: number, host: number, address: string): Promise<void> {
+    await untilLogged(by, `host${by} listens`)
     const shown = async (): Promise<unknown> => {
       const dataDir = join(folder, `host${by}`)
       const views = await callControlOnce({ dataDir }, { method: 'members' })
       const view = (views as MemberView[]).find(({ name }) => name === `host${host}`)
       return [formatAddress(view?.record.tcpMultiaddrs[0] ?? ''), view?.path]
     }
-    await expect.poll(shown, { timeout: 20_000 }).toEqual([address, by === host ? null : 'direct'])
+    await expect
+      .poll(shown, { timeout: 30_000, interval: 200 })
+      .toEqual([address, by === host ? null : 'direct'])
   }
 
   async function expectCrashFound(host: number, observers: readonly number[]): Promise<void> {
