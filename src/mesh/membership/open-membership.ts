@@ -26,6 +26,7 @@ import { createRecordSigner, createRecordVerifier } from './wire/signatures.ts'
 import { type Closers, openPlane, type Stoppable } from '../../base/closers.ts'
 import type { DatabaseOffer, Member } from './core/types.ts'
 import { ReachabilityService } from './reachability/reachability.ts'
+import { writeHostPort } from '../../base/options/values.ts'
 import { Listeners } from '../../base/listeners.ts'
 import { memberEventView } from './to-views.ts'
 import { softwareBuild, softwareVersion } from '../../base/version.ts'
@@ -202,11 +203,10 @@ export async function openMembership(given: MembershipDeps): Promise<MembershipP
         await keys.start()
       },
       join: async () => {
-        const { host, port } = datagrams.local
         const databases = members.self.record.databases.map(({ name }) => name)
         log.info(
           { peerId, tcpMultiaddrs: mesh.multiaddrs(), databases, keys: keyring.keys.length },
-          `${options.name} listens on ${host}:${port} (TCP and UDP)`,
+          `${options.name} listens on ${writeHostPort(datagrams.local)} (TCP and UDP)`,
         )
         await seeds.join()
         driver.becomeAlive()

@@ -26,7 +26,9 @@ describe.skipIf(!hasLabHosts('tests of addresses'))('nodes on separate hosts', (
     folder = createFolder()
     createMeshKey(folder)
   })
-  afterEach(() => {
+  afterEach(({ task }) => {
+    if (task.result?.state === 'fail')
+      for (const [host, { log }] of nodes) process.stderr.write(`log of host${host}:\n${log}`)
     nodes.clear()
     network.remove()
     removeFolder(folder)
