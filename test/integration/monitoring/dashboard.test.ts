@@ -288,7 +288,7 @@ describe.skipIf(chromiumPath === null)('the dashboard', () => {
     expect((await row('d99')).slice(0, 3)).toEqual(['d99', 'Down', '0 of 1'])
   })
 
-  it('reports tables and statements that fail to load, and browses 2,000 tables by keyboard', async () => {
+  it('reports what fails to load, and browses 2,000 tables by keyboard', async () => {
     const { page, server } = await dashboard.open(3)
     server.failing.add('/api/v1/query').add('/api/v1/statements')
     await page.locator('#databases a', { hasText: 'crm' }).click()

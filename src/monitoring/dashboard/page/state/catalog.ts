@@ -29,10 +29,12 @@ const PREVIEW_ROWS = 100
  * before it drops a table. The first value is the catalog, where a name needs it: DuckDB refuses a
  * schema that is named like its database file as ambiguous.
  */
-const STANDARD_SQL = `SELECT CASE WHEN lower(table_catalog) = lower(table_schema) THEN table_catalog END,
+const STANDARD_SQL = `SELECT
+  CASE WHEN lower(table_catalog) = lower(table_schema) THEN table_catalog END,
   table_schema, table_name, column_name, data_type
 FROM information_schema.columns
-WHERE table_catalog = current_database() AND table_schema NOT IN ('information_schema', 'pg_catalog')
+WHERE table_catalog = current_database()
+  AND table_schema NOT IN ('information_schema', 'pg_catalog')
 ORDER BY ordinal_position, table_schema, table_name LIMIT ${COLUMNS_MAX}`
 
 /** PostgreSQL's information_schema lacks materialized views, and the names of users' types. */

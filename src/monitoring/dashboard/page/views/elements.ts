@@ -44,7 +44,7 @@ export function setAttribute(target: Element, name: string, value: string | null
   else target.setAttribute(name, value)
 }
 
-/** Makes `content` the only child. If it is that already, it keeps its focus and scroll position. */
+/** Makes `content` the only child. If it already is, it keeps its focus and scroll position. */
 export function showOnly(region: Element, content: Element): void {
   if (region.firstElementChild !== content) region.replaceChildren(content)
 }
