@@ -1,7 +1,8 @@
 /**
- * Posts alerts to one receiver, in order and one request at a time, with growing pauses after
- * failures, or as long as `Retry-After` asks, and a bounded queue. A request that the receiver refuses for good is logged with its
- * reason and not repeated. Receivers recognise repetitions by `id`.
+ * Posts alerts to one receiver, in order and one request at a time, from a bounded queue. After
+ * failures it makes growing pauses, or waits as long as `Retry-After` asks. A request that the
+ * receiver refuses for good is logged with its reason and not repeated. Receivers recognise
+ * repetitions by `id`.
  */
 import type { AlertReceiver } from './receiver-option.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
