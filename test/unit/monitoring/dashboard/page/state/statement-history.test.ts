@@ -65,3 +65,16 @@ it('the position of an error has its line, column and text', () => {
   expect(positionText('SELECT id\nFORM users u', 15)).toBe('Line 2, column 6: users u')
   expect(positionText('SELECT', 6)).toBe('Line 1, column 7.')
 })
+
+it('keeps a statement with a password out of the storage', () => {
+  const written: string[] = []
+  const history = new StatementHistory({
+    getItem: () => null,
+    setItem: (_key, text) => written.push(text),
+    removeItem: () => undefined,
+  })
+  history.add({ database: 'shop', sql: "ALTER ROLE ann PASSWORD 'hunter2'" })
+  history.add({ database: 'shop', sql: 'SELECT 1' })
+  expect(history.statements).toHaveLength(2)
+  expect(written).toEqual([JSON.stringify([{ database: 'shop', sql: 'SELECT 1' }])])
+})
