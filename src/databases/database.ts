@@ -214,7 +214,14 @@ export class Database {
 
   /** A limit on staleness replaces the database's consistency, but not that of the hints. */
   consistencyOf({ consistency, maxStalenessMs }: Partial<RouteHints>): Consistency {
-    return consistency ?? (typeof maxStalenessMs === 'number' ? 'eventual' : this.#consistency)
+    return consistency ?? (typeof maxStalenessMs === 'number' ? 'eventual' : this.#ownConsistency)
+  }
+
+  /** A node without a copy has no setting of its own, and is as strict as the primary's node. */
+  get #ownConsistency(): Consistency {
+    const primary = this.#local === null ? this.primary : null
+    const isStrong = primary !== null && this.#offerAt(primary.peerId)?.hasStrongReads === true
+    return isStrong ? 'strong' : this.#consistency
   }
 
   /** Call it when a write may have been committed, before its client hears of it. */
@@ -380,7 +387,8 @@ export class Database {
 
   /** The local copy as this node's record announces it; null if it is absent or private. */
   get offer(): DatabaseOffer | null {
-    return this.#local?.offer(this.primary) ?? null
+    const offer = this.#local?.offer(this.primary) ?? null
+    return offer && this.#consistency === 'strong' ? { ...offer, hasStrongReads: true } : offer
   }
 
   get tableReport(): CopyReport | null {

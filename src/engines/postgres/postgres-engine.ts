@@ -33,6 +33,7 @@ import { replicaError } from '../engine-errors.ts'
 import { codeOf } from './error-fields.ts'
 import { ServerPositions } from './server-positions.ts'
 import { ServerWatch } from './server-watch.ts'
+import { CODE_QUERY } from './statements/stored-code.ts'
 import { StatementClassifier, type Inspection } from './statements/classifier.ts'
 import type { StatementKind } from './statements/statement-kinds.ts'
 import { isDoneByFirstRow } from './statements/statement-policy.ts'
@@ -44,6 +45,8 @@ const WATCH_TIMEOUT_MS = 5_000
 const TRANSACTIONS_RATIO = 0.5
 const ROLE_QUERY = `SELECT current_user, EXISTS (
   SELECT FROM pg_catalog.pg_roles WHERE rolname = $1::pg_catalog.name AND rolname <> current_user)`
+
+const CODE_WAIT_MS = 1_000
 
 export class Engine implements PostgresEngine {
   readonly kind = 'postgres'
@@ -89,6 +92,7 @@ export class Engine implements PostgresEngine {
       pool: this.#pool,
       connectionsMax: target.connectionsMax,
       isForSession: target.pool === 'session',
+      address: `${target.parameters.host} ${target.parameters.port}`,
       cancel: (on) => this.#cancel(on),
       server: new ServerLife(() => this.#watch),
     })
@@ -116,7 +120,7 @@ export class Engine implements PostgresEngine {
       failover: this.failover,
     })
     const query = this.#watch.query.bind(this.#watch)
-    this.#classifier = new StatementClassifier(query)
+    this.#classifier = new StatementClassifier(query, (sql) => this.#askCode(sql))
     this.#types = new TypeCatalog(query)
     this.#headers = new ServerRowsHeaders(this.#types)
     this.#reads = new Reads({
@@ -349,6 +353,22 @@ export class Engine implements PostgresEngine {
     if (run.access === 'write') this.#forget()
     // The response does not wait for the connection's release.
     background(run.end())
+  }
+
+  /** The watch answers the question for a version. Reading all code would hold it up. */
+  async #askCode(sql: string): Promise<string | null> {
+    if (sql !== CODE_QUERY) return (await this.#watch.query(sql, []))?.[0]?.[0] ?? null
+    if (this.refusal() !== null) return null
+    try {
+      const on = await this.#pool.acquire(AbortSignal.timeout(CODE_WAIT_MS))
+      const rows = await this.#pool
+        .ask<[string]>(on.client, sql, this.#closing.signal)
+        .finally(() => this.#pool.release(on, 'clean'))
+      return rows[0]?.[0] ?? null
+    } catch (error) {
+      this.#log.debug({ err: error }, `The stored code of ${this.database} could not be read.`)
+      return null
+    }
   }
 
   /** Clears the catalog caches, because a write may have changed the catalog. */

@@ -46,6 +46,8 @@ export const SHOP_SCHEMA = `
     AS 'BEGIN CREATE TEMP TABLE IF NOT EXISTS notes (n int); INSERT INTO notes VALUES (n); END';
   CREATE FUNCTION take_lock(key int) RETURNS bool LANGUAGE plpgsql
     AS 'BEGIN RETURN pg_try_advisory_lock(key); END';
+  CREATE FUNCTION stable_lock(key int) RETURNS bool STABLE LANGUAGE sql AS 'SELECT take_lock(key)';
+  CREATE VIEW standbys AS SELECT count(*) FROM pg_stat_replication;
   CREATE FUNCTION is_free(key int) RETURNS bool LANGUAGE sql
     AS 'SELECT CASE WHEN pg_try_advisory_lock(key) THEN pg_advisory_unlock(key) ELSE false END';
   CREATE FUNCTION subscribe() RETURNS void LANGUAGE plpgsql AS 'BEGIN LISTEN news; END';
@@ -176,6 +178,7 @@ export const SCENES = {
   ],
   'computed-settings': ({ n }) => [
     [`SELECT set_config('app.' || 'computed', '${n}', false)`, "SELECT setting('app.computed')"],
+    [`DO $$ BEGIN EXECUTE format('SET app.%I = ${n}', 'computed'); END $$`],
     ["SELECT setting('app.computed')"],
   ],
   seeds: () => [['SELECT setseed(0.5)', 'SELECT random() = (TABLE first_random)']],
@@ -219,11 +222,13 @@ export const SCENES = {
     [`SELECT pg_advisory_lock(${me})`],
     [`SELECT pg_try_advisory_lock(${me})`, `SELECT pg_advisory_unlock(${me})`],
     [`SELECT pg_advisory_xact_lock(${me})`],
+    ['BEGIN READ ONLY', `SELECT pg_try_advisory_lock(${me})`, 'COMMIT'],
     [chance.pick([`SELECT pg_advisory_unlock(${me})`, 'SELECT pg_advisory_unlock_all()'])],
     ['SELECT is_free(1), is_free(2), is_free(3), is_free(4)'],
   ],
   'function-locks': ({ me }) => [
     [`SELECT take_lock(${me})`],
+    [`SELECT stable_lock(${me})`],
     [`SELECT take_lock(${me})`, `SELECT pg_advisory_unlock(${me})`],
     ['SELECT is_free(1), is_free(2), is_free(3), is_free(4)'],
   ],
@@ -322,6 +327,7 @@ export const SCENES = {
     ['SELECT pg_is_in_recovery()'],
     ["SELECT current_setting('transaction_read_only')"],
     ['SELECT count(*) FROM pg_stat_replication'],
+    ['TABLE standbys'],
   ],
 } satisfies Record<string, (deps: SceneDeps) => Scene[]>
 

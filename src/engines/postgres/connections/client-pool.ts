@@ -263,11 +263,12 @@ export class ClientPool {
     if (signal.aborted) onAbort()
     signal.addEventListener('abort', onAbort, { once: true })
     const asking = client.query<Row>({ text, rowMode: 'array' })
-    const { rows } = await Promise.race([asking, silence]).finally(() => {
+    const results = await Promise.race([asking, silence]).finally(() => {
       clearTimeout(timer)
       signal.removeEventListener('abort', onAbort)
     })
-    return rows
+    // Several statements have a result each.
+    return [results].flat().at(-1)?.rows ?? []
   }
 
   /** Returns a connection to the pool. `isDiscarded`: its session was reset by DISCARD ALL. */

@@ -66,6 +66,8 @@ export function clientConfig(
     application_name: parameters['application_name'] ?? 'reedbase-mesh',
     connectionTimeoutMillis: Number(parameters['connect_timeout']) * 1_000 || CONNECT_TIMEOUT_MS,
     keepAlive: true,
+    // The system's default of two hours would leave a session waiting for a lost answer.
+    keepAliveInitialDelayMillis: 5_000,
     types: asText,
     ...(binding === 'require' || binding === 'prefer' ? { enableChannelBinding: true } : {}),
     parameters,

@@ -67,6 +67,14 @@ export interface LinkReceiver {
   isQuiet(): boolean
 }
 
+/** Stands in while a connection is idle. */
+export const NO_RECEIVER: LinkReceiver = {
+  handleData: () => undefined,
+  handleDrained: () => undefined,
+  handleLost: () => undefined,
+  isQuiet: () => true,
+}
+
 /** Passes a link's events on to a receiver that can be replaced, if the link changes its owner. */
 export class ReplaceableReceiver implements LinkReceiver {
   current: LinkReceiver

@@ -36,8 +36,13 @@ export interface ServerLinksDeps {
   readonly pool: ClientPool
   readonly connectionsMax: number
   readonly isForSession: boolean
+  /** Databases with the same address share the server's spare connections. */
+  readonly address?: string
   readonly cancel: (on: PooledConnection) => Promise<boolean>
 }
+
+/** The open databases of this process. */
+const everywhere = new Set<ServerLinks>()
 
 export class ServerLinks {
   readonly #deps: ServerLinksDeps
@@ -57,6 +62,7 @@ export class ServerLinks {
     const { connectionsMax, pool } = deps
     const reserved = Math.ceil(RESERVED_RATIO * connectionsMax)
     this.#deps = deps
+    if (deps.address !== undefined) everywhere.add(this)
     const reclaim = (): void => this.#reclaim()
     pool.reclaim = reclaim
     this.#slots = connectionSlots({
@@ -96,7 +102,7 @@ export class ServerLinks {
    */
   async open(receiver: LinkReceiver, logIn: () => Promise<PooledConnection>): Promise<ServerLink> {
     const max = Math.floor(PINNED_RATIO * this.#spareOf(await this.#deps.server.connectionsMax()))
-    if (this.#outside.size + this.#loggingIn >= max)
+    if (this.#outsideAtServer >= max)
       throw roleRefusal(TOO_MANY_CONNECTIONS, 'sorry, too many clients already', {
         detail: `With roles=server each session has its own server connection, and the node opens at most ${max}.`,
         hint: 'Close connections that are not used, or raise max_connections of the server.',
@@ -168,7 +174,16 @@ export class ServerLinks {
   }
 
   mayPin(link: Link): boolean {
-    return this.#outside.has(link) || this.#outside.size < Math.floor(PINNED_RATIO * this.#spare)
+    return this.#outside.has(link) || this.#outsideAtServer < Math.floor(PINNED_RATIO * this.#spare)
+  }
+
+  /** Connections that this node has at the server outside its pools, for all databases. */
+  get #outsideAtServer(): number {
+    let count = this.#outside.size + this.#loggingIn
+    for (const other of everywhere)
+      if (other !== this && other.#deps.address === this.#deps.address)
+        count += other.#outside.size + other.#loggingIn
+    return count
   }
 
   get #spare(): number {
@@ -183,7 +198,7 @@ export class ServerLinks {
   /** If the server has no room for another connection, the link keeps its slot of the pool. */
   pin(link: Link, on: PooledConnection): void {
     const releaseSlot = this.#open.get(link)
-    if (releaseSlot === undefined || this.#outside.size >= this.#spare) return
+    if (releaseSlot === undefined || this.#outsideAtServer >= this.#spare) return
     this.#open.delete(link)
     this.#outside.add(link)
     this.#deps.pool.detach(on)
@@ -222,6 +237,7 @@ export class ServerLinks {
   }
 
   close(): void {
+    everywhere.delete(this)
     clearInterval(this.#timer ?? undefined)
     background(this.#slots.close(closedError))
     clearTimeout(this.#silence)

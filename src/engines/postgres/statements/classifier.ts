@@ -6,7 +6,8 @@ import { hash } from 'node:crypto'
 import type { Access } from '../../engine.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { FunctionCatalog, type CatalogQuery } from './function-catalog.ts'
-import { RelationCatalog } from './relation-catalog.ts'
+import { CodeCatalog, type CodeQuery } from './code-catalog.ts'
+import { Effect } from './code-map.ts'
 import type { StatementFacts } from './statement-facts.ts'
 import { type StatementKind, WRITE } from './statement-kinds.ts'
 import { StatementParser } from './statement-parser.ts'
@@ -31,15 +32,15 @@ export function changesData({ access, facts }: Inspection): boolean {
 export class StatementClassifier {
   readonly #parser = new StatementParser()
   readonly #functions: FunctionCatalog
-  readonly #relations: RelationCatalog
+  readonly #code: CodeCatalog
   readonly #facts = new LruMap<StatementFacts>(CACHE_ENTRIES_MAX)
   /** Statements that look like reads but write, for example through a view. */
   readonly #misjudged = new LruMap<true>(MISJUDGED_MAX)
   #long: { readonly sql: string; readonly key: string } | null = null
 
-  constructor(query: CatalogQuery) {
+  constructor(query: CatalogQuery, codeQuery: CodeQuery = () => Promise.resolve(null)) {
     this.#functions = new FunctionCatalog(query)
-    this.#relations = new RelationCatalog(query)
+    this.#code = new CodeCatalog(codeQuery)
   }
 
   /**
@@ -52,7 +53,9 @@ export class StatementClassifier {
     const access =
       hasFormOfRead(facts) &&
       this.#misjudged.get(this.#keyOf(sql)) === undefined &&
-      (facts.functions.length === 0 || (await this.#functions.areReads(facts.functions)))
+      (facts.functions.length === 0 || (await this.#functions.areReads(facts.functions))) &&
+      // A connection is reset only after a write.
+      ((await this.#code.effectsOf(facts)) & (Effect.leavesState | Effect.locks)) === 0
         ? 'read'
         : 'write'
     return { access, facts }
@@ -61,11 +64,11 @@ export class StatementClassifier {
   /** Returns the kind of each statement of a text. @throws MeshError when it does not parse */
   async kindsOf(sql: string): Promise<readonly StatementKind[]> {
     const kinds: StatementKind[] = []
-    for (const kind of await this.#parser.kinds(sql))
-      if (!(await this.#functions.areReads(kind.functions))) kinds.push(WRITE)
-      else if (await this.#relations.needPrimary(kind.tables))
-        kinds.push({ ...kind, server: 'primary' })
-      else kinds.push(kind)
+    for (const kind of await this.#parser.kinds(sql)) {
+      const { functions, tables } = kind
+      const isRead = await this.#functions.areReads(functions)
+      kinds.push(await this.#code.place(isRead ? kind : { ...WRITE, functions, tables }))
+    }
     return kinds
   }
 
@@ -102,7 +105,6 @@ export class StatementClassifier {
 
   forget(): void {
     this.#functions.forget()
-    this.#relations.forget()
   }
 
   close(): void {

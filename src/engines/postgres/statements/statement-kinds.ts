@@ -1,5 +1,5 @@
 /** Reads from a parse tree what each statement of a PostgreSQL client's text does, and where. */
-import { readFacts, type StatementFacts, type Tree, unwrap } from './statement-facts.ts'
+import { readFacts, type Tree, unwrap } from './statement-facts.ts'
 import { hasFormOfRead, KNOWN_READS } from './statement-policy.ts'
 
 export interface StatementKind {
@@ -17,6 +17,8 @@ export interface StatementKind {
   readonly effect: 'setting' | 'read' | 'session' | 'write'
   /** The server that can run it. `own` is the one that the node greets its clients as. */
   readonly server: 'any' | 'own' | 'primary'
+  /** A replica would not refuse it, but grant a lock of its own, or tie the session to itself. */
+  readonly isGrantedByReplica?: true
   /** `takes`: reads tables as they are now. `keeps`: the block has only one snapshot. */
   readonly snapshot?: 'takes' | 'keeps'
   /** Called functions. The statement writes if one of them does. */
@@ -42,11 +44,11 @@ const SERVER_VIEW =
   /^(?:pg_catalog\.|public\.)?pg_(?:stat_|statio_|replication_|(?:locks|settings|file_settings|hba_file_rules)$)/
 const SERVER_FUNCTION =
   /^(?:pg_catalog\.)?pg_(?:stat_get_|last_wal_|last_xact_|(?:is_in_recovery|backend_pid|blocking_pids|postmaster_start_time|conf_load_time)$)/
-/**
- * Relations that a replica shows otherwise, without an error. A node with a server also finds
- * sequences of other names in its catalog.
- */
-const PRIMARY_RELATION = /^(?:pg_catalog\.)?pg_(?:prepared_xacts|sequences)$|_seq$/
+/** An unlogged table is empty on a replica. */
+const SIZE_FUNCTION = /^(?:pg_catalog\.)?pg_(?:relation|table|indexes|total_relation)_size$/
+/** Views that a replica shows otherwise, without an error. */
+const PRIMARY_VIEW = /^(?:pg_catalog\.)?pg_(?:prepared_xacts|sequences)$/
+const ROLE_SETTING = /transaction_read_only|in_hot_standby/i
 const CATALOG_TABLE = /^(?:pg_|information_schema\.)/
 
 export function readKinds(parsed: unknown): StatementKind[] {
@@ -84,7 +86,10 @@ function kindOf(node: unknown): StatementKind {
       if (inner.effect === 'write') return WRITE
       // A session that keeps something on a replica could not write any more.
       const isKept = name === 'PrepareStmt' || (Number(tree['options']) & CURSOR_HOLD) !== 0
-      return { ...inner, effect: 'session', server: isKept ? 'primary' : inner.server }
+      if (isKept || inner.server === 'primary')
+        return { ...inner, effect: 'session', server: 'primary' }
+      // A block with a cursor cannot move to the primary later, so the load must not move it.
+      return { ...inner, effect: 'session', server: 'own' }
     }
     case 'ExecuteStmt':
       return { ...SESSION, server: 'primary' }
@@ -95,22 +100,36 @@ function kindOf(node: unknown): StatementKind {
     case 'UnlistenStmt':
       return SESSION
     default:
-      return kindOfQuery(readFacts({ stmts: [{ stmt: node }] }))
+      return kindOfQuery(node)
   }
 }
 
-function kindOfQuery(facts: StatementFacts): StatementKind {
+/** Returns the server that these views and functions of PostgreSQL itself need. */
+export function serverFor(
+  tables: readonly string[],
+  functions: readonly string[],
+): StatementKind['server'] {
+  if (tables.some((name) => PRIMARY_VIEW.test(name))) return 'primary'
+  const isAboutServer =
+    tables.some((name) => SERVER_VIEW.test(name)) ||
+    functions.some((name) => SERVER_FUNCTION.test(name) || SIZE_FUNCTION.test(name))
+  return isAboutServer ? 'own' : 'any'
+}
+
+function kindOfQuery(node: unknown): StatementKind {
+  const facts = readFacts({ stmts: [{ stmt: node }] })
   if (!hasFormOfRead(facts)) return WRITE
   const { tables } = facts
   // Pools release all locks whenever they take a connection back.
   const functions = facts.functions.filter((name) => name !== 'pg_advisory_unlock_all')
-  const isAboutServer =
-    tables.some((name) => SERVER_VIEW.test(name)) ||
-    functions.some((name) => SERVER_FUNCTION.test(name)) ||
-    (functions.some((name) => name.endsWith('current_setting')) &&
-      tables.every((name) => CATALOG_TABLE.test(name)))
+  const asksSetting =
+    functions.some((name) => name.endsWith('current_setting')) &&
+    (tables.every((name) => CATALOG_TABLE.test(name)) || ROLE_SETTING.test(JSON.stringify(node)))
+  const named = serverFor(tables, functions)
+  const server = named === 'any' && asksSetting ? 'own' : named
   const isDataless =
-    isAboutServer &&
+    server === 'own' &&
+    !functions.some((name) => SIZE_FUNCTION.test(name)) &&
     tables.every((name) => SERVER_VIEW.test(name)) &&
     functions.every(
       (name) => SERVER_FUNCTION.test(name) || KNOWN_READS.has(name.replace(/^pg_catalog\./, '')),
@@ -118,11 +137,7 @@ function kindOfQuery(facts: StatementFacts): StatementKind {
   return {
     ...SESSION,
     effect: isDataless ? 'setting' : 'read',
-    server: tables.some((name) => PRIMARY_RELATION.test(name))
-      ? 'primary'
-      : isAboutServer
-        ? 'own'
-        : 'any',
+    server,
     ...(isDataless ? {} : { snapshot: 'takes' }),
     functions,
     tables,
@@ -157,7 +172,9 @@ function kindOfSetting(name: string, values: unknown): StatementKind {
   const modes = modesOf(values, name)
   if (name.endsWith('_read_only') || modes.get('transaction_read_only') === '0') return WRITE
   const isolation = modes.get('transaction_isolation') ?? modes.get('default_transaction_isolation')
-  if (isolation === 'serializable') return { ...SESSION, effect: 'setting', server: 'primary' }
+  // A snapshot is known only to the server that has exported it.
+  if (isolation === 'serializable' || name === 'transaction snapshot')
+    return { ...SESSION, effect: 'setting', server: 'primary' }
   // A block with one snapshot cannot move to the primary later, so the load must not move it.
   if (modes.get('transaction_isolation') === 'repeatable read')
     return { ...SESSION, effect: 'setting', server: 'own', snapshot: 'keeps' }

@@ -13,6 +13,8 @@ export interface DatabaseOffer {
   readonly server?: CopyServer
   /** Present if PostgreSQL clients log in to the copy's server as their own roles. */
   readonly hasServerRoles?: true
+  /** Present if the database has `consistency=strong` at that member. */
+  readonly hasStrongReads?: true
 }
 
 /** The server behind a copy (databases/writer/core/primary-choice.ts). */

@@ -138,11 +138,12 @@ export function encodeRecord(record: MemberRecord): Uint8Array {
 function encodeWithServers(record: MemberRecord, serversMax: number): Uint8Array {
   const { peerId, ...fields } = record
   const databases = record.databases.map(
-    ({ name, role, engine, server, hasServerRoles }, index) => ({
+    ({ name, role, engine, server, hasServerRoles, hasStrongReads }, index) => ({
       name,
       primary: role === 'primary',
       engine,
       ...(hasServerRoles && { serverRoles: true }),
+      ...(hasStrongReads && { strongReads: true }),
       ...(server === undefined || index >= serversMax
         ? {}
         : { server: copyServerToWire(server, record) }),
@@ -198,7 +199,7 @@ export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
     peerId,
     ...fields,
     databases: [...databases, ...moreDatabases].map(
-      ({ name, primary, engine, server: sent, serverRoles }) => {
+      ({ name, primary, engine, server: sent, serverRoles, strongReads }) => {
         const server =
           sent === undefined ? null : copyServerFromWire(sent, { peerId, name: fields.name })
         const role = primary ? 'primary' : 'replica'
@@ -208,6 +209,7 @@ export function decodeRecord(bytes: Uint8Array): Decoded<MemberRecord> {
           engine,
           ...(server !== null && { server }),
           ...(serverRoles === true && { hasServerRoles: serverRoles }),
+          ...(strongReads === true && { hasStrongReads: strongReads }),
         }
       },
     ),

@@ -12,6 +12,7 @@ import {
 } from '../../../engines/postgres/connections/role-login.ts'
 import {
   type LinkReceiver,
+  NO_RECEIVER,
   ReplaceableReceiver,
   type ServerLink,
 } from '../../../engines/postgres/links/server-link.ts'
@@ -35,14 +36,6 @@ interface Connection {
   readonly access: Access
   readonly link: ServerLink
   readonly receiver: ReplaceableReceiver
-}
-
-/** Receives nothing: the login's connection is idle until the session takes it. */
-const NO_RECEIVER: LinkReceiver = {
-  handleData: () => undefined,
-  handleDrained: () => undefined,
-  handleLost: () => undefined,
-  isQuiet: () => true,
 }
 
 export class RoleLinks {

@@ -15,7 +15,13 @@ import {
   rolesMismatch,
   TOO_MANY_CONNECTIONS,
 } from '../../../engines/postgres/connections/role-login.ts'
-import type { LinkReceiver, ServerLink } from '../../../engines/postgres/links/server-link.ts'
+import {
+  type LinkReceiver,
+  NO_RECEIVER,
+  ReplaceableReceiver,
+  type ServerLink,
+} from '../../../engines/postgres/links/server-link.ts'
+import { CodeCatalog } from '../../../engines/postgres/statements/code-catalog.ts'
 import type { StatementClassifier } from '../../../engines/postgres/statements/classifier.ts'
 import type { PartitionDriver } from '../../../mesh/membership/partitions/partitions.ts'
 import type { Placement } from '../../../queries/placement/placement.ts'
@@ -23,6 +29,8 @@ import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import type { RouteHints } from '../../../sql/hints.ts'
 import type { LinkRequest } from '../relay/link-source.ts'
 import { ServerRefusal } from '../relay/failures/report.ts'
+import { discardAll, isFresh } from './discard.ts'
+import { queryOn } from './link-query.ts'
 import type { Tunnels } from './tunnels.ts'
 
 export interface TakeRequest extends LinkRequest {
@@ -62,6 +70,7 @@ export interface ServerTargetsDeps {
 
 /** Timeout for finding a server plus the wait for a connection there. */
 const TAKE_TIMEOUT_MS = 30_000
+const CATALOG_TIMEOUT_MS = 1_000
 const MORE_CONNECTIONS =
   'End transactions that are open for long, or raise ?connections= in the URL of the database.'
 
@@ -173,9 +182,50 @@ export class ServerTargets {
     }
   }
 
-  /** Classifies a text with the parser alone. @throws MeshError when it does not parse */
-  kindsOf(sql: string): ReturnType<StatementClassifier['kindsOf']> {
-    return this.#deps.classifier.kindsOf(sql)
+  /**
+   * Returns a classifier for a database without a local server. It reads the catalog through a peer.
+   * With `roles=server` it has no login there, and goes by the parser alone.
+   */
+  classifierOf(database: string): Pick<StatementClassifier, 'kindsOf'> {
+    const code = new CodeCatalog(async (sql) =>
+      this.hasServerRoles(database) ? null : await this.#askCatalog(database, sql),
+    )
+    return {
+      kindsOf: async (sql) => {
+        const kinds = await this.#deps.classifier.kindsOf(sql)
+        return await Promise.all(kinds.map((kind) => code.place(kind)))
+      },
+    }
+  }
+
+  async #askCatalog(database: string, sql: string): Promise<string | null> {
+    const receiver = new ReplaceableReceiver(NO_RECEIVER)
+    let link: ServerLink | null = null
+    try {
+      ;({ link } = await this.take({
+        database,
+        access: 'read',
+        hints: { consistency: this.ownerOf(database).hasWriter() ? 'strong' : 'eventual' },
+        receiver,
+        signal: new AbortController().signal,
+        timeoutMs: CATALOG_TIMEOUT_MS,
+      }))
+      // The connection may come straight from a session, with its role and its search path.
+      if (!isFresh(link.state))
+        await discardAll(link, this.#deps.clock, (reader) => (receiver.current = reader))
+      const value = await queryOn(
+        link,
+        sql,
+        this.#deps.clock,
+        (reader) => (receiver.current = reader),
+      )
+      link.release('clean')
+      return value
+    } catch {
+      // The statement itself will meet the same failure, and report it.
+      link?.release('broken')
+      return null
+    }
   }
 
   #engine(database: string): PostgresEngine {

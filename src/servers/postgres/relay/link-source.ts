@@ -34,6 +34,8 @@ export interface LinkSource {
     /** As `confirm`, with a longer wait. */
     catchUp(limits: { readonly withinMs?: number; readonly signal: AbortSignal }): Promise<boolean>
   }
+  /** Takes the session's settings, as its server has reported them. */
+  handleSettings?(settings: ReadonlyMap<string, string>): void
   /** Classifies statements. All sessions of the database share it. */
   readonly statements: StatementAccess
 }

@@ -19,7 +19,7 @@ import { type Question, SessionTracker } from './state/session-tracker.ts'
 import { StatementRuns } from './statement-runs.ts'
 import { marksOf, type TextMarks, UNKNOWN_TEXT } from './state/statement-text.ts'
 import type { Listening } from './listening/listening.ts'
-import { StoredCode } from './state/stored-code.ts'
+import { StoredCode } from '../../../engines/postgres/statements/stored-code.ts'
 import { ReportedSettings } from './state/reported-settings.ts'
 import {
   MessageSplitter,
@@ -64,6 +64,9 @@ export interface RelayMachineDeps {
   readonly processId: number
   /** Pins the connection before a statement that needs it. Returns false at the limit. */
   readonly pin: () => boolean
+  readonly mayPin: () => boolean
+  /** Receives the session's settings each time that the server has reported them. */
+  readonly onSettings?: ((settings: ReadonlyMap<string, string>) => void) | undefined
   /** Absent: LISTEN pins the connection. */
   readonly listening?: Listening
 }
@@ -97,11 +100,17 @@ export class RelayMachine {
   constructor(
     startSettings: ReadonlyMap<string, string> = new Map(),
     runs = new StatementRuns(),
-    deps: RelayMachineDeps = { code: new StoredCode(() => 0), processId: 0, pin: () => true },
+    deps: RelayMachineDeps = {
+      code: new StoredCode(() => 0),
+      processId: 0,
+      pin: () => true,
+      mayPin: () => true,
+    },
   ) {
     this.#deps = deps
     this.#runs = runs
     this.#tracker = new SessionTracker(this.#statements, startSettings, deps.code)
+    this.#tracker.onSettings = deps.onSettings ?? null
   }
 
   /** Whether the client has begun a batch and not ended it. */
@@ -204,11 +213,7 @@ export class RelayMachine {
   next(): Buffer | null {
     const link = this.#link as LinkState
     const tracker = this.#tracker
-    if (this.#transaction === FAILED) return null
-    if (this.#transaction !== IDLE) {
-      const restore = tracker.restore()
-      return restore === null ? null : this.#query(restore, () => undefined)
-    }
+    if (this.#transaction !== IDLE) return null
     tracker.handleTransactionEnd()
     const lookUp = this.#findLostState()
     if (lookUp !== null) return lookUp
@@ -369,21 +374,27 @@ export class RelayMachine {
   #handleRun(marks: TextMarks): boolean {
     const link = this.#link as LinkState
     const pins = marks.pins || (marks.listens && !this.#mayShareListening)
-    if (pins && !this.#deps.pin()) return false
+    if (pins ? !this.#deps.pin() : this.#tracker.mayPin(marks) && !this.#deps.mayPin()) return false
+    this.#restoreFirst(marks)
     this.#tracker.handleText(marks, link)
-    const lastval =
-      marks.callsLastval && this.#batchStart >= 0 ? this.#tracker.takeLastval(link) : null
-    if (lastval !== null) {
-      // A simple query would remove the client's unnamed statement.
-      const own = new MessageWriter()
-        .closeStatement(OWN_STATEMENT)
-        .parse(OWN_STATEMENT, lastval, [])
-      own.bind(OWN_STATEMENT, []).execute().closeStatement(OWN_STATEMENT).sync()
-      this.#statements.handleInserted(this.#batches.current)
-      this.#batches.addOwn(false, () => undefined)
-      this.#added.push(own.take())
-    }
+    if (marks.callsLastval && this.#batchStart >= 0) this.#runFirst(this.#tracker.takeLastval(link))
     return true
+  }
+
+  /** Restores startup settings after a RESET, but leaves SET TRANSACTION the first place. */
+  #restoreFirst({ localSets }: TextMarks): void {
+    const isFirst = this.#batchStart >= 0 && this.#batches.statements === 0
+    if (isFirst && localSets === 0 && !this.isFailed) this.#runFirst(this.#tracker.restore())
+  }
+
+  /** Runs a statement before the client's batch. A simple query would remove its unnamed one. */
+  #runFirst(sql: string | null): void {
+    if (sql === null) return
+    const own = new MessageWriter().closeStatement(OWN_STATEMENT).parse(OWN_STATEMENT, sql, [])
+    own.bind(OWN_STATEMENT, []).execute().closeStatement(OWN_STATEMENT).sync()
+    this.#statements.handleInserted(this.#batches.current)
+    this.#batches.addOwn(false, () => undefined)
+    this.#added.push(own.take())
   }
 
   #prepare(message: Buffer): void {
@@ -391,6 +402,7 @@ export class RelayMachine {
     if (name !== '' && this.#statements.synced(name) === undefined) this.#provide(name)
     const { current, statements } = this.#batches
     const { marks, sql } = this.#statements.prepare(name, message, current, statements)
+    this.#restoreFirst(marks)
     this.#runs.handleParse(sql)
     if (marks.deallocates !== null) this.#use(marks.deallocates)
   }
@@ -516,7 +528,7 @@ export class RelayMachine {
       return
     }
     const tag = textAt(chunk, body)
-    this.#tracker.handleTag(tag)
+    this.#tracker.handleTag(tag, this.#transaction === IDLE)
     this.#runs.handleTag(tag)
   }
 

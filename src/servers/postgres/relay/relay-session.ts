@@ -7,8 +7,10 @@ import {
   type LinkLoss,
   type LinkReceiver,
 } from '../../../engines/postgres/links/server-link.ts'
+import type { StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
 import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
 import { writeForbidden } from '../../../query-protocol/core/client-rights.ts'
+import type { RouteHints } from '../../../sql/hints.ts'
 import { type ReportFields, ServerMessages } from '../wire/server-messages.ts'
 import type { ClientSession, SessionDeps } from '../session.ts'
 import { background, guarded, reportUnexpected } from '../../../base/background.ts'
@@ -41,7 +43,6 @@ import { isIgnored, Refusals } from './failures/refusals.ts'
 import { RelayMachine } from './relay-machine.ts'
 import { SessionLink } from './session-link.ts'
 import type { Kinds } from './statement-access.ts'
-import { storedCodeOf } from './state/stored-code.ts'
 import { CONFLICT_CODES, isReplicaRefusal, ReplicaAnswer } from './failures/replica-answer.ts'
 import { isFatal, reportOf, ServerRefusal } from './failures/report.ts'
 import {
@@ -69,6 +70,8 @@ const NO_BYTES = Buffer.alloc(0)
 const FATAL = { S: 'FATAL', V: 'FATAL' } as const
 const CANCELLED = '57014'
 
+type Hints = Partial<RouteHints> | null
+
 interface LostMessages extends Omit<LostWork, 'kinds' | 'isPipeline'> {
   readonly messages: Buffer | null
   readonly texts: readonly string[] | null
@@ -91,7 +94,9 @@ export class RelaySession implements ClientSession, LinkReceiver {
   /** The start of a batch. It waits for the rest, which may need another server. */
   #deferred: Buffer = NO_BYTES
   /** Messages that cannot be sent yet. */
-  readonly #waiting: Buffer[] = []
+  readonly #waiting: Array<{ readonly messages: Buffer; readonly hints: Hints }> = []
+  /** The hints that came with the messages of the current transaction. */
+  hints: Hints = null
   /** Messages that a server has lost or refused, and that are sent again before all others. */
   #rerun: Buffer | null = null
   /** True while the link is being prepared for messages, so it must not be parked. */
@@ -138,7 +143,9 @@ export class RelaySession implements ClientSession, LinkReceiver {
       deps.rights?.writes === false ? new Map([...settings, READ_ONLY]) : settings,
       this.#runs,
       {
-        code: storedCodeOf(source.statements, clock),
+        code: source.statements.code,
+        mayPin: () => this.#link.isPinned || this.#link.current?.mayPin() !== false,
+        onSettings: (settings) => source.handleSettings?.(settings),
         processId: deps.processId,
         pin: () => this.#link.pinIfAllowed(),
         listening: this.#listening,
@@ -174,19 +181,25 @@ export class RelaySession implements ClientSession, LinkReceiver {
     return reported
   }
 
-  receive(received: Buffer): void {
+  /** `hints` are those in the comments of these messages. */
+  receive(received: Buffer, hints: Hints = null): void {
     const messages = this.#takeDue(received)
     if (messages.length === 0) return
     const link = this.#link
+    if (!this.#isPumping) this.#useHints(hints)
     const fits = link.unpark(this.#machine.isIdle)
     const isReady = fits && !this.#isPumping && this.#block === null && !this.#isBusy()
     const isWhole = !link.isOnReplica || firstBatch(messages).length === messages.length
     if (isReady && isWhole && this.#access.fits(messages, this.#machine.isIdle))
       this.#forward(messages)
     else {
-      this.#waiting.push(messages)
+      this.#waiting.push({ messages, hints })
       if (!this.#isPumping) background(this.#pump(), this.#fail)
     }
+  }
+
+  #useHints(hints: Hints): void {
+    if (this.#machine.isIdle && this.#block === null) this.hints = hints
   }
 
   /** Returns the messages to send now, as a copy: the connection reuses its bytes. */
@@ -331,30 +344,33 @@ export class RelaySession implements ClientSession, LinkReceiver {
     while (this.#waiting.length > 0 || this.#rerun !== null || this.#recovery !== null) {
       await this.#untilReady()
       await this.#recovery
-      const messages = this.#rerun ?? this.#waiting.shift()
+      const next =
+        this.#rerun === null ? this.#waiting.shift() : { messages: this.#rerun, hints: this.hints }
       this.#rerun = null
-      if (messages === undefined || this.#isClosed) break
-      const { answer, rest } = this.#refusals.skip(messages)
+      if (next === undefined || this.#isClosed) break
+      const { answer, rest } = this.#refusals.skip(next.messages)
       if (answer.length > 0) output.write(answer)
-      if (rest.length > 0) await this.#send(rest)
+      this.#useHints(next.hints)
+      const unsent = rest.length > 0 ? await this.#send(rest) : NO_BYTES
+      if (unsent.length > 0) this.#waiting.unshift({ messages: unsent, hints: next.hints })
     }
     this.#isPumping = false
     output.setReading(!this.#isClientPaused)
     this.#settleIfQuiet()
   }
 
-  /** Sends or answers the messages, or their first batch. The rest is queued again. */
-  async #send(received: Buffer): Promise<void> {
+  /** Sends or answers the messages, or their first batch. Returns the rest. */
+  async #send(received: Buffer): Promise<Buffer> {
     const hasLink = this.#link.current !== null
     if (!hasLink && received[0] === FrontendMessage.terminate) this.#end(null)
-    if (!hasLink && typesIn(received).every(isIgnored)) return
+    if (!hasLink && typesIn(received).every(isIgnored)) return NO_BYTES
     const losses = this.#losses
     const isLimited = this.#deps.rights?.writes === false
     const messages = isLimited ? await this.#access.withoutWrites(received) : received
     let done = firstBatch(messages)
     if (this.#block !== FAILED_BLOCK || !(await this.#answersLostBlock(done))) {
       const failure = await this.#prepare(messages).then(() => null, reportOf)
-      if (this.#isClosed) return
+      if (this.#isClosed) return NO_BYTES
       // A loss may have ended the batch or the block that these messages belong to.
       if (this.#losses > losses) done = NO_BYTES
       else if (failure !== null && isFatal(failure)) this.#end(failure)
@@ -367,7 +383,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
         this.#forward(done)
       }
     }
-    if (done.length < messages.length) this.#waiting.unshift(messages.subarray(done.length))
+    return messages.subarray(done.length)
   }
 
   /** Gets a connection that fits the messages, with the client's block open. @throws MeshError */
@@ -381,6 +397,10 @@ export class RelaySession implements ClientSession, LinkReceiver {
     if (need === 'write' && this.#link.isOnReplica && machine.isInTransaction && machine.isQuiet) {
       const kinds = this.#source.statements.known(this.#textsOf(firstBatch(messages)).run)
       if (this.#mayMoveBlock(kinds)) this.#moveBlock(SNAPSHOT_ON_REPLICA, kinds)
+      else if (!machine.isFailed && kinds?.some(needsPrimary) === true) {
+        this.#access.staysAtPrimary = true
+        throw new ServerRefusal(SNAPSHOT_ON_REPLICA)
+      }
     }
     await this.#connect(need)
     if (this.#block !== null && machine.isIdle) await this.#reopen(this.#block)
@@ -661,4 +681,9 @@ export class RelaySession implements ClientSession, LinkReceiver {
     this.#link.release(this.#machine.isIdle ? (isClean ? 'clean' : 'dirty') : 'broken')
     this.#wake?.()
   }
+}
+
+/** Whether a replica would give a wrong answer, or an error that no application expects. */
+function needsPrimary({ isGrantedByReplica, server, effect }: StatementKind): boolean {
+  return isGrantedByReplica === true || (server === 'primary' && effect === 'read')
 }

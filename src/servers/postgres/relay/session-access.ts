@@ -9,6 +9,7 @@ import { MESSAGE_HEAD_BYTES, messageEnd } from '../../../engines/postgres/wire/m
 import { FrontendMessage } from '../../../engines/postgres/wire/message-types.ts'
 import { MessageWriter } from '../../../engines/postgres/wire/message-writer.ts'
 import { textAt } from '../../../engines/postgres/wire/message-fields.ts'
+import type { StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
 import type { LinkRequest, LinkSource } from './link-source.ts'
 import { leavesBatchOpen, type MessageTexts } from './client-batches.ts'
 import { FORBIDDEN_TEXT } from './failures/server-errors.ts'
@@ -45,7 +46,7 @@ export class SessionAccess {
     const { source } = this.#deps
     if (!source.isSplit() || (!isIdle && this.current === 'write')) return true
     if (source.consistency?.isConfirmed() === false) return false
-    const kinds = source.statements.known(this.#deps.textsOf(messages).named)
+    const kinds = source.statements.valid(this.#deps.textsOf(messages).named)
     return (
       kinds !== null &&
       (isIdle ? this.#needOf(messages, kinds) : this.#needInBlock(messages, kinds)) === this.current
@@ -63,14 +64,19 @@ export class SessionAccess {
     return isIdle ? this.#needOf(messages, kinds) : this.#needInBlock(messages, kinds)
   }
 
-  /** A read-only block asks for the primary where a replica would give another answer. */
+  /**
+   * A read-only block asks for the primary where a replica would give another answer. A statement
+   * that may write stays: most volatile functions only read, and a replica refuses the others.
+   */
   #needInBlock(messages: Buffer, kinds: Kinds): Need {
     const expectsPrimary = this.#deps.source.expectsPrimary?.() === true
-    const differs = kinds?.some(({ server, effect }) =>
-      expectsPrimary ? server !== 'any' : server === 'primary' && effect !== 'write',
-    )
-    if (!this.#isLimited && leavesBatchOpen(messages)) return 'write'
-    return this.current === 'read' && differs === true ? 'write' : this.current
+    const differs = ({ server, effect, isGrantedByReplica }: StatementKind): boolean =>
+      isGrantedByReplica === true ||
+      (server === 'primary' && effect !== 'write') ||
+      (expectsPrimary && server !== 'any')
+    const needsPrimary =
+      kinds?.some(differs) === true || (!this.#isLimited && leavesBatchOpen(messages))
+    return needsPrimary ? 'write' : this.current
   }
 
   #needOf(messages: Buffer, kinds: Kinds): Need {

@@ -5,34 +5,60 @@
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { StatementKind } from '../../../engines/postgres/statements/statement-kinds.ts'
+import { StoredCode } from '../../../engines/postgres/statements/stored-code.ts'
 import { dependsOnStringSetting } from '../../../sql/lexer.ts'
+import { marksOf } from './state/statement-text.ts'
 
+/** The code behind a statement's names may be replaced. */
+const VALID_MS = 5_000
 const ENTRIES_MAX = 1024
 const CACHED_CHARACTERS_MAX = 8 << 20
 
 /** The statements of a text, in order. Null if they are unknown, and so may do anything. */
 export type Kinds = readonly StatementKind[] | null
 
+interface Known {
+  readonly kinds: readonly StatementKind[]
+  readonly validUntilMs: number
+}
+
 export class StatementAccess {
   readonly #parse: (sql: string) => Promise<readonly StatementKind[]>
-  readonly #known = new LruMap<readonly StatementKind[]>(ENTRIES_MAX, CACHED_CHARACTERS_MAX)
+  readonly #known = new LruMap<Known>(ENTRIES_MAX, CACHED_CHARACTERS_MAX)
+  /** What the sessions have read about the database's stored code. */
+  readonly code = new StoredCode()
 
   /** `parse` throws a MeshError for a text that it cannot parse. */
   constructor(parse: (sql: string) => Promise<readonly StatementKind[]>) {
     this.#parse = parse
   }
 
-  /** Returns the statements of the texts if all are cached; otherwise null. */
+  /** Returns the statements of the texts if all have been found, however long ago. */
   known(texts: readonly string[] | null): Kinds {
-    const kinds = texts?.map((sql) => this.#known.get(sql))
-    return kinds?.every((known) => known !== undefined) === true ? kinds.flat() : null
+    return this.#cached(texts, -Infinity)
+  }
+
+  /** As `find`, if that needs no wait; otherwise null. */
+  valid(texts: readonly string[] | null): Kinds {
+    return this.#cached(texts, performance.now())
+  }
+
+  #cached(texts: readonly string[] | null, nowMs: number): Kinds {
+    if (texts === null) return null
+    const all: StatementKind[] = []
+    for (const sql of texts) {
+      const known = this.#known.get(sql)
+      if (known === undefined || known.validUntilMs < nowMs) return null
+      for (const kind of known.kinds) all.push(kind)
+    }
+    return all
   }
 
   async find(texts: readonly string[] | null): Promise<Kinds> {
     if (texts === null) return null
     const all: Array<readonly StatementKind[]> = []
     for (const sql of texts) {
-      const kinds = this.#known.get(sql) ?? (await this.#find(sql))
+      const kinds = this.valid([sql]) ?? (await this.#find(sql))
       if (kinds === null) return null
       all.push(kinds)
     }
@@ -43,8 +69,11 @@ export class StatementAccess {
     // The parser does not know the session's setting that decides where such statements end.
     if (dependsOnStringSetting(sql) && /;\s*\S/.test(sql)) return null
     try {
-      const kinds = await this.#parse(sql)
-      this.#known.set(sql, kinds)
+      const kinds = (await this.#parse(sql)).map((kind): StatementKind => {
+        const pins = kind.effect === 'write' && kind.functions.length > 0 && marksOf(sql).pins
+        return pins ? { ...kind, isGrantedByReplica: true } : kind
+      })
+      this.#known.set(sql, { kinds, validUntilMs: performance.now() + VALID_MS })
       return kinds
     } catch (error) {
       if (error instanceof MeshError) return null
@@ -54,9 +83,9 @@ export class StatementAccess {
 
   /** Remembers that a replica has refused the text, so that it goes to the primary from now on. */
   handleRefused(sql: string): void {
-    const kinds = this.#known.get(sql)?.map((kind): StatementKind => {
+    const kinds = this.known([sql])?.map((kind): StatementKind => {
       return kind.effect === 'read' || kind.server === 'own' ? { ...kind, server: 'primary' } : kind
     })
-    if (kinds !== undefined) this.#known.set(sql, kinds)
+    if (kinds !== undefined) this.#known.set(sql, { kinds, validUntilMs: Infinity })
   }
 }

@@ -25,6 +25,7 @@ export interface MeshLinksDeps {
   /** Whether each transaction must be routed anew, and its route reported. */
   readonly isExplaining: () => boolean
   readonly handleRoute: (route: RouteReport) => void
+  readonly handleSettings: (settings: ReadonlyMap<string, string>) => void
 }
 
 /** Intervals for rechecking the load. A split session waits longer, so that it does not flap. */
@@ -72,6 +73,10 @@ export class MeshLinks implements LinkSource {
   expectsPrimary(): boolean {
     const { inspection, database, hints } = this.#deps
     return inspection.engineOf(database)?.role !== 'replica' && !namesPlace(hints())
+  }
+
+  handleSettings(settings: ReadonlyMap<string, string>): void {
+    this.#deps.handleSettings(settings)
   }
 
   handleSent(): void {
@@ -155,7 +160,9 @@ function statementsFor({ inspection, database, role }: MeshLinksDeps): Statement
   // of a role must share none of these.
   if (role !== undefined) {
     const classifier =
-      engine?.kind === 'postgres' ? (engine as PostgresEngine) : inspection.postgresServers
+      engine?.kind === 'postgres'
+        ? (engine as PostgresEngine)
+        : inspection.postgresServers.classifierOf(database)
     return new StatementAccess((sql) => classifier.kindsOf(sql))
   }
   if (engine?.kind === 'postgres') return localLinks(engine as PostgresEngine).statements
@@ -163,7 +170,8 @@ function statementsFor({ inspection, database, role }: MeshLinksDeps): Statement
   if (known === undefined) statementsElsewhere.set(inspection, (known = new Map()))
   let statements = known.get(database)
   if (statements === undefined) {
-    statements = new StatementAccess((sql) => inspection.postgresServers.kindsOf(sql))
+    const classifier = inspection.postgresServers.classifierOf(database)
+    statements = new StatementAccess((sql) => classifier.kindsOf(sql))
     known.set(database, statements)
   }
   return statements

@@ -68,6 +68,27 @@ export function applyMeshSettings(sql: string, settings: SessionSettings): strin
     .join(';')
 }
 
+/**
+ * Takes the `reedbase.…` settings from the server, which also knows the effect of prepared
+ * statements, of `set_config` and of a rollback.
+ */
+export function adoptMeshSettings(
+  reported: ReadonlyMap<string, string>,
+  settings: SessionSettings,
+): void {
+  const own = [...reported].filter(([name]) => name.startsWith(MESH_PREFIX))
+  // At the server, RESET also leaves an empty value.
+  const set = own.filter(([name, value]) => value !== '' || settings.isEmpty(name))
+  settings.resetAll()
+  for (const [name, value] of set)
+    try {
+      settings.set(name, value, false)
+    } catch (error) {
+      // `set_config` accepts any name and value. SET has reported its own mistakes.
+      if (!(error instanceof SettingError)) throw error
+    }
+}
+
 function applyOne(sql: string, settings: SessionSettings): string {
   try {
     const answer = settings.handle(sql)

@@ -7,11 +7,13 @@ import type { RelayedSession } from '../../../queries/log/relayed-queries.ts'
 import { findHintComments } from '../../../sql/hint-comments.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
 import { ServerMessages } from '../wire/server-messages.ts'
+import { endsBatch, firstBatch, typesIn } from '../relay/client-batches.ts'
 import { RelaySession } from '../relay/relay-session.ts'
 import type { ClientOutput, ClientSession, SessionDeps } from '../session.ts'
 import { MeshLinks } from './mesh-links.ts'
 import { MESH_PREFIX } from './mesh-settings.ts'
 import {
+  adoptMeshSettings,
   applyMeshSettings,
   boundNames,
   namesMeshSetting,
@@ -33,7 +35,7 @@ export class RoutedSession implements ClientSession, RelayedSession {
   readonly #settings: SessionSettings
   readonly #links: MeshLinks
   readonly #relay: RelaySession
-  /** Hints in the comments of the latest statement; null without any. */
+  /** Hints in the comments of the batch that the client is sending; null without any. */
   #commented: Partial<RouteHints> | null = null
   /** Hints of prepared statements by name. They apply when the statement runs. */
   readonly #hinted = new Map<string, Partial<RouteHints>>()
@@ -55,7 +57,8 @@ export class RoutedSession implements ClientSession, RelayedSession {
       inspection,
       database: login.database,
       role: deps.role,
-      hints: () => this.#commented ?? this.#settings.hintsOf(''),
+      hints: () => this.#relay.hints ?? this.#settings.hintsOf(''),
+      handleSettings: (settings) => adoptMeshSettings(settings, this.#settings),
       isExplaining: () => this.#settings.isExplaining,
       handleRoute: (route) => this.#handleRoute(route),
     })
@@ -92,11 +95,20 @@ export class RoutedSession implements ClientSession, RelayedSession {
   }
 
   receive(messages: Buffer): void {
-    if (!this.#isInTransaction) this.#commented = this.#preparedHints(messages)
-    const isPlain = !messages.includes(HINT) && !this.#concernsMesh(messages)
-    this.#relay.receive(
-      isPlain ? messages : replaceTexts(messages, (sql, name) => this.#replace(sql, name)),
-    )
+    const hasHints = this.#commented !== null || this.#hinted.size > 0 || messages.includes(HINT)
+    if (!hasHints && !this.#concernsMesh(messages)) {
+      this.#relay.receive(messages)
+      return
+    }
+    // The hints of one batch do not hold for its neighbors in a pipeline.
+    for (let rest = messages; rest.length > 0;) {
+      const batch = firstBatch(rest)
+      rest = rest.subarray(batch.length)
+      const replaced = replaceTexts(batch, (sql, name) => this.#replace(sql, name))
+      this.#commented ??= this.#preparedHints(batch)
+      this.#relay.receive(replaced, this.#commented)
+      if (endsBatch(typesIn(batch).at(-1))) this.#commented = null
+    }
   }
 
   handleDrained(): void {

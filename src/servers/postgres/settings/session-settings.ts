@@ -181,6 +181,10 @@ export class SessionSettings {
   }
 
   /** Runs RESET ALL, which is also part of DISCARD ALL. */
+  isEmpty(name: string): boolean {
+    return this.#valueOf(name) === ''
+  }
+
   resetAll(): void {
     this.#session = this.#start
     this.#local = NONE

@@ -8,6 +8,7 @@ export interface DatabaseOffer {
   engine: string
   server?: CopyServer
   serverRoles?: boolean
+  strongReads?: boolean
 }
 
 export namespace DatabaseOffer {
@@ -43,6 +44,11 @@ export namespace DatabaseOffer {
         if (obj.serverRoles != null) {
           w.uint32(40)
           w.bool(obj.serverRoles)
+        }
+
+        if (obj.strongReads != null) {
+          w.uint32(48)
+          w.bool(obj.strongReads)
         }
 
         if (opts.lengthDelimited !== false) {
@@ -81,6 +87,10 @@ export namespace DatabaseOffer {
             }
             case 5: {
               obj.serverRoles = reader.bool()
+              break
+            }
+            case 6: {
+              obj.strongReads = reader.bool()
               break
             }
             default: {

@@ -2,8 +2,11 @@
  * Simple queries that read the state a session has left on its connection, and that apply the same
  * settings to another connection.
  */
+import { CODE_VERSION } from '../../../../engines/postgres/statements/stored-code.ts'
 
 export interface SessionState {
+  /** The version of the database's stored code. */
+  readonly version: string
   /** Settings by name that differ from those of the login. */
   readonly settings: ReadonlyMap<string, string>
   /** Prepared statements, except those of the command PREPARE. */
@@ -21,8 +24,8 @@ const LASTVAL_SEQUENCE = 'pg_temp.reedbase_lastval'
 /** `lastval()` fails if it has no value, so a block passes it on in a local setting. */
 const READ_LASTVAL = `DO 'BEGIN PERFORM pg_catalog.set_config(''reedbase_relay.lastval'', pg_catalog.lastval()::pg_catalog.text, true); EXCEPTION WHEN OTHERS THEN NULL; END'`
 
-/** Asks only for `lastval()`, and returns an empty text if it has no value. */
-export const LASTVAL_QUERY = `${READ_LASTVAL}; SELECT COALESCE(pg_catalog.current_setting('reedbase_relay.lastval', true), '')`
+/** Returns the version of the stored code, a space, and `lastval()` if it has a value. */
+export const LASTVAL_QUERY = `${READ_LASTVAL}; SELECT pg_catalog.concat(${CODE_VERSION}, ' ', pg_catalog.current_setting('reedbase_relay.lastval', true))`
 
 /** State that pins a session to its connection. The first match is reported. */
 const PINS = {
@@ -38,10 +41,11 @@ const PINS = {
  */
 export function stateQuery(settingNames: Iterable<string>): string {
   const pins = Object.entries(PINS).map(([name, test]) => `CASE WHEN ${test} THEN '${name}' END`)
-  return `${READ_LASTVAL}; SELECT ${hexJson(`
+  return `${READ_LASTVAL}; WITH listed AS MATERIALIZED (SELECT name, setting, source FROM pg_catalog.pg_settings) SELECT ${hexJson(`
+'version', ${CODE_VERSION},
 'settings', (SELECT pg_catalog.json_object_agg(name, setting) FROM (
-SELECT name, setting FROM pg_catalog.pg_settings WHERE source = 'session' AND name !~ '^transaction_'
-UNION ALL SELECT name, pg_catalog.current_setting(name, true) FROM pg_catalog.unnest(${textArray(settingNames)}) AS named (name) WHERE pg_catalog.current_setting(name, true) <> ''
+SELECT name, setting FROM listed WHERE source = 'session' AND name !~ '^transaction_'
+UNION ALL SELECT name, pg_catalog.current_setting(name, true) FROM pg_catalog.unnest(${textArray(settingNames)}) AS named (name) WHERE pg_catalog.current_setting(name, true) IS NOT NULL AND name NOT IN (SELECT pg_catalog.lower(name) FROM listed)
 UNION ALL SELECT 'session_authorization', session_user::pg_catalog.text FROM pg_catalog.pg_stat_get_activity(pg_catalog.pg_backend_pid()) AS own WHERE own.usesysid <> (SELECT oid FROM pg_catalog.pg_roles WHERE rolname = session_user)
 UNION ALL SELECT 'role', pg_catalog.current_setting('role') WHERE pg_catalog.current_setting('role') <> 'none'
 ) AS set (name, setting)),
@@ -52,15 +56,11 @@ UNION ALL SELECT 'role', pg_catalog.current_setting('role') WHERE pg_catalog.cur
 }
 
 /** Builds an object of the fields in hexadecimal, which no encoding of the client changes. */
-export function hexJson(fields: string): string {
+function hexJson(fields: string): string {
   return `pg_catalog.encode(pg_catalog.convert_to(pg_catalog.json_build_object(${fields})::pg_catalog.text, 'UTF8'), 'hex')`
 }
 
-export function readHexJson(value: string): unknown {
-  return JSON.parse(Buffer.from(value, 'hex').toString())
-}
-
-export function textArray(texts: Iterable<string>): string {
+function textArray(texts: Iterable<string>): string {
   return `ARRAY[${[...texts].map(quote).join()}]::pg_catalog.text[]`
 }
 
@@ -75,7 +75,8 @@ export function lastvalStatement(value: string): string {
 
 /** Parses the single value that `stateQuery` returns. */
 export function readState(value: string): SessionState {
-  const read = readHexJson(value) as {
+  const read = JSON.parse(Buffer.from(value, 'hex').toString()) as {
+    readonly version: string
     readonly settings: Readonly<Record<string, string>> | null
     readonly prepared: readonly string[] | null
     readonly channels: readonly string[] | null
@@ -83,6 +84,7 @@ export function readState(value: string): SessionState {
     readonly lastValue: string | null
   }
   return {
+    version: read.version,
     settings: new Map(Object.entries(read.settings ?? {})),
     prepared: read.prepared ?? [],
     channels: read.channels ?? [],

@@ -5,6 +5,8 @@
  * that the statements ran no such code.
  */
 import type { LinkState } from '../../../../engines/postgres/links/server-link.ts'
+import { Effect } from '../../../../engines/postgres/statements/code-map.ts'
+import { CODE_QUERY, type StoredCode } from '../../../../engines/postgres/statements/stored-code.ts'
 import type { ClientStatements } from './client-statements.ts'
 import {
   DISCARD_QUERY,
@@ -14,10 +16,10 @@ import {
   RESET_QUERY,
   restoreQuery,
   settingsQuery,
+  type SessionState,
   stateQuery,
 } from './session-state.ts'
 import { isDefinitionTag, isStateTag, type TextMarks } from './statement-text.ts'
-import type { StoredCode } from './stored-code.ts'
 
 /** A query of the relay's own. `finish` takes its value, or null if the server refused it. */
 export interface Question {
@@ -26,7 +28,12 @@ export interface Question {
 }
 
 /** Limit for the names that are collected between two questions. */
-const NAMES_MAX = 1_000
+const NAMES_MAX = 4_000
+/**
+ * A query that calls nothing new and reads no new relation is trusted for this long without any
+ * question. All other statements are checked against the present version of the stored code.
+ */
+const TRUSTED_MS = 5_000
 /** Limit for the application settings that are tracked for a session. */
 const SETTING_NAMES_MAX = 64
 const UNREPORTED = 'state that the server does not report'
@@ -46,7 +53,7 @@ export class SessionTracker {
   /** Whether those statements may have left state whatever their names are. */
   #mayHaveState = false
   #hasWritten = false
-  #hasLookedUp = false
+  #hasLoadedCode = false
   /** Whether those statements ran on a connection that is lost. */
   #isInDoubt = false
   /** The connection that has the session's latest values of sequences. */
@@ -64,6 +71,10 @@ export class SessionTracker {
   #mustRestore = false
   /** Whether a RESET may have replaced startup settings with the server login's. */
   #hasReset = false
+  /** What the client has reset since the last question. */
+  readonly #resets = new Set<string>()
+  /** Receives the session's settings each time that the server has reported them. */
+  onSettings: ((settings: ReadonlyMap<string, string>) => void) | null = null
 
   /** `startSettings` are the settings that RESET returns to. */
   constructor(
@@ -75,6 +86,8 @@ export class SessionTracker {
     this.#statements = statements
     this.#startSettings = startSettings
     this.#settings = settingsQuery(startSettings)
+    for (const name of startSettings.keys())
+      if (name.includes('.')) this.#settingNames.add(name.toLowerCase())
   }
 
   /** Why the session is pinned to its connection, such as a temporary table; null if it is not. */
@@ -89,13 +102,33 @@ export class SessionTracker {
 
   /** Whether all that the session has left on its connection is known. */
   get isKnown(): boolean {
-    return !this.#hasWritten && this.#isPlain
+    if (this.#mustAsk || this.#mayHaveState || this.#hasWritten) return false
+    return (
+      this.#names.size === 0 || (this.#code.isConfirmed(this.#names, TRUSTED_MS) && this.#isPlain)
+    )
   }
 
   /** Whether the statements since the last question have at most used sequences. */
   get #isPlain(): boolean {
+    return !this.#mustAsk && !this.#mayHaveState && !this.#has(Effect.runs)
+  }
+
+  /** Whether the code behind those statements may have an effect. */
+  #has(effect: number): boolean {
+    const { map } = this.#code
+    if (map === null) return effect === Effect.runs && this.#names.size > 0
+    const isWriting = this.#hasWritten || this.#mayHaveState
+    const effects = this.#names.size < NAMES_MAX ? map.effectsOf(this.#names, isWriting) : map.all
+    return (effects & effect) !== 0
+  }
+
+  /** Whether the code behind the text is known to leave state that cannot move. */
+  mayPin({ names, writes }: TextMarks): boolean {
+    const { map } = this.#code
     return (
-      !this.#mustAsk && !this.#mayHaveState && this.#code.areInert(this.#names, this.#hasWritten)
+      map !== null &&
+      (map.all & Effect.pins) !== 0 &&
+      (map.effectsOf(names, writes) & Effect.pins) !== 0
     )
   }
 
@@ -111,18 +144,23 @@ export class SessionTracker {
 
   handleText(marks: TextMarks, link: LinkState): void {
     if (marks.changesState) this.#mustAsk = true
-    if (marks.resetsSetting) this.#hasReset = true
-    if (marks.isLocalSet) this.#localSets++
+    for (const name of marks.resets) this.#handleReset(name)
+    this.#localSets += marks.localSets
     if (marks.hasHiddenState) this.#hasHiddenState = true
     for (const name of marks.settingNames)
-      if (this.#settingNames.size < SETTING_NAMES_MAX) this.#settingNames.add(name)
-      else this.#hasHiddenState = true
+      if (this.#settingNames.size < SETTING_NAMES_MAX) this.#settingNames.add(name.toLowerCase())
+      else this.#hasHiddenState ||= !this.#settingNames.has(name.toLowerCase())
     if (marks === this.#lastMarks) return
     this.#lastMarks = marks
     for (const name of marks.names) if (this.#names.size < NAMES_MAX) this.#names.add(name)
     if (marks.mayLeaveState || this.#names.size >= NAMES_MAX) this.#mayHaveState = true
     if (marks.writes) this.#hasWritten = true
     if (this.#mayHaveState || this.#hasWritten) this.#handleTraces(link)
+  }
+
+  #handleReset(name: string): void {
+    this.#hasReset = true
+    if (this.#resets.size < SETTING_NAMES_MAX) this.#resets.add(name)
   }
 
   #handleTraces(link: LinkState): void {
@@ -138,14 +176,17 @@ export class SessionTracker {
     return lastvalStatement(this.#lastValue)
   }
 
-  handleTag(tag: string): void {
-    if (isDefinitionTag(tag)) this.#code.forget()
+  handleTag(tag: string, isOutsideBlock: boolean): void {
+    if (isDefinitionTag(tag)) this.#code.doubt()
     if (!isStateTag(tag, this.#pin !== null)) return
     if (tag === 'DISCARD ALL' || tag === 'DISCARD SEQUENCES') this.#lastValue = null
-    if (tag === 'DISCARD ALL') this.#hasHiddenState = false
+    if (tag === 'DISCARD ALL') for (const name of ['all', 'role']) this.#handleReset(name)
+    // Within a block, a rollback would bring the hidden settings back.
+    if (tag === 'DISCARD ALL' || (tag === 'RESET' && isOutsideBlock && this.#resets.has('all')))
+      this.#hasHiddenState = false
     if (tag === 'SET' && this.#localSets > 0) this.#localSets--
     else this.#mustAsk = true
-    if (tag === 'RESET' || tag === 'DISCARD ALL') this.#hasReset = true
+    if (tag === 'RESET') this.#hasReset = true
     if (tag === 'DISCARD ALL' || tag === 'DEALLOCATE ALL') this.#statements.handleAllRemoved()
   }
 
@@ -163,9 +204,9 @@ export class SessionTracker {
   }
 
   /** Handles statements of the client that the relay has run again, and whose tags it hides. */
-  handleRepeated({ resetsSetting }: TextMarks): void {
+  handleRepeated({ resets }: TextMarks): void {
     this.#mustAsk = true
-    this.#hasReset ||= resetsSetting
+    for (const name of resets) this.#handleReset(name)
   }
 
   handleTransactionEnd(): void {
@@ -181,37 +222,34 @@ export class SessionTracker {
   /** Returns the next question to the server between two transactions, or null. */
   ask(link: LinkState): Question | null {
     if (!this.#mustAsk && !this.#isLeaving) return null
-    const lookUp = this.#lookUp()
-    if (lookUp !== null) return lookUp
-    if (this.#hasWritten && this.#isPlain) return this.#askLastval()
-    const { isKnown } = this
-    if (!isKnown && this.#hasRunCode && this.#code.hidesSetting(this.#usedNames))
-      this.#hasHiddenState = true
-    if (!isKnown && !this.#code.areInert(this.#names)) this.#handleTraces(link)
-    if (!isKnown) return this.#askState(link)
-    this.#forgetStatements()
-    return null
+    if (this.isKnown) {
+      this.#forgetStatements()
+      return null
+    }
+    // Only a session that leaves reads the code: a migration changes it with each statement.
+    if (this.#isLeaving && this.#needsCode) return this.#loadCode()
+    return this.#isPlain ? this.#askLastval() : this.#askState(link)
   }
 
-  get #hasRunCode(): boolean {
-    return this.#mayHaveState || this.#names.size > 0
+  get #needsCode(): boolean {
+    return this.#names.size > 0 && this.#code.map === null && !this.#hasLoadedCode
   }
 
-  /** The names in the statements since the last question; null if they were too many. */
-  get #usedNames(): ReadonlySet<string> | null {
-    return this.#names.size < NAMES_MAX ? this.#names : null
-  }
-
-  #lookUp(): Question | null {
-    const lookUp = this.#hasRunCode && !this.#hasLookedUp ? this.#code.lookUp(this.#names) : null
-    if (lookUp === null) return null
-    this.#hasLookedUp = true
+  #loadCode(): Question {
+    this.#hasLoadedCode = true
     return {
-      sql: lookUp.sql,
+      sql: CODE_QUERY,
       finish: (value) => {
-        if (value !== null) lookUp.finish(value)
+        if (value !== null) this.#code.load(value, this.#names)
       },
     }
+  }
+
+  /** Whether a question was based on the code that the statements have run, as far as it can be. */
+  #isBasedOn(version: string, map: StoredCode['map']): boolean {
+    if (this.#names.size === 0) return true
+    const isCurrent = this.#code.confirm(version, this.#names) && map === this.#code.map
+    return isCurrent || this.#hasLoadedCode
   }
 
   #forgetStatements(): void {
@@ -219,7 +257,7 @@ export class SessionTracker {
     this.#isLeaving = false
     this.#mayHaveState = false
     this.#hasWritten = false
-    this.#hasLookedUp = false
+    this.#hasLoadedCode = false
     this.#isInDoubt = false
     this.#names.clear()
     this.#lastMarks = null
@@ -231,60 +269,94 @@ export class SessionTracker {
    */
   findLostState(): Question | boolean {
     if (!this.#isInDoubt) return false
-    const lookUp = this.#lookUp()
-    if (lookUp !== null) return lookUp
-    const isLost = this.#code.leavesState(this.#usedNames)
+    if (this.#names.size > 0 && !this.#hasLoadedCode) return this.#loadCode()
+    const isLost = this.#has(Effect.leavesState)
     this.#forgetStatements()
     return isLost
   }
 
   #askLastval(): Question {
+    const { map } = this.#code
     return {
       sql: LASTVAL_QUERY,
       finish: (value) => {
-        this.#forgetStatements()
-        if (value !== '') this.#lastValue = value
+        const [version, lastValue = null] = value?.split(' ') ?? []
+        if (lastValue !== '') this.#lastValue = lastValue
+        if (version === undefined || this.#isBasedOn(version, map)) this.#forgetStatements()
       },
     }
   }
 
   #askState(link: LinkState): Question {
+    const { map } = this.#code
+    if (this.#has(Effect.runs)) this.#handleTraces(link)
     this.#isAsking = true
     return {
-      sql: stateQuery(new Set([...this.#settingNames, ...this.#code.settingNames])),
+      sql: stateQuery(new Set([...this.#settingNames, ...(map?.settingNames ?? [])])),
       finish: (value) => {
         this.#isAsking = false
-        this.#forgetStatements()
-        if (value === null) {
-          // The session cannot move.
+        this.#mustAsk = false
+        const state = value === null ? null : readState(value)
+        if (state === null || this.#isBasedOn(state.version, map)) {
+          this.#hasHiddenState ||= this.#has(Effect.hidesSetting)
+          this.#forgetStatements()
+        } else this.#mayHaveState = true
+        if (state !== null) this.#handleState(state, link)
+        else {
           this.#pin = UNREPORTED
           link.settings = null
-          return
         }
-        const { settings, prepared, channels, pin, lastValue } = readState(value)
-        this.channels = channels
-        this.#lastValue = lastValue ?? this.#lastValue
-        this.#statements.reconcile(prepared)
-        this.#pin = pin ?? (this.#hasHiddenState ? UNREPORTED : null)
-        link.settings = settingsQuery(settings)
-        this.#settings = settingsQuery(this.#withStart(settings))
-        this.#mustRestore = link.settings !== this.#settings
       },
     }
+  }
+
+  #handleState(
+    { settings, prepared, channels, pin, lastValue }: SessionState,
+    link: LinkState,
+  ): void {
+    this.channels = channels
+    this.#lastValue = lastValue ?? this.#lastValue
+    this.#statements.reconcile(prepared)
+    this.#pin = pin ?? (this.#hasHiddenState ? UNREPORTED : null)
+    // A setting with a dot stays on the connection as empty, also one of another client.
+    const own = new Map(
+      [...settings].filter(
+        ([name, value]) => value !== '' || !name.includes('.') || this.#settingNames.has(name),
+      ),
+    )
+    link.settings = settingsQuery(own)
+    this.#settings = settingsQuery(this.#withStart(own))
+    this.#mustRestore = link.settings !== this.#settings
+    this.#resets.clear()
+    this.onSettings?.(own)
   }
 
   /** Adds the startup settings that the client has reset. */
   #withStart(settings: ReadonlyMap<string, string>): ReadonlyMap<string, string> {
     const present = new Set([...settings.keys()].map((name) => name.toLowerCase()))
-    const missing = [...this.#startSettings].filter(([name]) => !present.has(name.toLowerCase()))
-    return missing.length === 0 ? settings : new Map([...settings, ...missing])
+    const all = new Map(settings)
+    for (const [name, value] of this.#startSettings) {
+      const key = name.toLowerCase()
+      const isEmpty = key === 'role' ? !present.has(key) : key.includes('.') && all.get(key) === ''
+      if (isEmpty ? this.#isReset(key) : !present.has(key)) all.set(isEmpty ? key : name, value)
+    }
+    return all
   }
 
-  /** Returns SQL that restores startup settings after a RESET within a transaction, or null. */
+  /** Whether the client has reset a setting that it could also have set to nothing. */
+  #isReset(name: string): boolean {
+    return this.#resets.has(name) || (name !== 'role' && this.#resets.has('all'))
+  }
+
+  /** Returns SQL that restores startup settings after a RESET, or null. */
   restore(): string | null {
     if (!this.#hasReset || this.#startSettings.size === 0) return null
     this.#hasReset = false
-    return restoreQuery(this.#startSettings)
+    const reset = [...this.#startSettings].filter(([name]) => {
+      const key = name.toLowerCase()
+      return (key !== 'role' && !key.includes('.')) || this.#isReset(key)
+    })
+    return reset.length === 0 ? null : restoreQuery(new Map(reset))
   }
 
   /** Returns SQL that gives the connection this session's settings; null if it has them. */
@@ -307,9 +379,9 @@ export class SessionTracker {
   }
 
   handleLost(): void {
-    this.#isInDoubt = this.#hasRunCode && !this.isKnown
+    this.#isInDoubt = (this.#mayHaveState || this.#names.size > 0) && !this.isKnown
     this.#isLeaving = false
-    this.#hasLookedUp = false
+    this.#hasLoadedCode = false
     // An INSERT may have changed the value unseen.
     if (this.#isInDoubt) this.#lastValue = null
     else this.#forgetStatements()

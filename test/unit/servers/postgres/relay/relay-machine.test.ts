@@ -35,9 +35,9 @@ class Session {
     return shownFromClient(this.machine.next() ?? Buffer.alloc(0))
   }
 
-  /** Answers the question to the catalog: these names run code. */
-  answerCatalog(...active: string[]): void {
-    const value = JSON.stringify({ active, isSearched: true, settings: null, stateful: null })
+  /** Answers the question for the stored code: these functions exist. */
+  answerCatalog(...functions: string[]): void {
+    const value = JSON.stringify(['v1', functions.map((name) => ['function', name, ''])])
     this.server(`D ${Buffer.from(value).toString('hex')}`, 'C SELECT 1', 'Z I')
   }
 
@@ -46,8 +46,15 @@ class Session {
     readonly settings?: Readonly<Record<string, string>>
     readonly prepared?: readonly string[]
     readonly pin?: string
+    readonly version?: string
   }): string[] {
-    const value = JSON.stringify({ settings: null, prepared: null, pin: null, ...state })
+    const value = JSON.stringify({
+      version: 'v1',
+      settings: null,
+      prepared: null,
+      pin: null,
+      ...state,
+    })
     return this.server(`D ${Buffer.from(value).toString('hex')}`, 'C SELECT 1', 'Z I')
   }
 }
@@ -303,7 +310,7 @@ describe('settings', () => {
     first.server('1', '2', 'C SELECT 1', 'Z I')
     expect(first.next()).toEqual([])
     first.machine.leave()
-    expect(first.next()[0]).toContain("E'become'")
+    expect(first.next()[0]).toContain('pg_proc')
     first.answerCatalog('become')
     expect(first.next()[0]).toContain('pg_settings')
     first.answerState({})
@@ -335,9 +342,42 @@ describe('settings', () => {
     session.next()
     session.answerCatalog()
     expect(session.next()[0]).toMatch(/^(?!.*pg_settings).*lastval/)
-    session.server('C DO', 'D 41', 'C SELECT 1', 'Z I')
+    session.server('C DO', 'D v1 41', 'C SELECT 1', 'Z I')
     session.attach(newLink())
     expect(session.client('Q SELECT lastval()').join()).toContain('START 41')
+  })
+
+  it('are asked for after a write if the stored code has changed', () => {
+    const session = attached()
+    const write = (version: string): void => {
+      session.client('Q INSERT INTO t VALUES (1)')
+      session.server('C INSERT 0 1', 'Z I')
+      session.machine.leave()
+      if (session.next()[0]?.includes('lastval') === false) {
+        session.answerCatalog()
+        session.next()
+      }
+      session.server('C DO', `D ${version} 41`, 'C SELECT 1', 'Z I')
+    }
+    write('v1')
+    expect(session.next()).toEqual([])
+    write('v2')
+    expect(session.next()[0]).toContain('pg_trigger')
+  })
+
+  it.each([
+    ["SET app.who = ''", 'C SET', false],
+    ['RESET app.who', 'C RESET', true],
+    ['RESET ALL', 'C RESET', true],
+  ])('of the start with a dot, after %s, return: %s', (sql, tag, returns) => {
+    const session = new Session(new Map([['app.who', 'admin']]))
+    session.attach(newLink())
+    session.server('C SET', 'Z I')
+    session.client(`Q ${sql}`)
+    session.server(tag, 'Z I')
+    session.next()
+    session.answerState({ settings: { 'app.who': '' } })
+    expect(session.next().join().includes('admin')).toBe(returns)
   })
 
   it('of the start return after RESET', () => {
@@ -358,6 +398,8 @@ describe('settings', () => {
     session.machine.reportedSettings.takeReports()
     session.client('Q RESET ALL', "Q SET TIME ZONE 'CET'", 'Q RESET ALL')
     expect(session.server('C RESET', 'S TimeZone=UTC', 'Z I')).toEqual(['C RESET', 'Z I'])
+    // The relay restores the setting before the next query of the pipeline.
+    expect(session.server('1', '2', 'S TimeZone=Asia/Tokyo', 'C SELECT 1', 'Z I')).toEqual([])
     expect(session.server('C SET', 'S TimeZone=CET', 'Z I')).toContain('S TimeZone=CET')
     expect(session.server('C RESET', 'S TimeZone=UTC', 'Z I')).toContain('S TimeZone=Asia/Tokyo')
   })
@@ -431,7 +473,7 @@ describe('COPY', () => {
     session.machine.leave()
     expect(session.next()).toHaveLength(1)
     expect(session.server('Z I')).toEqual(['Z I'])
-    expect(session.server('D 7b7d', 'C SELECT 1', 'Z I')).toEqual([])
+    session.answerCatalog()
     expect(session.machine.isIdle).toBe(true)
   })
 

@@ -1,0 +1,80 @@
+/** Finds the statements that look like plain reads, but must not run on just any server. */
+import { background } from '../../../base/background.ts'
+import { CodeMap, Effect } from './code-map.ts'
+import type { StatementFacts } from './statement-facts.ts'
+import type { StatementKind } from './statement-kinds.ts'
+import { CODE_QUERY, FULL_VERSION, StoredCode } from './stored-code.ts'
+
+/** After the first time the version is checked beside the statement, after the second before it. */
+const RECHECK_MS = 2_000
+const VALID_MS = 30_000
+/** Pause after a server has not answered, so that not every statement waits for it. */
+const RETRY_MS = 2_000
+const ONLY_BUILT_IN = new CodeMap([])
+
+/** Runs SQL, and returns the value of its last statement; null if the server is unavailable. */
+export type CodeQuery = (sql: string) => Promise<string | null>
+
+export class CodeCatalog {
+  readonly #query: CodeQuery
+  readonly #code = new StoredCode()
+  /** The latest map. It also serves while the server cannot be asked for a newer one. */
+  #map = ONLY_BUILT_IN
+  #checking: Promise<void> | null = null
+  #failedMs = -Infinity
+
+  constructor(query: CodeQuery) {
+    this.#query = query
+  }
+
+  /** Returns the statement's effects, as a sum of `Effect`. */
+  async effectsOf({
+    functions,
+    tables,
+  }: Pick<StatementFacts, 'functions' | 'tables'>): Promise<number> {
+    const names = [...tables.map(nameOf), ...functions.map((name) => `${nameOf(name)}(`)]
+    if (names.length === 0) return 0
+    if (!this.#code.isConfirmed(names, RECHECK_MS)) {
+      const checked = this.#check(names)
+      if (this.#code.isConfirmed(names, VALID_MS)) background(checked)
+      else await checked
+    }
+    return this.#map.effectsOf(names)
+  }
+
+  /** Returns the kind with the server that the code behind its names needs. */
+  async place(kind: StatementKind): Promise<StatementKind> {
+    const effects = await this.effectsOf(kind)
+    if ((effects & (Effect.locks | Effect.pins)) !== 0)
+      return { ...kind, server: 'primary', isGrantedByReplica: true }
+    if ((effects & Effect.needsPrimary) !== 0) return { ...kind, server: 'primary' }
+    const asksOwn = (effects & Effect.asksOwnServer) !== 0 && kind.server === 'any'
+    return asksOwn ? { ...kind, server: 'own' } : kind
+  }
+
+  #check(names: readonly string[]): Promise<void> {
+    if (performance.now() - this.#failedMs < RETRY_MS) return Promise.resolve()
+    return (this.#checking ??= this.#ask(names).finally(() => {
+      this.#checking = null
+    }))
+  }
+
+  async #ask(names: readonly string[]): Promise<void> {
+    const code = this.#code
+    const version = code.map === null ? '' : await this.#valueOf(`SELECT ${FULL_VERSION}`)
+    if (version === null || code.confirm(version, names)) return
+    const value = await this.#valueOf(CODE_QUERY)
+    if (value !== null) code.load(value, names)
+    this.#map = code.map ?? this.#map
+  }
+
+  async #valueOf(sql: string): Promise<string | null> {
+    const value = await this.#query(sql)
+    if (value === null) this.#failedMs = performance.now()
+    return value
+  }
+}
+
+function nameOf(qualified: string): string {
+  return qualified.slice(qualified.lastIndexOf('.') + 1).toLowerCase()
+}

@@ -1,0 +1,134 @@
+/**
+ * What the functions, views, policies and triggers of a database may do besides returning rows.
+ * Each name has the effects of all that its code names in turn. Schemas and overloads are not told
+ * apart, so the map errs towards an effect.
+ */
+import { namesIn, settingsIn } from './code-text.ts'
+import { serverFor } from './statement-kinds.ts'
+import { HARMLESS_VOLATILE } from './statement-policy.ts'
+
+export const Effect = {
+  /** Runs code that may do anything. PostgreSQL lets even a stable function call `set_config`. */
+  runs: 1,
+  /** The code shows that it leaves something in the session. */
+  leavesState: 2,
+  /** That state cannot move to another connection. */
+  pins: 4,
+  /** That state is a setting whose name is computed. */
+  hidesSetting: 8,
+  /** Takes an advisory lock, which a replica grants without asking the primary. */
+  locks: 16,
+  asksOwnServer: 32,
+  needsPrimary: 64,
+} as const
+
+/**
+ * A row of `CODE_QUERY`.
+ * - `function`, with its body; `volatile`: a volatile function in C.
+ * - `read`, `write`: code that runs when a relation is read, or changed.
+ * - `opaque`: a foreign table or a domain. `primary`: a sequence or an unlogged table.
+ * - `cascade`: a change of this table may change others. `operator`: a function behind a symbol.
+ */
+export type StoredObject = readonly [
+  kind: 'function' | 'volatile' | 'read' | 'write' | 'opaque' | 'primary' | 'cascade' | 'operator',
+  name: string,
+  code: string | null,
+]
+
+const SESSION_LOCK = /^pg_(?:try_)?advisory_lock(?:_shared)?\($/
+const TRANSACTION_LOCK = /^pg_(?:try_)?advisory_xact_lock(?:_shared)?\($/
+const SET_OR_LISTEN =
+  /(?:^|[;'$]|\b(?:begin|then|else|loop))\s*(?:listen\s|set\s+(?!local|constraints|transaction))/i
+const KEPT_OBJECT = /\btemp(?:orary)?\s+(?:table|view|sequence)\b|\bpg_temp\.|\bwith\s+hold\b/i
+const DROPPED_ON_COMMIT = /\bon\s+commit\s+drop\b/i
+const WRITES = /\b(?:insert|update|delete|merge|truncate)\b/i
+const PINNING = Effect.runs | Effect.leavesState | Effect.pins
+
+/** Names are as `namesIn` returns them. The code that a change of a table runs has the key `name!`. */
+export class CodeMap {
+  readonly #effects = new Map<string, number>()
+  /** The effects of operators and casts, which any statement may use without naming them. */
+  readonly #unnamed: number
+  /** The effects of all names together. */
+  readonly all: number
+  /** The settings with a dot that the code sets by name. */
+  readonly settingNames: readonly string[]
+
+  constructor(objects: readonly StoredObject[]) {
+    const users = new Map<string, string[]>()
+    const settingNames = new Set<string>()
+    const hasTriggers = objects.some(([kind]) => kind === 'write')
+    for (const [kind, written, code] of objects) {
+      const name = written.toLowerCase()
+      const key = keyOf(kind, name)
+      if (kind === 'primary') this.#add(key, Effect.needsPrimary)
+      else if (kind === 'cascade') this.#add(key, hasTriggers ? Effect.runs : 0)
+      else if (kind === 'volatile') this.#add(key, HARMLESS_VOLATILE.has(name) ? 0 : Effect.runs)
+      else if (kind !== 'read' && kind !== 'operator') this.#add(key, Effect.runs)
+      // `row.name` calls a function, too.
+      if (kind === 'function') this.#add(name, Effect.runs)
+      if (code === null) continue
+      const settings = settingsIn(code)
+      for (const setting of settings.names) settingNames.add(setting.toLowerCase())
+      if (settings.configures || SET_OR_LISTEN.test(code)) this.#add(key, Effect.leavesState)
+      if (settings.isHidden) this.#add(key, PINNING | Effect.hidesSetting)
+      if (KEPT_OBJECT.test(code) && !DROPPED_ON_COMMIT.test(code)) this.#add(key, PINNING)
+      const used = namesIn(code)
+      for (const one of WRITES.test(code) ? [...used, ...used.map(changeOf)] : used) {
+        if (!users.has(one)) users.set(one, [])
+        users.get(one)?.push(key)
+      }
+    }
+    this.#spread(users)
+    const ofOperators = this.#effects.get('') ?? 0
+    this.#unnamed = (ofOperators & Effect.leavesState) === 0 ? 0 : Effect.runs
+    this.all = [...this.#effects.values()].reduce((all, effects) => all | effects, 0)
+    this.settingNames = [...settingNames]
+  }
+
+  /** Returns whether that was news. */
+  #add(key: string, effects: number): boolean {
+    const known = this.#effects.get(key) ?? 0
+    if ((known | effects) !== known) this.#effects.set(key, known | effects)
+    return (known | effects) !== known
+  }
+
+  /** Passes the effects of each name on to the code that uses it. */
+  #spread(users: ReadonlyMap<string, readonly string[]>): void {
+    const changed = [...users.keys()]
+    for (let name = changed.pop(); name !== undefined; name = changed.pop()) {
+      const effects = this.#effectsOf(name)
+      for (const user of users.get(name) ?? []) if (this.#add(user, effects)) changed.push(user)
+    }
+  }
+
+  #effectsOf(name: string): number {
+    return (this.#effects.get(name) ?? 0) | builtInEffects(name)
+  }
+
+  /** The effects of a statement with these names. */
+  effectsOf(names: Iterable<string>, isWriting = false): number {
+    let effects = this.#unnamed
+    for (const name of names)
+      effects |= this.#effectsOf(name) | (isWriting ? (this.#effects.get(changeOf(name)) ?? 0) : 0)
+    return effects
+  }
+}
+
+function changeOf(table: string): string {
+  return `${table}!`
+}
+
+function keyOf(kind: StoredObject[0], name: string): string {
+  if (kind === 'function' || kind === 'volatile') return `${name}(`
+  if (kind === 'write' || kind === 'cascade') return changeOf(name)
+  return kind === 'operator' ? '' : name
+}
+
+function builtInEffects(name: string): number {
+  if (!name.startsWith('pg_')) return 0
+  if (SESSION_LOCK.test(name)) return PINNING | Effect.locks
+  if (TRANSACTION_LOCK.test(name)) return Effect.locks
+  const server = name.endsWith('(') ? serverFor([], [name.slice(0, -1)]) : serverFor([name], [])
+  return server === 'any' ? 0 : server === 'own' ? Effect.asksOwnServer : Effect.needsPrimary
+}

@@ -1,0 +1,68 @@
+/**
+ * Searches SQL, or the body of a function, for what the server cannot be asked: the names that it
+ * may use, and the settings of applications, which no view lists. Strings are searched too, since
+ * they may be run.
+ */
+import { dependsOnStringSetting, SqlLexer } from '../../../sql/lexer.ts'
+
+export interface SettingsInText {
+  /** Whether a call of `set_config` may outlast the transaction. */
+  readonly configures: boolean
+  /** Settings with a dot in their names. */
+  readonly names: readonly string[]
+  /** Whether the name of a setting is computed. */
+  readonly isHidden: boolean
+}
+
+const WORD = /(?<![\p{L}\p{N}_$])([\p{L}_][\p{L}\p{N}_$]*)(\s*\()?/gu
+const QUOTED = /"((?:[^"]|""){1,63})"(\s*\()?/g
+const BLANK_CALL = ' '.repeat('set_config'.length)
+const CONFIG_NAME = /\bset_config"?\s*\(\s*(?:'([^']*)'(?:::text)?\s*,)?/gi
+const DOTTED_SET =
+  /\bset\s+(?:session\s+)?((?:[\w$]+|"[^"]+")(?:\.(?:[\w$]+|"[^"]+"))+|"[^".]+\.[^"]+")\s*(?:=|\bto\b)/gi
+/** A string that begins a SET, and ends or has a placeholder before the name is complete. */
+const COMPUTED_SET = /['$]\s*set\s+(?:session\s+)?[\w."]*['$%]/i
+
+/** Returns the names in lower case. A name that is called is also there as `name(`. */
+export function namesIn(text: string): string[] {
+  const lower = text.toLowerCase()
+  const names = new Set<string>()
+  for (const pattern of [WORD, QUOTED])
+    for (const [, written = '', call] of lower.matchAll(pattern)) {
+      const name = written.replaceAll('""', '"')
+      names.add(name)
+      if (call !== undefined) names.add(`${name}(`)
+    }
+  return [...names]
+}
+
+export function settingsIn(text: string): SettingsInText {
+  const configured = [...withoutLocalConfigs(text).matchAll(CONFIG_NAME)].map(([, name]) => name)
+  const set = [...text.matchAll(DOTTED_SET)].map(([, name = '']) => name.replaceAll('"', ''))
+  return {
+    configures: configured.length > 0,
+    names: [...set, ...configured.flatMap((name) => (name?.includes('.') ? name : []))],
+    isHidden:
+      configured.includes(undefined) || (/\bexecute\b/i.test(text) && COMPUTED_SET.test(text)),
+  }
+}
+
+/** Removes the name of each call `set_config(…, true)`, whose effect ends with the transaction. */
+function withoutLocalConfigs(sql: string): string {
+  if (!/set_config/i.test(sql) || dependsOnStringSetting(sql)) return sql
+  const lexer = new SqlLexer(sql, 'postgres')
+  /** For each open parenthesis, the start of the `set_config` before it; null for other words. */
+  const calls: Array<number | null> = []
+  let lasting = sql
+  let last = { text: '', start: 0 }
+  let beforeLast = ''
+  while (lexer.next() !== null) {
+    if (lexer.isMark('(')) calls.push(last.text === 'SET_CONFIG' ? last.start : null)
+    const call = lexer.isMark(')') ? (calls.pop() ?? null) : null
+    if (call !== null && beforeLast === ',' && last.text === 'TRUE')
+      lasting = lasting.slice(0, call) + BLANK_CALL + lasting.slice(call + BLANK_CALL.length)
+    beforeLast = last.text
+    last = { text: lexer.keyword || lexer.text, start: lexer.start }
+  }
+  return lasting
+}

@@ -1,0 +1,117 @@
+/**
+ * Keeps the map of a database's stored code up to date. Reading all code is slow, so the server is
+ * usually asked only for a version: a sum that changes with each definition.
+ */
+import { CodeMap, type StoredObject } from './code-map.ts'
+
+/** Objects with a lower OID belong to PostgreSQL itself. */
+const FIRST_USER_OID = 16_384
+const SET_CONFIG_OID = 2078
+const NAMES_MAX = 10_000
+
+const USES_OF_FUNCTIONS = `pg_catalog.pg_depend
+  WHERE refclassid = 'pg_catalog.pg_proc'::pg_catalog.regclass AND refobjid >= ${FIRST_USER_OID}`
+const ONLY_AT_PRIMARY = `pg_catalog.pg_class
+  WHERE relpersistence = 'u' OR relkind = 'S' AND relpersistence = 'p'`
+
+/** A changed row of the catalog has a new `xmin`. */
+const sumOf = (rows: string): string =>
+  `(SELECT pg_catalog.sum(xmin::pg_catalog.text::pg_catalog.int8) FROM ${rows})`
+
+/** An expression for the version of functions, views, and what uses a function. It needs no scan. */
+export const CODE_VERSION = `pg_catalog.concat_ws('.', 'code',
+  ${sumOf(`pg_catalog.pg_proc WHERE oid >= ${FIRST_USER_OID}`)},
+  ${sumOf(`pg_catalog.pg_rewrite WHERE oid >= ${FIRST_USER_OID}`)},
+  ${sumOf(USES_OF_FUNCTIONS)}, '')`
+/** The same, followed by the version of sequences and unlogged tables. */
+export const FULL_VERSION = `pg_catalog.concat(${CODE_VERSION}, ${sumOf(ONLY_AT_PRIMARY)})`
+
+/**
+ * Returns JSON for `StoredCode.load`. Expressions are read from their stored trees, because the
+ * functions that print them would wait for locks on their tables.
+ */
+export const CODE_QUERY = `SET LOCAL search_path = pg_catalog, pg_temp; SET LOCAL jit = off;
+WITH stored AS (
+  SELECT oid, proname, prosrc, prokind FROM pg_proc WHERE oid >= ${FIRST_USER_OID} AND (prokind = 'a'
+    OR prolang NOT IN (SELECT oid FROM pg_language WHERE lanname IN ('c', 'internal')))
+), trees (kind, relation, tree) AS (
+  SELECT CASE ev_type WHEN '1' THEN 'read' ELSE 'write' END, ev_class, ev_action::text
+    FROM pg_rewrite WHERE oid >= ${FIRST_USER_OID}
+  UNION ALL SELECT 'read', polrelid, concat(polqual, polwithcheck) FROM pg_policy
+  UNION ALL SELECT 'write', tgrelid, 'funcid ' || tgfoid FROM pg_trigger WHERE NOT tgisinternal
+  UNION ALL SELECT 'write', adrelid, adbin::text FROM pg_attrdef
+    WHERE oid IN (SELECT objid FROM ${USES_OF_FUNCTIONS})
+  UNION ALL SELECT 'write', conrelid, conbin::text FROM pg_constraint
+    WHERE oid IN (SELECT objid FROM ${USES_OF_FUNCTIONS})
+), objects (kind, name, code) AS (
+  SELECT 'function', proname, CASE
+    WHEN prokind = 'a' THEN (SELECT aggtransfn || '(' || aggfinalfn || '(' FROM pg_aggregate WHERE aggfnoid = oid)
+    WHEN prosrc = '' THEN pg_get_functiondef(oid) ELSE prosrc END FROM stored
+  UNION ALL SELECT DISTINCT 'volatile', proname, NULL FROM pg_proc WHERE provolatile = 'v'
+  UNION ALL SELECT kind, relname, (
+    SELECT string_agg(DISTINCT CASE used[1]
+      WHEN 'relid' THEN (SELECT quote_ident(relname) FROM pg_class WHERE oid = used[2]::oid)
+      ELSE (SELECT quote_ident(proname) || '(' FROM pg_proc WHERE oid = used[2]::oid AND oid <> ${SET_CONFIG_OID})
+    END, ' ') FROM regexp_matches(tree, '(funcid|relid) ([0-9]+)', 'g') AS used
+  ) FROM trees JOIN pg_class ON oid = relation
+  UNION ALL SELECT 'read', relname, pg_get_ruledef(rule.oid)
+    FROM pg_rewrite rule JOIN pg_class ON pg_class.oid = ev_class
+    WHERE rule.oid >= ${FIRST_USER_OID} AND ev_action::text LIKE '%:funcid ${SET_CONFIG_OID} %'
+  UNION ALL SELECT 'opaque', relname, NULL FROM pg_class WHERE relkind = 'f'
+  UNION ALL SELECT 'opaque', typname, NULL FROM pg_type WHERE typtype = 'd' AND oid >= ${FIRST_USER_OID}
+  UNION ALL SELECT 'primary', relname, NULL FROM ${ONLY_AT_PRIMARY}
+  UNION ALL SELECT 'cascade', relname, NULL FROM pg_class WHERE relhassubclass OR oid IN (
+    SELECT confrelid FROM pg_constraint WHERE confupdtype IN ('c', 'n', 'd') OR confdeltype IN ('c', 'n', 'd'))
+  UNION ALL SELECT 'operator', proname, quote_ident(proname) || '(' FROM stored WHERE oid IN (
+    SELECT oprcode::oid FROM pg_operator UNION ALL SELECT castfunc FROM pg_cast)
+)
+SELECT encode(convert_to(json_build_array(${FULL_VERSION},
+  (SELECT json_agg(json_build_array(kind, name, code)) FROM objects))::text, 'UTF8'), 'hex')`
+
+export class StoredCode {
+  readonly #nowMs: () => number
+  /** Null until it has been loaded, and once it is known to be outdated. */
+  map: CodeMap | null = null
+  #version = ''
+  /** When the server last confirmed the version, and the names that were in use by then. */
+  #confirmedMs = -Infinity
+  readonly #confirmed = new Set<string>()
+
+  constructor(nowMs: () => number = () => performance.now()) {
+    this.#nowMs = nowMs
+  }
+
+  /** Whether the map held within that time. A new name may be that of a new object. */
+  isConfirmed(names: Iterable<string>, withinMs: number): boolean {
+    if (this.map === null || this.#nowMs() - this.#confirmedMs >= withinMs) return false
+    for (const name of names) if (!this.#confirmed.has(name)) return false
+    return true
+  }
+
+  /** Takes a version that the server gave after the names were used. Returns whether it is ours. */
+  confirm(version: string, names: Iterable<string>): boolean {
+    if (this.map === null || !this.#version.startsWith(version)) {
+      this.map = null
+      return false
+    }
+    if (this.#confirmed.size > NAMES_MAX) this.#confirmed.clear()
+    for (const name of names) this.#confirmed.add(name)
+    this.#confirmedMs = this.#nowMs()
+    return true
+  }
+
+  /** Takes the value of `CODE_QUERY`. */
+  load(value: string, names: Iterable<string>): void {
+    const json = Buffer.from(value, 'hex').toString()
+    const [version, objects] = JSON.parse(json) as [string, StoredObject[] | null]
+    this.map = new CodeMap(objects ?? [])
+    this.#version = version
+    this.#confirmed.clear()
+    this.confirm(version, names)
+  }
+
+  /** Call it after anything that may have defined code. */
+  doubt(): void {
+    this.#confirmedMs = -Infinity
+  }
+}
