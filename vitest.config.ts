@@ -58,6 +58,7 @@ const long = [
   'test/differential/differential.test.ts',
   // The same programs as in test/released.
   'test/docs/examples.test.ts',
+  'test/docs/generated-pages.test.ts',
   'test/integration/cli/completion-hostile.test.ts',
   'test/integration/cli/lost-node.test.ts',
   'test/integration/cli/terminal.test.ts',

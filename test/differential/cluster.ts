@@ -1,7 +1,7 @@
 /**
  * A primary, a lagging replica and a node beside each, started once for all seeds. The nodes serve
- * `shop`, the same with `pool=session` as `own_shop`, and `ledger`, whose primary they reach through
- * a proxy. `direct` is a twin of `shop` that no node knows.
+ * `shop`, the same with `pool=session` as `own_shop`, and `ledger`, whose primary they reach
+ * through a proxy. `direct` is a twin of `shop` that no node knows.
  */
 import { freePort } from '../support/processes/free-port.ts'
 import { type NodeProcess, TestMesh, until } from '../support/processes/nodes.ts'

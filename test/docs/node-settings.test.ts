@@ -105,6 +105,7 @@ describe('the exports of the package', () => {
       'createNode',
       'createRowsResult',
       'createScoringStrategy',
+      'toJson',
       'typed',
     ])
     const pages = (

@@ -68,7 +68,9 @@ export interface LeaseService {
 }
 
 interface OwnClaim {
-  /** Resolves to the log index or revision of the claim; null if the claim ended before its turn. */
+  /**
+   * Resolves to the log index or revision of the claim; null if the claim ended before its turn.
+   */
   readonly held: PromiseWithResolvers<number | null>
   readonly lost: AbortController
   readonly name: string

@@ -36,8 +36,8 @@ export function hostAddresses(): HostAddress[] {
 
 /**
  * The hosts that a listener on `0.0.0.0` or `::` announces, the most promising first: nodes of
- * earlier builds probe only the first. Loopback comes last, and shows peers that the node listens on
- * every address.
+ * earlier builds probe only the first. Loopback comes last, and shows peers that the node listens
+ * on every address.
  * @param preferred the address that is known to reach other members
  */
 export function announcedHosts(

@@ -4,13 +4,9 @@ import { join } from 'node:path'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { MeshError } from '../../base/errors.ts'
 import { checkNotLost, markRequired } from '../../base/files/access-file.ts'
-import { IDENTITY_FILE } from '../../base/files/data-folder.ts'
 import type { Log } from '../../base/log.ts'
 import { loadIdentity } from '../../mesh/identity.ts'
 import { ACCESS_FILES, UNFINISHED_RESTORE_FILE } from './folder-contents.ts'
-
-/** A node that has run in a folder leaves at least one of these. */
-const tracesOfRun = ['start.json', 'members.json', 'nodes.csv']
 
 /** @throws MeshError ERR_DATA_DIR_UNUSABLE after an unfinished restore, or a lost access file */
 export function checkComplete(dataDir: string): void {
@@ -28,13 +24,6 @@ export function checkComplete(dataDir: string): void {
  */
 export async function checkAtStart(dataDir: string, log: Log): Promise<void> {
   checkComplete(dataDir)
-  const has = (name: string): boolean => existsSync(join(dataDir, name))
-  const missing = ACCESS_FILES.filter((name) => !has(name))
-  if (has(IDENTITY_FILE) && !tracesOfRun.some(has) && missing.length > 0)
-    log.warn(
-      { missing, nextStep: 'If the node had them, stop it and bring it back with rdb restore.' },
-      `the identity of this node seems copied without ${missing.join(', ')}; the node admits the clients and peers that these files would keep out`,
-    )
   // A full disk must not keep the node from starting.
   for (const name of ACCESS_FILES)
     await markRequired(join(dataDir, name)).catch((error: unknown) =>

@@ -81,6 +81,7 @@ it('traces a query from the entry node through the forward to the engine', async
       dataDir: join(folder, name),
       listen: '127.0.0.1:0',
       traces: { endpoint },
+      cpuThreshold: 100,
       tables: { write: 'off' },
       ...settings,
     })

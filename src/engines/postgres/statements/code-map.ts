@@ -44,7 +44,9 @@ const DROPPED_ON_COMMIT = /\bon\s+commit\s+drop\b/i
 const WRITES = /\b(?:insert|update|delete|merge|truncate)\b/i
 const PINNING = Effect.runs | Effect.leavesState | Effect.pins
 
-/** Names are as `namesIn` returns them. The code that a change of a table runs has the key `name!`. */
+/**
+ * Names are as `namesIn` returns them. The code that a change of a table runs has the key `name!`.
+ */
 export class CodeMap {
   readonly #effects = new Map<string, number>()
   /** The effects of operators and casts, which any statement may use without naming them. */

@@ -18,7 +18,9 @@ const ONLY_AT_PRIMARY = `pg_catalog.pg_class
 const sumOf = (rows: string): string =>
   `(SELECT pg_catalog.sum(xmin::pg_catalog.text::pg_catalog.int8) FROM ${rows})`
 
-/** An expression for the version of functions, views, and what uses a function. It needs no scan. */
+/**
+ * An expression for the version of functions, views, and what uses a function. It needs no scan.
+ */
 export const CODE_VERSION = `pg_catalog.concat_ws('.', 'code',
   ${sumOf(`pg_catalog.pg_proc WHERE oid >= ${FIRST_USER_OID}`)},
   ${sumOf(`pg_catalog.pg_rewrite WHERE oid >= ${FIRST_USER_OID}`)},

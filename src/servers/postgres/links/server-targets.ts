@@ -183,8 +183,8 @@ export class ServerTargets {
   }
 
   /**
-   * Returns a classifier for a database without a local server. It reads the catalog through a peer.
-   * With `roles=server` it has no login there, and goes by the parser alone.
+   * Returns a classifier for a database without a local server. It reads the catalog through a
+   * peer. With `roles=server` it has no login there, and goes by the parser alone.
    */
   classifierOf(database: string): Pick<StatementClassifier, 'kindsOf'> {
     const code = new CodeCatalog(async (sql) =>

@@ -534,7 +534,7 @@ export class RelaySession implements ClientSession, LinkReceiver {
       link.release('dirty')
       if (!link.isOnReplica || !isReplicaRefusal(setUpError)) throw new ServerRefusal(setUpError)
       await this.#connect('write')
-    } else if (this.#hasBegun) this.#report()
+    } else if (this.#hasBegun && machine.isIdle) this.#report()
   }
 
   /** Releases the connection, unless the server shows state there that cannot move. */

@@ -186,7 +186,7 @@ describe('the log', () => {
       node.log.lines.find((text) => text.includes('Serving HTTP on http://127.0.0.1:')) ?? ''
     expect([
       line.startsWith('info'),
-      line.includes('open to every user of this host; set http.tokenFile'),
+      line.includes('open to every user of this host; set http.requireToken'),
     ]).toEqual([true, isOpen])
   })
 })

@@ -182,12 +182,6 @@ describe('a lost access file', () => {
     await rm(at('old/http-tokens.required'))
     expect(await loadHttpTokens(at('old'))).toEqual([])
   })
-
-  it('gets a warning where only single files were copied', async () => {
-    const warnings: string[] = []
-    await checkAtStart(at('old'), { ...silentLog, warn: (_, text) => warnings.push(text) })
-    expect(warnings).toEqual([expect.stringContaining('without http-tokens.json, peers.json')])
-  })
 })
 
 it('docs/DATA-FOLDER.md lists the same files, in the same classes', async () => {

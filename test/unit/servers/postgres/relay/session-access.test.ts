@@ -40,7 +40,7 @@ describe('where reads and writes go to different servers', () => {
     ["SET default_transaction_isolation = 'Serializable'", 'write'],
     ["COMMIT PREPARED 'a'", 'write'],
     ['DECLARE c CURSOR WITH HOLD FOR SELECT 1', 'write'],
-    ['BEGIN READ ONLY; DECLARE c CURSOR FOR SELECT 1', 'read'],
+    ['BEGIN READ ONLY; DECLARE c CURSOR FOR SELECT 1', 'server-and-data'],
     ['EXECUTE a', 'write'],
     ['SELEC', 'write'],
     ['SHOW transaction_read_only', 'server'],
