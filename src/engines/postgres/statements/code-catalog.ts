@@ -18,8 +18,6 @@ export type CodeQuery = (sql: string) => Promise<string | null>
 export class CodeCatalog {
   readonly #query: CodeQuery
   readonly #code = new StoredCode()
-  /** The latest map. It also serves while the server cannot be asked for a newer one. */
-  #map = ONLY_BUILT_IN
   #checking: Promise<void> | null = null
   #failedMs = -Infinity
 
@@ -39,7 +37,8 @@ export class CodeCatalog {
       if (this.#code.isConfirmed(names, VALID_MS)) background(checked)
       else await checked
     }
-    return this.#map.effectsOf(names)
+    // An old map also serves while the server cannot be asked for a newer one.
+    return (this.#code.map ?? ONLY_BUILT_IN).effectsOf(names)
   }
 
   /** Returns the kind with the server that the code behind its names needs. */
@@ -61,11 +60,10 @@ export class CodeCatalog {
 
   async #ask(names: readonly string[]): Promise<void> {
     const code = this.#code
-    const version = code.map === null ? '' : await this.#valueOf(`SELECT ${FULL_VERSION}`)
+    const version = code.mustLoad ? '' : await this.#valueOf(`SELECT ${FULL_VERSION}`)
     if (version === null || code.confirm(version, names)) return
     const value = await this.#valueOf(CODE_QUERY)
     if (value !== null) code.load(value, names)
-    this.#map = code.map ?? this.#map
   }
 
   async #valueOf(sql: string): Promise<string | null> {

@@ -72,9 +72,10 @@ SELECT encode(convert_to(json_build_array(${FULL_VERSION},
 
 export class StoredCode {
   readonly #nowMs: () => number
-  /** Null until it has been loaded, and once it is known to be outdated. */
+  /** Null until it has been loaded. */
   map: CodeMap | null = null
-  #version = ''
+  /** Null once the server has given another version. */
+  #version: string | null = null
   /** When the server last confirmed the version, and the names that were in use by then. */
   #confirmedMs = -Infinity
   readonly #confirmed = new Set<string>()
@@ -83,17 +84,21 @@ export class StoredCode {
     this.#nowMs = nowMs
   }
 
+  get mustLoad(): boolean {
+    return this.#version === null
+  }
+
   /** Whether the map held within that time. A new name may be that of a new object. */
   isConfirmed(names: Iterable<string>, withinMs: number): boolean {
-    if (this.map === null || this.#nowMs() - this.#confirmedMs >= withinMs) return false
+    if (this.mustLoad || this.#nowMs() - this.#confirmedMs >= withinMs) return false
     for (const name of names) if (!this.#confirmed.has(name)) return false
     return true
   }
 
   /** Takes a version that the server gave after the names were used. Returns whether it is ours. */
   confirm(version: string, names: Iterable<string>): boolean {
-    if (this.map === null || !this.#version.startsWith(version)) {
-      this.map = null
+    if (this.#version?.startsWith(version) !== true) {
+      this.#version = null
       return false
     }
     if (this.#confirmed.size > NAMES_MAX) this.#confirmed.clear()

@@ -66,6 +66,8 @@ export class SessionTracker {
   #localSets = 0
   readonly #settingNames = new Set<string>()
   #hasHiddenState = false
+  /** Whether the client has sent RESET ALL or DISCARD ALL after the last such statement. */
+  #isHiddenStateReset = false
   #pin: string | null = null
   #isAsking = false
   #mustRestore = false
@@ -147,6 +149,8 @@ export class SessionTracker {
     for (const name of marks.resets) this.#handleReset(name)
     this.#localSets += marks.localSets
     if (marks.hasHiddenState) this.#hasHiddenState = true
+    if (marks.hasHiddenState || marks.resets.includes('all'))
+      this.#isHiddenStateReset = !marks.hasHiddenState
     for (const name of marks.settingNames)
       if (this.#settingNames.size < SETTING_NAMES_MAX) this.#settingNames.add(name.toLowerCase())
       else this.#hasHiddenState ||= !this.#settingNames.has(name.toLowerCase())
@@ -180,13 +184,12 @@ export class SessionTracker {
     if (isDefinitionTag(tag)) this.#code.doubt()
     if (!isStateTag(tag, this.#pin !== null)) return
     if (tag === 'DISCARD ALL' || tag === 'DISCARD SEQUENCES') this.#lastValue = null
-    if (tag === 'DISCARD ALL') for (const name of ['all', 'role']) this.#handleReset(name)
     // Within a block, a rollback would bring the hidden settings back.
-    if (tag === 'DISCARD ALL' || (tag === 'RESET' && isOutsideBlock && this.#resets.has('all')))
+    if ((tag === 'DISCARD ALL' || tag === 'RESET') && isOutsideBlock && this.#isHiddenStateReset)
       this.#hasHiddenState = false
     if (tag === 'SET' && this.#localSets > 0) this.#localSets--
     else this.#mustAsk = true
-    if (tag === 'RESET') this.#hasReset = true
+    if (tag === 'RESET' || tag === 'DISCARD ALL') this.#hasReset = true
     if (tag === 'DISCARD ALL' || tag === 'DEALLOCATE ALL') this.#statements.handleAllRemoved()
   }
 
@@ -211,6 +214,7 @@ export class SessionTracker {
 
   handleTransactionEnd(): void {
     this.#hasReset = false
+    this.#isHiddenStateReset = false
     this.#localSets = 0
   }
 
@@ -232,7 +236,7 @@ export class SessionTracker {
   }
 
   get #needsCode(): boolean {
-    return this.#names.size > 0 && this.#code.map === null && !this.#hasLoadedCode
+    return this.#names.size > 0 && this.#code.mustLoad && !this.#hasLoadedCode
   }
 
   #loadCode(): Question {

@@ -118,6 +118,7 @@ function markStatement(
     const name = words.slice(1).filter((word) => !['session', 'to', 'default'].includes(word))
     marks.resets = [...marks.resets, name.join('.').toLowerCase()]
   }
+  if (command === 'discard' && second === 'all') marks.resets = [...marks.resets, 'all', 'role']
   if (command === 'load') marks.hasHiddenState = true
   if (command === 'listen') marks.listens = true
   if (command === 'prepare' && second !== 'transaction') marks.pins = true
