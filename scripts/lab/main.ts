@@ -153,7 +153,7 @@ async function main(): Promise<number> {
   try {
     checkMachine(systems.includes('serf') ? ['serf'] : [])
   } catch (error) {
-    if (!isSmoke || !(error instanceof LabError)) throw error
+    if (!(isSmoke || values.short) || !(error instanceof LabError)) throw error
     process.stderr.write(`!!! THE LAB WAS SKIPPED: ${error.message}\n`)
     return 0
   }

@@ -12,7 +12,7 @@ const SCANNED_CHARS_MAX = 1 << 16
 
 /** Endings of the names that stand before a secret. */
 const NAMES =
-  'pass(?:word|wd|phrase)(?:_?hash)?|pwd|secret|token|credentials?|connection_string|' +
+  'pass(?:word|wd|phrase)(?:_?(?:hash|digest))?|pwd|secret|token|credentials?|connection_string|' +
   '(?:access|account|api|auth|encryption|master|private|secret|signing)[_-]?key'
 /** Names that stand before a secret only in URLs and HTTP headers. */
 const HTTP_NAMES = 'authorization|signature|[?&]sig'
@@ -25,12 +25,13 @@ const HINT =
 const SECRET_NAME = new RegExp(`(?:${NAMES}|^identified)$`, 'i')
 /** In queries these are ordinary columns; in settings and options they name secrets. */
 const KEY_NAME = /key(?:_id)?$/i
+const PASSWORD_NAME = /pass(?:word|wd|phrase)/i
 const SECRET_FUNCTION = new RegExp(`(?:${FUNCTIONS})$`, 'i')
 /** A string that names a setting or a header, as in `set_config('app.password', …)`. */
 const NAMING_STRING = new RegExp(`^'[\\w.-]{0,64}(?:${NAMES}|${HTTP_NAMES})'$`, 'i')
 /** Text within a literal that a secret follows: `password=`, `"token": ` or SQL's `PASSWORD '`. */
 const BEFORE_INNER_SECRET = new RegExp(
-  String.raw`(?:${NAMES}|${HTTP_NAMES})(?:["'\\]{0,3}\s*(?::=|=>|[=:]|%3D)\s*|` +
+  String.raw`(?:${NAMES}|${HTTP_NAMES})(?:["'\\]{0,3}\s*(?::=|=>|[=:]|%3D)\s*|\s+\w+(?:\(\d+\))?\s*:=\s*|` +
     String.raw`(?:\s+to)?\s*(?=(?:e|u&)?(?:\\?'|\$))(?<=\s)|\s+(?=["%]|$)|\s*(?='|/\*|--))|` +
     String.raw`(?:${FUNCTIONS})\s*\((?=.)`,
   'gi',
@@ -110,6 +111,7 @@ class SecretFinder {
       else this.#tokens.push(token)
     }
     for (let token = this.#take(); token !== undefined; token = this.#take()) this.#read(token)
+    this.#maskApart()
     this.#searchUrls()
     return this.#found.sort((one, other) => one.start - other.start || other.end - one.end)
   }
@@ -138,6 +140,28 @@ class SecretFinder {
         this.#isInColumns = true
       else if (keyword === 'VALUES' || keyword === 'SELECT') this.#isInColumns = false
       this.#readName(text)
+    }
+  }
+
+  /**
+   * Masks all strings of a statement whose password stands apart from its name: in a row, in a
+   * list of columns, as an argument, or behind CASE.
+   */
+  #maskApart(): void {
+    let strings: Token[] = []
+    let depth = 0
+    let isApart = false
+    for (const [at, token] of this.#tokens.entries()) {
+      const next = this.#tokens[at + 1]
+      depth += nesting(token)
+      if (token.kind === 'string') strings.push(token)
+      else if (next !== undefined && PASSWORD_NAME.test(token.text))
+        isApart ||= (depth > 0 && endsValue(next)) || this.#tokens[at + 2]?.keyword === 'CASE'
+      if (token.text !== ';' && next !== undefined) continue
+      for (const { start, end } of isApart ? strings : [])
+        this.#found.push({ start, end, shown: QUOTED_MASK })
+      strings = []
+      isApart = false
     }
   }
 
@@ -173,7 +197,10 @@ class SecretFinder {
   /** Whether the name of a secret follows the value: `'…' AS password`, `'…' = password`. */
   #isNamedAfter(): boolean {
     if (this.#next?.keyword !== 'AS' && this.#next?.text !== '=') return false
-    return SECRET_NAME.test(this.#tokens[this.#at + 1]?.text.replaceAll('"', '') ?? '')
+    const isQualified = this.#tokens[this.#at + 2]?.text === '.'
+    return SECRET_NAME.test(
+      this.#tokens[this.#at + (isQualified ? 3 : 1)]?.text.replaceAll('"', '') ?? '',
+    )
   }
 
   /** The values may also be parameters, so the statement holds a secret even without a string. */

@@ -75,7 +75,7 @@ export class Fencing {
     if (isRestored)
       throw new MeshError('ERR_TOKENS_BEHIND', `no lease is given, because ${RESTORED}`, {
         nextStep:
-          'Start a member that was not restored. If there is none, run rdb coordination:raise-tokens once.',
+          'Run rdb coordination:raise-tokens once. Only a member that has been running since before the loss could confirm the token.',
       })
     return async (position, signal) => {
       // Read the offset after the claim, so that it is at least that of every earlier holder.

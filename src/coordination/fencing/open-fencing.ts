@@ -58,12 +58,13 @@ export async function openFencing(
   })
   closers.keep('record of fencing tokens', shared)
   messages.product.handle(RECORD_TYPE, ({ from, body }) =>
-    sharesLeases(from.peerId) ? shared.handleRecord(body) : null,
+    sharesLeases(from.peerId) ? shared.handleRecord(body, from.peerId) : null,
   )
   listeners.add({
     handleEvent: ({ type, record: { peerId } }) => {
       if ((type === 'member-joined' || type === 'member-returning') && sharesLeases(peerId))
         shared.handleJoined(peerId)
+      else if (type === 'member-failed' || type === 'member-left') shared.handleGone(peerId)
     },
   })
   // `Agreement` reports changed values when it gets a group or etcd.

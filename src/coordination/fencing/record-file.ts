@@ -62,8 +62,9 @@ export class RecordFile {
  * Marks the record in a restored data folder, also on a file system without creation times.
  * @throws MeshError ERR_DATA_DIR_UNUSABLE
  */
-export async function markRestored(dataDir: string): Promise<void> {
+export async function markRestored(dataDir: string, wallMs: number): Promise<void> {
   const file = new RecordFile(dataDir)
-  const record = await file.read()
-  if (record !== null) await file.write({ ...record, isRestored: true })
+  // The first lease may have been given after the backup.
+  const record = (await file.read()) ?? { highest: 0, sinceWallMs: Math.trunc(wallMs) }
+  await file.write({ ...record, isRestored: true })
 }

@@ -1,5 +1,6 @@
 /** Keeps this node's record of fencing tokens on disk, and exchanges it with the other members. */
 import { background } from '../../base/background.ts'
+import { RecentMap } from '../../base/core/recent-map.ts'
 import type { Log } from '../../base/log.ts'
 import { type Clock, type Timer, waitAtMost } from '../../base/time/clock.ts'
 import { isSameRecord, mergeRecords, readRecord, type TokenRecord } from './core/record.ts'
@@ -9,6 +10,12 @@ import type { RecordFile } from './record-file.ts'
 const PAUSE_MS_PER_PEER = 50
 /** Maximum time for which a lease waits for the records of other members. */
 const EXCHANGE_MS_MAX = 1_000
+const WITNESSED_MAX = 10_000
+
+export interface SentRecord extends TokenRecord {
+  /** Whether the sender has had all tokens of the receiver, and so may confirm its record. */
+  readonly isWitness: boolean
+}
 
 export interface SharedRecordDeps {
   readonly file: Pick<RecordFile, 'write'>
@@ -17,7 +24,7 @@ export interface SharedRecordDeps {
   /** Returns the PeerIds of the members that are up and share this node's leases. */
   readonly peers: () => readonly string[]
   /** Sends the record to a member's `handleRecord`, and returns the answer. */
-  readonly ask: (peerId: string, record: TokenRecord) => Promise<unknown>
+  readonly ask: (peerId: string, record: SentRecord) => Promise<unknown>
   readonly clock: Clock
   readonly log: Log
 }
@@ -28,6 +35,13 @@ export class SharedRecord {
   #stored: TokenRecord | null
   /** False while this node has had nothing to do with leases: it then writes and sends nothing. */
   #isInUse: boolean
+  /**
+   * The members that this process has met before they were restored. A member that was down
+   * meanwhile may lack their last tokens.
+   */
+  readonly #witnessed = new RecentMap<string, true>(WITNESSED_MAX)
+  /** Whether a witness or an operator has confirmed a restored record during this run. */
+  #isConfirmed = false
   #writing: Promise<void> = Promise.resolve()
   #isDiskFailing = false
   #pause: Timer | null = null
@@ -60,6 +74,7 @@ export class SharedRecord {
    */
   async add(news: Partial<TokenRecord>): Promise<void> {
     this.#isInUse = true
+    this.#isConfirmed ||= news.isRestored === false
     this.#record = mergeRecords(this.#record, { ...this.#record, ...news })
     this.#sendSoon()
     try {
@@ -74,14 +89,23 @@ export class SharedRecord {
    * a malformed record.
    * @throws MeshError ERR_DATA_DIR_UNUSABLE
    */
-  async handleRecord(body: unknown): Promise<TokenRecord | null> {
-    if (!this.#merge(body)) return null
+  async handleRecord(body: unknown, peerId: string): Promise<SentRecord | null> {
+    if (!this.#merge(body, peerId)) return null
     await this.#store()
-    return this.#record
+    return this.#recordFor(peerId)
+  }
+
+  #recordFor(peerId: string): SentRecord {
+    return { ...this.#record, isWitness: this.#isConfirmed || this.#witnessed.get(peerId) === true }
   }
 
   handleJoined(peerId: string): void {
     if (this.#isInUse) background(this.#exchange(peerId))
+  }
+
+  /** A member that leaves a mesh without leases has given no token. */
+  handleGone(peerId: string): void {
+    if (!this.#isInUse) this.#witnessed.set(peerId, true)
   }
 
   /** Exchanges records with all members. Returns whether any of them has stored this one. */
@@ -102,7 +126,7 @@ export class SharedRecord {
 
   async #exchange(peerId: string): Promise<boolean> {
     try {
-      if (!this.#merge(await this.#deps.ask(peerId, this.#record))) return false
+      if (!this.#merge(await this.#deps.ask(peerId, this.#recordFor(peerId)), peerId)) return false
       this.#storeInBackground()
       return true
     } catch (error) {
@@ -112,11 +136,19 @@ export class SharedRecord {
     }
   }
 
-  #merge(body: unknown): boolean {
+  #merge(body: unknown, peerId: string): boolean {
     const other = readRecord(body)
     if (other === null || this.#isStopped) return false
     this.#isInUse = true
-    this.#record = mergeRecords(this.#record, other)
+    const own = this.#record
+    if (!own.isRestored && !other.isRestored) this.#witnessed.set(peerId, true)
+    const isWitness = own.isRestored
+      ? (body as Partial<SentRecord>).isWitness === true
+      : this.#recordFor(peerId).isWitness
+    const merged = mergeRecords(own, other)
+    const isInDoubt = own.isRestored !== other.isRestored && !isWitness
+    this.#record = isInDoubt ? { ...merged, isRestored: true } : merged
+    this.#isConfirmed ||= own.isRestored && !this.#record.isRestored
     return true
   }
 

@@ -103,8 +103,9 @@ export class Belonging {
     await this.#inTurn(async () => {
       const former = this.#group
       if (former === null) throw noCopy()
-      // A removed voter only has the changes from before its removal.
-      if (!former.voters.includes(this.#deps.selfPeerId)) throw noCopy()
+      // A removed voter only has the changes from before its removal. A restored node may have
+      // become the only voter after its backup, and then nobody has more.
+      if (this.#voter !== null && !former.voters.includes(this.#deps.selfPeerId)) throw noCopy()
       if (this.#voter === null ? isLeaderUp : this.#voter.consensus.leader !== null)
         throw new MeshError('ERR_OPTION_INVALID', 'the coordination group has a leader', {
           nextStep: 'There is nothing to recover: see rdb coordination:status.',
@@ -292,7 +293,8 @@ export class Belonging {
 
 function noCopy(): MeshError {
   return new MeshError('ERR_OPTION_INVALID', 'this node has no copy of the agreed log', {
-    nextStep: 'Run the command on one of the voters that rdb coordination:status shows as up.',
+    nextStep:
+      'Run the command on one of the voters that rdb coordination:status shows as up, or on a restored node. If none has a copy, stop all nodes, delete the folder coordination in their data folders, and run rdb coordination:init and rdb coordination:raise-tokens.',
   })
 }
 

@@ -49,7 +49,7 @@ export async function restoreBackup(options: RestoreOptions): Promise<RestoreVie
     await removeStaging()
     const { manifest, files } = await unpack(staging, options)
     const vote = await revokeRestoredVote(staging, manifest.peerId)
-    await markRestored(staging)
+    await markRestored(staging, options.wallMs)
     await giveToOwner(staging, dataDir)
     const earlier = await entriesToReplace(dataDir, staging, options)
     options.signal.throwIfAborted()

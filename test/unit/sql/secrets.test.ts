@@ -115,6 +115,18 @@ describe('maskSecrets', () => {
   })
 
   it.each([
+    "SELECT 1 FROM users WHERE (name, password) = ('ann', 'hunter2')",
+    "UPDATE users SET password = CASE WHEN id = 1 THEN 'hunter2' END",
+    "SELECT 1 FROM users WHERE lower(password) = 'hunter2'",
+    "SELECT 1 FROM users u WHERE 'hunter2' = u.password",
+    "SELECT * FROM (VALUES ('ann', 'hunter2')) AS v (name, password)",
+    "DO $$ DECLARE password text := 'hunter2'; BEGIN END $$",
+    "UPDATE users SET password_digest = 'hunter2'",
+  ])('masks a password that stands apart from its name: %s', (sql) => {
+    expect(maskSecrets(sql)).not.toContain('hunter2')
+  })
+
+  it.each([
     'UPDATE users SET password = $1',
     'SELECT 1 FROM users WHERE password = ?',
     'INSERT INTO users (password) VALUES ($1)',

@@ -73,10 +73,15 @@ async function startOf(
   cwd: string,
 ): Promise<{ readonly start: string; readonly withheld: readonly string[] }> {
   const last = await readStartFile(dataDir)
+  const named = last?.args.find((arg) => arg.startsWith('--data-dir='))?.slice('--data-dir='.length)
+  const earlierDir = named ?? last?.env['REEDBASE_DATA_DIR']
+  // Files in the data folder, such as a certificate, have moved with it.
+  const moved = (text: string): string =>
+    earlierDir === undefined ? text : text.replace(`=${earlierDir}/`, () => `=${dataDir}/`)
   const variables = Object.entries(last?.env ?? {})
     .filter(([name]) => name !== 'REEDBASE_DATA_DIR')
-    .map(([name, value]) => `${shellWord(name)}=${shellWord(value)}`)
-  const args = (last?.args ?? []).filter((arg) => !arg.startsWith('--data-dir='))
+    .map(([name, value]) => `${shellWord(name)}=${shellWord(moved(`=${value}`).slice(1))}`)
+  const args = (last?.args ?? []).filter((arg) => !arg.startsWith('--data-dir=')).map(moved)
   // Relative paths among the options start from the working directory of the last start.
   const isElsewhere = last !== null && last.cwd !== cwd && existsSync(last.cwd)
   const words = [

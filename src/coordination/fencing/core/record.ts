@@ -4,7 +4,8 @@
  * it, and the nodes merge their records.
  *
  * A record that comes from a backup may lack later tokens. It counts again once it is merged with
- * one that was not restored and reaches as far back. The record of a new node proves nothing.
+ * one that was not restored and reaches as far back. The record of a new node proves nothing, nor
+ * does that of a node that was down (shared-record.ts).
  */
 
 /** Highest token that a record accepts. Tokens above it still have room below 2^53. */

@@ -46,7 +46,7 @@ async function start(peerId: string): Promise<TestNode> {
   }
   const ask = async (other: string, record: TokenRecord): Promise<unknown> => {
     messages++
-    return await running.get(other)?.shared.handleRecord(record)
+    return await running.get(other)?.shared.handleRecord(record, peerId)
   }
   const stored = disks.get(peerId) ?? null
   const shared = new SharedRecord({ file: { write }, stored, peers, ask, clock, log })
@@ -125,6 +125,22 @@ describe('a restored node', () => {
     expect(await token(await start('one'))).toBeGreaterThan(last)
   })
 
+  it.each([
+    ['one', 'two'],
+    ['two', 'one'],
+  ])('is not confirmed by a member that was down: %s starts before %s', async (...order) => {
+    const [one] = [await start('one'), await start('two')]
+    running.delete('two')
+    const backup = disks.get('one')
+    const last = await lastOfTokens(one, 3)
+    loseStore()
+    restore('one', backup)
+    const nodes = [await start(order[0]), await start(order[1])]
+    for (const node of nodes) await expect(token(node)).rejects.toMatchObject(behind)
+    await timed((nodes[0] as TestNode).fencing.raise(0, signal))
+    for (const node of nodes) expect(await token(node)).toBeGreaterThan(last)
+  })
+
   it('is confirmed neither by a restored nor by a new member, but by a raise', async () => {
     const [first] = [await start('one'), await start('two')]
     const backups = new Map(disks)
@@ -173,7 +189,7 @@ describe('in normal operation', () => {
     'the malformed record %j changes nothing',
     async (body) => {
       const { shared } = await start('one')
-      expect([await shared.handleRecord(body), shared.record.highest]).toEqual([null, 0])
+      expect([await shared.handleRecord(body, 'two'), shared.record.highest]).toEqual([null, 0])
     },
   )
 })

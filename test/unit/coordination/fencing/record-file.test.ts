@@ -34,11 +34,15 @@ it('recognizes a copy, also one that keeps the times', async ({ skip }) => {
   expect(await new RecordFile(copy).read()).toEqual({ ...record, isRestored: true })
 })
 
-it('marks a restored file, and creates none', async () => {
-  await markRestored(dataDir)
-  await markRestored(folder)
+it('marks a restored file, and creates one that is missing', async () => {
+  await markRestored(dataDir, 9)
+  await markRestored(folder, 9)
   expect(await new RecordFile(dataDir).read()).toEqual({ ...record, isRestored: true })
-  expect(await new RecordFile(folder).read()).toBeNull()
+  expect(await new RecordFile(folder).read()).toEqual({
+    highest: 0,
+    sinceWallMs: 9,
+    isRestored: true,
+  })
 })
 
 it('names the way out of a damaged file', async () => {

@@ -141,6 +141,7 @@ describe('a restore', () => {
     const { replacedDir } = await restore(true)
     expect(await readdir(replacedDir ?? '')).toEqual(['coordination', 'peers.json'])
     expect((await readdir(at('new'))).filter((name) => !name.startsWith('replaced-'))).toEqual([
+      'fencing.json',
       'history',
       'identity.key',
       'notes.txt',

@@ -143,7 +143,7 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
     const fixed = await enter()
     await fixed.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
     expect(await fixed.query(PORT)).toContain(`DataRow ${replica.port}`)
-    expect(await fixed.query('TABLE cache')).toEqual(['ErrorResponse 0A000', 'ReadyForQuery E'])
+    expect(await fixed.query('TABLE cache')).toEqual(['ErrorResponse 40001', 'ReadyForQuery E'])
     expect(await fixed.query('COMMIT')).toEqual(['CommandComplete ROLLBACK', 'ReadyForQuery I'])
   })
 
