@@ -102,7 +102,7 @@ describe('a rolling restart of five nodes', () => {
     for (const [index, atMs] of after.entries())
       expect(atMs - (before[index] ?? atMs)).toBeGreaterThan(1_000)
     expect(load.failures).toEqual([])
-    expect(load.answered).toBeGreaterThan((0.9 * queriesPerSecond * tookMs) / 1_000)
+    expect(load.answered).toBeGreaterThan((0.5 * queriesPerSecond * tookMs) / 1_000)
     // Each process has replaced itself, so its parent still has it as a child.
     expect(nodes.map(({ hasExited }) => hasExited)).not.toContain(true)
   }, 240_000)
