@@ -3,8 +3,11 @@ import { connect, type Socket } from 'node:net'
 import { client, readServerMessages } from '../support/postgres-messages.ts'
 import { messagesOf, type Request, simple } from './requests.ts'
 
-/** A request without an answer after this time counts as hanging. No passing run waits for it. */
-export const PATIENCE_MS = 20_000
+/**
+ * A request without an answer after this time counts as hanging. A node gives up a silent server
+ * after 10 s, and a statement that cannot have written then waits 30 s for another one.
+ */
+export const PATIENCE_MS = 45_000
 
 export const CLOSED = 'connection closed'
 export const NO_ANSWER = `no answer within ${PATIENCE_MS / 1000} s`
