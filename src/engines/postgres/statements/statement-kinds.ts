@@ -93,10 +93,11 @@ function kindOf(node: unknown): StatementKind {
     }
     case 'ExecuteStmt':
       return { ...SESSION, server: 'primary' }
+    case 'DiscardStmt':
+      return { ...SESSION, effect: 'setting' }
     case 'FetchStmt':
     case 'ClosePortalStmt':
     case 'DeallocateStmt':
-    case 'DiscardStmt':
     case 'UnlistenStmt':
       return SESSION
     default:

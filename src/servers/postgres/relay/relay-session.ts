@@ -476,7 +476,8 @@ export class RelaySession implements ClientSession, LinkReceiver {
   async #refuse(batch: Buffer, report: ReportFields): Promise<void> {
     const kinds = await this.#source.statements.find(this.#textsOf(batch).run)
     const isOpen = !endsBatch(typesIn(batch).at(-1))
-    this.#answerWith(report, isOpen, isInBlockAfter(kinds, this.#block !== null))
+    const wasInBlock = this.#block !== null || this.#machine.isInTransaction
+    this.#answerWith(report, isOpen, isInBlockAfter(kinds, wasInBlock))
   }
 
   /** Sends an error of the node. A block that the client has begun fails, too. */

@@ -140,6 +140,10 @@ describe.skipIf(postgresBin === null)('a session at the node of a replica', () =
     expect(await raw.query('TABLE cache; COMMIT')).toContain('DataRow 7')
     expect(await raw.query('SHOW work_mem')).toContain('DataRow 7MB')
 
+    const reader = await enter()
+    await reader.query('BEGIN READ ONLY; DECLARE c CURSOR FOR TABLE t')
+    expect(await reader.query('TABLE cache')).toEqual(['ErrorResponse 40001', 'ReadyForQuery E'])
+
     const fixed = await enter()
     await fixed.query('BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY')
     expect(await fixed.query(PORT)).toContain(`DataRow ${replica.port}`)
