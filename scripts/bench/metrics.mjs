@@ -181,6 +181,7 @@ function inspectWith(found) {
       names: new NameRegistry(),
       nameOf: (peerId) => byPeerId.get(peerId)?.signed.record.name ?? self.name,
       access: { isAllowed: () => true },
+      addresses: { reached: (record) => record },
     },
     load: { monitor, peers: loads },
     latency: { peers: latencies, health },

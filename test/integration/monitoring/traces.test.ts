@@ -81,14 +81,14 @@ it('traces a query from the entry node through the forward to the engine', async
       dataDir: join(folder, name),
       listen: '127.0.0.1:0',
       traces: { endpoint },
-      cpuThreshold: 100,
       tables: { write: 'off' },
       ...settings,
     })
   const server = await start('server', { databases: { users: { engine } } })
   const entry = await start('entry', { seeds: server.tcpMultiaddrs.slice(0, 1) })
+  // On a busy machine the server counts as degraded, and still answers.
   await until('the copy to be known', () =>
-    entry.members.list().some(({ name, status }) => name === 'server' && status === 'healthy'),
+    entry.members.list().some(({ name, state }) => name === 'server' && state === 'alive'),
   )
   expect(await collect((await entry.query('SELECT 1', { database: 'users' })).rows())).toEqual([
     { sql: 'SELECT 1' },
