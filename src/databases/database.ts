@@ -235,7 +235,7 @@ export class Database {
     return this.#offerAt(peerId)?.role === 'primary' && !this.#writer.isRefused(peerId)
   }
 
-  /** As `requiredAt`, if that needs no question; otherwise null. */
+  /** Returns the position that a read at a node requires; null if a server must be asked. */
   knownRequiredAt(peerId: string, consistency: Consistency): string | null {
     if (!this.isReplicated || this.isPrimaryAt(peerId)) return ''
     const position = this.#reads.known(peerId, consistency)
@@ -252,7 +252,7 @@ export class Database {
     return await this.#reads.required(peerId, consistency)
   }
 
-  /** As `ReadPositions.written`. */
+  /** Returns the position that covers all writes through this node; null if it is unknown. */
   writtenPosition(earlier: string | null): Promise<string | null> {
     return this.#reads.written(earlier)
   }

@@ -69,7 +69,7 @@ export class ReadPositions {
     })
   }
 
-  /** As `required`, if that needs no question; otherwise null. */
+  /** Returns the position that a read requires; null if a server must be asked for it. */
   known(peerId: string, consistency: Consistency): string | null {
     if (consistency === 'eventual') return ''
     const mustAsk = consistency === 'strong' || this.#leavesLocal(peerId) || this.#isOutdated()

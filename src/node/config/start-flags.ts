@@ -9,7 +9,7 @@ import { CONFIG_ENV, OPTION_TABLE } from './table.ts'
 
 const DATABASES_ENV = 'REEDBASE_DATABASES'
 
-/** What `rdb restart` changes. */
+/** The changes that `rdb restart` makes to the flags of a node. */
 export interface FlagChange {
   /** New values by option key. A list replaces the whole list. */
   readonly flags: FlagValues

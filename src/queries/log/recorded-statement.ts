@@ -1,4 +1,4 @@
-/** What the query log keeps of a statement and its client, and who may read that. */
+/** The query log's record of a statement and its client, and the right to read it. */
 import type { ClientRights } from '../../query-protocol/core/client-rights.ts'
 import { WITHHELD_MESSAGE } from '../../query-protocol/logged-error.ts'
 import { holdsSecret, maskSecrets } from '../../sql/secrets.ts'

@@ -1,4 +1,4 @@
-/** What `rdb users:add` and `rdb doctor` say about an HTTP server that asks for no token. */
+/** Warnings of `rdb users:add` and `rdb doctor` about an HTTP server that asks for no token. */
 
 export const OPEN_HTTP_RISK =
   'every user of this host may read, write and see all statements there without credentials'

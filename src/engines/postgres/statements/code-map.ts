@@ -12,9 +12,9 @@ export const Effect = {
   runs: 1,
   /** The code shows that it leaves something in the session. */
   leavesState: 2,
-  /** That state cannot move to another connection. */
+  /** Leaves state that cannot move to another connection. */
   pins: 4,
-  /** That state is a setting whose name is computed. */
+  /** Changes a setting whose name is computed. */
   hidesSetting: 8,
   /** Takes an advisory lock, which a replica grants without asking the primary. */
   locks: 16,

@@ -25,7 +25,7 @@ const PARSED_CHARACTERS_MAX = 256 << 10
 export interface ParserRequest {
   readonly id: number
   readonly sql: string
-  /** What to reply with. The positions of a tree count bytes. */
+  /** The form of the reply. The positions of a tree count bytes. */
   readonly wants: 'facts' | 'kinds' | 'tree'
 }
 

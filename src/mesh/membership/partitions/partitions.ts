@@ -123,7 +123,7 @@ export class PartitionDriver {
     return { hasQuorum: quorum.hasQuorum, ...quorum.count, policy }
   }
 
-  /** As `refusalOf`, for a caller that refuses nothing yet. */
+  /** Whether the minority policy allows such a query now. Counts no refusal. */
   allows(access: 'read' | 'write' | 'unknown'): boolean {
     const { quorum, policy } = this.#deps
     return policy === 'serve' || (policy === 'read-only' && access === 'read') || quorum.hasQuorum
