@@ -30,6 +30,11 @@ export interface TableNotice {
   /** From 1. Null when the notice is about more than one line. */
   readonly line: number | null
   readonly column: string | null
+  /**
+   * True when answers from the table may be wrong: lines are left out, or a reading is assumed.
+   * Queries of the table then get a warning. Absent or false: the notice only informs.
+   */
+  readonly isDoubt?: boolean
 }
 
 export interface TableColumn {
