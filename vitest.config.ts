@@ -143,7 +143,7 @@ export default defineConfig({
           name: 'pure',
           isolate: false,
           include: [
-            'test/{unit,property,contract,simulation,fuzz,differential}/**/*.test.ts',
+            'test/{unit,property,contract,simulation,fuzz,differential,round-trip}/**/*.test.ts',
             ...releasedPure,
           ],
           exclude: [...heapTests, ...long],

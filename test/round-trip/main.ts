@@ -1,0 +1,66 @@
+/** `npm run round-trip`: docs/LAB.md describes the method. */
+import { mkdir, mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { parseArgs } from 'node:util'
+import { postgresBin, TestServer } from '../support/processes/postgres.ts'
+import { hasWriters, type Outcome, roundTrip, WARNED_SHARE_MAX, warnedShare } from './round-trip.ts'
+
+const usage = `npm run round-trip -- [flags]
+
+  --files N   number of files, each with a seed of its own (default 5000)
+  --from S    first seed (default 1)
+  --keep      keep the files, and print their folder
+
+Needs postgresql, python3-pandas, python3-openpyxl and python3-psycopg2.
+`
+const FILES_PER_FOLDER = 250
+
+function print(line: string): void {
+  process.stdout.write(`${line}\n`)
+}
+
+const { values: flags } = parseArgs({
+  options: {
+    files: { type: 'string', default: '5000' },
+    from: { type: 'string', default: '1' },
+    keep: { type: 'boolean', default: false },
+    help: { type: 'boolean', default: false },
+  },
+})
+const first = Number(flags.from)
+const end = first + Number(flags.files)
+if (flags.help || !Number.isInteger(end) || end <= first || postgresBin === null || !hasWriters()) {
+  process.stdout.write(usage)
+  process.exit(flags.help ? 0 : 2)
+}
+
+const root = await mkdtemp(join(tmpdir(), 'reedbase-round-trip-'))
+const server = await TestServer.create()
+const outcomes: Outcome[] = []
+try {
+  for (let seed = first; seed < end; seed += FILES_PER_FOLDER) {
+    const folder = join(root, String(seed))
+    await mkdir(folder)
+    const count = Math.min(FILES_PER_FOLDER, end - seed)
+    for (const outcome of await roundTrip(folder, seed, count, server.port)) {
+      const { written, fault, doubts } = outcome
+      const name = `${written.file} (${written.writer}, ${written.damage?.kind ?? 'undamaged'})`
+      if (fault !== null) print(`FAULT ${name}: ${fault}`)
+      else if (written.damage === null && doubts.length > 0)
+        print(`warns ${name}: ${doubts.join()}`)
+      outcomes.push({ ...outcome, written: { ...written, rows: [] } })
+    }
+  }
+} finally {
+  await server.remove()
+  if (flags.keep) print(`The files are in ${root}.`)
+  else await rm(root, { recursive: true })
+}
+
+const faults = outcomes.filter(({ fault }) => fault !== null).length
+const damaged = outcomes.filter(({ written }) => written.damage !== null).length
+const share = warnedShare(outcomes)
+print(`${outcomes.length} files, ${damaged} of them damaged: ${faults} faults.`)
+print(`${(100 * share).toFixed(2)} % of the undamaged files warn.`)
+if (faults > 0 || share >= WARNED_SHARE_MAX) process.exitCode = 1
