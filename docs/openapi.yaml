@@ -285,6 +285,11 @@ paths:
                 description: 'Why, in one sentence; ? for what is not ASCII.',
                 schema: { type: string },
               }
+            X-Reedbase-Warnings:
+              description:
+                The warnings of the result as a JSON array of Warning, in ASCII and at most 3,000
+                bytes. Those that do not fit are counted. Absent without warnings.
+              schema: { type: string }
           content:
             application/json: { schema: { $ref: '#/components/schemas/QueryAnswer' } }
             application/x-ndjson:
@@ -293,7 +298,8 @@ paths:
                 description:
                   'A JSON object a row; columns that share a name are told apart, `a`, `a_1`. The
                   last line is no row: `{"$end": {"stats", "route"}}`, or `{"$error": problem}`.
-                  Without it, the answer was broken off.'
+                  Without it, the answer was broken off. `$end` also has `warnings` if there are
+                  any.'
             text/csv:
               schema:
                 type: string
@@ -1064,6 +1070,10 @@ components:
           default: text
           description:
             How JSON has decimals. As numbers they keep all their digits, which some readers round.
+        strict:
+          type: boolean
+          default: false
+          description: Fails a read with ERR_TABLE_FILE if its result would have warnings.
         escapeFormulas:
           type: boolean
           default: false
@@ -1109,6 +1119,10 @@ components:
               },
           }
         route: { anyOf: [{ $ref: '#/components/schemas/Route' }, { type: 'null' }] }
+        warnings:
+          type: array
+          description: Reasons why the rows may be wrong or incomplete. Absent without any.
+          items: { $ref: '#/components/schemas/Warning' }
         rows:
           type: array
           description:
@@ -1118,6 +1132,21 @@ components:
           items: { type: array }
         stats: { anyOf: [{ $ref: '#/components/schemas/AnswerStats' }, { type: 'null' }] }
         error: { $ref: '#/components/schemas/Problem' }
+      additionalProperties: false
+    Warning:
+      type: object
+      required: [table, kind, message, nextStep, file, line, column]
+      properties:
+        table: { type: [string, 'null'] }
+        kind:
+          type: string
+          description: Stable, such as `line-too-long`. `more-warnings` counts those left off.
+        message: { type: string }
+        nextStep: { type: [string, 'null'], description: Names the setting that settles it. }
+        file: { type: [string, 'null'] }
+        line: { type: [integer, 'null'], description: From 1. }
+        column: { type: [string, 'null'] }
+        count: { type: integer, description: Only with the kind `more-warnings`. }
       additionalProperties: false
     AnswerStats:
       type: object

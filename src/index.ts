@@ -97,4 +97,5 @@ export {
   type RowsColumnType,
   type RowsValue,
 } from './query-protocol/results/rows-result.ts'
+export type { QueryWarning } from './query-protocol/core/warnings.ts'
 export type { ResultBatch, ResultColumn, ResultValue } from './query-protocol/results/types.ts'

@@ -12,6 +12,7 @@ import type {
   ResultValue,
 } from '../query-protocol/results/types.ts'
 import type { QueryResult } from './types.ts'
+import { NO_WARNINGS, type QueryWarning } from '../query-protocol/core/warnings.ts'
 
 export class ClientQueryResult implements QueryResult {
   readonly #response: QueryResponse
@@ -38,6 +39,10 @@ export class ClientQueryResult implements QueryResult {
 
   get route(): RouteReport | null {
     return this.#response.route
+  }
+
+  get warnings(): readonly QueryWarning[] {
+    return this.#response.warnings ?? NO_WARNINGS
   }
 
   trailer(): QueryTrailer | null {

@@ -53,7 +53,7 @@ export function toRequest(sql: string, options: QueryOptions = {}): QueryRequest
     explain: options.explain ?? false,
     lastResort: false,
     finalPeerId: '',
-    hints: readRoute(options),
+    hints: isStrict(options) ? { ...readRoute(options), strict: true } : readRoute(options),
     formats: ALL_FORMATS,
     ...(options.after === undefined ? {} : { after: options.after }),
   }
@@ -75,6 +75,17 @@ function checkPosition(after: unknown): void {
         details: { started: 'no' },
       },
     )
+}
+
+function isStrict({ strict = false }: { readonly strict?: unknown }): boolean {
+  if (typeof strict === 'boolean') return strict
+  throw new MeshError(
+    'ERR_OPTION_INVALID',
+    `strict is a ${typeof strict}; it takes true or false`,
+    {
+      nextStep: 'Pass { strict: true }, or leave it out.',
+    },
+  )
 }
 
 function readRoute({ route = {}, session }: QueryOptions): QueryRequest['hints'] {

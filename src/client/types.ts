@@ -5,6 +5,7 @@ import type { Priority } from '../base/core/priority.ts'
 import type { QueryValue } from '../query-protocol/core/query-value.ts'
 import type { QueryTrailer, RouteReport } from '../query-protocol/wire/types.ts'
 import type { ResultBatch, ResultColumn, ResultValue } from '../query-protocol/results/types.ts'
+import type { QueryWarning } from '../query-protocol/core/warnings.ts'
 
 export interface ConnectOptions {
   /**
@@ -49,6 +50,8 @@ export interface QueryOptions {
   readonly signal?: AbortSignal
   /** Lists every candidate in `route.candidates`. */
   readonly explain?: boolean
+  /** Fails a read with ERR_TABLE_FILE, before any row, if its result would have warnings. */
+  readonly strict?: boolean
 }
 
 export interface RouteWishes {
@@ -75,6 +78,8 @@ export interface RouteWishes {
 export interface QueryResult extends AsyncIterable<ResultBatch> {
   readonly columns: readonly ResultColumn[]
   readonly route: RouteReport | null
+  /** Reasons why the rows may be wrong or incomplete, such as a line of a file that is left out. */
+  readonly warnings: readonly QueryWarning[]
   /** The rows as objects by column name. 64-bit integers are `bigint`: `toJson` writes them. */
   rows(): AsyncIterable<Readonly<Record<string, ResultValue>>>
   /** The same rows, with the type that the caller states. The type is not checked. */
@@ -127,6 +132,8 @@ export interface TransactionOptions {
   readonly route?: RouteWishes | string
   readonly session?: string
   readonly explain?: boolean
+  /** Fails each statement whose result would have warnings, with ERR_TABLE_FILE. */
+  readonly strict?: boolean
 }
 
 export interface TransactionQueryOptions {

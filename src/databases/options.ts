@@ -8,7 +8,7 @@ import { STRATEGY_NAMES, type StrategyName } from '../query-protocol/core/strate
 import { CONSISTENCIES, type Consistency } from '../base/core/consistency.ts'
 import { MeshError } from '../base/errors.ts'
 import { databaseNameForm, MESH_DATABASE } from '../base/name-forms.ts'
-import { choice, type Form, inRange, path, readSettings } from '../base/options/forms.ts'
+import { choice, type Form, inRange, onOff, path, readSettings } from '../base/options/forms.ts'
 import { type Fields, type MappingContext, type OptionSpecs } from '../base/options/specs.ts'
 import type { TableSettings } from '../engines/file-tables.ts'
 import { didYouMean } from '../base/options/suggestion.ts'
@@ -33,6 +33,8 @@ export interface DatabaseOptions {
   readonly tables: Readonly<Record<string, TableSettings>>
   /** Null: queries wait until changed files are read. */
   readonly serveStaleMs: number | null
+  /** Whether a doubt about a table fails its queries, unless the table says otherwise. */
+  readonly strict?: boolean
   /** The database's own thresholds; the node's apply for the others. */
   readonly thresholds: Readonly<Partial<LoadThresholds>>
   /** The database's own limits of slow queries; the node's apply for the others. */
@@ -68,6 +70,7 @@ const settingForms = {
   strategy: choice(STRATEGY_NAMES),
   consistency: choice(CONSISTENCIES),
   serveStale: inRange({ unit: 'ms', min: 1000, max: 30 * 86_400_000 }),
+  strict: onOff,
   tables,
   slowAfter: inRange({ unit: 'ms', min: 1, max: 86_400_000 }),
   slowRows: inRange({ unit: 'count', min: 1, max: 1e12 }),
@@ -76,7 +79,7 @@ const settingForms = {
 export const DATABASE_SETTINGS = Object.keys(settingForms)
 
 const oneLine =
-  'name=path[,role=primary|replica][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,serveStale=10m][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
+  'name=path[,role=primary|replica][,threads=2][,memory=1GB][,strategy=nearest][,consistency=strong|node|eventual][,serveStale=10m][,strict=true][,cpuThreshold=70][,memoryThreshold=85][,overloadLeaveMargin=5][,overloadDwell=10s][,slowAfter=5s][,slowRows=1000000]'
 
 const database: Form<DatabaseOptions> = {
   placeholder: 'name=path',
@@ -123,6 +126,7 @@ function readDatabase(
     strategy,
     consistency,
     serveStale,
+    strict,
     slowAfter,
     slowRows,
   } = values
@@ -136,13 +140,14 @@ function readDatabase(
     ...(consistency === undefined ? {} : { consistency }),
     tables: values.tables ?? {},
     serveStaleMs: serveStale ?? null,
+    ...(strict === undefined ? {} : { strict }),
     thresholds: thresholdsOf(values),
     slowQueries: {
       ...(slowAfter === undefined ? {} : { afterMs: slowAfter }),
       ...(slowRows === undefined ? {} : { rows: slowRows }),
     },
   }
-  const serverOwned = ['role', 'threads', 'memory', 'serveStale', 'tables'].filter(
+  const serverOwned = ['role', 'threads', 'memory', 'serveStale', 'strict', 'tables'].filter(
     (key) => key in values,
   )
   const problem = !databaseNameForm.test(options.name)
@@ -197,7 +202,7 @@ export function databaseOfText(text: string): Mapping {
         { nextStep: `Write ${oneLine}. Put a path with a comma into a configuration file.` },
       )
     }
-    database[key] = value
+    database[key] = setting === 'strict' ? 'true' : value
   }
   return database
 }

@@ -101,6 +101,11 @@ export interface QueryEngine {
   readonly isPrivate?: boolean
   /** True when PostgreSQL clients must log in to the engine's server as their own roles. */
   readonly hasServerRoles?: boolean
+  /**
+   * Whether a warning about this table fails a read, also one that this node forwards. Absent: only
+   * queries that ask for `strict` fail.
+   */
+  readonly isStrict?: ((table: string | null) => boolean) | undefined
   isReady(): boolean
   /**
    * Why `isReady()` is false, such as a wrong password of a database server.

@@ -18,6 +18,10 @@ export interface TableSettings {
   readonly skip?: number
   /** DuckDB types by column name. */
   readonly types?: Readonly<Record<string, string>>
+  /** Kinds of notices that are no doubts for this table, such as `line-too-long`. */
+  readonly accept?: readonly string[]
+  /** Whether a doubt about this table fails its queries. Default: `strict` of the database. */
+  readonly strict?: boolean
 }
 
 /** Something about a file that its owner should know, and may settle by a setting. */

@@ -14,8 +14,13 @@ import { type QueryEngine, readOnlyError } from '../engines/engine.ts'
 import type { EngineResult } from '../query-protocol/results/encoded-result.ts'
 import { readHints } from '../sql/hint-comments.ts'
 import { onlyDatabase } from './only-database.ts'
-import type { ExplainRequest, QueryHandler, QueryResponse } from '../query-protocol/types.ts'
-import type { QueryRequest, RouteReport } from '../query-protocol/wire/types.ts'
+import type {
+  ExplainRequest,
+  QueryContext,
+  QueryHandler,
+  QueryResponse,
+} from '../query-protocol/types.ts'
+import type { QueryRequest, RouteReport, TransactionStep } from '../query-protocol/wire/types.ts'
 import type { ExplainView } from './routing/views.ts'
 import type { AdmissionDriver } from './admission/admission-driver.ts'
 import { executeAdmitted } from './admission/admitted-run.ts'
@@ -26,6 +31,7 @@ import { type LocalRunDeps, runLocally } from './placement/local-run.ts'
 import { type PlacedRequest, Placement, type PlacementDeps } from './placement/placement.ts'
 import { explainRoute } from './routing/route-explainer.ts'
 import { Transactions } from './transactions/transactions.ts'
+import { refuseDoubts, withStrictTables } from './strict.ts'
 
 export interface QueryServiceDeps extends PlacementDeps, LocalRunDeps {
   /** The open engines, on which transactions begin. */
@@ -137,9 +143,9 @@ export class QueryService {
     // The engine holds a transaction to the access that it began with.
     if (transaction?.step === 'begin' && rights !== null) checkAccess(rights, request.access)
     if (transaction !== undefined)
-      return await this.#transactions.handle(request, transaction, { remote, signal })
-    const hints = readHints(sql, request.hints)
+      return await this.#handleStep(request, transaction, { remote, signal })
     const engine = this.#engineOf(database)
+    const hints = withStrictTables(readHints(sql, request.hints), engine)
     // Don't trust the sender's classification: the engine that runs the query decides.
     const access = await this.#classify(engine, request, signal)
     const priority = hints.priority ?? request.priority
@@ -159,17 +165,38 @@ export class QueryService {
       runHere: (covered, route, position) =>
         this.#runHere(covered, { placed, rights }, route, position),
     }
+    let response: QueryResponse
+    let ranAs = access
     try {
-      return await this.#placement.place(placed)
+      response = await this.#placement.place(placed)
     } catch (error) {
       const corrected = await this.#correctedAccess(error, request, access)
       if (corrected === null) throw error
       if (rights !== null) checkAccess(rights, corrected)
-      return await this.#placement.place({
+      ranAs = corrected
+      response = await this.#placement.place({
         ...placed,
         request: { ...placed.request, access: corrected },
       })
     }
+    // A write has taken effect, so it only warns. Without a parser here, the peer has judged.
+    if (response.warnings !== undefined && ranAs === 'read')
+      await refuseDoubts(response, hints, engine)
+    return response
+  }
+
+  async #handleStep(
+    request: QueryRequest,
+    transaction: TransactionStep,
+    context: Pick<QueryContext, 'remote' | 'signal'>,
+  ): Promise<QueryResponse> {
+    const engine = this.#engineOf(request.database)
+    const hints =
+      transaction.step === 'begin' ? withStrictTables(request.hints, engine) : request.hints
+    const response = await this.#transactions.handle({ ...request, hints }, transaction, context)
+    if (response.warnings !== undefined)
+      await refuseDoubts(response, readHints(request.sql, hints), engine)
+    return response
   }
 
   /**

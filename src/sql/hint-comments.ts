@@ -53,11 +53,12 @@ export function readHints(sql: string, requestHints: Partial<RouteHints>): Route
 
 /**
  * Refuses hints in a statement of a transaction, which always runs where the transaction began.
+ * `strict` is allowed, because it does not move a statement.
  * @throws MeshError ERR_OPTION_INVALID
  */
 export function refuseHints(sql: string): void {
   const { texts, strayAt } = findHintComments(sql)
-  if (texts.length === 0 && strayAt === null) return
+  if (strayAt === null && texts.every((text) => /^\s*strict\s*(=\s*\w+\s*)?$/.test(text))) return
   throw new MeshError(
     'ERR_OPTION_INVALID',
     'a statement of a transaction cannot have hints: it runs where the transaction began',

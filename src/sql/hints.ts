@@ -19,7 +19,7 @@ type Word = readonly [name: string, value: string | null]
 
 const priorities: readonly string[] = PRIORITIES
 const forms =
-  'local-only, prefer-remote, zone=…, label=…, max-staleness=…, consistency=…, strategy=…, priority=…, session=…'
+  'local-only, prefer-remote, zone=…, label=…, max-staleness=…, consistency=…, strategy=…, priority=…, session=…, strict'
 
 export function encodeHints(hints: Partial<RouteHints>): string {
   return wordsOf(hints)
@@ -59,6 +59,7 @@ function wordsOf({
   strategy,
   priority,
   session,
+  strict,
 }: Partial<RouteHints>): readonly Word[] {
   const words: Word[] = []
   if (localOnly === true) words.push(['local-only', null])
@@ -70,6 +71,7 @@ function wordsOf({
   addWord(words, 'strategy', strategy)
   addWord(words, 'priority', priority)
   addWord(words, 'session', session)
+  if (strict !== undefined) words.push(['strict', strict ? null : 'off'])
   if (labels !== undefined && labels !== null)
     for (const label of labels) words.push(['label', label])
   return words
@@ -139,6 +141,11 @@ function readWords(words: readonly Word[]): Partial<RouteHints> {
         if (hints.session.length > SESSION_CHARACTERS_MAX)
           throw invalid(`a session's name has at most ${SESSION_CHARACTERS_MAX} characters`)
         break
+      case 'strict':
+        if (value !== null && value !== 'on' && value !== 'off')
+          throw invalid('the hint strict takes no value, or on or off')
+        hints.strict = value !== 'off'
+        break
       default:
         throw invalid(`"${name.slice(0, 40)}" is no hint`)
     }
@@ -186,6 +193,11 @@ export interface RouteHints {
   readonly priority: Priority | null
   /** Name of the client's session. */
   readonly session: string | null
+  /**
+   * True: a read fails instead of warning. With either value, only nodes that report warnings take
+   * the query.
+   */
+  readonly strict?: boolean
   /** PeerId of the node where the session wrote: run there, however loaded it is, or fail. */
   readonly pinnedTo: string | null
   /** PeerId of the node that serves the session's reads; used while that node is healthy. */

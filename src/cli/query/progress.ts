@@ -101,6 +101,7 @@ export function withBatches(result: QueryResult, batches: AsyncIterable<ResultBa
   return {
     columns: result.columns,
     route: result.route,
+    warnings: result.warnings,
     rows: () => result.rows(),
     arrowStream: () => result.arrowStream(),
     trailer: () => result.trailer(),

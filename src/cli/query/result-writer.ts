@@ -40,6 +40,10 @@ const writeArrow: ResultWriter = async (result, output) => {
   return 0
 }
 
+export function strictOption(): Option {
+  return new Option('--strict', 'fail instead of warning if a data file leaves a doubt')
+}
+
 export function jsonOption(): Option {
   return new Option('--json', 'the same as --format json').conflicts('format')
 }

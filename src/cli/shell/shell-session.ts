@@ -15,6 +15,7 @@ export interface SessionDeps {
   readonly database: string
   readonly timeoutMs: number
   readonly decimals: DecimalForm
+  readonly isStrict?: boolean
   readonly connect: (signal: AbortSignal) => Promise<Client>
 }
 
@@ -42,6 +43,11 @@ export class ShellSession {
 
   constructor(deps: SessionDeps) {
     this.#deps = deps
+  }
+
+  /** The options that all queries and transactions of the shell have. */
+  get #shared(): { readonly session: string; readonly strict?: true } {
+    return { session: this.#name, ...(this.#deps.isStrict === true ? { strict: true } : {}) }
   }
 
   /** `failed` means that only ROLLBACK is possible, wholly or to a savepoint. */
@@ -74,7 +80,7 @@ export class ShellSession {
         signal,
         async (client) =>
           await printed(
-            await client.query(sql, { database, timeoutMs, signal, session: this.#name }),
+            await client.query(sql, { database, timeoutMs, signal, ...this.#shared }),
             decimals,
           ),
       )
@@ -152,7 +158,7 @@ export class ShellSession {
           ...(isolation === null ? {} : { isolation }),
           timeoutMs: transactionTimeoutMs,
           signal: starting.signal,
-          session: this.#name,
+          ...this.#shared,
         },
       )
       .catch((error: unknown) => {

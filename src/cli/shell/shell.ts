@@ -21,6 +21,7 @@ import { dotCommands, helpText } from './dot-commands.ts'
 import { RowLimit } from './row-limit.ts'
 import { type Answer, ShellSession } from './shell-session.ts'
 import { isSurelyRead, type Statement } from './statements.ts'
+import { warningsText } from '../query/warnings-text.ts'
 
 const rowsShownDefault = 200
 const cancelledExitCode = 130
@@ -33,6 +34,7 @@ export interface ShellOptions {
   readonly timeoutMs: number
   /** Limits the rows of a result and reports what each statement did. */
   readonly isInteractive: boolean
+  readonly isStrict: boolean
 }
 
 export class Shell {
@@ -46,7 +48,7 @@ export class Shell {
   #isOverloadReported = false
 
   constructor(options: ShellOptions, context: CliContext) {
-    const { database, dataDir, timeoutMs, decimals, isInteractive } = options
+    const { database, dataDir, timeoutMs, decimals, isInteractive, isStrict } = options
     this.#options = options
     this.#context = context
     this.database = database
@@ -56,6 +58,7 @@ export class Shell {
       database,
       timeoutMs,
       decimals,
+      isStrict,
       connect: async (signal) =>
         await (await context.modules.client()).connect({ dataDir, signal }),
     })
@@ -209,6 +212,7 @@ export class Shell {
       const limited = withBatches(result, limit.apply(progress.follow(result)))
       const cut = await write(limited, stdout)
       await progress.end()
+      if (result.warnings.length > 0) await stderr.write(warningsText(result.warnings, stderr))
       if (cut > 0) await stderr.write(`${cutValuesText(cut)}\n`)
       if (isInteractive || this.#isTiming)
         await stderr.write(`${limit.text()}${this.#timingText(answer, nowMs() - startedMs)}\n`)

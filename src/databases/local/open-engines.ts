@@ -18,6 +18,7 @@ import { openInTime, START_OPEN_TIMEOUT_MS } from './opening.ts'
 import { EngineProcesses } from '../../engines/processes/engine-processes.ts'
 import { RemoteEngine } from '../../engines/processes/remote-engine.ts'
 import { EngineUses } from './uses.ts'
+import { strictTables } from './strict-tables.ts'
 
 /** An engine's default share of the cgroup's or host's memory. The application needs the rest. */
 const memoryShareDefault = 0.25
@@ -93,7 +94,7 @@ async function openConfigured(
 }
 
 async function openDatabase(
-  { name, path, role, threads, memoryBytes, tables, serveStaleMs }: DatabaseOptions,
+  { name, path, role, threads, memoryBytes, tables, serveStaleMs, strict }: DatabaseOptions,
   { options, dataDir, log, clock }: EnginesDeps,
   processes: EngineProcesses,
 ): Promise<QueryEngine> {
@@ -119,7 +120,14 @@ async function openDatabase(
     transactionsMax: options.transactionsMax,
   }
   return new RemoteEngine(
-    { database: name, role, isReadOnly: kind !== 'duckdb', bytes, options: () => database },
+    {
+      database: name,
+      role,
+      isReadOnly: kind !== 'duckdb',
+      isStrict: strictTables(strict ?? false, tables),
+      bytes,
+      options: () => database,
+    },
     { processes, clock },
   )
 }

@@ -36,9 +36,10 @@ import {
   sqlError,
   type EngineFailure,
 } from './sql-error.ts'
-import { isShort, type StatementClassifier } from './statements/classifier.ts'
+import { type Inspection, isShort, type StatementClassifier } from './statements/classifier.ts'
 import { describeStatement } from './statements/description.ts'
 import { checkStatementType, leavesConnectionState } from './statements/statement-policy.ts'
+import type { HeldTables } from '../files/tables/held-tables.ts'
 import type { CheckTables, LiveTables } from '../files/tables/live-tables.ts'
 import { maskSecrets } from '../../sql/secrets.ts'
 
@@ -56,6 +57,12 @@ interface Execution {
   readonly signal: AbortSignal
   /** Called when the statement sees a fixed state of the data. */
   readonly onBegun: () => void
+}
+
+/** The data files as a transaction found them at its begin. */
+interface TransactionTables {
+  readonly held: HeldTables
+  readonly check: CheckTables
 }
 
 /** A running statement has taken its snapshot after this time, so its tables can be released. */
@@ -148,12 +155,11 @@ export class Engine implements DuckDbEngine {
     const isWhole = access === 'write' || isShort(inspection, request.sql)
     const execution = { access, isWhole, isDescription, signal, onBegun: () => undefined }
     if (this.#tables === null || references === null) return await this.#execute(request, execution)
-    const release = await this.#tables.hold(references, signal)
-    try {
-      return await this.#execute(request, { ...execution, onBegun: release })
-    } finally {
-      release()
-    }
+    const held = await this.#tables.hold(references, signal)
+    const result = await this.#execute(request, { ...execution, onBegun: held.release }).finally(
+      held.release,
+    )
+    return withWarnings(result, inspection, held)
   }
 
   async #execute(
@@ -191,18 +197,18 @@ export class Engine implements DuckDbEngine {
   async begin({ access, signal: callers }: BeginOptions): Promise<EngineTransaction> {
     if (access === 'write' && this.#writeRefusal !== null) throw this.#refuseWrite()
     const signal = AbortSignal.any([callers, this.#closing.signal])
-    const held = (await this.#tables?.holdAll(signal)) ?? null
+    const tables = (await this.#tables?.holdAll(signal)) ?? null
     try {
-      return await this.#begin(access, signal, held?.check ?? null)
+      return await this.#begin(access, signal, tables)
     } finally {
-      held?.release()
+      tables?.held.release()
     }
   }
 
   async #begin(
     access: Access,
     signal: AbortSignal,
-    checkTables: CheckTables | null,
+    tables: TransactionTables | null,
   ): Promise<EngineTransaction> {
     const connection = await this.#transactionPool.acquire(signal)
     return await DuckDbTransaction.begin({
@@ -216,8 +222,7 @@ export class Engine implements DuckDbEngine {
         if (access === 'write') this.#handleWrite()
         this.#transactionPool.release(connection, state)
       },
-      start: (statement, request) =>
-        this.#startInTransaction(statement, request, access, checkTables),
+      start: (statement, request) => this.#startInTransaction(statement, request, access, tables),
       translate: (error) => this.#translate(error, signal, ''),
     })
   }
@@ -226,11 +231,11 @@ export class Engine implements DuckDbEngine {
     statement: TransactionStatement,
     request: EngineRequest,
     transactionAccess: Access,
-    checkTables: CheckTables | null,
+    tables: TransactionTables | null,
   ): Promise<EngineResult> {
     const inspection = await this.#classifier.inspect(request.sql, request.signal)
     const { access, references } = inspection
-    if (references !== null) checkTables?.(references)
+    if (references !== null) tables?.check(references)
     if (access === 'write' && transactionAccess === 'read')
       throw readOnlyTransactionError({ started: 'no' })
     const fail = (error: unknown): Promise<MeshError> => {
@@ -244,7 +249,7 @@ export class Engine implements DuckDbEngine {
       const start = await encoder.start()
       if (start.complete) await statement.end()
       else statement.markStreaming()
-      return resultOf(statement, start, encoder, fail)
+      return withWarnings(resultOf(statement, start, encoder, fail), inspection, tables?.held)
     } catch (error) {
       throw await fail(error)
     } finally {
@@ -370,6 +375,17 @@ export class Engine implements DuckDbEngine {
     duckdb.close_sync(this.#instance)
     this.#log.info({ database: this.database }, `Database ${this.database} is closed.`)
   }
+}
+
+/** Adds the doubts about the tables that a statement has read. A description reads none. */
+function withWarnings(
+  result: EngineResult,
+  { references, isDescription }: Inspection,
+  held: HeldTables | undefined,
+): EngineResult {
+  if (references === null || isDescription === true) return result
+  const warnings = held?.warnings(references.read)
+  return warnings === undefined ? result : { ...result, warnings }
 }
 
 /** Builds the result of a started statement. Its batches end the run, however they end. */

@@ -33,6 +33,19 @@ const types: Form<Readonly<Record<string, string>>> = {
 /** A type name with its parameters. The pattern is strict, because the type goes into SQL. */
 const typePattern = /^[A-Za-z][A-Za-z0-9_ ]{0,60}(\(\d{1,3}(, ?\d{1,3})?\))?(\[\])?$/
 
+const kinds: Form<readonly string[]> = {
+  placeholder: 'kinds',
+  allowed: 'a list of kinds of notices, such as [line-too-long]',
+  read: (value) => {
+    const list: readonly unknown[] = Array.isArray(value) ? value : [value]
+    return list.every(isKind) ? list : null
+  },
+}
+
+function isKind(value: unknown): value is string {
+  return typeof value === 'string' && /^[a-z][a-z0-9-]{0,63}$/.test(value)
+}
+
 const tableForms = {
   encoding,
   delimiter: text('character', /^[^\r\n]$/u, 'one character, such as ";" or "\\t"'),
@@ -45,6 +58,8 @@ const tableForms = {
   header: onOff,
   skip: inRange({ unit: 'count', min: 0, max: 1_000_000 }),
   types,
+  accept: kinds,
+  strict: onOff,
 } satisfies { readonly [Key in keyof TableSettings]-?: Form<NonNullable<TableSettings[Key]>> }
 
 const TABLE_SETTINGS = Object.keys(tableForms)
@@ -58,6 +73,8 @@ const help: Readonly<Record<keyof TableSettings, string>> = {
   header: 'Whether the first line holds the names of the columns.',
   skip: 'Lines to skip at the start of each file, such as a title.',
   types: 'DuckDB types of columns by name. The other columns find theirs from the files.',
+  accept: 'Doubts that you have checked. They stay in `rdb db:tables`, and queries do not warn.',
+  strict: 'Whether a doubt fails the queries of the table. Default: `strict` of the database.',
 }
 
 /** The rows of the table settings in docs/OPTIONS.md. */

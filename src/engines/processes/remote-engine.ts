@@ -85,6 +85,7 @@ export class RemoteEngine implements QueryEngine {
   readonly database: string
   readonly role: DatabaseRole
   readonly isReadOnly: boolean
+  readonly isStrict: QueryEngine['isStrict']
   readonly #spec: DatabaseSpec
   readonly #deps: RemoteEngineDeps
   readonly #statements = new LruMap<Classified>(STATEMENTS_MAX)
@@ -102,12 +103,13 @@ export class RemoteEngine implements QueryEngine {
   #isClosed = false
 
   constructor(
-    spec: DatabaseSpec & Pick<QueryEngine, 'role'> & { readonly isReadOnly: boolean },
+    spec: DatabaseSpec & Pick<QueryEngine, 'role' | 'isStrict'> & { readonly isReadOnly: boolean },
     deps: RemoteEngineDeps,
   ) {
     this.database = spec.database
     this.role = spec.role
     this.isReadOnly = spec.isReadOnly
+    this.isStrict = spec.isStrict
     this.#spec = {
       ...spec,
       options: () => {
@@ -259,8 +261,8 @@ export class RemoteEngine implements QueryEngine {
       const batches = new PassedBatches(response.batches, { handleEnded, explain })
       // A query cannot be retried once the caller has rows, so wait for the first ones here.
       await batches.prefetch()
-      const { format, header } = response
-      return { value: { format, header, batches }, ended: ended.promise }
+      const { format, header, warnings } = response
+      return { value: { format, header, warnings, batches }, ended: ended.promise }
     } catch (error) {
       release()
       throw await this.#explainEnd(error, process)

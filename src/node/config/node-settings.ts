@@ -48,6 +48,8 @@ export interface DatabaseSettings {
    * read. Without this option, queries wait.
    */
   readonly serveStale?: Duration
+  /** Fails the queries of a table whose data files leave a doubt, instead of warning. */
+  readonly strict?: boolean
   /** Duration from which a query counts as slow. */
   readonly slowAfter?: Duration
   readonly slowRows?: number

@@ -339,6 +339,7 @@ export function entryOf({
   strategy,
   consistency,
   serveStaleMs,
+  strict,
   slowQueries,
   thresholds,
 }: Omit<DatabaseOptions, 'strategy' | 'name'> & Pick<Overrides, 'strategy'>): DatabaseEntry {
@@ -350,6 +351,7 @@ export function entryOf({
     strategy,
     consistency,
     serveStale: serveStaleMs === null ? null : writeDuration(serveStaleMs),
+    strict: strict === true ? 'true' : null,
     slowAfter: slowQueries.afterMs === undefined ? null : writeDuration(slowQueries.afterMs),
     slowRows: slowQueries.rows,
     cpuThreshold: thresholds.cpuPercent,

@@ -15,6 +15,7 @@ import type { ServiceRun } from '../routing/service-times.ts'
 import type { EngineUses } from '../../databases/local/uses.ts'
 import { guarded } from '../../base/background.ts'
 import { loggedError } from '../../query-protocol/logged-error.ts'
+import { boundWarnings } from '../../query-protocol/core/warnings.ts'
 
 export interface AdmittedRunDeps {
   readonly admission: Pick<AdmissionDriver, 'tryEnter' | 'enter' | 'admit' | 'services'>
@@ -72,7 +73,10 @@ export async function executeAdmitted(
       timeoutMs: Math.max(1, deadlineMs - deps.clock.nowMs()),
     })
     run.handleAnswer()
-    return { ...result, batches: new PassedBatches(result.batches, run) }
+    const batches = new PassedBatches(result.batches, run)
+    if (result.warnings === undefined) return { ...result, batches }
+    // A custom engine may return any number of warnings.
+    return { ...result, batches, warnings: boundWarnings(result.warnings) }
   } catch (error) {
     const explained = run.explain(error)
     run.handleEnded()

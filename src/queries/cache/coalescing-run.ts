@@ -7,6 +7,7 @@
  * themselves when they go on. For the others the fastest reader waits, up to `stallMs` in the whole
  * run; then they are cut off. The execution is cancelled when its last reader leaves.
  */
+import { isDeepStrictEqual } from 'node:util'
 import { MeshError } from '../../base/errors.ts'
 import { background } from '../../base/background.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
@@ -99,9 +100,13 @@ export class SharedRun {
     this.#trim()
   }
 
-  hasForm({ format, header }: EngineResult): boolean {
+  hasForm({ format, header, warnings }: EngineResult): boolean {
     const own = this.#result
-    return own?.format === format && Buffer.compare(own.header, header) === 0
+    return (
+      own?.format === format &&
+      Buffer.compare(own.header, header) === 0 &&
+      isDeepStrictEqual(own.warnings, warnings)
+    )
   }
 
   take(reader: Reader): Step | null {

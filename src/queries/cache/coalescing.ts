@@ -95,8 +95,8 @@ export class QueryCoalescer {
     const run = isShared ? running.run : this.#create(read)
     const reader = new Reader(run, signal, start)
     try {
-      const { format, header } = await run.join(reader, start)
-      return { format, header, batches: reader, isShared }
+      const { format, header, warnings } = await run.join(reader, start)
+      return { format, header, warnings, batches: reader, isShared }
     } catch (error) {
       if (!isShared || signal.aborted || !isOfStarter(error)) throw error
       this.#counters.retriedAlone++

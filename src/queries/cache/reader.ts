@@ -138,7 +138,7 @@ export class Reader implements AsyncIterator<EngineBatch, void, void>, AsyncIter
     await iterator.return?.()
     throw new MeshError(
       'ERR_QUERY_BROKEN',
-      'the columns of the result changed before its first rows were read',
+      'the columns or warnings of the result changed before its first rows were read',
       { details: { rows: 0 } },
     )
   }

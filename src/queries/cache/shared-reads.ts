@@ -107,6 +107,7 @@ export class SharedReads {
         generation,
         format: result.format,
         header: result.header,
+        warnings: result.warnings,
       })
       return recording === null
         ? result
@@ -216,8 +217,8 @@ export class SharedReads {
   }
 }
 
-function replayed({ format, header, batches }: CachedResult): EngineResult {
-  return { format: format as ResultFormat, header, batches: each(batches) }
+function replayed({ format, header, warnings, batches }: CachedResult): EngineResult {
+  return { format: format as ResultFormat, header, warnings, batches: each(batches) }
 }
 
 async function* each(batches: readonly EngineBatch[]): AsyncGenerator<EngineBatch, void, void> {

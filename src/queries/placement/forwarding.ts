@@ -19,6 +19,7 @@ import { copyBehind } from './own-writes.ts'
 import { describeFailed, type Exhausted, isBreak } from './exhausted-error.ts'
 import { askPeer, type PeerAttemptDeps, type PeerTarget } from './peer-attempt.ts'
 import { loggedError } from '../../query-protocol/logged-error.ts'
+import { explainStrictRefusal } from '../strict.ts'
 
 export interface ForwardingDeps extends PeerAttemptDeps, SilentPeersDeps {
   readonly peerName: (peerId: string) => string
@@ -389,6 +390,8 @@ export class Forwarding {
       return await (ask === undefined
         ? askPeer(this.#deps, target, request, { signal, controller })
         : ask(target, request, { signal, controller }))
+    } catch (error) {
+      throw explainStrictRefusal(error, this.#deps.peerName(peerId))
     } finally {
       waiting.delete(controller)
       if (waiting.size === 0) this.#waiting.delete(peerId)

@@ -39,13 +39,14 @@ export async function runLocally(
   })
   try {
     const result = await execute()
-    const { format, header, batches } = result
+    const { format, header, warnings, batches } = result
     // From now on an abort ends the query, even if the reader keeps the batches.
     if (signal.aborted) finish()
     else signal.addEventListener('abort', finish, { once: true })
     return {
       format,
       header,
+      warnings,
       route,
       batches: new PassedBatches(batches, {
         handleBatch: (batch) => {

@@ -10,6 +10,7 @@ import { BATCH_BYTES_MAX, BATCH_FRAGMENTS_MAX, creditOfBatch } from '../limits.t
 import type { QueryResponse } from '../types.ts'
 import type { QueryRequest, QueryTrailer } from '../wire/types.ts'
 import { guarded } from '../../base/background.ts'
+import { decodeWarnings } from '../wire/warnings.ts'
 
 /** The part of a stream that its queries use. */
 export interface QueryChannel {
@@ -145,6 +146,7 @@ export class ClientQuery {
     this.#resolve({
       format,
       header: wire.header,
+      warnings: wire.warnings === undefined ? undefined : decodeWarnings(wire.warnings),
       route,
       batches: isReceived ? this.#receiver.receive(iterator, codec) : iterator,
       compression: isReceived ? null : codec,

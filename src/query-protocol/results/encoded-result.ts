@@ -1,4 +1,5 @@
 /** A result as its engine encoded it. Nodes pass these bytes on unchanged. */
+import type { QueryWarning } from '../core/warnings.ts'
 
 /**
  * - `arrow`: the header is an Arrow IPC schema message and each batch a record-batch message, both
@@ -32,6 +33,8 @@ export interface EngineBatch {
 export interface EngineResult {
   readonly format: ResultFormat
   readonly header: Uint8Array
+  /** Reasons why the rows may be wrong or incomplete. Absent: there are none. */
+  readonly warnings?: readonly QueryWarning[] | undefined
   /** Computes at most one batch ahead. `return()` releases the engine. Throws MeshError. */
   readonly batches: AsyncIterable<EngineBatch>
   /**

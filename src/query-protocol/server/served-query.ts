@@ -237,6 +237,7 @@ export class ServedQuery {
       {
         format: response.format,
         header: response.header,
+        warnings: response.warnings,
         route,
         compression: this.#compressionOf(response, end),
       },

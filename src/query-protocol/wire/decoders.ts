@@ -17,6 +17,7 @@ import {
   type Response,
   Route,
   type Value,
+  Warnings,
 } from './generated/query.ts'
 import { ProtobufReader } from '../../base/protobuf/reader.ts'
 
@@ -28,11 +29,19 @@ const noBytes = new Uint8Array(0)
 export const decodeLimits = {
   limits: {
     request: { parameters: 65_535, visited: 8 },
-    response: { parts: 4096, route: { candidates: 4096, failedAttempts: 64 } },
+    response: {
+      parts: 4096,
+      route: { candidates: 4096, failedAttempts: 64 },
+      warnings: { items: 256 },
+    },
   },
 }
 const { parameters: parametersMax, visited: visitedMax } = decodeLimits.limits.request
-const { parts: partsMax, route: routeLimits } = decodeLimits.limits.response
+const {
+  parts: partsMax,
+  route: routeLimits,
+  warnings: warningLimits,
+} = decodeLimits.limits.response
 
 const lengthDelimited = 2
 const framePart = {
@@ -218,6 +227,9 @@ function readResponse(): Response {
       case 7:
         response.compression = reader.uint32()
         break
+      case 8:
+        readWarnings(response)
+        break
       default:
         reader.skip(tag)
     }
@@ -229,6 +241,14 @@ function readResponse(): Response {
 function readRoute(response: Response): void {
   try {
     response.route = Route.decode(reader.bytes(), { limits: routeLimits })
+  } catch {
+    reader.refuse()
+  }
+}
+
+function readWarnings(response: Response): void {
+  try {
+    response.warnings = Warnings.decode(reader.bytes(), { limits: warningLimits })
   } catch {
     reader.refuse()
   }

@@ -18,6 +18,8 @@ import { serviceTimeCode, serviceTimeMs } from '../../mesh/load/wire/load.ts'
 import { encodeRoute } from './routes.ts'
 import { readTraceparent } from './traceparent.ts'
 import type { QueryRequest, QueryTrailer, RouteReport } from './types.ts'
+import type { QueryWarning } from '../core/warnings.ts'
+import { encodeWarnings } from './warnings.ts'
 
 export const QUERY_WIRE_VERSION = 1
 export const SESSION_TOKEN_BYTES = 16
@@ -231,6 +233,7 @@ interface ResponseHead {
   readonly route: RouteReport | null
   /** Number of the codec of compressed batches. Absent or 0: none is compressed. */
   readonly compression?: number
+  readonly warnings?: readonly QueryWarning[] | undefined
 }
 
 /** The head of a result with its first batches. With `end`, the frame is the whole result. */
@@ -260,6 +263,7 @@ export function encodeResponse(
   }
   if (response.compression !== undefined && response.compression > 0)
     writer.uint32(7, response.compression)
+  if (response.warnings !== undefined) writer.bytes(8, encodeWarnings(response.warnings))
   return writer.finishAs(field.response)
 }
 

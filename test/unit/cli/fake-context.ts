@@ -339,6 +339,7 @@ export function fakeResult({
   return {
     columns,
     route,
+    warnings: [],
     pulled: () => pulled,
     wasLeft: () => left,
     rows: () => {

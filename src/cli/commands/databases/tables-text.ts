@@ -99,9 +99,12 @@ function noticesText(
   const notices = reports.flatMap(({ name, notices: own }) =>
     own.map((notice) => ({
       name: visible(name),
-      text: `${style('yellow', visible(name))}: ${noticeText(notice)}\n`,
+      isDoubt: notice.isDoubt === true,
+      text: `${notice.isDoubt === true ? `${style('yellow', 'doubt:')} ` : ''}${style('yellow', visible(name))}: ${noticeText(notice)}\n`,
     })),
   )
+  // Doubts come first, so that other notices cannot push them off the list.
+  notices.sort((a, b) => Number(b.isDoubt) - Number(a.isDoubt))
   const shown = isWhole ? notices : notices.slice(0, noticesShown)
   const left = notices.slice(shown.length)
   const names = listed([...new Set(left.map(({ name }) => name))], tablesLeftShown)

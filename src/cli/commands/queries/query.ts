@@ -23,6 +23,7 @@ import {
   type OutputFormat,
   printed,
   resultFormats,
+  strictOption,
 } from '../../query/result-writer.ts'
 import {
   cutValuesText,
@@ -32,6 +33,7 @@ import {
   statementLine,
 } from '../../query/route-text.ts'
 import { sqlExcerpt } from '../../query/sql-excerpt.ts'
+import { warningsText } from '../../query/warnings-text.ts'
 
 interface Flags extends QueryFlags {
   readonly format?: OutputFormat
@@ -43,11 +45,12 @@ interface Flags extends QueryFlags {
   readonly readOnly?: true
   readonly verbose?: true
   readonly explain?: true
+  readonly strict?: true
   readonly node?: string
   readonly cluster?: string
 }
 
-const notes = `Only results go to stdout. In JSON, integers keep all digits, decimals are strings unless --decimals is number, and blobs are \\x with hexadecimal digits. In CSV, null is empty and an empty text is "". If columns share a name, the later ones get a number: a, a_1.
+const notes = `Only results go to stdout; warnings go to stderr and leave the exit code at 0. In JSON, integers keep all digits, decimals are strings unless --decimals is number, and blobs are \\x with hexadecimal digits. In CSV, null is empty and an empty text is "". If columns share a name, the later ones get a number: a, a_1.
 
 --param reads a JSON number, true, false, null or "text"; anything else is a text. Name a type after :: to get exactly that: 12.340::DECIMAL(18,3), 2024-05-06::DATE, 1 day 02:00:00::INTERVAL, \\x00ff::BLOB, null::DATE. Write lists and structs as JSON: [1, 2]::BIGINT[], {"a": 1}::STRUCT(a BIGINT).
 
@@ -65,6 +68,7 @@ export function configureQuery(command: Command, context: CliContext): void {
     )
     .addOption(jsonOption())
     .addOption(decimalsOption())
+    .addOption(strictOption())
     .option('--escape-formulas', 'in CSV for spreadsheets: an apostrophe before texts such as =1+1')
     .option('-t, --transaction', 'run all statements on one copy, and commit all changes or none')
     .option('--read-only', 'with --transaction: the statements only read, so any copy will do')
@@ -260,13 +264,14 @@ class QueryRun {
   }
 
   #routing(): Omit<QueryOptions, 'database'> {
-    const { priority, verbose, explain, route, session } = this.#flags
+    const { priority, verbose, explain, route, session, strict } = this.#flags
     return {
       priority,
       signal: this.#signal,
       explain: verbose === true || explain === true,
       ...(route === undefined ? {} : { route }),
       ...(session === undefined ? {} : { session }),
+      ...(strict === undefined ? {} : { strict }),
     }
   }
 
@@ -286,8 +291,14 @@ class QueryRun {
     const firstAnswerMs = nowMs() - startedMs
     if (transaction !== true) await this.#reportRoute(result.route)
     const write = await loadWriter(this.#format, { escapeFormulas })
-    const cut = await write(this.#progress.follow(result), stdout)
-    await this.#progress.end()
+    let cut: number
+    try {
+      cut = await write(this.#progress.follow(result), stdout)
+    } finally {
+      await this.#progress.end()
+      // The warnings also apply to the first rows of a result that was cut short.
+      if (result.warnings.length > 0) await stderr.write(warningsText(result.warnings, stderr))
+    }
     const totalMs = nowMs() - startedMs
     if (cut > 0)
       await stderr.write(`${cutValuesText(cut)} Add --format jsonl to see them in full.\n`)

@@ -8,6 +8,7 @@ import {
   decimalsOption,
   jsonOption,
   type OutputFormat,
+  strictOption,
 } from '../../query/result-writer.ts'
 import { interruptible, LocalNode } from '../../local-node.ts'
 import { helpText } from '../../shell/dot-commands.ts'
@@ -18,6 +19,7 @@ interface Flags extends NodeFlags {
   readonly decimals: DecimalForm
   readonly timeout: string
   readonly bail?: true
+  readonly strict?: true
 }
 
 export function configureShell(command: Command, context: CliContext): void {
@@ -33,6 +35,7 @@ export function configureShell(command: Command, context: CliContext): void {
     )
     .addOption(jsonOption())
     .addOption(decimalsOption())
+    .addOption(strictOption())
     .option('--timeout <duration>', 'time limit of a statement (ms, s, m, h)', '5m')
     .option('--bail', 'stop at the first statement that fails, if the input is not a terminal')
   addHelp(addNodeOptions(command), {
@@ -55,7 +58,15 @@ If the input is a file or a pipe, the shell runs all its statements, even after 
       new LocalNode(context, dataDir, signal).databaseOf(named),
     )
     const shell = new Shell(
-      { database, dataDir, format, decimals: flags.decimals, timeoutMs, isInteractive },
+      {
+        database,
+        dataDir,
+        format,
+        decimals: flags.decimals,
+        timeoutMs,
+        isInteractive,
+        isStrict: flags.strict === true,
+      },
       context,
     )
     const code = isInteractive

@@ -1,4 +1,5 @@
 /** Reads from the parse tree of a statement which functions it calls, and which tables it reads. */
+import { namesBesideCtes } from './cte-scopes.ts'
 import { ReferenceReader, type TableReferences } from './table-references.ts'
 
 /** The answer of `json_serialize_sql`. */
@@ -38,9 +39,11 @@ export function readTree(
     }
     for (const child of Object.values(node)) stack.push(child)
   }
+  const { references } = reader
+  const read = references.defined.size === 0 ? references.names : namesBesideCtes(tree.statements)
   return {
     functions,
-    references: reader.references,
+    references: { ...references, read },
     yieldsOneRow: !functions.has('unnest') && isOneRow(tree, aggregates),
   }
 }

@@ -6,6 +6,8 @@ export interface TableReferences {
   readonly names: readonly string[]
   /** The names that a WITH clause defines somewhere in the statement. */
   readonly defined: ReadonlySet<string>
+  /** The names that stand for a table somewhere, because no WITH clause hides it there. */
+  readonly read: readonly string[]
   /** Whether the statement asks which tables there are, or what their columns are. */
   readonly readsCatalog: boolean
   /** A name that DuckDB would take for the path of a file; null when there is none. */
@@ -41,7 +43,7 @@ export class ReferenceReader {
     else if (node['class'] === 'FUNCTION') this.#handleFunction(node)
   }
 
-  get references(): TableReferences {
+  get references(): Omit<TableReferences, 'read'> {
     return {
       names: [...this.#names],
       defined: this.#defined,

@@ -23,6 +23,8 @@ export interface Failure {
 export class LiveTable {
   readonly name: string
   record: TableRecord | null
+  /** The record of a new state while it is being committed: a query may see either state. */
+  incoming: TableRecord | null = null
   failure: Failure | null = null
   /** The running refresh. Never rejects. */
   refreshing: Promise<void> | null = null
@@ -162,6 +164,11 @@ export class LiveTable {
     return record === null || !this.isCurrent(Date.now(), 'columns') ? null : tableDigest(record)
   }
 
+  /** The notices of one state of the table. Those that are doubts become warnings of queries. */
+  noticesOf(record: TableRecord | null): TableNotice[] {
+    return record === null ? [] : [...record.notices, ...typesOfMissingColumns(record)]
+  }
+
   report(): TableReport {
     const { record, failure, refreshing, name } = this
     const state =
@@ -180,10 +187,7 @@ export class LiveTable {
       rows: record?.rows ?? null,
       files: (this.#files?.files ?? []).map((file) => file.name),
       encodings: record?.encodings ?? [],
-      notices: [
-        ...(record === null ? [] : [...record.notices, ...typesOfMissingColumns(record)]),
-        ...this.#outdatedNotice(),
-      ],
+      notices: [...this.noticesOf(record), ...this.#outdatedNotice()],
       error:
         failure === null
           ? null

@@ -22,6 +22,8 @@ import { TableRefresher } from './table-refresher.ts'
 import type { TableRecord } from '../cache/table-record.ts'
 import type { Store } from '../cache/table-store.ts'
 import { unlessAborted } from '../../../base/unless-aborted.ts'
+import { HeldTables } from './held-tables.ts'
+import type { TableDoubts } from './table-doubts.ts'
 
 export interface LiveTablesDeps {
   readonly database: string
@@ -29,6 +31,7 @@ export interface LiveTablesDeps {
   readonly root: string
   readonly listing: Pick<SheetTables, 'tables'>
   readonly settings: Readonly<Record<string, TableSettings>>
+  readonly doubts: TableDoubts
   /** Null means that queries wait until changed files are read. */
   readonly serveStaleMs: number | null
   /** The cache file; null for an in-memory cache. */
@@ -83,22 +86,22 @@ export class LiveTables {
   }
 
   /**
-   * Brings the tables of a statement up to date. They stay as they are in the cache until the
-   * returned function is called, which must be after the snapshot of the query is taken.
+   * Brings the tables of a statement up to date. They stay as they are in the cache until they
+   * are released, which must be after the snapshot of the query is taken.
    * @throws MeshError ERR_SQL, ERR_TABLE_FILE, ERR_QUERY_CANCELLED, ERR_DATABASE_PATH
    */
-  async hold(references: TableReferences, signal: AbortSignal): Promise<() => void> {
+  async hold(references: TableReferences, signal: AbortSignal): Promise<HeldTables> {
     const { names, readsCatalog } = references
-    const release = await this.#hold(() => {
+    const held = await this.#hold(() => {
       const named = names.flatMap((name) => this.#tables.get(name) ?? [])
       const listed = readsCatalog ? this.#all().filter((table) => !named.includes(table)) : []
       return [...withNeed(named, 'rows'), ...withNeed(listed, 'columns')]
     }, signal)
     try {
       this.#check(references, this.#tables)
-      return release
+      return held
     } catch (error) {
-      release()
+      held.release()
       throw error
     }
   }
@@ -106,18 +109,18 @@ export class LiveTables {
   /** Brings all tables up to date, for a transaction, whose statements are not known yet. */
   async holdAll(
     signal: AbortSignal,
-  ): Promise<{ readonly release: () => void; readonly check: CheckTables }> {
-    const release = await this.#hold(() => withNeed(this.#all(), 'rows'), signal)
+  ): Promise<{ readonly held: HeldTables; readonly check: CheckTables }> {
+    const held = await this.#hold(() => withNeed(this.#all(), 'rows'), signal)
     const failures = new Map(this.#all().map(({ name, failure }) => [name, { failure }]))
     return {
-      release,
+      held,
       check: (references) => {
         this.#check(references, failures)
       },
     }
   }
 
-  async #hold(wanted: () => Wanted[], signal: AbortSignal): Promise<() => void> {
+  async #hold(wanted: () => Wanted[], signal: AbortSignal): Promise<HeldTables> {
     const waitingFor = new Set<LiveTable>()
     let startMs: number | null = null
     try {
@@ -134,7 +137,10 @@ export class LiveTables {
           .filter(({ table, needs }) => !table.isCurrent(wallMs, needs))
           .map(({ table }) => table)
         if (changed.length === 0 || this.#isGoodEnough(changed, wallMs, startMs))
-          return holdTogether(all.map(({ table }) => table))
+          return new HeldTables(
+            all.map(({ table }) => table),
+            this.#deps.doubts,
+          )
         startMs ??= wallMs
         for (const { table } of all) {
           if (!waitingFor.has(table)) table.wanted++
@@ -253,7 +259,12 @@ export class LiveTables {
     await this.#list()
     const tables = this.#all().filter(({ files }) => files !== null)
     for (const table of tables) this.#refresher.checks.hash(table)
-    return tables.map((table) => table.report()).sort((a, b) => (a.name < b.name ? -1 : 1))
+    return tables
+      .map((table) => {
+        const report = table.report()
+        return { ...report, notices: this.#deps.doubts.judge(table.name, report.notices) }
+      })
+      .sort((a, b) => (a.name < b.name ? -1 : 1))
   }
 
   /** Tables that no query has needed have no digest yet. */
@@ -300,17 +311,6 @@ export class LiveTables {
 
 function withNeed(tables: readonly LiveTable[], needs: Wanted['needs']): Wanted[] {
   return tables.map((table) => ({ table, needs }))
-}
-
-function holdTogether(tables: readonly LiveTable[]): () => void {
-  const usedAtMs = Date.now()
-  const releases = tables.map((table) => {
-    table.usedAtMs = usedAtMs
-    return table.hold()
-  })
-  return () => {
-    for (const release of releases) release()
-  }
 }
 
 function permissionError(message: string, nextStep: string): MeshError {

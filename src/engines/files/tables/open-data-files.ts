@@ -15,7 +15,8 @@ import { FolderListing } from './folder-listing.ts'
 import { LiveTables } from './live-tables.ts'
 import { type Listing, SheetTables } from './sheet-tables.ts'
 import { formatOf, stemOf, tableName, type TableFiles } from './table-files.ts'
-import { settingsByTable } from './table-settings.ts'
+import { TableDoubts } from './table-doubts.ts'
+import { readingSettings, settingsByTable } from './table-settings.ts'
 import { TableStore } from '../cache/table-store.ts'
 
 export interface DataFiles {
@@ -46,7 +47,8 @@ export async function openDataFiles(
       ...(kind === 'folder' ? [realPath] : []),
       scratchDir,
     ])
-    const settings = settingsByTable(options.tables ?? {})
+    const given = settingsByTable(options.tables ?? {})
+    const settings = readingSettings(given)
     const store = new TableStore(cache.instance, scratchDir)
     const root = kind === 'folder' ? realPath : dirname(realPath)
     const listing = kind === 'folder' ? new FolderListing(database, root) : oneFile(path, realPath)
@@ -55,6 +57,7 @@ export async function openDataFiles(
       root,
       listing: new SheetTables(listing, root),
       settings,
+      doubts: new TableDoubts(database, given),
       cachePath: cache.path,
       cacheBytesMax: options.cacheBytesMax ?? null,
       serveStaleMs: options.serveStaleMs ?? null,

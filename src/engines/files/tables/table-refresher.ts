@@ -85,6 +85,7 @@ export class TableRefresher {
     table.refreshingSinceMs = Date.now()
     const refreshing = work().finally(() => {
       table.refreshing = null
+      table.incoming = null
       table.refreshingSinceMs = null
       this.#running.delete(refreshing)
     })
@@ -190,8 +191,10 @@ export class TableRefresher {
     const { growth, path, isSame, content } = grown
     await space?.make(bytesOf(stats) - growth.bytes)
     await free(table)
-    const appended = await store.append(request, growth.record, async (made) =>
-      (await isSame) ? recordOf(made, await content) : null,
+    const appended = await store.append(
+      request,
+      growth.record,
+      async (made) => (table.incoming = (await isSame) ? recordOf(made, await content) : null),
     )
     if (appended === null) return false
     table.record = appended
@@ -222,6 +225,7 @@ export class TableRefresher {
       throw CHANGED
     const record = recordOf(made, content)
     await free(table)
+    table.incoming = record
     await store.publish(table.name, record)
     table.record = record
   }

@@ -13,6 +13,16 @@ export function settingsByTable(settings: SettingsByTable): SettingsByTable {
   return Object.fromEntries(Object.entries(settings).map(([name, of]) => [tableName(name), of]))
 }
 
+/** Leaves out the settings that do not change a table, so that its cache outlives their change. */
+export function readingSettings(settings: SettingsByTable): SettingsByTable {
+  return Object.fromEntries(
+    Object.entries(settings).map(([name, { accept: _accept, strict: _strict, ...reading }]) => [
+      name,
+      reading,
+    ]),
+  )
+}
+
 /** Letters, digits, spaces, and what DECIMAL(18,3) and VARCHAR[] need. */
 const TYPE_NAME = /^[A-Za-z][A-Za-z0-9_ ]*(?:\([0-9, ]*\))?(?:\[[0-9]*\])*$/
 

@@ -47,7 +47,8 @@ export class LineNotices {
     return [...this.#lines].flatMap(([key, { count, first }]) => {
       const { kind, is } = LEFT_OUT[key]
       const notice = (message: string, line: number | null): TableNotice => {
-        return { kind, message, nextStep: NEXT_STEPS[key], file, line, column: null }
+        const doubt = key === 'too-long' ? { isDoubt: true } : {}
+        return { kind, message, nextStep: NEXT_STEPS[key], file, line, column: null, ...doubt }
       }
       const others = count - first.length
       return [

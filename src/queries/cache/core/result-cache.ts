@@ -21,6 +21,7 @@ import {
   duration,
   HOUR_MS,
 } from '../../../base/options/core/ranges.ts'
+import type { QueryWarning } from '../../../query-protocol/core/warnings.ts'
 
 export const CACHE_OPTIONS = {
   bytesMax: bytes(
@@ -47,6 +48,7 @@ export interface CachedBatch {
 export interface CachedResult {
   readonly format: string
   readonly header: Uint8Array
+  readonly warnings?: readonly QueryWarning[] | undefined
   readonly batches: readonly CachedBatch[]
 }
 
@@ -82,7 +84,8 @@ interface Database {
 const entryOverheadBytes = 512
 const batchOverheadBytes = 128
 
-type RecordingStart = Pick<Recording, 'key' | 'database' | 'generation' | 'format' | 'header'>
+type RecordingStart = Pick<Recording, 'key' | 'database' | 'generation' | 'format' | 'header'> &
+  Pick<CachedResult, 'warnings'>
 
 /** A result in transit. Its owner adds the batches, then stores or abandons it. */
 export class Recording {
@@ -91,6 +94,7 @@ export class Recording {
   readonly generation: number
   readonly format: string
   readonly header: Uint8Array
+  readonly warnings: CachedResult['warnings']
   readonly batches: CachedBatch[] = []
   bytes: number
   /**
@@ -106,7 +110,11 @@ export class Recording {
     this.generation = start.generation
     this.format = start.format
     this.header = start.header
-    this.bytes = 2 * start.key.length + start.header.byteLength + entryOverheadBytes
+    this.warnings = start.warnings
+    const warningCharacters =
+      start.warnings === undefined ? 0 : JSON.stringify(start.warnings).length
+    this.bytes =
+      2 * (start.key.length + warningCharacters) + start.header.byteLength + entryOverheadBytes
   }
 }
 
@@ -204,7 +212,7 @@ export class ResultCache {
   store(nowMs: number, recording: Recording): boolean {
     if (!recording.isOpen) return false
     const isOutdated = this.#countIfOutdated(recording)
-    const { key, database, format, header, batches, bytes } = recording
+    const { key, database, format, header, warnings, batches, bytes } = recording
     const kept = [...batches]
     this.abandon(recording)
     if (isOutdated) return false
@@ -218,7 +226,7 @@ export class ResultCache {
       this.#drop(oldest as string)
       this.#counters.evicted++
     }
-    this.#entries.set(key, { database, result: { format, header, batches: kept }, bytes })
+    this.#entries.set(key, { database, result: { format, header, warnings, batches: kept }, bytes })
     this.#bytes += bytes
     this.#database(database).keys.add(key)
     this.#deadlines.set(key, nowMs + this.options.ageMsMax)

@@ -1222,6 +1222,7 @@ export interface Response {
   parts: Part[]
   end?: End
   compression?: number
+  warnings?: Warnings
 }
 
 export namespace Response {
@@ -1269,6 +1270,11 @@ export namespace Response {
         if (obj.compression != null) {
           w.uint32(56)
           w.uint32(obj.compression)
+        }
+
+        if (obj.warnings != null) {
+          w.uint32(66)
+          Warnings.codec().encode(obj.warnings, w)
         }
 
         if (opts.lengthDelimited !== false) {
@@ -1324,6 +1330,203 @@ export namespace Response {
             }
             case 7: {
               obj.compression = reader.uint32()
+              break
+            }
+            case 8: {
+              obj.warnings = Warnings.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.warnings
+              } as object)
+              break
+            }
+            default: {
+              reader.skipType(tag & 7)
+              break
+            }
+          }
+        }
+
+        return obj
+      }, function * () {})
+    }
+
+    return _codec
+  }
+}
+
+export interface Warnings {
+  items: Warning[]
+}
+
+export namespace Warnings {
+  let _codec: Codec<Warnings>
+
+  export const codec = (): Codec<Warnings> => {
+    if (_codec == null) {
+      _codec = message<Warnings>((obj, w, opts = {}) => {
+        if (opts.lengthDelimited !== false) {
+          w.fork()
+        }
+
+        if (obj.items != null && obj.items.length > 0) {
+          for (const value of obj.items) {
+            w.uint32(10)
+            Warning.codec().encode(value, w)
+          }
+        }
+
+        if (opts.lengthDelimited !== false) {
+          w.ldelim()
+        }
+      }, (reader, length, opts = {}) => {
+        const obj: any = {
+          items: []
+        }
+
+        const end = length == null ? reader.len : reader.pos + length
+
+        while (reader.pos < end) {
+          const tag = reader.uint32()
+
+          switch (tag >>> 3) {
+            case 1: {
+              if (opts.limits?.items != null && obj.items.length === opts.limits.items) {
+                throw new MaxLengthError('Decode error - repeated field "items" had too many elements')
+              }
+
+              obj.items.push(Warning.codec().decode(reader, reader.uint32(), {
+                limits: opts.limits?.items$
+              } as object))
+              break
+            }
+            default: {
+              reader.skipType(tag & 7)
+              break
+            }
+          }
+        }
+
+        return obj
+      }, function * () {})
+    }
+
+    return _codec
+  }
+
+  export function encode (obj: Partial<Warnings>): Uint8Array<ArrayBuffer> {
+    return encodeMessage(obj, Warnings.codec())
+  }
+
+  export function decode (buf: Uint8Array | Uint8ArrayList, opts?: DecodeOptions<Warnings>): Warnings {
+    return decodeMessage(buf, Warnings.codec(), opts)
+  }
+}
+
+export interface Warning {
+  table?: string
+  kind: string
+  message: string
+  nextStep?: string
+  file?: string
+  line?: number
+  column?: string
+  count?: number
+}
+
+export namespace Warning {
+  let _codec: Codec<Warning>
+
+  export const codec = (): Codec<Warning> => {
+    if (_codec == null) {
+      _codec = message<Warning>((obj, w, opts = {}) => {
+        if (opts.lengthDelimited !== false) {
+          w.fork()
+        }
+
+        if (obj.table != null) {
+          w.uint32(10)
+          w.string(obj.table)
+        }
+
+        if ((obj.kind != null && obj.kind !== '')) {
+          w.uint32(18)
+          w.string(obj.kind)
+        }
+
+        if ((obj.message != null && obj.message !== '')) {
+          w.uint32(26)
+          w.string(obj.message)
+        }
+
+        if (obj.nextStep != null) {
+          w.uint32(34)
+          w.string(obj.nextStep)
+        }
+
+        if (obj.file != null) {
+          w.uint32(42)
+          w.string(obj.file)
+        }
+
+        if (obj.line != null) {
+          w.uint32(49)
+          w.double(obj.line)
+        }
+
+        if (obj.column != null) {
+          w.uint32(58)
+          w.string(obj.column)
+        }
+
+        if (obj.count != null) {
+          w.uint32(64)
+          w.uint32(obj.count)
+        }
+
+        if (opts.lengthDelimited !== false) {
+          w.ldelim()
+        }
+      }, (reader, length, opts = {}) => {
+        const obj: any = {
+          kind: '',
+          message: ''
+        }
+
+        const end = length == null ? reader.len : reader.pos + length
+
+        while (reader.pos < end) {
+          const tag = reader.uint32()
+
+          switch (tag >>> 3) {
+            case 1: {
+              obj.table = reader.string()
+              break
+            }
+            case 2: {
+              obj.kind = reader.string()
+              break
+            }
+            case 3: {
+              obj.message = reader.string()
+              break
+            }
+            case 4: {
+              obj.nextStep = reader.string()
+              break
+            }
+            case 5: {
+              obj.file = reader.string()
+              break
+            }
+            case 6: {
+              obj.line = reader.double()
+              break
+            }
+            case 7: {
+              obj.column = reader.string()
+              break
+            }
+            case 8: {
+              obj.count = reader.uint32()
               break
             }
             default: {

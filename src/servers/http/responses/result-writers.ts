@@ -47,7 +47,9 @@ async function* writeJson(
   elapsedMs: () => number,
 ): AsyncGenerator<string, void, void> {
   const columns = result.columns.map((_, column) => column)
-  let text = `{"columns":${JSON.stringify(result.columns)},"route":${JSON.stringify(result.route)},"rows":[`
+  const warnings =
+    result.warnings.length === 0 ? '' : `,"warnings":${JSON.stringify(result.warnings)}`
+  let text = `{"columns":${JSON.stringify(result.columns)},"route":${JSON.stringify(result.route)}${warnings},"rows":[`
   let separator = '\n'
   try {
     for await (const batch of result) {
@@ -90,7 +92,9 @@ async function* writeNdjson(
     yield `${text}${JSON.stringify({ $error: problemOf(error) })}\n`
     return
   }
-  yield `${JSON.stringify({ $end: { stats: statsOf(result, elapsedMs), route: result.route } })}\n`
+  const { route, warnings } = result
+  const end = { stats: statsOf(result, elapsedMs), route }
+  yield `${JSON.stringify({ $end: warnings.length === 0 ? end : { ...end, warnings } })}\n`
 }
 
 async function* writeCsv(

@@ -53,6 +53,7 @@ const querySchema = z.strictObject({
   after: z.string().optional(),
   timeoutMs: z.number().int().min(1).optional(),
   explain: z.boolean().optional(),
+  strict: z.boolean().optional(),
   decimals: z.enum(decimalForms).optional(),
   escapeFormulas: z.boolean().optional(),
   firstRows: z.number().int().min(1).max(FIRST_ROWS_MAX).optional(),

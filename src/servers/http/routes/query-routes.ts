@@ -18,6 +18,7 @@ import { preferredType } from './request-input.ts'
 import { FOR_ANY_CLIENT, rightsOf } from './request-rights.ts'
 import { startRequestSpan } from './request-span.ts'
 import { loggedError } from '../../../query-protocol/logged-error.ts'
+import { warningHeaders } from '../responses/warning-headers.ts'
 
 const acceptedTypes = Object.keys(RESULT_FORMATS) as Array<keyof typeof RESULT_FORMATS>
 
@@ -81,7 +82,11 @@ export function addQueryRoutes(
         'Broke off an HTTP response',
       ),
     )
-    reply.headers({ 'content-type': contentType, ...routeHeaders(result.route) })
+    reply.headers({
+      'content-type': contentType,
+      ...routeHeaders(result.route),
+      ...warningHeaders(result.warnings),
+    })
     const hasTrailers = request.raw.httpVersion !== '1.0'
     if (hasTrailers && isPositioned)
       reply.trailer('X-Reedbase-Position', () => Promise.resolve(result.trailer()?.position ?? ''))

@@ -12,6 +12,7 @@ import { decodeHints, type RouteHints } from '../../../sql/hints.ts'
 import type { Parameter } from './parameters.ts'
 import { invalidValue, SettingError } from './setting-error.ts'
 import { fixed, flag } from './value-forms.ts'
+import { describeWarning, type QueryWarning } from '../../../query-protocol/core/warnings.ts'
 
 export const MESH_PREFIX = 'reedbase.'
 
@@ -22,6 +23,7 @@ const ROWS: ReadonlyArray<readonly [string, string, Parameter['form'], string]> 
   ['max_staleness', '', staleness, 'Reads only copies that are known to be this fresh, as 5s.'],
   ['node', '', fixed, 'Name of the node that this session is connected to.'],
   ['route', '', route, 'Route hints of the session, as zone=eu-west.'],
+  ['strict', 'off', flag, 'Fails a query instead of warning if a data file leaves a doubt.'],
 ]
 
 const PARAMETERS: ReadonlyMap<string, Parameter> = new Map(
@@ -134,4 +136,11 @@ function describeRoute({
 /** Fields of the notice that `reedbase.explain` asks for. */
 export function routeNotice(report: RouteReport): ReportFields {
   return { S: 'NOTICE', V: 'NOTICE', C: '00000', M: `ran on ${describeRoute(report)}` }
+}
+
+/** Fields of the notice for a warning of a result. */
+export function warningNotice(warning: QueryWarning): ReportFields {
+  const { message, nextStep } = describeWarning(warning)
+  const fields = { S: 'NOTICE', V: 'NOTICE', C: '01000', M: message }
+  return nextStep === null ? fields : { ...fields, H: nextStep }
 }

@@ -12,6 +12,7 @@ import {
   meshParameters,
   MeshSettings,
   routeNotice,
+  warningNotice,
   withComments,
 } from './mesh-settings.ts'
 import { type Parameter, parameterOf, PARAMETERS, REPORTED } from './parameters.ts'
@@ -19,6 +20,7 @@ import { SettingError } from './setting-error.ts'
 import { readSettingStatement, type SettingCall } from './setting-statement.ts'
 import { startSettings } from './start-settings.ts'
 import { dateStyle, readMs } from './value-forms.ts'
+import type { QueryWarning } from '../../../query-protocol/core/warnings.ts'
 
 /** The access that a session currently has at the local copy of its database. */
 export interface CopyAccess {
@@ -110,6 +112,18 @@ export class SessionSettings {
       this.#valueOf('reedbase.consistency') ?? '',
     )
     return sql.includes('/*+') ? withComments(hints, sql) : hints
+  }
+
+  /** Returns only the hint `strict`, from the other hints or else from `reedbase.strict`. */
+  strictHintOf(sql: string): Pick<RouteHints, 'strict'> {
+    const strict = this.hintsOf(sql).strict ?? this.#valueOf('reedbase.strict') === 'on'
+    return strict ? { strict } : {}
+  }
+
+  /** Returns the notices for the warnings of a result, unless the client wants none. */
+  noticesOf(warnings: readonly QueryWarning[] = []): readonly ReportFields[] {
+    const level = this.#valueOf('client_min_messages')
+    return level === 'warning' || level === 'error' ? [] : warnings.map(warningNotice)
   }
 
   /** Remembers where a query ran. Returns the notice for a client that wants one, or null. */

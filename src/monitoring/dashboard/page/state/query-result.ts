@@ -12,8 +12,15 @@ export interface ShownResult {
   readonly hasMore: boolean
   readonly route: ShownRoute | null
   readonly engineMs: number | null
+  readonly warnings: readonly ShownWarning[]
   /** Error that ended the query after its first rows. */
   readonly problem: Problem | null
+}
+
+export interface ShownWarning {
+  /** The message, after its table and file. */
+  readonly text: string
+  readonly nextStep: string | null
 }
 
 export interface ShownRoute {
@@ -27,7 +34,7 @@ export interface ShownRoute {
 type Fields = Readonly<Record<string, unknown>>
 
 export function readResult(body: unknown): ShownResult {
-  const { columns, rows, route, stats, error } = fieldsOf(body)
+  const { columns, rows, route, stats, warnings, error } = fieldsOf(body)
   const allRows = listOf(rows).filter((row) => Array.isArray(row))
   return {
     columns: listOf(columns)
@@ -38,6 +45,7 @@ export function readResult(body: unknown): ShownResult {
     hasMore: fieldsOf(stats)['hasMore'] === true || allRows.length > ROWS_SHOWN_MAX,
     route: typeof route === 'object' && route !== null ? readRoute(fieldsOf(route)) : null,
     engineMs: numberOf(fieldsOf(stats)['engineMs']),
+    warnings: listOf(warnings).map(fieldsOf).map(readWarning),
     problem: error === undefined ? null : problemOf(200, error),
   }
 }
@@ -48,6 +56,11 @@ export function positionText(sql: string, position: number): string {
   const rest = (sql.slice(position).split('\n', 1)[0] ?? '').slice(0, 40)
   const lineAndColumn = `Line ${before.length}, column ${(before.at(-1) ?? '').length + 1}`
   return rest.trim() === '' ? `${lineAndColumn}.` : `${lineAndColumn}: ${rest}`
+}
+
+function readWarning({ table, file, message, nextStep }: Fields): ShownWarning {
+  const parts = [table, file, message].filter((part) => typeof part === 'string')
+  return { text: parts.join(': '), nextStep: textOf(nextStep) }
 }
 
 function readRoute({ decision, executedBy, latencyMs, reason }: Fields): ShownRoute {

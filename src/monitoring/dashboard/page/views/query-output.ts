@@ -1,7 +1,12 @@
 /** Output of the query form: rows, routes, explanations and errors. */
 import type { ExplainView } from '../../../../queries/routing/views.ts'
 import type { Problem } from '../state/node-requests.ts'
-import { positionText, type ShownResult, type ShownRoute } from '../state/query-result.ts'
+import {
+  positionText,
+  type ShownResult,
+  type ShownRoute,
+  type ShownWarning,
+} from '../state/query-result.ts'
 import { classNames, element } from './elements.ts'
 import { formatCount, formatMs, formatPercent, formatValue, UNKNOWN } from './format.ts'
 
@@ -30,12 +35,13 @@ export function problemBox(
 }
 
 export function resultContent(result: ShownResult): HTMLElement[] {
-  const { columns, rows, rowCount, hasMore, route, engineMs, problem } = result
+  const { columns, rows, rowCount, hasMore, route, engineMs, warnings, problem } = result
   const content: HTMLElement[] = []
   if (route !== null) {
     const engine = engineMs === null ? '' : `, ${formatMs(engineMs)} in the engine`
     content.push(routeLine(routeText(route), engine, route.reason))
   }
+  if (warnings.length > 0) content.push(warningsBox(warnings))
   if (problem !== null) content.push(problemBox(problem))
   if (columns.length === 0) return [...content, quietLine('The statement returned no rows.')]
   if (rowCount === 0)
@@ -73,6 +79,18 @@ export function resultContent(result: ShownResult): HTMLElement[] {
       ),
     )
   return content
+}
+
+/** Warnings in a row that have the same next step share it. */
+function warningsBox(warnings: readonly ShownWarning[]): HTMLElement {
+  return element(
+    'div',
+    { class: 'problem warnings', role: 'group', 'aria-label': 'Warnings', tabindex: '0' },
+    ...warnings.flatMap(({ text, nextStep }, index) => [
+      element('p', {}, element('strong', {}, 'Warning'), ' ', text),
+      nextStep === null || nextStep === warnings[index + 1]?.nextStep ? null : quietLine(nextStep),
+    ]),
+  )
 }
 
 function routeText({ decision, node, latencyMs }: ShownRoute): string {

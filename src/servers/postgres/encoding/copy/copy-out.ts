@@ -66,6 +66,7 @@ export async function openCopyOut(
 export class CopyOut {
   readonly columnCount: number
   readonly isBinary: boolean
+  readonly warnings: QueryResponse['warnings']
   readonly #batches: AsyncIterator<EngineBatch>
   readonly #writer: CopyWriter
   #hasBegun = false
@@ -73,6 +74,7 @@ export class CopyOut {
   constructor(columnCount: number, isBinary: boolean, response: QueryResponse, writer: CopyWriter) {
     this.columnCount = columnCount
     this.isBinary = isBinary
+    this.warnings = response.warnings
     this.#batches = response.batches[Symbol.asyncIterator]()
     this.#writer = writer
   }

@@ -17,7 +17,12 @@ export function* copy(state: SessionState, statement: CopyStatement): Steps<void
 function* copyOut(state: SessionState, statement: CopyStatement): Steps<number> {
   const { out } = state
   const cursor = state.nextCursor()
-  const { columnCount, isBinary } = yield* perform({ kind: 'copy-out', cursor, statement })
+  const {
+    columnCount,
+    isBinary,
+    warnings = [],
+  } = yield* perform({ kind: 'copy-out', cursor, statement })
+  for (const warning of warnings) out.notice(warning)
   out.copyResponse('H', isBinary, columnCount)
   let rows = 0
   for (;;) {

@@ -18,6 +18,8 @@ export interface Opened {
   readonly columns: readonly RowColumn[]
   /** Notice of where the query runs; null unless the client asked for it. */
   readonly notice: ReportFields | null
+  /** Notices for the warnings of the result. */
+  readonly warnings?: readonly ReportFields[]
 }
 
 export interface Fetched {
@@ -66,7 +68,7 @@ export interface WorkResults {
   readonly open: Opened
   readonly fetch: Fetched
   readonly close: null
-  readonly 'copy-out': CopyColumns
+  readonly 'copy-out': CopyColumns & Pick<Opened, 'warnings'>
   readonly 'copy-in': CopyColumns
   readonly 'copy-push': null
   /** How many rows were added. */

@@ -16,7 +16,7 @@ import { openCopyOut, type RunQuery } from '../../encoding/copy/copy-out.ts'
 import { typeOfField } from '../../encoding/types.ts'
 import type { SessionDeps } from '../../session.ts'
 import type { SessionSettings } from '../../settings/session-settings.ts'
-import type { CopyColumns, Description, Fetched, Opened, Work } from '../machine/work.ts'
+import type { Description, Fetched, Opened, Work, WorkResults } from '../machine/work.ts'
 import { SessionError } from '../session-error.ts'
 import { MeshTransaction, type SendRequest } from './mesh-transaction.ts'
 import { SessionCopy } from './session-copy.ts'
@@ -124,17 +124,19 @@ export class MeshWork {
     this.#cursors.set(cursor, opened)
     if (this.#cursors.size === 1) this.#keepAlive()
     const { route } = response
-    if (route === null) return { columns: opened.columns, notice: null }
+    const warnings = this.#settings.noticesOf(response.warnings)
+    if (route === null) return { columns: opened.columns, notice: null, warnings }
     this.#copy.handleRoute(route)
-    return { columns: opened.columns, notice: this.#settings.handleRoute(route) }
+    return { columns: opened.columns, notice: this.#settings.handleRoute(route), warnings }
   }
 
-  async #copyOut({ cursor, statement }: WorkOf<'copy-out'>): Promise<CopyColumns> {
+  async #copyOut({ cursor, statement }: WorkOf<'copy-out'>): Promise<WorkResults['copy-out']> {
     const { inspection, login } = this.#deps
     const isDuckDb = inspection.engineOf(login.database)?.kind === 'duckdb'
     const opened = await openCopyOut(statement, this.#ask, { ...this.#timeZone, isDuckDb })
     this.#cursors.set(cursor, opened)
-    return opened
+    const { columnCount, isBinary, warnings } = opened
+    return { columnCount, isBinary, warnings: this.#settings.noticesOf(warnings) }
   }
 
   async #fetch({ cursor, rowsMax, formats }: WorkOf<'fetch'>): Promise<Fetched> {
@@ -160,7 +162,11 @@ export class MeshWork {
   }
 
   async #begin(access: 'read' | 'write'): Promise<void> {
-    const request = { ...this.#request('BEGIN', []), access }
+    const request = {
+      ...this.#request('BEGIN', []),
+      access,
+      hints: this.#settings.strictHintOf(''),
+    }
     this.#transaction = await MeshTransaction.begin(this.#send, request, this.#closed.signal)
   }
 
@@ -185,10 +191,14 @@ export class MeshWork {
       if (plan.kind === 'catalog')
         return await this.#catalog.query(ask(plan.sql), parameters, signal)
       const request = this.#request(ask(plan.sql), parameters)
+      const strict = this.#settings.strictHintOf(sql)
       if (this.#transaction === null)
-        return await this.#send({ ...request, hints: this.#settings.hintsOf(sql) }, signal)
+        return await this.#send(
+          { ...request, hints: { ...this.#settings.hintsOf(sql), ...strict } },
+          signal,
+        )
       await this.#holdCursors()
-      return await this.#transaction.execute(request, signal)
+      return await this.#transaction.execute({ ...request, hints: strict }, signal)
     } catch (error) {
       throw withClientPosition(error, plan)
     }

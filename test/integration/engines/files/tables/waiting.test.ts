@@ -10,6 +10,7 @@ import type { TableReferences } from '../../../../../src/engines/duckdb/statemen
 import { silentLog } from '../../../../support/log.ts'
 import { until } from '../../../../support/processes/nodes.ts'
 import { DataFolder } from './data-folder.ts'
+import { TableDoubts } from '../../../../../src/engines/files/tables/table-doubts.ts'
 
 /** A store whose reads end when the test says so. */
 class SlowStore implements Store {
@@ -67,6 +68,7 @@ describe('queries that wait for data files', () => {
       root: folder.path,
       listing: new FolderListing('test', folder.path),
       settings: {},
+      doubts: new TableDoubts('test', {}),
       cachePath: null,
       cacheBytesMax: null,
       serveStaleMs: null,
@@ -82,12 +84,13 @@ describe('queries that wait for data files', () => {
   ): Promise<() => void> => {
     const references: TableReferences = {
       names,
+      read: names,
       defined: new Set(),
       readsCatalog: false,
       file: null,
       computesName: false,
     }
-    return tables.hold(references, signal)
+    return tables.hold(references, signal).then(({ release }) => release)
   }
   const reads = async (count: number): Promise<void> => {
     await until(`${count} reads`, () => store.reads.length >= count)

@@ -1,0 +1,53 @@
+/** The tables of a query or transaction, from their refresh until its snapshot is taken. */
+import { boundWarnings, type QueryWarning } from '../../../query-protocol/core/warnings.ts'
+import type { TableRecord } from '../cache/table-record.ts'
+import type { LiveTable } from './live-table.ts'
+import type { TableDoubts } from './table-doubts.ts'
+
+interface Held {
+  readonly table: LiveTable
+  readonly release: () => void
+  /** The states that the snapshot may have: one, unless a new state came while it was taken. */
+  readonly records: Array<TableRecord | null>
+}
+
+export class HeldTables {
+  readonly #held = new Map<string, Held>()
+  readonly #doubts: TableDoubts
+  #isReleased = false
+
+  constructor(tables: readonly LiveTable[], doubts: TableDoubts) {
+    this.#doubts = doubts
+    const usedAtMs = Date.now()
+    for (const table of tables) {
+      table.usedAtMs = usedAtMs
+      this.#held.set(table.name, { table, release: table.hold(), records: [table.record] })
+    }
+  }
+
+  /** Lets the tables change again. Idempotent. */
+  readonly release = (): void => {
+    if (this.#isReleased) return
+    this.#isReleased = true
+    for (const { table, release, records } of this.#held.values()) {
+      for (const record of [table.record, table.incoming])
+        if (record !== null && !records.includes(record)) records.push(record)
+      release()
+    }
+  }
+
+  /** The open doubts of the named tables in the snapshot; undefined without any. */
+  warnings(names: readonly string[]): readonly QueryWarning[] | undefined {
+    const all = names.flatMap((name) => this.#warningsOf(name))
+    return all.length === 0 ? undefined : boundWarnings(all)
+  }
+
+  #warningsOf(name: string): QueryWarning[] {
+    const held = this.#held.get(name)
+    if (held === undefined) return []
+    const { table, records } = held
+    const all = records.flatMap((record) => this.#doubts.warnings(name, table.noticesOf(record)))
+    if (records.length === 1) return all
+    return [...new Map(all.map((warning) => [JSON.stringify(warning), warning])).values()]
+  }
+}

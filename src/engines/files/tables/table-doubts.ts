@@ -1,0 +1,41 @@
+/** Decides which notices of a table are open doubts, and turns those into warnings of a query. */
+import type { QueryWarning } from '../../../query-protocol/core/warnings.ts'
+import type { TableNotice, TableSettings } from '../../file-tables.ts'
+
+export class TableDoubts {
+  readonly #database: string
+  readonly #settings: ReadonlyMap<string, Pick<TableSettings, 'accept'>>
+
+  constructor(database: string, settings: Readonly<Record<string, Pick<TableSettings, 'accept'>>>) {
+    this.#database = database
+    this.#settings = new Map(Object.entries(settings))
+  }
+
+  /** The notices as reports show them: an accepted one is no doubt. */
+  judge(table: string, notices: readonly TableNotice[]): TableNotice[] {
+    return notices.map((notice) => {
+      if (notice.isDoubt !== true) return notice
+      return this.#isOpen(table, notice)
+        ? { ...notice, nextStep: this.#nextStep(table, notice) }
+        : { ...notice, isDoubt: false }
+    })
+  }
+
+  warnings(table: string, notices: readonly TableNotice[]): QueryWarning[] {
+    return notices
+      .filter((notice) => this.#isOpen(table, notice))
+      .map((notice) => {
+        const { kind, message, file, line, column } = notice
+        return { table, kind, message, nextStep: this.#nextStep(table, notice), file, line, column }
+      })
+  }
+
+  #isOpen(table: string, { isDoubt, kind }: TableNotice): boolean {
+    return isDoubt === true && this.#settings.get(table)?.accept?.includes(kind) !== true
+  }
+
+  #nextStep(table: string, { kind, nextStep }: TableNotice): string {
+    const accept = `If the table is right as it is, set accept: [${kind}]. Settings go under databases.${this.#database}.tables.${table} in the configuration file, and apply after a restart.`
+    return nextStep === null ? accept : `${nextStep} ${accept}`
+  }
+}
