@@ -6,6 +6,7 @@ export interface SheetXml {
   /** Rows with `<c>` elements. */
   readonly rows: readonly string[]
   readonly state?: 'hidden' | 'veryHidden'
+  readonly isChart?: boolean
 }
 
 export interface WorkbookOptions {
@@ -13,6 +14,7 @@ export interface WorkbookOptions {
   /** Codes of number formats; the style of a cell is an index of them, from 1. */
   readonly formats?: readonly string[]
   readonly is1904?: boolean
+  readonly needsCalculation?: boolean
 }
 
 const SHEET = 'http://schemas.openxmlformats.org/spreadsheetml/2006/main'
@@ -22,7 +24,12 @@ const TYPES = 'application/vnd.openxmlformats-officedocument.spreadsheetml'
 
 export function workbook(
   sheets: readonly SheetXml[],
-  { sharedStrings = [], formats = [], is1904 = false }: WorkbookOptions = {},
+  {
+    sharedStrings = [],
+    formats = [],
+    is1904 = false,
+    needsCalculation = false,
+  }: WorkbookOptions = {},
 ): Buffer {
   const relation = (id: string, type: string, target: string): string =>
     `<Relationship Id="${id}" Type="${RELATIONS}/${type}" Target="${target}"/>`
@@ -31,8 +38,8 @@ export function workbook(
   return zip({
     '[Content_Types].xml': `<Types xmlns="${PACKAGE}/content-types"><Default Extension="rels" ContentType="application/vnd.openxmlformats-package.relationships+xml"/><Default Extension="xml" ContentType="application/xml"/>${part('xl/workbook.xml', 'sheet.main')}${part('xl/styles.xml', 'styles')}${part('xl/sharedStrings.xml', 'sharedStrings')}${sheets.map((_, i) => part(`xl/worksheets/sheet${i + 1}.xml`, 'worksheet')).join('')}</Types>`,
     '_rels/.rels': `<Relationships xmlns="${PACKAGE}/relationships">${relation('rId1', 'officeDocument', 'xl/workbook.xml')}</Relationships>`,
-    'xl/workbook.xml': `<workbook xmlns="${SHEET}" xmlns:r="${RELATIONS}"><workbookPr${is1904 ? ' date1904="1"' : ''}/><sheets>${sheets.map(({ name, state }, i) => `<sheet name="${name}" sheetId="${i + 1}"${state === undefined ? '' : ` state="${state}"`} r:id="rId${i + 1}"/>`).join('')}</sheets></workbook>`,
-    'xl/_rels/workbook.xml.rels': `<Relationships xmlns="${PACKAGE}/relationships">${sheets.map((_, i) => relation(`rId${i + 1}`, 'worksheet', `worksheets/sheet${i + 1}.xml`)).join('')}${relation('rId901', 'styles', 'styles.xml')}${relation('rId902', 'sharedStrings', 'sharedStrings.xml')}</Relationships>`,
+    'xl/workbook.xml': `<workbook xmlns="${SHEET}" xmlns:r="${RELATIONS}"><workbookPr${is1904 ? ' date1904="1"' : ''}/><sheets>${sheets.map(({ name, state }, i) => `<sheet name="${name}" sheetId="${i + 1}"${state === undefined ? '' : ` state="${state}"`} r:id="rId${i + 1}"/>`).join('')}</sheets><calcPr fullCalcOnLoad="${Number(needsCalculation)}"/></workbook>`,
+    'xl/_rels/workbook.xml.rels': `<Relationships xmlns="${PACKAGE}/relationships">${sheets.map(({ isChart }, i) => relation(`rId${i + 1}`, isChart ? 'chartsheet' : 'worksheet', `worksheets/sheet${i + 1}.xml`)).join('')}${relation('rId901', 'styles', 'styles.xml')}${relation('rId902', 'sharedStrings', 'sharedStrings.xml')}</Relationships>`,
     'xl/styles.xml': `<styleSheet xmlns="${SHEET}"><numFmts count="${formats.length}">${formats.map((code, i) => `<numFmt numFmtId="${164 + i}" formatCode="${code}"/>`).join('')}</numFmts><cellXfs count="${formats.length + 1}"><xf numFmtId="0"/>${formats.map((_, i) => `<xf numFmtId="${164 + i}" applyNumberFormat="1"/>`).join('')}</cellXfs></styleSheet>`,
     'xl/sharedStrings.xml': `<sst xmlns="${SHEET}">${sharedStrings.map((text) => `<si><t xml:space="preserve">${text}</t></si>`).join('')}</sst>`,
     ...Object.fromEntries(

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import duckdb from '@duckdb/node-bindings'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import type { TableSettings } from '../../../../src/engines/file-tables.ts'
 import type { ReadTable } from '../../../../src/engines/files/types.ts'
 import { listSheets, readWorkbooks } from '../../../../src/engines/files/workbook/workbook.ts'
 import { openDatabase, runStatement, strings } from '../../../../src/engines/duckdb/raw-database.ts'
@@ -10,7 +11,15 @@ import { row, workbook, type WorkbookOptions, zip } from '../../../support/workb
 
 type Cell = string | number | boolean | null
 
-const FORMATS = ['yyyy\\-mm\\-dd', 'd/m/yy h:mm', 'h:mm', '0%', '[$-407]d. mmmm yyyy']
+const FORMATS = [
+  'yyyy\\-mm\\-dd',
+  'd/m/yy h:mm',
+  'h:mm',
+  '0%',
+  '[$-407]d. mmmm yyyy',
+  '[h]:mm:ss',
+  '0.0 &quot;days&quot;',
+]
 const styled = (style: number, value: number): string => `<c s="${style}"><v>${value}</v></c>`
 
 /** Cells of one column below its name, its type, and its values as DuckDB prints them. */
@@ -38,6 +47,133 @@ const COLUMNS: ReadonlyArray<readonly [string, readonly Cell[], string, readonly
     ['x', 'shared & "q"'],
   ],
   ['formulas with errors', ['<c t="e"><f>1/0</f><v>#DIV/0!</v></c>', 5], 'BIGINT', ['null', '5']],
+  ['formulas without results', ['<c t="n"><f>1+2</f><v/></c>', 5], 'BIGINT', ['null', '5']],
+  ['texts that look like errors', ['#DIV/0!', 'a'], 'VARCHAR', ['#DIV/0!', 'a']],
+  ['texts that look like numbers', ['1,5', '2'], 'VARCHAR', ['1,5', '2']],
+  ['marks among numbers', ['n/a', 1.234], 'DOUBLE', ['null', '1.234']],
+  ['numbers of days', [styled(7, 2.5)], 'DOUBLE', ['2.5']],
+  [
+    'durations',
+    [styled(6, 0.3125), styled(6, 5 / 3), styled(6, -1 / 12), styled(3, 1.5)],
+    'INTERVAL',
+    ['07:30:00', '40:00:00', '-02:00:00', '36:00:00'],
+  ],
+  [
+    'dates around the false leap day',
+    [styled(1, 59), styled(1, 60), styled(1, 61)],
+    'DATE',
+    ['1900-02-28', 'null', '1900-03-01'],
+  ],
+  ['dates in ISO 8601', ['<c t="d"><v>2024-01-31T00:00:00Z</v></c>'], 'DATE', ['2024-01-31']],
+  ['integers above 2^53', ['<c t="n"><v>9007199254740993</v></c>'], 'BIGINT', ['9007199254740993']],
+  [
+    'such integers among fractions',
+    ['<c t="n"><v>9007199254740993</v></c>', 0.5],
+    'VARCHAR',
+    ['9007199254740993', '0.5'],
+  ],
+  [
+    'runs, escapes and hints for pronunciation',
+    ['<c t="inlineStr"><is><r><t>a_x000D_</t></r><r><t>\r\nb</t></r><rPh><t>c</t></rPh></is></c>'],
+    'VARCHAR',
+    ['a\r\nb'],
+  ],
+]
+
+/** Rows of a sheet, its settings, the table's columns and rows, and its doubts with their rows. */
+const LAYOUTS: ReadonlyArray<
+  readonly [string, ReadonlyArray<readonly Cell[]>, TableSettings, string, string]
+> = [
+  [
+    'a remark beside a row',
+    [
+      ['a', 'b'],
+      [1, 2, null, 'look'],
+      [3, 4],
+      [null, null, null, 'legend'],
+    ],
+    {},
+    'a,b 1,2 3,4',
+    'cell-beside-table 2',
+  ],
+  ['a column without a name', [['a'], ['x', 'look'], ['y']], {}, 'a,column1 x,look y,null', ''],
+  [
+    'an index',
+    [
+      [null, 'a'],
+      ['x', 'y'],
+      ['z', 'w'],
+    ],
+    {},
+    'column0,a x,y z,w',
+    '',
+  ],
+  ['a title', [['Report'], ['a', 'b'], [1, 2]], {}, 'a,b 1,2', 'line-above-table 1'],
+  ['a title that is skipped', [['Report'], ['a', 'b'], [1, 2]], { skip: 1 }, 'a,b 1,2', ''],
+  [
+    'years as names',
+    [
+      ['a', 2019, 2024],
+      ['x', 1, 2],
+    ],
+    {},
+    'a,2019,2024 x,1,2',
+    '',
+  ],
+  [
+    'no header',
+    [
+      [1, 2],
+      [3, 4],
+    ],
+    {},
+    'column0,column1 1,2 3,4',
+    'assumed-header 1',
+  ],
+  [
+    'numbers as names',
+    [
+      [1, 2],
+      [3, 4],
+    ],
+    { header: true },
+    '1,2 3,4',
+    '',
+  ],
+  ['a footnote', [['a', 'b'], [1, 2], [], ['Source']], {}, 'a,b 1,2', 'line-below-table 4'],
+  ['a gap', [['a', 'b'], ['x', 2], [], ['y'], ['z', 3]], {}, 'a,b x,2 y,null z,3', ''],
+  [
+    'a second header',
+    [
+      ['a', 'b'],
+      [1, 2],
+      ['a', 'b'],
+      [3, 4],
+    ],
+    {},
+    'a,b 1,2 3,4',
+    'repeated-header 3',
+  ],
+  [
+    'a total',
+    [
+      ['a', 'b'],
+      ['x', 2],
+      ['Total', 2],
+    ],
+    {},
+    'a,b x,2 Total,2',
+    'total-row 3',
+  ],
+  ['a text among numbers', [['a'], [1], [2], ['soon']], {}, 'a 1 2 soon', 'stray-text 4'],
+  ['decimal commas', [['a'], [1.234], ['1,5']], { decimal: ',' }, 'a 1.234 1.5', ''],
+  [
+    'a type that rounds',
+    [['a'], [1], [2.75]],
+    { types: { a: 'BIGINT' } },
+    'a 1 3',
+    'rounded-numbers 3',
+  ],
 ]
 
 describe('Excel workbooks', () => {
@@ -55,6 +191,7 @@ describe('Excel workbooks', () => {
   async function read(
     content: Buffer,
     sheet?: string,
+    settings: TableSettings = {},
   ): Promise<{ table: ReadTable; rows: string[][] }> {
     const scratchDir = await mkdtemp(join(folder, 'scratch-'))
     const path = join(scratchDir, 'a.xlsx')
@@ -66,7 +203,7 @@ describe('Excel workbooks', () => {
         connection,
         scratchDir,
         target: 't',
-        settings: {},
+        settings,
         signal: new AbortController().signal,
         onProgress: () => undefined,
       },
@@ -113,16 +250,45 @@ describe('Excel workbooks', () => {
       ['2', '19.5'],
     ])
     expect(table.notices.map(({ kind }) => kind)).toEqual([
-      'error-cells',
-      'cut-numbers',
       'line-above-table',
+      'cut-numbers',
+      'error-cells',
     ])
-    expect(table.notices[0]?.message).toContain('B4')
+    expect(table.notices[2]?.message).toContain('B4')
+  })
+
+  it.each(LAYOUTS)('reads a sheet with %s', async (_, cells, settings, expected, doubts) => {
+    const content = oneSheet(cells.map((values, index) => row(index + 1, values)))
+    const { table, rows } = await read(content, undefined, settings)
+    expect([table.columns.map(({ name }) => name), ...rows].join(' ')).toBe(expected)
+    const found = table.notices.filter(({ isDoubt }) => isDoubt)
+    expect(found.map(({ kind, line }) => `${kind} ${line}`).join()).toBe(doubts)
+  })
+
+  it('distrusts a result of 0 from a writer that asks for a calculation', async () => {
+    const rows = [row(1, ['a']), row(2, ['<c t="n"><f>1+2</f><v>0</v></c>'])]
+    expect((await read(oneSheet(rows))).rows).toEqual([['0']])
+    const { table, rows: found } = await read(oneSheet(rows, { needsCalculation: true }))
+    expect(found).toEqual([['null']])
+    expect(table.notices).toMatchObject([{ kind: 'formulas-without-results', line: 2 }])
+  })
+
+  it('names the cell that does not fit the type from the settings', async () => {
+    const content = oneSheet([row(1, ['a']), row(2, [1]), row(3, ['soon'])])
+    await expect(read(content, undefined, { types: { a: 'BIGINT' } })).rejects.toMatchObject({
+      message: 'a.xlsx, sheet Sales, line 3: column a has "soon", which is no BIGINT.',
+    })
+  })
+
+  it('refuses a sheet that ends early, instead of returning its first rows', async () => {
+    const content = oneSheet([row(1, ['a']), row(2, [1]), '<row r="3"><c><v>2</v>'])
+    await expect(read(content)).rejects.toMatchObject({ code: 'ERR_TABLE_FILE' })
   })
 
   it('lists visible sheets with cells, and reads each', async () => {
     const content = workbook([
       { name: 'Cover', rows: [] },
+      { name: 'Chart', rows: [row(1, ['x'])], isChart: true },
       { name: 'My sales', rows: [row(1, ['a']), row(2, [1])] },
       { name: 'Old', rows: [row(1, ['b']), row(2, [2])], state: 'hidden' },
       { name: 'Staff', rows: [row(1, ['c']), row(2, [3])] },
@@ -130,7 +296,7 @@ describe('Excel workbooks', () => {
     expect(await sheets(content)).toEqual(['My sales', 'Staff'])
     const first = await read(content)
     expect(first.table.columns).toEqual([{ name: 'a', type: 'BIGINT' }])
-    expect(first.table.notices).toMatchObject([{ kind: 'other-sheets' }])
+    expect(first.table.notices).toMatchObject([{ kind: 'other-sheets' }, { kind: 'hidden-sheets' }])
     expect((await read(content, 'Staff')).rows).toEqual([['3']])
   })
 

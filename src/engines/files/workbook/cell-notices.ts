@@ -1,0 +1,76 @@
+/** Notices about the cells of one column of a sheet. */
+import type { TableNotice } from '../../file-tables.ts'
+import { cellReference } from './cells.ts'
+import { type Finding, hasValue, type Tally } from './column-tally.ts'
+import type { SheetColumn } from './sheet-survey.ts'
+
+/** A column with a greater share of texts is one of texts, in which numbers are no surprise. */
+const STRAY_SHARE = 0.1
+const NUMBER_OR_DATE = /^ *-?(?:0|[1-9]\d*)(?:[-.,/]\d+)* *$/
+
+/**
+ * @param type the type of the column in the table
+ * @param isTypeSet whether the settings chose it
+ */
+export function cellNotices(
+  file: string,
+  { name, column, tally }: SheetColumn,
+  type: string,
+  isTypeSet: boolean,
+): TableNotice[] {
+  const notices: TableNotice[] = []
+  const report = (
+    finding: Finding,
+    kind: string,
+    isDoubt: boolean,
+    describe: (cells: string, first: Tally) => readonly [message: string, nextStep: string],
+  ): void => {
+    const first = tally.get(finding)
+    if (first === undefined) return
+    const { line, count } = first
+    const cells = cellReference(line, column) + (count > 1 ? ` and ${count - 1} more` : '')
+    const [message, nextStep] = describe(cells, first)
+    notices.push({ kind, message, nextStep, file, line, column: name, isDoubt })
+  }
+  const setType = `types.${name} of the table`
+
+  report('error', 'error-cells', true, (cells) => [
+    `Cells with an error are null in column ${name}: ${cells}.`,
+    'Correct them in Excel and save the workbook.',
+  ])
+  report('formula', 'formulas-without-results', true, (cells) => [
+    `Formulas whose results were not saved are null in column ${name}: ${cells}.`,
+    'Open the workbook in Excel or LibreOffice, and save it.',
+  ])
+  if (type === 'BIGINT')
+    report('cut', 'cut-numbers', false, (cells) => [
+      `Excel keeps 15 digits of a number, so that those in ${cells} may have lost some.`,
+      'Format the column as text in Excel, then enter or import the numbers again.',
+    ])
+  if (isTypeSet) return notices
+  if (type !== 'VARCHAR') {
+    report('mark', 'missing-marks', false, (cells, { text }) => [
+      `Marks such as "${text}" are null in column ${name}: ${cells}.`,
+      `To keep them, set ${setType} to VARCHAR.`,
+    ])
+    return notices
+  }
+
+  const kinds = [...tally].filter(([finding]) => hasValue(finding))
+  const total = kinds.reduce((sum, [, { count }]) => sum + count, 0)
+  const [rarest, second] = kinds.sort(([, a], [, b]) => a.count - b.count)
+  if (rarest === undefined) return notices
+  const [finding, { count, text }] = rarest
+  if (second !== undefined || finding === 'digits') {
+    const isStray = count <= Math.max(1, total * STRAY_SHARE) && kinds.at(-1)?.[0] !== 'text'
+    report(finding, 'stray-text', isStray, (cells) => [
+      `Column ${name} is text, because no other type holds all its cells, such as "${text.slice(0, 80)}" in ${cells}.`,
+      `Correct these cells, or set ${setType}.`,
+    ])
+  } else if (finding === 'text' && NUMBER_OR_DATE.test(text))
+    report('text', 'stored-as-text', false, () => [
+      `Column ${name} is text, because the workbook stores "${text.slice(0, 80)}" and its other cells so.`,
+      `For numbers or dates, set ${setType}.`,
+    ])
+  return notices
+}

@@ -1,0 +1,125 @@
+/** Finds the header of a sheet below its titles. */
+import { isMissingMark } from '../columns/missing-marks.ts'
+import type { Cell, CellKind, SheetRow } from './cells.ts'
+
+/** The number of rows from which the header is found. */
+export const FIRST_ROWS = 200
+const TITLES_MAX = 30
+
+export interface SheetStart {
+  /** The number of rows above the table. */
+  readonly titles: number
+  readonly hasHeader: boolean
+  /** False when the other reading of the first row fits as well. */
+  readonly isCertain: boolean
+}
+
+/**
+ * @param rows the first rows; at least one
+ * @param hasHeader the setting `header`
+ * @param isSkipSet the setting `skip` has said where the table begins
+ */
+export function findSheetStart(
+  rows: readonly SheetRow[],
+  hasHeader: boolean | undefined,
+  isSkipSet: boolean,
+): SheetStart {
+  if (hasHeader !== undefined) return { titles: 0, hasHeader, isCertain: true }
+  const titles = isSkipSet ? 0 : countTitles(rows)
+  const [first, ...below] = rows.slice(titles)
+  const verdict = first === undefined ? 'data' : judgeRow(first, below)
+  return {
+    titles,
+    hasHeader: verdict !== 'data',
+    isCertain: verdict === 'header' || verdict === 'texts',
+  }
+}
+
+/** Titles are the rows above a wider one that names the columns of a table as wide. */
+function countTitles(rows: readonly SheetRow[]): number {
+  let widest = 0
+  for (const [index, row] of rows.slice(0, TITLES_MAX).entries()) {
+    const below = rows.slice(index + 1)
+    const above = rows[index - 1]
+    const width = widthOf(row)
+    if (above !== undefined && width > widest && !couldName(above, row, below)) {
+      const isWideBelow = below.filter((other) => widthOf(other) > widest).length > below.length / 2
+      if (isWideBelow && judgeRow(row, below) !== 'data') return index
+    }
+    widest = Math.max(widest, width)
+  }
+  return 0
+}
+
+/** The greatest number of cells that stand side by side, or with one empty cell between them. */
+function widthOf({ cells }: SheetRow): number {
+  let widest = 0
+  let width = 0
+  cells.forEach(({ column }, index) => {
+    width = column - (cells[index - 1]?.column ?? column) > 2 ? 1 : width + 1
+    widest = Math.max(widest, width)
+  })
+  return widest
+}
+
+/** Whether `above` is a header that lacks some names, as that of an index, and `row` is data. */
+function couldName(above: SheetRow, row: SheetRow, below: readonly SheetRow[]): boolean {
+  const isLoneTitle = above.cells.length === 1 && above.cells[0]?.column === row.cells[0]?.column
+  return above.line + 1 === row.line && !isLoneTitle && judgeRow(row, below) !== 'header'
+}
+
+/**
+ * - `header`: a cell differs in kind from those below it.
+ * - `texts`: only texts above only texts, which is a header by custom.
+ * - `years`: ascending years above numbers that could be years, too.
+ */
+function judgeRow(
+  { cells }: SheetRow,
+  below: readonly SheetRow[],
+): 'header' | 'texts' | 'years' | 'data' {
+  const columns = new Map<number, Cell[]>(cells.map(({ column }) => [column, []]))
+  for (const cell of below.flatMap((row) => row.cells))
+    if (familyOf(cell) !== null) columns.get(cell.column)?.push(cell)
+  const isUnlike = (cell: Cell, isAlike: (other: Cell) => boolean): boolean => {
+    const others = columns.get(cell.column) ?? []
+    return others.length > 0 && others.filter(isAlike).length < others.length / 2
+  }
+  const values = cells.filter(({ kind }) => kind !== 'text')
+  const standsOut = cells.filter(
+    (cell) =>
+      familyOf(cell) !== null && isUnlike(cell, (other) => familyOf(other) === familyOf(cell)),
+  )
+  if (values.length === 0) return standsOut.length > 0 ? 'header' : 'texts'
+  const areYears =
+    values.every(isYear) && new Set(values.map(({ text }) => text)).size === values.length
+  if (areYears && (standsOut.length > 0 || values.every((cell) => isUnlike(cell, isYear))))
+    return 'header'
+  if (values.every((cell) => standsOut.includes(cell)) || standsOut.length >= cells.length / 2)
+    return 'header'
+  return areYears && values.length > 1 && isAscending(values) ? 'years' : 'data'
+}
+
+const FAMILIES: Partial<Record<CellKind, CellKind | null>> = {
+  integer: 'number',
+  long: 'number',
+  digits: 'number',
+  timestamp: 'date',
+  duration: 'time',
+  error: null,
+  formula: null,
+}
+
+/** Null for a cell that could stand for any kind. */
+function familyOf({ kind, text }: Cell): CellKind | null {
+  if (kind === 'text' && isMissingMark(text)) return null
+  const family = FAMILIES[kind]
+  return family === undefined ? kind : family
+}
+
+function isYear({ kind, text }: Cell): boolean {
+  return kind === 'integer' && /^(?:19|20)\d\d$/.test(text)
+}
+
+function isAscending(years: readonly Cell[]): boolean {
+  return years.every(({ text }, index) => text > (years[index - 1]?.text ?? ''))
+}

@@ -1,0 +1,189 @@
+/** Tells the rows of a sheet's table from what stands around it, and counts their cells. */
+import type { TableNotice, TableSettings } from '../../file-tables.ts'
+import { columnNames } from '../columns/column-names.ts'
+import { looksLikeTotal } from '../text/total-row.ts'
+import { cellReference, type SheetRow } from './cells.ts'
+import { type ColumnTally, countCell } from './column-tally.ts'
+import { findSheetStart, FIRST_ROWS } from './sheet-header.ts'
+
+export interface SheetColumn {
+  readonly name: string
+  /** Its place in the sheet, from 0. */
+  readonly column: number
+  readonly tally: ColumnTally
+}
+
+export interface SurveyedSheet {
+  readonly columns: readonly SheetColumn[]
+  readonly notices: readonly TableNotice[]
+}
+
+const FOOTNOTES_MAX = 10
+/** Maximum number of rows of each kind that get a notice of their own. */
+const NAMED_ROWS_MAX = 10
+
+export class SheetSurvey {
+  readonly #file: string
+  readonly #settings: TableSettings
+  /** The first rows, until the header is known. */
+  #first: SheetRow[] | null = []
+  #header: SheetRow | null = null
+  #last: SheetRow | null = null
+  /** Single texts below an empty row. They are rows only if the table goes on. */
+  #footnotes: SheetRow[] = []
+  readonly #repeatedHeaders = { count: 0, first: [] as SheetRow[] }
+  readonly #tallies = new Map<number, ColumnTally>()
+  readonly #notices: TableNotice[] = []
+
+  /** @param file the name of the workbook and the sheet, for notices */
+  constructor(file: string, settings: TableSettings) {
+    this.#file = file
+    this.#settings = settings
+  }
+
+  /** Returns the rows that are known to belong to the table, which may be earlier ones. */
+  push(rows: readonly SheetRow[], isLast: boolean): SheetRow[] {
+    const wanted = rows.filter(({ line }) => line > (this.#settings.skip ?? 0))
+    if (this.#first === null) return wanted.flatMap((row) => this.#place(row))
+    const first = (this.#first = [...this.#first, ...wanted])
+    if (first.length === 0 || (first.length < FIRST_ROWS && !isLast)) return []
+    this.#first = null
+    return this.#begin(first).flatMap((row) => this.#place(row))
+  }
+
+  /** Returns the rows below the header. */
+  #begin(rows: readonly SheetRow[]): readonly SheetRow[] {
+    const { header, skip } = this.#settings
+    const sample = rows.slice(0, FIRST_ROWS)
+    const { titles, hasHeader, isCertain } = findSheetStart(sample, header, skip !== undefined)
+    const first = rows[titles] as SheetRow
+    for (const { line } of rows.slice(0, titles))
+      this.#doubt(
+        'line-above-table',
+        line,
+        `Row ${line} stands above the table and is left out.`,
+        `Set skip of the table to ${first.line - 1} if that is right, or to 0 if not.`,
+      )
+    if (!isCertain)
+      this.#doubt(
+        'assumed-header',
+        first.line,
+        `Row ${first.line} is taken for ${hasHeader ? 'the header, but may be data' : 'data, but may be the header'}.`,
+        'Set header of the table to true or false.',
+      )
+    this.#header = hasHeader ? first : null
+    return rows.slice(titles + Number(hasHeader))
+  }
+
+  #place(row: SheetRow): SheetRow[] {
+    if (this.#repeatsHeader(row)) {
+      if (this.#repeatedHeaders.count++ < NAMED_ROWS_MAX) this.#repeatedHeaders.first.push(row)
+      return []
+    }
+    if (this.#mayBeFootnote(row)) {
+      this.#footnotes.push(row)
+      return []
+    }
+    const rows = [...this.#footnotes.splice(0), row]
+    for (const { line, cells } of rows)
+      for (const cell of cells) {
+        const tally: ColumnTally = this.#tallies.get(cell.column) ?? new Map()
+        this.#tallies.set(cell.column, tally)
+        countCell(tally, cell, line)
+      }
+    this.#last = row
+    return rows
+  }
+
+  #repeatsHeader({ cells }: SheetRow): boolean {
+    const names = this.#header?.cells ?? []
+    return (
+      names.length > 1 &&
+      cells.length === names.length &&
+      cells.every(({ column, text }, at) => column === names[at]?.column && text === names[at].text)
+    )
+  }
+
+  #mayBeFootnote({ line, cells: [cell, second] }: SheetRow): boolean {
+    const [leftmost, next] = this.#header?.cells ?? []
+    return (
+      this.#last !== null &&
+      next !== undefined &&
+      cell?.kind === 'text' &&
+      cell.column === leftmost?.column &&
+      second === undefined &&
+      (this.#footnotes[0]?.line ?? line) > this.#last.line + 1 &&
+      this.#footnotes.length < FOOTNOTES_MAX
+    )
+  }
+
+  /** Call it after the last rows. */
+  finish(): SurveyedSheet {
+    for (const { line } of this.#footnotes)
+      this.#doubt(
+        'line-below-table',
+        line,
+        `Row ${line} stands below the table and is left out.`,
+        'If it belongs to the table, delete the empty row above it.',
+      )
+    const { count, first } = this.#repeatedHeaders
+    for (const [index, { line }] of first.entries()) {
+      const others = index === first.length - 1 ? count - first.length : 0
+      const more = others === 0 ? '' : ` So are ${others} later rows.`
+      const message = `Row ${line} repeats the header and is left out.${more}`
+      this.#doubt('repeated-header', line, message, 'Delete the row.')
+    }
+    if (this.#last !== null && isTotal(this.#last))
+      this.#doubt(
+        'total-row',
+        this.#last.line,
+        `Row ${this.#last.line} may sum up the others, but is a row like them.`,
+        'If it is a total, delete the row, or leave it out in queries.',
+      )
+    return { columns: this.#columns(), notices: this.#notices }
+  }
+
+  /** The named columns, and those with cells that no empty column separates from them. */
+  #columns(): SheetColumn[] {
+    const names = new Map(this.#header?.cells.map(({ column, text }) => [column, text]))
+    const filled = [...new Set([...names.keys(), ...this.#tallies.keys()])].sort((a, b) => a - b)
+    const named = names.size === 0 ? filled : [...names.keys()]
+    let [left = 0] = named
+    let right = named.at(-1) ?? -1
+    while (this.#tallies.has(left - 1)) left--
+    while (this.#tallies.has(right + 1)) right++
+    const header = Array.from({ length: right + 1 }, (_, column) => names.get(column) ?? '')
+    const allNames = columnNames(header, header.length)
+    return filled.flatMap((column) => {
+      const tally: ColumnTally = this.#tallies.get(column) ?? new Map()
+      if (left <= column && column <= right) return { name: allNames[column] ?? '', column, tally }
+      this.#reportRemarks(column, tally)
+      return []
+    })
+  }
+
+  #reportRemarks(column: number, tally: ColumnTally): void {
+    const tallies = [...tally].flatMap(([finding, found]) => (finding === 'cut' ? [] : [found]))
+    const line = Math.min(...tallies.map(({ line }) => line))
+    const others = tallies.reduce((sum, { count }) => sum + count, -1)
+    const more = others === 0 ? '' : ` So are ${others} cells below it.`
+    this.#doubt(
+      'cell-beside-table',
+      line,
+      `Cell ${cellReference(line, column)} stands beside the table and is left out.${more}`,
+      'If it belongs to the table, give its column a name in the header.',
+    )
+  }
+
+  #doubt(kind: string, line: number, message: string, nextStep: string): void {
+    const file = this.#file
+    this.#notices.push({ kind, message, nextStep, file, line, column: null, isDoubt: true })
+  }
+}
+
+function isTotal({ cells }: SheetRow): boolean {
+  return (
+    looksLikeTotal({ cells: cells.map(({ text }) => text) }) &&
+    cells.some(({ kind }) => kind === 'integer' || kind === 'number')
+  )
+}
