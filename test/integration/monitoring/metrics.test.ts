@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, it } from 'vitest'
+import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import {
   createNode,
   createRowsResult,
@@ -125,9 +125,15 @@ it('counts bytes of datagrams, connections and direct streams in both directions
 })
 
 it('shows separate libp2p figures for two nodes in one process', async () => {
-  expect(await figure(entry, 'libp2p_connection_manager_connections{kind="outbound"}')).toBe(1)
-  expect(await figure(server, 'libp2p_connection_manager_connections{kind="outbound"}')).toBe(0)
-  expect(await figure(server, 'libp2p_connection_manager_connections{kind="inbound"}')).toBe(1)
+  const connections = (node: typeof entry, kind: string) =>
+    figure(node, `libp2p_connection_manager_connections{kind="${kind}"}`)
+  // Either may have dialled first.
+  await vi.waitFor(async () => {
+    const dialled = [await connections(entry, 'outbound'), await connections(server, 'outbound')]
+    const accepted = [await connections(server, 'inbound'), await connections(entry, 'inbound')]
+    expect(dialled).toContain(1)
+    expect(accepted).toEqual(dialled)
+  }, 20_000)
 })
 
 it('includes metrics of the program on its own node only', async () => {
