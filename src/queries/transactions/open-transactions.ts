@@ -15,6 +15,7 @@ import type {
 import { background, guarded } from '../../base/background.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
 import type { EngineTransaction, QueryEngine } from '../../engines/engine.ts'
+import { isBatchInsert } from '../../sql/row-batch.ts'
 import { PassedBatches } from '../../query-protocol/passed-batches.ts'
 import type { QueryResponse } from '../../query-protocol/types.ts'
 import type { QueryRequest, RouteReport } from '../../query-protocol/wire/types.ts'
@@ -236,6 +237,7 @@ export class OpenTransactions {
             { database, execute: (asked) => transaction.execute(asked) },
             { ...request, deadlineMs, signal },
           )
+          if (isBatchInsert(request.sql)) table.handleLoaded(clock.nowMs(), id)
           const batches = new PassedBatches(result.batches, { explain: withConsequence })
           return { ...result, batches }
         } catch (error) {

@@ -4,7 +4,8 @@
  * each bound ends in a rollback, after which the transaction can be repeated.
  *
  * The idle time starts at the end of the last statement and is suspended while one runs, because a
- * statement has its own deadline. The total time is never suspended.
+ * statement has its own deadline. The total time is never suspended, but starts again with each
+ * batch of a bulk load, whose length depends on its data.
  */
 import { Deadlines } from '../../../base/core/deadlines.ts'
 import { completeOptions, count, duration, HOUR_MS } from '../../../base/options/core/ranges.ts'
@@ -23,7 +24,7 @@ export const TRANSACTION_OPTIONS = {
   lifetimeMs: duration(
     600_000,
     [100, 24 * HOUR_MS],
-    'Roll back a transaction that stays open for this long, even while a statement runs. Raise it for long batch jobs.',
+    'Roll back a transaction that stays open for this long, even while a statement runs. Raise it for long batch jobs. On DuckDB, each batch of rdb db:import or COPY FROM starts the time again.',
   ),
 }
 
@@ -52,7 +53,7 @@ export interface TransactionCounters {
 }
 
 interface Open {
-  readonly endsAtMs: number
+  endsAtMs: number
   running: number
 }
 
@@ -105,6 +106,14 @@ export class TransactionTable {
   /** A statement starts or waits to start. Ignored if the transaction is not open. */
   handleStart(nowMs: number, id: string): void {
     this.#handleRunning(nowMs, id, 1)
+  }
+
+  /** A bulk load has stored another batch of rows. Ignored if the transaction is not open. */
+  handleLoaded(nowMs: number, id: string): void {
+    const open = this.#open.get(id)
+    if (open === undefined) return
+    open.endsAtMs = nowMs + this.options.lifetimeMs
+    this.#arm(nowMs, id, open)
   }
 
   handleFinish(nowMs: number, id: string): void {

@@ -134,12 +134,11 @@ function engineValue(name: TypeName, value: PlainValue): QueryValue {
   return typed(type, type === 'DOUBLE' ? Number(value) : value)
 }
 
-/** Builds a typed list. Pass its nesting `depth` if all items may be null. */
-export function listOf(name: TypeName, items: Items, depth = depthOf(items)): QueryValue {
+function listOf(name: TypeName, items: Items): QueryValue {
   const flat = (items as readonly PlainValue[]).flat(6) as readonly PlainValue[]
   const type = name === 'numeric' ? numericType(flat) : ENGINE_TYPES[name]
   const isReal = name === 'numeric' && type === 'DOUBLE'
-  return typed(`${type}${'[]'.repeat(depth)}`, isReal ? toNumbers(items) : items)
+  return typed(`${type}${'[]'.repeat(depthOf(items))}`, isReal ? toNumbers(items) : items)
 }
 
 function depthOf(items: Items): number {

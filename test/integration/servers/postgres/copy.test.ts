@@ -90,6 +90,24 @@ describe('COPY', () => {
     expect((await copyOut(sql)).toString()).toBe((await copyOut(sql, false)).toString())
   })
 
+  it('keeps bytes, arrays and distant years, and fills other columns with defaults', async () => {
+    await duckdb.run(`CREATE TABLE odd (id INTEGER DEFAULT 7, bytes BLOB, words VARCHAR[],
+      parts BLOB[], days DATE[], day DATE, moment TIMESTAMP, note VARCHAR)`)
+    const lines = [
+      String.raw`\x005c27ff,"{""a,b"",it's,""NULL"",NULL,"" \\ "",""""}","{""\\x5c00""}",{12345-01-02},12345-01-02,0044-03-15 10:00:00 BC,+012345-x`,
+      String.raw`\x,{},,{NULL},0001-01-01 BC,12345-01-02 03:04:05.000006,""`,
+    ]
+    const columns = 'odd (bytes, words, parts, days, day, moment, note)'
+    const data = `${lines.join('\n')}\n`
+    expect(await copyIn(`COPY ${columns} FROM STDIN CSV`, Buffer.from(data))).toBe(2)
+    expect((await copyOut(`COPY ${columns} TO STDOUT CSV`, false)).toString()).toBe(data)
+    const binary = await copyOut(`COPY ${columns} TO STDOUT (FORMAT binary)`)
+    await duckdb.run('DELETE FROM odd')
+    await copyIn(`COPY ${columns} FROM STDIN (FORMAT binary)`, binary)
+    expect((await copyOut(`COPY ${columns} TO STDOUT CSV`, false)).toString()).toBe(data)
+    expect((await copyOut('COPY odd (id) TO STDOUT')).toString()).toBe('7\n7\n')
+  })
+
   it('names the line and the column of a wrong value', async () => {
     const copy = copyIn('COPY copies (id, name) FROM STDIN CSV', Buffer.from('1,a\n2,b\nx,c\n'))
     await expect(copy).rejects.toMatchObject({

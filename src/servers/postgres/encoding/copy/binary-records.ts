@@ -13,27 +13,25 @@ export class BinaryRecords implements RecordReader<Buffer> {
   #needed = HEADER_BYTES
   #hasBegun = false
   #isOver = false
-  #line = 1
+  #line = 1;
 
-  push(data: Buffer): Array<CopyRecord<Buffer>> {
-    if (this.#isOver) return []
+  *push(data: Buffer): Iterable<CopyRecord<Buffer>> {
+    if (this.#isOver) return
     this.#chunks.push(data)
     this.#bytes += data.length
-    if (this.#bytes < this.#needed) return []
+    if (this.#bytes < this.#needed) return
     const all = Buffer.concat(this.#chunks)
     let at = this.#hasBegun ? 0 : this.#begin(all)
-    const records: Array<CopyRecord<Buffer>> = []
     while (this.#hasBegun && !this.#isOver) {
       const found = this.#read(all, at)
       if (found === null) break
       at = found.end
-      if (found.fields !== null) records.push({ fields: found.fields, line: this.#line++ })
+      if (found.fields !== null) yield { fields: found.fields, line: this.#line++ }
     }
     this.#chunks = [all.subarray(at)]
     this.#bytes = all.length - at
     if (this.#needed > RECORD_BYTES_MAX)
       throw new SessionError('54000', `row ${this.#line} is larger than 64 MB`)
-    return records
   }
 
   end(): Array<CopyRecord<Buffer>> {

@@ -1,28 +1,27 @@
 /** COPY FROM STDIN: inserts rows a few thousand at a time, so that memory stays bounded. */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
-import type { PlainValue, QueryValue } from '../../../../query-protocol/core/query-value.ts'
+import { batchInsert, RowBatch } from '../../../../sql/row-batch.ts'
+import type { PlainValue } from '../../../../query-protocol/core/query-value.ts'
 import { MeshError } from '../../../../base/errors.ts'
 import { decodeFields } from '../../../../query-protocol/results/decoder.ts'
-import { toText } from '../../../../query-protocol/results/value-text.ts'
 import { SessionError } from '../../engine-session/session-error.ts'
-import { listOf, readBytesOf, readTextOf } from '../parameters.ts'
+import { readBytesOf, readTextOf } from '../parameters.ts'
 import { typeOfField, type ValueType } from '../types.ts'
 import { ZoneOffsets } from '../zone-offsets.ts'
 import { BinaryRecords } from './binary-records.ts'
 import type { CopyFormat } from './copy-format.ts'
 import type { CopySession, RunQuery } from './copy-out.ts'
 import type { CopyStatement } from './copy-statement.ts'
+import { COMMON_SPELLINGS, engineText } from './engine-text.ts'
 import type { CopyRecord, RecordReader } from './record-reader.ts'
 import { type TextField, TextRecords, unescapeText } from './text-records.ts'
 import { readToEnd } from '../../../../query-protocol/results/encoded-result.ts'
 
-const ROWS_MAX = 4_096
-const BYTES_MAX = 1 << 20
-
 interface Column {
   readonly name: string
   readonly type: ValueType
-  values: PlainValue[]
+  /** Matches the texts that need no conversion. */
+  readonly spelling: RegExp | undefined
 }
 
 /**
@@ -43,30 +42,14 @@ export async function openCopyIn(
   } = await run(`SELECT ${names} FROM ${source.name} LIMIT 0`, [])
   await readToEnd(batches)
   const columns = decodeFields(encoding, header).map((field): Column => {
-    return { name: field.name, type: typeOfField(field), values: [] }
+    const type = typeOfField(field)
+    return {
+      name: field.name,
+      type,
+      spelling: type.isArray ? undefined : COMMON_SPELLINGS[type.name],
+    }
   })
   return new CopyIn(source.name, columns, format, run, new ZoneOffsets(session.timeZone))
-}
-
-/** Matches dates outside the years 0 to 9999, which the engine cannot parse from text. */
-const EXPANDED_YEAR = /^[+-]\d{6}-/
-
-/**
- * Takes a column's buffered values as one parameter. Strings in JSON, which the engine casts to the
- * column's type, are four times as fast as a list of typed values.
- */
-function takeList(column: Column): QueryValue {
-  const { values, type } = column
-  column.values = []
-  const isTyped =
-    type.isArray ||
-    type.name === 'bytea' ||
-    values.some((value) => typeof value === 'string' && EXPANDED_YEAR.test(value))
-  if (isTyped) return listOf(type.name, values, type.isArray ? 2 : 1)
-  const texts = values.map((value) => {
-    return value === null || typeof value === 'string' ? value : toText(value)
-  })
-  return JSON.stringify(texts)
 }
 
 /** Removes the quotes that PostgreSQL would not show in a table's name. */
@@ -83,10 +66,11 @@ export class CopyIn {
   readonly #run: RunQuery
   readonly #zone: ZoneOffsets
   readonly #records: RecordReader<TextField | Buffer>
+  readonly #batch = new RowBatch()
   #mustReadHeader: boolean
-  #waitingRows = 0
-  #waitingBytes = 0
+  /** The lines of the first and the last row of the batch. */
   #firstLine = 1
+  #lastLine = 1
   #rows = 0
 
   constructor(
@@ -113,8 +97,6 @@ export class CopyIn {
    */
   async push(data: Buffer): Promise<void> {
     await this.#take(this.#records.push(data))
-    this.#waitingBytes += data.length
-    if (this.#waitingBytes >= BYTES_MAX) await this.#insert()
   }
 
   /** Returns how many rows were copied. @throws SessionError, MeshError */
@@ -124,16 +106,17 @@ export class CopyIn {
     return this.#rows
   }
 
-  async #take(records: ReadonlyArray<CopyRecord<TextField | Buffer>>): Promise<void> {
+  async #take(records: Iterable<CopyRecord<TextField | Buffer>>): Promise<void> {
     for (const record of records) {
       if (this.#mustReadHeader) {
         this.#mustReadHeader = false
         this.#checkHeader(record as CopyRecord<TextField>)
         continue
       }
-      if (this.#waitingRows === 0) this.#firstLine = record.line
-      this.#add(record)
-      if (++this.#waitingRows >= ROWS_MAX) await this.#insert()
+      if (this.#batch.rowCount === 0) this.#firstLine = record.line
+      this.#lastLine = record.line
+      this.#batch.add(JSON.stringify(this.#cells(record)))
+      if (this.#batch.isFull) await this.#insert()
     }
   }
 
@@ -149,56 +132,55 @@ export class CopyIn {
     })
   }
 
-  #add({ fields, line }: CopyRecord<TextField | Buffer>): void {
-    const context = `COPY ${shownName(this.#table)}, line ${line}`
+  #cells({ fields, line }: CopyRecord<TextField | Buffer>): Array<string | null> {
     if (fields.length > this.#columns.length)
-      throw new SessionError('22P04', 'extra data after last expected column', { detail: context })
-    this.#columns.forEach((column, index) => {
+      throw new SessionError('22P04', 'extra data after last expected column', {
+        detail: this.#context(`line ${line}`),
+      })
+    return this.#columns.map((column, index) => {
       const field = fields[index]
       if (field === undefined)
         throw new SessionError('22P04', `missing data for column "${column.name}"`, {
-          detail: context,
+          detail: this.#context(`line ${line}`),
         })
       try {
-        column.values.push(field === null ? null : this.#value(column, field))
+        const value = field === null ? null : this.#value(column, field)
+        return value === null ? null : engineText(column.type.name, value)
       } catch (error) {
         if (!(error instanceof SessionError)) throw error
-        const detail = `${context}, column ${column.name}`
+        const detail = this.#context(`line ${line}, column ${column.name}`)
         throw new SessionError(error.code, error.message, { ...error.fields, detail })
       }
     })
   }
 
-  #value({ name, type }: Column, field: TextField | Buffer): PlainValue {
+  #context(place: string): string {
+    return `COPY ${shownName(this.#table)}, ${place}`
+  }
+
+  #value({ name, type, spelling }: Column, field: TextField | Buffer): PlainValue {
     if (Buffer.isBuffer(field)) return readBytesOf(type, field)
     const { nullText, forceNull, forceNotNull, kind } = this.#format
     const isNull =
       field.text === nullText &&
       (field.isQuoted ? forceNull.includes(name) : !forceNotNull.includes(name))
     if (isNull) return null
+    if (spelling?.test(field.text) === true) return field.text
     return readTextOf(type, kind === 'text' ? unescapeText(field.text) : field.text, this.#zone)
   }
 
   async #insert(): Promise<void> {
-    const rows = this.#waitingRows
-    this.#waitingRows = 0
-    this.#waitingBytes = 0
+    const rows = this.#batch.rowCount
     if (rows === 0) return
-    const names = this.#columns.map(({ name }) => sqlIdentifier(name)).join(', ')
-    const lists = this.#columns.map(takeList)
-    const values = lists.map((list, index) => {
-      const parameter = `$${index + 1}`
-      return `unnest(${typeof list === 'string' ? `from_json(${parameter}, '["VARCHAR"]')` : parameter})`
-    })
+    const names = this.#columns.map(({ name }) => name)
     try {
-      const { batches } = await this.#run(
-        `INSERT INTO ${this.#table} (${names}) SELECT ${values.join(', ')}`,
-        lists,
-      )
+      const { batches } = await this.#run(batchInsert(this.#table, names), [this.#batch.take()])
       await readToEnd(batches)
     } catch (error) {
       if (!(error instanceof MeshError)) throw error
-      const context = `COPY ${shownName(this.#table)}, lines ${this.#firstLine} to ${this.#firstLine + rows - 1}`
+      const context = this.#context(
+        rows === 1 ? `line ${this.#lastLine}` : `lines ${this.#firstLine} to ${this.#lastLine}`,
+      )
       throw new MeshError(error.code, `${error.message} (${context})`, {
         details: error.details,
         nextStep: error.nextStep,

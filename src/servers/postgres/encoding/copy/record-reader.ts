@@ -10,8 +10,11 @@ export interface CopyRecord<Field> {
 }
 
 export interface RecordReader<Field> {
-  /** @throws SessionError */
-  push(data: Buffer): Array<CopyRecord<Field>>
+  /**
+   * Yields one record at a time, which spares the garbage collector. Read all before the next call.
+   * @throws SessionError
+   */
+  push(data: Buffer): Iterable<CopyRecord<Field>>
   /** Returns the last record if no newline ended it. @throws SessionError */
   end(): Array<CopyRecord<Field>>
 }

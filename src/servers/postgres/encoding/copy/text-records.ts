@@ -16,6 +16,8 @@ export class TextRecords implements RecordReader<TextField> {
   readonly #format: CopyFormat
   readonly #isCsv: boolean
   readonly #decoder = new StringDecoder('utf8')
+  /** 1 at the code of each ASCII character that has a meaning in the format. */
+  readonly #isSpecial = new Uint8Array(128)
   #fields: TextField[] = []
   #text = ''
   #bytes = 0
@@ -30,28 +32,31 @@ export class TextRecords implements RecordReader<TextField> {
   constructor(format: CopyFormat) {
     this.#format = format
     this.#isCsv = format.kind === 'csv'
+    const marks = this.#isCsv ? [format.quote, format.escape] : ['\\']
+    for (const char of ['\n', '\r', format.delimiter, ...marks])
+      this.#isSpecial[char.charCodeAt(0)] = 1
   }
 
-  push(data: Buffer): Array<CopyRecord<TextField>> {
-    const records: Array<CopyRecord<TextField>> = []
+  *push(data: Buffer): Iterable<CopyRecord<TextField>> {
     this.#bytes += data.length
     const text = this.#decoder.write(data)
     // A plain run of characters is added at once.
     let start = 0
     for (let at = 0; at < text.length && !this.#isOver; at++) {
-      const char = text[at] as string
-      if (!this.#isSpecial(char)) continue
+      if (!this.#isEscaped && !this.#isAfterReturn) at = this.#nextSpecial(text, at)
+      const char = text[at]
+      if (char === undefined) break
       this.#text += text.slice(start, at)
       start = at + 1
-      if (this.#handle(char)) records.push(...this.#endRecord())
+      if (!this.#handle(char)) continue
+      this.#bytes = 0
+      yield* this.#endRecord()
     }
     if (!this.#isOver) this.#text += text.slice(start)
-    if (records.length > 0) this.#bytes = 0
     if (this.#bytes > RECORD_BYTES_MAX)
       throw new SessionError('54000', `line ${this.#line} is longer than 64 MB`, {
         hint: 'A quotation mark without its end may be the reason.',
       })
-    return records
   }
 
   end(): Array<CopyRecord<TextField>> {
@@ -63,11 +68,12 @@ export class TextRecords implements RecordReader<TextField> {
     return isEmpty || this.#isOver ? [] : this.#endRecord()
   }
 
-  #isSpecial(char: string): boolean {
-    if (this.#isEscaped || this.#isAfterReturn || char === '\n' || char === '\r') return true
-    const { delimiter, quote, escape } = this.#format
-    if (char === delimiter) return true
-    return this.#isCsv ? char === quote || char === escape : char === '\\'
+  /** Returns the offset of the next character with a meaning, or the length of the text. */
+  #nextSpecial(text: string, from: number): number {
+    const isSpecial = this.#isSpecial
+    let at = from
+    while (at < text.length && isSpecial[text.charCodeAt(at)] !== 1) at++
+    return at
   }
 
   /** Returns true at the end of a record. */

@@ -24,6 +24,17 @@ describe('open transactions', () => {
     expect(table.counters).toMatchObject({ begun: 3, refused: 2, rolledBack: 1, lost: 0 })
   })
 
+  it('start their total time again with each batch of a bulk load', () => {
+    const table = new TransactionTable(options)
+    opened(table, 0, 'a')
+    table.handleStart(500, 'a')
+    table.handleLoaded(9_000, 'a')
+    expect(table.handleTimeout(18_999)).toEqual([])
+    expect(table.handleTimeout(19_000)).toEqual([
+      { kind: 'roll-back', id: 'a', reason: 'lifetime' },
+    ])
+  })
+
   it('are rolled back when they were idle for long enough, counted from the end of the last statement', () => {
     const table = new TransactionTable(options)
     expect(table.begin(0, 'a')).toBeNull()

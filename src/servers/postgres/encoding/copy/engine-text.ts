@@ -1,0 +1,52 @@
+/** Writes the values of COPY FROM STDIN as texts that DuckDB casts back to the same values. */
+import type { PlainValue } from '../../../../query-protocol/core/query-value.ts'
+import { toText } from '../../../../query-protocol/results/value-text.ts'
+import type { TypeName } from '../types.ts'
+
+const DATED: ReadonlySet<TypeName> = new Set(['date', 'timestamp', 'timestamptz'])
+const BYTE_TEXTS = Array.from({ length: 256 }, (_, byte) => {
+  return `\\x${byte.toString(16).padStart(2, '0')}`
+})
+
+const DAY = String.raw`\d{4}-\d\d-\d\d`
+const MOMENT = String.raw`${DAY}[ T]\d\d:\d\d:\d\d(?:\.\d{1,6})?`
+
+/**
+ * The usual spellings of values, which mean the same to PostgreSQL and DuckDB. They pass as they
+ * are, which saves parsing and writing them.
+ */
+export const COMMON_SPELLINGS: Readonly<Partial<Record<TypeName, RegExp>>> = {
+  bool: /^(?:t|f|true|false)$/,
+  int2: /^-?\d{1,4}$/,
+  int4: /^-?\d{1,9}$/,
+  int8: /^-?\d{1,18}$/,
+  float4: /^-?\d{1,30}(?:\.\d{1,30})?$/,
+  float8: /^-?\d{1,30}(?:\.\d{1,30})?$/,
+  numeric: /^-?\d+(?:\.\d+)?$/,
+  uuid: /^[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}$/,
+  date: new RegExp(`^${DAY}$`),
+  timestamp: new RegExp(`^${MOMENT}$`),
+  timestamptz: new RegExp(String.raw`^${MOMENT}[+-]\d\d(?::\d\d)?$`),
+}
+
+/** @param type the type of the value, or of its items if it is an array */
+export function engineText(type: TypeName, value: Exclude<PlainValue, null>): string {
+  // ISO 8601 writes years after 9999 with a plus sign, which DuckDB refuses.
+  if (typeof value === 'string')
+    return value.startsWith('+') && DATED.has(type) ? value.slice(1) : value
+  if (value instanceof Uint8Array) return blobText(value)
+  if (!Array.isArray(value)) return toText(value)
+  return `[${value.map((item: PlainValue) => itemText(type, item)).join(',')}]`
+}
+
+function itemText(type: TypeName, item: PlainValue): string {
+  if (item === null) return 'NULL'
+  const text = engineText(type, item)
+  return Array.isArray(item) ? text : `'${text.replaceAll(/['\\]/g, '\\$&')}'`
+}
+
+function blobText(bytes: Uint8Array): string {
+  let text = ''
+  for (const byte of bytes) text += BYTE_TEXTS[byte] as string
+  return text
+}
