@@ -48,6 +48,7 @@ const long = [
     'coordination',
     'developer',
     'hosts',
+    'loading-data',
     'messages',
     'operations',
     'postgresql',

@@ -71,6 +71,8 @@ const changing = new Set([
   'keys:generate',
   'users:add',
   'db:routing:config',
+  'db:create',
+  'db:import',
   'db:register',
   'db:unregister',
   'db:measure:start',

@@ -143,6 +143,16 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./databases/latency.ts')).configureLatency,
     },
     {
+      name: 'db:create',
+      summary: 'make an empty DuckDB database and serve it on the local node',
+      load: async () => (await import('./databases/registry.ts')).configureCreate,
+    },
+    {
+      name: 'db:import',
+      summary: 'load data files into a table of a DuckDB database',
+      load: async () => (await import('./databases/import.ts')).configureImport,
+    },
+    {
       name: 'db:register',
       summary: 'start serving a database on the local node',
       load: async () => (await import('./databases/registry.ts')).configureRegister,

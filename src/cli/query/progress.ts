@@ -24,6 +24,7 @@ export class Progress {
   #timer: NodeJS.Timeout | null = null
   readonly #reason: () => Promise<string | null>
   #rows = 0
+  #expectedRows: number | null = null
   #isShown = false
   #askedAtMs = -Infinity
   #waitsFor: string | null = null
@@ -44,9 +45,19 @@ export class Progress {
     return withBatches(result, this.#count(result))
   }
 
+  /** Adds the share of this total to the line. */
+  expect(rows: number): void {
+    this.#expectedRows = rows
+  }
+
+  /** Counts rows that are not written to stdout. */
+  countRows(rows: number): void {
+    this.#rows += rows
+  }
+
   /** Call this before the rows are written, because the line must be gone by then. */
   async addRows(rows: number): Promise<void> {
-    this.#rows += rows
+    this.countRows(rows)
     // Rows on the same terminal show the progress and would overwrite the line.
     if (this.#context.stdout.isTerminal && rows > 0) await this.end()
   }
@@ -91,7 +102,9 @@ export class Progress {
     this.#isShown = true
     if (this.#rows === 0) this.#ask(elapsedMs)
     const rows = this.#rows === 0 ? (this.#waitsFor ?? 'no rows yet') : counted(this.#rows, 'row')
-    const line = visible(`${formatDuration(elapsedMs)}, ${rows}, Ctrl-C cancels`)
+    const total = this.#rows === 0 ? null : this.#expectedRows
+    const share = total === null ? '' : ` (${formatPercent((100 * this.#rows) / total)})`
+    const line = visible(`${formatDuration(elapsedMs)}, ${rows}${share}, Ctrl-C cancels`)
     this.#context.stderr.write(Buffer.from(clearLine + line)).catch(() => this.#stop())
   }
 }

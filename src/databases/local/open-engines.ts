@@ -2,7 +2,7 @@
  * Opens an engine for each database that this node serves. It comes before the membership, so that
  * a node with a wrong path fails to start before any peer has seen it.
  */
-import { availableParallelism, totalmem } from 'node:os'
+import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { socketPathFor } from '../../base/local/runtime-file.ts'
 import { isUrl } from '../../engines/postgres/connections/connection-target.ts'
@@ -10,6 +10,7 @@ import { inspectDatabasePath } from '../../engines/duckdb/database-path.ts'
 import type { QueryEngine } from '../../engines/engine.ts'
 import { type Closers, openPlane, type Stoppable } from '../../base/closers.ts'
 import type { Log } from '../../base/log.ts'
+import { grantedMemoryBytes } from '../../base/process/granted-memory.ts'
 import type { PlaneDeps } from '../../base/plane.ts'
 import type { DatabaseOffer } from '../../mesh/membership/core/types.ts'
 import type { DatabaseOptions, DatabasesOptions } from '../options.ts'
@@ -130,10 +131,4 @@ async function openDatabase(
     },
     { processes, clock },
   )
-}
-
-function grantedMemoryBytes(): number {
-  // 0 or a figure beyond the host's memory both mean: no limit.
-  const constrained = process.constrainedMemory()
-  return constrained > 0 ? Math.min(constrained, totalmem()) : totalmem()
 }

@@ -60,7 +60,7 @@ async function inspect(database: string, path: string): Promise<DatabasePath> {
       database,
       `${path} cannot be used: ${(error as Error).message}`,
       isMissing(error) && path.endsWith('.duckdb')
-        ? `Correct the path, or create an empty database with DuckDB's own command: duckdb FILE "SELECT 1"`
+        ? 'Correct the path, or make an empty database on a running node: rdb db:create NAME FILE'
         : `Check that it exists and that the node may read it. Give ${ALLOWED}.`,
       path,
     )

@@ -84,6 +84,12 @@ export const TABLE_SETTINGS_HELP = Object.entries(help).map(([key, text]) => ({
   help: text,
 }))
 
+/** Reads one setting as the configuration file would have it. Returns null if it is not allowed. */
+export function readTableSetting(key: string, value: unknown): TableSettings | null {
+  const { values, problems } = readSettings(tableForms, { [key]: value })
+  return problems.length === 0 ? values : null
+}
+
 /** Reads the settings of all tables of a database. */
 export const tables: Form<Readonly<Record<string, TableSettings>>> = {
   placeholder: 'tables',

@@ -116,6 +116,11 @@ export class EngineProcesses {
     close: (): Promise<void> => Promise.resolve(),
   }
 
+  /** Makes an empty DuckDB file. @throws MeshError ERR_DATABASE_PATH */
+  async create(database: string, path: string): Promise<void> {
+    await this.#sharedProcess().ask('create', { database, path })
+  }
+
   async close(database: string): Promise<void> {
     const use = this.#uses.get(database)
     this.#uses.delete(database)

@@ -18,6 +18,10 @@ export interface Classified {
 /** Commands by name: what each takes, and what it answers. */
 export interface EngineCommands {
   open: { readonly takes: DatabaseToOpen; readonly gives: null }
+  create: {
+    readonly takes: { readonly database: string; readonly path: string }
+    readonly gives: null
+  }
   close: { readonly takes: { readonly database: string }; readonly gives: null }
   /** Without a database only DuckDB's own functions are known. */
   classify: {

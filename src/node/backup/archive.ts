@@ -33,7 +33,7 @@ export interface Manifest {
   /** Addresses of the node, if it was running. */
   readonly tcpMultiaddrs: readonly string[]
   readonly cluster: string | null
-  /** Files that the options name, and that the backup does not hold. */
+  /** Files that the options name, and databases in the folder, which the backup does not hold. */
   readonly outsideFiles: readonly string[]
 }
 

@@ -59,6 +59,7 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
   const isInside = (path: string): boolean => isArchivable(nameIn(dataDir, path))
   const named = optionFiles.filter(isInside).map((path) => nameIn(dataDir, path))
   const state = await readState(dataDir, named, signal)
+  const present = await listFolder(dataDir)
   const manifest: Manifest = {
     format: BACKUP_FORMAT,
     version,
@@ -66,9 +67,13 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
     peerId,
     tcpMultiaddrs: await addressesOf(dataDir),
     cluster,
-    outsideFiles: optionFiles.filter((path) => !isInside(path)),
+    outsideFiles: [
+      ...optionFiles.filter((path) => !isInside(path)),
+      ...present
+        .filter((name) => classOf(name) === 'database' && !name.endsWith('.wal'))
+        .map((name) => join(dataDir, name)),
+    ],
   }
-  const present = await listFolder(dataDir)
   const files = state.map(({ name }) => name)
   async function* allFiles(): AsyncGenerator<ArchivedFile, void, void> {
     yield* state

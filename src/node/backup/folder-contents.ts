@@ -7,10 +7,12 @@
  * - `state`: a backup keeps it, as of one moment.
  * - `history`: a backup keeps it, unless told otherwise.
  * - `recreated`: the node makes it again, or does not need it.
+ * - `database`: the user's data. A backup names it as left out, and a restore never moves it.
  */
-export type FileClass = 'state' | 'history' | 'recreated'
+export type FileClass = 'state' | 'history' | 'recreated' | 'database'
 
 export const UNFINISHED_RESTORE_FILE = 'restore.unfinished'
+export const DATABASES_FOLDER = 'databases'
 export const ACCESS_FILES = ['users.json', 'http-tokens.json', 'peers.json'] as const
 
 /** `*` stands for any part of a name, and a final `/` for a folder with all that is in it. */
@@ -38,6 +40,7 @@ export const FOLDER_CONTENTS: Readonly<Record<string, FileClass>> = {
   'metrics/p2p.csv': 'history',
   'history/': 'history',
   'slow-queries*.jsonl': 'history',
+  [`${DATABASES_FOLDER}/`]: 'database',
   'nodes.csv': 'recreated',
   'coordination/log.damaged': 'recreated',
   'node.json': 'recreated',

@@ -113,6 +113,7 @@ async function entriesToReplace(
   const earlier = (await readdir(dataDir)).filter(
     (name) =>
       classOf(name) !== 'recreated' &&
+      classOf(name) !== 'database' &&
       (classOf(name) !== null || hasListedFiles(name) || staged.includes(name)),
   )
   if (earlier.length > 0 && !replaces && !existsSync(join(dataDir, UNFINISHED_RESTORE_FILE)))

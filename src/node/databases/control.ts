@@ -2,8 +2,8 @@
 import { type Fields, flag, invalid, nullable } from '../../base/control/fields.ts'
 import { method } from '../../base/control/methods.ts'
 import { databaseName } from '../../databases/control.ts'
-import type { DatabaseViews } from '../../databases/database-views.ts'
-import type { DatabaseRegistry, Unregistration } from './database-registry.ts'
+import { createDatabase, type CreationDeps } from './create-database.ts'
+import type { Unregistration } from './database-registry.ts'
 import type { DatabaseRouting } from './database-routing.ts'
 import type { DatabaseEntry, RegistryProgress, RoutingChange } from './views.ts'
 import type { MeshDatabases } from '../mesh-settings/mesh-databases.ts'
@@ -12,11 +12,9 @@ import { isMapping } from '../../base/json-fields.ts'
 const textCharactersMax = 4_096
 const settingsMax = 16
 
-export interface Deps {
-  readonly registry: DatabaseRegistry
+export interface Deps extends CreationDeps {
   readonly databaseRouting: DatabaseRouting
   readonly meshSettings: { readonly databases: Pick<MeshDatabases, 'checkOwn' | 'takeOver'> }
-  readonly databaseViews: Pick<DatabaseViews, 'databasesView'>
 }
 
 export const registryMethods = {
@@ -45,6 +43,13 @@ export const registryMethods = {
     { name: databaseName, entry: databaseEntry, save },
     async function* ({ registry }: Deps, request, signal): AsyncGenerator<RegistryProgress> {
       yield { kind: 'done', view: await registry.register(request, signal) }
+    },
+  ),
+  /** Makes an empty DuckDB file and registers it as primary. A null `path`: in the data folder. */
+  'database-create': method(
+    { name: databaseName, path: nullable((value) => textOf(value, 'path')) },
+    async function* (deps: Deps, request, signal): AsyncGenerator<RegistryProgress> {
+      yield { kind: 'done', view: await createDatabase(deps, request, signal) }
     },
   ),
   /** Streams the progress, which ends with `done`. Completes even when the caller disconnects. */

@@ -92,14 +92,23 @@ export class DatabaseRegistry {
   }
 
   /**
+   * Returns the options with which a database would be registered now.
+   * @throws MeshError ERR_DATABASE_IN_USE, ERR_OPTION_INVALID, ERR_OPTION_UNKNOWN, ERR_DRAINING
+   */
+  check(name: string, entry: DatabaseEntry): DatabaseOptions {
+    const database = this.#parse(name, entry)
+    this.#checkFree(name)
+    return database
+  }
+
+  /**
    * Opens and serves a database. Changes nothing if the signal aborts before it is open.
    * @throws MeshError ERR_DATABASE_IN_USE, ERR_DATABASE_PATH, ERR_OPTION_INVALID,
    * ERR_OPTION_UNKNOWN, ERR_CONFIG_FILE, ERR_DRAINING; the signal's reason
    */
   async register({ name, entry, save }: Registration, caller?: AbortSignal): Promise<RegistryView> {
     const { config, nextStart, engines, log, open, clock } = this.#deps
-    const database = this.#parse(name, entry)
-    this.#checkFree(name)
+    const database = this.check(name, entry)
     this.#opening.add(name)
     try {
       const isSaved = save && config !== null

@@ -1,4 +1,4 @@
-/** `rdb db:register` and `rdb db:unregister`: which databases the local node serves. */
+/** `rdb db:create`, `db:register` and `db:unregister`: which databases the local node serves. */
 import { resolve } from 'node:path'
 import { Option, type Command } from 'commander'
 import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
@@ -32,6 +32,21 @@ interface RegisterFlags extends RegistryFlags {
   readonly strategy?: string
   readonly cpuThreshold?: string
   readonly memoryThreshold?: string
+}
+
+export function configureCreate(command: Command, context: CliContext): void {
+  command
+    .argument('<database>', 'name of the new database')
+    .argument('[path]', 'its .duckdb file (default: in the folder databases of the data folder)')
+  viewCommand(command, context, {
+    notes: `The running node makes the file, serves it as primary, and adds it to its configuration file. It never overwrites a file, and refuses a name that the mesh has already. rdb backup does not save the file, and rdb db:unregister does not delete it.`,
+    examples: ['rdb db:create shop', 'rdb db:create shop /srv/shop.duckdb'],
+    look: async (node, _flags: ViewFlags, name: string, given: string | undefined) => {
+      const path = given === undefined ? null : resolve(context.cwd, given)
+      return await untilDone(node.stream('database-create', { name, path }), context)
+    },
+    text: (view) => `${registeredText(view)}${savedText(view, context.stdout)}`,
+  })
 }
 
 export function configureRegister(command: Command, context: CliContext): void {

@@ -1,13 +1,13 @@
 /** `rdb db:query`: runs a statement, or a transaction, and writes the results. */
 import { Option, type Command } from 'commander'
 import type { Client, QueryOptions, QueryResult } from '../../../client/types.ts'
-import { ERRORS, MeshError } from '../../../base/errors.ts'
+import { MeshError } from '../../../base/errors.ts'
 import type { RouteReport } from '../../../query-protocol/wire/types.ts'
-import { defaultClusterLabel } from '../../../mesh/transport/cluster.ts'
 import type { NodesView } from '../../../databases/views.ts'
 import type { DecimalForm } from '../../../query-protocol/results/types.ts'
 import { isNodeAddress, nodeCommand } from '../../command.ts'
 import type { CliContext } from '../../context.ts'
+import { addAddressOptions, type AddressFlags, connectToNode } from '../../node-client.ts'
 import { durationFlag } from '../../flag-values.ts'
 import type { LocalNode } from '../../local-node.ts'
 import { counted } from '../../output/format.ts'
@@ -35,7 +35,7 @@ import {
 import { sqlExcerpt } from '../../query/sql-excerpt.ts'
 import { warningsText } from '../../query/warnings-text.ts'
 
-interface Flags extends QueryFlags {
+interface Flags extends QueryFlags, AddressFlags {
   readonly format?: OutputFormat
   readonly json?: true
   readonly decimals: DecimalForm
@@ -46,8 +46,6 @@ interface Flags extends QueryFlags {
   readonly verbose?: true
   readonly explain?: true
   readonly strict?: true
-  readonly node?: string
-  readonly cluster?: string
 }
 
 const notes = `Only results go to stdout; warnings go to stderr and leave the exit code at 0. In JSON, integers keep all digits, decimals are strings unless --decimals is number, and blobs are \\x with hexadecimal digits. In CSV, null is empty and an empty text is "". If columns share a name, the later ones get a number: a, a_1.
@@ -75,14 +73,7 @@ export function configureQuery(command: Command, context: CliContext): void {
     .option('--timeout <duration>', 'time limit (ms, s, m, h)', '30s')
     .option('-v, --verbose', 'report on stderr where the query ran, why, and how long it took')
     .option('--explain', 'write the routing decision to stderr as one JSON object')
-    .option(
-      '--node <name>',
-      'name of the node, if several run on this host; or host:port of any node, which needs a cluster key in --data-dir',
-    )
-    .option(
-      '--cluster <label>',
-      'with --node host:port: the label of its cluster (env REEDBASE_CLUSTER, default reedbase)',
-    )
+  addAddressOptions(command)
   nodeCommand(command, context, {
     takesAddress: true,
     notes,
@@ -171,21 +162,12 @@ class QueryRun {
   }
 
   async connect(dataDir: string): Promise<Client> {
-    const { node, cluster } = this.#flags
-    const { modules, env } = this.#context
-    const label = cluster ?? env['REEDBASE_CLUSTER'] ?? defaultClusterLabel
-    const remote = isNodeAddress(node) ? { node, keyringDir: dataDir, cluster: label } : {}
     try {
-      const { connect } = await modules.client()
-      return await connect({
-        dataDir,
-        timeoutMs: this.#timeoutMs,
-        signal: this.#signal,
-        ...remote,
-      })
+      const limits = { timeoutMs: this.#timeoutMs, signal: this.#signal }
+      return await connectToNode(this.#flags, { dataDir, ...limits }, this.#context)
     } catch (error) {
       await this.#progress.end()
-      throw withNodeFlag(error)
+      throw error
     }
   }
 
@@ -347,19 +329,4 @@ class QueryRun {
       cause: error,
     })
   }
-}
-
-/** Mentions `--node`, which only this command has. */
-function withNodeFlag(error: unknown): unknown {
-  if (
-    !(error instanceof MeshError) ||
-    error.code !== 'ERR_NO_NODE' ||
-    error.nextStep !== ERRORS.ERR_NO_NODE.nextStep
-  )
-    return error
-  return new MeshError('ERR_NO_NODE', error.message, {
-    nextStep: error.nextStep.replace('--data-dir', '--data-dir or --node'),
-    details: error.details,
-    cause: error,
-  })
 }

@@ -26,11 +26,13 @@ interface Folder {
 export class FolderListing {
   readonly #database: string
   readonly #root: string
+  readonly #only: string | null
   #folders: readonly Folder[] = []
   #tables: ReadonlyMap<string, TableFiles> = new Map()
 
-  /** `root` is a real path. */
-  constructor(database: string, root: string) {
+  /** `root` is a real path. With `only`, all its other entries are left out. */
+  constructor(database: string, root: string, only: string | null = null) {
+    this.#only = only
     this.#database = database
     this.#root = root
   }
@@ -50,7 +52,8 @@ export class FolderListing {
   #list(): void {
     const found = new FolderWalk(this.#root)
     try {
-      found.walk('', [])
+      if (this.#only === null) found.walk('', [])
+      else found.walk(this.#only, [this.#root])
     } catch (error) {
       throw pathError(
         this.#database,

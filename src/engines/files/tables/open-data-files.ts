@@ -25,6 +25,8 @@ export interface DataFiles {
   readonly path: string
   /** The path with links resolved. */
   readonly realPath: string
+  /** The tables of a folder, instead of those that its files would make. */
+  readonly listing?: Listing
 }
 
 export interface OpenDataFiles {
@@ -35,7 +37,7 @@ export interface OpenDataFiles {
 /** @throws MeshError ERR_DATABASE_PATH; the engine's own error */
 export async function openDataFiles(
   options: DuckDbOptions,
-  { kind, path, realPath }: DataFiles,
+  { kind, path, realPath, listing: fixed }: DataFiles,
 ): Promise<OpenDataFiles> {
   const { database, log } = options
   const spillDir = await spillFolder(options)
@@ -51,7 +53,8 @@ export async function openDataFiles(
     const settings = readingSettings(given)
     const store = new TableStore(cache.instance, scratchDir)
     const root = kind === 'folder' ? realPath : dirname(realPath)
-    const listing = kind === 'folder' ? new FolderListing(database, root) : oneFile(path, realPath)
+    const listing =
+      fixed ?? (kind === 'folder' ? new FolderListing(database, root) : oneFile(path, realPath))
     const tables = new LiveTables({
       database,
       root,

@@ -108,7 +108,8 @@ function isWorkbook({ format, files, problem }: TableFiles): boolean {
     format === 'workbook' &&
     problem === null &&
     others.length === 0 &&
-    file?.name.includes('/') === false
+    file?.name.includes('/') === false &&
+    file.sheet === undefined
   )
 }
 

@@ -3,6 +3,7 @@ import { stat } from 'node:fs/promises'
 import { MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { DuckDbEngine } from '../../duckdb/duckdb-options.ts'
+import { createDatabaseFile } from '../../duckdb/create-database.ts'
 import { openDuckDb } from '../../duckdb/open-duckdb.ts'
 import { type Classifier, createClassifier } from '../../duckdb/statements/classifier.ts'
 import type { Classified, EngineCommands, ToEngine } from '../messages.ts'
@@ -42,6 +43,10 @@ export class HostedDatabases {
         closing.catch(() => undefined),
       )
       await closing.finally(() => this.#closing.delete(database))
+      return null
+    },
+    create: async ({ database, path }) => {
+      await createDatabaseFile(database, path)
       return null
     },
     classify: async ({ database, sql }) => await this.#classify(database, sql),

@@ -187,7 +187,7 @@ describe('a lost access file', () => {
 
 it('docs/DATA-FOLDER.md lists the same files, in the same classes', async () => {
   const page = await readFile(new URL('../../../../docs/DATA-FOLDER.md', import.meta.url), 'utf8')
-  const words = { state: 'yes', history: 'history', recreated: 'no' }
+  const words = { state: 'yes', history: 'history', recreated: 'no', database: 'named' }
   const rows = [...page.matchAll(/^\| (`[^|]*)\|[^|]*\| (\w+) +\|/gm)].flatMap(([, names, word]) =>
     [...(names ?? '').matchAll(/`([^`]+)`/g)].map(([, name]) => [name, word]),
   )

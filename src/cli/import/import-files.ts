@@ -1,0 +1,128 @@
+/**
+ * Loads files into a table of a DuckDB database. The files are read on this host, and their rows go
+ * to the primary as ordinary statements of one transaction. So the primary never opens a path for a
+ * client, and keeps all rows or none.
+ */
+import { MeshError } from '../../base/errors.ts'
+import type { Client } from '../../client/types.ts'
+import type { TableColumn, TableSettings } from '../../engines/file-tables.ts'
+import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
+import { TIMEOUT_MS_MAX } from '../../query-protocol/wire/messages.ts'
+import { RowBatch } from '../../sql/row-batch.ts'
+import { type LoadedColumn, selectRows } from './exact-casts.ts'
+import type { SourceFiles } from './source-files.ts'
+import { openSourceTable, type SourceTable } from './source-table.ts'
+import { type Target, TargetTable } from './target-table.ts'
+
+export interface ImportOptions {
+  readonly files: SourceFiles
+  readonly settings: TableSettings
+  readonly target: Target
+  readonly signal: AbortSignal
+  /** Called before anything is written. It may throw to refuse the import. */
+  readonly onRead: (source: Pick<SourceTable, 'doubts' | 'rows'>) => Promise<void>
+  readonly onLoaded: (rows: number) => void
+}
+
+export interface ImportView extends Pick<Target, 'database' | 'table'> {
+  readonly rows: number
+  /** The columns that got values, with their types in the table. */
+  readonly columns: readonly TableColumn[]
+  readonly warnings: readonly QueryWarning[]
+}
+
+/** @throws MeshError; only after ERR_QUERY_AMBIGUOUS may the table have changed */
+export async function importFiles(client: Client, options: ImportOptions): Promise<ImportView> {
+  const { files, settings, target, signal, onRead } = options
+  const { database, table } = target
+  const atPrimary = <T>(work: (table: TargetTable) => Promise<T>): Promise<T> =>
+    client.transaction(
+      database,
+      (transaction) => work(new TargetTable(transaction, target, signal)),
+      { signal, timeoutMs: TIMEOUT_MS_MAX },
+    )
+  // Reading may take long. Find a wrong target before it, and hold no transaction open meanwhile.
+  const existing = await atPrimary((found) => found.inspect())
+  const texts = files.table.format === 'text' ? textColumns(existing ?? [], settings) : {}
+  const types = { ...texts, ...settings.types }
+  const source = await openSourceTable(files, { ...settings, types }, signal)
+  try {
+    const warnings = source.doubts.filter(
+      ({ kind, column }) => kind !== 'unknown-column' || !Object.hasOwn(texts, column ?? ''),
+    )
+    await onRead({ doubts: warnings, rows: source.rows })
+    return await atPrimary(async (into) => {
+      const loaded = await into.prepare(source.columns)
+      const rows = await load(source, into, loaded, options)
+      const columns = loaded.map(({ name, targetType }) => ({ name, type: targetType }))
+      return { database, table, rows, columns, warnings }
+    })
+  } finally {
+    await source.stop()
+  }
+}
+
+/** Cells for a text column are read as text, so that `1.50` does not become `1.5` on its way. */
+function textColumns(
+  columns: readonly TableColumn[],
+  { types = {} }: TableSettings,
+): Readonly<Record<string, string>> {
+  const given = new Set(Object.keys(types).map((name) => name.toLowerCase()))
+  const texts = columns.filter(
+    ({ name, type }) => type === 'VARCHAR' && !given.has(name.toLowerCase()),
+  )
+  return Object.fromEntries(texts.map(({ name, type }) => [name, type]))
+}
+
+/** Reads the next batch while the primary stores the last one. Returns the number of rows. */
+async function load(
+  source: SourceTable,
+  into: TargetTable,
+  columns: readonly LoadedColumn[],
+  { onLoaded }: ImportOptions,
+): Promise<number> {
+  const batches = rowBatches(source, columns)
+  let rows = 0
+  for (let next = await batches.next(); next.done !== true;) {
+    const { rowCount, parameter } = next.value
+    const [read] = await Promise.all([batches.next(), into.insert(columns, parameter)])
+    next = read
+    rows += rowCount
+    onLoaded(rowCount)
+  }
+  return rows
+}
+
+async function* rowBatches(
+  source: SourceTable,
+  columns: readonly LoadedColumn[],
+): AsyncGenerator<{ readonly rowCount: number; readonly parameter: string }, void, void> {
+  const batch = new RowBatch()
+  let rows = 0
+  for await (const read of source.query(selectRows(source.name, columns)))
+    for (let index = 0; index < read.rowCount; index++) {
+      rows++
+      const misfit = read.value(index, 1)
+      if (typeof misfit === 'string') throw misfitError(misfit, rows, columns)
+      batch.add(read.value(index, 0) as string)
+      if (batch.isFull) yield { rowCount: batch.rowCount, parameter: batch.take() }
+    }
+  if (batch.rowCount > 0) yield { rowCount: batch.rowCount, parameter: batch.take() }
+}
+
+function misfitError(misfit: string, row: number, columns: readonly LoadedColumn[]): MeshError {
+  const colon = misfit.indexOf(':')
+  const { name, type, targetType } = columns[Number(misfit.slice(0, colon))] as LoadedColumn
+  const value = misfit.slice(colon + 1)
+  return new MeshError(
+    'ERR_TABLE_FILE',
+    `row ${row}: the value ${JSON.stringify(value)} of column ${name} cannot be loaded as ${targetType} without a change`,
+    {
+      nextStep:
+        type === targetType
+          ? 'Write that column as JSON or with one fixed type, and import the new file.'
+          : 'Correct the value, or change the type of the column with ALTER TABLE.',
+      details: { row, column: name, value, type: targetType },
+    },
+  )
+}

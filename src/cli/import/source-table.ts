@@ -1,0 +1,100 @@
+/** Reads the files of an import in the command's own process, with the readers of a node. */
+import { mkdtemp, rm } from 'node:fs/promises'
+import { availableParallelism, tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type Closers, openPlane, type Stoppable } from '../../base/closers.ts'
+import { errorMessage, MeshError } from '../../base/errors.ts'
+import { silentLog } from '../../base/log.ts'
+import { grantedMemoryBytes } from '../../base/process/granted-memory.ts'
+import type { TableColumn, TableSettings } from '../../engines/file-tables.ts'
+import { openDataFiles } from '../../engines/files/tables/open-data-files.ts'
+import type { QueryWarning } from '../../query-protocol/core/warnings.ts'
+import { createResultDecoder } from '../../query-protocol/results/decoder.ts'
+import type { ResultBatch } from '../../query-protocol/results/types.ts'
+import { sqlIdentifier } from '../../sql/quoting.ts'
+import type { SourceFiles } from './source-files.ts'
+
+const MEMORY_BYTES_MAX = 1 << 30
+/** Each thread of DuckDB's readers holds buffers of its own within the memory limit. */
+const THREADS_MAX = 4
+
+export interface SourceTable extends Stoppable {
+  /** The name of the table in `query`, quoted. */
+  readonly name: string
+  readonly columns: readonly TableColumn[]
+  readonly rows: number
+  readonly doubts: readonly QueryWarning[]
+  query(sql: string): AsyncGenerator<ResultBatch, void, void>
+}
+
+/**
+ * Text, JSON and workbooks are read whole into a temporary database first, because the types of
+ * their columns depend on all rows.
+ * @throws MeshError ERR_TABLE_FILE, ERR_DATABASE_PATH, ERR_QUERY_CANCELLED
+ */
+export async function openSourceTable(
+  { root, table }: SourceFiles,
+  settings: TableSettings,
+  signal: AbortSignal,
+): Promise<SourceTable> {
+  return await openPlane(silentLog, async (closers) => {
+    const folder = await temporaryFolder(closers)
+    const listed = new Map([[table.table, table]])
+    const { engine, cache } = await openDataFiles(
+      {
+        database: 'import',
+        path: root,
+        role: 'replica',
+        memoryLimitBytes: Math.min(MEMORY_BYTES_MAX, grantedMemoryBytes() / 4),
+        threads: Math.min(THREADS_MAX, availableParallelism()),
+        tempDir: join(folder, 'spill'),
+        cacheDir: join(folder, 'tables'),
+        concurrentQueriesMax: 1,
+        tables: { [table.table]: settings },
+        log: silentLog,
+      },
+      { kind: 'folder', path: root, realPath: root, listing: { tables: () => listed } },
+    )
+    closers.add('engine', async () => {
+      await engine.close()
+      cache.release()
+    })
+    // One snapshot gives the columns and the rows, even if the files change meanwhile.
+    const snapshot = await engine.begin({ access: 'read', signal })
+    closers.add('snapshot', () => snapshot.rollback())
+    let doubts: readonly QueryWarning[] = []
+    async function* query(sql: string): AsyncGenerator<ResultBatch, void, void> {
+      const {
+        format,
+        header,
+        batches,
+        warnings = [],
+      } = await snapshot.execute({ sql, parameters: [], signal })
+      doubts = warnings
+      const decoder = createResultDecoder(format, header)
+      for await (const { bytes } of batches) yield decoder.decode(bytes)
+    }
+    const name = sqlIdentifier(table.table)
+    const columns: TableColumn[] = []
+    for await (const batch of query(`DESCRIBE FROM ${name}`))
+      for (let row = 0; row < batch.rowCount; row++)
+        columns.push({ name: batch.value(row, 0) as string, type: batch.value(row, 1) as string })
+    let rows = 0
+    for await (const batch of query(`SELECT count(*) FROM ${name}`))
+      rows = Number(batch.value(0, 0))
+    return { name, columns, rows, doubts, query }
+  })
+}
+
+async function temporaryFolder(closers: Closers): Promise<string> {
+  try {
+    const folder = await mkdtemp(join(tmpdir(), 'reedbase-import-'))
+    closers.add('temporary folder', () => rm(folder, { recursive: true, force: true }))
+    return folder
+  } catch (cause) {
+    throw new MeshError('ERR_TABLE_FILE', `no temporary folder: ${errorMessage(cause)}`, {
+      nextStep: 'Set TMPDIR to a folder with room for the table.',
+      cause,
+    })
+  }
+}

@@ -1,0 +1,44 @@
+/** Makes the file of an empty DuckDB database. */
+import { randomBytes } from 'node:crypto'
+import { existsSync } from 'node:fs'
+import { readFile, rm } from 'node:fs/promises'
+import duckdb from '@duckdb/node-bindings'
+import { writeFileAtomically } from '../../base/files/atomic-write.ts'
+import { pathError } from './database-path.ts'
+import { openDatabase } from './raw-database.ts'
+import { readFailure } from './sql-error.ts'
+
+/** The oldest DuckDB that can open the file. */
+const STORAGE_VERSION = 'v1.5.0'
+
+/**
+ * The file appears whole or not at all, and never takes the place of another.
+ * @throws MeshError ERR_DATABASE_PATH
+ */
+export async function createDatabaseFile(database: string, path: string): Promise<void> {
+  // DuckDB would replay the log of an earlier database into the new one.
+  const taken = [path, `${path}.wal`].find((one) => existsSync(one))
+  if (taken !== undefined)
+    throw pathError(
+      database,
+      `${taken} exists already, and is never overwritten.`,
+      taken === path
+        ? `Give another path, or serve that file: rdb db:register ${database} ${path} --role primary`
+        : 'Give another path, or move that log of an earlier database away.',
+      path,
+    )
+  const draft = `${path}.${randomBytes(6).toString('hex')}.tmp`
+  try {
+    duckdb.close_sync(await openDatabase(draft, { storage_compatibility_version: STORAGE_VERSION }))
+    await writeFileAtomically(path, await readFile(draft), { mode: 'create' })
+  } catch (error) {
+    throw pathError(
+      database,
+      `${path} cannot be made: ${readFailure(error).message}`,
+      'Check that its folder exists, that the node may write there, and the free disk space.',
+      path,
+    )
+  } finally {
+    if (existsSync(draft)) await rm(draft)
+  }
+}
