@@ -66,6 +66,11 @@ export interface TableReport {
   /** Names such as `utf-8`; empty for files that are not text. */
   readonly encodings: readonly string[]
   readonly notices: readonly TableNotice[]
+  /**
+   * Files and subfolders of the database that belong to no table and are not read. Only the first
+   * report of a database has them.
+   */
+  readonly passedOver?: readonly TableNotice[]
   /** Message and next step of the last failure. */
   readonly error: { readonly message: string; readonly nextStep: string } | null
   /** Equal digests mean equal columns and rows, in any order. Null while it is unknown. */

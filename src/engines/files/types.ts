@@ -4,6 +4,7 @@
  */
 import type duckdb from '@duckdb/node-bindings'
 import type { TableColumn, TableNotice, TableSettings } from '../file-tables.ts'
+import type { RowRange } from './row-ranges.ts'
 
 export interface SourceFile {
   /** An absolute path that DuckDB may read. */
@@ -39,6 +40,10 @@ export interface ReadTable {
    * read again in full.
    */
   readonly resume: string | null
+  /** JSON that lets an `UpdateFiles` keep the rows of unchanged files. */
+  readonly parts?: string
+  /** Size of the data files, where the given files only list them. */
+  readonly dataBytes?: number
 }
 
 /** @throws MeshError ERR_TABLE_FILE with the file, and where known the line and the column */
@@ -55,3 +60,22 @@ export type AppendFile = (
   before: ReadTable,
   context: ReadContext,
 ) => Promise<ReadTable | null>
+
+export interface UpdatedTable {
+  readonly read: ReadTable
+  /** The rows to keep, in their new order. The inserted rows follow the old ones. */
+  readonly ranges: readonly RowRange[]
+}
+
+/**
+ * Inserts the rows of new and changed files into the existing table `target`, inside a transaction.
+ * Returns null when a full read would give the other rows other columns, types or values.
+ * @param unchanged the names of the files that are as `before` read them
+ * @throws MeshError ERR_TABLE_FILE
+ */
+export type UpdateFiles = (
+  files: readonly SourceFile[],
+  unchanged: ReadonlySet<string>,
+  before: ReadTable,
+  context: ReadContext,
+) => Promise<UpdatedTable | null>

@@ -45,7 +45,10 @@ export function tablesText(reports: readonly TableReport[], output: TextOutput):
     ),
     output,
   )
-  return `${table}${noticesText(reports, output)}`
+  const passedOver = reports
+    .flatMap((report) => report.passedOver ?? [])
+    .map(({ message }) => `${visible(message)}\n`)
+  return `${table}${noticesText(reports, output)}${passedOver.join('')}`
 }
 
 /** Formats one table with its columns, its files and its notices. */

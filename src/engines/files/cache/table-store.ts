@@ -12,8 +12,10 @@ import type { ReadTable, SourceFile } from '../types.ts'
 import { runStatement, strings } from '../../duckdb/raw-database.ts'
 import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
 import { sumOfHashes } from '../tables/table-digest.ts'
+import { readFailure } from '../../duckdb/sql-error.ts'
+import { editRows } from './row-edits.ts'
 import { parseRecord, type TableRecord } from './table-record.ts'
-import type { TableFormat } from '../tables/table-files.ts'
+import { isReadInPlace, type TableFormat } from '../tables/table-files.ts'
 import { READERS } from '../tables/table-readers.ts'
 import { checkTypes } from '../tables/table-settings.ts'
 
@@ -79,7 +81,7 @@ export class TableStore {
     const { table, format, files, settings, signal, onProgress } = request
     const name = table + UNFINISHED
     await this.drop(name)
-    if (format === 'parquet') this.#views.add(name)
+    if (isReadInPlace(format)) this.#views.add(name)
     return await this.#withScratch(async (connection, scratchDir) => {
       const target = `main.${sqlIdentifier(name)}`
       const context = { connection, scratchDir, target, settings, signal, onProgress }
@@ -88,7 +90,7 @@ export class TableStore {
         READERS[format].read(files, context),
       )
       const hashSum =
-        format === 'parquet' ? null : await sumHashes(connection, target, read.columns, 0)
+        isReadInPlace(format) ? null : await sumHashes(connection, target, read.columns, 0)
       return { read, hashSum }
     })
   }
@@ -140,7 +142,42 @@ export class TableStore {
       const added = await sumHashes(connection, target, read.columns, before.rows)
       const hashSum =
         before.hashSum === null ? null : String(BigInt(before.hashSum) + BigInt(added))
-      const record = await recordOf({ read, hashSum })
+      // The stored parts do not know of the added lines.
+      const { parts: _, ...grown } = read
+      const record = await recordOf({ read: grown, hashSum })
+      if (record === null) return null
+      await comment(connection, 'TABLE', table, record)
+      await runStatement(connection, 'COMMIT')
+      return record
+    })
+  }
+
+  /**
+   * Reads only the files that are not `unchanged`. Returns null, and changes nothing, when all files
+   * must be read, or when `recordOf` returns null.
+   */
+  async update(
+    request: ReadRequest,
+    before: TableRecord,
+    unchanged: ReadonlySet<string>,
+    recordOf: (made: MadeTable) => Promise<TableRecord | null>,
+  ): Promise<TableRecord | null> {
+    const { table, format, files, settings, signal, onProgress } = request
+    const { update } = READERS[format]
+    if (update === undefined) return null
+    return await this.#withScratch(async (connection, scratchDir) => {
+      const target = `main.${sqlIdentifier(table)}`
+      const context = { connection, scratchDir, target, settings, signal, onProgress }
+      // Closing the connection rolls back what is not committed.
+      await runStatement(connection, 'BEGIN')
+      const made = await editRows(context, before, () =>
+        update(files, unchanged, before, context),
+      ).catch((error: unknown) => {
+        // Readers try statements that may fail, which a transaction does not survive.
+        if (readFailure(error).message.includes('transaction is aborted')) return null
+        throw error
+      })
+      const record = made === null ? null : await recordOf(made)
       if (record === null) return null
       await comment(connection, 'TABLE', table, record)
       await runStatement(connection, 'COMMIT')

@@ -7,6 +7,7 @@ import { interruptible } from '../../duckdb/connections/interruptible.ts'
 import { strings } from '../../duckdb/raw-database.ts'
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
+import { withPartitions } from '../columns/partition-columns.ts'
 import { readBytes } from '../file-bytes.ts'
 import { fileError } from '../file-error.ts'
 import { findFault } from './json-check.ts'
@@ -22,7 +23,7 @@ const AHEAD_BYTES = 64 * 2 ** 20
 const LEGACY_ENCODING = 'windows-1252'
 const NUMBERS = ['BIGINT', 'HUGEINT', 'DOUBLE']
 
-export const readJsonFiles: ReadFiles = async (files, context) => {
+export const readJsonFiles: ReadFiles = withPartitions(async (files, context) => {
   const { connection, target, scratchDir, settings } = context
   const inputs: JsonInput[] = []
   for (const [index, file] of files.entries())
@@ -41,7 +42,7 @@ export const readJsonFiles: ReadFiles = async (files, context) => {
     notices: [...facts.flatMap(fileNotices), ...notices],
     resume: await resumeOf(facts),
   }
-}
+})
 
 /** Returns the resume state for a single file of JSON lines; otherwise null. */
 async function resumeOf([facts, ...others]: readonly JsonFacts[]): Promise<string | null> {

@@ -10,7 +10,7 @@ import { isCompressed } from '../file-bytes.ts'
 import { sqlPath } from '../sql-path.ts'
 import { mixedNotices, settleTypes, configuredColumn } from './json-columns.ts'
 import type { JsonInput } from './json-input.ts'
-import { partitionOptions } from '../columns/partition-types.ts'
+import { FILE_COLUMN, fileNumberOf } from '../columns/partition-types.ts'
 import {
   columnConversion,
   type ColumnShape,
@@ -144,9 +144,11 @@ async function readSample(inputs: readonly JsonInput[], context: ImportContext):
 
 function readerCall(inputs: readonly JsonInput[], options: ReaderOptions): string {
   const paths = inputs.map(({ path }) => sqlPath(path))
-  const partitions = partitionOptions(inputs.map(({ file }) => file))
-  const named = Object.entries({ ...options, ...partitions })
-  return `read_json([${paths.join(', ')}], ${named.map((pair) => pair.join(' = ')).join(', ')})`
+  const named = Object.entries({ ...options, hive_partitioning: 'false' })
+  const call = `[${paths.join(', ')}], ${named.map((pair) => pair.join(' = ')).join(', ')}`
+  if (!inputs.some(({ file }) => FILE_COLUMN in file.partitions)) return `read_json(${call})`
+  const number = fileNumberOf(inputs.map(({ path }) => path))
+  return `(SELECT * REPLACE (${number} AS ${FILE_COLUMN}) FROM read_json(${call}, filename = '${FILE_COLUMN}'))`
 }
 
 /**
@@ -198,8 +200,8 @@ async function hasWideRows(
   target: string,
   [first, ...others]: readonly ColumnShape[],
 ): Promise<boolean> {
-  if (!(first?.type instanceof DuckDBMapType) || first.name !== 'json' || others.length > 0)
-    return false
+  if (!(first?.type instanceof DuckDBMapType) || first.name !== 'json') return false
+  if (others.some(({ name }) => name !== FILE_COLUMN)) return false
   const [[rows, keys] = []] = await strings(
     await duckdb.query(
       connection,

@@ -3,14 +3,19 @@
  * of the folders alone.
  */
 import { type Dirent, readdirSync, realpathSync, statSync } from 'node:fs'
-import { basename, join, sep } from 'node:path'
+import { basename, join, posix, sep } from 'node:path'
 import { pathError } from '../../duckdb/database-path.ts'
+import { logSegment } from '../lake/delta-segment.ts'
+import { DELTA_LOG, lakeAbove, type LakeFormat, lakeFormatOf } from '../lake/lake-formats.ts'
 import { type FileStat, isSameStat, statOf, unsettledMs } from './file-stat.ts'
+import { isMarker, type PassedEntry, passedNotices, type PassReason } from './passed-over.ts'
 import {
   formatOf,
   groupTables,
+  sameNameProblem,
   tableName,
   type TableFiles,
+  tableOfSubfolder,
   type TableProblem,
 } from './table-files.ts'
 
@@ -29,6 +34,7 @@ export class FolderListing {
   readonly #only: string | null
   #folders: readonly Folder[] = []
   #tables: ReadonlyMap<string, TableFiles> = new Map()
+  #passedOver: readonly PassedEntry[] = []
 
   /** `root` is a real path. With `only`, all its other entries are left out. */
   constructor(database: string, root: string, only: string | null = null) {
@@ -49,11 +55,15 @@ export class FolderListing {
     return this.#tables
   }
 
+  /** Files and folders outside all tables that the last listing passed over. */
+  get passedOver(): readonly PassedEntry[] {
+    return this.#passedOver
+  }
+
   #list(): void {
     const found = new FolderWalk(this.#root)
     try {
-      if (this.#only === null) found.walk('', [])
-      else found.walk(this.#only, [this.#root])
+      found.start(this.#only)
     } catch (error) {
       throw pathError(
         this.#database,
@@ -69,10 +79,28 @@ export class FolderListing {
         'Serve its subfolders as databases of their own.',
         this.#root,
       )
-    const tables = groupTables(found.files, basename(this.#root)).map(
-      (files) => [files.table, files] as const,
+    const folder = basename(this.#root)
+    const tables = new Map(groupTables(found.files, folder).map((files) => [files.table, files]))
+    const owners = new Map(
+      found.files.map((name) => topOf(name)).map((top) => [top, tableOfSubfolder(top, folder)]),
     )
+    // Beside partitions, the folder of the database is itself the folder of a table.
+    const isPartitioned = found.files.some((name) => /^[^/=]+=[^/]*\//.test(name))
+    const passed = Map.groupBy(
+      found.passedOver,
+      ({ name }) => owners.get(topOf(name)) ?? (isPartitioned ? tableName(folder) : null),
+    )
+    for (const [table, files] of tables) {
+      const entries = passed.get(table)
+      if (entries !== undefined)
+        tables.set(table, { ...files, passedOver: passedNotices(entries, true) })
+    }
+    for (const lake of found.lakes) {
+      const other = tables.get(lake.table)
+      tables.set(lake.table, other === undefined ? lake : sameNameProblem(lake, other))
+    }
     this.#tables = new Map([...tables, ...found.refused])
+    this.#passedOver = (passed.get(null) ?? []).filter(({ reason }) => reason !== 'table')
     this.#folders = found.folders
   }
 }
@@ -80,6 +108,9 @@ export class FolderListing {
 class FolderWalk {
   readonly files: string[] = []
   readonly folders: Folder[] = []
+  /** Tables whose own log says which files count. */
+  readonly lakes: TableFiles[] = []
+  readonly passedOver: PassedEntry[] = []
   /** Subfolders that cannot be read, by the table that they would be. */
   readonly refused = new Map<string, TableFiles>()
   readonly #root: string
@@ -88,20 +119,87 @@ class FolderWalk {
     this.#root = root
   }
 
+  /** @param only the one subfolder to list; null for the whole root */
+  start(only: string | null): void {
+    const path = join(this.#root, only ?? '')
+    const lake = lakeAbove(path)
+    if (lake === null) {
+      this.#walk(only ?? '', only === null ? [] : [this.#root])
+      return
+    }
+    this.#entries(only ?? '')
+    this.#refuseLake(only ?? '', {
+      message: `${path} is a part of the ${lake.format} table ${lake.path}, and its files may hold deleted rows`,
+      nextStep: `Serve ${lake.path} instead.`,
+    })
+  }
+
   /** `folder` is relative to the root, and empty for the root itself; `above` has real paths. */
-  walk(folder: string, above: readonly string[]): void {
+  #walk(folder: string, above: readonly string[]): void {
+    const path = join(this.#root, folder)
+    const entries = this.#entries(folder)
+    const names = entries.map(({ name }) => name)
+    const lake = lakeFormatOf(path, names)
+    if (lake !== null) {
+      this.#addLake(folder, lake)
+      return
+    }
+    if (above.length === 1 && !folder.includes('=') && names.every(isMarker))
+      this.#pass(`${folder}/`, 'empty')
+    const inside = [...above, realpathSync.native(path)]
+    for (const entry of entries) {
+      if (this.files.length > FILES_MAX) return
+      const name = posix.join(folder, entry.name)
+      const hidden = hiddenReason(entry.name, above.length)
+      if (entry.name === 'lost+found') continue
+      if (this.#isFolder(entry, name)) {
+        if (hidden === null) this.#enter(name, inside)
+        else if (!isMarker(entry.name)) this.#pass(`${name}/`, hidden)
+      } else if (hidden === null && formatOf(entry.name) !== null) this.files.push(name)
+      else if (!isMarker(entry.name)) this.#pass(name, hidden ?? 'ending')
+    }
+  }
+
+  /** Lists a folder, and records its state so that a change of it is noticed. */
+  #entries(folder: string): Dirent[] {
     const path = join(this.#root, folder)
     const stat = statOf(path)
     const isSettled = stat !== null && unsettledMs(stat, Date.now()) === 0
     this.folders.push({ path, stat: isSettled ? stat : null })
-    const inside = [...above, realpathSync.native(path)]
-    for (const entry of readdirSync(path, { withFileTypes: true })) {
-      if (this.files.length > FILES_MAX) return
-      if (isHidden(entry.name, above.length)) continue
-      const name = folder === '' ? entry.name : `${folder}/${entry.name}`
-      if (this.#isFolder(entry, name)) this.#enter(name, inside)
-      else if (formatOf(entry.name) !== null) this.files.push(name)
+    return readdirSync(path, { withFileTypes: true })
+  }
+
+  #pass(name: string, reason: PassReason): void {
+    if (this.passedOver.length < FILES_MAX) this.passedOver.push({ name, reason })
+  }
+
+  #addLake(folder: string, format: LakeFormat): void {
+    const shown = folder === '' ? basename(this.#root) : folder
+    if (folder.includes('/')) this.#pass(`${folder}/`, 'table')
+    if (format !== 'Delta Lake') {
+      this.#refuseLake(folder, {
+        message: `${shown} is a table in the ${format} format, which is not supported: its data files may hold deleted and replaced rows`,
+        nextStep: `Export its current rows to Parquet files or a Delta table with a program that reads ${format}, and serve those.`,
+      })
+      return
     }
+    const log = posix.join(folder, DELTA_LOG)
+    const segment = logSegment(this.#entries(log).map(({ name }) => name))
+    if ('fault' in segment)
+      this.#refuseLake(folder, {
+        message: `${shown} is a Delta table that cannot be read: its log ${segment.fault}`,
+        nextStep: `Copy the whole table again with its ${DELTA_LOG}, or export it to plain Parquet files.`,
+      })
+    else {
+      const files = segment.names.map((name) => ({ name: `${log}/${name}`, partitions: {} }))
+      this.lakes.push({ table: tableName(shown), format: 'delta', files, problem: null })
+    }
+  }
+
+  #refuseLake(folder: string, problem: TableProblem): void {
+    const table = tableName(folder === '' ? basename(this.#root) : folder)
+    const files = [{ name: folder === '' ? '.' : folder, partitions: {} }]
+    this.lakes.push({ table, format: 'parquet', files, problem })
   }
 
   #isFolder(entry: Dirent, name: string): boolean {
@@ -110,12 +208,15 @@ class FolderWalk {
   }
 
   #enter(name: string, above: readonly string[]): void {
-    if (above.length > DEPTH_MAX) return
+    if (above.length > DEPTH_MAX) {
+      this.#pass(`${name}/`, 'deep')
+      return
+    }
     try {
       const real = realpathSync.native(join(this.#root, name))
       if (!isWithin(this.#root, real)) this.#refuse(name, outsideProblem(name, real))
-      // A link to an ancestor folder would cause a loop.
-      else if (!above.includes(real)) this.walk(name, above)
+      else if (above.includes(real)) this.#pass(`${name}/`, 'loop')
+      else this.#walk(name, above)
     } catch (error) {
       this.#refuse(name, {
         message: `${name} cannot be read: ${(error as Error).message}`,
@@ -125,14 +226,23 @@ class FolderWalk {
   }
 
   #refuse(name: string, problem: TableProblem): void {
-    const table = tableName(name.split('/')[0] ?? name)
+    const table = tableOfSubfolder(topOf(name), basename(this.#root))
     this.refused.set(table, { table, format: 'text', files: [{ name, partitions: {} }], problem })
   }
 }
 
-/** Programs that write whole folders give their metadata files a leading underscore. */
-function isHidden(name: string, depth: number): boolean {
-  return name.startsWith('.') || name === 'lost+found' || (depth > 0 && name.startsWith('_'))
+/**
+ * Programs that write whole folders give their metadata and unfinished work a leading underscore.
+ * A partition such as `_day=1` holds data all the same.
+ */
+function hiddenReason(name: string, depth: number): PassReason | null {
+  if (name.startsWith('.')) return 'hidden'
+  const isWork = name === '_temporary' || (depth > 0 && name.startsWith('_') && !name.includes('='))
+  return isWork ? 'underscore' : null
+}
+
+function topOf(name: string): string {
+  return name.split('/', 1)[0] ?? name
 }
 
 /** `real` is a real path, without links. */

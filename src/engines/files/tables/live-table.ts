@@ -8,7 +8,7 @@ import type { TableNotice, TableReport } from '../../file-tables.ts'
 import { type FileStat, isSameStat, statOf } from './file-stat.ts'
 import { tableDigest } from './table-digest.ts'
 import { tableError } from './table-errors.ts'
-import type { TableFiles } from './table-files.ts'
+import { isReadInPlace, type TableFiles } from './table-files.ts'
 import { isCurrent, type TableRecord } from '../cache/table-record.ts'
 import { typesOfMissingColumns } from './table-settings.ts'
 
@@ -50,7 +50,8 @@ export class LiveTable {
 
   setFiles(root: string, files: TableFiles): void {
     // The failure of earlier files does not apply to these.
-    if (this.#files === null) this.failure = null
+    if (this.#files === null || this.#files.problem?.message !== files.problem?.message)
+      this.failure = null
     this.#files = files
     this.#paths = files.files.map(({ name }) => join(root, name))
   }
@@ -101,6 +102,7 @@ export class LiveTable {
   isCurrent(wallMs: number, needs: 'rows' | 'columns' = 'rows'): boolean {
     const { record, failure } = this
     if (this.#files === null) return record === null
+    if (this.#files.problem !== null && failure === null) return false
     if (record === null && failure === null) return false
     if (record?.isEvicted === true && needs === 'rows') return false
     const stats = this.stats()
@@ -138,7 +140,7 @@ export class LiveTable {
     return (
       this.record !== null &&
       this.record.isEvicted !== true &&
-      this.#files?.format !== 'parquet' &&
+      !isReadInPlace(this.#files?.format) &&
       this.refreshing === null &&
       this.wanted === 0 &&
       !this.isHeld
@@ -155,7 +157,8 @@ export class LiveTable {
 
   /** Size of the files when they were read. */
   get bytes(): number {
-    return (this.record?.files ?? []).reduce((sum, { look }) => sum + look.size, 0)
+    const { files = [], dataBytes } = this.record ?? {}
+    return dataBytes ?? files.reduce((sum, { look }) => sum + look.size, 0)
   }
 
   /** Null while the current files have not been read. */
@@ -166,7 +169,8 @@ export class LiveTable {
 
   /** The notices of one state of the table. Those that are doubts become warnings of queries. */
   noticesOf(record: TableRecord | null): TableNotice[] {
-    return record === null ? [] : [...record.notices, ...typesOfMissingColumns(record)]
+    const read = record === null ? [] : [...record.notices, ...typesOfMissingColumns(record)]
+    return [...read, ...(this.#files?.passedOver ?? [])]
   }
 
   report(): TableReport {

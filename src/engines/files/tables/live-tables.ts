@@ -14,6 +14,7 @@ import type { TableReferences } from '../../duckdb/statements/table-references.t
 import { CacheSpace } from '../cache/cache-space.ts'
 import { statOf } from './file-stat.ts'
 import { LiveTable } from './live-table.ts'
+import { passedOverStep, withPassedOver } from './passed-over.ts'
 import { isYoung } from './settled-files.ts'
 import type { SheetTables } from './sheet-tables.ts'
 import { stemOf, tableName, type TableFiles } from './table-files.ts'
@@ -29,7 +30,7 @@ export interface LiveTablesDeps {
   readonly database: string
   /** The real path of the folder that file names are relative to. */
   readonly root: string
-  readonly listing: Pick<SheetTables, 'tables'>
+  readonly listing: Pick<SheetTables, 'tables' | 'passedOver'>
   readonly settings: Readonly<Record<string, TableSettings>>
   readonly doubts: TableDoubts
   /** Null means that queries wait until changed files are read. */
@@ -191,9 +192,13 @@ export class LiveTables {
     if (kind !== 'Catalog' || !message.startsWith('Table with name')) return undefined
     const names = [...this.#listed.keys()]
     const more = names.length > NAMES_SHOWN ? `, and ${names.length - NAMES_SHOWN} more` : ''
-    return names.length === 0
-      ? 'Put a data file into the folder: it has none.'
-      : `Write one of its tables: ${names.slice(0, NAMES_SHOWN).join(', ')}${more}.`
+    const step =
+      names.length === 0
+        ? 'Put a data file into the folder: it has none.'
+        : `Write one of its tables: ${names.slice(0, NAMES_SHOWN).join(', ')}${more}.`
+    const asked = /^Table with name "?(.*?)"? does not exist/.exec(message)?.[1] ?? ''
+    const passed = passedOverStep(this.#deps.listing.passedOver, asked)
+    return passed === null ? step : `${passed} ${step}`
   }
 
   #fileError(file: string): MeshError {
@@ -203,7 +208,8 @@ export class LiveTables {
       `${file} is a file, and a query reaches only the tables of its database`,
       this.#tables.has(table)
         ? `Write ${table}, the table of this file.`
-        : 'Run SHOW TABLES to list the tables.',
+        : (passedOverStep(this.#deps.listing.passedOver, name) ??
+            'Run SHOW TABLES to list the tables.'),
     )
   }
 
@@ -259,12 +265,13 @@ export class LiveTables {
     await this.#list()
     const tables = this.#all().filter(({ files }) => files !== null)
     for (const table of tables) this.#refresher.checks.hash(table)
-    return tables
+    const reports = tables
       .map((table) => {
         const report = table.report()
         return { ...report, notices: this.#deps.doubts.judge(table.name, report.notices) }
       })
       .sort((a, b) => (a.name < b.name ? -1 : 1))
+    return withPassedOver(reports, this.#deps.listing.passedOver)
   }
 
   /** Tables that no query has needed have no digest yet. */
@@ -300,6 +307,9 @@ export class LiveTables {
         if (stat === null || isYoung(stat, wallMs, VERSION_SETTLED_MS)) return null
         hash.update(`${name}/${stat.ino}/${stat.size}/${stat.mtimeMs}/${stat.ctimeMs}/`)
       }
+    // Cached results carry the warnings about these files.
+    for (const { passedOver = [] } of this.#listed.values())
+      for (const { message } of passedOver) hash.update(message)
     return hash.digest('base64url')
   }
 

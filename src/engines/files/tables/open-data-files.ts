@@ -128,5 +128,5 @@ function oneFile(path: string, realPath: string): Listing {
     problem: null,
   }
   const tables = new Map([[table, files]])
-  return { tables: () => tables }
+  return { tables: () => tables, passedOver: [] }
 }

@@ -6,13 +6,16 @@ import { join } from 'node:path'
 import { MeshError } from '../../../base/errors.ts'
 import { type FileStat, isSameStat, statOf } from './file-stat.ts'
 import { checkedPath } from './table-errors.ts'
-import { tableName, type TableFiles, type TableProblem } from './table-files.ts'
+import type { PassedEntry } from './passed-over.ts'
+import { sameNameProblem, tableName, type TableFiles, type TableProblem } from './table-files.ts'
 
 export type Tables = ReadonlyMap<string, TableFiles>
 
 export interface Listing {
   /** Returns the same map as long as nothing has changed. */
   tables(): Tables
+  /** Files and folders outside all tables that the last listing passed over. */
+  readonly passedOver: readonly PassedEntry[]
 }
 
 interface Workbook {
@@ -32,6 +35,10 @@ export class SheetTables {
   constructor(listing: Listing, root: string) {
     this.#listing = listing
     this.#root = root
+  }
+
+  get passedOver(): readonly PassedEntry[] {
+    return this.#listing.passedOver
   }
 
   /** Returns a promise only when a workbook has changed, so that its sheets must be read. */
@@ -111,18 +118,4 @@ function isWorkbook({ format, files, problem }: TableFiles): boolean {
     file?.name.includes('/') === false &&
     file.sheet === undefined
   )
-}
-
-function sameNameProblem(files: TableFiles, other: TableFiles): TableFiles {
-  const names = [other, files].map(({ files: [file] }) =>
-    file?.sheet === undefined ? file?.name : `the sheet ${file.sheet} of ${file.name}`,
-  )
-  return {
-    ...files,
-    files: [...other.files, ...files.files],
-    problem: {
-      message: `${names.join(' and ')} would both be the table ${files.table}`,
-      nextStep: 'Rename one of them.',
-    },
-  }
 }

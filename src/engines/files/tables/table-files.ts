@@ -2,8 +2,15 @@
  * Maps the files of a folder to tables. `orders.csv` is the table `orders`, and so are all files
  * below the folder `orders/`, whose subfolders may be partitions such as `year=2024`.
  */
+import type { TableNotice } from '../../file-tables.ts'
 
-export type TableFormat = 'text' | 'json' | 'workbook' | 'parquet'
+/** The files of a `delta` table are those of its log. */
+export type TableFormat = 'text' | 'json' | 'workbook' | 'parquet' | 'delta'
+
+/** Whether the table is a view of its files, and has no rows in the cache. */
+export function isReadInPlace(format: TableFormat | undefined): boolean {
+  return format === 'parquet' || format === 'delta'
+}
 
 export interface TableFile {
   /** Relative to the folder of the database, with `/` between its parts. */
@@ -26,6 +33,8 @@ export interface TableFiles {
   readonly files: readonly TableFile[]
   /** Why these files cannot be one table. */
   readonly problem: TableProblem | null
+  /** Notices about what lies in the table's folder and is not read. */
+  readonly passedOver?: readonly TableNotice[]
 }
 
 const FORMATS: Readonly<Record<string, TableFormat>> = {
@@ -42,6 +51,7 @@ const FORMAT_NAMES: Readonly<Record<TableFormat, string>> = {
   json: 'JSON',
   workbook: 'Excel',
   parquet: 'Parquet',
+  delta: 'Delta Lake',
 }
 
 const DATA_FILE = new RegExp(
@@ -75,6 +85,14 @@ export function stemOf(file: string): string {
   return DATA_FILE.exec(file)?.[1] ?? file
 }
 
+/**
+ * The table of all that lies in a subfolder of the database.
+ * @param folder the name of the database's folder, which names the table of its own partitions
+ */
+export function tableOfSubfolder(subfolder: string, folder: string): string {
+  return tableName(partitionOf(subfolder) === null ? subfolder : folder)
+}
+
 interface Group {
   /** Entries of the folder that map to this table's name. */
   readonly owners: Set<string>
@@ -94,7 +112,7 @@ export function groupTables(names: readonly string[], folder: string): TableFile
     if (format === null) continue
     const [top] = folders
     const isPartition = top !== undefined && partitionOf(top) !== null
-    const table = tableName(isPartition ? folder : (top ?? stemOf(file)))
+    const table = top === undefined ? tableName(stemOf(file)) : tableOfSubfolder(top, folder)
     const group = groups.get(table) ?? { owners: new Set(), files: [] }
     groups.set(table, group)
     group.owners.add(isPartition ? 'the partitions' : top === undefined ? file : `${top}/`)
@@ -126,6 +144,21 @@ function problemOf(
       nextStep: 'Keep files of one kind in it.',
     }
   return null
+}
+
+/** Makes a problem of two tables that have the same name. */
+export function sameNameProblem(files: TableFiles, other: TableFiles): TableFiles {
+  const names = [other, files].map(({ files: [file] }) =>
+    file?.sheet === undefined ? file?.name : `the sheet ${file.sheet} of ${file.name}`,
+  )
+  return {
+    ...files,
+    files: [...other.files, ...files.files],
+    problem: {
+      message: `${names.join(' and ')} would both be the table ${files.table}`,
+      nextStep: 'Rename one of them.',
+    },
+  }
 }
 
 function partitionsOf(folders: readonly string[]): Record<string, string> {

@@ -2,24 +2,32 @@
 import { appendTextFile } from '../text/append-text.ts'
 import { readJsonFiles } from '../json/json-files.ts'
 import { appendJsonFile } from '../json/json-lines.ts'
-import { readTextFiles } from '../text/read-text.ts'
-import type { AppendFile, ReadFiles } from '../types.ts'
-import { viewParquet } from './parquet-view.ts'
+import { readTextFiles, updateTextFiles } from '../text/read-text.ts'
+import type { AppendFile, ReadFiles, UpdateFiles } from '../types.ts'
+import { viewParquet } from '../lake/parquet-view.ts'
+import { withPartitions } from '../columns/partition-columns.ts'
 import type { TableFormat } from './table-files.ts'
 
 interface Reader {
   readonly read: ReadFiles
   /** Null for formats that can only be read again in full. */
   readonly append: AppendFile | null
+  /** Absent for formats that read all files again when one changes. */
+  readonly update?: UpdateFiles
 }
 
 /** Imports the workbook library on first use, because loading it would slow the engine's start. */
 const readWorkbooks: ReadFiles = async (files, context) =>
   (await import('../workbook/workbook.ts')).readWorkbooks(files, context)
 
+/** Imports the reader on first use, for the same reason. */
+const viewDelta: ReadFiles = async (files, context) =>
+  (await import('../lake/delta-view.ts')).viewDelta(files, context)
+
 export const READERS: Readonly<Record<TableFormat, Reader>> = {
-  text: { read: readTextFiles, append: appendTextFile },
+  text: { read: readTextFiles, append: appendTextFile, update: updateTextFiles },
   json: { read: readJsonFiles, append: appendJsonFile },
-  workbook: { read: readWorkbooks, append: null },
+  workbook: { read: withPartitions(readWorkbooks), append: null },
   parquet: { read: viewParquet, append: null },
+  delta: { read: viewDelta, append: null },
 }

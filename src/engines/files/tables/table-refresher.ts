@@ -11,12 +11,12 @@ import {
 import type { CacheSpace } from '../cache/cache-space.ts'
 import { type ContentSums, sumContent } from '../cache/content-sums.ts'
 import { compareGrowing, grownFile, type Growing, isOnlyTouched } from './file-growth.ts'
-import { type FileStat, isSameStat } from './file-stat.ts'
+import { type FileStat, isSameStat, statOf } from './file-stat.ts'
 import { TableChecks } from './table-checks.ts'
 import { cacheError, checkedPath, isCacheFull, tableError } from './table-errors.ts'
 import type { LiveTable } from './live-table.ts'
 import { isYoung, type FileStats, SETTLE_MS, settledStats } from './settled-files.ts'
-import type { TableFiles } from './table-files.ts'
+import { isReadInPlace, type TableFiles } from './table-files.ts'
 import { READ_RULES, type TableRecord } from '../cache/table-record.ts'
 import type { MadeTable, ReadRequest, Store } from '../cache/table-store.ts'
 
@@ -101,24 +101,26 @@ export class TableRefresher {
 
   async #refresh(table: LiveTable): Promise<void> {
     const { signal } = this.#closing
-    const { files } = table
     let stats: FileStats | null = null
     try {
-      if (files === null) {
+      if (table.files === null) {
         await this.#drop(table)
         return
       }
-      if (files.problem !== null) throw tableError(files.problem)
       await readerThreads.run(signal, () =>
         engineThreads.run(signal, async () => {
           for (let reads = 1; ; reads++) {
+            // The folder may have been listed again since the refresh was asked for.
+            const { files, paths } = table
+            if (files === null) break
+            if (files.problem !== null) throw tableError(files.problem)
             const growing = compareGrowing(table)
-            stats = await settledStats(table.paths, { isText: files.format === 'text' })
+            stats = await settledStats(paths, { isText: files.format === 'text' })
             if (await this.#read(table, files, stats, growing, reads)) break
           }
         }),
       )
-      table.failure = null
+      if (table.paths.length > 0) table.failure = null
     } catch (error) {
       if (!signal.aborted) await this.#handleFailure(table, stats, error)
     }
@@ -147,8 +149,9 @@ export class TableRefresher {
         readAtMs: Date.now(),
       })
       if (await this.#keep(table, stats)) return true
-      if (!(await this.#append(table, stats, growing, request, recordOf)))
-        await this.#make(table, stats, request, recordOf)
+      if (await this.#append(table, stats, growing, request, recordOf)) return true
+      if (await this.#update(table, stats, request, recordOf)) return true
+      await this.#make(table, stats, request, recordOf)
       return true
     } catch (error) {
       const mayBeWritten =
@@ -202,6 +205,36 @@ export class TableRefresher {
     return true
   }
 
+  /**
+   * Reads only the new and changed files. Returns false when all must be read.
+   * @throws `CHANGED` when the files changed during the read
+   */
+  async #update(
+    table: LiveTable,
+    stats: FileStats,
+    request: ReadRequest,
+    recordOf: RecordOf,
+  ): Promise<boolean> {
+    const { store, space } = this.#deps
+    const { record } = table
+    if (record?.parts === undefined || record.isEvicted === true) return false
+    const seen = new Map(record.files.map(({ name, look }) => [name, look]))
+    const isKept = request.files.map(({ name }, index) =>
+      isSameStat(seen.get(name) ?? null, stats[index] ?? null),
+    )
+    const unchanged = new Set(request.files.flatMap(({ name }, at) => (isKept[at] ? name : [])))
+    if (unchanged.size === 0) return false
+    await space?.make(bytesOf(stats.filter((_, index) => !isKept[index])))
+    const updated = await store.update(request, record, unchanged, async (made) => {
+      checkUnchanged(table.paths, stats)
+      await free(table)
+      table.incoming = recordOf(made, null)
+      return table.incoming
+    })
+    if (updated !== null) table.record = updated
+    return updated !== null
+  }
+
   /** @throws `CHANGED` when the files changed during the read */
   async #make(
     table: LiveTable,
@@ -210,9 +243,9 @@ export class TableRefresher {
     recordOf: RecordOf,
   ): Promise<void> {
     const { store, space } = this.#deps
-    const limit = (await space?.make(request.format === 'parquet' ? 0 : bytesOf(stats))) ?? null
+    const limit = (await space?.make(isReadInPlace(request.format) ? 0 : bytesOf(stats))) ?? null
     const [path] = table.paths
-    const isOneText = request.format !== 'parquet' && table.paths.length === 1
+    const isOneText = !isReadInPlace(request.format) && table.paths.length === 1
     const [made, content] = await Promise.all([
       space === null || limit === null
         ? store.make(request)
@@ -221,8 +254,7 @@ export class TableRefresher {
           ),
       isOneText && path !== undefined ? sumContent(path, bytesOf(stats)) : null,
     ])
-    if (!table.stats().every((stat, index) => isSameOrLonger(stats[index] ?? null, stat)))
-      throw CHANGED
+    checkUnchanged(table.paths, stats)
     const record = recordOf(made, content)
     await free(table)
     table.incoming = record
@@ -288,6 +320,12 @@ const CHANGED = new Error('changed')
 /** Waits briefly for the queries that hold the table to take their snapshots. */
 async function free(table: LiveTable): Promise<void> {
   if (table.isHeld) await Promise.race([table.untilFree(), sleep(PUBLISH_WAIT_MS)])
+}
+
+/** @throws `CHANGED` unless the files are as they were before the read, or longer */
+function checkUnchanged(paths: readonly string[], stats: FileStats): void {
+  if (!paths.every((path, index) => isSameOrLonger(stats[index] ?? null, statOf(path))))
+    throw CHANGED
 }
 
 function isSameOrLonger(before: FileStat | null, after: FileStat | null): boolean {

@@ -1,14 +1,15 @@
 /** Plans one table over the text columns of several files, and fills it. */
 import duckdb from '@duckdb/node-bindings'
 import { runStatement, strings } from '../../duckdb/raw-database.ts'
-import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
+import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
 import { isMissing } from '../columns/cell-formats.ts'
 import { fileError } from '../file-error.ts'
-import { findEvidence } from '../columns/find-evidence.ts'
-import { joinColumns, type JoinedColumn } from '../columns/joined-columns.ts'
+import { FILE_COLUMN } from '../columns/partition-types.ts'
+import { addPartitions, type SourceFiles } from './text-partitions.ts'
+import { joinColumns } from '../columns/joined-columns.ts'
 import type { TextSource } from './text-source.ts'
-import { cellFormats, typeColumns, type TypedColumns } from '../columns/typed-columns.ts'
+import { typeColumns, type TypedColumns } from '../columns/typed-columns.ts'
 import type { ReadContext, SourceFile } from '../types.ts'
 import { createReadStream } from 'node:fs'
 import { RecordSplitter } from './text-records.ts'
@@ -18,19 +19,27 @@ export interface TablePlan extends TypedColumns {
   readonly values: ReadonlyArray<readonly string[]>
 }
 
-type PlannedSource = Pick<TextSource, 'layout' | 'evidence'>
+export type PlannedSource = Pick<TextSource, 'layout' | 'evidence'>
 
-export async function planTable(
+/** Plans a table in which each source is one file. */
+export function planTable(
   files: readonly SourceFile[],
   sources: readonly PlannedSource[],
   context: ReadContext,
 ): Promise<TablePlan> {
-  const partitions = await partitionColumns(files, context)
-  const keys = new Set(partitions.map(({ name }) => name.toLowerCase()))
-  const columns = [
-    ...joinColumns(sources).filter(({ name }) => !keys.has(name.toLowerCase())),
-    ...partitions,
-  ]
+  return planSources(
+    sources.map((facts, index) => ({ facts, files: files.slice(index, index + 1), differing: [] })),
+    context,
+  )
+}
+
+export async function planSources(
+  parts: ReadonlyArray<SourceFiles & { readonly facts: PlannedSource }>,
+  context: ReadContext,
+): Promise<TablePlan> {
+  const sources = parts.map(({ facts }) => facts)
+  const stored = joinColumns(sources).filter(({ name }) => name !== FILE_COLUMN)
+  const { columns, notices } = await addPartitions(stored, parts, context)
   const typed = typeColumns(
     columns.map(({ name }) => name),
     columns.map(({ evidence }) => evidence),
@@ -38,13 +47,13 @@ export async function planTable(
     // Semicolons leave the comma free for decimals.
     sources.every(({ layout }) => layout.dialect.delimiter !== ';') ? '.' : null,
   )
-  const values = files.map((_, source) =>
+  const values = sources.map((_, source) =>
     typed.columns.map(({ value }, index) => {
       const cell = columns[index]?.cells[source] ?? null
       return cell === null ? 'NULL' : value(cell)
     }),
   )
-  return { ...typed, values }
+  return { ...typed, notices: [...notices, ...typed.notices], values }
 }
 
 export async function createTable(
@@ -93,25 +102,6 @@ export async function insertError(
     )
   }
   return error
-}
-
-/** Turns the `key=value` folders in the paths of the files into columns. */
-async function partitionColumns(
-  files: readonly SourceFile[],
-  { connection, settings }: ReadContext,
-): Promise<JoinedColumn[]> {
-  const columns: JoinedColumn[] = []
-  for (const name of new Set(files.flatMap(({ partitions }) => Object.keys(partitions)))) {
-    const cells = files.map(({ partitions }) => {
-      const value = partitions[name]
-      return value === undefined ? null : sqlString(value)
-    })
-    const values = [...new Set(cells.filter((cell) => cell !== null))].join(', ')
-    const source = `(SELECT unnest([${values}]) AS v)`
-    const [evidence = null] = await findEvidence(connection, source, ['v'], cellFormats(settings))
-    columns.push({ name, evidence, cells })
-  }
-  return columns
 }
 
 /** The line of the first row that has this cell in a column; null if it is not in the file. */

@@ -1,0 +1,119 @@
+/**
+ * Joins partitions with the columns that files store. A partition that is named like a stored
+ * column becomes one column with it if their values agree; otherwise the table has both.
+ */
+import duckdb from '@duckdb/node-bindings'
+import { sqlIdentifier } from '../../../sql/quoting.ts'
+import { runStatement, strings } from '../../duckdb/raw-database.ts'
+import type { TableColumn, TableNotice } from '../../file-tables.ts'
+import type { ReadFiles } from '../types.ts'
+import {
+  FILE_COLUMN,
+  type PartitionColumn,
+  partitionColumns,
+  partitionValue,
+} from './partition-types.ts'
+
+export interface StoredRows {
+  /** An SQL FROM item. */
+  readonly source: string
+  readonly columns: readonly TableColumn[]
+  /** The position of a row's file in SQL, from 0. */
+  readonly fileNumber: string
+}
+
+export async function selectWithPartitions(
+  connection: duckdb.Connection,
+  { source, columns, fileNumber }: StoredRows,
+  partitions: readonly PartitionColumn[],
+): Promise<{ readonly query: string; readonly notices: readonly TableNotice[] }> {
+  const taken = [...columns, ...partitions].map(({ name }) => name)
+  const stored = columns.map(({ name }) => sqlIdentifier(name))
+  const added: string[] = []
+  const notices: TableNotice[] = []
+  for (const partition of partitions) {
+    const index = columns.findIndex(({ name }) => isSameName(name, partition.name))
+    const twin = columns[index]
+    if (twin !== undefined) {
+      const cell = sqlIdentifier(twin.name)
+      const text = partitionValue({ ...partition, type: 'VARCHAR' }, fileNumber)
+      const value = exactCast(text, twin.type)
+      const differs = `${text} IS NOT NULL AND coalesce(${cell} <> ${value}, ${value} IS NULL)`
+      const sql = `SELECT 1 FROM ${source} WHERE ${differs} LIMIT 1`
+      if ((await strings(await duckdb.query(connection, sql))).length === 0) {
+        stored[index] = `coalesce(${cell}, ${value}) AS ${cell}`
+        continue
+      }
+      const { name, notice } = displacedColumn(twin.name, taken)
+      stored[index] = `${cell} AS ${sqlIdentifier(name)}`
+      notices.push(notice)
+    }
+    added.push(`${partitionValue(partition, fileNumber)} AS ${sqlIdentifier(partition.name)}`)
+  }
+  return { query: `SELECT ${[...stored, ...added].join(', ')} FROM ${source}`, notices }
+}
+
+/** Converts text in SQL; null where the type cannot hold it, or would round it to a whole. */
+function exactCast(text: string, type: string): string {
+  const cast = `TRY_CAST(${text} AS ${type})`
+  return type.includes('INT') ? `CASE WHEN ${text} NOT LIKE '%.%' THEN ${cast} END` : cast
+}
+
+export function isSameName(a: string, b: string): boolean {
+  return a.toLowerCase() === b.toLowerCase()
+}
+
+/** Renames a stored column whose values differ from those of the partition of its name. */
+export function displacedColumn(
+  column: string,
+  taken: readonly string[],
+): { readonly name: string; readonly notice: TableNotice } {
+  let name = `${column}_in_file`
+  while (taken.some((other) => isSameName(other, name))) name += '_'
+  const notice = {
+    kind: 'partition-differs',
+    message: `The folders ${column}=… and the column ${column} in the files have different values. ${column} has those of the folders, and ${name} those of the files.`,
+    nextStep: 'Rename the folders or the column, or move the rows to the folders of their values.',
+    file: null,
+    line: null,
+    column,
+    isDoubt: true,
+  }
+  return { name, notice }
+}
+
+/**
+ * Adds partitions to a reader. The reader gets one partition instead, `FILE_COLUMN`, with the
+ * position of each file, and must make a column of it.
+ */
+export function withPartitions(read: ReadFiles): ReadFiles {
+  return async (files, context) => {
+    const { connection, target, settings } = context
+    const partitions = partitionColumns(files).map((partition) => {
+      const types = Object.entries(settings.types ?? {})
+      const type = types.find(([name]) => isSameName(name, partition.name))?.[1]
+      return { ...partition, type: type ?? partition.type }
+    })
+    if (partitions.length === 0) return await read(files, context)
+    const numbered = files.map((file, index) => ({
+      ...file,
+      partitions: { [FILE_COLUMN]: String(index) },
+    }))
+    const source = 'temp.main."numbered.rows"'
+    const table = await read(numbered, context)
+    await runStatement(connection, `CREATE OR REPLACE TEMP TABLE ${source} AS FROM ${target}`)
+    const columns = table.columns.filter(({ name }) => name !== FILE_COLUMN)
+    const fileNumber = `CAST(${FILE_COLUMN} AS BIGINT)`
+    const rows = { source, columns, fileNumber }
+    const { query, notices } = await selectWithPartitions(connection, rows, partitions)
+    await runStatement(connection, `CREATE OR REPLACE TABLE ${target} AS ${query}`)
+    await runStatement(connection, `DROP TABLE ${source}`)
+    const described = await strings(await duckdb.query(connection, `DESCRIBE ${target}`))
+    return {
+      ...table,
+      columns: described.map(([name = '', type = '']) => ({ name, type })),
+      notices: [...table.notices, ...notices],
+      resume: null,
+    }
+  }
+}

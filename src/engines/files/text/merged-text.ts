@@ -1,0 +1,156 @@
+/** Opens small, regular text files as one source, by writing their rows into one text. */
+import { randomUUID } from 'node:crypto'
+import { readFileSync } from 'node:fs'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { gunzipSync } from 'node:zlib'
+import type { TableSettings } from '../../file-tables.ts'
+import { FILE_COLUMN } from '../columns/partition-types.ts'
+import type { ReadContext, SourceFile } from '../types.ts'
+import { isBlank } from './dialect.ts'
+import { findLayout } from './layout.ts'
+import { SMALL_BYTES_MAX } from './text-batches.ts'
+import { RecordSplitter } from './text-records.ts'
+import { openTextSource, type TextSource } from './text-source.ts'
+import { looksLikeTotal } from './total-row.ts'
+
+/** A source of one file, or of several. Then its first column has the position of a row's file. */
+export interface OpenFiles {
+  readonly files: readonly SourceFile[]
+  readonly source: TextSource
+}
+
+interface RegularFile {
+  readonly file: SourceFile
+  readonly encoding: string
+  /** Semicolons stay semicolons, because they are a hint at decimal commas. */
+  readonly delimiter: ',' | ';'
+  /** Null for a column without a name and values. */
+  readonly names: ReadonlyArray<string | null>
+  readonly rows: ReadonlyArray<readonly string[]>
+}
+
+const UNPACKED_BYTES_MAX = 16 * SMALL_BYTES_MAX
+
+/** Opens the files of a batch in their order: runs of regular files together, the others alone. */
+export async function openBatch(
+  files: readonly SourceFile[],
+  context: ReadContext,
+  isGrowing: boolean,
+): Promise<OpenFiles[]> {
+  const opened: OpenFiles[] = []
+  const openAlone = async (file: SourceFile): Promise<void> => {
+    opened.push({ files: [file], source: await openTextSource(file, context, isGrowing) })
+  }
+  let run: RegularFile[] = []
+  const endRun = async (): Promise<void> => {
+    const source = run.length > 1 ? await openMerged(run, context) : null
+    if (source !== null) opened.push({ files: run.map(({ file }) => file), source })
+    else for (const { file } of run) await openAlone(file)
+    run = []
+  }
+  for (const file of files) {
+    const regular = files.length > 1 ? regularFile(file, context.settings, isGrowing) : null
+    if (regular?.delimiter !== run[0]?.delimiter) await endRun()
+    if (regular === null) await openAlone(file)
+    else run.push(regular)
+  }
+  await endRun()
+  return opened
+}
+
+/** Returns null for a file with anything but a header and rows of equal length. */
+function regularFile(
+  file: SourceFile,
+  settings: TableSettings,
+  isGrowing: boolean,
+): RegularFile | null {
+  const decoded = decode(file.path, settings.encoding ?? 'utf-8')
+  if (decoded === null) return null
+  const { text, encoding } = decoded
+  if (text.includes('\0') || (isGrowing && !text.endsWith('\n'))) return null
+  const layout = findLayout(text, settings)
+  const { dialect, header, names } = layout
+  if (layout.passedOver.length > 0 || layout.hasNotes || layout.isSpaced) return null
+  const splitter = new RecordSplitter(dialect, names.length)
+  const below = splitter.push(text, true).filter(({ line }) => line > (settings.skip ?? 0))
+  if (header !== null && below.shift()?.cells.join('\0') !== header.join('\0')) return null
+  const records = names.length > 1 ? below.filter((record) => !isBlank(record)) : below
+  const last = records.at(-1)
+  const isRegular =
+    !splitter.hasOpenQuote &&
+    (last === undefined || !looksLikeTotal(last)) &&
+    records.every(
+      (record) =>
+        record.cells.length === names.length &&
+        !isBlank(record) &&
+        !record.cells.every((cell, index) => cell === header?.[index]),
+    )
+  if (!isRegular) return null
+  const rows = records.map(({ cells }) => cells)
+  const isUnused = (index: number): boolean =>
+    header !== null &&
+    (header[index] ?? '').trim() === '' &&
+    rows.every((cells) => cells[index]?.trim() === '')
+  return {
+    file,
+    encoding,
+    delimiter: dialect.delimiter === ';' ? ';' : ',',
+    names: names.map((name, index) => (isUnused(index) ? null : name)),
+    rows,
+  }
+}
+
+/** Reads without promises, which would cost ten times as much as a small file does. */
+function decode(path: string, label: string): { text: string; encoding: string } | null {
+  try {
+    const bytes = readFileSync(path)
+    const isGzip = bytes[0] === 0x1f && bytes[1] === 0x8b
+    const plain = isGzip ? gunzipSync(bytes, { maxOutputLength: UNPACKED_BYTES_MAX }) : bytes
+    const decoder = new TextDecoder(label, { fatal: true })
+    return { text: decoder.decode(plain), encoding: decoder.encoding }
+  } catch {
+    return null // Opening the file alone detects its encoding, or reports what is wrong.
+  }
+}
+
+/** Returns null when a line raises a notice, which must name the line of the original file. */
+async function openMerged(
+  run: readonly RegularFile[],
+  context: ReadContext,
+): Promise<TextSource | null> {
+  const [{ delimiter, encoding, file: first }] = run as [RegularFile]
+  const header = [FILE_COLUMN]
+  const positions = new Map<string, number>()
+  for (const name of run.flatMap(({ names }) => names))
+    if (name !== null && !positions.has(name.toLowerCase()))
+      positions.set(name.toLowerCase(), header.push(name) - 1)
+  const lines = [header.map(quoted).join(delimiter)]
+  run.forEach(({ names, rows }, number) => {
+    const targets = names.map((name) => (name === null ? name : positions.get(name.toLowerCase())))
+    for (const cells of rows) {
+      const line = header.map((_, position) => (position === 0 ? String(number) : ''))
+      cells.forEach((cell, index) => {
+        const target = targets[index] ?? null
+        if (target !== null) line[target] = /[",;\r\n]/.test(cell) ? quoted(cell) : cell
+      })
+      lines.push(line.join(delimiter))
+    }
+  })
+  const path = join(context.scratchDir, `${randomUUID()}.csv`)
+  await writeFile(path, `${lines.join('\n')}\n`, { mode: 0o600 })
+  const name = `${first.name} to ${run.at(-1)?.file.name}`
+  const settings = { ...context.settings, delimiter, encoding: 'utf-8', header: true, skip: 0 }
+  const merged = { path, name, partitions: {} }
+  const source = await openTextSource(merged, { ...context, settings }, false)
+  const { dialect, names } = source.layout
+  const isAsWritten =
+    dialect.escape === '"' &&
+    names.length === header.length &&
+    source.notices.every(({ line, column }) => line === null && column !== null)
+  return isAsWritten ? { ...source, encoding, end: null } : null
+}
+
+function quoted(cell: string): string {
+  return `"${cell.replaceAll('"', '""')}"`
+}
