@@ -89,8 +89,10 @@ function key({ path, deletionVector: vector }: NonNullable<Action['remove']>): s
 
 /** Returns the actions of a checkpoint as the lines of a commit, without their statistics. */
 async function checkpointLines(connection: duckdb.Connection, path: string): Promise<string[]> {
-  const unused = '{"add": {"stats": null, "stats_parsed": null}, "remove": null}'
-  const sql = `SELECT json_merge_patch(to_json(action), '${unused}')::VARCHAR
-    FROM read_parquet(${sqlPath(path)}, hive_partitioning = false) action`
+  const unused = '{"add": {"stats": null, "stats_parsed": null}}'
+  const sql = `SELECT CASE WHEN json_type(line, '$.add') = 'OBJECT'
+      THEN json_merge_patch(line, '${unused}') ELSE line END::VARCHAR
+    FROM (SELECT to_json(entry) AS line
+      FROM read_parquet(${sqlPath(path)}, hive_partitioning = false) entry)`
   return (await strings(await duckdb.query(connection, sql))).flat()
 }

@@ -7,8 +7,8 @@ import { crc32 } from 'node:zlib'
 /** Tables of up to this many files read each file alone. */
 const FEW_FILES = 16
 export const SMALL_BYTES_MAX = 128 * 2 ** 10
-const USUAL_FILES = 128
-const FILES_MAX = 512
+const USUAL_FILES = 64
+const FILES_MAX = 256
 const BYTES_MAX = 2 ** 20
 
 /** Returns the files in their order, a large one in a batch of its own. */
