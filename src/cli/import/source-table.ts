@@ -53,7 +53,12 @@ export async function openSourceTable(
         tables: { [table.table]: settings },
         log: silentLog,
       },
-      { kind: 'folder', path: root, realPath: root, listing: { tables: () => listed }, passedOver: [] },
+      {
+        kind: 'folder',
+        path: root,
+        realPath: root,
+        listing: { tables: () => listed, passedOver: [] },
+      },
     )
     closers.add('engine', async () => {
       await engine.close()

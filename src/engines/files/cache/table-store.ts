@@ -89,8 +89,9 @@ export class TableStore {
       const read = await interruptible(connection, signal, () =>
         READERS[format].read(files, context),
       )
-      const hashSum =
-        isReadInPlace(format) ? null : await sumHashes(connection, target, read.columns, 0)
+      const hashSum = isReadInPlace(format)
+        ? null
+        : await sumHashes(connection, target, read.columns, 0)
       return { read, hashSum }
     })
   }

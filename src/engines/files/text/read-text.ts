@@ -96,8 +96,11 @@ export const updateTextFiles: UpdateFiles = (files, unchanged, before, context) 
     for (const { batch, stored } of batches) {
       let end = 0
       parts.push(
-        ...(stored?.map((from) => ({ ...from, from, files: batch.slice(end, (end += from.count)) })) ??
-          (await openParts(batch, context, false))),
+        ...(stored?.map((from) => ({
+          ...from,
+          from,
+          files: batch.slice(end, (end += from.count)),
+        })) ?? (await openParts(batch, context, false))),
       )
     }
     const plan = await planSources(parts, context)
@@ -192,7 +195,14 @@ function tableOf(parts: readonly Part[], plan: TablePlan, ranges: readonly RowRa
   const files = parts.flatMap((part) => part.files)
   const stored = parts.map(({ batch, files: own, facts, differing }, index): StoredPart => {
     const range = ranges[index] as RowRange
-    return { batch, count: own.length, facts, differing, conversion: conversion(plan, index), range }
+    return {
+      batch,
+      count: own.length,
+      facts,
+      differing,
+      conversion: conversion(plan, index),
+      range,
+    }
   })
   return {
     columns: columnsOf(plan),

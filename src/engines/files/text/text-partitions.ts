@@ -59,7 +59,9 @@ export async function addPartitions(
   const notices: TableNotice[] = []
   for (const { name, values } of partitions) {
     let end = 0
-    const cells = sources.map(({ files }) => partitionCell(values.slice(end, (end += files.length))))
+    const cells = sources.map(({ files }) =>
+      partitionCell(values.slice(end, (end += files.length))),
+    )
     const known = [...new Set(values)].flatMap((value) => (value === null ? [] : sqlString(value)))
     const source = `(SELECT unnest([${known.join(', ')}]::VARCHAR[]) AS v)`
     const [evidence = null] = await findEvidence(connection, source, ['v'], cellFormats(settings))
@@ -80,7 +82,8 @@ export async function addPartitions(
               name,
               evidence: mergeEvidence(evidence, twin.evidence),
               cells: cells.map(
-                (cell, at) => `coalesce(${cell ?? 'NULL'}, ${twin.cells[at] ?? 'NULL'}, NULL::VARCHAR)`,
+                (cell, at) =>
+                  `coalesce(${cell ?? 'NULL'}, ${twin.cells[at] ?? 'NULL'}, NULL::VARCHAR)`,
               ),
             }
           : { name, evidence, cells },

@@ -32,6 +32,7 @@ class SlowStore implements Store {
 
   readonly load = (): ReturnType<Store['load']> => Promise.resolve(new Map())
   readonly append = (): Promise<null> => Promise.resolve(null)
+  readonly update = (): Promise<null> => Promise.resolve(null)
   readonly hash = (): Promise<string> => Promise.resolve('0')
   readonly usedBytes = (): Promise<number> => Promise.resolve(0)
   readonly note = done
