@@ -212,6 +212,8 @@ export class SqlLexer {
       quote = isDoubled ? close + 1 : this.#afterLineBreak(close + 1)
       if (quote === sql.length) this.reopening = `${prefix}''\n`
       if (quote < 0 || sql[quote] !== "'") return this.#token('string', close + 1)
+      // In DuckDB a backslash does not escape the quote of a continuation.
+      if (!isDoubled && this.#dialect === 'duckdb') prefix = ''
     }
   }
 

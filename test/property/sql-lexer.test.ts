@@ -3,6 +3,7 @@ import { type DuckDBConnection, DuckDBInstance } from '@duckdb/node-api'
 import fc from 'fast-check'
 import { loadModule, scanSync, type ScanToken } from 'libpg-query'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { isMapping } from '../../src/base/json-fields.ts'
 import { type Dialect, SqlLexer, type TokenKind } from '../../src/sql/lexer.ts'
 import { calledNames, outlineSql } from '../../src/sql/outline.ts'
 import { stringValue } from '../../src/sql/quoting.ts'
@@ -127,11 +128,14 @@ describe('the lexer and DuckDB', () => {
       [JSON.stringify(texts)],
     )
     return reader.getRows().map(([json]) => {
+      // In `probe() 'text'` it is the name of a type, which the lexer need not tell from a call.
+      if (String(json).includes('"type_name":"probe"')) return null
       const calls: string[] = []
       const strings: string[] = []
       const tree = JSON.parse(String(json).replaceAll('Infinity', '0'), (key, value: unknown) => {
         if (key === 'function_name' && value === 'probe') calls.push(value)
-        if (key === 'value' && typeof value === 'string') strings.push(value)
+        if (key === 'literal' && isMapping(value) && value['kind'] === 'STRING')
+          strings.push(value['text'] as string)
         return value
       }) as { readonly statements?: readonly unknown[] }
       const statements = tree.statements?.length
@@ -217,6 +221,8 @@ describe('the lexer and DuckDB', () => {
       // A string may also be an alias, which is no value.
       if (tokens.slice(1).some(({ kind, text }) => kind !== 'string' && text !== ',')) continue
       const strings = tokens.filter(({ kind }) => kind === 'string')
+      // `stringValue` follows PostgreSQL, where a backslash also escapes in a continuation.
+      if (strings.some(({ text }) => /^e'[^]*[\n\r][^]*\\'/i.test(text))) continue
       expect(
         strings.map(({ text }) => stringValue(text)),
         JSON.stringify(sql),

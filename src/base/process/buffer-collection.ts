@@ -17,22 +17,15 @@ import { runInNewContext } from 'node:vm'
  */
 const FRESH_BYTES_MAX = 8 << 20
 
-/**
- * Bytes of freed library memory between two collections of the whole heap, each of which takes some
- * tens of milliseconds.
- */
-const LEFT_BYTES_MAX = 128 << 20
-
 let collect: ((type: 'minor' | 'major') => void) | null = null
 let freshBytes = 0
-let leftBytes = 0
 
 /** Enables the collections. Call it at the start of a process. */
 export function collectBuffersEarly(
   collector: (type: 'minor' | 'major') => void = collection(),
 ): void {
   collect = collector
-  freshBytes = leftBytes = 0
+  freshBytes = 0
 }
 
 /** Reports buffers that are soon unused. */
@@ -42,15 +35,6 @@ export function buffersMade(bytes: number): void {
   if (freshBytes < FRESH_BYTES_MAX) return
   freshBytes = 0
   collect('minor')
-}
-
-/** Reports native memory that is freed with a small, possibly old, object. */
-export function nativeMemoryLeft(bytes: number): void {
-  if (collect === null) return
-  leftBytes += bytes
-  if (leftBytes < LEFT_BYTES_MAX) return
-  leftBytes = 0
-  collect('major')
 }
 
 /**

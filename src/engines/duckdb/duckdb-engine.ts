@@ -83,7 +83,6 @@ export class Engine implements DuckDbEngine {
   /** Error code that refuses writes; null if writes are allowed. */
   readonly #writeRefusal: 'ERR_READ_ONLY' | 'ERR_NOT_PRIMARY' | null
   readonly #log: Log
-  readonly #threads: number
   readonly #closing = new AbortController()
   #writes = 0
 
@@ -110,7 +109,6 @@ export class Engine implements DuckDbEngine {
     this.isReadOnly = writeRefusal === 'ERR_READ_ONLY'
     this.#writeRefusal = writeRefusal
     this.#log = options.log
-    this.#threads = options.threads
   }
 
   isReady(): boolean {
@@ -277,10 +275,7 @@ export class Engine implements DuckDbEngine {
           ? duckdb.execute_prepared(statement)
           : duckdb.execute_prepared_streaming(statement)
       })
-      run.opened(
-        new OpenResult(result, isWhole ? 0 : this.#threads + 1),
-        leavesConnectionState(type),
-      )
+      run.opened(new OpenResult(result, isWhole), leavesConnectionState(type))
       return result
     } finally {
       duckdb.destroy_prepare_sync(statement)

@@ -11,6 +11,19 @@ import { sqlString } from '../../sql/quoting.ts'
 
 const TEMP_BYTES_MAX_DEFAULT = 8 * 2 ** 30
 
+/**
+ * Settings that keep the answers of DuckDB 1.5, which earlier releases ran. Programs rely on these
+ * answers, and nodes of both kinds may serve copies of one database.
+ */
+export const RELEASED_BEHAVIOUR = {
+  error_on_division_by_zero: false,
+  lambda_syntax: 'ENABLE_SINGLE_ARROW',
+  legacy_disable_null_type: true,
+  regex_match_operator_semantics: 'full',
+  show_behavior: 'TABLE',
+  table_function_identifier_conversion: 'ENABLE_IMPLICIT_STRING',
+} as const
+
 export function configuration(
   {
     threads,
@@ -20,6 +33,7 @@ export function configuration(
   spillDir: string,
 ): Readonly<Record<string, string | number | boolean>> {
   return {
+    ...RELEASED_BEHAVIOUR,
     threads,
     memory_limit: `${Math.floor(memoryLimitBytes / 1024)}KiB`,
     temp_directory: spillDir,

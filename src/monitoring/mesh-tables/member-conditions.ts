@@ -121,7 +121,7 @@ function movable(condition: Tree, parameters: readonly unknown[], column: string
       if (typeof parameter === 'string') return constant(parameter)
       isMovable = false
     }
-    const { query_location: _, ...rest } = value
+    const { query_location: _, query_location_length: __, ...rest } = value
     if (value['class'] === 'COLUMN_REF' && !isInside)
       return { ...rest, column_names: [column ?? (value['column_names'] as string[]).at(-1)] }
     return Object.fromEntries(
@@ -140,7 +140,7 @@ function constant(value: string): Tree {
     class: 'CONSTANT',
     type: 'VALUE_CONSTANT',
     alias: '',
-    value: { type: { id: 'VARCHAR', type_info: null }, is_null: false, value },
+    literal: { kind: 'STRING', text: value },
   }
 }
 
@@ -159,7 +159,11 @@ export function selection(form: Tree, table: string, conditions: readonly Tree[]
         ...statement,
         node: withoutPositions({
           ...node,
-          from_table: { ...(node['from_table'] as Tree), table_name: table },
+          from_table: {
+            ...(node['from_table'] as Tree),
+            table_name: table,
+            qualified_name: { path: [table] },
+          },
           where_clause: { ...where, children: [...where.children, ...conditions] },
         }),
       },
@@ -171,7 +175,7 @@ export function selection(form: Tree, table: string, conditions: readonly Tree[]
 function withoutPositions(value: unknown): unknown {
   if (Array.isArray(value)) return value.map(withoutPositions)
   if (!isTree(value)) return value
-  const { query_location: _, ...rest } = value
+  const { query_location: _, query_location_length: __, ...rest } = value
   return Object.fromEntries(
     Object.entries(rest).map(([key, inner]) => [key, withoutPositions(inner)]),
   )

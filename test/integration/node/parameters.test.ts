@@ -52,7 +52,7 @@ async function ask(
   }
 }
 
-const everyType = 'SELECT * EXCLUDE (geometry) FROM test_all_types()'
+const everyType = 'SELECT * EXCLUDE (geometry, tuple, empty_struct) FROM test_all_types()'
 
 describe('a forwarded statement', () => {
   it('accepts values of a result as parameters with the same type and value', async () => {

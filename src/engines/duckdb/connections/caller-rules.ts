@@ -6,23 +6,37 @@ import { sqlString } from '../../../sql/quoting.ts'
 
 export type CallerRules = Pick<EngineRequest, 'timeZone' | 'dividesIntegers'>
 
-export const CALLER_SETTINGS = ['TimeZone', 'integer_division'] as const
+export const CALLER_SETTINGS = [
+  'TimeZone',
+  'integer_division',
+  'error_on_division_by_zero',
+  'ieee_floating_point_ops',
+] as const
+
+/** The value of each setting. A caller who divides as PostgreSQL does cannot divide by zero. */
+function valuesOf({ timeZone = 'UTC', dividesIntegers = false }: CallerRules): readonly string[] {
+  return [timeZone, dividesIntegers, dividesIntegers, !dividesIntegers].map(String)
+}
+
 /** The database's defaults, with which each connection starts. */
-const STANDARD = ['UTC', 'false']
+const STANDARD = valuesOf({})
 
 const chosen = new WeakMap<duckdb.Connection, readonly string[]>()
 
 /** @throws the engine's own error for a time zone that it does not know */
 export async function useCallerRules(
   connection: duckdb.Connection,
-  { timeZone = 'UTC', dividesIntegers = false }: CallerRules = {},
+  rules: CallerRules = {},
 ): Promise<void> {
   const before = chosen.get(connection) ?? STANDARD
-  const values = [timeZone, String(dividesIntegers)]
-  for (const [index, setting] of CALLER_SETTINGS.entries()) {
+  const values = valuesOf(rules)
+  const changes = CALLER_SETTINGS.flatMap((setting, index) => {
     const value = values[index] as string
-    if (value !== before[index])
-      await runStatement(connection, `SET SESSION ${setting} = ${sqlString(value)}`)
-  }
+    return value === before[index] ? [] : [`SET SESSION ${setting} = ${sqlString(value)}`]
+  })
+  if (changes.length === 0) return
+  // After an interrupt it is unknown which of the changes were made.
+  chosen.set(connection, [])
+  await runStatement(connection, changes.join(';'))
   chosen.set(connection, values)
 }

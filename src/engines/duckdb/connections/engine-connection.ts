@@ -7,17 +7,16 @@ import { runStatement } from '../raw-database.ts'
 
 /**
  * The smallest useful buffer: one chunk is ready for the reader, plus one for each thread that
- * works ahead (see results/open-result.ts). Any value below a chunk's minimum size has this effect.
+ * works ahead. Any value below a chunk's minimum size has this effect.
  * At a byte or two the engine's share rounds to zero, and no result ever starts.
  */
-export const STREAMING_BUFFER = { setting: 'streaming_buffer_size', value: '1KiB' } as const
+export const STREAMING_BUFFER = { setting: 'max_streaming_buffer_size', value: '1KiB' } as const
 
 const FRAME = {
   begin: 'BEGIN TRANSACTION READ ONLY',
   beginWrite: 'BEGIN TRANSACTION',
   /** DuckDB takes the snapshot of a transaction when it first uses the database. */
   takeSnapshot: 'SELECT txid_current()',
-  closeStream: 'SELECT 1',
   commit: 'COMMIT',
   rollback: 'ROLLBACK',
 } as const
@@ -45,10 +44,6 @@ export class EngineConnection {
       this.#prepared.set(step, statement)
     }
     await duckdb.execute_prepared(statement)
-  }
-
-  interrupt(): void {
-    duckdb.interrupt(this.raw)
   }
 
   close(): void {

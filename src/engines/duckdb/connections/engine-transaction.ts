@@ -237,10 +237,6 @@ export class TransactionStatement {
     return (this.#result as OpenResult).fetch((work) => this.call(work))
   }
 
-  handleChunk(bytes: number): void {
-    this.#result?.handleChunk(bytes)
-  }
-
   /** Does nothing: no call may run between two batches, so that abandoning the result is safe. */
   fetchAhead(): void {}
 
@@ -256,14 +252,14 @@ export class TransactionStatement {
     if (!this.#isAbandoned) this.#deps.onBroken()
   }
 
-  /** Ends the statement. Idempotent. The connection's next statement closes any open stream. */
+  /** Ends the statement. Idempotent. */
   end(): Promise<void> {
     if (this.#calls > 0) this.#abandon()
     else if (!this.#isOver) {
       this.#isOver = true
       clearTimeout(this.#grace)
       this.#deps.signal.removeEventListener('abort', this.#onAbort)
-      this.#result?.leave()
+      this.#result?.close()
       this.#result = null
       this.#deps.onEnded(this.#leavesState)
       this.#resolveEnded()

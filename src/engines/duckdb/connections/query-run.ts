@@ -105,10 +105,6 @@ export class QueryRun {
     this.#ahead.then(endIfAborted, endIfAborted)
   }
 
-  handleChunk(bytes: number): void {
-    this.#result?.handleChunk(bytes)
-  }
-
   #fetch(): Promise<duckdb.DataChunk | null> {
     return (this.#result as OpenResult).fetch((work) => this.call(work))
   }
@@ -129,26 +125,25 @@ export class QueryRun {
       const chunk = await ahead.catch(() => null)
       if (chunk !== null) emptyChunk(chunk)
     }
-    const isOpen = this.#result?.isOpen === true
-    this.#result?.leave()
-    this.#result = null
-    const clean = this.#inTransaction
-      ? await this.#finish('rollback')
-      : !isOpen || (await this.#finish('closeStream'))
+    const clean = await this.#cleanUp()
     release(clean && !this.#leavesState ? 'clean' : 'dirty')
   }
 
-  /** Closes the connection's open stream by running a new statement. Returns whether it worked. */
-  async #finish(step: 'rollback' | 'closeStream'): Promise<boolean> {
+  /** Closes the result and ends the transaction. Returns whether it worked. */
+  async #cleanUp(): Promise<boolean> {
     const { connection, threads, log } = this.#deps
+    const { signal } = new AbortController()
+    const result = this.#result
+    this.#result = null
     try {
-      connection.interrupt()
-      await threads.run(new AbortController().signal, () => connection.frame(step))
+      if (result?.isRunning === true) await threads.run(signal, () => result.stop(connection.raw))
+      result?.close()
+      if (this.#inTransaction) await threads.run(signal, () => connection.frame('rollback'))
       return true
     } catch (error) {
       // Usually `begin` was interrupted and left nothing to roll back. The connection is not
       // reused.
-      log.debug({ error }, 'A connection was closed because its last result could not be closed.')
+      log.debug({ error }, 'A connection was closed because its last query could not be ended.')
       return false
     }
   }

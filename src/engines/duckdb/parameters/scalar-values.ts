@@ -124,6 +124,7 @@ export const TEXT_KINDS: Readonly<Partial<Record<DuckDBTypeId, TextKind>>> = {
   [DuckDBTypeId.TIMESTAMP]: { form: 'timestamp', digits: 6 },
   [DuckDBTypeId.TIMESTAMP_NS]: { form: 'timestamp', digits: 9 },
   [DuckDBTypeId.TIMESTAMP_TZ]: { form: 'zoned-timestamp', digits: 6 },
+  [DuckDBTypeId.TIMESTAMP_TZ_NS]: { form: 'zoned-timestamp', digits: 9 },
   [DuckDBTypeId.INTERVAL]: { form: 'interval' },
   [DuckDBTypeId.BIGNUM]: { form: 'integer' },
 }

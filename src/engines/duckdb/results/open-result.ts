@@ -1,33 +1,37 @@
-/** Tracks and frees the engine memory that a running result holds. */
+/** Reads the chunks of a running result, and frees the engine memory that they hold. */
 import duckdb from '@duckdb/node-bindings'
-import { nativeMemoryLeft } from '../../../base/process/buffer-collection.ts'
 
 /** The next chunk is computed while one up to this size is converted. */
 export const AHEAD_BYTES_MAX = 1 << 20
 
 export class OpenResult {
   readonly raw: duckdb.Result
-  readonly #chunksReady: number
   /** Whether the engine made all rows at once. */
-  readonly isWhole: boolean
+  readonly #isWhole: boolean
   #chunksRead = 0
-  #chunkBytesMax = 0
-  #hasMore: boolean
+  #hasEnded = false
 
-  /**
-   * `chunksReady` is the number of chunks that the engine may buffer besides the one being read:
-   * one per thread, plus one. It is 0 for a materialized result.
-   */
-  constructor(raw: duckdb.Result, chunksReady: number) {
+  constructor(raw: duckdb.Result, isWhole: boolean) {
     this.raw = raw
-    this.#chunksReady = chunksReady
-    this.isWhole = chunksReady === 0
-    this.#hasMore = !this.isWhole
+    this.#isWhole = isWhole
   }
 
-  /** Chunks may still come. */
-  get isOpen(): boolean {
-    return this.#hasMore
+  /** Whether the engine may still be computing chunks. */
+  get isRunning(): boolean {
+    return !this.#isWhole && !this.#hasEnded
+  }
+
+  /**
+   * Interrupts the stream and waits until the engine's threads have left it, so that `close` does
+   * not block the event loop. This breaks the connection's transaction.
+   */
+  async stop(connection: duckdb.Connection): Promise<void> {
+    for (;;) {
+      duckdb.interrupt(connection)
+      const chunk = await duckdb.fetch_chunk(this.raw)
+      if (chunk === null || duckdb.data_chunk_get_size(chunk) === 0) return
+      emptyChunk(chunk)
+    }
   }
 
   /**
@@ -37,25 +41,24 @@ export class OpenResult {
   async fetch(
     call: (work: () => Promise<duckdb.DataChunk | null>) => Promise<duckdb.DataChunk | null>,
   ): Promise<duckdb.DataChunk | null> {
-    if (this.isWhole)
+    if (this.#isWhole)
       return this.#chunksRead < duckdb.result_chunk_count(this.raw)
         ? duckdb.result_get_chunk(this.raw, this.#chunksRead++)
         : null
     const chunk = await call(() => duckdb.fetch_chunk(this.raw))
     if (chunk !== null && duckdb.data_chunk_get_size(chunk) > 0) return chunk
-    this.#hasMore = false
+    this.#hasEnded = true
     if (duckdb.result_return_type(this.raw) === duckdb.ResultType.INVALID)
       throw new StreamBrokenError('The engine ended the result early.')
     return null
   }
 
-  handleChunk(bytes: number): void {
-    if (bytes > this.#chunkBytesMax) this.#chunkBytesMax = bytes
-  }
-
-  /** Reports the memory that an abandoned result still holds. Call it once. */
-  leave(): void {
-    if (this.#hasMore) nativeMemoryLeft(this.#chunkBytesMax * this.#chunksReady)
+  /**
+   * Frees the result and the chunks that the engine holds for it. The connection runs no other
+   * statement while a stream is open. Call it once, when no `fetch` is under way.
+   */
+  close(): void {
+    duckdb.destroy_result_sync(this.raw)
   }
 }
 

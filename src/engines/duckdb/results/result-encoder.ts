@@ -23,8 +23,6 @@ export interface ChunkSource {
   fetch(): Promise<duckdb.DataChunk | null>
   /** Hints that the next chunk will be fetched, and that there is memory for it. */
   fetchAhead(): void
-  /** Reports the estimated size of a chunk. */
-  handleChunk(bytes: number): void
 }
 
 interface OpenChunk {
@@ -143,10 +141,8 @@ export class ResultEncoder {
       (vector, index) =>
         (estimate += (this.#builders[index] as ColumnBuilder).estimateBytes(vector, left)),
     )
-    if (current.next === 0) {
-      this.#source.handleChunk(estimate)
-      if (this.#isLarge && estimate <= AHEAD_BYTES_MAX) this.#source.fetchAhead()
-    }
+    if (current.next === 0 && this.#isLarge && estimate <= AHEAD_BYTES_MAX)
+      this.#source.fetchAhead()
     if (estimate <= BATCH_BYTES_TARGET * 2) return left.count
     return Math.max(1, Math.floor((left.count * BATCH_BYTES_TARGET) / estimate))
   }

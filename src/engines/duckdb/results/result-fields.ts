@@ -79,7 +79,7 @@ export function sqlTypeName(type: DuckDBType): string {
   if (type instanceof DuckDBMapType)
     return `MAP(${sqlTypeName(type.keyType)}, ${sqlTypeName(type.valueType)})`
   if (type instanceof DuckDBStructType)
-    return `STRUCT(${members(type.entryNames, type.entryTypes)})`
+    return type.entryCount === 0 ? 'STRUCT' : `STRUCT(${members(type.entryNames, type.entryTypes)})`
   if (type instanceof DuckDBUnionType) return `UNION(${members(type.memberTags, type.memberTypes)})`
   if (type instanceof DuckDBEnumType) {
     const name = type.toString()
@@ -143,6 +143,8 @@ function layoutOf(type: DuckDBType): Layout {
       return { kind: 'timestamp', unit: 'microsecond', zoned: true }
     case DuckDBTypeId.TIMESTAMP_NS:
       return { kind: 'timestamp', unit: 'nanosecond', zoned: false }
+    case DuckDBTypeId.TIMESTAMP_TZ_NS:
+      return { kind: 'timestamp', unit: 'nanosecond', zoned: true }
     case DuckDBTypeId.LIST:
       return { kind: 'list' }
     case DuckDBTypeId.STRUCT:

@@ -10,6 +10,7 @@ import { MeshError } from '../../../base/errors.ts'
 import type { Access } from '../../engine.ts'
 import { cancelledError } from '../../engine-errors.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
+import { RELEASED_BEHAVIOUR } from '../instance.ts'
 import { openDatabase, strings } from '../raw-database.ts'
 import { readFailure, sqlError } from '../sql-error.ts'
 import { blankUnicodeSpaces } from '../../../sql/unicode-spaces.ts'
@@ -28,6 +29,7 @@ import {
   emptyStatement,
   explainPrefix,
   oneStatementOnly,
+  isQuery,
   pivotNeedsValues,
 } from './statement-policy.ts'
 import type { TableReferences } from './table-references.ts'
@@ -269,11 +271,14 @@ export class StatementClassifier implements Classifier {
     const count = tree.statements?.length ?? 0
     if (count === 0) throw emptyStatement()
     if (count > 1) throw oneStatementOnly()
-    const { functions, references, yieldsOneRow } = readTree(tree, this.#own.aggregates)
+    const { functions, references, yieldsOneRow, changesRows } = readTree(
+      tree,
+      this.#own.aggregates,
+    )
     checkFunctions(functions)
     const tables = references.names.filter((name) => !references.defined.has(name))
     return {
-      access: (await this.#areWriting(functions, 0)) ? 'write' : 'read',
+      access: changesRows || (await this.#areWriting(functions, 0)) ? 'write' : 'read',
       tables: tables.slice(0, TABLES_MAX),
       references,
       yieldsOneRow,
@@ -297,7 +302,10 @@ export class StatementClassifier implements Classifier {
     } catch (error) {
       throw error instanceof MeshError ? error : sqlError(readFailure(error), text)
     }
-    if (parsed > 1) throw statements === 1 ? pivotNeedsValues() : oneStatementOnly()
+    if (parsed > 1 || statements > 1) throw oneStatementOnly()
+    // The only query without a syntax tree is one that DuckDB expands to several statements.
+    if (isQuery(body) && body.some(({ kind, text }) => kind === 'word' && text.startsWith('PIVOT')))
+      throw pivotNeedsValues()
     checkKeywords(body)
     checkFunctions(calledNames(body))
     return OTHER_STATEMENT
@@ -318,9 +326,9 @@ export class StatementClassifier implements Classifier {
     for (const body of bodies) {
       const tree = await this.#queue.run(() => this.#parse(body))
       if (tree.error) return true
-      const { functions } = readTree(tree)
+      const { functions, changesRows } = readTree(tree)
       checkFunctions(functions)
-      if (await this.#areWriting(functions, depth + 1)) return true
+      if (changesRows || (await this.#areWriting(functions, depth + 1))) return true
     }
     return false
   }
@@ -335,6 +343,7 @@ export class StatementClassifier implements Classifier {
 /** Creates a classifier for nodes without a database. It knows only DuckDB's own functions. */
 export async function createClassifier(): Promise<Classifier> {
   const database = await openDatabase(':memory:', {
+    ...RELEASED_BEHAVIOUR,
     threads: 1,
     memory_limit: '64MB',
     temp_directory: '',

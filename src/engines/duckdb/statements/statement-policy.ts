@@ -29,6 +29,8 @@ const REFUSED_KEYWORDS: Readonly<Record<string, string>> = {
   DEALLOCATE: SESSION,
   ATTACH: FILES,
   DETACH: FILES,
+  CONNECT: FILES,
+  DISCONNECT: FILES,
   COPY: FILES,
   EXPORT: FILES,
   IMPORT: FILES,
@@ -46,14 +48,15 @@ const REFUSED_FUNCTIONS: ReadonlySet<string> = new Set([
   'truncate_duckdb_logs',
   'enable_profiling',
   'disable_profiling',
-  'enable_peg_parser',
-  'disable_peg_parser',
   'json_execute_serialized_sql',
   'query',
 ])
 
-/** File functions could read the spill and cache folders. File tables do not need them. */
-const FILE_FUNCTION = /^(read_|parquet_|glob$|sniff_csv$|arrow_scan)/
+/**
+ * Functions that reach beyond the database. File functions could read the spill and cache folders,
+ * and file tables do not need them.
+ */
+const FILE_FUNCTION = /^(read_|parquet_|glob$|sniff_csv$|arrow_scan)|_external_resource(_type)?$/
 
 /** @throws MeshError ERR_SQL */
 export function checkFunctions(names: Iterable<string>): void {
@@ -86,6 +89,8 @@ const ALLOWED_TYPES: ReadonlySet<duckdb.StatementType> = new Set([
   duckdb.StatementType.DROP,
   duckdb.StatementType.ANALYZE,
   duckdb.StatementType.VACUUM,
+  // DuckDB expands some statements to several, such as ADD COLUMN with a computed default.
+  duckdb.StatementType.MULTI,
   // CHECKPOINT has this type; the keyword CALL is refused.
   duckdb.StatementType.CALL,
 ])
@@ -145,6 +150,24 @@ export function oneStatementOnly(): MeshError {
   return new MeshError('ERR_SQL', 'one statement only', {
     details: { kind: 'Parser' },
     nextStep: 'Send the statements one by one.',
+  })
+}
+
+const WRITING_KEYWORDS: ReadonlySet<string> = new Set([
+  'ALTER',
+  'CREATE',
+  'DELETE',
+  'INSERT',
+  'MERGE',
+  'UPDATE',
+])
+
+/** Whether no keyword outside of parentheses makes the statement a write. */
+export function isQuery(tokens: readonly SqlToken[]): boolean {
+  let depth = 0
+  return tokens.every(({ kind, text }) => {
+    if (kind === 'mark') depth += Number(text === '(') - Number(text === ')')
+    return depth > 0 || kind !== 'word' || !WRITING_KEYWORDS.has(text)
   })
 }
 

@@ -17,9 +17,14 @@ export interface TreeFacts {
   readonly references: TableReferences
   /** The statement has no FROM, or aggregates all rows. */
   readonly yieldsOneRow: boolean
+  /** A WITH clause holds a statement that is no query, such as an INSERT. */
+  readonly changesRows: boolean
 }
 
 type Node = Readonly<Record<string, unknown>>
+
+/** The kinds of query node that only read. A kind that is new to this list counts as a write. */
+const READING_NODE = /^(SELECT|SET_OPERATION|CTE|RECURSIVE_CTE)_NODE$/
 
 export function readTree(
   tree: StatementTree,
@@ -27,6 +32,7 @@ export function readTree(
 ): TreeFacts {
   const functions = new Set<string>()
   const reader = new ReferenceReader()
+  let changesRows = false
   const stack: unknown[] = [tree.statements]
   while (stack.length > 0) {
     const node = stack.pop()
@@ -34,7 +40,9 @@ export function readTree(
     if (!Array.isArray(node)) {
       const fields = node as Node
       reader.handleNode(fields)
-      const { function_name: name } = fields
+      const { function_name: name, type } = fields
+      if (typeof type === 'string' && type.endsWith('_NODE'))
+        changesRows ||= !READING_NODE.test(type)
       if (typeof name === 'string' && /^[\p{L}_]/u.test(name)) functions.add(name.toLowerCase())
     }
     for (const child of Object.values(node)) stack.push(child)
@@ -44,6 +52,7 @@ export function readTree(
   return {
     functions,
     references: { ...references, read },
+    changesRows,
     yieldsOneRow: !functions.has('unnest') && isOneRow(tree, aggregates),
   }
 }

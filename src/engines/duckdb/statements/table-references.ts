@@ -54,18 +54,20 @@ export class ReferenceReader {
   }
 
   #handleTable(node: Node): void {
-    const [catalog, schema, name] = ['catalog_name', 'schema_name', 'table_name'].map((key) =>
-      textOf(node[key]),
-    ) as [string, string, string]
+    const qualified = node['qualified_name']
+    const path = isMapping(qualified) && Array.isArray(qualified['path']) ? qualified['path'] : []
+    const parts = path.map(textOf)
+    const name = parts.at(-1) ?? ''
+    const schema = parts.at(-2) ?? ''
     this.#add(name)
     this.#readsCatalog ||=
       schema.toLowerCase() === 'information_schema' || CATALOG_TABLE.test(name.toLowerCase())
     // DuckDB joins the parts of a qualified name, so that orders.csv is a file as well.
     if (
-      /[./\\]/.test(catalog + schema) ||
+      /[./\\]/.test(parts.slice(0, -1).join('')) ||
       (schema !== 'main' && schema !== '' && FILE_ENDING.test(name))
     )
-      this.#file ??= [catalog, schema, name].filter((part) => part !== '').join('.')
+      this.#file ??= parts.join('.')
   }
 
   #add(name: string): void {
@@ -77,12 +79,11 @@ export class ReferenceReader {
     const name = textOf(node['function_name']).toLowerCase()
     if (CATALOG_FUNCTION.test(name)) this.#readsCatalog = true
     if (name !== 'query_table') return
-    const [names] = childrenOf(node)
+    const [names] = argumentsOf(node)
     if (names === undefined) return
     const isList = names['function_name'] === 'list_value' || names['type'] === 'ARRAY_CONSTRUCTOR'
-    for (const { class: kind, value } of isList ? childrenOf(names) : [names]) {
-      const text = isMapping(value) ? value['value'] : undefined
-      if (kind === 'CONSTANT' && typeof text === 'string') this.#add(text)
+    for (const { literal } of isList ? argumentsOf(names) : [names]) {
+      if (isMapping(literal) && literal['kind'] === 'STRING') this.#add(textOf(literal['text']))
       else this.#computesName = true
     }
   }
@@ -92,6 +93,12 @@ function textOf(value: unknown): string {
   return typeof value === 'string' ? value : ''
 }
 
-function childrenOf(node: Node): Node[] {
-  return Array.isArray(node['children']) ? node['children'].filter(isMapping) : []
+/** The arguments of a function, or the operands of an operator. */
+function argumentsOf({ arguments: named, children }: Node): Node[] {
+  if (Array.isArray(children)) return children.filter(isMapping)
+  if (!Array.isArray(named)) return []
+  return named
+    .filter(isMapping)
+    .map(({ expression }) => expression)
+    .filter(isMapping)
 }

@@ -32,6 +32,7 @@ const NAMES: Readonly<Record<string, string>> = {
   TIMESTAMP_MS: 'timestamp',
   TIMESTAMP_NS: 'timestamp',
   'TIMESTAMP WITH TIME ZONE': 'timestamptz',
+  TIMESTAMPTZ_NS: 'timestamptz',
   INTERVAL: 'interval',
   UUID: 'uuid',
   JSON: 'json',

@@ -32,7 +32,9 @@ beforeAll(async () => {
   const path = join(folder.path, 'types.duckdb')
   const writable = await DuckDBInstance.create(path)
   const connection = await writable.connect()
-  await connection.run('CREATE TABLE t AS SELECT * FROM test_all_types()')
+  await connection.run(
+    'CREATE TABLE t AS SELECT * EXCLUDE (tuple, empty_struct) FROM test_all_types()',
+  )
   connection.closeSync()
   writable.closeSync()
   instance = await DuckDBInstance.create(':memory:')

@@ -21,7 +21,9 @@ describe('text output', () => {
   beforeAll(async () => {
     folder = await temporaryFolder()
     const path = join(folder.path, 'types.duckdb')
-    await prepareFile(path, ['CREATE TABLE t AS SELECT * FROM test_all_types()'])
+    await prepareFile(path, [
+      'CREATE TABLE t AS SELECT * EXCLUDE (tuple, empty_struct) FROM test_all_types()',
+    ])
     engine = await openEngine(path)
     const instance = await DuckDBInstance.create()
     duckdb = await instance.connect()
@@ -29,7 +31,9 @@ describe('text output', () => {
       duckdb.closeSync()
       instance.closeSync()
     }
-    await duckdb.run('CREATE TABLE t AS SELECT * FROM test_all_types()')
+    await duckdb.run(
+      'CREATE TABLE t AS SELECT * EXCLUDE (tuple, empty_struct) FROM test_all_types()',
+    )
   })
   afterAll(async () => {
     close()

@@ -54,7 +54,7 @@ function expected(column: string, rendered: unknown): unknown {
         : (year as string).length > 4
           ? `+${year}`
           : year
-    return `${yearText}${rest}T${clock}${fraction === undefined ? '' : fraction.padEnd(column === 'timestamp_ns' ? 10 : 7, '0')}${zone === undefined ? '' : 'Z'}`
+    return `${yearText}${rest}T${clock}${fraction === undefined ? '' : fraction.padEnd(column.endsWith('_ns') ? 10 : 7, '0')}${zone === undefined ? '' : 'Z'}`
   }
   return visit(rendered)
 }
@@ -69,7 +69,9 @@ describe('every DuckDB type', () => {
   beforeAll(async () => {
     folder = await temporaryFolder()
     const path = join(folder.path, 'types.duckdb')
-    await prepareFile(path, ['CREATE TABLE t AS SELECT * FROM test_all_types()'])
+    await prepareFile(path, [
+      'CREATE TABLE t AS SELECT * EXCLUDE (tuple, empty_struct) FROM test_all_types()',
+    ])
     const instance = await DuckDBInstance.create(path, { access_mode: 'READ_ONLY' })
     const connection = await instance.connect()
     await connection.run("SET TimeZone = 'UTC'")

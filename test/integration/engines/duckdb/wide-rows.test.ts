@@ -7,7 +7,7 @@ import { configuration } from '../../../../src/engines/duckdb/instance.ts'
 import { openDatabase } from '../../../../src/engines/duckdb/raw-database.ts'
 import { StatementClassifier } from '../../../../src/engines/duckdb/statements/classifier.ts'
 import { NO_MACROS } from '../../../../src/engines/duckdb/statements/function-lookup.ts'
-import { collectBuffersEarly } from '../../../../src/base/process/buffer-collection.ts'
+import { OpenResult } from '../../../../src/engines/duckdb/results/open-result.ts'
 import type { EngineBatch } from '../../../../src/query-protocol/results/encoded-result.ts'
 import { run } from '../../../contract/query-engine.ts'
 import { silentLog } from '../../../support/log.ts'
@@ -36,7 +36,6 @@ describe('a result of wide rows', () => {
   let produced = 0
   let engine: DuckDbEngine
   let counted: DuckDBTableFunction
-  let collections: string[] = []
 
   beforeAll(async () => {
     const options = {
@@ -75,14 +74,10 @@ describe('a result of wide rows', () => {
     engine = new Engine(options, database, classifier, null, 'ERR_READ_ONLY')
   })
   beforeEach(() => {
-    collections = []
-    collectBuffersEarly((type) => {
-      if (type === 'major') collections.push(type)
-    })
     emptied.mockClear()
   })
   afterEach(() => {
-    collectBuffersEarly(() => undefined)
+    vi.restoreAllMocks()
   })
   afterAll(async () => {
     await engine.close()
@@ -99,7 +94,7 @@ describe('a result of wide rows', () => {
     return next.value
   }
 
-  /** Whatever the engine wants to do ahead, it has done. */
+  /** Gives the engine time to work ahead. The upper bounds below hold however far it gets. */
   async function untilQuiet(): Promise<void> {
     for (let turns = 0, before = produced; turns < 2_000; turns++, before = produced) {
       await new Promise((resolve) => {
@@ -163,28 +158,23 @@ describe('a result of wide rows', () => {
     expect(emptied).toHaveBeenCalledTimes(before + 1)
   })
 
-  it('reports native memory to the garbage collector when it is abandoned', async () => {
-    const chunkBytes = CHUNK_ROWS * TEXT_BYTES
-    const needed = Math.ceil((128 * 2 ** 20) / (chunkBytes * (THREADS + 1)))
-    for (let i = 0; i < needed; i++) {
-      expect(collections).toEqual([])
-      const batches = await open(WIDE)
-      await read(batches)
-      await batches.return?.()
-    }
-    expect(collections).toEqual(['major'])
-    for (let i = 0; i < needed; i++)
-      for await (const batch of (await run(engine, `${WIDE} LIMIT ${CHUNK_ROWS}`)).batches)
-        expect(batch.rows).toBeGreaterThan(0)
-    expect(collections).toEqual(['major'])
+  it('frees the chunks that wait in the engine when it is abandoned', async () => {
+    const destroy = vi.spyOn(OpenResult.prototype, 'close')
+    const batches = await open(WIDE)
+    await read(batches)
+    expect(destroy).not.toHaveBeenCalled()
+    await batches.return?.()
+    expect(destroy).toHaveBeenCalledOnce()
   })
 
   it('frees chunks that were fetched ahead when its reader leaves', async () => {
+    const fetch = vi.spyOn(OpenResult.prototype, 'fetch')
     const batches = await open(NARROW)
-    let rows = 0
-    for (let i = 0; i < 2; i++) rows += (await read(batches)).rows
-    await untilQuiet()
+    const { rows } = await read(batches)
     expect(rows % CHUNK_ROWS).toBe(0)
+    // A fetch that is still under way would be interrupted, and leave no chunk.
+    await Promise.all(fetch.mock.results.map(({ value }) => value as Promise<unknown>))
+    expect(fetch).toHaveBeenCalledTimes(rows / CHUNK_ROWS + 1)
     expect(emptied).toHaveBeenCalledTimes(rows / CHUNK_ROWS)
     await batches.return?.()
     expect(emptied).toHaveBeenCalledTimes(rows / CHUNK_ROWS + 1)

@@ -4,7 +4,6 @@ import {
   buffersMade,
   collectBuffersEarly,
   collection,
-  nativeMemoryLeft,
 } from '../../../../src/base/process/buffer-collection.ts'
 
 const MIB = 1 << 20
@@ -24,21 +23,6 @@ describe('buffersMade', () => {
     expect(collections).toBe(1)
     buffersMade(20 * MIB)
     expect(collections).toBe(2)
-  })
-})
-
-describe('nativeMemoryLeft', () => {
-  it('collects the whole heap each time so much has come together, once the process has asked for it', () => {
-    const collections: string[] = []
-    collectBuffersEarly((type) => {
-      collections.push(type)
-    })
-    for (let i = 0; i < 127; i++) nativeMemoryLeft(MIB)
-    expect(collections).toEqual([])
-    nativeMemoryLeft(MIB)
-    expect(collections).toEqual(['major'])
-    nativeMemoryLeft(127 * MIB)
-    expect(collections).toEqual(['major'])
   })
 })
 

@@ -32,8 +32,7 @@ async function asked(sql: string, parameters: readonly unknown[] = []): Promise<
         JSON.stringify(selection(form, table, conditions)),
       )
     )
-      .replaceAll(`CAST('t' AS BOOLEAN)`, '')
-      .replace(/^.* WHERE \( AND (?: AND )?/, '')
+      .replace(new RegExp(`^SELECT \\* FROM "?${table}"? WHERE \\(true AND true(?: AND )?`), '')
       .replace(/\)$/, '')
   return await Promise.all(
     askedTables(await treeOf(sql), { tables, parameters }).map(
