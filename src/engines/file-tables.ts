@@ -9,6 +9,10 @@ export interface TableSettings {
   readonly encoding?: string
   /** One character between the cells of a line. */
   readonly delimiter?: string
+  /** The character that encloses cells. `none`: quotes are ordinary characters. */
+  readonly quote?: '"' | "'" | 'none'
+  /** Whether a backslash escapes quotes or, where there are none, is as in PostgreSQL's COPY. */
+  readonly escape?: 'backslash' | 'none'
   readonly decimal?: '.' | ','
   /** A strftime format for the dates of all columns, such as `%d/%m/%Y`. */
   readonly dateFormat?: string
@@ -16,6 +20,10 @@ export interface TableSettings {
   readonly header?: boolean
   /** Lines to skip at the start of each file. */
   readonly skip?: number
+  /** Lines to skip at the end of each file. */
+  readonly footer?: number
+  /** Whether a header that is one cell short lacks the name of the first column, as R writes it. */
+  readonly rowNames?: boolean
   /** DuckDB types by column name. */
   readonly types?: Readonly<Record<string, string>>
   /** Kinds of notices that are no doubts for this table, such as `line-too-long`. */

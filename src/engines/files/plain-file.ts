@@ -1,8 +1,9 @@
 /** Opens a data file for reading, and decompresses it first if necessary. */
-import { createReadStream, createWriteStream } from 'node:fs'
+import { createWriteStream } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { pipeline } from 'node:stream/promises'
 import zlib from 'node:zlib'
+import { compressionOf, decompress } from './file-bytes.ts'
 import { accessError, fileError } from './file-error.ts'
 
 export interface PlainFile {
@@ -24,11 +25,10 @@ export async function openPlainFile(
   const { size: fileBytes } = await handle.stat()
   const start = Buffer.alloc(4)
   await handle.read(start, 0, 4, 0)
-  const isGzip = start.readUInt16BE() === 0x1f8b
-  if (!isGzip && start.readUInt32LE() !== 0xfd2fb528)
-    return { path, handle, isDecompressed: false, fileBytes }
+  const compression = compressionOf(start)
+  if (compression === null) return { path, handle, isDecompressed: false, fileBytes }
   await handle.close()
-  if (!isGzip && typeof zlib.createZstdDecompress !== 'function')
+  if (compression === 'zstd' && typeof zlib.createZstdDecompress !== 'function')
     throw fileError(
       { file: name },
       'this version of Node cannot unpack Zstandard.',
@@ -36,8 +36,7 @@ export async function openPlainFile(
     )
   try {
     await pipeline(
-      createReadStream(path),
-      isGzip ? zlib.createGunzip() : zlib.createZstdDecompress(),
+      decompress(path, compression),
       createWriteStream(scratch, { flags: 'wx', mode: 0o600 }),
       { signal },
     )

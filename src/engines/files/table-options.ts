@@ -49,6 +49,8 @@ function isKind(value: unknown): value is string {
 const tableForms = {
   encoding,
   delimiter: text('character', /^[^\r\n]$/u, 'one character, such as ";" or "\\t"'),
+  quote: { ...choice(['"', "'", 'none']), allowed: `'"', "'" or none` },
+  escape: choice(['backslash', 'none']),
   decimal: { ...choice(['.', ',']), allowed: '"." or ","' },
   dateFormat: text(
     'format',
@@ -57,6 +59,8 @@ const tableForms = {
   ),
   header: onOff,
   skip: inRange({ unit: 'count', min: 0, max: 1_000_000 }),
+  footer: inRange({ unit: 'count', min: 0, max: 10_000 }),
+  rowNames: onOff,
   types,
   accept: kinds,
   strict: onOff,
@@ -67,11 +71,15 @@ const TABLE_SETTINGS = Object.keys(tableForms)
 const help: Readonly<Record<keyof TableSettings, string>> = {
   encoding: 'Encoding of text files. Set it when letters beyond ASCII come out wrong.',
   delimiter: 'Character between the cells of a line.',
+  quote: 'Character that encloses cells. With none, quotes are part of the values.',
+  escape: "Whether backslashes escape quotes or, between tabs, are as in PostgreSQL's COPY.",
   decimal: 'Decimal sign of numbers.',
   dateFormat:
     'Format of the dates in all columns. Set it when two formats fit, as with 02/03/2024.',
   header: 'Whether the first line holds the names of the columns.',
   skip: 'Lines to skip at the start of each file, such as a title.',
+  footer: 'Lines to skip at the end of each file, such as a total.',
+  rowNames: 'Whether a header that is one cell short lacks the name of the first column, as in R.',
   types: 'DuckDB types of columns by name. The other columns find theirs from the files.',
   accept: 'Doubts that you have checked. They stay in `rdb db:tables`, and queries do not warn.',
   strict: 'Whether a doubt fails the queries of the table. Default: `strict` of the database.',

@@ -1,22 +1,18 @@
 /** Appends to a table the lines that were added to its text file since it was read. */
-import { randomUUID } from 'node:crypto'
 import type { FileHandle } from 'node:fs/promises'
-import { join } from 'node:path'
 import { isDeepStrictEqual } from 'node:util'
 import type { TableSettings } from '../../file-tables.ts'
 import { interruptible } from '../../duckdb/connections/interruptible.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
 import { writeCleanCopy } from './clean-copy.ts'
 import { mergeEvidence } from '../columns/column-evidence.ts'
-import { cellNames, copySource } from './csv-reader.ts'
+import { cellNames } from './csv-reader.ts'
 import { findEvidence } from '../columns/find-evidence.ts'
 import { fingerprint } from '../fingerprint.ts'
-import { findLayout, type TextLayout } from './layout.ts'
+import type { TextLayout } from './layout.ts'
 import { openFile } from '../plain-file.ts'
-import { LineNotices } from './line-notices.ts'
-import { TableRows } from './table-rows.ts'
-import { readHead } from './text-ends.ts'
-import { RecordSplitter } from './text-records.ts'
+import { type FoundLayout, readLayout } from './read-layout.ts'
+import { bytesOfFile, readChunks, type TextBytes, type TextChunk } from './text-bytes.ts'
 import { isSameLayout, resumeText, storedLayout, type TextResume } from './text-resume.ts'
 import type { TextSource } from './text-source.ts'
 import { insertRows, planTable } from './text-table.ts'
@@ -45,10 +41,11 @@ async function append(
   const { size } = await handle.stat()
   if (size < state.bytes) return null
   if ((await fingerprint(handle, encoding, state.bytes)) !== state.fingerprint) return null
-  const found = await layoutOf(handle, state, size, context.settings)
+  const bytes = bytesOfFile(handle, size)
+  const found = await layoutOf(bytes, file.name, state, context)
   if (found === null) return null
   const { layout, isLayoutFinal } = found
-  const added = await readLines(handle, state, size, layout, context)
+  const added = await readLines(bytes, state, layout, context)
   if (added === null) return null
   const evidence = state.evidence.map((old, index) =>
     mergeEvidence(old, added.evidence[index] ?? null),
@@ -67,7 +64,7 @@ async function append(
     throw error
   }
   const print = await fingerprint(handle, encoding, size)
-  const end = print === null || added.isFinal ? null : { bytes: size, fingerprint: print }
+  const end = print === null ? null : { bytes: size, fingerprint: print }
   return {
     ...before,
     rows: before.rows + rows,
@@ -77,40 +74,47 @@ async function append(
 
 /** Returns null when the new lines change the layout of a text that was short. */
 async function layoutOf(
-  handle: FileHandle,
+  bytes: TextBytes,
+  name: string,
   { encoding, layout, isLayoutFinal }: TextResume,
-  size: number,
-  settings: TableSettings,
-): Promise<Pick<TextSource, 'layout' | 'isLayoutFinal'> | null> {
+  { settings, signal }: ReadContext,
+): Promise<FoundLayout | null> {
   if (isLayoutFinal) return { layout: storedLayout(layout, cellFormats(settings)), isLayoutFinal }
-  const head = await readHead(handle, { encoding, bytes: size })
-  const found = findLayout(head.text, settings)
-  return isSameLayout(found, layout) ? { layout: found, isLayoutFinal: head.isFinal } : null
+  const found = await readLayout(bytes, name, { encoding, bytes: bytes.size }, settings, signal)
+  return isSameLayout(found.layout, layout) ? found : null
 }
 
 /** Returns null when only a full read can interpret the new lines. */
 async function readLines(
-  handle: FileHandle,
-  { encoding, bytes }: TextResume,
-  end: number,
+  bytes: TextBytes,
+  state: TextResume,
   layout: TextLayout,
-  { connection, scratchDir, settings, signal }: ReadContext,
-): Promise<(Pick<TextSource, 'sql' | 'evidence'> & { readonly isFinal: boolean }) | null> {
-  const path = join(scratchDir, `${randomUUID()}.csv`)
-  const { dialect, names, skipLines } = layout
-  const width = names.length
-  const lines = new LineNotices()
-  const table = new TableRows(layout, lines)
-  const splitter = new RecordSplitter(dialect, width, (skipLines ?? 0) + 1)
-  const range = { encoding, start: bytes, end, isStrict: true }
+  context: ReadContext,
+): Promise<Pick<TextSource, 'sql' | 'evidence'> | null> {
+  const { connection, settings, signal } = context
+  const range = { encoding: state.encoding, start: state.bytes, end: bytes.size, isStrict: true }
+  const refused = state.isLayoutFinal ? quotingSigns(layout, settings) : null
+  let changesQuoting = false as boolean
+  async function* chunks(): AsyncGenerator<TextChunk> {
+    for await (const chunk of readChunks(bytes, range, signal)) {
+      changesQuoting ||= refused?.test(chunk.text) === true
+      yield chunk
+    }
+  }
   try {
-    await writeCleanCopy(handle, range, splitter, table, path, signal)
+    const firstLine = (layout.skipLines ?? 0) + 1
+    const { sql, lines, canResume } = await writeCleanCopy(chunks(), firstLine, layout, context)
+    if (changesQuoting || !canResume || !lines.isEmpty) return null
+    const cells = cellNames(layout.width)
+    return { sql, evidence: await findEvidence(connection, sql, cells, cellFormats(settings)) }
   } catch (error) {
-    if (error instanceof TypeError) return null
+    if ((error as NodeJS.ErrnoException).code === 'ERR_ENCODING_INVALID_ENCODED_DATA') return null
     throw error
   }
-  if (table.isHoldingBack || splitter.hasOpenQuote || !lines.isEmpty) return null
-  const sql = copySource(path, layout, table.longestBytes)
-  const evidence = await findEvidence(connection, sql, cellNames(width), cellFormats(settings))
-  return { sql, evidence, isFinal: table.isFinal }
+}
+
+/** The characters by which new lines can change how a text with tabs is quoted as a whole. */
+function quotingSigns({ dialect }: TextLayout, { quote, escape }: TableSettings): RegExp | null {
+  if (dialect.delimiter !== '\t' || (quote !== undefined && escape !== undefined)) return null
+  return dialect.escape === '\\' ? /["\r]|\\[^N]/ : /["\\]/
 }

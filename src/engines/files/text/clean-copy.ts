@@ -1,43 +1,68 @@
-/** Writes the rows of a text as UTF-8 and plain CSV, whatever its encoding and its oddities. */
-import { type FileHandle, open } from 'node:fs/promises'
-import type { TableRows } from './table-rows.ts'
-import type { RecordSplitter } from './text-records.ts'
+/**
+ * Writes the rows of a text as UTF-8 and plain CSV that DuckDB reads unambiguously: commas, quotes
+ * where needed, and the same number of cells in each row.
+ */
+import { randomUUID } from 'node:crypto'
+import { open } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { ReadContext } from '../types.ts'
+import { copySource } from './csv-reader.ts'
+import type { TextLayout } from './layout.ts'
+import { LineNotices } from './line-notices.ts'
+import { type Row, TableRows } from './table-rows.ts'
+import type { TextChunk } from './text-bytes.ts'
+import { RecordSplitter } from './text-records.ts'
 
-const CHUNK_BYTES = 2 ** 20
+/** Shorter lines fit DuckDB's default limit in any case, so their bytes are not counted. */
+const MEASURED_LENGTH_MIN = 2 ** 19
 
-export interface TextRange {
-  readonly encoding: string
-  readonly start: number
-  readonly end: number
-  /** Whether zero bytes, and bytes that the encoding does not have, are errors. */
-  readonly isStrict: boolean
+export interface CleanCopy {
+  /** An SQL FROM item with a text column for each name of the layout: c0, c1, …. */
+  readonly sql: string
+  /** The names of the layout, and of the columns that later lines have added. */
+  readonly names: readonly string[]
+  readonly lines: LineNotices
+  /** Whether the lines would be read in the same way if others followed. */
+  readonly canResume: boolean
 }
 
-/** @throws TypeError for zero bytes or invalid bytes in a strict range */
+/** @param firstLine the number of the line with which the chunks begin */
 export async function writeCleanCopy(
-  source: FileHandle,
-  { encoding, start, end, isStrict }: TextRange,
-  splitter: RecordSplitter,
-  table: TableRows,
-  path: string,
-  signal: AbortSignal,
-): Promise<void> {
-  const decoder = new TextDecoder(encoding, { fatal: isStrict })
-  const chunk = Buffer.allocUnsafe(CHUNK_BYTES)
+  chunks: AsyncIterable<TextChunk>,
+  firstLine: number,
+  layout: TextLayout,
+  { scratchDir, settings }: Pick<ReadContext, 'scratchDir' | 'settings'>,
+): Promise<CleanCopy> {
+  const path = join(scratchDir, `${randomUUID()}.csv`)
+  const width = layout.names.length
+  let longestBytes = 0
+  const lineOf = (row: Row): string => {
+    let line = ''
+    for (let at = 0; at < width; at++) line += (at === 0 ? '' : ',') + written(row[at] ?? '')
+    if (line.length > MEASURED_LENGTH_MIN)
+      longestBytes = Math.max(longestBytes, Buffer.byteLength(line) + 2)
+    return `${line === '' ? '""' : line}\n`
+  }
+  const lines = new LineNotices()
+  const table = new TableRows(layout, settings, lines)
+  const splitter = new RecordSplitter(
+    layout.dialect,
+    layout.width,
+    firstLine,
+    layout.skipLines ?? 0,
+  )
   const target = await open(path, 'wx', 0o600)
   try {
-    for (let position = start, isLast = false; !isLast;) {
-      signal.throwIfAborted()
-      const length = Math.min(CHUNK_BYTES, end - position)
-      const { bytesRead } = await source.read(chunk, 0, length, position)
-      position += bytesRead
-      isLast = bytesRead === 0 || position === end
-      const text = decoder.decode(chunk.subarray(0, bytesRead), { stream: !isLast })
-      if (isStrict && text.includes('\0')) throw new TypeError('The text has a zero byte.')
-      await target.appendFile(table.write(splitter.push(text, isLast)))
-    }
-    table.end()
+    for await (const { text, isLast } of chunks)
+      await target.appendFile(table.take(splitter.push(text, isLast), isLast).map(lineOf).join(''))
+    const canResume = table.canResume && !splitter.hasOpenQuote
+    return { sql: copySource(path, width, longestBytes), names: table.names, lines, canResume }
   } finally {
     await target.close()
   }
+}
+
+/** DuckDB would drop a byte-order mark at the start of the copy, unless it is in quotes. */
+function written(cell: string): string {
+  return /[",\r\n\ufeff]/.test(cell) ? `"${cell.replaceAll('"', '""')}"` : cell
 }

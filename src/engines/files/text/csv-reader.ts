@@ -1,7 +1,6 @@
 /** Calls DuckDB's CSV reader with detection off: it reads a text in the given dialect, or fails. */
 import { sqlString } from '../../../sql/quoting.ts'
 import { sqlPath } from '../sql-path.ts'
-import type { TextLayout } from './layout.ts'
 import type { Dialect } from './text-records.ts'
 
 export interface CsvText {
@@ -31,26 +30,25 @@ export function csvSource(text: CsvText): string {
   const lineBytes = Math.max(LINE_BYTES_MIN, text.lineBytes ?? 0)
   const options = [
     sqlPath(text.path),
-    "auto_detect = false, compression = 'none', header = false, strict_mode = true",
+    "auto_detect = false, compression = 'none', header = false, hive_partitioning = false, strict_mode = true",
     `delim = ${sqlString(delimiter)}, quote = ${sqlString(quote)}, escape = ${sqlString(escape)}`,
     `skip = ${text.skipLines}, max_line_size = ${lineBytes}`,
+    // DuckDB's own buffer is a multiple of the longest line, which can exceed the memory limit.
+    ...(lineBytes > LINE_BYTES_MIN ? [`buffer_size = ${lineBytes + LINE_BYTES_MIN}`] : []),
     ...(text.isCopy ? ["new_line = '\\n'"] : []),
     `columns = {${cells.map((cell) => `${cell}: 'VARCHAR'`).join(', ')}}`,
   ]
   const columns = cells.map((cell, index) =>
     text.isSpaced && index > 0 ? `nullif(ltrim(${cell}, ' '), '') AS ${cell}` : cell,
   )
-  // Spreadsheets write rows of bare delimiters below their tables.
-  const hasValue = text.width === 1 ? '' : ` WHERE coalesce(${cells.join(', ')}) IS NOT NULL`
-  return `(SELECT ${columns.join(', ')} FROM read_csv(${options.join(', ')})${hasValue})`
+  const selected = text.isSpaced ? columns.join(', ') : '*'
+  return `(SELECT ${selected} FROM read_csv(${options.join(', ')}))`
 }
 
 /** Returns the `csvSource` of a clean copy whose longest line has at most `lineBytes`. */
-export function copySource(path: string, layout: TextLayout, lineBytes: number): string {
-  const { names, isSpaced } = layout
-  const width = names.length
+export function copySource(path: string, width: number, lineBytes: number): string {
   const dialect = COPY_DIALECT
-  return csvSource({ path, dialect, width, skipLines: 0, isCopy: true, isSpaced, lineBytes })
+  return csvSource({ path, dialect, width, skipLines: 0, isCopy: true, isSpaced: false, lineBytes })
 }
 
 export function cellNames(width: number): string[] {

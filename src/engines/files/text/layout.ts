@@ -1,112 +1,136 @@
 /** Finds the table in a text: how its cells are separated, its header, and where its rows begin. */
 import type { TableSettings } from '../../file-tables.ts'
-import { CELL_FORMATS, type CellFormat } from '../columns/cell-formats.ts'
-import { matching } from '../columns/column-evidence.ts'
 import { columnNames } from '../columns/column-names.ts'
-import { findDialect, isBlank } from './dialect.ts'
-import { columnFormats, findTableStart } from './table-start.ts'
-import { type Dialect, RecordSplitter, type TextRecord } from './text-records.ts'
+import { findDialect, type TextStart } from './dialect.ts'
+import type { LineFinding } from './line-notices.ts'
+import { findFormats, type RowFormats } from './row-formats.ts'
+import { findTableStart, rowsBelow, usualWidth } from './table-start.ts'
+import { type Dialect, isBlank, LINE_END, type TextRecord } from './text-records.ts'
 
 export interface TextLayout {
   readonly dialect: Dialect
   readonly names: readonly string[]
-  /** Cells of the header; null without one. */
+  /** Cells of the header, with an empty one for the names of the rows; null without a header. */
   readonly header: readonly string[] | null
-  /** Number of lines above the first row; null while there is no row. */
+  /** Number of cells in a complete row. Later rows may add columns to `names`. */
+  readonly width: number
+  /** Number of delimiters that the rows have at their ends, unlike the header. */
+  readonly trailing: number
+  /** Number of lines above the first row; null while the text is blank. */
   readonly skipLines: number | null
+  /** Number of empty lines among them. */
+  readonly blankLinesAbove: number
   /** Whether each line above the first row is a record of its own. */
   readonly isRegular: boolean
-  /** Whether lines that begin with # are remarks among the rows. */
-  readonly hasNotes: boolean
+  /** Whether the text is one column, in which a comma without quotes is suspect. */
+  readonly isUndivided: boolean
+  /** Whether one of the first rows has several lines. */
+  readonly hasLongRows: boolean
+  /** Whether the first line ends with a line feed. */
+  readonly hasLineFeeds: boolean
   /** Whether a space follows each delimiter. */
   readonly isSpaced: boolean
-  /** Formats of the first rows; null for a column of text. */
-  readonly formats: ReadonlyArray<readonly CellFormat[] | null>
-  /** Lines above the table that are neither its header nor blank. */
-  readonly passedOver: readonly number[]
+  readonly formats: RowFormats
+  /** What was left out above the rows, and what was assumed. */
+  readonly findings: readonly LineFinding[]
 }
 
-const COMPARED_MAX = 200
-const SPACED_SHARE = 0.5
+export function isTsvName(name: string): boolean {
+  return /\.tsv(?:\.gz|\.zst)?$/i.test(name)
+}
 
-/** @param text the start of a file, in whole lines */
-export function findLayout(text: string, settings: TableSettings): TextLayout {
-  const skipped = settings.skip ?? 0
-  const body = text.slice(lineStart(text, skipped))
-  const { dialect, width: usual, preludeLines } = findDialect(body, settings.delimiter)
-  const splitter = new RecordSplitter(dialect, usual, skipped + preludeLines + 1)
-  const all = splitter.push(body.slice(lineStart(body, preludeLines)), true)
-  const noted = all.filter(isNote)
-  const notes = noted.length <= all.length / 2 ? noted : []
-  const records = all.filter((record) => !notes.includes(record))
-  const start = findTableStart(records, usual, settings.header)
-  const first = records[start.first]
-  const header =
-    start.header ?? (settings.header === false ? null : namesInNote(notes, first, usual))
-  const width = Math.max(usual, header?.cells.length ?? 0)
-  const rows = records
-    .slice(start.first)
-    .filter((record) => !isBlank(record))
-    .slice(0, COMPARED_MAX)
-  const skipRecords = first === undefined ? all.length : all.indexOf(first)
-  const skipLines = first === undefined ? null : first.line - 1
+export function findLayout(start: TextStart, settings: TableSettings): TextLayout {
+  const { dialect, records: all, skipped, isUndivided, doubts } = findDialect(start, settings)
+  const filled = all.filter((record) => !isBlank(record))
+  const footer = start.isWhole ? (settings.footer ?? 0) : 0
+  const records = filled.slice(0, Math.max(1, filled.length - footer))
+  const {
+    header: top,
+    first,
+    findings,
+  } = findTableStart(withEmptyHeader(all, records, settings), settings)
+  const above = findings.findLast(({ kind }) => kind === 'line-of-units')?.lastLine ?? top?.lastLine
+  const firstLine = above === undefined ? records[first]?.line : above + 1
+  const below = records.filter(({ line }) => line >= (firstLine ?? Infinity))
+  const rows = rowsBelow(top?.cells ?? [], below)
+  const rowNames = top === null ? 'no' : findRowNames(top, below, dialect, settings)
+  const header = top === null ? null : [...(rowNames === 'no' ? [] : ['']), ...top.cells]
+  const usual = usualWidth(rows)
+  const width = header?.length ?? usual
+  const hasTrailing = rows.every(({ cells }) => cells.slice(width).join('') === '')
+  const skipLines = firstLine === undefined ? null : firstLine - 1
+  const skippedRecords = all.filter(({ line }) => line <= (skipLines ?? 0))
   return {
     dialect,
-    names: columnNames(header?.cells ?? null, width),
-    header: header?.cells ?? null,
+    names: columnNames(header, width),
+    header,
+    width,
+    trailing: hasTrailing ? Math.max(0, usual - width) : 0,
     skipLines,
-    isRegular: skipLines === skipped + preludeLines + skipRecords,
-    hasNotes: first !== undefined && notes.some(({ line }) => line > first.line),
-    isSpaced: isSpaced(header === null ? rows : [header, ...rows]),
-    formats: columnFormats(rows, width),
-    passedOver: [...start.passedOver, ...notes]
-      .filter((record) => record !== header && record.line < (first?.line ?? Infinity))
-      .map(({ line }) => line),
+    blankLinesAbove: start.text.split(LINE_END, skipLines ?? 0).filter((line) => line === '')
+      .length,
+    isRegular: skipLines === skipped + skippedRecords.length,
+    isUndivided,
+    hasLongRows: rows.some(({ line, lastLine }) => lastLine > line),
+    hasLineFeeds: all[0]?.endsWithReturn === false,
+    isSpaced: isSpaced(top === null ? rows : [top, ...rows]),
+    formats: findFormats(rows, width),
+    findings: [
+      ...doubts,
+      ...findings,
+      ...(top?.quotes === 'stray' ? [{ kind: 'stray-quote', line: top.line } as const] : []),
+      ...(top !== null && rowNames === 'maybe'
+        ? [{ kind: 'assumed-row-names', line: top.line } as const]
+        : []),
+    ],
   }
 }
 
-function isNote({ cells }: TextRecord): boolean {
-  return cells[0]?.startsWith('#') === true
+/** A first line of bare delimiters is a header without names, if the settings say so. */
+function withEmptyHeader(
+  [first]: readonly TextRecord[],
+  filled: readonly TextRecord[],
+  { header }: TableSettings,
+): readonly TextRecord[] {
+  const isEmptyHeader =
+    header === true && first !== undefined && first.cells.length > 1 && isBlank(first)
+  return isEmptyHeader ? [first, ...filled] : filled
 }
 
-/** Whether a space follows each delimiter. A share is enough: quoted cells have lost theirs. */
+/** Whether the first column holds names of the rows, for which R writes no cell in the header. */
+function findRowNames(
+  header: TextRecord,
+  rows: readonly TextRecord[],
+  { delimiter }: Dialect,
+  { rowNames }: TableSettings,
+): 'yes' | 'maybe' | 'no' {
+  const width = header.cells.length + 1
+  if (rows.length === 0 || usualWidth(rows) !== width) return 'no'
+  if (rowNames !== undefined) return rowNames ? 'yes' : 'no'
+  const names = rows.map(({ cells }) => cells[0] ?? '')
+  if (rows.some(({ cells }) => cells.length === width - 1)) return 'no'
+  if (names.includes('') || new Set(names).size < names.length) return 'no'
+  if (rows.every(({ cells }) => cells.at(-1) === '')) return 'no'
+  // R numbers its rows from 1 unless they have names, but so does many a column of ids.
+  const isNumbered = names.every((name, index) => name === String(index + 1))
+  const [formats, ...others] = findFormats(rows, width)
+  const isMatrix = delimiter === '\t' && formats === null && !others.includes(null)
+  const isQuoted = [header, ...rows].every(({ quotes }) => quotes === 'regular')
+  const namesKey = /(?:\b|_)(?:id|no|nr|key|name)\b|#/i.test(header.cells[0] ?? '')
+  return (isQuoted && (isNumbered || formats === null)) || (!namesKey && (isNumbered || isMatrix))
+    ? 'yes'
+    : 'maybe'
+}
+
+/** Whether a space follows each delimiter, in the header too. Quoted cells have lost theirs. */
 function isSpaced(records: readonly TextRecord[]): boolean {
-  const [first = [], ...others] = records.map(({ cells }) =>
-    cells.slice(1).filter((cell) => cell !== ''),
+  const isSpacedCell = (cell: string): boolean => cell.startsWith(' ')
+  return (
+    records[0]?.cells.slice(1).some(isSpacedCell) === true &&
+    records.some(({ quotes }) => quotes === 'none') &&
+    records.every(
+      ({ cells, quotes }) =>
+        quotes !== 'none' || cells.slice(1).every((cell) => cell === '' || isSpacedCell(cell)),
+    )
   )
-  return first.length > 0 && [first, others.flat()].every(areMostlySpaced)
-}
-
-function areMostlySpaced(cells: readonly string[]): boolean {
-  const spaced = cells.filter((cell) => cell.startsWith(' '))
-  return spaced.length >= cells.length * SPACED_SHARE
-}
-
-/**
- * The header of a table whose names stand in a note, as in `#chrom,start,end`. Null when the last
- * note above the first row looks otherwise.
- */
-function namesInNote(
-  notes: readonly TextRecord[],
-  first: TextRecord | undefined,
-  width: number,
-): TextRecord | null {
-  const last = notes.findLast(({ line }) => line < (first?.line ?? Infinity))
-  return last !== undefined &&
-    width > 1 &&
-    last.cells.length === width &&
-    last.cells.every((cell) => matching(CELL_FORMATS, [cell]).length === 0)
-    ? last
-    : null
-}
-
-/** Returns the offset at which the text continues after some lines. */
-function lineStart(text: string, lines: number): number {
-  const ends = /\r\n|\n|\r/g
-  let position = 0
-  for (let line = 0; line < lines; line++) {
-    if (ends.exec(text) === null) return text.length
-    position = ends.lastIndex
-  }
-  return position
 }

@@ -1,60 +1,164 @@
-/** Notices about lines of a file: the first few of each kind, and a count for the others. */
+/** Notices about lines of a file: the first few ranges of each kind, and one for the others. */
 import type { TableNotice } from '../../file-tables.ts'
 
-export type LineKind = 'above' | 'too-long' | 'repeated-header' | 'footer' | 'total'
+interface Wording {
+  /** Follows the numbers of the lines. */
+  readonly finding: string
+  readonly nextStep: string | null
+  /** Whether answers are right all the same. */
+  readonly isHarmless?: true
+}
 
-const LEFT_OUT: Readonly<Record<LineKind, { readonly kind: string; readonly is: string }>> = {
-  above: { kind: 'line-above-table', is: 'stands above the table and is left out' },
-  'too-long': {
-    kind: 'line-too-long',
-    is: 'has more cells than the table has columns and is left out',
+const REPAIR_CELLS =
+  'Repair the line: put quotes around cells that contain the delimiter. If the delimiter is another, set delimiter of the table.'
+
+const WORDINGS = {
+  'line-above-table': {
+    finding: 'left out as a title or remark above the rows',
+    nextStep: 'Set skip of the table to the number of lines above its header, or to 0.',
   },
-  'repeated-header': { kind: 'repeated-header', is: 'repeats the header and is left out' },
-  footer: { kind: 'line-below-table', is: 'stands below the table and is left out' },
-  total: { kind: 'total-row', is: 'may sum up the others, but is a row like them' },
+  'line-of-units': {
+    finding: 'left out as the units of the columns',
+    nextStep: 'Delete the line, or set header of the table to true if it is a row.',
+  },
+  'assumed-header': {
+    finding: 'read as the header, but may be a row',
+    nextStep: 'Set header of the table to true or false.',
+  },
+  'assumed-no-header': {
+    finding: 'read as a row, but may be the header',
+    nextStep: 'Set header of the table to true or false.',
+  },
+  'assumed-row-names': {
+    finding: 'the header is one cell short, so the first column is read as names of the rows',
+    nextStep: 'Set rowNames of the table to true, or to false if the last column lacks the name.',
+  },
+  'assumed-delimiter': {
+    finding: 'another delimiter would fit as well',
+    nextStep: 'Set delimiter of the table.',
+  },
+  'undivided-line': {
+    finding: 'has commas, but is read as one cell like the other lines',
+    nextStep: 'Set delimiter of the table: to "\\t" for one column, or to ",".',
+  },
+  'quotes-kept': {
+    finding: 'quotes are read as part of the value, but may only enclose it',
+    nextStep: `Set quote of the table to none, or to '"' if quotes enclose cells.`,
+  },
+  'quotes-removed': {
+    finding: 'quotes are read as enclosing a cell, but may be part of the values',
+    nextStep: 'Set quote of the table to that character, or to none.',
+  },
+  'backslashes-kept': {
+    finding: "backslashes are read as written, but may be escapes of PostgreSQL's COPY",
+    nextStep: 'Set escape of the table to backslash or none.',
+  },
+  'stray-quote': {
+    finding: 'a quote begins a cell but does not end it, so the cells are a guess',
+    nextStep: 'Repair the line, or set quote of the table to none, or escape to backslash.',
+  },
+  'rows-in-cell': {
+    finding: 'read as one row because of its quotes, but each line looks like a row',
+    nextStep: `Repair the quotes, or set quote of the table to '"' or none.`,
+  },
+  'line-too-short': {
+    finding: 'fewer cells than the header, so the last columns are null',
+    nextStep: 'Add the missing cells. If the delimiter is another, set delimiter of the table.',
+  },
+  'line-too-long': {
+    finding: 'more cells than the header, so values beyond it are in columns without a name',
+    nextStep: `If the table has gained columns, name them in the header. ${REPAIR_CELLS}`,
+  },
+  'line-left-out': {
+    finding: 'left out, because the cells do not match the columns',
+    nextStep: `${REPAIR_CELLS} For lines below the table, set footer to their number.`,
+  },
+  'zero-byte': {
+    finding: 'left out because of a zero byte',
+    nextStep: 'Repair the line. If the file is UTF-16, set encoding of the table.',
+  },
+  'lone-return': {
+    finding: 'ends with a carriage return alone, which may belong to a cell',
+    nextStep: 'Put quotes around the cell, or end all lines alike.',
+  },
+  'repeated-header': { finding: 'left out as a repeated header', nextStep: 'Delete the line.' },
+  'row-like-header': {
+    finding: 'read as a row, but equals the header',
+    nextStep: 'Delete the line if it is a header, or else set header of the table to true.',
+  },
+  'new-header': {
+    finding: 'read as the header of the rows below it',
+    nextStep: null,
+    isHarmless: true,
+  },
+  'line-below-table': {
+    finding: 'left out for having no values, but may be a row of nulls',
+    nextStep: 'Set footer of the table to the number of lines below its last row, or to 0.',
+  },
+  'total-row': {
+    finding: 'read as a row, but may be a total or a remark',
+    nextStep: 'Set footer of the table to the number of lines below its last row, or to 0.',
+  },
+} satisfies Record<string, Wording>
+
+export type LineKind = keyof typeof WORDINGS
+
+export interface LineFinding {
+  readonly kind: LineKind
+  readonly line: number
+  readonly lastLine?: number
 }
 
-const NEXT_STEPS: Readonly<Record<LineKind, string | null>> = {
-  above: 'If it belongs to the table, set skip or header of the table.',
-  'too-long': 'Put quotes around cells that contain the delimiter, or set delimiter of the table.',
-  'repeated-header': null,
-  footer: 'If it belongs to the table, repair the line.',
-  total: 'If it is a total, delete the line, or leave it out in queries.',
-}
+/** Maximum number of ranges of each kind that get a notice of their own. */
+const NAMED_RANGES_MAX = 10
 
-/** Maximum number of lines of each kind that get a notice of their own. */
-export const NAMED_LINES_MAX = 10
+interface LineRange {
+  readonly first: number
+  last: number
+  /** Fewer than the range has if it stands for several ranges. */
+  count: number
+}
 
 export class LineNotices {
-  readonly #lines = new Map<LineKind, { count: number; readonly first: number[] }>()
+  readonly #ranges = new Map<LineKind, LineRange[]>()
 
-  add(kind: LineKind, line: number): void {
-    const lines = this.#lines.get(kind) ?? { count: 0, first: [] }
-    lines.count++
-    if (lines.first.length < NAMED_LINES_MAX) lines.first.push(line)
-    this.#lines.set(kind, lines)
+  constructor(findings: readonly LineFinding[] = []) {
+    for (const { kind, line, lastLine } of findings) this.add(kind, line, lastLine)
   }
 
-  count(kind: LineKind): number {
-    return this.#lines.get(kind)?.count ?? 0
+  /** Lines of one kind must arrive in ascending order. */
+  add(kind: LineKind, line: number, lastLine = line): void {
+    const ranges = this.#ranges.get(kind) ?? []
+    const before = ranges.at(-1)
+    const count = lastLine - line + 1
+    if (before !== undefined && (before.last === line - 1 || ranges.length > NAMED_RANGES_MAX)) {
+      before.last = lastLine
+      before.count += count
+    } else ranges.push({ first: line, last: lastLine, count })
+    this.#ranges.set(kind, ranges)
   }
 
   get isEmpty(): boolean {
-    return this.#lines.size === 0
+    return this.#ranges.size === 0
   }
 
   notices(file: string): TableNotice[] {
-    return [...this.#lines].flatMap(([key, { count, first }]) => {
-      const { kind, is } = LEFT_OUT[key]
-      const notice = (message: string, line: number | null): TableNotice => {
-        const doubt = key === 'too-long' ? { isDoubt: true } : {}
-        return { kind, message, nextStep: NEXT_STEPS[key], file, line, column: null, ...doubt }
-      }
-      const others = count - first.length
-      return [
-        ...first.map((line) => notice(`Line ${line} ${is}.`, line)),
-        ...(others === 0 ? [] : [notice(`${others} more lines: each ${is}.`, null)]),
-      ]
+    return [...this.#ranges].flatMap(([kind, ranges]) => {
+      const { finding, nextStep, isHarmless }: Wording = WORDINGS[kind]
+      return ranges.map((range) => ({
+        kind,
+        message: `${rangeName(range)}: ${finding}.`,
+        nextStep,
+        file,
+        line: range.first,
+        column: null,
+        isDoubt: isHarmless !== true,
+      }))
     })
   }
+}
+
+function rangeName({ first, last, count }: LineRange): string {
+  if (first === last) return `Line ${first}`
+  return `${count > last - first ? 'Lines' : `${count} of the lines`} ${first} to ${last}`
 }

@@ -1,131 +1,245 @@
 /**
- * Picks the rows of a table from the records of a text, and writes them as plain CSV that DuckDB
- * reads unambiguously: commas, quotes where needed, and the same number of cells in each row.
+ * Picks the rows of a table from the records of a text. Each record below the header becomes a row,
+ * is empty, or is named in a notice. A record with as many cells as the header is a row. Any other
+ * is a row if its cells have the formats of their columns.
  */
-import { matching } from '../columns/column-evidence.ts'
-import { isBlank } from './dialect.ts'
+import type { TableSettings } from '../../file-tables.ts'
+import { columnNames } from '../columns/column-names.ts'
 import type { TextLayout } from './layout.ts'
-import type { LineNotices } from './line-notices.ts'
-import type { TextRecord } from './text-records.ts'
-import { looksLikeTotal } from './total-row.ts'
+import type { LineKind, LineNotices } from './line-notices.ts'
+import { isMisfit } from './row-formats.ts'
+import { hasNamesOf } from './table-start.ts'
+import { isBlank, LINE_END, type TextRecord } from './text-records.ts'
+import { isOnlyTotal, looksLikeTotal } from './total-row.ts'
 
-/**
- * Lines that may be a footer are held back until a row follows. Beyond this count they are rows.
- */
-const HELD_MAX = 100
+/** The cells of a row, in the order of the columns. Empty and missing cells are null. */
+export type Row = readonly string[]
+
+/** Maximum number of columns that lines without a header of their own may add. */
+const GAINED_MAX = 64
+const NULL_ROW: Row = []
+const REMARK = /^(?:#|--|\/\/|```)/
+
+/** Lines without values, which are rows once a row with values follows. */
+interface ValuelessLines {
+  readonly first: number
+  last: number
+  count: number
+}
 
 export class TableRows {
   readonly #layout: TextLayout
+  readonly #settings: TableSettings
   readonly #lines: LineNotices
-  #held: TextRecord[] = []
-  #afterBlank = false
-  rows = 0
-  /** Number of cells in the longest record. */
-  widest = 0
-  /** An upper bound for the bytes of the longest row. */
-  longestBytes = 0
-  last: TextRecord | null = null
+  /** Names of all columns so far, as written. */
+  readonly #names: string[]
+  /** Whether each column of the header has had an empty cell beside a value. */
+  readonly #hasNulls: boolean[]
+  /** The column of each cell, below a header that differs from the first. */
+  #places: number[] | null = null
+  /** The last records, which the setting `footer` leaves out. */
+  #footer: TextRecord[] = []
+  #valueless: ValuelessLines | null = null
+  #isAfterGap = false
+  /** The last row, and whether a line without values stands above it. */
+  #last: { readonly record: TextRecord; readonly isAfterGap: boolean } | null = null
+  #rows: Row[] = []
 
-  constructor(layout: TextLayout, lines: LineNotices) {
+  constructor(layout: TextLayout, settings: TableSettings, lines: LineNotices) {
     this.#layout = layout
+    this.#settings = settings
     this.#lines = lines
+    this.#names = Array.from({ length: layout.width }, (_, at) => layout.header?.[at] ?? '')
+    this.#hasNulls = this.#names.map(() => false)
   }
 
-  /** Returns the rows among the records as CSV. */
-  write(records: readonly TextRecord[]): string {
-    const { names, hasNotes, skipLines } = this.#layout
-    let csv = ''
-    for (const record of records) {
-      if (record.line <= (skipLines ?? Infinity)) continue
-      const isEmpty = isBlank(record)
-      if (!isEmpty && hasNotes && record.cells[0]?.startsWith('#')) continue
-      // An empty line is a row only where a row has one cell.
-      const isHeld =
-        isEmpty && names.length === 1
-          ? true
-          : !isEmpty && isFooter(record, this.#layout, this.#afterBlank)
-      this.#afterBlank = isEmpty
-      if (isHeld && this.#held.length < HELD_MAX) this.#held.push(record)
-      else if (!isEmpty || isHeld) csv += this.#release() + this.#row(record)
-    }
-    return csv
+  /** The names of the columns, with those that later lines have added. */
+  get names(): readonly string[] {
+    const { names } = this.#layout
+    return this.#names.length > names.length ? columnNames(this.#names, this.#names.length) : names
   }
 
-  /** Whether the last lines are held back: they are rows only if other rows follow. */
-  get isHoldingBack(): boolean {
-    return this.#held.length > 0
-  }
-
-  /** Whether the last lines could mean something else if others followed. */
-  get isFinal(): boolean {
+  /** Whether the lines so far would be read in the same way if others followed, and those too. */
+  get canResume(): boolean {
     return (
-      this.isHoldingBack || this.#afterBlank || (this.last !== null && looksLikeTotal(this.last))
+      this.#layout.skipLines !== null &&
+      !this.#isAfterGap &&
+      this.#names.length === this.#layout.width &&
+      this.#places === null &&
+      (this.#settings.footer ?? 0) === 0 &&
+      !this.#endsWithTotal()
     )
   }
 
-  /** Reports the lines below the last row. */
-  end(): void {
-    for (const record of this.#held) if (!isBlank(record)) this.#lines.add('footer', record.line)
+  /** Returns the rows that the next records below the header complete. */
+  take(records: readonly TextRecord[], isLast: boolean): Row[] {
+    if (this.#layout.skipLines === null) return []
+    for (const record of this.#withoutFooter(records)) this.#take(record)
+    if (isLast) this.#end()
+    const rows = this.#rows
+    this.#rows = []
+    return rows
   }
 
-  #release(): string {
-    const held = this.#held
-    this.#held = []
-    return held.map((record) => this.#row(record)).join('')
+  #withoutFooter(records: readonly TextRecord[]): readonly TextRecord[] {
+    const { footer = 0 } = this.#settings
+    if (footer === 0) return records
+    const all = [...this.#footer, ...records]
+    this.#footer = all.slice(-footer)
+    return all.slice(0, -footer)
   }
 
-  #row(record: TextRecord): string {
-    const { cells, line } = record
-    const { names, header } = this.#layout
-    if (
-      cells.length > names.length &&
-      cells.slice(names.length).some((cell) => cell.trim() !== '')
-    ) {
-      this.widest = Math.max(this.widest, cells.length)
-      this.#lines.add('too-long', line)
-      return ''
+  #take(record: TextRecord): void {
+    const { cells, line, quotes } = record
+    const { width } = this.#layout
+    if (record.endsWithReturn && this.#layout.hasLineFeeds) this.#note('lone-return', record)
+    const isEmpty = quotes === 'none' && cells.every((cell) => cell === '')
+    // COPY writes a null of the only column as \N, which the splitter has made empty.
+    const isNull = this.#layout.dialect.quote === '' && this.#layout.dialect.escape !== ''
+    if (isEmpty && cells.length >= width && !isNull) {
+      this.#valueless ??= { first: line, last: line, count: 0 }
+      this.#valueless.last = line
+      this.#valueless.count++
+    } else if (cells.length === width || !isBlank(record)) {
+      this.#takeFilled(record)
+      this.#isAfterGap = false
+      return
     }
-    if (header !== null && isRepeated(header, cells)) {
-      this.#lines.add('repeated-header', line)
-      return ''
-    }
-    this.rows++
-    let row = ''
-    for (let index = 0; index < names.length; index++)
-      row += (index === 0 ? '' : ',') + written(cells[index] ?? '')
-    this.last = record
-    this.longestBytes = Math.max(this.longestBytes, 3 * row.length + 1)
-    return row + '\n'
+    this.#isAfterGap = true
   }
-}
 
-function isRepeated(header: readonly string[], cells: readonly string[]): boolean {
-  return header.length === cells.length && header.every((name, index) => name === cells[index])
-}
+  #takeFilled(record: TextRecord): void {
+    const { cells } = record
+    const { width, trailing, header, isUndivided } = this.#layout
+    if (cells.some((cell) => cell.includes('\0'))) return this.#note('zero-byte', record)
+    if (header !== null && hasNamesOf(header, cells) && this.#takeHeader(record, header)) return
+    const expected = this.#places?.length ?? width
+    const isComplete =
+      cells.length === expected ||
+      (cells.length === expected + trailing && cells.slice(expected).join('') === '') ||
+      (cells.length < expected &&
+        header?.slice(cells.length).join('') === '' &&
+        this.#isUnnamedEnd(cells))
+    if (!isComplete) {
+      if (!this.#canPlace(record, expected)) return this.#note('line-left-out', record)
+      this.#note(cells.length < expected ? 'line-too-short' : 'line-too-long', record)
+    }
+    if (record.quotes === 'stray') this.#note('stray-quote', record)
+    else if (record.lastLine > record.line && this.#holdsRows(record))
+      this.#note('rows-in-cell', record)
+    else if (isUndivided && record.quotes === 'none' && cells[0]?.includes(',') === true)
+      this.#note('undivided-line', record)
+    this.#releaseValueless()
+    this.#rows.push(this.#placed(cells))
+    this.#last = { record, isAfterGap: this.#isAfterGap }
+  }
 
-function written(cell: string): string {
-  if (/[",\r\n]/.test(cell)) return `"${cell.replaceAll('"', '""')}"`
-  return cell.trim() === '' ? '' : cell
-}
+  /** Whether a line only lacks the delimiter at the end of the header. */
+  #isUnnamedEnd(cells: readonly string[]): boolean {
+    return this.#places === null && cells.length === this.#layout.width - 1
+  }
 
-/**
- * Whether a line may stand below the rows: a word such as Total where the table has numbers or
- * dates, or a remark of its own after an empty line.
- */
-function isFooter(
-  record: TextRecord,
-  { formats, names }: Pick<TextLayout, 'formats' | 'names'>,
-  afterBlank: boolean,
-): boolean {
-  const { cells } = record
-  const index = cells.findIndex((cell) => cell.trim() !== '')
-  const cell = cells[index]
-  if (cell === undefined || names.length === 1) return false
-  const isAlone = cells.every((other, position) => position === index || other.trim() === '')
-  if (!isAlone && !looksLikeTotal(record)) return false
-  const expected = formats[index] ?? null
-  // Text copied from a chat or a README ends with a code fence.
-  return expected === null
-    ? isAlone && index === 0 && (afterBlank || cell === '```')
-    : matching(expected, [cell]).length === 0
+  /** Returns false when a record with the names of the header is a row nevertheless. */
+  #takeHeader(record: TextRecord, header: readonly string[]): boolean {
+    const { cells } = record
+    const { formats } = this.#layout
+    const isSameWidth = cells.length === header.length
+    const isRepeated = isSameWidth && cells.every((cell, at) => cell === header[at])
+    if (!cells.some((cell, at) => isMisfit(cell, formats[at]))) {
+      // Among rows of text, only more names in the same order show a header.
+      if (isSameWidth || header.some((name, at) => name !== cells[at])) {
+        if (this.#settings.header !== true) this.#note('row-like-header', record)
+        return false
+      }
+    }
+    this.#note(isRepeated ? 'repeated-header' : 'new-header', record)
+    const free = new Map<string, number[]>()
+    this.#names.forEach((name, at) => free.set(name, [...(free.get(name) ?? []), at]))
+    this.#places = isRepeated
+      ? null
+      : cells.map((name) => free.get(name)?.shift() ?? this.#names.push(name) - 1)
+    return true
+  }
+
+  /** Whether the values of a record with too few or too many cells belong in the columns. */
+  #canPlace({ cells, quotes }: TextRecord, expected: number): boolean {
+    if (cells.length > expected + GAINED_MAX) return false
+    if (quotes === 'none' && REMARK.test(cells[0] ?? '')) return false
+    if (cells.length === 1 && this.#isAfterGap) return false
+    const { formats } = this.#layout
+    return !cells.some((cell, at) => isMisfit(cell, formats[this.#places?.[at] ?? at]))
+  }
+
+  /** Whether two stray quotes may have joined rows: each line of the record looks like one. */
+  #holdsRows({ cells }: TextRecord): boolean {
+    const { dialect, width, formats } = this.#layout
+    if (width === 1 || this.#settings.quote !== undefined) return false
+    const lines = cells.join(dialect.delimiter).split(LINE_END)
+    if (lines.length === 2 && formats.every((found) => found === null)) return false
+    return lines.every((line) => {
+      const parts = line.split(dialect.delimiter)
+      return parts.length === width && !parts.some((part, at) => isMisfit(part, formats[at]))
+    })
+  }
+
+  #placed(cells: readonly string[]): Row {
+    const { formats, isSpaced, width } = this.#layout
+    const row: string[] = []
+    cells.forEach((written, at) => {
+      const cell = isSpaced && at > 0 ? written.replace(/^ +/, '') : written
+      const places = this.#places
+      if (at >= (places?.length ?? width) && cell.trim() === '') return
+      const place = places === null ? at : (places[at] ?? this.#unnamedPlace(at - places.length))
+      while (this.#names.length <= place) this.#names.push('')
+      // Spaces are a value only among text.
+      row[place] = (formats[place] ?? null) !== null && cell.trim() === '' ? '' : cell
+      if (cell === '' && place < width) this.#hasNulls[place] = true
+    })
+    return row
+  }
+
+  /** The column for a cell beyond those that a later header names. */
+  #unnamedPlace(surplus: number): number {
+    return this.#names.findLastIndex((name) => name !== '') + 1 + surplus
+  }
+
+  #releaseValueless(): void {
+    const count = this.#valueless?.count ?? 0
+    for (let row = 0; row < count; row++) this.#rows.push(NULL_ROW)
+    if (count > 0) this.#hasNulls.fill(true)
+    this.#valueless = null
+  }
+
+  /**
+   * Spreadsheets and editors leave lines without values below a table, while other programs write a
+   * row of nulls so. The lines are rows if each column has nulls elsewhere, or if no other row is.
+   */
+  #end(): void {
+    const { footer } = this.#settings
+    const valueless = this.#valueless
+    if (footer === undefined && this.#endsWithTotal() && this.#last !== null)
+      this.#note('total-row', this.#last.record)
+    if (valueless === null) return
+    if (footer !== undefined || this.#last === null || !this.#hasNulls.includes(false))
+      this.#releaseValueless()
+    else this.#lines.add('line-below-table', valueless.first, valueless.last)
+  }
+
+  #endsWithTotal(): boolean {
+    if (this.#last === null || this.#layout.width === 1) return false
+    const { record, isAfterGap } = this.#last
+    const { formats } = this.#layout
+    const filled = record.cells.filter((cell) => cell.trim() !== '')
+    const hasMisfit = record.cells.some((cell, at) => isMisfit(cell, formats[at]))
+    if (!looksLikeTotal(record))
+      return filled.length === 1 && (hasMisfit || (isAfterGap && this.#hasNulls[0] === false))
+    const hasSum = filled.some(
+      (cell) => /^[^\p{L}]*\d$/u.test(cell.trim()) && !/\d[-:/]\d/.test(cell),
+    )
+    return hasMisfit || (hasSum && (isAfterGap || isOnlyTotal(record)))
+  }
+
+  #note(kind: LineKind, { line, lastLine }: TextRecord): void {
+    this.#lines.add(kind, line, lastLine)
+  }
 }

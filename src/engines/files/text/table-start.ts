@@ -1,143 +1,219 @@
-/** Finds the header and the first row of data below the titles, notes and units of a text. */
-import { CELL_FORMATS, type CellFormat } from '../columns/cell-formats.ts'
-import { matching } from '../columns/column-evidence.ts'
-import { isBlank } from './dialect.ts'
+/**
+ * Finds the header and the first row below the titles and notes of a text. The first record is the
+ * header unless something speaks against it, and each other choice is reported.
+ */
+import type { TableSettings } from '../../file-tables.ts'
+import type { LineFinding } from './line-notices.ts'
+import { findFormats, hasValue, isMisfit, type RowFormats } from './row-formats.ts'
 import type { TextRecord } from './text-records.ts'
-import { looksLikeTotal } from './total-row.ts'
-
-/** Number of records from which the formats of the columns are inferred. */
-const COMPARED_MAX = 50
 
 export interface TableStart {
   readonly header: TextRecord | null
-  /** Index of the first record with data; the number of records when there is none. */
+  /** Index of the first row; the number of records when there is none. */
   readonly first: number
-  /** Records above the data, other than the header, that are not blank. */
-  readonly passedOver: readonly TextRecord[]
+  readonly findings: readonly LineFinding[]
 }
 
-/** @param hasHeader the setting `header` */
+/**
+ * What a record is, judged by those below it. `header`: it stands out from their numbers or dates.
+ * `text`: there are none to compare it with.
+ */
+type Verdict = 'header' | 'text' | 'maybe-header' | 'maybe-row' | 'row'
+
+/** Maximum number of records that are tried as the header. */
+const CANDIDATES_MAX = 8
+const YEAR = /^ *(?:19|20)[0-9]{2} *$/
+const NUMBER = /^ *-?[0-9]+(?:[.,][0-9]+)? *$/
+
+/** @param records without the blank ones */
 export function findTableStart(
   records: readonly TextRecord[],
-  width: number,
-  hasHeader?: boolean,
+  settings: TableSettings,
 ): TableStart {
-  const filled = records.flatMap((record, index) => (isBlank(record) ? [] : [index]))
-  const at = (position: number): TextRecord => records[filled[position] as number] as TextRecord
-  const from = (header: number | null, first: number): TableStart => ({
-    header: header === null ? null : at(header),
-    first: filled[first] ?? records.length,
-    passedOver: filled
-      .slice(0, first)
-      .flatMap((_, position) => (position === header ? [] : [at(position)])),
-  })
-  if (filled.length === 0 || hasHeader === false) return from(null, 0)
-  if (hasHeader === true) return from(0, 1)
-  const table = filled.map((_, position) => at(position))
-  const reach = usualReach(table)
-  const full = Math.max(
-    0,
-    table.findIndex((record) => reachOf(record) >= reach),
-  )
-  const below = (position: number): readonly TextRecord[] =>
-    table.slice(position + 1, position + 1 + COMPARED_MAX)
-  const isHeader = (position: number): boolean =>
-    position >= 0 &&
-    position < table.length &&
-    looksLikeHeader(at(position), below(position), width)
-  if (!isHeader(full)) {
-    // A header may name fewer columns than the rows have.
-    if (full > 0 && filledCells(at(full - 1)) > 1 && isHeader(full - 1)) return from(full - 1, full)
-    return from(null, isHeader(full - 1) ? full : 0)
+  if (records.length === 0 || settings.header === false)
+    return { header: null, first: 0, findings: [] }
+  const isAtTop = settings.skip !== undefined
+  if (settings.header === true) return { header: records[0] ?? null, first: 1, findings: [] }
+  const { position, verdict } = isAtTop
+    ? { position: 0, verdict: judge(records, 0) }
+    : findFirstOfTable(records)
+  const record = records[position] as TextRecord
+  const hasHeader = verdict !== 'row' && verdict !== 'maybe-row'
+  const findings = records
+    .slice(0, position)
+    .map(({ line, lastLine }): LineFinding => ({ kind: 'line-above-table', line, lastLine }))
+  if (verdict === 'maybe-header' || verdict === 'maybe-row')
+    findings.push({ kind: hasHeader ? 'assumed-header' : 'assumed-no-header', line: record.line })
+  if (!hasHeader) return { header: null, first: position, findings }
+  const units = records[position + 1]
+  if (units === undefined || !isUnits(units, records.slice(position + 2)))
+    return { header: record, first: position + 1, findings }
+  findings.push({ kind: 'line-of-units', line: units.line, lastLine: units.lastLine })
+  return { header: record, first: position + 2, findings }
+}
+
+/** Whether the first record stands out from the numbers or dates below it. */
+export function hasCertainHeader(records: readonly TextRecord[]): boolean {
+  return judge(records, 0) === 'header'
+}
+
+/** The most common number of cells; of several, the one that comes first. */
+export function usualWidth(records: readonly TextRecord[]): number {
+  const counts = new Map<number, number>()
+  for (const { cells } of records) counts.set(cells.length, (counts.get(cells.length) ?? 0) + 1)
+  return [...counts].reduce((a, b) => (b[1] > a[1] ? b : a), [1, 0])[0]
+}
+
+/** Whether a record has all the names of a header, as the next export of the same table does. */
+export function hasNamesOf(header: readonly string[], cells: readonly string[]): boolean {
+  const named = header.find((name) => name !== '')
+  if (named === undefined || cells.length < header.length || !cells.includes(named)) return false
+  const names = new Set(cells)
+  return header.every((name) => names.has(name))
+}
+
+function findFirstOfTable(records: readonly TextRecord[]): { position: number; verdict: Verdict } {
+  const width = usualWidth(records.filter(({ cells }) => cells.length > 1))
+  const verdicts = new Map<number, Verdict>()
+  const verdictAt = (position: number): Verdict => {
+    const verdict = verdicts.get(position) ?? judge(records, position)
+    verdicts.set(position, verdict)
+    return verdict
   }
-  // Names of groups may stand above the names of their columns.
-  const header =
-    filledCells(at(full)) < filledCells(table[full + 1] ?? at(full)) &&
-    hasFormats(below(full + 1), width) &&
-    isHeader(full + 1)
-      ? full + 1
-      : full
-  const units = table[header + 1]
-  const hasUnits = units !== undefined && looksLikeUnits(units, below(header + 1), width)
-  return from(header, header + (hasUnits ? 2 : 1))
+  const certain = candidates(records, width).findLast((at) => verdictAt(at) === 'header')
+  let position = certain ?? 0
+  while (position < records.length - 1 && isTitle(records, position, width, verdictAt)) position++
+  return { position, verdict: verdictAt(position) }
 }
 
-/** The number of the last column with a value. */
-function reachOf({ cells }: TextRecord): number {
-  return cells.findLastIndex((cell) => cell.trim() !== '') + 1
+/** The positions of records that are fuller than all above them. Only these can be the header. */
+function candidates(records: readonly TextRecord[], width: number): number[] {
+  const found: number[] = []
+  let fullest = 0
+  let hasUsual = false
+  for (const [position, { cells, quotes }] of records.entries()) {
+    const before = records[found.at(-1) ?? -1]?.cells ?? []
+    if (found.length === CANDIDATES_MAX || (before.length > 1 && hasNamesOf(before, cells))) break
+    const filled = filledCells(cells)
+    const isUsual = cells.length === width
+    const isNote = quotes === 'none' && /^(?:# |##|-- |\/\/ )/.test(cells[0] ?? '')
+    if (filled > fullest || (isUsual && !hasUsual)) found.push(position)
+    if (isNote) continue
+    if (isUsual && filled === width) break
+    fullest = Math.max(fullest, filled)
+    hasUsual ||= isUsual
+  }
+  return found
 }
 
-function filledCells({ cells }: TextRecord): number {
+/** Whether a record is a title or a remark by its shape alone. */
+function isTitle(
+  records: readonly TextRecord[],
+  position: number,
+  width: number,
+  verdictAt: (position: number) => Verdict,
+): boolean {
+  const { cells, lastLine } = records[position] as TextRecord
+  const next = records[position + 1] as TextRecord
+  const [first = ''] = cells
+  const isLone = first.trim() !== '' && filledCells(cells) === 1
+  const isSetOff = next.line > lastLine + 1
+  if (width === 1) return false
+  if (cells.length === width)
+    return (
+      isLone &&
+      (isSetOff || (width > 2 && filledCells(next.cells) === width)) &&
+      verdictAt(position) === 'text'
+    )
+  if (/^(?:#|--|\/\/)/.test(first) && cells.length !== next.cells.length) return true
+  // R writes no name for its first column.
+  if (cells.length === width - 1 && next.cells.length === width && !isSetOff)
+    return isLone && verdictAt(position + 1) === 'text' && records[position]?.quotes === 'none'
+  return isLone || (isSetOff && verdictAt(position) !== 'header')
+}
+
+function filledCells(cells: readonly string[]): number {
   return cells.filter((cell) => cell.trim() !== '').length
 }
 
-/** The last column with a value in most records. */
-function usualReach(records: readonly TextRecord[]): number {
-  const counts = new Map<number, number>()
-  for (const record of records) {
-    const reach = reachOf(record)
-    counts.set(reach, (counts.get(reach) ?? 0) + 1)
-  }
-  return [...counts].reduce((a, b) => (b[1] > a[1] || (b[1] === a[1] && b[0] > a[0]) ? b : a))[0]
-}
-
-/** Returns the formats of each column, ignoring totals and remarks; null for text or no cells. */
-export function columnFormats(
-  records: readonly TextRecord[],
-  width: number,
-): Array<readonly CellFormat[] | null> {
-  const rows = records.filter(
-    (record) => !looksLikeTotal(record) && (record.cells.length > 1 || width === 1),
+/** The records of the usual width, up to a second header. */
+export function rowsBelow(header: readonly string[], records: readonly TextRecord[]): TextRecord[] {
+  const second = records.findIndex(({ cells }) => hasNamesOf(header, cells))
+  const rows = second === -1 ? records : records.slice(0, second === 0 ? undefined : second)
+  const width = usualWidth(rows)
+  const usual = rows.filter(
+    ({ cells, quotes }) =>
+      quotes !== 'stray' &&
+      (cells.length === width || cells.length === header.length) &&
+      !hasNamesOf(header, cells),
   )
-  return Array.from({ length: width }, (_, index) => {
-    const cells = rows.map(({ cells }) => cells[index] ?? '').filter((cell) => cell.trim() !== '')
-    const formats = cells.length === 0 ? [] : matching(CELL_FORMATS, cells)
-    return formats.length === 0 ? null : formats
-  })
+  // A remark below the table may have delimiters for all columns.
+  const last = usual.at(-1)?.cells ?? []
+  return usual.length > 1 && last.length > 1 && filledCells(last) === 1 ? usual.slice(0, -1) : usual
 }
 
-function hasFormats(records: readonly TextRecord[], width: number): boolean {
-  return columnFormats(records, width).some((formats) => formats !== null)
+function judge(records: readonly TextRecord[], position: number): Verdict {
+  const { cells } = records[position] as TextRecord
+  const rest = records.slice(position + 1)
+  const below = rowsBelow(cells, rest)
+  if (rest.length === 0)
+    return cells.some((cell) => /^[-\d.,:/ ]*\d$/.test(cell)) ? 'maybe-row' : 'text'
+  const formats = findFormats(below, cells.length)
+  const compared = [...cells.keys()].filter(
+    (at) => formats[at] !== null && cells[at]?.trim() !== '',
+  )
+  const valued = compared.filter((at) => hasValue(cells[at] ?? ''))
+  const fitting = valued.filter((at) => !isMisfit(cells[at] ?? '', formats[at]))
+  if (valued.length === 0) return compared.length === 0 ? 'text' : 'maybe-header'
+  if (fitting.length === 0) return 'header'
+  const areYears = fitting.every((at) => YEAR.test(cells[at] ?? ''))
+  if (fitting.length < valued.length) return areYears ? 'header' : 'maybe-header'
+  return areYears ? judgeYears(cells, below) : judgeValues(cells, fitting, formats, below)
 }
 
-/** Whether a cell stands out from the numbers or dates below it, or all is text. */
-function looksLikeHeader(
-  { cells }: TextRecord,
+/** Judges a record whose numbers may be years that name columns. */
+function judgeYears(cells: readonly string[], below: readonly TextRecord[]): Verdict {
+  const places = [...cells.keys()].filter((at) => YEAR.test(cells[at] ?? ''))
+  const steps = stepsOf(places.map((at) => cells[at] ?? ''))
+  const isOrdered =
+    steps.length > 0 && [1, -1].some((sign) => steps.every((step) => sign * step > 0))
+  const isAboveYears = places.every((at) =>
+    below.every((row) => !hasValue(row.cells[at] ?? '') || YEAR.test(row.cells[at] ?? '')),
+  )
+  if (!isAboveYears) return isOrdered ? 'header' : 'maybe-header'
+  return isOrdered && steps.every((step) => Math.abs(step) === 1) ? 'maybe-header' : 'maybe-row'
+}
+
+/** Judges a record whose cells all have the formats of those below. */
+function judgeValues(
+  cells: readonly string[],
+  fitting: readonly number[],
+  formats: RowFormats,
   below: readonly TextRecord[],
-  width: number,
-): boolean {
-  const formats = columnFormats(below, width)
-  const written = cells.flatMap((cell, index) => (cell.trim() === '' ? [] : [{ cell, index }]))
-  const compared = written.filter(({ index }) => formats[index] !== null && index < width)
-  const fitting = compared.filter(
-    ({ cell, index }) => matching(formats[index] ?? [], [cell]).length > 0,
+): Verdict {
+  const isEven = (row: readonly string[]): boolean => {
+    const [step = 0, ...others] = stepsOf(fitting.map((at) => row[at] ?? ''))
+    return step > 0 && others.length > 0 && others.every((other) => other === step)
+  }
+  // Columns without names are numbered from 0 by pandas.
+  const isNumbered = cells.length > 1 && cells.every((cell, at) => cell === String(at))
+  if (isNumbered || (isEven(cells) && !isEven(below[0]?.cells ?? []))) return 'maybe-header'
+  // Names that are numbers stand to the right of those that are words.
+  const hasLateText = cells.some(
+    (cell, at) => at > (fitting[0] ?? 0) && formats[at] === null && cell !== '',
   )
-  // Columns of numbers may be named 2023, 2024 and so on.
-  if (fitting.length > 0)
-    return (
-      fitting.every(({ cell }) => /^ *(?:19|20)[0-9]{2} *$/.test(cell)) &&
-      (fitting.length < compared.length || areConsecutive(fitting.map(({ cell }) => Number(cell))))
-    )
-  if (compared.length > 0 || below.length > 0) return true
-  return written.every(({ cell }) => matching(CELL_FORMATS, [cell]).length === 0)
+  return hasLateText || !fitting.every((at) => NUMBER.test(cells[at] ?? '')) ? 'row' : 'maybe-row'
 }
 
-function areConsecutive(years: readonly number[]): boolean {
-  return years.length > 1 && years.every((year, index) => year === (years[0] ?? 0) + index)
+function stepsOf(numbers: readonly string[]): number[] {
+  return numbers.slice(1).map((number, index) => Number(number) - Number(numbers[index]))
 }
 
 /** Whether a record is a row of units, such as `,kg,€`, between the header and the data. */
-function looksLikeUnits(
-  { cells }: TextRecord,
-  below: readonly TextRecord[],
-  width: number,
-): boolean {
-  const formats = columnFormats(below, width)
-  return (
-    cells.some((cell) => cell.trim() === '') &&
-    cells.every(
-      (cell, index) =>
-        cell.trim() === '' || (formats[index] !== null && /^[^0-9]{1,12}$/.test(cell)),
-    )
-  )
+function isUnits({ cells }: TextRecord, below: readonly TextRecord[]): boolean {
+  const isUnit = (cell: string): boolean => hasValue(cell) && /^[^0-9]{1,12}$/.test(cell)
+  if (below.length < 2 || cells[0] !== '' || !cells.every((cell) => cell === '' || isUnit(cell)))
+    return false
+  const formats = findFormats(below, cells.length)
+  return cells.every((cell, at) => cell === '' || isMisfit(cell, formats[at]))
 }

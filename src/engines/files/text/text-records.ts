@@ -4,8 +4,12 @@
  */
 export interface Dialect {
   readonly delimiter: string
+  /** Empty when quotes are ordinary characters. */
   readonly quote: string
-  /** The character before a quote that belongs to a cell: the quote itself, or a backslash. */
+  /**
+   * The character before a quote that belongs to a cell: the quote itself, or a backslash. A
+   * backslash without a quote is the text format of PostgreSQL's COPY.
+   */
   readonly escape: string
 }
 
@@ -13,21 +17,46 @@ export interface TextRecord {
   readonly cells: readonly string[]
   /** Line of its first character, from 1. */
   readonly line: number
+  readonly lastLine: number
+  /** `stray`: a cell begins with a quote but does not end with it, so the cells are a guess. */
+  readonly quotes: 'none' | 'regular' | 'stray'
+  /** Whether a carriage return without a line feed ends the record. */
+  readonly endsWithReturn: boolean
 }
 
-/** A quote that is still open after so many characters is an ordinary character. */
-const QUOTED_MAX = 2 ** 23
+export const LINE_END = /\r\n|\n|\r/
+/** A quote that is still open after so many characters is a stray one. */
+const QUOTED_MAX = 2 ** 26
+/** A longer incomplete record is split again only when its text has doubled. */
+const RETRIED_MAX = 2 ** 16
+const COPY_ESCAPES: Readonly<Record<string, string>> = {
+  b: '\b',
+  f: '\f',
+  n: '\n',
+  r: '\r',
+  t: '\t',
+  v: '\v',
+  '\\': '\\',
+}
+
+export function isBlank({ cells }: TextRecord): boolean {
+  return cells.every((cell) => cell.trim() === '')
+}
 
 /** Splits one text that arrives in chunks. */
 export class RecordSplitter {
   readonly #dialect: Dialect
-  /** The expected number of cells, which decides between two interpretations of stray quotes. */
+  /** The expected number of cells, which decides between readings of quotes; 0 if unknown. */
   readonly #width: number
+  readonly #skipLines: number
   #text = ''
+  #retryLength = 0
   #line: number
   #hasOpenQuote = false
 
-  constructor(dialect: Dialect, width: number, firstLine = 1) {
+  /** @param skipLines the last line that is passed over, whatever quotes it has */
+  constructor(dialect: Dialect, width: number, firstLine = 1, skipLines = 0) {
+    this.#skipLines = skipLines
     this.#dialect = dialect
     this.#width = width
     this.#line = firstLine
@@ -42,48 +71,80 @@ export class RecordSplitter {
   push(chunk: string, last: boolean): TextRecord[] {
     const text = this.#text + chunk
     const records: TextRecord[] = []
+    if (!last && text.length < this.#retryLength) {
+      this.#text = text
+      return records
+    }
     let start = 0
+    let newline = text.indexOf('\n')
     let carriageReturn = text.indexOf('\r')
     while (start < text.length) {
-      const newline = text.indexOf('\n', start)
+      if (newline !== -1 && newline < start) newline = text.indexOf('\n', start)
       if (carriageReturn !== -1 && carriageReturn < start)
         carriageReturn = text.indexOf('\r', start)
       const end = earliest(newline, carriageReturn, text.length)
       // The second half of a Windows line end may be in the next chunk.
       if (!last && end >= text.length - 1) break
+      if (this.#line <= this.#skipLines) {
+        this.#line++
+        start = end + (text.startsWith('\r\n', end) ? 2 : 1)
+        continue
+      }
       const record = this.#record(text, start, end, last)
       if (record === null) break
-      records.push({ cells: record.cells, line: this.#line })
-      this.#line += 1 + (record.end === end ? 0 : countLineEnds(text, start, record.end))
-      start = record.end + (text.startsWith('\r\n', record.end) ? 2 : 1)
+      const line = this.#line
+      const lastLine = line + (record.end === end ? 0 : countLineEnds(text, start, record.end))
+      const isPair = text.startsWith('\r\n', record.end)
+      const endsWithReturn = !isPair && text[record.end] === '\r'
+      records.push({ cells: record.cells, line, lastLine, quotes: record.quotes, endsWithReturn })
+      this.#line = lastLine + 1
+      start = record.end + (isPair ? 2 : 1)
     }
     this.#text = text.slice(start)
+    this.#retryLength = this.#text.length > RETRIED_MAX ? 2 * this.#text.length : 0
     return records
   }
 
   /** Returns null when the record continues in the next chunk. */
-  #record(text: string, start: number, end: number, last: boolean): Cells | null {
+  #record(text: string, start: number, end: number, last: boolean): Reading | null {
     const line = text.slice(start, end)
-    const { delimiter, quote } = this.#dialect
-    if (!line.includes(quote)) return { cells: line.split(delimiter), end }
+    const { delimiter, quote, escape } = this.#dialect
+    if (quote === '' || !line.includes(quote)) {
+      const cells = line.split(delimiter)
+      const isEscaped = quote === '' && escape !== '' && line.includes(escape)
+      return { cells: isEscaped ? cells.map(copyValue) : cells, end, quotes: 'none' }
+    }
     const regular = splitCells(text, start, text.length, this.#dialect, 'refuse')
     const complete =
       typeof regular === 'object' ? regular.end < text.length - 1 : regular !== 'open'
     if (!complete && !last && text.length - start < QUOTED_MAX) return null
     this.#hasOpenQuote ||= regular === 'open'
-    if (
-      typeof regular === 'object' &&
-      (regular.end === end || regular.cells.length === this.#width)
-    )
-      return regular
+    if (typeof regular === 'object' && !this.#swallowsRows(regular, text.slice(start, regular.end)))
+      return { cells: regular.cells, end: regular.end, quotes: 'regular' }
     const readings = [
       splitCells(text, start, end, this.#dialect, 'literal'),
       splitCells(text, start, end, this.#dialect, 'inside'),
     ].filter((reading) => typeof reading === 'object')
     const fitting = readings.find(({ cells }) => cells.length === this.#width)
-    return fitting ?? (typeof regular === 'object' ? regular : (readings[0] as Cells))
+    return { ...(fitting ?? (readings[0] as Cells)), quotes: 'stray' }
+  }
+
+  /** Whether a record of several lines is no row, whereas one of its lines would be. */
+  #swallowsRows({ cells }: Cells, text: string): boolean {
+    if (cells.length === this.#width || this.#width === 0) return false
+    const lines = text.split(LINE_END)
+    const { delimiter } = this.#dialect
+    return lines.length > 1 && lines.some((line) => line.split(delimiter).length === this.#width)
   }
 }
+
+/** Undoes the escapes of COPY's text format. An empty cell is null. */
+function copyValue(cell: string): string {
+  if (cell === '\\N') return ''
+  return cell.replaceAll(/\\(.)/g, (written, letter: string) => COPY_ESCAPES[letter] ?? written)
+}
+
+type Reading = Cells & Pick<TextRecord, 'quotes'>
 
 interface Cells {
   readonly cells: readonly string[]
@@ -133,12 +194,15 @@ function quotedCell(
   { delimiter, quote, escape }: Dialect,
   strayInside: boolean,
 ): { readonly value: string; readonly end: number } | 'open' | 'stray' {
-  const unescaped = (value: string): string => value.replaceAll(escape + quote, quote)
+  const unescaped = (value: string): string =>
+    escape === quote
+      ? value.replaceAll(quote + quote, quote)
+      : value.replaceAll(/\\(["'\\])/g, '$1')
   for (let from = start; ;) {
     const close = text.indexOf(quote, from)
     if (close === -1 || close >= limit) return 'open'
     from = close + 1
-    if (escape !== quote && text[close - 1] === escape) continue
+    if (escape !== quote && isEscaped(text, close)) continue
     if (escape === quote && text[from] === quote && from < limit) {
       from++
       continue
@@ -150,6 +214,13 @@ function quotedCell(
       return { value: unescaped(text.slice(start, close)), end }
     if (!strayInside) return 'stray'
   }
+}
+
+/** Whether an odd number of backslashes stands before a character. */
+function isEscaped(text: string, offset: number): boolean {
+  let first = offset
+  while (text[first - 1] === '\\') first--
+  return (offset - first) % 2 === 1
 }
 
 function withoutOuterQuotes(cell: string, quote: string): string {

@@ -6,7 +6,7 @@ import type { TextLayout } from './layout.ts'
 import type { TextSource } from './text-source.ts'
 
 /** A layout with the ids of its formats. */
-type StoredLayout = Omit<TextLayout, 'formats' | 'passedOver'> & {
+type StoredLayout = Omit<TextLayout, 'formats'> & {
   readonly formats: ReadonlyArray<readonly string[] | null>
 }
 
@@ -30,29 +30,26 @@ export function resumeText({
   isLayoutFinal,
 }: Pick<TextSource, 'encoding' | 'end' | 'evidence' | 'layout' | 'isLayoutFinal'>): string | null {
   if (end === null) return null
-  const { passedOver: _, formats, ...cut } = layout
-  const ids = formats.map((some) => some?.map(({ id }) => id) ?? null)
-  const stored = { ...cut, formats: ids }
+  const formats = layout.formats.map((some) => some?.map(({ id }) => id) ?? null)
+  const stored = { ...layout, formats }
   const resume: TextResume = { encoding, ...end, layout: stored, isLayoutFinal, evidence }
   return JSON.stringify(resume)
 }
 
-export function storedLayout(
-  { formats: ids, ...cut }: StoredLayout,
-  formats: readonly CellFormat[],
-): TextLayout {
+export function storedLayout(layout: StoredLayout, formats: readonly CellFormat[]): TextLayout {
   const known = new Map(formats.map((format) => [format.id, format]))
   return {
-    ...cut,
-    formats: ids.map((some) => some?.flatMap((id) => known.get(id) ?? []) ?? null),
-    passedOver: [],
+    ...layout,
+    formats: layout.formats.map((some) => some?.flatMap((id) => known.get(id) ?? []) ?? null),
   }
 }
 
-/** Whether both layouts cut the same text into the same cells. */
-export function isSameLayout(
-  { formats: _, passedOver: _above, ...a }: TextLayout,
-  { formats: _stored, ...b }: StoredLayout,
-): boolean {
-  return isDeepStrictEqual(a, b)
+/** Whether both layouts make the same rows and notices of lines that raise no notice. */
+export function isSameLayout(found: TextLayout, stored: StoredLayout): boolean {
+  const compared = (layout: TextLayout | StoredLayout): unknown => ({
+    ...layout,
+    formats: layout.formats.map((some) => some === null),
+    hasLongRows: null,
+  })
+  return isDeepStrictEqual(compared(found), compared(stored))
 }

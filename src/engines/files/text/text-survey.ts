@@ -1,8 +1,8 @@
 /** Reads the bytes of a text file once, to detect its encoding and count its lines. */
 import { isAscii, isUtf8 } from 'node:buffer'
-import type { FileHandle } from 'node:fs/promises'
-import type { TableNotice } from '../../file-tables.ts'
+import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { fileError } from '../file-error.ts'
+import type { TextBytes } from './text-bytes.ts'
 
 export interface TextSurvey {
   /** A WHATWG encoding name, such as utf-8. */
@@ -19,46 +19,40 @@ export interface TextSurvey {
 }
 
 const CHUNK_BYTES = 2 ** 20
+/** So many first bytes show whether a file is UTF-16 or binary. */
+const START_BYTES = 1024
+const BACKSPACE = 0x08
 const LINE_FEED = 0x0a
 const CARRIAGE_RETURN = 0x0d
 const QUOTE = 0x22
+const BACKSLASH = 0x5c
 
 /** @param label the WHATWG encoding label from the settings */
 export async function surveyText(
-  file: FileHandle,
+  { size, read }: TextBytes,
   name: string,
   label: string | undefined,
   signal: AbortSignal,
 ): Promise<TextSurvey> {
-  const chunk = Buffer.allocUnsafe(CHUNK_BYTES)
-  const { size } = await file.stat()
   let position = 0
   const census = new LineCensus()
   let hasUnicode = false
+  let hasZeros = false
   const survey = (encoding: string, more: Partial<TextSurvey> = {}): TextSurvey => {
     const usual = { isPlain: false, isGuess: false, damagedLine: null }
     return { encoding, bytes: size, census, ...usual, ...more }
   }
   while (position < size) {
     signal.throwIfAborted()
-    const { bytesRead } = await file.read(
-      chunk,
-      0,
-      Math.min(CHUNK_BYTES, size - position),
-      position,
-    )
-    if (bytesRead === 0) break
-    const bytes = chunk.subarray(0, bytesRead)
+    const bytes = await read(position, Math.min(CHUNK_BYTES, size - position))
+    if (bytes.length === 0) break
     if (position === 0) {
       const encoding = label === undefined ? encodingOfStart(bytes) : encodingOfLabel(label, name)
       if (encoding !== null && encoding !== 'utf-8') return survey(encoding)
+      if (isBinary(bytes)) throw binaryError(name, bytes)
     }
-    const nul = bytes.indexOf(0)
-    if (nul !== -1) {
-      census.add(bytes.subarray(0, nul))
-      throw binaryError(name, census.lineEnds + 1, bytes)
-    }
-    const whole = position + bytesRead < size ? bytes.subarray(0, wholeCharacters(bytes)) : bytes
+    hasZeros ||= bytes.includes(0)
+    const whole = position + bytes.length < size ? bytes.subarray(0, wholeCharacters(bytes)) : bytes
     if (!isUtf8(whole)) {
       const damage = damageOf(whole)
       if (label === undefined && !hasUnicode && !damage.isRare)
@@ -69,7 +63,7 @@ export async function surveyText(
     census.add(whole)
     position += whole.length
   }
-  return survey('utf-8', { isPlain: !census.hasOnlyReturns })
+  return survey('utf-8', { isPlain: !census.hasOnlyReturns && !hasZeros })
 }
 
 /** Returns the length without an incomplete last character. */
@@ -96,7 +90,7 @@ function encodingOfStart(bytes: Uint8Array): string | null {
   if (bytes[0] === 0xff && bytes[1] === 0xfe) return 'utf-16le'
   if (bytes[0] === 0xfe && bytes[1] === 0xff) return 'utf-16be'
   if (bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf) return 'utf-8'
-  const start = bytes.subarray(0, 1024)
+  const start = bytes.subarray(0, START_BYTES)
   const zeros = [0, 0]
   start.forEach((byte, index) => {
     if (byte === 0) zeros[index % 2] = (zeros[index % 2] ?? 0) + 1
@@ -119,7 +113,16 @@ function encodingOfLabel(label: string, file: string): string {
   }
 }
 
-function binaryError(file: string, line: number, bytes: Buffer): Error {
+/** Whether zero bytes show a file that is no text at all, rather than one with damaged lines. */
+function isBinary(bytes: Buffer): boolean {
+  const start = bytes.subarray(0, START_BYTES)
+  const zero = start.indexOf(0)
+  if (zero === -1) return false
+  const lineEnd = start.indexOf(LINE_FEED)
+  return lineEnd === -1 || zero < lineEnd || start.some((byte) => byte > 0 && byte < BACKSPACE)
+}
+
+function binaryError(file: string, bytes: Buffer): Error {
   return bytes.subarray(0, 2).toString('latin1') === 'PK'
     ? fileError(
         { file },
@@ -127,7 +130,7 @@ function binaryError(file: string, line: number, bytes: Buffer): Error {
         'Rename a workbook to end in .xlsx, or unpack the archive.',
       )
     : fileError(
-        { file, line },
+        { file },
         'the text has a zero byte.',
         'Save the file as text again, or take it out of the folder.',
       )
@@ -136,11 +139,13 @@ function binaryError(file: string, line: number, bytes: Buffer): Error {
 export function encodingNotices(
   file: string,
   { encoding, isGuess, damagedLine }: TextSurvey,
+  settings: TableSettings,
 ): TableNotice[] {
   const common = {
-    nextStep: 'Set encoding of the table if letters look wrong.',
+    nextStep: `Set encoding of the table: to ${encoding} if the letters look right.`,
     file,
     column: null,
+    isDoubt: settings.encoding === undefined,
   }
   if (isGuess)
     return [
@@ -168,6 +173,7 @@ export class LineCensus {
   lineEnds = 0
   blankLines = 0
   hasQuotes = false
+  hasBackslashes = false
   /** Whether the lines end with carriage returns alone, as on old Macs. */
   hasOnlyReturns = false
   #lineBytes = 0
@@ -188,6 +194,7 @@ export class LineCensus {
     }
     this.#lineBytes += bytes.length - start
     this.hasQuotes ||= bytes.includes(QUOTE)
+    this.hasBackslashes ||= bytes.includes(BACKSLASH)
     this.hasOnlyReturns = this.lineEnds === 0 && bytes.includes(CARRIAGE_RETURN)
   }
 }

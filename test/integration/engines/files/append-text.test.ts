@@ -68,7 +68,9 @@ describe('appendTextFile', () => {
       const { table } = await reader.read([file], settings)
       await appendFile(file.path, String(text).slice(end))
       const grown = await reader.append(file, table, settings)
-      if (grown !== null) expect(grown).toMatchObject({ columns: whole.columns, rows: whole.rows })
+      if (grown === null) continue
+      expect(grown).toMatchObject({ columns: whole.columns, rows: whole.rows })
+      expect(grown.table.notices).toEqual(whole.table.notices)
     }
   })
 })

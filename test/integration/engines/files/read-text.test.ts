@@ -1,5 +1,5 @@
 import { rm, writeFile } from 'node:fs/promises'
-import { gzipSync } from 'node:zlib'
+import { gzipSync, zstdCompressSync } from 'node:zlib'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { TextReader } from './text-reader.ts'
 import { TEXT_SAMPLES } from './text-samples.ts'
@@ -19,6 +19,39 @@ describe('readTextFiles', () => {
     expect(
       found.table.notices.map(({ kind, line }) => (line === null ? kind : `${kind} ${line}`)),
     ).toEqual(notices)
+  })
+
+  const many = (delimiter: string): string =>
+    `id${delimiter}note\n${`1${delimiter}${'x'.repeat(300)}\n`.repeat(2000)}`
+
+  it.each([
+    ['a.csv', ',', '#2,a\n', ['#2|a'], []],
+    ['a.csv', ',', ',\n2,"C:\\"\n', ['|', '2|C:\\'], []],
+    ['a.csv', ',', '2\n', ['2|'], ['line-too-short']],
+    ['a.csv', ',', '2,"a\n3,b"\n', ['2|a\n3,b'], ['rows-in-cell']],
+    ['a.csv', ',', 'id,note\n2,a\n', ['2|a'], ['repeated-header']],
+    ['a.tsv', '\t', '2\t"a"\n3\t5" b\n', ['2|"a"', '3|5" b'], []],
+    ['a.tsv', '\t', '2\t\\N\n3\ta\\\\b\n', ['2|', '3|a\\b'], []],
+  ])(
+    'judges a long %s with %j by its late lines %j',
+    async (name, delimiter, late, rows, kinds) => {
+      const text = many(delimiter) + late + `4${delimiter}${'y'.repeat(300)}\n`.repeat(100)
+      const found = await reader.read([await reader.put(name, text)])
+      expect(found.rows.slice(2000, -100)).toEqual(rows)
+      const aboutLines = found.table.notices.filter(({ column }) => column === null)
+      expect(aboutLines.map(({ kind, line }) => [kind, line])).toEqual(
+        kinds.map((kind) => [kind, 2002]),
+      )
+    },
+  )
+
+  it('reads a cell of many megabytes', async () => {
+    const cell = 'a line, and more\n'.repeat(600_000)
+    const { rows, table } = await reader.read([
+      await reader.put('a.csv', `id,note\n1,"${cell}"\n2,b\n`),
+    ])
+    expect(rows.map((row) => row.length)).toEqual([cell.length + 2, 3])
+    expect(table.notices).toEqual([])
   })
 
   it('matches the columns of several files by name', async () => {
@@ -42,7 +75,13 @@ describe('readTextFiles', () => {
   })
 
   it.each([
-    ['a zero byte', 'a,b\n1,2\n3,\0\n', /^bad\.csv, line 3: .*zero byte/],
+    ['binary data', 'first\0second\n', /^bad\.csv: .*zero byte/],
+    ['half of a Zstandard frame', zstdCompressSync('a,b\n1,2\n').subarray(0, -2), /unpacked/],
+    [
+      'text after an archive',
+      Buffer.concat([gzipSync('a\n1\n'), Buffer.from('\0\n2')]),
+      /unpacked/,
+    ],
     ['a workbook', Buffer.from('PK\u0003\u0004\0\0'), /^bad\.csv: .*workbook/],
     ['half of a gzip file', gzipSync('a,b\n1,2\n').subarray(0, 20), /^bad\.csv: .*unpacked/],
   ])('refuses %s', async (_, text, message) => {

@@ -13,6 +13,7 @@ export interface TextSample {
 }
 
 const PEOPLE = { columns: 'id BIGINT, name VARCHAR', rows: ['1|Zoë', '2|Ann'] }
+const SKIPPABLE = Buffer.from([0x53, 0x2a, 0x4d, 0x18, 2, 0, 0, 0, 7, 7])
 const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1')
 const utf16 = (text: string): Buffer => Buffer.from(text, 'utf16le')
 
@@ -50,7 +51,13 @@ export const TEXT_SAMPLES: readonly TextSample[] = [
   { of: 'old Mac line ends', text: 'id,name\r1,Zoë\r2,Ann\r', ...PEOPLE },
   { of: 'mixed line ends', text: 'id,name\r\n1,Zoë\n2,Ann\r\n', ...PEOPLE },
   { of: 'no last line end', text: 'id,name\n1,Zoë\n2,Ann', ...PEOPLE },
-  { of: 'empty lines', text: '\nid,name\n\n1,Zoë\n   \n,\n2,Ann\n\n,\n', ...PEOPLE },
+  { of: 'empty lines', text: '\nid,name\n\n1,Zoë\n   \n2,Ann\n\n', ...PEOPLE },
+  {
+    of: 'bare delimiters below',
+    text: 'id,name\n1,Zoë\n2,Ann\n,\n,\n',
+    ...PEOPLE,
+    notices: ['line-below-table 4'],
+  },
   { of: 'spaces after commas', text: 'id, name\n1, Zoë\n2, "Ann"\n', ...PEOPLE },
   {
     of: 'spaces after commas and quotes in the header',
@@ -60,6 +67,28 @@ export const TEXT_SAMPLES: readonly TextSample[] = [
   },
   { of: 'gzip', text: gzipSync('id,name\n1,Zoë\n2,Ann\n'), ...PEOPLE },
   { of: 'Zstandard', text: zstdCompressSync('id,name\n1,Zoë\n2,Ann\n'), ...PEOPLE },
+  {
+    of: 'gzip with several members',
+    text: Buffer.concat([gzipSync('id,name\n1,Zo'), gzipSync('ë\n2,Ann\n'), Buffer.alloc(9)]),
+    ...PEOPLE,
+  },
+  {
+    of: 'Zstandard with several frames, some of them skippable',
+    text: Buffer.concat([
+      SKIPPABLE,
+      zstdCompressSync('id,name\n1,Zo'),
+      SKIPPABLE,
+      zstdCompressSync('ë\n2,Ann\n'),
+    ]),
+    ...PEOPLE,
+  },
+  {
+    of: 'an export that gains a column',
+    text: 'id,name\n1,Zoë\n2,Ann,7\n3,Bo,8\n',
+    columns: 'id BIGINT, name VARCHAR, column2 BIGINT',
+    rows: ['1|Zoë|', '2|Ann|7', '3|Bo|8'],
+    notices: ['line-too-long 3'],
+  },
   {
     of: 'line ends and delimiters in quotes',
     text: 'id,name\r\n1,"a\nb, ""c"""\r\n2,\r\n',
@@ -71,18 +100,20 @@ export const TEXT_SAMPLES: readonly TextSample[] = [
     text: 'id,name\n1,"Big" Joe\n2,5" pipe\n3,"4 inch\n4,"x"\n',
     columns: 'id BIGINT, name VARCHAR',
     rows: ['1|"Big" Joe', '2|5" pipe', '3|"4 inch', '4|x'],
+    notices: ['stray-quote 2', 'stray-quote 4'],
   },
   {
     of: 'missing last cells',
     text: 'id,a,b\n1,x,y\n2\n3,z\n',
     columns: 'id BIGINT, a VARCHAR, b VARCHAR',
     rows: ['1|x|y', '2||', '3|z|'],
+    notices: ['line-too-short 3'],
   },
   {
     of: 'a line with too many cells',
     text: 'id,name\n1,a\n2,b,c\n3,d,\n4,"e,f"\n',
-    columns: 'id BIGINT, name VARCHAR',
-    rows: ['1|a', '3|d', '4|e,f'],
+    columns: 'id BIGINT, name VARCHAR, column2 VARCHAR',
+    rows: ['1|a|', '2|b|c', '3|d|', '4|e,f|'],
     notices: ['line-too-long 3'],
   },
   {
@@ -90,7 +121,8 @@ export const TEXT_SAMPLES: readonly TextSample[] = [
     text: 'Sales 2024,,\n,,\nid,day,sum\n1,2024-01-01,5\n2,2024-01-02,7\n\nTotal,,12\n',
     columns: 'id BIGINT, day DATE, sum BIGINT',
     rows: ['1|2024-01-01|5', '2|2024-01-02|7'],
-    notices: ['line-above-table 1', 'line-below-table 7'],
+    settings: { footer: 1 },
+    notices: ['line-above-table 1'],
   },
   {
     of: 'a total that could be a value',
@@ -104,14 +136,14 @@ export const TEXT_SAMPLES: readonly TextSample[] = [
     text: 'name,sum\nnorth,5\nsouth,7\n\n(2 rows)\n',
     columns: 'name VARCHAR, sum BIGINT',
     rows: ['north|5', 'south|7'],
-    notices: ['line-below-table 5'],
+    notices: ['line-left-out 5'],
   },
   {
     of: 'comments',
     text: '# exported, today\nid,name\n1,a\n# 2,b,c\n3,d\n4,e\n5,f\n',
     columns: 'id BIGINT, name VARCHAR',
     rows: ['1|a', '3|d', '4|e', '5|f'],
-    notices: ['line-above-table 1'],
+    notices: ['line-above-table 1', 'line-left-out 4'],
   },
   {
     of: 'a header in the middle',
@@ -143,11 +175,17 @@ export const TEXT_SAMPLES: readonly TextSample[] = [
     of: 'one column with empty lines',
     text: 'a\n1\n\n2\n\n\n',
     columns: 'a BIGINT',
-    rows: ['1', '', '2'],
+    rows: ['1', '', '2', '', ''],
   },
   { of: 'nothing', text: '', columns: 'column0 VARCHAR', rows: [] },
   { of: 'only a header', text: 'a,b\n', columns: 'a VARCHAR, b VARCHAR', rows: [] },
-  { of: 'one row', text: '1,x\n', columns: 'column0 BIGINT, column1 VARCHAR', rows: ['1|x'] },
+  {
+    of: 'one row',
+    text: '1,x\n',
+    columns: 'column0 BIGINT, column1 VARCHAR',
+    rows: ['1|x'],
+    notices: ['assumed-no-header 1'],
+  },
   {
     of: 'decimal commas',
     text: 'a;b;c\n1,5;1.234;1.234,5\n2;3.000;7\n',

@@ -1,5 +1,10 @@
 import { describe, expect, it } from 'vitest'
-import { findLayout } from '../../../../../src/engines/files/text/layout.ts'
+import type { TableSettings } from '../../../../../src/engines/file-tables.ts'
+import { findLayout, type TextLayout } from '../../../../../src/engines/files/text/layout.ts'
+
+function layoutOf(text: string, settings: TableSettings): TextLayout {
+  return findLayout({ text, isWhole: true, isTsv: false }, settings)
+}
 
 /** A text, its delimiter, its columns, and the line of its first row. */
 const CASES: ReadonlyArray<
@@ -26,10 +31,10 @@ const CASES: ReadonlyArray<
   ['1,n/a\n2,5\n', ',', 'column0 column1', 1],
   ['id,2024\n1,5\n', ',', 'id 2024', 2],
   ['country,2019,2020\nde,1,2\n', ',', 'country 2019 2020', 2],
-  ['a,b\n1,2,3\n4,5,6\n', ',', 'a b column2', 2],
+  ['a,b\n1,2,3\n1,5,6\n', ',', 'a b', 2],
   ['a,b,c\n1\n2,3\n4\n', ',', 'a b c', 2],
   ['#id,name\n1,a\n2,b\n', ',', '#id name', 2],
-  ['a,b\n', ',', 'a b', null],
+  ['a,b\n', ',', 'a b', 2],
   ['', null, 'column0', null],
   // Lines above the table.
   ['Report 2024,,\n,,\nid,name,x\n1,a,2\n2,b,3\n', ',', 'id name x', 4],
@@ -48,7 +53,7 @@ const CASES: ReadonlyArray<
 
 describe('findLayout', () => {
   it.each(CASES)('finds the table in %j', (text, delimiter, columns, firstRow) => {
-    const layout = findLayout(text, {})
+    const layout = layoutOf(text, {})
     expect(layout.names.join(' ')).toBe(columns)
     expect(layout.skipLines).toBe(firstRow === null ? null : firstRow - 1)
     if (delimiter !== null) expect(layout.dialect.delimiter).toBe(delimiter)
@@ -56,19 +61,19 @@ describe('findLayout', () => {
 
   it('follows the settings of the table', () => {
     const text = 'x\na;b,c\n1;2,3\n'
-    expect(findLayout(text, { skip: 1, delimiter: ',' }).names).toEqual(['a;b', 'c'])
-    expect(findLayout('a,b\nc,d\n', { header: false })).toMatchObject({
+    expect(layoutOf(text, { skip: 1, delimiter: ',' }).names).toEqual(['a;b', 'c'])
+    expect(layoutOf('a,b\nc,d\n', { header: false })).toMatchObject({
       names: ['column0', 'column1'],
       skipLines: 0,
     })
-    expect(findLayout('1,2\n3,4\n', { header: true })).toMatchObject({
+    expect(layoutOf('1,2\n3,4\n', { header: true })).toMatchObject({
       names: ['1', '2'],
       skipLines: 1,
     })
   })
 
   it('numbers repeated names as DuckDB does', () => {
-    expect(findLayout('a,A,a_1,,a\n1,2,3,4,5\n', {}).names).toEqual([
+    expect(layoutOf('a,A,a_1,,a\n1,2,3,4,5\n', {}).names).toEqual([
       'a',
       'A_1',
       'a_1_1',

@@ -1,0 +1,59 @@
+/**
+ * Lets DuckDB read a long text in place, which is several times faster than a clean copy. That is
+ * right only where DuckDB either refuses the text or finds the same rows as `TableRows` would.
+ */
+import type { TableSettings } from '../../file-tables.ts'
+import { csvSource } from './csv-reader.ts'
+import type { TextLayout } from './layout.ts'
+import { LineNotices } from './line-notices.ts'
+import { TableRows } from './table-rows.ts'
+import { readTail, type TextBytes } from './text-bytes.ts'
+import { RecordSplitter } from './text-records.ts'
+import type { LineCensus, TextSurvey } from './text-survey.ts'
+
+/** A shorter text is always copied, which takes a few milliseconds. */
+const DIRECT_BYTES_MIN = 2 ** 19
+const TAIL_STARTS_MAX = 8
+
+/** Returns an SQL FROM item with the text columns c0, c1, …; null if the text needs a copy. */
+export async function directSource(
+  path: string,
+  bytes: TextBytes,
+  survey: TextSurvey,
+  layout: TextLayout,
+  settings: TableSettings,
+): Promise<string | null> {
+  const { skipLines, isRegular, isSpaced, isUndivided, width, trailing } = layout
+  const { delimiter, quote, escape } = layout.dialect
+  const isStandard = escape === quote && trailing === 0
+  if (survey.bytes < DIRECT_BYTES_MIN || !survey.isPlain || !isStandard) return null
+  if (skipLines === null || !isRegular || !endsPlainly(await readTail(bytes), layout, settings))
+    return null
+  // DuckDB then refuses the commas that need a notice.
+  const dialect = { delimiter: isUndivided ? ',' : delimiter, quote, escape }
+  return csvSource({ path, dialect, width, skipLines, isCopy: false, isSpaced })
+}
+
+/** Whether the last lines are ordinary rows, when read from a line that begins outside of quotes. */
+function endsPlainly(tail: string, layout: TextLayout, settings: TableSettings): boolean {
+  for (let start = 0, tries = 0; tries < TAIL_STARTS_MAX; tries++) {
+    const records = new RecordSplitter(layout.dialect, layout.width).push(tail.slice(start), true)
+    const lines = new LineNotices()
+    const table = new TableRows(layout, settings, lines)
+    if (table.take(records, true).length > 0 && lines.isEmpty) return table.canResume
+    start = tail.indexOf('\n', start) + 1
+    if (start === 0 || !layout.hasLongRows) break
+  }
+  return false
+}
+
+/**
+ * Whether DuckDB has found a row in each line that is not blank. It silently skips some lines with
+ * unusual ends, and joins those between two stray quotes.
+ */
+export function hasAllRows(rows: number, census: LineCensus, layout: TextLayout): boolean {
+  const lines = census.lines - (layout.skipLines ?? 0)
+  if (layout.hasLongRows) return rows > 0 && rows < lines
+  const blanks = layout.width === 1 ? 0 : census.blankLines - layout.blankLinesAbove
+  return rows === lines - blanks
+}

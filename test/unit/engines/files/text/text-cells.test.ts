@@ -1,0 +1,125 @@
+import fc from 'fast-check'
+import { describe, expect, it } from 'vitest'
+import type { TableSettings } from '../../../../../src/engines/file-tables.ts'
+import { readTextCells } from '../../../../../src/engines/files/text/text-cells.ts'
+
+/** The header and the rows with | between their cells, and the doubts with their first lines. */
+function read(text: string, settings: TableSettings = {}): { table: string[]; doubts: string[] } {
+  const { names, rows, lines } = readTextCells(
+    text,
+    text.includes('\t') ? 't.tsv' : 't.csv',
+    settings,
+  )
+  const doubts = lines.notices('t').filter(({ isDoubt }) => isDoubt)
+  return {
+    table: [names, ...rows].map((row) => names.map((_, at) => row[at] ?? '').join('|')),
+    doubts: doubts.map(({ kind, line }) => `${kind} ${line}`),
+  }
+}
+
+describe('readTextCells', () => {
+  it.each<[string, ...string[]]>([
+    ['a,n\n#1,1\n-- x,2\nTotal,3\nb,4\n', 'a|n', '#1|1', '-- x|2', 'Total|3', 'b|4'],
+    ['tag\n#a\nTotal\n', 'tag', '#a', 'Total'],
+    ['#,name\n1,a\n', '#|name', '1|a'],
+    ['a,b\n1,"C:\\dir\\"\n2,"{""k"": ""\\""x""}"\n', 'a|b', '1|C:\\dir\\', '2|{"k": "\\"x"}'],
+    ['a,b\n1,"say \\"hi\\", go"\n', 'a|b', '1|say "hi", go'],
+    ['a,b\nx;y;z,1\nu;v;w,2\n', 'a|b', 'x;y;z|1', 'u;v;w|2'],
+    ['tags\na;b\nc;d;e\nf\n', 'tags', 'a;b', 'c;d;e', 'f'],
+    ['a;b\n1,5;2,5\n', 'a|b', '1,5|2,5'],
+    ['1,5;x\n2,5;y\n', 'column0|column1', '1,5|x', '2,5|y'],
+    ['item,2024,2023\nsales,10,9\n', 'item|2024|2023', 'sales|10|9'],
+    ['"a","b"\n"1",5,6\n"2",7,8\n', 'column0|a|b', '1|5|6', '2|7|8'],
+    ['a,b\n1,2,\n3,4,\n', 'a|b', '1|2', '3|4'],
+    ['a,,\n1,2,3\n', 'a|column1|column2', '1|2|3'],
+    ['a,b\n x , y\nz,  \n', 'a|b', ' x | y', 'z|  '],
+    ['a,b\n1,2\n,\n3,4\n', 'a|b', '1|2', '|', '3|4'],
+    ['a\n1\n""\n', 'a', '1', ''],
+    ['a\n\n1\n\n', 'a', '', '1', ''],
+    ['a,n\nx,1\nn,b,a\n2,y,z\n', 'a|n|b', 'x|1|', 'z|2|y'],
+    ['a\tb\n1\t"x" y\n2\t"z"\n', 'a|b', '1|"x" y', '2|"z"'],
+    ['a\tb\n1\t"5"" x"\n2\t"y\tz"\n', 'a|b', '1|5" x', '2|y\tz'],
+    ['a\tb\n1\tC:\\dir\\temp\n', 'a|b', '1|C:\\dir\\temp'],
+    ['a\tb\n\\N\tx\\ty\\\\\n2\t"z"\n', 'a|b', '|x\ty\\', '2|"z"'],
+  ])('reads %j without a doubt', (text, ...table) => {
+    expect(read(text)).toEqual({ table, doubts: [] })
+  })
+
+  it.each<[string, string, TableSettings, ...string[]]>([
+    ['Title\n\na,b\n1,2\n', 'line-above-table 1', { skip: 2 }, 'a|b', '1|2'],
+    ['size,36,38\nx,5,7\n', 'assumed-no-header 1', { header: true }, 'size|36|38', 'x|5|7'],
+    [
+      'a,b\nx,1,2\ny,3,4\n',
+      'assumed-row-names 1',
+      { rowNames: true },
+      'column0|a|b',
+      'x|1|2',
+      'y|3|4',
+    ],
+    ['a\nx;y\nu;v\np;q\n', 'assumed-delimiter 1', { delimiter: ',' }, 'a', 'x;y', 'u;v', 'p;q'],
+    ['a\nx\ny, z\nu\n', 'undivided-line 3', { delimiter: '\t' }, 'a', 'x', 'y, z', 'u'],
+    ['a\tb\n1\t"x"\n', 'quotes-kept 2', { quote: '"' }, 'a|b', '1|x'],
+    ["'a','b'\n1,2\n", 'quotes-removed 1', { quote: "'" }, 'a|b', '1|2'],
+    ['a\tb\n1\tx\\\\y\n', 'backslashes-kept 2', { escape: 'backslash' }, 'a|b', '1|x\\y'],
+    ['a\tb\n1\tC:\\temp\n', 'backslashes-kept 2', { escape: 'none' }, 'a|b', '1|C:\\temp'],
+    ['a,b\n1,"x\n2,y\n', 'stray-quote 2', { quote: 'none' }, 'a|b', '1|"x', '2|y'],
+    ['a,b\n1,"x\n2,y"\n3,z\n', 'rows-in-cell 2', { quote: 'none' }, 'a|b', '1|"x', '2|y"', '3|z'],
+    ['a,b\nx,y\na,b\n', 'row-like-header 3', { header: true }, 'a|b', 'x|y', 'a|b'],
+    ['a,b\n1,2\nTotal,2\n', 'total-row 3', { footer: 1 }, 'a|b', '1|2'],
+    ['a,b\n1,2\n3,4\n(2 rows)\n', 'line-left-out 4', { footer: 1 }, 'a|b', '1|2', '3|4'],
+    ['a\n1\n\n', 'line-below-table 3', { footer: 0 }, 'a', '1', ''],
+  ])('doubts %j with %s until %j is set', (text, doubt, settings, ...table) => {
+    expect(read(text).doubts).toEqual([doubt])
+    expect(read(text, settings)).toEqual({ table, doubts: [] })
+  })
+
+  it.each([
+    ['a,b\n1,2\n3,\0\n5,6\n', 'zero-byte 3', 'a|b', '1|2', '5|6'],
+    ['a,b\n1,2\n3,4\n5', 'line-too-short 4', 'a|b', '1|2', '3|4', '5|'],
+    ['a,n\nx,1\ny, z,2\nu,3\n', 'line-left-out 3', 'a|n', 'x|1', 'u|3'],
+    ['a\nx\ry\n', 'lone-return 2', 'a', 'x', 'y'],
+  ])('names the damaged line of %j', (text, doubt, ...table) => {
+    expect(read(text)).toEqual({ table, doubts: [doubt] })
+  })
+
+  it('puts each line into the header, a row or a notice', () => {
+    const piece = fc.constantFrom(
+      ',',
+      ',',
+      ',',
+      ';',
+      '\t',
+      '"',
+      '""',
+      '\\',
+      '#',
+      ' ',
+      '1',
+      'Total',
+      '\0',
+    )
+    const line = fc.tuple(fc.array(piece, { maxLength: 3 }), fc.array(piece, { maxLength: 3 }))
+    const lines = fc.array(fc.option(line, { freq: 10 }), { maxLength: 60, size: 'max' })
+    const property = fc.property(lines, fc.constantFrom('\n', '\r\n', '\r'), (parts, end) => {
+      // A mark shows where each line that is not empty ends up.
+      const written = parts.map((part, at) =>
+        part?.map((side) => side.join('')).join(`<${at + 1}>`),
+      )
+      const found = readTextCells(written.join(end), 't.csv', {})
+      const cells = [found.layout.header ?? [], ...found.rows].flat().join()
+      const notices = found.lines.notices('t.csv')
+      const ranges = notices.map(({ line: first, message }) => ({
+        first: first ?? 0,
+        last: Number(/(\d+):/.exec(message)?.[1]),
+      }))
+      const lost = written.flatMap((text, at) => {
+        const isNamed = ranges.some(({ first, last }) => first <= at + 1 && at + 1 <= last)
+        return text === undefined || isNamed || cells.includes(`<${at + 1}>`) ? [] : [at + 1]
+      })
+      expect(lost).toEqual([])
+      for (const some of Map.groupBy(notices, ({ kind }) => kind).values())
+        expect(some.length).toBeLessThanOrEqual(11)
+    })
+    fc.assert(property, { numRuns: 200, seed: 1 })
+  })
+})
