@@ -2,6 +2,8 @@
 import type { TableNotice } from '../../file-tables.ts'
 
 interface Wording {
+  /** The kind of the notice, if it is not the key of the wording. */
+  readonly kind?: string
   /** Follows the numbers of the lines. */
   readonly finding: string
   readonly nextStep: string | null
@@ -69,9 +71,15 @@ const WORDINGS = {
     finding: 'more cells than the header, so values beyond it are in columns without a name',
     nextStep: `If the table has gained columns, name them in the header. ${REPAIR_CELLS}`,
   },
+  'long-line-left-out': {
+    kind: 'line-too-long',
+    finding: 'left out for having more cells than the table has columns',
+    nextStep: REPAIR_CELLS,
+  },
   'line-left-out': {
-    finding: 'left out, because the cells do not match the columns',
-    nextStep: `${REPAIR_CELLS} For lines below the table, set footer to their number.`,
+    finding: 'left out, as a remark, or because its few cells do not match the columns',
+    nextStep:
+      'Repair the line. For lines below the table, set footer of the table to their number.',
   },
   'zero-byte': {
     finding: 'left out because of a zero byte',
@@ -143,8 +151,8 @@ export class LineNotices {
   }
 
   notices(file: string): TableNotice[] {
-    return [...this.#ranges].flatMap(([kind, ranges]) => {
-      const { finding, nextStep, isHarmless }: Wording = WORDINGS[kind]
+    return [...this.#ranges].flatMap(([key, ranges]) => {
+      const { kind = key, finding, nextStep, isHarmless }: Wording = WORDINGS[key]
       return ranges.map((range) => ({
         kind,
         message: `${rangeName(range)}: ${finding}.`,

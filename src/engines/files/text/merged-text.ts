@@ -7,12 +7,9 @@ import { gunzipSync } from 'node:zlib'
 import type { TableSettings } from '../../file-tables.ts'
 import { FILE_COLUMN } from '../columns/partition-types.ts'
 import type { ReadContext, SourceFile } from '../types.ts'
-import { isBlank } from './dialect.ts'
-import { findLayout } from './layout.ts'
 import { SMALL_BYTES_MAX } from './text-batches.ts'
-import { RecordSplitter } from './text-records.ts'
+import { readTextCells } from './text-cells.ts'
 import { openTextSource, type TextSource } from './text-source.ts'
-import { looksLikeTotal } from './total-row.ts'
 
 /** A source of one file, or of several. Then its first column has the position of a row's file. */
 export interface OpenFiles {
@@ -30,6 +27,15 @@ interface RegularFile {
   readonly rows: ReadonlyArray<readonly string[]>
 }
 
+const MERGED_SETTINGS: TableSettings = {
+  encoding: 'utf-8',
+  quote: '"',
+  escape: 'none',
+  header: true,
+  skip: 0,
+  footer: 0,
+  rowNames: false,
+}
 const UNPACKED_BYTES_MAX = 16 * SMALL_BYTES_MAX
 
 /** Opens the files of a batch in their order: runs of regular files together, the others alone. */
@@ -59,7 +65,7 @@ export async function openBatch(
   return opened
 }
 
-/** Returns null for a file with anything but a header and rows of equal length. */
+/** Returns null for a file that raises a notice. */
 function regularFile(
   file: SourceFile,
   settings: TableSettings,
@@ -69,29 +75,13 @@ function regularFile(
   if (decoded === null) return null
   const { text, encoding } = decoded
   if (text.includes('\0') || (isGrowing && !text.endsWith('\n'))) return null
-  const layout = findLayout(text, settings)
-  const { dialect, header, names } = layout
-  if (layout.passedOver.length > 0 || layout.hasNotes || layout.isSpaced) return null
-  const splitter = new RecordSplitter(dialect, names.length)
-  const below = splitter.push(text, true).filter(({ line }) => line > (settings.skip ?? 0))
-  if (header !== null && below.shift()?.cells.join('\0') !== header.join('\0')) return null
-  const records = names.length > 1 ? below.filter((record) => !isBlank(record)) : below
-  const last = records.at(-1)
-  const isRegular =
-    !splitter.hasOpenQuote &&
-    (last === undefined || !looksLikeTotal(last)) &&
-    records.every(
-      (record) =>
-        record.cells.length === names.length &&
-        !isBlank(record) &&
-        !record.cells.every((cell, index) => cell === header?.[index]),
-    )
-  if (!isRegular) return null
-  const rows = records.map(({ cells }) => cells)
+  const { layout, names, rows, lines } = readTextCells(text, file.name, settings)
+  if (!lines.isEmpty) return null
+  const { dialect, header } = layout
   const isUnused = (index: number): boolean =>
     header !== null &&
     (header[index] ?? '').trim() === '' &&
-    rows.every((cells) => cells[index]?.trim() === '')
+    rows.every((cells) => (cells[index] ?? '').trim() === '')
   return {
     file,
     encoding,
@@ -140,7 +130,7 @@ async function openMerged(
   const path = join(context.scratchDir, `${randomUUID()}.csv`)
   await writeFile(path, `${lines.join('\n')}\n`, { mode: 0o600 })
   const name = `${first.name} to ${run.at(-1)?.file.name}`
-  const settings = { ...context.settings, delimiter, encoding: 'utf-8', header: true, skip: 0 }
+  const settings = { ...context.settings, ...MERGED_SETTINGS, delimiter }
   const merged = { path, name, partitions: {} }
   const source = await openTextSource(merged, { ...context, settings }, false)
   const { dialect, names } = source.layout

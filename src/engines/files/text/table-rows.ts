@@ -121,8 +121,10 @@ export class TableRows {
         header?.slice(cells.length).join('') === '' &&
         this.#isUnnamedEnd(cells))
     if (!isComplete) {
-      if (!this.#canPlace(record, expected)) return this.#note('line-left-out', record)
-      this.#note(cells.length < expected ? 'line-too-short' : 'line-too-long', record)
+      const isShort = cells.length < expected
+      if (!this.#canPlace(record, expected))
+        return this.#note(isShort ? 'line-left-out' : 'long-line-left-out', record)
+      this.#note(isShort ? 'line-too-short' : 'line-too-long', record)
     }
     if (record.quotes === 'stray') this.#note('stray-quote', record)
     else if (record.lastLine > record.line && this.#holdsRows(record))

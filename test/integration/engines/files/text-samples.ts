@@ -143,7 +143,7 @@ export const TEXT_SAMPLES: readonly TextSample[] = [
     text: '# exported, today\nid,name\n1,a\n# 2,b,c\n3,d\n4,e\n5,f\n',
     columns: 'id BIGINT, name VARCHAR',
     rows: ['1|a', '3|d', '4|e', '5|f'],
-    notices: ['line-above-table 1', 'line-left-out 4'],
+    notices: ['line-above-table 1', 'line-too-long 4'],
   },
   {
     of: 'a header in the middle',

@@ -76,7 +76,7 @@ describe('readTextCells', () => {
   it.each([
     ['a,b\n1,2\n3,\0\n5,6\n', 'zero-byte 3', 'a|b', '1|2', '5|6'],
     ['a,b\n1,2\n3,4\n5', 'line-too-short 4', 'a|b', '1|2', '3|4', '5|'],
-    ['a,n\nx,1\ny, z,2\nu,3\n', 'line-left-out 3', 'a|n', 'x|1', 'u|3'],
+    ['a,n\nx,1\ny, z,2\nu,3\n', 'line-too-long 3', 'a|n', 'x|1', 'u|3'],
     ['a\nx\ry\n', 'lone-return 2', 'a', 'x', 'y'],
   ])('names the damaged line of %j', (text, doubt, ...table) => {
     expect(read(text)).toEqual({ table, doubts: [doubt] })
