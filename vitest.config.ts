@@ -85,6 +85,7 @@ const long = [
     'wrong-settings',
   ].map((name) => `test/integration/monitoring/${name}.test.ts`),
   'test/integration/servers/access.test.ts',
+  'test/integration/servers/postgres/advisory-locks.test.ts',
   'test/integration/servers/postgres/limits.test.ts',
   'test/integration/servers/postgres/relay/client-state.test.ts',
   'test/integration/servers/postgres/mesh-login.test.ts',

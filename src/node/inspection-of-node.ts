@@ -24,6 +24,7 @@ export interface NodePlanes extends StatusDeps {
   readonly closers: Closers
   readonly serverLinks: ServerLinksPlane
   readonly postgresClients: ClientServices
+  readonly advisoryLocks: PostgresInspection['advisoryLocks']
   readonly messages: MessagesPlane
 }
 
@@ -101,6 +102,7 @@ function inspectMesh({
   databaseViews,
   serverLinks,
   postgresClients,
+  advisoryLocks,
   control,
   closers,
 }: NodePlanes): Omit<Inspection, keyof QueryInspection> {
@@ -118,6 +120,7 @@ function inspectMesh({
     engineOf: (database) => engines.get(database),
     postgresServers: serverLinks.targets,
     postgresClients,
+    advisoryLocks,
     distances,
     status: control.status,
     formerPorts: control.formerPorts,

@@ -27,6 +27,7 @@ import { NO_PLUGINS, type NodePlugins } from './plugins.ts'
 import { openQueries } from '../queries/open-queries.ts'
 import { openUsers } from '../servers/access/users/open-users.ts'
 import { openRestarts } from './restarts/open-restarts.ts'
+import { openAdvisoryLocks } from '../servers/postgres/advisory-locks/open-advisory-locks.ts'
 import { openServerLinks } from '../servers/postgres/links/open-server-links.ts'
 import { openClientServices } from '../servers/postgres/open-client-services.ts'
 
@@ -87,6 +88,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     const serverLinks = await openServerLinks({ ...routed, queries })
     closers.keep('server links', serverLinks)
     const postgresClients = await openClientServices(routed)
+    const advisoryLocks = closers.keep('advisory locks', await openAdvisoryLocks(routed))
     await load.start()
     await membership.start()
     await users.start(coordination.agreement)
@@ -104,7 +106,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     await membership.join()
     isStarted = true
     messages.handleStarted()
-    return createMeshNode({ ...planes, postgresClients, control, closers })
+    return createMeshNode({ ...planes, postgresClients, advisoryLocks, control, closers })
   } catch (error) {
     await closers.close()
     throw error

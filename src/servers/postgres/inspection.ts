@@ -6,6 +6,7 @@ import type { FollowedSession, RelayedSession } from '../../queries/log/relayed-
 import type { EventView } from '../../monitoring/events/views.ts'
 import type { NodeInspection } from '../../monitoring/inspection.ts'
 import type { ServerInspection } from '../inspection.ts'
+import type { AdvisoryLocks } from './advisory-locks/open-advisory-locks.ts'
 import type { ServerTargets } from './links/server-targets.ts'
 import type { TlsOptions } from './protection.ts'
 
@@ -21,6 +22,7 @@ export interface PostgresInspection
   /** Connections to PostgreSQL servers of the mesh, for sessions that speak the protocol. */
   readonly postgresServers: ServerTargets
   readonly postgresClients: ClientServices
+  readonly advisoryLocks: Pick<AdvisoryLocks, 'linkFor'>
   /** Returns the local engine of a database. */
   engineOf(database: string): QueryEngine | undefined
   /** Records the statements of a relayed session as queries of this node. */

@@ -152,7 +152,7 @@ const FUNCTIONS: Readonly<Record<string, ReadonlyArray<readonly [string, string]
     ],
     ['setting_name, missing_ok', setting('NULL')],
   ],
-  // There is nothing to unlock: the functions that take a lock do not exist here.
+  // The session has released its locks by the time that it asks for this result.
   pg_advisory_unlock_all: [['', "''"]],
   set_config: [['setting_name, new_value, is_local', 'new_value']],
   to_regclass: [['x', objectId('relation', 'x')]],

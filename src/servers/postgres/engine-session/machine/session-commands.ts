@@ -46,6 +46,7 @@ function* discard(state: SessionState, { what }: CommandOf<'discard'>): Steps<vo
     if (state.block.isExplicit)
       throw new SessionError('25001', 'DISCARD ALL cannot run inside a transaction block')
     yield* state.closePortals(true)
+    yield* state.block.locks.unlockAll()
     state.dropStatement(null)
     state.settings.resetAll()
   }

@@ -1,6 +1,8 @@
 /** Finds the types of a statement's parameters and columns before it runs. */
 import { MeshError } from '../../../../base/errors.ts'
 import { valueType } from '../../encoding/types.ts'
+import { describeLockCalls } from '../locks/lock-calls.ts'
+import { withAnswers } from '../locks/lock-statement.ts'
 import type { QueryCommand } from '../statements/commands.ts'
 import type { Statement } from '../statements/statements.ts'
 import type { PreparedStatement } from './portal.ts'
@@ -23,6 +25,7 @@ export function* describe(state: SessionState, prepared: PreparedStatement): Ste
 
 function* ask(state: SessionState, statement: Statement): Steps<Description> {
   try {
+    if (statement.lockCalls.length > 0) return yield* describeLockCalls(statement)
     return yield* perform({ kind: 'describe', sql: statement.sql })
   } catch (error) {
     const { returnsRows, mayWrite } = statement.command as QueryCommand
@@ -42,8 +45,9 @@ function isUnknownQuestion(error: unknown): boolean {
 /** Finds the columns of a read by starting it with nulls for its parameters. */
 function* columnsByRunning(
   state: SessionState,
-  { sql, parameters: count }: Statement,
+  { sql: given, lockCalls, parameters: count }: Statement,
 ): Steps<Description['columns']> {
+  const sql = withAnswers(given, lockCalls)
   const cursor = state.nextCursor()
   const parameters = Array.from({ length: count }, () => null)
   const { columns } = yield* perform({ kind: 'open', cursor, sql, parameters })

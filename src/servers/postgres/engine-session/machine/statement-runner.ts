@@ -3,6 +3,7 @@ import type { RowColumn } from '../../wire/server-messages.ts'
 import { MeshError } from '../../../../base/errors.ts'
 import { valueType } from '../../encoding/types.ts'
 import { readParameter } from '../../encoding/parameters.ts'
+import { openLockCalls } from '../locks/lock-calls.ts'
 import { CHANGES, type QueryCommand } from '../statements/commands.ts'
 import { type Portal, type Rows, withFormats } from './portal.ts'
 import { describe } from './statement-description.ts'
@@ -38,7 +39,8 @@ export function* columnsOf(
   { returnsRows, mayWrite }: QueryCommand,
 ): Steps<readonly RowColumn[] | null> {
   if (!returnsRows) return null
-  const { columns } = mayWrite
+  const hasEffects = mayWrite || (portal.statement as Statement).lockCalls.length > 0
+  const { columns } = hasEffects
     ? yield* describe(state, portal.prepared)
     : yield* open(state, portal)
   return columns === null ? null : withFormats(columns, portal.formats)
@@ -125,7 +127,10 @@ const NEEDS_TYPES = /no function matches|best candidate|explicit type cast|unnes
  */
 function* openTyped(state: SessionState, portal: Portal, cursor: number): Steps<Opened> {
   const { parameters, untyped, prepared } = portal
-  const { sql } = portal.statement as Statement
+  const statement = portal.statement as Statement
+  if (statement.lockCalls.length > 0)
+    return yield* openLockCalls(state, statement, parameters, cursor)
+  const { sql } = statement
   // A failed attempt would end the transaction.
   const mayTry = untyped.length === 0 || !state.block.isInEngine
   if (mayTry) {

@@ -7,6 +7,7 @@
  */
 import { MeshError } from '../../../../base/errors.ts'
 import type { SessionSettings, TransactionModes } from '../../settings/session-settings.ts'
+import { HeldLocks } from '../locks/held-locks.ts'
 import type { Command, SavepointStep } from '../statements/commands.ts'
 import { SessionError } from '../session-error.ts'
 import { perform, type Steps } from './work.ts'
@@ -15,6 +16,8 @@ interface Savepoint {
   readonly name: string
   /** Writes in the engine's transaction at the savepoint; null if none was open. */
   readonly engineWrites: number | null
+  /** Advisory locks of the transaction at the savepoint. */
+  readonly lockCount: number
 }
 
 const SAVEPOINTS_MAX = 1_000
@@ -22,6 +25,7 @@ const SAVEPOINTS_MAX = 1_000
 const SNAPSHOT_LEVELS: ReadonlySet<string> = new Set(['repeatable read', 'serializable'])
 
 export class TransactionBlock {
+  readonly locks = new HeldLocks()
   /** An `implicit` block is several statements without BEGIN that succeed or fail together. */
   #kind: 'none' | 'implicit' | 'explicit' = 'none'
   #isFailed = false
@@ -78,6 +82,7 @@ export class TransactionBlock {
 
   *endImplicit(): Steps<void> {
     if (this.#kind === 'implicit') yield* this.end(true)
+    else if (this.#kind === 'none') yield* this.locks.endTransaction()
   }
 
   /** Begins an explicit transaction. Returns false if one was already open. */
@@ -129,6 +134,11 @@ export class TransactionBlock {
 
   /** Handles a failed statement, after which engines discard the whole transaction. */
   *fail(): Steps<void> {
+    yield* this.#discard()
+    yield* this.locks.endTransaction(this.#savepoints.at(-1)?.lockCount)
+  }
+
+  *#discard(): Steps<void> {
     if (this.#kind === 'none') return
     if (this.#kind === 'explicit') this.#isFailed = true
     else this.#kind = 'none'
@@ -155,6 +165,8 @@ export class TransactionBlock {
     } catch (error) {
       this.#settings.handleEnd(false)
       throw error
+    } finally {
+      yield* this.locks.endTransaction()
     }
     this.#settings.handleEnd(isCommitted)
     return isCommitted
@@ -171,7 +183,11 @@ export class TransactionBlock {
     if (step === 'set') {
       if (this.#savepoints.length >= SAVEPOINTS_MAX)
         throw new SessionError('54000', `a transaction has at most ${SAVEPOINTS_MAX} savepoints`)
-      this.#savepoints.push({ name, engineWrites: this.#engineWrites })
+      this.#savepoints.push({
+        name,
+        engineWrites: this.#engineWrites,
+        lockCount: this.locks.transactionCount,
+      })
       return
     }
     const at = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name)
@@ -180,6 +196,7 @@ export class TransactionBlock {
     if (step === 'release') this.#savepoints.length = at
     else {
       yield* this.#rollBackTo(found, at)
+      yield* this.locks.endTransaction(found.lockCount)
       this.#settings.handleSavepoint(step, name)
     }
   }

@@ -3,6 +3,7 @@
  * the result, so that it reads like ordinary code and needs neither a clock nor a promise.
  */
 import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
+import type { Lock } from '../../advisory-locks/core/lock-table.ts'
 import type { CopyStatement } from '../../encoding/copy/copy-statement.ts'
 import type { ReportFields, RowColumn } from '../../wire/server-messages.ts'
 
@@ -55,6 +56,9 @@ export type Work =
   | { readonly kind: 'begin'; readonly access: 'read' | 'write' }
   | { readonly kind: 'commit' }
   | { readonly kind: 'rollback' }
+  /** Takes an advisory lock that the session does not have yet. */
+  | { readonly kind: 'lock'; readonly lock: Lock; readonly mayWait: boolean }
+  | { readonly kind: 'unlock'; readonly locks: readonly Lock[] }
 
 export type WorkKind = Work['kind']
 
@@ -76,6 +80,9 @@ export interface WorkResults {
   readonly begin: null
   readonly commit: null
   readonly rollback: null
+  /** Whether the lock was granted. */
+  readonly lock: boolean
+  readonly unlock: null
 }
 
 export interface ClientMessage {

@@ -1,4 +1,5 @@
 /** Does the work of a session: runs its queries in the mesh, and holds their results. */
+import { background } from '../../../../base/background.ts'
 import { toRequest } from '../../../../client/request.ts'
 import type { QueryValue } from '../../../../query-protocol/core/query-value.ts'
 import type { Timer } from '../../../../base/time/clock.ts'
@@ -17,6 +18,7 @@ import { typeOfField } from '../../encoding/types.ts'
 import type { SessionDeps } from '../../session.ts'
 import type { SessionSettings } from '../../settings/session-settings.ts'
 import type { Description, Fetched, Opened, Work, WorkResults } from '../machine/work.ts'
+import { LockWork } from '../locks/lock-work.ts'
 import { SessionError } from '../session-error.ts'
 import { MeshTransaction, type SendRequest } from './mesh-transaction.ts'
 import { SessionCopy } from './session-copy.ts'
@@ -40,9 +42,12 @@ export class MeshWork {
   readonly #settings: SessionSettings
   readonly #catalog: Catalog
   readonly #copy: SessionCopy
+  readonly #locks: LockWork
   readonly #closed = new AbortController()
   readonly #cursors = new Map<number, Cursor>()
   #transaction: MeshTransaction | null = null
+  /** Resolves when the latest commit or rollback has ended. */
+  #ending: Promise<unknown> = Promise.resolve()
   #running = new AbortController()
   #keepAliveTimer: Timer | null = null
   /** Takes the data of COPY FROM STDIN. */
@@ -53,6 +58,7 @@ export class MeshWork {
     this.#deps = deps
     this.#settings = settings
     const { inspection, login } = deps
+    this.#locks = new LockWork(deps, settings, () => this.close())
     this.#copy = new SessionCopy(inspection, login.database)
     this.#catalog = openCatalog(inspection, login.database, {
       user: login.user,
@@ -94,6 +100,11 @@ export class MeshWork {
       case 'rollback':
         await this.#end(work.kind)
         return null
+      case 'lock':
+        return await this.#locks.lock(work.lock, work.mayWait, this.#nextSignal())
+      case 'unlock':
+        await this.#locks.unlock(work.locks)
+        return null
     }
   }
 
@@ -105,6 +116,8 @@ export class MeshWork {
   /** Cancels all queries, and rolls back an open transaction. */
   close(): void {
     this.#closed.abort()
+    // A commit cannot be cancelled, and the next holder of the locks must see it.
+    background(this.#ending.then(() => this.#locks.close()))
     this.#keepAliveTimer?.cancel()
   }
 
@@ -174,7 +187,15 @@ export class MeshWork {
     const transaction = this.#transaction
     if (step === 'commit') await this.#holdCursors()
     this.#transaction = null
-    await transaction?.end(step, this.#request(step.toUpperCase(), []))
+    const ending = transaction?.end(step, this.#request(step.toUpperCase(), []))
+    this.#ending = Promise.allSettled([ending])
+    await ending
+  }
+
+  /** Returns the signal that cancels the statement that starts now. */
+  #nextSignal(): AbortSignal {
+    this.#running = new AbortController()
+    return AbortSignal.any([this.#closed.signal, this.#running.signal])
   }
 
   /** Runs a statement. `ask` can wrap it, for example to describe it instead. */
@@ -183,8 +204,8 @@ export class MeshWork {
     values: readonly QueryValue[],
     ask: (sql: string) => string = (asked) => asked,
   ): Promise<QueryResponse> {
-    this.#running = new AbortController()
-    const signal = AbortSignal.any([this.#closed.signal, this.#running.signal])
+    const signal = this.#nextSignal()
+    if (this.#locks.hasLocks) await this.#locks.confirm(signal)
     const plan = await this.#catalog.plan(sql)
     const parameters = withLists(values, plan)
     try {

@@ -1,6 +1,7 @@
 /** Splits the text of a query into statements. */
 import { outlineSql, type SqlToken } from '../../../../sql/outline.ts'
 import { splitAtSemicolons } from '../../../../sql/statements.ts'
+import { type LockCall, readLockCalls } from '../locks/lock-statement.ts'
 import { type Command, readCommand } from './commands.ts'
 
 export interface Statement {
@@ -11,6 +12,8 @@ export interface Statement {
   readonly command: Command
   /** The highest number of a parameter: `$3` makes three. */
   readonly parameters: number
+  /** Calls of advisory lock functions, which the session makes itself. */
+  readonly lockCalls: readonly LockCall[]
 }
 
 /** Returns no statement for a text that is empty. @throws SessionError for a malformed command */
@@ -21,7 +24,8 @@ export function readStatements(text: string): Statement[] {
     const { tokens } = outlineSql(sql)
     if (tokens.length > 0) {
       const command = readCommand(sql, tokens)
-      statements.push({ sql, offset, command, parameters: countParameters(tokens) })
+      const lockCalls = command.kind === 'query' ? readLockCalls(sql, tokens) : []
+      statements.push({ sql, offset, command, lockCalls, parameters: countParameters(tokens) })
     }
     offset += sql.length + 1
   }

@@ -80,7 +80,7 @@ describe('commands of a session', () => {
   it('answers what pools send before the next client', () => {
     const { run } = open()
     expect(run('SELECT pg_advisory_unlock_all(); CLOSE ALL; UNLISTEN *; RESET ALL;')).toEqual([
-      'RowDescription i 23',
+      'RowDescription i 2278',
       'DataRow 1',
       'CommandComplete SELECT 1',
       'CommandComplete CLOSE CURSOR ALL',

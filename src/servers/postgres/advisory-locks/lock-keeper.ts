@@ -1,0 +1,89 @@
+/** Keeps the advisory locks of the databases whose primary is at this node. */
+import { type Lock, LockTable } from './core/lock-table.ts'
+import type { Endpoint, LockAnswer, LockRequest } from './lock-messages.ts'
+
+/** Locks and waits of all databases together. */
+const CLAIMS_MAX = 100_000
+
+/** Returns why a node's sessions may have no locks on the database here; null if they may. */
+export type LockRefusal = (database: string) => string | null
+
+interface Owner {
+  readonly session: number
+  readonly database: string
+  readonly client: Client
+  /** The request that is answered when the awaited lock is granted. */
+  waitingId: number
+}
+
+interface Client {
+  readonly answer: (answer: LockAnswer) => void
+  readonly refusalOf: LockRefusal
+  readonly owners: Map<number, Owner>
+}
+
+export class LockKeeper {
+  readonly #table = new LockTable<Owner>(CLAIMS_MAX)
+  readonly #clients = new Set<Client>()
+
+  /** Serves the sessions of one node. Closing the endpoint releases their locks. */
+  connect(answer: Client['answer'], refusalOf: LockRefusal): Endpoint<LockRequest> {
+    const client: Client = { answer, refusalOf, owners: new Map() }
+    this.#clients.add(client)
+    return {
+      handle: (request) => {
+        const result = this.#handle(client, request)
+        if (result !== null) answer({ id: request.id, session: request.session, ...result })
+      },
+      close: () => {
+        this.#clients.delete(client)
+        for (const owner of client.owners.values()) this.#release(owner, null)
+      },
+    }
+  }
+
+  /** Takes the locks from sessions that would now be refused, as when a database is removed. */
+  recheck(): void {
+    const lost = [...this.#clients].flatMap(({ owners, refusalOf }) =>
+      [...owners.values()].flatMap((owner) => {
+        const reason = refusalOf(owner.database)
+        return reason === null ? [] : [{ owner, reason }]
+      }),
+    )
+    // Tell all of them first, so that no waiter goes on with a lock that another has just lost.
+    for (const { owner, reason } of lost)
+      owner.client.answer({ id: 0, session: owner.session, outcome: 'lost', reason })
+    for (const { owner } of lost) this.#release(owner, null)
+  }
+
+  /** Returns null while the request waits. */
+  #handle(client: Client, request: LockRequest): Pick<LockAnswer, 'outcome' | 'reason'> | null {
+    const { id, session } = request
+    const known = client.owners.get(session)
+    if (request.ask === 'check') return { outcome: known === undefined ? 'lost' : 'done' }
+    if (request.ask === 'unlock') {
+      if (known !== undefined) this.#release(known, request.locks)
+      return { outcome: 'done' }
+    }
+    const owner = known ?? { session, database: request.database, client, waitingId: 0 }
+    const reason = client.refusalOf(owner.database)
+    if (reason !== null) return { outcome: 'refused', reason }
+    const outcome = this.#table.acquire(owner, within(owner, request.lock), request.ask === 'lock')
+    if (this.#table.has(owner)) client.owners.set(session, owner)
+    if (outcome !== 'waiting') return { outcome: outcome === 'granted' ? 'done' : outcome }
+    owner.waitingId = id
+    return null
+  }
+
+  #release(owner: Owner, locks: readonly Lock[] | null): void {
+    const granted = this.#table.release(owner, locks?.map((lock) => within(owner, lock)) ?? null)
+    if (!this.#table.has(owner)) owner.client.owners.delete(owner.session)
+    for (const { client, session, waitingId } of granted)
+      client.answer({ id: waitingId, session, outcome: 'done' })
+  }
+}
+
+/** Each database has keys of its own. */
+function within({ database }: Owner, { key, isShared }: Lock): Lock {
+  return { key: `${database}\0${key}`, isShared }
+}

@@ -1,0 +1,113 @@
+/**
+ * `/reedbase/advisory-locks/1.0`: one stream carries the lock requests of all sessions of a node to
+ * the node of a primary. Each frame is a JSON object. The locks end with the stream.
+ */
+import { fieldsOf, isListOf, parseFields } from '../../../base/json-fields.ts'
+import { FrameReader, FrameWriter, OversizedFrameError } from '../../../base/streams/framing.ts'
+import type { ByteStream } from '../../../base/streams/streams.ts'
+import type { Lock } from './core/lock-table.ts'
+
+export const LOCKS_PROTOCOL = '/reedbase/advisory-locks/1.0'
+/** Locks that one session may hold, and so the most that one request names. */
+export const SESSION_LOCKS_MAX = 10_000
+const NAME_CHARACTERS_MAX = 256
+/** A peer that leaves this much unread loses its stream. */
+const UNSENT_BYTES_MAX = 8 << 20
+
+export type LockStep =
+  | { readonly ask: 'lock' | 'try'; readonly database: string; readonly lock: Lock }
+  /** Also ends a wait for these locks. Null means all. */
+  | { readonly ask: 'unlock'; readonly locks: readonly Lock[] | null }
+  /** Asks whether the session still has locks. */
+  | { readonly ask: 'check' }
+
+export type LockRequest = LockStep & { readonly id: number; readonly session: number }
+
+const OUTCOMES = ['done', 'busy', 'deadlock', 'full', 'refused', 'lost'] as const
+
+/** `lost` may come unasked, with the id 0. */
+export interface LockAnswer {
+  readonly id: number
+  readonly session: number
+  readonly outcome: (typeof OUTCOMES)[number]
+  /** Why the request was refused, or the locks were lost. */
+  readonly reason?: string
+}
+
+/** Returns null for a malformed request. */
+export function decodeRequest(bytes: Uint8Array): LockRequest | null {
+  const { id, session, ask, database, lock, locks } = parseFields(bytes)
+  if (typeof id !== 'number' || typeof session !== 'number') return null
+  if (ask === 'check') return { id, session, ask }
+  if (ask === 'unlock' && (locks === null || isListOf(locks, isLock, SESSION_LOCKS_MAX)))
+    return { id, session, ask, locks }
+  if ((ask === 'lock' || ask === 'try') && isName(database) && isLock(lock))
+    return { id, session, ask, database, lock }
+  return null
+}
+
+/** Returns null for a malformed answer. */
+export function decodeAnswer(bytes: Uint8Array): LockAnswer | null {
+  const { id, session, outcome: given, reason } = parseFields(bytes)
+  const outcome = OUTCOMES.find((known) => known === given)
+  if (typeof id !== 'number' || typeof session !== 'number' || outcome === undefined) return null
+  return { id, session, outcome, reason: isName(reason) ? reason.replaceAll('\0', '') : '' }
+}
+
+function isName(value: unknown): value is string {
+  return typeof value === 'string' && value.length <= NAME_CHARACTERS_MAX
+}
+
+function isLock(value: unknown): value is Lock {
+  const { key, isShared } = fieldsOf(value)
+  return isName(key) && typeof isShared === 'boolean'
+}
+
+/** One end of a connection between sessions and the node that keeps their locks. */
+export interface Endpoint<Message> {
+  handle(message: Message): void
+  /** Idempotent. */
+  close(): void
+}
+
+/** Passes a stream's messages to an endpoint, and returns the endpoint at the other side. */
+export function overStream<In, Out>(
+  stream: ByteStream,
+  decode: (bytes: Uint8Array) => In | null,
+  local: Endpoint<In>,
+): Endpoint<Out> {
+  const writer = new FrameWriter(stream)
+  let isClosed = false
+  const close = (): void => {
+    if (isClosed) return
+    isClosed = true
+    writer.close()
+    stream.abort(new Error('the stream of advisory locks has ended'))
+    local.close()
+  }
+  const reader = new FrameReader((frame) => {
+    const message = decode(frame)
+    if (message === null) close()
+    else if (!isClosed) local.handle(message)
+  })
+  // The caller needs the returned endpoint before the first message is handled.
+  queueMicrotask(() => {
+    stream.onClose(close)
+    stream.onEnd(close)
+    stream.onBytes((bytes) => {
+      try {
+        reader.push(bytes)
+      } catch (error) {
+        close()
+        if (!(error instanceof OversizedFrameError)) throw error
+      }
+    })
+  })
+  return {
+    handle: (message) => {
+      writer.push(Buffer.from(JSON.stringify(message)))
+      if (writer.queuedBytes > UNSENT_BYTES_MAX) close()
+    },
+    close,
+  }
+}
