@@ -1,24 +1,60 @@
 /**
- * The evidence of a text column is the set of formats that all its cells fit. The evidence of
- * several files, or of a file and the lines added to it, is the intersection.
+ * The evidence of a text column is what all its cells have in common. It is plain JSON, and the
+ * evidence of two parts merges into the very evidence that reading both at once gives.
  */
-import type { CellFormat, DecimalSign } from './cell-formats.ts'
+import { type CellFormat, wholeCell } from './cell-format.ts'
 
-/** Ids of the formats that all cells fit; null while no cell has a value. */
-export type ColumnEvidence = readonly string[] | null
-
-export type ColumnDoubt = 'dates' | 'numbers'
-
-export interface ColumnChoice {
-  /** Null when the column stays text. */
-  readonly format: CellFormat | null
-  /** Why the column stays text although its cells look like something else. */
-  readonly doubt: ColumnDoubt | null
+export interface ColumnFacts {
+  /** Ids of the formats that all values fit; null while each cell is a mark for a missing value. */
+  readonly formats: readonly string[] | null
+  /** The marks for missing values among the cells, sorted. A blank cell is an empty mark. */
+  readonly marks: readonly string[]
+  /** Ids of the cuts that some cell would suffer, sorted. */
+  readonly cuts: readonly string[]
+  /** Most digits before and after the decimal sign. Both are 0 unless a DECIMAL format fits. */
+  readonly whole: number
+  readonly scale: number
+  /** Number of values that look like a number, a date or a time. */
+  readonly figures: number
+  /** Number of the other values. */
+  readonly words: number
+  /** The start of the word that sorts first. */
+  readonly word: string | null
+  /** Whether one of the table's files has two readings when it is taken alone. */
+  readonly hasOpenFile?: true
 }
 
+/** Null while no cell has a value. */
+export type ColumnEvidence = ColumnFacts | null
+
 export function mergeEvidence(a: ColumnEvidence, b: ColumnEvidence): ColumnEvidence {
-  if (a === null) return b
-  return b === null ? a : a.filter((id) => b.includes(id))
+  if (a === null || b === null) return a ?? b
+  const formats = a.formats?.filter((id) => b.formats?.includes(id) ?? true) ?? b.formats
+  const hasDigits = mayBeDecimal(formats)
+  return {
+    formats,
+    marks: union(a.marks, b.marks),
+    cuts: union(a.cuts, b.cuts),
+    whole: hasDigits ? Math.max(a.whole, b.whole) : 0,
+    scale: hasDigits ? Math.max(a.scale, b.scale) : 0,
+    figures: a.figures + b.figures,
+    words: a.words + b.words,
+    word: a.word === null || (b.word !== null && b.word < a.word) ? b.word : a.word,
+    ...((a.hasOpenFile ?? b.hasOpenFile) ? { hasOpenFile: true } : {}),
+  }
+}
+
+export function mayBeDecimal(formats: readonly string[] | null): boolean {
+  return formats?.some((id) => id.startsWith('exact decimal')) ?? false
+}
+
+/** Whether the column has no value, or values that fit no format. */
+export function isPlainText(evidence: ColumnEvidence): boolean {
+  return (evidence?.formats?.length ?? 0) === 0
+}
+
+function union(a: readonly string[], b: readonly string[]): readonly string[] {
+  return b.length === 0 ? a : [...new Set([...a, ...b])].sort()
 }
 
 /** The formats whose patterns all cells match. */
@@ -27,60 +63,7 @@ export function matching(
   cells: readonly string[],
 ): readonly CellFormat[] {
   return formats.filter((format) => {
-    let whole = WHOLE_CELLS.get(format)
-    if (whole === undefined) {
-      whole = new RegExp(`^(?:${format.pattern})$`)
-      WHOLE_CELLS.set(format, whole)
-    }
+    const whole = wholeCell(format)
     return cells.every((cell) => whole.test(cell))
   })
-}
-
-const WHOLE_CELLS = new WeakMap<CellFormat, RegExp>()
-
-/**
- * Chooses the format of each column. A column such as `1,234` is ambiguous: the decimal sign that
- * other columns reveal decides, or else `usual`, the usual sign for files of this kind.
- */
-export function chooseFormats(
-  columns: readonly ColumnEvidence[],
-  formats: readonly CellFormat[],
-  settings: { readonly decimal?: DecimalSign; readonly dateFormat?: string },
-  usual: DecimalSign | null,
-): ColumnChoice[] {
-  const fitting = columns.map((evidence) =>
-    evidence === null ? [] : formats.filter(({ id }) => evidence.includes(id)),
-  )
-  const signs = new Set(fitting.map(revealedSign).filter((sign) => sign !== null))
-  const sign = settings.decimal ?? (signs.size === 1 ? ([...signs][0] as DecimalSign) : usual)
-  return fitting.map((candidates) => choose(candidates, sign, settings.dateFormat))
-}
-
-function revealedSign(candidates: readonly CellFormat[]): DecimalSign | null {
-  if (candidates[0]?.decimal === undefined) return null
-  const signs = new Set(
-    candidates.map(({ decimal }) => decimal).filter((sign) => sign !== undefined),
-  )
-  return signs.size === 1 ? ([...signs][0] as DecimalSign) : null
-}
-
-function choose(
-  candidates: readonly CellFormat[],
-  sign: DecimalSign | null,
-  dateFormat: string | undefined,
-): ColumnChoice {
-  const [first] = candidates
-  const text = (doubt: ColumnDoubt | null): ColumnChoice => ({ format: null, doubt })
-  if (first === undefined || first.type === 'VARCHAR') return text(null)
-  if (first.type === 'DATE' || first.type === 'TIMESTAMP') {
-    const asked = candidates.find(({ id }) => id.endsWith(` ${dateFormat}`))
-    const certain = candidates.length === 1 || first.id.endsWith(' %d.%m.%Y')
-    return certain || asked !== undefined ? { format: asked ?? first, doubt: null } : text('dates')
-  }
-  // Digits in spaced groups may also be an identifier.
-  if (first.id === 'spaced integer') return text(null)
-  if (first.decimal === undefined || revealedSign(candidates) !== null)
-    return { format: first, doubt: null }
-  const settled = candidates.find(({ decimal }) => decimal === sign)
-  return settled === undefined ? text('numbers') : { format: settled, doubt: null }
 }

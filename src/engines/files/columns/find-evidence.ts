@@ -1,27 +1,28 @@
-/** Finds the formats of text columns from all their rows. */
+/** Finds the evidence of text columns from all their rows. */
 import duckdb from '@duckdb/node-bindings'
-import { nullableStrings } from '../../duckdb/raw-database.ts'
-import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
-import { CELL_FORMATS, type CellFormat } from './cell-formats.ts'
-import { type ColumnEvidence, matching } from './column-evidence.ts'
+import { nullableStrings, streamStrings } from '../../duckdb/raw-database.ts'
+import { sqlIdentifier } from '../../../sql/quoting.ts'
+import { type CellFormat, surelyFits } from './cell-format.ts'
+import { cellFormats, isMissing } from './cell-formats.ts'
+import type { ColumnEvidence } from './column-evidence.ts'
+import { CellKind, ColumnSurvey } from './column-survey.ts'
 
 /** The size of one DuckDB chunk. */
 const SAMPLE_ROWS = 2048
+/** With more columns, planning a query with expressions for each takes longer than the cells do. */
+const QUERIED_COLUMNS_MAX = 500
+/** A scan returns so many cells of a column that SQL does not recognise. */
+const NEWS_MAX = 100
+const SCANS_MAX = 3
 
-/** A column while its formats are being found. */
 interface OpenColumn {
   readonly cell: string
-  /** Null until a cell with a value is known. */
-  candidates: readonly CellFormat[] | null
-  readonly proven: Set<string>
+  readonly survey: ColumnSurvey
 }
 
-interface Question {
-  readonly sql: string
-  readonly answer: (text: string | null) => void
-}
+type Cells = ReadonlyArray<string | null>
 
-/** Finds the formats that all cells of each column fit; see `scanColumns`. */
+/** Finds the evidence of each column; see `scanColumns`. */
 export async function findEvidence(
   ...scan: Parameters<typeof scanColumns>
 ): Promise<readonly ColumnEvidence[]> {
@@ -29,103 +30,160 @@ export async function findEvidence(
 }
 
 /**
- * Finds the formats that all cells of each column fit. The first rows rule out most formats; the
- * others are tried on all rows, the narrowest first, usually in one scan.
+ * Finds the evidence of each column. A short or a wide source takes one query. In a long one, the
+ * first rows rule out most formats, and DuckDB then looks for cells that differ from them.
  * @param source a table or a table function in SQL, whose columns are all VARCHAR
  */
 export async function scanColumns(
   connection: duckdb.Connection,
   source: string,
   names: readonly string[],
-  formats: readonly CellFormat[] = CELL_FORMATS,
+  formats: readonly CellFormat[] = cellFormats({}),
 ): Promise<{ readonly evidence: readonly ColumnEvidence[]; readonly rows: number }> {
-  const queryTexts = async (sql: string): Promise<Array<Array<string | null>>> =>
-    nullableStrings(await duckdb.query(connection, sql))
-  const columns = names.map((name): OpenColumn => {
-    return { cell: sqlIdentifier(name), candidates: null, proven: new Set() }
-  })
-  const sample = await queryTexts(
-    `SELECT ${columns.map(({ cell }) => cell).join(', ')} FROM ${source} LIMIT ${SAMPLE_ROWS}`,
-  )
-  columns.forEach((column, index) => {
-    const cells = sample.map((row) => row[index] ?? null).filter((cell) => cell !== null)
-    if (cells.length > 0) column.candidates = matching(formats, cells)
-  })
-  const isWhole = sample.length < SAMPLE_ROWS
-  const empty = new Set(isWhole ? columns.filter(({ candidates }) => candidates === null) : [])
-  if (isWhole)
-    for (const { proven } of columns)
-      for (const { id, check } of formats) if (check === undefined) proven.add(id)
-  let rows = isWhole ? sample.length : null
-  for (;;) {
-    const questions = columns.flatMap((column) =>
-      column.candidates !== null
-        ? formatQuestions(column, column.candidates)
-        : empty.has(column)
-          ? []
-          : valueQuestions(column, formats, () => empty.add(column)),
-    )
-    // Scan at least once, even if all columns are text, so that an unreadable source fails here.
-    if (questions.length === 0 && rows !== null) break
-    const [answers = []] = await queryTexts(
-      `SELECT ${['count(*)', ...questions.map(({ sql }) => sql)].join(', ')} FROM ${source}`,
-    )
-    rows = Number(answers[0])
-    questions.forEach(({ answer }, index) => answer(answers[index + 1] ?? null))
+  const columns = openColumns(names, formats)
+  const query = `SELECT ${asJson(columns)} FROM ${source}`
+  let rows = 0
+  if (columns.length > QUERIED_COLUMNS_MAX)
+    for await (const chunk of streamStrings(connection, query)) {
+      for (const [row] of chunk) addRow(columns, row, 1)
+      rows += chunk.length
+    }
+  else {
+    const sample = await queryTexts(connection, `${query} LIMIT ${SAMPLE_ROWS}`)
+    const isWhole = sample.length < SAMPLE_ROWS
+    for (const [row] of sample) addRow(columns, row, isWhole ? 1 : 0)
+    rows = isWhole ? sample.length : await scanAll(connection, source, columns, SCANS_MAX)
   }
-  return {
-    rows,
-    evidence: columns.map(({ candidates }) => candidates?.map(({ id }) => id) ?? null),
-  }
+  await checkInEngine(connection, source, columns)
+  return { rows, evidence: columns.map(({ survey }) => survey.evidence) }
 }
 
 /**
- * Asks for a cell that does not fit, for each of the narrowest unproven formats. The query uses
- * CASE, because the cost of FILTER clauses grows with the square of the number of columns.
+ * Finds the evidence of each group of rows in one query.
+ * @param group SQL for the value that the rows of a group share
+ * @param formats built-in formats only
  */
-function formatQuestions(column: OpenColumn, candidates: readonly CellFormat[]): Question[] {
-  const open = candidates.filter(({ id }) => !column.proven.has(id))
-  return open
-    .filter(({ id }) => !open.some(({ within }) => within.includes(id)))
-    .map((format) => ({
-      sql: `any_value(CASE WHEN ${misfits(format, column.cell)} THEN ${column.cell} END)`,
-      answer: (misfit) => {
-        if (misfit === null) prove(column.proven, format, candidates)
-        else {
-          const others = column.candidates?.filter((other) => other !== format) ?? []
-          column.candidates = matching(others, [misfit])
-        }
-      },
-    }))
-}
-
-/** Asks for two values of a column whose first cells are all empty. */
-function valueQuestions(
-  column: OpenColumn,
+export async function findGroupEvidence(
+  connection: duckdb.Connection,
+  source: string,
+  group: string,
+  names: readonly string[],
   formats: readonly CellFormat[],
-  onEmpty: () => void,
-): Question[] {
-  return ['min', 'max'].map((aggregate) => ({
-    sql: `${aggregate}(${column.cell})`,
-    answer: (value) => {
-      if (value === null) onEmpty()
-      else column.candidates = matching(column.candidates ?? formats, [value])
-    },
-  }))
+): Promise<Array<readonly ColumnEvidence[]>> {
+  const query = `SELECT ${group}, ${asJson(openColumns(names, formats))} FROM ${source}`
+  const groups = new Map<string | null, readonly OpenColumn[]>()
+  for await (const chunk of streamStrings(connection, query))
+    for (const [key = null, row] of chunk) {
+      const columns = groups.get(key) ?? openColumns(names, formats)
+      groups.set(key, columns)
+      addRow(columns, row, 1)
+    }
+  return Array.from(groups.values(), (columns) => columns.map(({ survey }) => survey.evidence))
 }
 
-/**
- * Returns an SQL condition: the cell has a value, but not this format. It uses CASE, which
- * evaluates only what it needs, whereas AND and OR evaluate both sides.
- */
-export function misfits({ pattern, check }: CellFormat, cell: string): string {
-  const matches = `regexp_full_match(${cell}, ${sqlString(pattern)})`
-  const fits = check === undefined ? 'true' : check(cell)
-  return `CASE WHEN ${cell} IS NULL THEN false WHEN ${matches} THEN NOT (${fits}) ELSE true END`
+function openColumns(names: readonly string[], formats: readonly CellFormat[]): OpenColumn[] {
+  return names.map((name) => ({ cell: sqlIdentifier(name), survey: new ColumnSurvey(formats) }))
 }
 
-function prove(proven: Set<string>, format: CellFormat, formats: readonly CellFormat[]): void {
-  proven.add(format.id)
-  for (const other of formats)
-    if (format.within.includes(other.id) && !proven.has(other.id)) prove(proven, other, formats)
+/** A row comes out of DuckDB much faster as one JSON text than cell by cell. */
+function asJson(columns: readonly OpenColumn[]): string {
+  return `CAST(to_json([${columns.map(({ cell }) => cell).join(', ')}]) AS VARCHAR)`
+}
+
+function addRow(
+  columns: readonly OpenColumn[],
+  json: Cells[number] | undefined,
+  times: number,
+): void {
+  const cells = JSON.parse(json ?? '[]') as Cells
+  cells.forEach((cell, index) => {
+    if (cell !== null) columns[index]?.survey.add(cell, times)
+  })
+}
+
+async function queryTexts(connection: duckdb.Connection, sql: string): Promise<Cells[]> {
+  return nullableStrings(await duckdb.query(connection, sql))
+}
+
+/** Has DuckDB count the cells that teach nothing, adds the others, and returns the number of rows. */
+async function scanAll(
+  connection: duckdb.Connection,
+  source: string,
+  columns: readonly OpenColumn[],
+  scansLeft: number,
+): Promise<number> {
+  const kinds = columns.map(({ cell, survey }) => survey.kindSql(cell))
+  const cells = columns.map(({ cell }, at) => `${cell} AS v${at}, ${kinds[at]} AS "kind ${at}"`)
+  const totals = columns.flatMap(({ survey }, at) => {
+    // The cost of FILTER clauses grows with the square of the number of columns.
+    const of = (kind: number, value = `v${at}`): string =>
+      `CASE WHEN "kind ${at}" = ${kind} THEN ${value} END`
+    const digits = survey.digitsSql(`v${at}`)?.map((sql) => `max(${of(CellKind.figure, sql)})`)
+    return [
+      `CAST(to_json(max(${of(CellKind.news)}, ${NEWS_MAX})) AS VARCHAR)`,
+      `count(${of(CellKind.figure, '1')})`,
+      `count(${of(CellKind.word, '1')})`,
+      `min(${of(CellKind.word)})`,
+      ...(digits ?? ['0', '0']),
+    ]
+  })
+  const [[rows, ...answers] = []] = await queryTexts(
+    connection,
+    `SELECT count(*), ${totals.join(', ')} FROM (SELECT ${cells.join(', ')} FROM ${source})`,
+  )
+  const changed: OpenColumn[] = []
+  const unread: Array<OpenColumn & { readonly kind: string }> = []
+  const each = totals.length / columns.length
+  columns.forEach((column, at) => {
+    const { cell, survey } = column
+    const [found, figures, words, word = null, whole, scale] = answers.slice(each * at)
+    const news = (JSON.parse(found ?? 'null') as string[] | null) ?? []
+    const isAll = news.length < NEWS_MAX
+    for (const value of news) survey.add(value, isAll ? 1 : 0)
+    const kind = kinds[at] ?? ''
+    if (!isAll && scansLeft > 1 && survey.kindSql(cell) !== kind) {
+      changed.push(column)
+      return
+    }
+    if (!isAll) unread.push({ ...column, kind })
+    const counts = { figures: Number(figures), words: Number(words) }
+    survey.addTotals({ ...counts, word, whole: Number(whole), scale: Number(scale) })
+  })
+  if (changed.length > 0) await scanAll(connection, source, changed, scansLeft - 1)
+  if (unread.length > 0) await addNews(connection, source, unread)
+  return Number(rows)
+}
+
+/** Adds all cells that SQL does not recognise, such as numbers with many digits. */
+async function addNews(
+  connection: duckdb.Connection,
+  source: string,
+  columns: ReadonlyArray<OpenColumn & { readonly kind: string }>,
+): Promise<void> {
+  const news = columns.map(
+    ({ cell, kind }) => `CASE WHEN ${kind} = ${CellKind.news} THEN ${cell} END`,
+  )
+  const query = `SELECT CAST(to_json(news) AS VARCHAR)
+    FROM (SELECT [${news.join(', ')}] AS news FROM ${source}) WHERE list_count(news) > 0`
+  for await (const chunk of streamStrings(connection, query))
+    for (const [row] of chunk) addRow(columns, row, 1)
+}
+
+/** Rules out the formats from the settings that some cell does not fit. */
+async function checkInEngine(
+  connection: duckdb.Connection,
+  source: string,
+  columns: readonly OpenColumn[],
+): Promise<void> {
+  for (const format of new Set(columns.flatMap(({ survey }) => survey.unchecked))) {
+    const open = columns.filter(({ survey }) => survey.unchecked.includes(format))
+    const misfits = await queryTexts(
+      connection,
+      `SELECT DISTINCT place FROM (
+         SELECT unnest(range(${open.length})) AS place,
+           unnest([${open.map(({ cell }) => cell).join(', ')}]) AS v FROM ${source})
+       WHERE NOT ${isMissing('v')} AND NOT ${surelyFits(format, 'v')}`,
+    )
+    for (const [place] of misfits) open[Number(place)]?.survey.ruleOut(format)
+  }
 }

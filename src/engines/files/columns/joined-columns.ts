@@ -1,5 +1,6 @@
 /** Matches the columns of several files by name. */
 import { type ColumnEvidence, mergeEvidence } from './column-evidence.ts'
+import { isOpenFile } from './open-files.ts'
 import type { TextSource } from '../text/text-source.ts'
 
 export interface JoinedColumn {
@@ -13,7 +14,7 @@ export interface JoinedColumn {
 export function joinColumns(
   sources: ReadonlyArray<Pick<TextSource, 'layout' | 'evidence'>>,
 ): JoinedColumn[] {
-  const columns = new Map<string, JoinedColumn>()
+  const columns = new Map<string, JoinedColumn & { readonly cells: Array<string | null> }>()
   sources.forEach(({ layout, evidence }, source) => {
     layout.names.forEach((name, index) => {
       const found = evidence[index] ?? null
@@ -21,11 +22,13 @@ export function joinColumns(
       if (!isNamed && found === null) return
       const key = name.toLowerCase()
       const column = columns.get(key)
-      const cells = [...(column?.cells ?? sources.map(() => null))]
+      const cells = column?.cells ?? sources.map((): string | null => null)
       cells[source] = `c${index}`
+      const isOpen = found !== null && sources.length > 1 && isOpenFile(found)
+      const own: ColumnEvidence = isOpen ? { ...found, hasOpenFile: true } : found
       columns.set(key, {
         name: column?.name ?? name,
-        evidence: mergeEvidence(column?.evidence ?? null, found),
+        evidence: mergeEvidence(column?.evidence ?? null, own),
         cells,
       })
     })

@@ -1,14 +1,21 @@
 /** Gives text columns the types of a table, and says how their cells convert. */
 import type { TableColumn, TableNotice, TableSettings } from '../../file-tables.ts'
-import { sqlString } from '../../../sql/quoting.ts'
+import { type CellFormat, type DecimalSign, matchesInSql, surelyFits } from './cell-format.ts'
+import { cellFormats, isMissing } from './cell-formats.ts'
+import type { ColumnEvidence, ColumnFacts } from './column-evidence.ts'
 import {
-  CELL_FORMATS,
-  type CellFormat,
-  type DecimalSign,
-  formatsOfDate,
-  isMissing,
-} from './cell-formats.ts'
-import { chooseFormats, type ColumnDoubt, type ColumnEvidence } from './column-evidence.ts'
+  assumedNotice,
+  marksNotices,
+  openNotice,
+  roundedNotice,
+  textNotices,
+} from './column-notices.ts'
+import { chooseReading, type ReadingHints, revealedSign } from './column-readings.ts'
+import { INSTANT } from './date-formats.ts'
+import { DECIMAL_DIGITS_MAX } from './number-formats.ts'
+import { cutsOfType, isFloating, typeFamily } from './type-cuts.ts'
+
+export { cellFormats } from './cell-formats.ts'
 
 export interface TypedColumn extends TableColumn {
   /** Converts a text cell to the column's type, in SQL. */
@@ -20,16 +27,21 @@ export interface TypedColumns {
   readonly notices: readonly TableNotice[]
 }
 
-/** All formats of cells that a table with these settings may have. */
-export function cellFormats({ dateFormat }: TableSettings): readonly CellFormat[] {
-  return dateFormat === undefined || CELL_FORMATS.some(({ id }) => id === `date ${dateFormat}`)
-    ? CELL_FORMATS
-    : [...CELL_FORMATS, ...formatsOfDate(dateFormat)]
+interface Typing {
+  readonly column: TypedColumn
+  readonly notices: readonly TableNotice[]
+}
+
+/** A column before it has a type. */
+interface FoundColumn {
+  readonly name: string
+  readonly facts: ColumnFacts | null
+  /** The formats that all values fit, in order of preference. */
+  readonly fitting: readonly CellFormat[]
 }
 
 /**
- * Gives each column its type, and reports the columns that stay text because of an ambiguity that a
- * setting would resolve.
+ * Gives each column its type, and reports what was assumed and why a column stays text.
  * @param usual the decimal sign to assume when no cell reveals one
  */
 export function typeColumns(
@@ -39,85 +51,140 @@ export function typeColumns(
   usual: DecimalSign | null,
 ): TypedColumns {
   const formats = cellFormats(settings)
-  const choices = chooseFormats(evidence, formats, settings, usual)
-  const notices: TableNotice[] = []
-  const columns = names.map((name, index): TypedColumn => {
-    const { format = null, doubt = null } = choices[index] ?? {}
-    const configured = Object.entries(settings.types ?? {}).find(
-      ([column]) => column.toLowerCase() === name.toLowerCase(),
-    )?.[1]
-    if (configured !== undefined) {
-      const found = evidence[index] ?? null
-      const fitting = formats.filter(({ id }) => found?.includes(id))
-      const { value = null } = fitting.find(({ type }) => type === configured) ?? format ?? {}
-      const isMixed = found?.length === 0
-      return forcedColumn(name, configured, isMixed ? convertEach(formats, settings, usual) : value)
-    }
-    if (doubt !== null)
-      notices.push({ ...DOUBTS[doubt](name), file: null, line: null, column: name })
-    return format === null
-      ? { name, type: 'VARCHAR', value: (cell) => cell }
-      : {
-          name,
-          type: format.type,
-          value: (cell) => `CAST(${format.value(cell)} AS ${format.type})`,
-        }
+  const found = names.map((name, index): FoundColumn => {
+    const facts = evidence[index] ?? null
+    const ids = new Set(facts?.formats)
+    const isTooLong = facts !== null && facts.whole + facts.scale > DECIMAL_DIGITS_MAX
+    const fitting = formats.filter(
+      ({ id, type }) => ids.has(id) && !(isTooLong && type === 'DECIMAL'),
+    )
+    return { name, facts, fitting }
   })
-  return { columns, notices }
+  const signs = new Set(found.flatMap(({ fitting }) => revealedSign(fitting) ?? []))
+  const [sign = usual] = signs.size === 1 ? signs : []
+  const typings = found.map((column) => {
+    const hints = { settings, sign, hasOpenFile: column.facts?.hasOpenFile === true }
+    const type = configuredType(column.name, settings)
+    return type === null ? inferred(column, hints) : configured(column, type, hints, formats)
+  })
+  return {
+    columns: typings.map(({ column }) => column),
+    notices: typings.flatMap(({ notices }) => notices),
+  }
 }
 
-const DOUBTS: Readonly<
-  Record<ColumnDoubt, (column: string) => Pick<TableNotice, 'kind' | 'message' | 'nextStep'>>
-> = {
-  dates: (column) => ({
-    kind: 'ambiguous-dates',
-    message: `Column ${column} stays text: its dates may have the day or the month first.`,
-    nextStep: 'Set dateFormat of the table, for example to %d/%m/%Y or %m/%d/%Y.',
-  }),
-  numbers: (column) => ({
-    kind: 'ambiguous-numbers',
-    message: `Column ${column} stays text: 1.234 or 1,234 may have three decimals or be thousands.`,
-    nextStep: 'Set decimal of the table to the sign before the decimals: . or ,',
-  }),
+/** The type that the settings give a column; null when they name none. */
+export function configuredType(name: string, { types = {} }: TableSettings): string | null {
+  const key = name.toLowerCase()
+  return Object.entries(types).find(([column]) => column.toLowerCase() === key)?.[1] ?? null
 }
 
-/** @param value converts a cell; null when a plain cast is enough */
-function forcedColumn(name: string, type: string, value: TypedColumn['value'] | null): TypedColumn {
-  const isText = type.toUpperCase() === 'VARCHAR'
+function asText(name: string, notices: readonly TableNotice[], type = 'VARCHAR'): Typing {
+  return { column: { name, type, value: (cell) => cell }, notices }
+}
+
+function inferred({ name, facts, fitting }: FoundColumn, hints: ReadingHints): Typing {
+  if (facts === null || fitting[0]?.id.startsWith('only ') === true) return asText(name, [])
+  const { format, question, isGuess } = chooseReading(fitting, hints)
+  if (format === null) return asText(name, textNotices(name, facts))
+  if (question !== null && isGuess) return asText(name, [openNotice(name, question)])
+  const type =
+    format.type === 'DECIMAL' ? `DECIMAL(${DECIMAL_DIGITS_MAX},${facts.scale})` : format.type
+  return {
+    column: converted(name, type, facts.marks, format.value),
+    notices: [
+      ...(question === null ? [] : [assumedNotice(name, question, format)]),
+      ...marksNotices(name, facts.marks),
+    ],
+  }
+}
+
+function converted(
+  name: string,
+  type: string,
+  marks: readonly string[],
+  value: TypedColumn['value'],
+): TypedColumn {
+  const cast = (cell: string): string => `CAST(${value(cell)} AS ${type})`
   return {
     name,
     type,
-    value: (cell) => (isText ? cell : `CAST(${value?.(cell) ?? cell} AS ${type})`),
+    value: (cell) =>
+      marks.length === 0
+        ? cast(cell)
+        : `CASE WHEN NOT ${isMissing(cell, marks)} THEN ${cast(cell)} END`,
+  }
+}
+
+/** A type from the settings says what the values are, but not how they are written. */
+function configured(
+  { name, facts, fitting }: FoundColumn,
+  type: string,
+  hints: ReadingHints,
+  formats: readonly CellFormat[],
+): Typing {
+  const family = typeFamily(type)
+  if (family === 'text') return asText(name, [], type)
+  if (facts === null) return { column: converted(name, type, [], (cell) => cell), notices: [] }
+  const akin = fitting.filter((format) => typeFamily(format.type) === family)
+  const { format, question } = chooseReading(akin.length > 0 ? akin : fitting, hints)
+  const sign = format?.decimal ?? hints.settings.decimal ?? hints.sign
+  const value =
+    format === null || format === INSTANT
+      ? convertEach(formats, type, sign, hints.settings.dateFormat)
+      : format.value
+  const isCut =
+    cutsOfType(type).some(
+      ({ id, decimal }) =>
+        facts.cuts.includes(id) && (decimal === undefined || decimal === (sign ?? '.')),
+    ) ||
+    (isFloating(type) && akin.length > 0 && akin.every((other) => other.type !== 'DOUBLE'))
+  return {
+    column: converted(name, type, facts.marks, value),
+    notices: [
+      ...(format === null || question === null || question === 'code'
+        ? []
+        : [assumedNotice(name, question, format)]),
+      ...(isCut ? [roundedNotice(name, type)] : []),
+      ...marksNotices(name, facts.marks),
+    ],
   }
 }
 
 /**
- * Converts each cell by the format that it fits, for a column that no format fits as a whole.
- * `NULL` and `\N` become null, and a plus sign before a number is dropped.
+ * Converts each cell by the format that it fits, for a column that no format fits as a whole. A
+ * plus sign before a number is dropped, and a time with an offset becomes one in UTC.
  */
 function convertEach(
   formats: readonly CellFormat[],
-  { decimal, dateFormat }: TableSettings,
-  usual: DecimalSign | null,
+  type: string,
+  sign: DecimalSign | null,
+  dateFormat: string | undefined,
 ): TypedColumn['value'] {
-  const sign = decimal ?? usual
-  const dates = [`date ${dateFormat}`, `timestamp ${dateFormat}`]
-  const numbers = formats.filter((format) => sign !== null && format.decimal === sign)
+  const family = typeFamily(type)
+  const numbers = formats.filter(
+    ({ decimal, isCut }) => family === 'number' && decimal === sign && isCut !== true,
+  )
+  const dates = formats.filter(({ date }) => date !== undefined && date === dateFormat)
+  const hasInstants = family === 'date' && type.toUpperCase() !== 'DATE'
   return (cell) => {
     const unsigned = `ltrim(${cell}, ' +')`
+    const zoned = `${cell} ~ '.*:[0-9.]+(Z| UTC| ?[-+][0-9:]+) *'`
     const choices = [
-      `WHEN ${isMissing(cell)} THEN NULL`,
-      ...numbers.map(({ pattern, value }) => when(unsigned, pattern, value(unsigned))),
-      ...formats
-        .filter(({ id }) => dates.includes(id))
-        .map(({ pattern, check, value }) =>
-          when(cell, pattern, `CAST(${value(cell)} AS VARCHAR)`, check?.(cell)),
-        ),
+      ...numbers.map(
+        ({ pattern, value }) => `WHEN ${matchesInSql(unsigned, pattern)} THEN ${value(unsigned)}`,
+      ),
+      ...dates.map(
+        (format) => `WHEN ${surelyFits(format, cell)} THEN CAST(${format.value(cell)} AS VARCHAR)`,
+      ),
+      ...(hasInstants ? [`WHEN ${zoned} THEN ${inUtc(INSTANT.value(cell))}`] : []),
     ]
-    return `CASE ${choices.join(' ')} ELSE ${cell} END`
+    return choices.length === 0 ? cell : `CASE ${choices.join(' ')} ELSE ${cell} END`
   }
 }
 
-function when(cell: string, pattern: string, value: string, check = 'true'): string {
-  return `WHEN regexp_full_match(${cell}, ${sqlString(pattern)}) AND ${check} THEN ${value}`
+/** DuckDB's cast to TIMESTAMP would drop the offset. This keeps any digits beyond microseconds. */
+function inUtc(instant: string): string {
+  const seconds = `CAST(regexp_replace(${instant}, '[.][0-9]+', '') AS TIMESTAMPTZ) AT TIME ZONE 'UTC'`
+  return `CAST(${seconds} AS VARCHAR) || regexp_extract(${instant}, '[.][0-9]+') || 'Z'`
 }

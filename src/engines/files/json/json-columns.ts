@@ -1,223 +1,173 @@
 /**
  * Gives the values of a table read from JSON, inside lists and objects too, the types that all of
- * them have: text becomes a date where each value is one, and numbers get the narrowest type that
- * keeps their digits.
+ * them have. Strings become dates by the rules for text files, and numbers get a type that keeps
+ * their digits.
  */
-import duckdb from '@duckdb/node-bindings'
+import type duckdb from '@duckdb/node-bindings'
 import type { TableNotice, TableSettings } from '../../file-tables.ts'
-import { strings } from '../../duckdb/raw-database.ts'
+import { runStatement } from '../../duckdb/raw-database.ts'
 import { sqlIdentifier } from '../../../sql/quoting.ts'
-import { formatsOfDate, type CellFormat } from '../columns/cell-formats.ts'
-import { findEvidence, misfits } from '../columns/find-evidence.ts'
-import { type TypedColumn, typeColumns } from '../columns/typed-columns.ts'
-import { columnShapes, type Conversion, type Leaf, leavesOf } from './json-types.ts'
+import { cellFormats } from '../columns/cell-formats.ts'
+import type { ColumnEvidence } from '../columns/column-evidence.ts'
+import { findEvidence } from '../columns/find-evidence.ts'
+import { dependsOnFiles, isOpenFile } from '../columns/open-files.ts'
+import { typeFamily } from '../columns/type-cuts.ts'
+import { configuredType, type TypedColumn, typeColumns } from '../columns/typed-columns.ts'
+import { type LeafKinds, numberConversion, textOf } from './json-numbers.ts'
+import {
+  columnConversion,
+  type ColumnShape,
+  columnShapes,
+  type Conversion,
+  type Leaf,
+  leavesOf,
+} from './json-types.ts'
 
-const DECIMAL_DIGITS_MAX = 38
-/** A column with a greater share of strings is plain text and gets no notice. */
-const STRAY_SHARE = 0.01
-
-const DATE = '[0-9]{4}-[0-9]{1,2}-[0-9]{1,2}'
-const CLOCK = '[0-9]{2}:[0-9]{2}:[0-9]{2}(?:[.][0-9]{1,6})?'
-
-function iso(id: string, type: string, pattern: string): CellFormat {
-  return {
-    id,
-    type,
-    pattern: `${pattern} *`,
-    check: (cell) => `TRY_CAST(${cell} AS ${type}) IS NOT NULL`,
-    value: (cell) => cell,
-    within: [],
-  }
+/** The evidence of a leaf whose values are typed as text cells are. */
+export interface LeafEvidence extends Pick<Leaf, 'path' | 'column' | 'label'> {
+  readonly evidence: ColumnEvidence
+  /** Whether the values are JSON numbers, whose decimal sign is always the point. */
+  readonly isNumber: boolean
 }
 
-/** ISO 8601. Instants become TIMESTAMP in UTC. */
-const ISO_DATES: readonly CellFormat[] = [
-  iso('date', 'DATE', DATE),
-  iso('timestamp', 'TIMESTAMP', `${DATE}[ T]${CLOCK}`),
-  {
-    ...iso('instant', 'TIMESTAMPTZ', `${DATE}T${CLOCK}(?:Z|[+-][0-9]{2}(?::?[0-9]{2})?)`),
-    type: 'TIMESTAMP',
-    value: (cell) => `(CAST(${cell} AS TIMESTAMPTZ) AT TIME ZONE 'UTC')`,
-  },
-]
-
-/** Dates with the day or the month first. A column that fits both formats is ambiguous. */
-const LOCAL_DATES: readonly CellFormat[] = ['%d-%m-%Y', '%m-%d-%Y'].flatMap((format) =>
-  formatsOfDate(format, '[0-9]{1,2}-[0-9]{1,2}-[0-9]{4}'),
-)
-
 export interface SettledTypes {
-  /** The conversions for leaves that need another type, by the path of the leaf. */
-  readonly conversions: ReadonlyMap<string, Conversion>
+  readonly leaves: readonly LeafEvidence[]
   readonly notices: readonly TableNotice[]
 }
 
-/** @param numbers paths of the leaves that are text only because their numbers got quotes */
-export async function settleTypes(
-  connection: duckdb.Connection,
-  target: string,
-  settings: TableSettings,
-  numbers: ReadonlySet<string>,
-): Promise<SettledTypes> {
-  const leaves = (await columnShapes(connection, target))
-    .filter(({ name }) => configuredColumn(name, settings) === null)
-    .flatMap((shape) => leavesOf(shape, target))
-  const ofType = (type: string): readonly Leaf[] =>
-    leaves.filter((leaf) => leaf.type === type && !numbers.has(leaf.path))
+export interface SettleContext {
+  readonly connection: duckdb.Connection
+  readonly target: string
+  readonly settings: TableSettings
+  readonly kinds: LeafKinds
+  /** An SQL FROM item for each file, with the columns of the table; null if there are none. */
+  readonly fileSources: readonly string[] | null
+}
+
+/** Changes the columns of the table from the types of DuckDB's reader to their final ones. */
+export async function settleTypes(context: SettleContext): Promise<SettledTypes> {
+  const { connection, target, settings, kinds } = context
+  const shapes = await columnShapes(connection, target)
   const conversions = new Map<string, Conversion>()
   const notices: TableNotice[] = []
-  for (const leaf of leaves)
-    if (numbers.has(leaf.path)) conversions.set(leaf.path, await numberType(connection, leaf))
-  for (const { path } of await fulfilling(connection, ofType('HUGEINT'), fitsBigint))
-    conversions.set(path, { type: 'BIGINT' })
-  for (const { path } of await fulfilling(connection, ofType('JSON'), hasScalarsOnly))
-    conversions.set(path, SCALARS)
-  for (const [source, group] of Map.groupBy(ofType('VARCHAR'), (leaf) => leaf.source))
-    notices.push(...(await convertDates(connection, source, group, settings, conversions)))
-  return { conversions, notices }
-}
-
-/** Returns the column with the type from the settings; null when the settings name no type. */
-export function configuredColumn(name: string, settings: TableSettings): TypedColumn | null {
-  const isConfigured = Object.keys(settings.types ?? {}).some(
-    (column) => column.toLowerCase() === name.toLowerCase(),
-  )
-  return isConfigured ? (typeColumns([name], [null], settings, null).columns[0] ?? null) : null
-}
-
-/** Reports the columns that are text because of a few strings among numbers. */
-export async function mixedNotices(
-  connection: duckdb.Connection,
-  target: string,
-  columns: readonly string[],
-): Promise<TableNotice[]> {
-  const notices: TableNotice[] = []
-  for (const column of columns) {
-    const cell = sqlIdentifier(column)
-    const isText = `${cell} IS NOT NULL AND TRY_CAST(${cell} AS DOUBLE) IS NULL`
-    const [all, texts, example = ''] = await firstRow(
-      connection,
-      `SELECT count(${cell}), count(*) FILTER (WHERE ${isText}), any_value(${cell}) FILTER (WHERE ${isText}) FROM ${target}`,
-    )
-    if (texts === '0' || Number(texts) > Math.max(1, Number(all) * STRAY_SHARE)) continue
-    notices.push({
-      kind: 'stray-text',
-      message: `Column ${column} is text because of ${texts} of its ${all} values, such as "${example.slice(0, 80)}".`,
-      nextStep: 'Correct these values if the column should have numbers.',
-      file: null,
-      line: null,
-      column,
-    })
+  const texts: Leaf[] = []
+  for (const shape of shapes) {
+    const type = configuredType(shape.name, settings)
+    for (const leaf of leavesOf(shape, target)) {
+      const kind = kinds.get(leaf.path)
+      const isText = leaf.type === 'VARCHAR' || (leaf.type === 'JSON' && kind !== undefined)
+      if (type !== null) {
+        const isScalar = leaf.label === shape.name
+        const isRead = isText || (kind === 'numbers' && typeFamily(type) === 'number')
+        if (isScalar && isRead && type.toUpperCase() !== 'JSON') texts.push(leaf)
+      } else if (kind === 'numbers' || kind === 'booleans') {
+        const found = await numberConversion(connection, leaf, kind)
+        if (found.conversion !== null) conversions.set(leaf.path, found.conversion)
+        notices.push(...found.notices.map((notice) => aboutLeaf(notice, leaf)))
+      } else if (isText) texts.push(leaf)
+    }
   }
-  return notices
-}
-
-const SCALARS: Conversion = {
-  type: 'VARCHAR',
-  value: (cell) => `(${cell} ->> '$')`,
-  misfits: (cell) => `json_type(${cell}) IN ('OBJECT', 'ARRAY')`,
-}
-
-/** DuckDB chooses HUGEINT as soon as some numbers are negative and others are not. */
-function fitsBigint(cell: string): string {
-  return `coalesce(min(${cell}) >= -9223372036854775808 AND max(${cell}) <= 9223372036854775807, true)`
-}
-
-/** DuckDB types a mixture of strings and numbers as JSON, in which strings have quotes. */
-function hasScalarsOnly(cell: string): string {
-  return `count(*) FILTER (WHERE ${SCALARS.misfits?.(cell)}) = 0`
-}
-
-/** Returns the leaves for which the aggregate condition is true. */
-async function fulfilling(
-  connection: duckdb.Connection,
-  leaves: readonly Leaf[],
-  condition: (cell: string) => string,
-): Promise<Leaf[]> {
-  const found: Leaf[] = []
-  for (const [source, group] of Map.groupBy(leaves, (leaf) => leaf.source)) {
-    const conditions = group.map(({ name }) => condition(sqlIdentifier(name)))
-    const answers = await firstRow(connection, `SELECT ${conditions.join(', ')} FROM ${source}`)
-    found.push(...group.filter((_, index) => answers[index] === 'true'))
+  const leaves: LeafEvidence[] = []
+  for (const [leaf, evidence] of await surveyTexts(texts, shapes, context)) {
+    const { path, column, label } = leaf
+    const found = { path, column, label, evidence, isNumber: kinds.get(path) === 'numbers' }
+    const typed = typeLeaf(found, settings)
+    leaves.push(found)
+    notices.push(...typed.notices)
+    if (leaf.type !== 'VARCHAR' || typed.type !== 'VARCHAR')
+      conversions.set(path, { type: typed.type, value: (cell) => typed.value(textOf(leaf, cell)) })
   }
-  return found
-}
-
-/** Chooses the type for numbers that were read as text, because a DOUBLE would lose digits. */
-async function numberType(
-  connection: duckdb.Connection,
-  { source, name }: Leaf,
-): Promise<Conversion> {
-  const cell = sqlIdentifier(name)
-  const others = (condition: string): string => `count(*) FILTER (WHERE NOT (${condition}))`
-  const digits = (text: string): string =>
-    `trim(regexp_replace(${text}, '[eE].*|[-+.]', '', 'g'), '0')`
-  const length = (pattern: string): string =>
-    `coalesce(max(strlen(regexp_extract(${cell}, '${pattern}', 1))), 0)`
-  const [fractions, beyondBigint, beyondHugeint, beyondDouble, exponents, whole, scale] = (
-    await firstRow(
+  for (const shape of shapes) {
+    const isConverted = leavesOf(shape, target).some(({ path }) => conversions.has(path))
+    const configured = configuredType(shape.name, settings)
+    if (!isConverted && configured === null) continue
+    const name = sqlIdentifier(shape.name)
+    const { type, value } = columnConversion(shape, conversions)
+    const final = configured ?? type
+    await runStatement(
       connection,
-      `SELECT ${[
-        others(`regexp_full_match(${cell}, '-?[0-9]+')`),
-        others(`TRY_CAST(${cell} AS BIGINT) IS NOT NULL`),
-        others(`TRY_CAST(${cell} AS HUGEINT) IS NOT NULL`),
-        others(`${digits(cell)} = ${digits(`CAST(CAST(${cell} AS DOUBLE) AS VARCHAR)`)}`),
-        others(`NOT contains(lower(${cell}), 'e')`),
-        length('^-?([0-9]+)'),
-        length('[.]([0-9]+)'),
-      ].join(', ')} FROM ${source} WHERE ${cell} IS NOT NULL`,
+      `ALTER TABLE ${target} ALTER ${name} TYPE ${final} USING CAST(${value(name)} AS ${final})`,
     )
-  ).map(Number) as [number, number, number, number, number, number, number]
-  if (fractions === 0 && beyondBigint === 0) return { type: 'BIGINT' }
-  if (fractions === 0 && beyondHugeint === 0) return { type: 'HUGEINT' }
-  if (beyondDouble === 0) return { type: 'DOUBLE' }
-  return exponents === 0 && whole + scale <= DECIMAL_DIGITS_MAX
-    ? { type: `DECIMAL(${DECIMAL_DIGITS_MAX},${scale})` }
-    : { type: 'VARCHAR' }
+  }
+  return { leaves, notices }
 }
 
-/** Adds the conversions of the text columns of `source` whose values are all dates. */
-async function convertDates(
-  connection: duckdb.Connection,
-  source: string,
-  leaves: readonly Leaf[],
-  { dateFormat }: TableSettings,
-  conversions: Map<string, Conversion>,
-): Promise<TableNotice[]> {
-  const configured = dateFormat === undefined ? [] : formatsOfDate(dateFormat)
-  const formats = [
-    ...configured,
-    ...[...ISO_DATES, ...LOCAL_DATES].filter(({ id }) =>
-      configured.every((other) => other.id !== id),
-    ),
-  ]
-  const names = leaves.map(({ name }) => name)
-  const evidence = await findEvidence(connection, source, names, formats)
-  return leaves.flatMap(({ path }, index) => {
-    const [format, other] = formats.filter(({ id }) => evidence[index]?.includes(id))
-    if (format === undefined) return []
-    if (other !== undefined && !configured.includes(format)) return [ambiguousDates(path)]
-    conversions.set(path, {
-      ...format,
-      misfits: (cell) => misfits(format, cell),
-    })
-    return []
-  })
-}
-
-function ambiguousDates(path: string): TableNotice {
-  const column = JSON.parse(/^"(?:[^"\\]|\\.)*"/.exec(path)?.[0] ?? '""') as string
+/** Types the values of a leaf as the cells of a text file are typed. */
+export function typeLeaf(
+  leaf: LeafEvidence,
+  settings: TableSettings,
+): TypedColumn & { readonly notices: readonly TableNotice[] } {
+  const { column, label, evidence, isNumber } = leaf
+  const type = configuredType(column, settings)
+  const own: TableSettings = {
+    ...settings,
+    ...(isNumber ? { decimal: '.' } : {}),
+    types: type === null ? {} : { [label]: type },
+  }
+  const { columns, notices } = typeColumns([label], [evidence], own, '.')
+  const isQuoted = type === null && evidence?.formats?.includes('any number') === true
+  const reason = `Column ${label} stays text: the file has numbers in quotes there.`
   return {
-    kind: 'ambiguous-dates',
-    message: `Column ${column} keeps dates as text: they may have the day or the month first.`,
-    nextStep: 'Set dateFormat of the table, for example to %d-%m-%Y or %m-%d-%Y.',
-    file: null,
-    line: null,
-    column,
+    ...(columns[0] as TypedColumn),
+    notices: notices.map((notice) =>
+      aboutLeaf(
+        isQuoted && notice.kind === 'kept-as-text' ? { ...notice, message: reason } : notice,
+        leaf,
+      ),
+    ),
   }
 }
 
-async function firstRow(connection: duckdb.Connection, sql: string): Promise<readonly string[]> {
-  const [row = []] = await strings(await duckdb.query(connection, sql))
-  return row
+/** Notices belong to columns, and the setting `types` reaches no value inside a column. */
+function aboutLeaf(
+  notice: TableNotice,
+  { column, label }: Pick<Leaf, 'column' | 'label'>,
+): TableNotice {
+  const isUnreachable = label !== column && notice.nextStep?.includes('types.') === true
+  const nextStep = `To keep the values as they are written, set types.${column} of the table to JSON.`
+  return { ...notice, column, ...(isUnreachable ? { nextStep } : {}) }
+}
+
+/** Finds the evidence of leaves. Only a configured type makes numbers or booleans of strings. */
+async function surveyTexts(
+  leaves: readonly Leaf[],
+  shapes: readonly ColumnShape[],
+  { connection, settings, fileSources }: SettleContext,
+): Promise<Map<Leaf, ColumnEvidence>> {
+  const all = cellFormats(settings)
+  const dates = all.filter(
+    ({ id, type, isCut }) =>
+      isCut !== true &&
+      (/^(?:DATE|TIME)/.test(type) || (type === 'VARCHAR' && /^(?:long|any) /.test(id))),
+  )
+  const survey = async (group: readonly Leaf[]): Promise<readonly ColumnEvidence[]> => {
+    const [{ source, column }] = group as [Leaf]
+    const cells = group.map((leaf, at) => `${textOf(leaf, sqlIdentifier(leaf.name))} AS c${at}`)
+    return await findEvidence(
+      connection,
+      `(SELECT ${cells.join(', ')} FROM ${source})`,
+      group.map((_, at) => `c${at}`),
+      configuredType(column, settings) === null ? dates : all,
+    )
+  }
+  const hasOpenFile = async ({ path }: Leaf): Promise<boolean> => {
+    for (const source of fileSources ?? []) {
+      const own = shapes.flatMap((shape) => leavesOf(shape, source))
+      const [evidence = null] = await survey(own.filter((leaf) => leaf.path === path))
+      if (isOpenFile(evidence)) return true
+    }
+    return fileSources === null
+  }
+  const found = new Map<Leaf, ColumnEvidence>(leaves.map((leaf) => [leaf, null]))
+  const groups = Map.groupBy(
+    leaves,
+    ({ source, column }) => `${configuredType(column, settings) === null} ${source}`,
+  )
+  for (const group of groups.values())
+    for (const [at, evidence] of (await survey(group)).entries()) {
+      const leaf = group[at] as Leaf
+      const isOpen = evidence !== null && dependsOnFiles(evidence) && (await hasOpenFile(leaf))
+      found.set(leaf, isOpen ? { ...evidence, hasOpenFile: true } : evidence)
+    }
+  return found
 }

@@ -2,26 +2,28 @@
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
 import duckdb from '@duckdb/node-bindings'
-import type { TableNotice } from '../../file-tables.ts'
+import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { interruptible } from '../../duckdb/connections/interruptible.ts'
 import { strings } from '../../duckdb/raw-database.ts'
-import { sqlIdentifier } from '../../../sql/quoting.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
 import { withPartitions } from '../columns/partition-columns.ts'
 import { readBytes } from '../file-bytes.ts'
 import { fileError } from '../file-error.ts'
 import { findFault } from './json-check.ts'
+import { type LeafEvidence, type SettledTypes, settleTypes } from './json-columns.ts'
 import { type JsonFacts, JsonSurvey } from './json-facts.ts'
 import { importJson } from './json-import.ts'
-import { copyWithQuotes, convertInput, type JsonInput, openJsonInput } from './json-input.ts'
-import { columnShapes, type Leaf, leavesOf } from './json-types.ts'
+import { convertInput, type JsonInput, openJsonInput, rewriteInput } from './json-input.ts'
+import { findKinds, mayRoundIntegers } from './json-numbers.ts'
+import { hasEmptyKey, isOneColumn, nonRecordNotices } from './json-records.ts'
+import { nameEmptyKeys, quoteNumbers } from './json-tokens.ts'
+import { columnShapes, leavesOf } from './json-types.ts'
 import type { ReadFiles, ReadContext, SourceFile } from '../types.ts'
 import { fingerprint } from '../fingerprint.ts'
 
 /** Bytes that are scanned before DuckDB starts, because values nested too deeply crash it. */
 const AHEAD_BYTES = 64 * 2 ** 20
 const LEGACY_ENCODING = 'windows-1252'
-const NUMBERS = ['BIGINT', 'HUGEINT', 'DOUBLE']
 
 export const readJsonFiles: ReadFiles = withPartitions(async (files, context) => {
   const { connection, target, scratchDir, settings } = context
@@ -30,7 +32,11 @@ export const readJsonFiles: ReadFiles = withPartitions(async (files, context) =>
     inputs.push(await openJsonInput(connection, file, join(scratchDir, `${index}.json`), settings))
   const imported = await importFiles(inputs, context)
   const { facts } = imported
-  const notices = (await importExactNumbers(facts, context)) ?? imported.notices
+  const { leaves, notices } = await finishImport(imported, context).catch(
+    async (error: unknown) => {
+      throw await importError(error, inputs, context.signal)
+    },
+  )
   const described = await strings(await duckdb.query(connection, `DESCRIBE ${target}`))
   const [[rows] = []] = await strings(
     await duckdb.query(connection, `SELECT count(*) FROM ${target}`),
@@ -39,22 +45,25 @@ export const readJsonFiles: ReadFiles = withPartitions(async (files, context) =>
     columns: described.map(([name = '', type = '']) => ({ name, type })),
     rows: Number(rows),
     encodings: [...new Set(facts.map(({ input }) => input.encoding))],
-    notices: [...facts.flatMap(fileNotices), ...notices],
-    resume: await resumeOf(facts),
+    notices: [...facts.flatMap((each) => fileNotices(each, settings)), ...notices],
+    resume: await resumeOf(facts, leaves),
   }
 })
 
 /** Returns the resume state for a single file of JSON lines; otherwise null. */
-async function resumeOf([facts, ...others]: readonly JsonFacts[]): Promise<string | null> {
+async function resumeOf(
+  [facts, ...others]: readonly JsonFacts[],
+  leaves: readonly LeafEvidence[],
+): Promise<string | null> {
   if (facts === undefined || others.length > 0 || !facts.input.mayGrow) return null
   return facts.scan.hasWholeLines
-    ? await resumeJson(facts.input.file, { bytes: facts.bytes, lines: facts.scan.lineEnds })
+    ? await resumeJson(facts.input.file, { bytes: facts.bytes, lines: facts.scan.lineEnds, leaves })
     : null
 }
 
 interface ImportedFiles {
   readonly facts: readonly JsonFacts[]
-  readonly notices: readonly TableNotice[]
+  readonly fileSources: readonly string[] | null
 }
 
 /** Imports the files, and returns the facts about the originals or copies that DuckDB read. */
@@ -62,7 +71,7 @@ async function importFiles(
   inputs: readonly JsonInput[],
   context: ReadContext,
 ): Promise<ImportedFiles> {
-  const { connection, target, settings, signal, scratchDir } = context
+  const { connection, signal, scratchDir } = context
   const survey = new JsonSurvey(inputs, signal)
   await survey.advance(AHEAD_BYTES)
   const failure = new AbortController()
@@ -73,7 +82,7 @@ async function importFiles(
     }),
     survey.isUtf8
       ? interruptible(connection, AbortSignal.any([signal, failure.signal]), () =>
-          importJson(inputs, { connection, target, settings, numbers: new Set() }),
+          importJson(inputs, context),
         )
       : [],
   ])
@@ -87,7 +96,7 @@ async function importFiles(
     return await importFiles(await Promise.all(readable), context)
   }
   if (imported.status === 'rejected') throw await importError(imported.reason, inputs, signal)
-  return { facts: survey.facts, notices: imported.value }
+  return { facts: survey.facts, fileSources: imported.value }
 }
 
 async function importError(
@@ -114,50 +123,40 @@ async function importError(
     : fileError({ file: name, line: fault.line }, `${fault.what}.`, 'Correct the line.', error)
 }
 
-/**
- * Reads the files again, all numbers as text, when a DOUBLE would lose digits of some. Returns null
- * when there is no need.
- */
-async function importExactNumbers(
-  facts: readonly JsonFacts[],
-  { connection, target, settings, scratchDir }: ReadContext,
-): Promise<readonly TableNotice[] | null> {
-  const hasLongFraction = facts.some(({ scan }) => scan.hasLongFraction)
-  if (!hasLongFraction && !facts.some(({ scan }) => scan.hasLongInteger)) return null
-  const leaves = (await columnShapes(connection, target)).flatMap((shape) =>
-    leavesOf(shape, target),
-  )
-  const doubles = leaves.filter(({ type }) => type === 'DOUBLE')
-  if (doubles.length === 0 || !(hasLongFraction || (await hasHuge(connection, doubles))))
-    return null
-  const copies = facts.map(({ input }, index) =>
-    copyWithQuotes(input, join(scratchDir, `${index}-quoted.json`)),
-  )
-  const numbers = leaves.filter(({ type }) => NUMBERS.includes(type)).map(({ path }) => path)
-  return await importJson(await Promise.all(copies), {
-    connection,
-    target,
-    settings,
-    numbers: new Set(numbers),
-  })
-}
-
-/** Whether a DOUBLE column holds a number beyond the range of exact integers. */
-async function hasHuge(connection: duckdb.Connection, doubles: readonly Leaf[]): Promise<boolean> {
-  for (const { source, name } of doubles) {
-    const cell = sqlIdentifier(name)
-    const [[count] = []] = await strings(
-      await duckdb.query(
-        connection,
-        `SELECT count(*) FROM ${source} WHERE isfinite(${cell}) AND abs(${cell}) >= ${Number.MAX_SAFE_INTEGER}`,
+/** Reads changed copies where DuckDB's reader has lost columns or digits, and settles the types. */
+async function finishImport(imported: ImportedFiles, context: ReadContext): Promise<SettledTypes> {
+  const { connection, target, settings, scratchDir } = context
+  let { fileSources } = imported
+  let inputs = imported.facts.map(({ input }) => input)
+  const copies = (name: string, rewrite: typeof quoteNumbers): Promise<JsonInput[]> =>
+    Promise.all(
+      inputs.map((input, at) =>
+        rewriteInput(input, join(scratchDir, `${at}-${name}.json`), rewrite),
       ),
     )
-    if (count !== '0') return true
+  if (await hasEmptyKey(connection, target)) {
+    const named = await copies('named', nameEmptyKeys)
+    fileSources = await importJson(named, context)
+    // Dictionaries keep their keys.
+    if (await isOneColumn(connection, target)) fileSources = await importJson(inputs, context)
+    else inputs = named
   }
-  return false
+  const shapes = await columnShapes(connection, target)
+  const leaves = shapes.flatMap((shape) => leavesOf(shape, target))
+  const kinds = await findKinds(connection, leaves)
+  const scans = imported.facts.map(({ scan }) => scan)
+  if (
+    scans.some(({ hasLongFraction }) => hasLongFraction) ||
+    (scans.some(({ hasLongInteger }) => hasLongInteger) &&
+      (await mayRoundIntegers(connection, leaves)))
+  )
+    fileSources = await importJson(await copies('quoted', quoteNumbers), context)
+  const nonRecords = await nonRecordNotices(connection, target)
+  const settled = await settleTypes({ connection, target, settings, kinds, fileSources })
+  return { ...settled, notices: [...nonRecords, ...settled.notices] }
 }
 
-function fileNotices({ input, scan }: JsonFacts): TableNotice[] {
+function fileNotices({ input, scan }: JsonFacts, { encoding }: TableSettings): TableNotice[] {
   const { name } = input.file
   const notice = { file: name, line: null, column: null }
   return [
@@ -167,18 +166,20 @@ function fileNotices({ input, scan }: JsonFacts): TableNotice[] {
             ...notice,
             kind: 'incomplete-line',
             message: `The last line of ${name} is not complete yet and was left out.`,
-            nextStep: null,
+            nextStep: 'Complete or remove the line, unless a program is still writing it.',
+            isDoubt: true,
             line: scan.lineEnds + 1,
           },
         ]
       : []),
-    ...(input.encoding === LEGACY_ENCODING
+    ...(encoding === undefined && input.encoding === LEGACY_ENCODING
       ? [
           {
             ...notice,
             kind: 'assumed-encoding',
             message: `${name} is not UTF-8 and was read as ${LEGACY_ENCODING}.`,
             nextStep: 'If letters look wrong, set encoding of the table.',
+            isDoubt: true,
           },
         ]
       : []),
@@ -190,20 +191,21 @@ export interface JsonResume {
   /** Position after the last line that was read. */
   readonly bytes: number
   readonly lines: number
+  readonly leaves: readonly LeafEvidence[]
   readonly fingerprint: string
 }
 
 /** Returns null for a file whose next bytes may change the meaning of its last line. */
 export async function resumeJson(
   file: SourceFile,
-  { bytes, lines }: Pick<JsonResume, 'bytes' | 'lines'>,
+  { bytes, lines, leaves }: Omit<JsonResume, 'fingerprint'>,
 ): Promise<string | null> {
   const handle = await open(file.path)
   try {
     const print = await fingerprint(handle, 'utf-8', bytes)
     return print === null
       ? null
-      : JSON.stringify({ bytes, lines, fingerprint: print } satisfies JsonResume)
+      : JSON.stringify({ bytes, lines, leaves, fingerprint: print } satisfies JsonResume)
   } finally {
     await handle.close()
   }

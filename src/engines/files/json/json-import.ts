@@ -2,22 +2,14 @@
 import { stat } from 'node:fs/promises'
 import duckdb from '@duckdb/node-bindings'
 import { DuckDBMapType } from '@duckdb/node-api'
-import type { TableNotice, TableSettings } from '../../file-tables.ts'
 import { runStatement, strings } from '../../duckdb/raw-database.ts'
 import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
-import { isInterrupt, readFailure } from '../../duckdb/sql-error.ts'
+import { readFailure } from '../../duckdb/sql-error.ts'
 import { isCompressed } from '../file-bytes.ts'
 import { sqlPath } from '../sql-path.ts'
-import { mixedNotices, settleTypes, configuredColumn } from './json-columns.ts'
 import type { JsonInput } from './json-input.ts'
 import { FILE_COLUMN, fileNumberOf } from '../columns/partition-types.ts'
-import {
-  columnConversion,
-  type ColumnShape,
-  columnShapes,
-  type Conversion,
-  leavesOf,
-} from './json-types.ts'
+import { columnConversion, type ColumnShape, columnShapes, leavesOf } from './json-types.ts'
 
 /** Deeper values stay JSON. */
 const TYPE_DEPTH_MAX = 32
@@ -46,65 +38,33 @@ const ROWS_ONLY: ReaderOptions = { map_inference_threshold: -1, field_appearance
 export interface ImportContext {
   readonly connection: duckdb.Connection
   readonly target: string
-  readonly settings: TableSettings
-  /** Paths of the leaves whose numbers are in quotes. */
-  readonly numbers: ReadonlySet<string>
 }
 
 /**
- * Imports the records. The first ones suggest how text converts, mostly to dates, and the import
- * checks each value. A second pass over all values settles what the sample missed or got wrong.
+ * Imports the records, with strings as text. Returns an SQL FROM item for each of several files, or
+ * null when the files cannot be read one by one with the columns of the table.
  * @throws the engine's own error
  */
 export async function importJson(
   inputs: readonly JsonInput[],
   context: ImportContext,
-): Promise<readonly TableNotice[]> {
-  const { connection, target, settings, numbers } = context
-  const { source, shapes } = await readSample(inputs, context)
-  // A sample of numbers does not show whether a cast would round others.
-  const suggested =
-    numbers.size > 0
-      ? new Map<string, Conversion>()
-      : (await settleTypes(connection, target, settings, numbers)).conversions
-  const create = async (conversions: ReadonlyMap<string, Conversion>): Promise<void> => {
-    const columns = shapes.map((shape) => {
-      const name = sqlIdentifier(shape.name)
-      return `${columnConversion(shape, conversions).value(name)} AS ${name}`
-    })
-    await replaceTable(context, `SELECT ${columns.join(', ')} FROM ${source}`)
-  }
-  try {
-    await create(suggested)
-  } catch (error) {
-    if (suggested.size === 0 || isInterrupt(readFailure(error))) throw error
-    await create(new Map())
-  }
-  const { conversions, notices } = await settleTypes(connection, target, settings, numbers)
-  for (const shape of await columnShapes(connection, target)) {
-    const configured = configuredColumn(shape.name, settings)
-    if (configured === null && !leavesOf(shape, target).some(({ path }) => conversions.has(path)))
-      continue
+): Promise<readonly string[] | null> {
+  const { source, shapes, known } = await readSample(inputs, context)
+  const columns = shapes.map((shape) => {
     const name = sqlIdentifier(shape.name)
-    const { type, value } = configured ?? columnConversion(shape, conversions)
-    await runStatement(
-      connection,
-      `ALTER TABLE ${target} ALTER ${name} TYPE ${type} USING ${value(name)}`,
-    )
-  }
-  // DuckDB reads a mixture of types as JSON.
-  const wasJson = new Set(shapes.flatMap(({ name, type }) => (type.alias === 'JSON' ? [name] : [])))
-  const texts = (await columnShapes(connection, target)).filter(
-    ({ name, type }) => wasJson.has(name) && type.alias === undefined,
-  )
-  const names = texts.map(({ name }) => name)
-  return [...notices, ...(await mixedNotices(connection, target, names))]
+    return `${withTexts(shape)?.value(name) ?? name} AS ${name}`
+  })
+  await replaceTable(context, `SELECT ${columns.join(', ')} FROM ${source}`)
+  if (inputs.length === 1) return []
+  return known === null ? null : inputs.map((input) => readerCall([input], known))
 }
 
 interface Sample {
   /** An SQL FROM item that reads all records. */
   readonly source: string
   readonly shapes: readonly ColumnShape[]
+  /** The options that give any of the files these columns. */
+  readonly known: ReaderOptions | null
 }
 
 /** Makes a table of the first records, with the types that DuckDB finds in all of them. */
@@ -112,12 +72,14 @@ async function readSample(inputs: readonly JsonInput[], context: ImportContext):
   const { connection, target } = context
   const read = async (more: ReaderOptions): Promise<Sample> => {
     const detecting = readerCall(inputs, { ...DETECT, ...more })
-    const columns = knownColumns(inputs, await columnShapes(connection, detecting))
+    const detected = await columnShapes(connection, detecting)
+    const columns = knownColumns(inputs, detected)
     // Without known columns, DuckDB scans the files once more.
-    const source =
-      columns === null ? detecting : readerCall(inputs, { ...DETECT, ...more, columns })
+    const known = columns === null ? null : { ...DETECT, ...more, columns }
+    const source = known === null ? detecting : readerCall(inputs, known)
     await replaceTable(context, `FROM ${source} LIMIT ${SAMPLE_ROWS}`)
-    return { source, shapes: await columnShapes(connection, target) }
+    const shapes = known === null ? detected : await columnShapes(connection, target)
+    return { source, shapes, known }
   }
   const readAny = async (more: ReaderOptions): Promise<Sample> => {
     try {
@@ -163,21 +125,23 @@ function knownColumns(inputs: readonly JsonInput[], shapes: readonly ColumnShape
     /^c\d+$/i.test(name) || names.has(/^(.*)_\d+$/.exec(name.toLowerCase())?.[1] ?? '')
   if (columns.length === 0 || columns.some(({ name }) => isRenamed(name))) return null
   const pairs = columns.map(
-    (shape) => `${sqlIdentifier(shape.name)}: ${sqlString(typeWithoutDates(shape))}`,
+    (shape) =>
+      `${sqlIdentifier(shape.name)}: ${sqlString((withTexts(shape) ?? columnConversion(shape, new Map())).type)}`,
   )
   return `{${pairs.join(', ')}}`
 }
 
-/** Turns date types into VARCHAR: DuckDB reads "infinity" and "epoch" as dates in any format. */
-function typeWithoutDates(shape: ColumnShape): string {
-  const dates = leavesOf(shape, '').filter(({ type }) => type === 'DATE' || type === 'TIMESTAMP')
-  return columnConversion(shape, new Map(dates.map(({ path }) => [path, { type: 'VARCHAR' }]))).type
+/**
+ * Turns the types that DuckDB gives to strings and to nulls into VARCHAR: it reads "infinity" as a
+ * date, and cuts digits of times. Returns null when the column has none of them.
+ */
+function withTexts(shape: ColumnShape): ReturnType<typeof columnConversion> | null {
+  const leaves = leavesOf(shape, '').filter(({ type }) => /^(?:DATE|TIME|NULL)/.test(type))
+  if (leaves.length === 0) return null
+  return columnConversion(shape, new Map(leaves.map(({ path }) => [path, { type: 'VARCHAR' }])))
 }
 
-async function replaceTable(
-  { connection, target }: Pick<ImportContext, 'connection' | 'target'>,
-  query: string,
-): Promise<void> {
+async function replaceTable({ connection, target }: ImportContext, query: string): Promise<void> {
   await runStatement(connection, `DROP TABLE IF EXISTS ${target}`)
   await runStatement(connection, `CREATE TABLE ${target} AS ${query}`)
 }

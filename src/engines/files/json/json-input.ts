@@ -11,7 +11,6 @@ import type { TableSettings } from '../../file-tables.ts'
 import { strings } from '../../duckdb/raw-database.ts'
 import { sqlString } from '../../../sql/quoting.ts'
 import { isCompressed, readBytes } from '../file-bytes.ts'
-import { quoteNumbers } from './json-tokens.ts'
 import type { SourceFile } from '../types.ts'
 
 export interface JsonInput {
@@ -73,9 +72,13 @@ export async function convertInput(
   return { file, path, encoding: name, mayGrow: false, isLongArray: false, isCut: false }
 }
 
-export async function copyWithQuotes(input: JsonInput, copyPath: string): Promise<JsonInput> {
+export async function rewriteInput(
+  input: JsonInput,
+  copyPath: string,
+  rewrite: (chunks: AsyncIterable<Buffer>) => AsyncGenerator<string>,
+): Promise<JsonInput> {
   const path = await prepareCopyPath(input.file, copyPath)
-  await pipeline(readBytes(input.path), quoteNumbers, createWriteStream(path))
+  await pipeline(readBytes(input.path), rewrite, createWriteStream(path))
   return { ...input, path }
 }
 

@@ -2,10 +2,14 @@
 import { createReadStream, createWriteStream } from 'node:fs'
 import { join } from 'node:path'
 import { pipeline } from 'node:stream/promises'
+import { isDeepStrictEqual } from 'node:util'
 import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
 import { runStatement, strings } from '../../duckdb/raw-database.ts'
 import { sqlIdentifier } from '../../../sql/quoting.ts'
+import type { TableSettings } from '../../file-tables.ts'
+import { mergeEvidence } from '../columns/column-evidence.ts'
+import { type LeafEvidence, typeLeaf } from './json-columns.ts'
 import { readJsonFiles, type JsonResume, resumeJson } from './json-files.ts'
 import { columnShapes, type Leaf, leavesOf } from './json-types.ts'
 import type { AppendFile, ReadContext, ReadTable, SourceFile } from '../types.ts'
@@ -23,22 +27,53 @@ export const appendJsonFile: AppendFile = async (file, before, context) => {
   await runStatement(connection, `DROP TABLE IF EXISTS ${ADDED}`)
   const added = await readAdded({ ...file, path }, { ...context, target: ADDED })
   if (added === null || added.resume === null) return null
-  if (!(await fitsTable(connection, target))) return null
+  const { bytes, lines, leaves: addedLeaves } = JSON.parse(added.resume) as JsonResume
+  const leaves = mergeLeaves(old.leaves, addedLeaves, context.settings)
+  const hasNews = added.notices.some(
+    (notice) =>
+      notice.kind !== 'incomplete-line' &&
+      !before.notices.some((known) => isDeepStrictEqual(known, notice)),
+  )
+  if (leaves === null || hasNews || !(await fitsTable(connection, target))) return null
   await runStatement(connection, `INSERT INTO ${target} BY NAME FROM ${ADDED}`)
   await runStatement(connection, `DROP TABLE ${ADDED}`)
-  const { bytes, lines } = JSON.parse(added.resume) as JsonResume
   return {
     ...before,
     rows: before.rows + added.rows,
     notices: [
-      ...added.notices.map((notice) => ({
-        ...notice,
-        line: notice.line === null ? null : old.lines + notice.line,
-      })),
+      ...added.notices
+        .filter(({ kind }) => kind === 'incomplete-line')
+        .map((notice) => ({
+          ...notice,
+          line: notice.line === null ? null : old.lines + notice.line,
+        })),
       ...before.notices.filter(({ kind }) => kind !== 'incomplete-line'),
     ],
-    resume: await resumeJson(file, { bytes: old.bytes + bytes, lines: old.lines + lines }),
+    resume: await resumeJson(file, { bytes: old.bytes + bytes, lines: old.lines + lines, leaves }),
   }
+}
+
+/** Returns null unless the old lines, the added ones and both together are read in one way. */
+function mergeLeaves(
+  old: readonly LeafEvidence[],
+  added: readonly LeafEvidence[],
+  settings: TableSettings,
+): LeafEvidence[] | null {
+  const others = new Map(added.map(({ path, evidence }) => [path, evidence]))
+  const merged: LeafEvidence[] = []
+  for (const leaf of old) {
+    const own = others.get(leaf.path) ?? null
+    others.delete(leaf.path)
+    const evidence = mergeEvidence(leaf.evidence, own)
+    const before = typeLeaf(leaf, settings)
+    const after = typeLeaf({ ...leaf, evidence }, settings)
+    const marked = own === null ? evidence : { ...own, marks: evidence?.marks ?? [] }
+    const alone = typeLeaf({ ...leaf, evidence: marked }, settings)
+    const isSame = [before, alone].every(({ value }) => value('v') === after.value('v'))
+    if (!isSame || !isDeepStrictEqual(before.notices, after.notices)) return null
+    merged.push({ ...leaf, evidence })
+  }
+  return [...others.values()].every((evidence) => evidence === null) ? merged : null
 }
 
 /** Returns null for faulty lines: only a full read can report their position in the file. */

@@ -3,6 +3,8 @@
  * overflows its stack, and numbers with more digits than a DOUBLE keeps. The scan does not check
  * the syntax.
  */
+import { isUnsafeInteger, keepsDigits } from '../columns/number-digits.ts'
+
 /** Kinds of bytes. All others are 0. */
 const DIGIT = 1
 /** Characters of a number other than its digits. */
@@ -11,11 +13,13 @@ const QUOTE = 3
 const OPEN = 4
 const CLOSE = 5
 const LINE_END = 6
+const EXPONENT = 7
 
 const KINDS = new Uint8Array(256)
 for (const [characters, kind] of [
   ['0123456789', DIGIT],
-  ['.eE+-', SIGN],
+  ['.+-', SIGN],
+  ['eE', EXPONENT],
   ['"', QUOTE],
   ['{[', OPEN],
   ['}]', CLOSE],
@@ -27,6 +31,8 @@ const QUOTE_CODE = 0x22
 const BACKSLASH_CODE = 0x5c
 /** A DOUBLE keeps any number with fewer digits. */
 const LONG_DIGITS = 16
+/** An exponent counts as so many digits, so that 1e400 is long: it is beyond a DOUBLE's range. */
+const EXPONENT_DIGITS = 12
 
 export class JsonScan {
   lineEnds = 0
@@ -55,6 +61,7 @@ export class JsonScan {
     while (at < end) {
       const kind = KINDS[bytes[at] as number]
       if (kind === DIGIT) digits++
+      else if (kind === EXPONENT) digits += EXPONENT_DIGITS
       else if (kind !== SIGN) {
         if (digits >= LONG_DIGITS) this.#judge(bytes, at)
         digits = 0
@@ -107,9 +114,8 @@ export class JsonScan {
   #judge(bytes: Buffer, end: number): void {
     if (this.hasLongFraction) return
     const number = this.#numberBefore(bytes, end)
-    if (String(Number(number)) === number) return
-    if (/^-?\d+$/.test(number)) this.hasLongInteger = true
-    else if (!keepsDigits(number)) this.hasLongFraction = true
+    if (isUnsafeInteger(number)) this.hasLongInteger = true
+    else if (losesDigits(number)) this.hasLongFraction = true
   }
 
   #numberBefore(bytes: Buffer, end: number): string {
@@ -123,23 +129,12 @@ export class JsonScan {
 
 function isNumberByte(code: number): boolean {
   const kind = KINDS[code]
-  return kind === DIGIT || kind === SIGN
+  return kind === DIGIT || kind === SIGN || kind === EXPONENT
 }
 
-/**
- * Whether a DOUBLE printed with as many digits is the same number. Some programs write more digits
- * of a DOUBLE than it needs.
- */
-export function keepsDigits(number: string): boolean {
-  const value = Number(number)
-  const digits = significantDigits(number)
-  return digits.length <= 100 && significantDigits(value.toPrecision(digits.length || 1)) === digits
-}
-
-function significantDigits(number: string): string {
-  return number
-    .replace(/[eE].*/, '')
-    .replaceAll(/[-+.]/g, '')
-    .replace(/^0+/, '')
-    .replace(/0+$/, '')
+/** Whether a DOUBLE would not keep the digits of a token. False for one that is no number. */
+export function losesDigits(token: string): boolean {
+  const value = Number(token)
+  if (Number.isNaN(value) || !/^-?\d/.test(token)) return false
+  return isUnsafeInteger(token) || (String(value) !== token && !keepsDigits(token))
 }

@@ -1,3 +1,5 @@
+import { losesDigits } from './json-scan.ts'
+
 /** A string, a punctuation mark, a line end, or anything else up to the next of them. */
 const TOKEN = /"[^"\\\n]*(?:\\.[^"\\\n]*)*"|[{}[\],:\n]|[^\s"{}[\],:]+|"/g
 
@@ -29,8 +31,25 @@ function split(text: string): { readonly tokens: string[]; readonly end: number 
   return { tokens, end: text.length }
 }
 
-/** Puts numbers in quotes, so that DuckDB's reader keeps all their digits. */
+/** Puts long numbers in quotes, so that DuckDB's reader keeps all their digits. */
 export async function* quoteNumbers(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
   for await (const tokens of jsonTokens(chunks))
-    yield tokens.map((token) => (/^-?\d/.test(token) ? `"${token}"` : token)).join('')
+    yield tokens.map((token) => (losesDigits(token) ? `"${token}"` : token)).join('')
+}
+
+/** Names the empty key of records C0. With an empty key, DuckDB reads records as dictionaries. */
+export async function* nameEmptyKeys(chunks: AsyncIterable<Buffer>): AsyncGenerator<string> {
+  const open: string[] = []
+  let isKey = false
+  for await (const tokens of jsonTokens(chunks))
+    yield tokens
+      .map((token) => {
+        if (token === '\n') return token
+        const named = isKey && token === '""' ? '"C0"' : token
+        if (token === '{' || token === '[') open.push(token)
+        else if (token === '}' || token === ']') open.pop()
+        isKey = (token === '{' || token === ',') && open.length < 3 && /^\[?\{$/.test(open.join(''))
+        return named
+      })
+      .join('')
 }

@@ -23,6 +23,10 @@ export interface Leaf {
   readonly name: string
   /** Identifies the leaf, also across two tables. */
   readonly path: string
+  /** The column that holds the leaf. */
+  readonly column: string
+  /** The path for messages, such as `items[].price`. */
+  readonly label: string
 }
 
 /** The conversion of the values of one leaf. Each part is SQL. */
@@ -30,8 +34,6 @@ export interface Conversion {
   readonly type: string
   /** The value to cast to the type, if it is not the cell itself. */
   readonly value?: (cell: string) => string
-  /** A condition that is true for a cell that does not convert, if the cast does not detect it. */
-  readonly misfits?: (cell: string) => string
 }
 
 export async function columnShapes(
@@ -46,16 +48,24 @@ export async function columnShapes(
 }
 
 export function leavesOf({ name, type }: ColumnShape, target: string): Leaf[] {
-  return findLeaves(type, { source: target, name, path: JSON.stringify(name) })
+  return findLeaves(type, {
+    source: target,
+    name,
+    path: JSON.stringify(name),
+    column: name,
+    label: name,
+  })
 }
 
 function findLeaves(type: DuckDBType, leaf: Omit<Leaf, 'type'>): Leaf[] {
   const cell = sqlIdentifier(leaf.name)
-  const inside = (part: DuckDBType, value: string, step: string): Leaf[] =>
+  const inside = (part: DuckDBType, value: string, step: string, label = step): Leaf[] =>
     findLeaves(part, {
       source: `(SELECT ${value} AS v FROM ${leaf.source})`,
       name: 'v',
       path: leaf.path + step,
+      column: leaf.column,
+      label: leaf.label + label,
     })
   if (type instanceof DuckDBListType) return inside(type.valueType, `unnest(${cell})`, '[]')
   if (type instanceof DuckDBMapType)
@@ -66,9 +76,14 @@ function findLeaves(type: DuckDBType, leaf: Omit<Leaf, 'type'>): Leaf[] {
         type.entryTypes[index] as DuckDBType,
         `struct_extract(${cell}, ${sqlString(key)})`,
         JSON.stringify(key),
+        `.${key}`,
       ),
     )
-  return [{ ...leaf, type: type.alias ?? DuckDBTypeId[type.typeId] }]
+  return [{ ...leaf, type: typeName(type) }]
+}
+
+function typeName(type: DuckDBType): string {
+  return type.alias ?? (type.typeId === DuckDBTypeId.SQLNULL ? 'NULL' : type.toString())
 }
 
 interface ColumnConversion {
@@ -126,15 +141,7 @@ function convert(
     }
   }
   const conversion = conversions.get(path)
-  if (conversion === undefined)
-    return { type: type.alias ?? DuckDBTypeId[type.typeId], value: (cell) => cell }
-  const { value = (cell: string) => cell, misfits } = conversion
-  const cast = (cell: string): string => `CAST(${value(cell)} AS ${conversion.type})`
-  return {
-    type: conversion.type,
-    value:
-      misfits === undefined
-        ? cast
-        : (cell) => `CASE WHEN ${misfits(cell)} THEN error('misfit') ELSE ${cast(cell)} END`,
-  }
+  if (conversion === undefined) return { type: typeName(type), value: (cell) => cell }
+  const { value = (cell: string) => cell } = conversion
+  return { type: conversion.type, value: (cell) => `CAST(${value(cell)} AS ${conversion.type})` }
 }

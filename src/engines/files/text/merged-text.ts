@@ -5,8 +5,10 @@ import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { gunzipSync } from 'node:zlib'
 import type { TableSettings } from '../../file-tables.ts'
+import { withOpenFiles } from '../columns/open-files.ts'
 import { FILE_COLUMN } from '../columns/partition-types.ts'
 import type { ReadContext, SourceFile } from '../types.ts'
+import { cellNames } from './csv-reader.ts'
 import { SMALL_BYTES_MAX } from './text-batches.ts'
 import { readTextCells } from './text-cells.ts'
 import { openTextSource, type TextSource } from './text-source.ts'
@@ -135,10 +137,11 @@ async function openMerged(
   const source = await openTextSource(merged, { ...context, settings }, false)
   const { dialect, names } = source.layout
   const isAsWritten =
-    dialect.escape === '"' &&
-    names.length === header.length &&
-    source.notices.every(({ line, column }) => line === null && column !== null)
-  return isAsWritten ? { ...source, encoding, end: null } : null
+    dialect.escape === '"' && names.length === header.length && source.notices.length === 0
+  if (!isAsWritten) return null
+  const cells = cellNames(names.length)
+  const evidence = await withOpenFiles(context.connection, source.sql, 'c0', cells, source.evidence)
+  return { ...source, evidence, encoding, end: null }
 }
 
 function quoted(cell: string): string {

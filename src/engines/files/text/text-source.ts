@@ -12,7 +12,7 @@ import type { TextLayout } from './layout.ts'
 import { LineNotices } from './line-notices.ts'
 import { openPlainFile } from '../plain-file.ts'
 import { readLayout } from './read-layout.ts'
-import { findStrayCells, type StrayCells } from '../columns/stray-cells.ts'
+import { hasStrayCells } from '../columns/stray-cells.ts'
 import { bytesOfFile, readChunks, type TextBytes, wholeLinesBytes } from './text-bytes.ts'
 import { fingerprint } from '../fingerprint.ts'
 import { encodingNotices, surveyText, type TextSurvey } from './text-survey.ts'
@@ -52,12 +52,12 @@ export async function openTextSource(
     const direct = isGrowing
       ? null
       : await directSource(plain.path, bytes, survey, layout, settings)
-    const { lines, columnNotices, canResume, ...source } =
+    const { lines, canResume, ...source } =
       (direct === null ? null : await readDirectly(direct, survey, layout, context)) ??
       (await readCopy(bytes, survey, layout, context))
     const { encoding } = survey
     // The verdict on an odd line depends on the formats of the first rows, and counts on all rows.
-    const isSettled = canResume && (isLayoutFinal || lines.isEmpty) && columnNotices.length === 0
+    const isSettled = canResume && (isLayoutFinal || lines.isEmpty)
     const print =
       isSettled && !plain.isDecompressed
         ? await fingerprint(plain.handle, encoding, survey.bytes)
@@ -71,7 +71,6 @@ export async function openTextSource(
       notices: [
         ...encodingNotices(file.name, survey, settings),
         ...[new LineNotices(layout.findings), lines].flatMap((some) => some.notices(file.name)),
-        ...columnNotices.map((notice) => ({ ...notice, file: file.name })),
       ],
     }
   } finally {
@@ -85,7 +84,6 @@ function scratchPath(folder: string): string {
 
 interface ReadSource extends Pick<TextSource, 'sql' | 'layout' | 'evidence'> {
   readonly lines: LineNotices
-  readonly columnNotices: StrayCells['notices']
   /** Whether the lines would be read in the same way if others followed. */
   readonly canResume: boolean
 }
@@ -101,10 +99,9 @@ async function readDirectly(
   try {
     const { evidence, rows } = await scanColumns(connection, sql, cells, cellFormats(settings))
     if (!hasAllRows(rows, census, layout)) return null
-    const strays = await findStrayCells(connection, sql, layout, evidence)
-    if (strays.isCurable) return null
+    if (await hasStrayCells(connection, sql, layout.header, evidence)) return null
     const lines = new LineNotices()
-    return { sql, layout, evidence, lines, columnNotices: strays.notices, canResume: true }
+    return { sql, layout, evidence, lines, canResume: true }
   } catch (error) {
     if (readFailure(error).kind === 'Invalid Input') return null
     throw error
@@ -126,6 +123,5 @@ async function readCopy(
     return readCopy(bytes, survey, { ...layout, names }, context)
   const cells = cellNames(names.length)
   const evidence = await findEvidence(connection, sql, cells, cellFormats(settings))
-  const { notices: columnNotices } = await findStrayCells(connection, sql, layout, evidence)
-  return { sql, layout, evidence, lines, columnNotices, canResume }
+  return { sql, layout, evidence, lines, canResume }
 }

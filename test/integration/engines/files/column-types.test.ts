@@ -1,5 +1,6 @@
 import duckdb from '@duckdb/node-bindings'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { mergeEvidence } from '../../../../src/engines/files/columns/column-evidence.ts'
 import { findEvidence } from '../../../../src/engines/files/columns/find-evidence.ts'
 import { cellFormats, typeColumns } from '../../../../src/engines/files/columns/typed-columns.ts'
 import {
@@ -8,7 +9,7 @@ import {
   runStatement,
 } from '../../../../src/engines/duckdb/raw-database.ts'
 import { sqlString } from '../../../../src/sql/quoting.ts'
-import type { TableSettings } from '../../../../src/engines/file-tables.ts'
+import type { TableNotice, TableSettings } from '../../../../src/engines/file-tables.ts'
 
 /** `values` holds what the cells become, if that is another text. */
 type Case = [
@@ -28,12 +29,33 @@ const CASES: Case[] = [
   [['1', '01067'], 'VARCHAR'],
   [['1E5', '12E3'], 'VARCHAR'],
   [['+4930123'], 'VARCHAR'],
-  [['12345678901234567890'], 'VARCHAR'],
+  [['12345678901234567890', '-1'], 'HUGEINT'],
+  [['9'.repeat(39)], 'VARCHAR'],
+  [['9223372036854775807', '-9223372036854775808'], 'BIGINT'],
   [['1234567890123456789'], 'BIGINT'],
-  [['1234567890123456789', '1.5'], 'VARCHAR'],
-  [['0.123456789012345678'], 'VARCHAR'],
+  [['9007199254740993', '1.5'], 'DECIMAL(38,1)', ['9007199254740993.0', '1.5']],
+  [['9007199254740993', '1e-07'], 'VARCHAR'],
+  [['1e+400', '1.5'], 'VARCHAR'],
+  [['1.000000000000000056e-01'], 'DOUBLE', ['0.1']],
+  [
+    ['1e+20', 'inf', '-Infinity', '-0.0', '5e-324'],
+    'DOUBLE',
+    ['1e+20', 'inf', '-inf', '-0.0', '5e-324'],
+  ],
+  [['1', 'nan'], 'DOUBLE', ['1.0', 'nan']],
+  [['0.123456789012345678'], 'DECIMAL(38,18)'],
   [['0x10', '1'], 'VARCHAR'],
+  // Marks for missing values.
+  [['NA', '9', '\\N', ' - ', ' '], 'BIGINT', [null, '9', null, null, null]],
+  [['None', '2024-01-31'], 'DATE', [null, '2024-01-31']],
+  [['t', '#N/A', 'f'], 'BOOLEAN', ['true', null, 'false']],
+  [['NA', 'DE'], 'VARCHAR'],
+  [['NA', 'NO'], 'VARCHAR'],
+  [['NA', 'NULL'], 'VARCHAR'],
   // Decimal commas and thousands.
+  [['2 500', '12\u202f000', "1'000", '7'], 'BIGINT', ['2500', '12000', '1000', '7']],
+  [['114 55', '2 500'], 'VARCHAR'],
+  [['192.168.100.200'], 'VARCHAR'],
   [['1,5', '1.234,56'], 'DOUBLE', ['1.5', '1234.56']],
   [['1,234.50', '5'], 'DOUBLE', ['1234.5', '5.0']],
   [['1,234,567', '5'], 'BIGINT', ['1234567', '5']],
@@ -64,6 +86,24 @@ const CASES: Case[] = [
   [['31.12.2024 8:05'], 'TIMESTAMP', ['2024-12-31 08:05:00']],
   [['12/31/2024 1:05 PM'], 'TIMESTAMP', ['2024-12-31 13:05:00']],
   [['2024-01-31T12:00:00+02:00'], 'TIMESTAMP WITH TIME ZONE', ['2024-01-31 10:00:00+00']],
+  [
+    ['2024-01-31 12:00:00.5+05:30', '2024-01-31 12:00 UTC', '2024-01-31 12:00:00 -0100'],
+    'TIMESTAMP WITH TIME ZONE',
+    ['2024-01-31 06:30:00.5+00', '2024-01-31 12:00:00+00', '2024-01-31 13:00:00+00'],
+  ],
+  [['2024-01-31 12:00:00.123456789'], 'TIMESTAMP_NS'],
+  [['9999-12-31 12:00:00.123456789'], 'VARCHAR'],
+  [['2024-01-31 12:00:00.123456789+00'], 'VARCHAR'],
+  [['2024-01-31 12:00:00+02', '2024-01-31 12:00:00'], 'VARCHAR'],
+  [['12:00:00.123456789'], 'VARCHAR'],
+  [['02-03-2024 10:00'], 'TIMESTAMP', ['2024-03-02 10:00:00'], { dateFormat: '%d/%m/%Y' }],
+  [['Sat 3 Feb 2024', 'Sat 33 Feb 2024'], 'VARCHAR', undefined, { dateFormat: '%a %d %b %Y' }],
+  [
+    ['2024-01-31 12:00:00.5+02'],
+    'TIMESTAMP',
+    ['2024-01-31 10:00:00.5'],
+    { types: { v: 'TIMESTAMP' } },
+  ],
   [['12:30', '1:02:03'], 'TIME', ['12:30:00', '01:02:03']],
   // Booleans, in one format.
   [['true', 'FALSE'], 'BOOLEAN', ['true', 'false']],
@@ -92,6 +132,47 @@ const CASES: Case[] = [
   ],
 ]
 
+/** `kinds` are those of the notices, with ! for a doubt. */
+type Notices = [cells: string[], kinds: string, settings?: TableSettings]
+
+const NOTICES: Notices[] = [
+  [['1.250', '0.125'], ''],
+  [['1.250'], ''],
+  [['1,250'], 'ambiguous-numbers!'],
+  [['1,250'], '', { decimal: '.' }],
+  [['1,250'], 'ambiguous-numbers!', { types: { v: 'DOUBLE' } }],
+  [['1,250', '1,234,567'], ''],
+  [['123 456 789'], 'ambiguous-numbers!'],
+  [['123 456 789'], '', { types: { v: 'BIGINT' } }],
+  [['31/12/24'], 'two-digit-years!'],
+  [['31/12/24'], '', { dateFormat: '%d/%m/%y' }],
+  [['24/12/31'], '', { dateFormat: '%y/%m/%d' }],
+  [['02/03/2024'], 'ambiguous-dates!'],
+  [['31/12/2024', '12/31/2024'], 'mixed-dates!'],
+  [['2024-01-31 12:00Z', '2024-01-31 12:00'], 'mixed-zones!'],
+  [['2024-01-31 12:00Z', '2024-01-31 12:00'], '', { types: { v: 'VARCHAR' } }],
+  [['1', 'NA', 'NA'], 'missing-marks'],
+  [['DE', 'NA', '7', 'FR'], ''],
+  [['1', '2', 'x'], 'stray-text'],
+  [['1', '007'], 'kept-as-text'],
+  [['12:00:00.1234567'], 'kept-as-text'],
+  [['19.99'], 'rounded-numbers!', { types: { v: 'BIGINT' } }],
+  [['19.00', '1.5e3'], '', { types: { v: 'BIGINT' } }],
+  [['1,234.567'], 'rounded-numbers!', { types: { v: 'DECIMAL(18,2)' } }],
+  [['1,234.560'], '', { types: { v: 'DECIMAL(18,2)' } }],
+  [['9007199254740993'], 'rounded-numbers!', { types: { v: 'DOUBLE' } }],
+  [['16777217'], 'rounded-numbers!', { types: { v: 'FLOAT' } }],
+  [['2024-01-31 10:00'], 'cut-times!', { types: { v: 'DATE' } }],
+  [['2024-01-31 00:00:00'], '', { types: { v: 'DATE' } }],
+]
+
+function kinds(notices: readonly TableNotice[]): string {
+  return notices.map(({ kind, isDoubt }) => kind + (isDoubt === true ? '!' : '')).join(' ')
+}
+
+const listed = (cells: readonly string[]): string =>
+  `(SELECT unnest([${cells.map(sqlString).join(', ')}]) AS v)`
+
 describe('types of text columns', () => {
   let connection: duckdb.Connection
   beforeAll(async () => {
@@ -115,6 +196,43 @@ describe('types of text columns', () => {
 
   it.each(CASES)('reads %j as %s', async (...[cells, type, values, settings]: Case) => {
     expect(await convert(cells, settings)).toEqual({ type, values: values ?? cells })
+  })
+
+  it.each(NOTICES)('reports about %j: %s', async (...[cells, expected, settings = {}]: Notices) => {
+    const evidence = await findEvidence(connection, listed(cells), ['v'], cellFormats(settings))
+    expect(kinds(typeColumns(['v'], evidence, settings, '.').notices)).toBe(expected)
+  })
+
+  it('finds the same evidence in a long column as in its parts', async () => {
+    // DuckDB judges most cells of a long column, and JavaScript all cells of a short one.
+    const columns = [...CASES, ...NOTICES].map(([cells]) => cells)
+    const names = columns.map((_, at) => `c${at}`)
+    const formats = cellFormats({ types: { v: 'DECIMAL(18,2)' } })
+    const rows = (from: number, to: number): string => {
+      const cells = columns.map((all, at) => {
+        const list = `[${all.map(sqlString).join(', ')}]`
+        const rare = at % 2 === 0 ? 'i >= 2100' : 'i % 40 = 1'
+        return `${list}[CASE WHEN ${rare} THEN 1 + (i // 3) % ${all.length} ELSE 1 END] AS c${at}`
+      })
+      return `(SELECT ${cells.join(', ')} FROM range(${from}, ${to}) r(i))`
+    }
+    const first = await findEvidence(connection, rows(0, 1200), names, formats)
+    const second = await findEvidence(connection, rows(1200, 2400), names, formats)
+    expect(await findEvidence(connection, rows(0, 2400), names, formats)).toEqual(
+      first.map((evidence, at) => mergeEvidence(evidence, second[at] ?? null)),
+    )
+  })
+
+  it('reads all rows of a wide source, and reports its failure', async () => {
+    const names = Array.from({ length: 501 }, (_, at) => `c${at}`)
+    const source = (last: string): string =>
+      `(SELECT CASE WHEN i < 2999 THEN '1' ELSE ${last} END AS c0, ${names
+        .slice(1)
+        .map((name) => `NULL::VARCHAR AS ${name}`)
+        .join(', ')} FROM range(3000) r(i))`
+    const evidence = await findEvidence(connection, source("'1.5'"), names)
+    expect(typeColumns(names, evidence, {}, '.').columns[0]?.type).toBe('DOUBLE')
+    await expect(findEvidence(connection, source("error('torn')"), names)).rejects.toThrow('torn')
   })
 
   it('passes over cells without a value', async () => {

@@ -64,7 +64,15 @@ const TABLES: ReadonlyArray<readonly [string | Buffer, string, readonly string[]
     'a STRUCT(b DECIMAL(38,18)[]), c VARCHAR',
     ["{'b': [0.123456789012345678]}|7"],
   ],
+  ['[{"a":1e400},{"a":1.5}]', 'a VARCHAR', ['1e400', '1.5']],
+  ['[{"a":0.123456789012345678},{"a":"x"}]', 'a VARCHAR', ['0.123456789012345678', 'x']],
+  ['[{"a":1,"b":true},{"a":"NA","b":"-"}]', 'a BIGINT, b BOOLEAN', ['1|true', 'null|null']],
+  ['[{"n":1,"o":{"Id":1,"id":2}}]', 'n BIGINT, o JSON', ['1|{"Id":1,"id":2}']],
+  ['[{"":1,"b":"x"}]', 'C0 BIGINT, b VARCHAR', ['1|x']],
+  ['[{"A":null,"a":{"b":null}}]', 'A VARCHAR, a_1 STRUCT(b VARCHAR)', ["null|{'b': NULL}"]],
   // Dates in strings.
+  ['[{"a":"31/12/2024"},{"a":"N/A"}]', 'a DATE', ['2024-12-31', 'null']],
+  ['[{"a":"10:30:00.123456789"}]', 'a VARCHAR', ['10:30:00.123456789']],
   ['[{"a":"2024-01-31"},{"a":null}]', 'a DATE', ['2024-01-31', 'null']],
   [
     '[{"a":"2024-01-31 10:00:00"},{"a":"2024-01-31T10:00:00.5"}]',
@@ -73,13 +81,13 @@ const TABLES: ReadonlyArray<readonly [string | Buffer, string, readonly string[]
   ],
   [
     '[{"a":"2024-01-31T10:00:00Z"},{"a":"2024-01-31T10:00:00+02:00"}]',
-    'a TIMESTAMP',
-    ['2024-01-31 10:00:00', '2024-01-31 08:00:00'],
+    'a TIMESTAMP WITH TIME ZONE',
+    ['2024-01-31 10:00:00+00', '2024-01-31 08:00:00+00'],
   ],
   [
     '[{"a":{"b":["2024-01-31T10:00:00-05:00"]}}]',
-    'a STRUCT(b TIMESTAMP[])',
-    ["{'b': [2024-01-31 15:00:00]}"],
+    'a STRUCT(b TIMESTAMP WITH TIME ZONE[])',
+    ["{'b': [2024-01-31 15:00:00+00]}"],
   ],
   ['[{"a":"10:30"}]', 'a TIME', ['10:30:00']],
   ['[{"a":"31-12-2024"},{"a":"02-03-2024"}]', 'a DATE', ['2024-12-31', '2024-03-02']],
@@ -237,8 +245,19 @@ describe('JSON files', () => {
   })
 
   it('reports texts among numbers', async () => {
-    const { table } = await read({ 'a.json': '[{"a":1},{"a":"n/a"},{"a":2.5}]' })
+    const { table } = await read({ 'a.json': '[{"a":1},{"a":"soon"},{"a":2.5}]' })
     expect(table.notices).toMatchObject([{ kind: 'stray-text', column: 'a' }])
+  })
+
+  it.each([
+    [{ 'a.json': '[{"a":{"b":["02/03/2024"]}}]' }, {}, 'ambiguous-dates'],
+    [{ 'a.json': '[{"a":"31/12/24"}]' }, {}, 'two-digit-years'],
+    [{ 'a.json': '[{"a":"31/12/2024"}]', 'b.json': '[{"a":"02/03/2024"}]' }, {}, 'ambiguous-dates'],
+    [{ 'a.json': '[{"a":"31/12/2024"}]', 'b.json': '[{"a":"12/31/2024"}]' }, {}, 'mixed-dates'],
+    [{ 'a.json': '[{"a":19.99}]' }, { types: { a: 'BIGINT' } }, 'rounded-numbers'],
+    [{ 'a.jsonl': '{"a":1}\n5\n' }, {}, 'not-a-record'],
+  ])('has a doubt about %j', async (files, settings, kind) => {
+    expect((await read(files, settings)).table.notices).toMatchObject([{ kind, isDoubt: true }])
   })
 
   /** Lines of a file, lines added to it, and whether these fit the table that the others make. */
@@ -250,6 +269,9 @@ describe('JSON files', () => {
     ['{"a":1.5}\n', '{"a":12345678901234567}\n', false],
     ['{"a":"2024-01-31"}\n', '{"a":"soon"}\n', false],
     ['{"a":"soon"}\n', '{"a":"2024-1-31"}\n', false],
+    ['{"a":"31/12/2024"}\n', '{"a":"12/31/2024"}\n', false],
+    ['{"a":"02/03/2024"}\n', '{"a":"04/05/2024"}\n', true],
+    ['{"a":0.123456789012345678}\n', '{"a":0.1234567890123456789}\n', false],
     ['{"a":1}\n', '{"b":1}\n', false],
     ['{"Id":1}\n', '{"id":2}\n', false],
     ['{"a":1}\n', '{"a":\n', false],

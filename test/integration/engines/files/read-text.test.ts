@@ -90,11 +90,20 @@ describe('readTextFiles', () => {
   })
 
   it('names the cell that does not have the type from the settings', async () => {
-    const file = await reader.put('a.csv', 'id,sum\n1,5\n2,n/a\n')
+    const file = await reader.put('a.csv', 'id,sum\n1,5\n2,soon\n')
     await expect(reader.read([file], { types: { sum: 'DECIMAL(9,2)' } })).rejects.toMatchObject({
-      message: 'a.csv, line 3: column sum has "n/a", which is no DECIMAL(9,2).',
+      message: 'a.csv, line 3: column sum has "soon", which is no DECIMAL(9,2).',
       details: { file: 'a.csv', line: 3, column: 'sum' },
     })
+  })
+
+  it.each([
+    [['31/12/2024', '02/03/2024'], 'day DATE', 'ambiguous-dates'],
+    [['31/12/2024', '12/31/2024', '02/03/2024'], 'day VARCHAR', 'mixed-dates'],
+  ])('doubts the order of day and month in the files %j', async (days, columns, kind) => {
+    const files = await Promise.all(days.map((day) => reader.put('a.csv', `day\n${day}\n`)))
+    const notices = [{ kind, isDoubt: true }]
+    expect(await reader.read(files)).toMatchObject({ columns, table: { notices } })
   })
 
   it('says that a file is gone', async () => {

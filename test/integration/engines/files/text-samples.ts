@@ -160,9 +160,9 @@ export const TEXT_SAMPLES: readonly TextSample[] = [
   },
   {
     of: 'one word among the numbers',
-    text: `a\n${'1\n'.repeat(300)}n/a\n`,
+    text: `a\n${'1\n'.repeat(300)}soon\n`,
     columns: 'a VARCHAR',
-    rows: [...Array.from({ length: 300 }, () => '1'), 'n/a'],
+    rows: [...Array.from({ length: 300 }, () => '1'), 'soon'],
     notices: ['stray-text'],
   },
   {
@@ -191,12 +191,14 @@ export const TEXT_SAMPLES: readonly TextSample[] = [
     text: 'a;b;c\n1,5;1.234;1.234,5\n2;3.000;7\n',
     columns: 'a DOUBLE, b BIGINT, c DOUBLE',
     rows: ['1.5|1234|1234.5', '2.0|3000|7.0'],
+    notices: ['ambiguous-numbers'],
   },
   {
     of: 'thousands in quotes',
     text: 'a,b\n"1,234",1\n"5,678",2\n',
     columns: 'a BIGINT, b BIGINT',
     rows: ['1234|1', '5678|2'],
+    notices: ['ambiguous-numbers'],
   },
   {
     of: 'dates and numbers with two readings',

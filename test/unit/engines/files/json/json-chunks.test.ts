@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { findFault } from '../../../../../src/engines/files/json/json-check.ts'
-import { JsonScan, keepsDigits } from '../../../../../src/engines/files/json/json-scan.ts'
+import { keepsDigits } from '../../../../../src/engines/files/columns/number-digits.ts'
+import { JsonScan } from '../../../../../src/engines/files/json/json-scan.ts'
 import { quoteNumbers } from '../../../../../src/engines/files/json/json-tokens.ts'
 
 /** Splits the text into chunks of the given size. */
@@ -29,12 +30,12 @@ describe('JSON that arrives in pieces', () => {
     }
   })
 
-  it('puts numbers in quotes and leaves strings as they are', async () => {
-    const text = '{"é 1":-1.50,\n "b":["2\\"3",4E5,true, null]}'
+  it('puts long numbers in quotes and leaves strings as they are', async () => {
+    const text = '{"é 1":-1.50,\n "b":["2\\"3",4E500,true, null]}'
     for (let bytes = 1; bytes <= text.length; bytes++) {
       let quoted = ''
       for await (const part of quoteNumbers(chunks(text, bytes))) quoted += part
-      expect(quoted).toBe('{"é 1":"-1.50",\n"b":["2\\"3","4E5",true,null]}')
+      expect(quoted).toBe('{"é 1":-1.50,\n"b":["2\\"3","4E500",true,null]}')
     }
   })
 

@@ -1,0 +1,155 @@
+/**
+ * The notices about the type of a column. They have no counts, so that they stay the same while a
+ * file grows.
+ */
+import type { TableNotice } from '../../file-tables.ts'
+import type { CellFormat } from './cell-format.ts'
+import type { ColumnFacts } from './column-evidence.ts'
+import type { OpenQuestion } from './column-readings.ts'
+import { typeFamily } from './type-cuts.ts'
+
+type Text = Pick<TableNotice, 'kind' | 'message' | 'nextStep' | 'isDoubt'>
+
+function about(column: string, text: Text): TableNotice {
+  return { ...text, file: null, line: null, column }
+}
+
+const SET_DECIMAL = 'Set decimal of the table to the sign before the decimals: . or ,'
+
+/** Reports a column that stays text because two readings fit. */
+export function openNotice(column: string, question: OpenQuestion): TableNotice {
+  const doubt = (kind: string, reason: string, nextStep: string): TableNotice =>
+    about(column, {
+      kind,
+      message: `Column ${column} stays text: ${reason}.`,
+      nextStep,
+      isDoubt: true,
+    })
+  if (question === 'code')
+    return doubt(
+      'ambiguous-numbers',
+      'its groups of three digits may be thousands, or phone numbers, codes or addresses',
+      `Set types.${column} of the table to BIGINT or VARCHAR.`,
+    )
+  return question === 'decimal sign'
+    ? doubt(
+        'ambiguous-numbers',
+        '1.234 or 1,234 may have three decimals or be thousands',
+        SET_DECIMAL,
+      )
+    : doubt(
+        'ambiguous-dates',
+        'its dates may have the day or the month first',
+        'Set dateFormat of the table, for example to %d/%m/%Y or %m/%d/%Y.',
+      )
+}
+
+/** Reports the reading that was assumed for a column. */
+export function assumedNotice(
+  column: string,
+  question: OpenQuestion,
+  { id, date = '', decimal }: CellFormat,
+): TableNotice {
+  const doubt = (kind: string, assumed: string, nextStep: string): TableNotice =>
+    about(column, { kind, message: `Column ${column} ${assumed}.`, nextStep, isDoubt: true })
+  const setFormat = `Set dateFormat of the table to ${date}, or to the format that the dates have.`
+  if (question === 'century')
+    return doubt(
+      'two-digit-years',
+      `has years of two digits: its dates were read as ${date}, from 1969 to 2068`,
+      setFormat,
+    )
+  if (question === 'date order')
+    return doubt(
+      'ambiguous-dates',
+      `was read as ${date}, although a file has only dates that may have the day or the month first`,
+      setFormat,
+    )
+  const assumed = id.startsWith('grouped')
+    ? `1${decimal === '.' ? ',' : '.'}250 was read as 1250, but may have three decimals`
+    : `1${decimal ?? '.'}250 was read with three decimals, but may be 1250`
+  return doubt('ambiguous-numbers', `has numbers with two readings: ${assumed}`, SET_DECIMAL)
+}
+
+export function marksNotices(column: string, marks: readonly string[]): TableNotice[] {
+  const written = marks.filter((mark) => mark !== '').map((mark) => `"${mark}"`)
+  if (written.length === 0) return []
+  return [
+    about(column, {
+      kind: 'missing-marks',
+      message: `Column ${column} has null where the file has ${written.join(' or ')}.`,
+      nextStep: `To keep the cells as text, set types.${column} of the table to VARCHAR.`,
+    }),
+  ]
+}
+
+export function roundedNotice(column: string, type: string): TableNotice {
+  return about(column, {
+    kind: typeFamily(type) === 'number' ? 'rounded-numbers' : 'cut-times',
+    message: `Column ${column} has values that its type ${type} rounds or cuts.`,
+    nextStep: `Set types.${column} of the table to a type that keeps them, or remove that setting.`,
+    isDoubt: true,
+  })
+}
+
+export function longNumbersNotice(column: string): TableNotice {
+  return about(column, {
+    kind: 'kept-as-text',
+    message: `Column ${column} is text: no type of numbers keeps all its digits.`,
+    nextStep: `To round them, set types.${column} of the table to DOUBLE.`,
+  })
+}
+
+const LONG_TIMES = {
+  kind: 'kept-as-text',
+  reason: 'no type keeps both the fractions of seconds and the zones of its times',
+}
+
+/** Why a column stays text, by the id of the first format that fits it. */
+const REASONS: Readonly<Record<string, { kind: string; reason: string; isDoubt?: true }>> = {
+  'long time': LONG_TIMES,
+  'long instant': LONG_TIMES,
+  'long timestamp': { ...LONG_TIMES, reason: 'no type keeps all digits of its times' },
+  'any zone': {
+    kind: 'mixed-zones',
+    reason: 'some of its times have an offset from UTC, and others have none',
+    isDoubt: true,
+  },
+  'any date': {
+    kind: 'mixed-dates',
+    reason: 'its dates differ in format, such as the day first in some and the month in others',
+    isDoubt: true,
+  },
+  'any number': {
+    kind: 'kept-as-text',
+    reason:
+      'a number would lose a leading zero, a plus sign or digits, or its cells differ in notation',
+  },
+}
+
+/** Explains why a column is text although at least half of its values look like figures. */
+export function textNotices(
+  column: string,
+  { formats, figures, words, word }: ColumnFacts,
+): TableNotice[] {
+  if (figures === 0 || words > figures) return []
+  if (word !== null)
+    return [
+      about(column, {
+        kind: 'stray-text',
+        message: `Column ${column} is text because of cells such as "${word}".`,
+        nextStep: 'Correct these cells if the column should have numbers, dates or times.',
+      }),
+    ]
+  const { reason, ...kind } = formats?.map((id) => REASONS[id]).find(Boolean) ?? {
+    kind: 'kept-as-text',
+    reason: 'no one format of numbers, dates or times fits all its cells',
+  }
+  return [
+    about(column, {
+      ...kind,
+      message: `Column ${column} stays text: ${reason}.`,
+      nextStep: `Correct the cells, or set types.${column} of the table: VARCHAR keeps the text.`,
+    }),
+  ]
+}
