@@ -1,6 +1,6 @@
 // What a data file costs: flights as a CSV file behind a node, beside DuckDB alone, in turns.
 import { writeFileSync } from 'node:fs'
-import { appendFile, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { appendFile, mkdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { DuckDBInstance } from '@duckdb/node-api'
 import Table from 'cli-table3'
@@ -151,6 +151,34 @@ try {
     '50 ms',
     figures.appendedMs <= 50,
   )
+
+  console.error('reading 4,000 small files …')
+  const smallRows = `${line}\n`.repeat(10)
+  const putSmall = (folder, number, names) =>
+    writeFileSync(join(served, folder, `${number}.csv`), `${names}\n${smallRows}`)
+  const countOf = async (table, expected) => {
+    const result = await client.query(`SELECT count(*) FROM ${table}`, {
+      database: 'flights',
+      timeoutMs: 300_000,
+    })
+    for await (const batch of result)
+      if (Number(batch.value(0, 0)) !== expected) throw new Error(`${table} lacks rows`)
+  }
+  figures.smallFilesMs = {}
+  for (const [table, headers, namesOf] of [
+    ['same', 'one header', () => header],
+    ['differing', '7 headers', (number) => `${header}${number % 7}`],
+  ]) {
+    await mkdir(join(served, table))
+    for (let number = 0; number < 4_000; number++) putSmall(table, number, namesOf(number))
+    const firstMs = await timed(() => countOf(table, 40_000))
+    putSmall(table, 4_000, namesOf(4_000))
+    const addedMs = await timed(() => countOf(table, 40_010))
+    figures.smallFilesMs[table] = { first: firstMs, added: addedMs }
+    report(`first query on 4,000 small files, ${headers}`, ms(firstMs), '5000 ms', firstMs <= 5_000)
+    report('  after one more file', ms(addedMs), '500 ms', addedMs <= 500)
+    await rm(join(served, table), { recursive: true })
+  }
 
   if (!flags.short) {
     console.error('reading ten times the file …')

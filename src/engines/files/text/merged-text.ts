@@ -17,6 +17,8 @@ import { openTextSource, type TextSource } from './text-source.ts'
 export interface OpenFiles {
   readonly files: readonly SourceFile[]
   readonly source: TextSource
+  /** The columns and the number of rows of each of several files. */
+  readonly merged?: ReadonlyArray<{ readonly names: readonly string[]; readonly rows: number }>
 }
 
 interface RegularFile {
@@ -53,7 +55,11 @@ export async function openBatch(
   let run: RegularFile[] = []
   const endRun = async (): Promise<void> => {
     const source = run.length > 1 ? await openMerged(run, context) : null
-    if (source !== null) opened.push({ files: run.map(({ file }) => file), source })
+    const merged = run.map(({ names, rows }) => ({
+      names: names.filter((name) => name !== null),
+      rows: rows.length,
+    }))
+    if (source !== null) opened.push({ files: run.map(({ file }) => file), source, merged })
     else for (const { file } of run) await openAlone(file)
     run = []
   }

@@ -1,6 +1,6 @@
 /**
  * Reads text files of any dialect and encoding into one table, with types from all their rows. When
- * some of the files change, only their batches are read again.
+ * files are added or changed, the rows of the others are kept.
  */
 import { hash } from 'node:crypto'
 import { statSync } from 'node:fs'
@@ -11,45 +11,20 @@ import { runStatement } from '../../duckdb/raw-database.ts'
 import { readFailure } from '../../duckdb/sql-error.ts'
 import { isSameName } from '../columns/partition-columns.ts'
 import { accessError, fileError } from '../file-error.ts'
-import { ORDERED_ROWS_MAX, type RowRange } from '../row-ranges.ts'
+import { arrangeRows, placeRows } from '../row-ranges.ts'
 import { openBatch } from './merged-text.ts'
 import { batchesOf } from './text-batches.ts'
 import { findDiffering } from './text-partitions.ts'
+import { hasColumnsInOrder, keptParts, type KeptRows, type Part, storeParts } from './text-parts.ts'
 import { resumeText } from './text-resume.ts'
 import type { TextSource } from './text-source.ts'
-import {
-  createTable,
-  insertError,
-  insertRows,
-  type PlannedSource,
-  planSources,
-  type TablePlan,
-} from './text-table.ts'
+import { createTable, insertError, insertRows, planSources, type TablePlan } from './text-table.ts'
 import type { ReadFiles, ReadContext, ReadTable, SourceFile, UpdateFiles } from '../types.ts'
 
 /** Share of the time that finding the types takes. */
 const FINDING_SHARE = 0.4
 /** Maximum number of notices of one kind in a table. */
 const NOTICES_MAX = 100
-
-/** What a table remembers of a source, to plan the table again without reading the source. */
-interface StoredPart {
-  /** A hash of the names of the files in the source's batch. */
-  readonly batch: string
-  /** The number of files. */
-  readonly count: number
-  readonly facts: PlannedSource & Pick<TextSource, 'encoding' | 'notices'>
-  readonly differing: readonly string[]
-  /** A hash of the SQL that converted the cells. */
-  readonly conversion: string
-  readonly range: RowRange
-}
-
-interface Part extends Pick<StoredPart, 'batch' | 'facts' | 'differing'> {
-  readonly files: readonly SourceFile[]
-  /** The source to read, or the rows that the table has of it already. */
-  readonly from: TextSource | StoredPart
-}
 
 export const readTextFiles: ReadFiles = (files, context) =>
   interruptible(context.connection, context.signal, async () => {
@@ -77,52 +52,52 @@ async function read(
   }
   const plan = await planSources(parts, context)
   await createTable(plan, context)
-  const ranges = await insertParts(parts, plan, 0, context)
-  if (parts.every((part) => isUnchanged(part, isGrowing))) return tableOf(parts, plan, ranges)
+  const placed = await insertParts(parts, plan, 0, context, true)
+  const [first] = parts
+  const resume = first?.files.length === 1 && parts.length === 1 ? resumeOf(first) : null
+  if (parts.every((part) => isUnchanged(part, isGrowing))) return tableOf(placed, plan, resume)
   await runStatement(context.connection, `DROP TABLE ${context.target}`)
   return null
 }
 
 export const updateTextFiles: UpdateFiles = (files, unchanged, before, context) =>
   interruptible(context.connection, context.signal, async () => {
-    if (before.parts === undefined) return null
-    const known = Map.groupBy(JSON.parse(before.parts) as StoredPart[], ({ batch }) => batch)
-    const batches = batchesOf(files, bytesOf).map((batch) => ({
-      batch,
-      stored: batch.every(({ name }) => unchanged.has(name)) ? known.get(keyOf(batch)) : undefined,
-    }))
-    if (batches.every(({ stored }) => stored === undefined)) return null
-    const parts: Part[] = []
-    for (const { batch, stored } of batches) {
-      let end = 0
-      parts.push(
-        ...(stored?.map((from) => ({
-          ...from,
-          from,
-          files: batch.slice(end, (end += from.count)),
-        })) ?? (await openParts(batch, context, false))),
-      )
-    }
+    const parts = keptParts(
+      before.parts ?? '[]',
+      files.filter(({ name }) => unchanged.has(name)),
+    )
+    if (parts.length === 0) return null
+    const kept = new Set(parts.flatMap((part) => part.files))
+    const others = files.filter((file) => !kept.has(file))
+    for (const batch of batchesOf(others, bytesOf))
+      parts.push(...(await openParts(batch, context, false)))
+    const positions = new Map(files.map((file, index) => [file, index]))
+    const positionOf = ({ files: [file] }: Part): number => positions.get(file as SourceFile) ?? 0
+    parts.sort((a, b) => positionOf(a) - positionOf(b))
     const plan = await planSources(parts, context)
     const isSame =
       isDeepStrictEqual(columnsOf(plan), before.columns) &&
-      parts.every(({ from }, index) => 'sql' in from || from.conversion === conversion(plan, index))
+      hasColumnsInOrder(parts, files) &&
+      parts.every(({ from }, at) => 'source' in from || from.conversion === conversion(plan, at))
     if (!isSame) return null
-    let ranges: RowRange[]
+    let placed: PlacedPart[]
     try {
-      ranges = await insertParts(parts, plan, before.rows, context, false)
+      placed = await insertParts(parts, plan, before.rows, context, false)
     } catch (error) {
       // A type from the settings does not fit. The full read that follows reports where.
       if (readFailure(error).kind === 'Conversion') return null
       throw error
     }
     if (!parts.every((part) => isUnchanged(part, false))) return null
-    const order =
-      before.rows <= ORDERED_ROWS_MAX ? ranges : ranges.toSorted((a, b) => a.start - b.start)
-    let end = 0
-    const moved = new Map(order.map((range) => [range, (end += range.rows) - range.rows]))
-    const placed = ranges.map((range) => ({ start: moved.get(range) ?? 0, rows: range.rows }))
-    return { read: { ...tableOf(parts, plan, placed), resume: null }, ranges: order }
+    const rowsOf = new Map(
+      placed.flatMap((part) => part.files.map((file, at) => [file, part.from.ranges[at]])),
+    )
+    const { ranges, moved } = arrangeRows(files.flatMap((file) => rowsOf.get(file) ?? []))
+    const arranged = placed.map((part) => ({
+      ...part,
+      from: { ...part.from, ranges: part.from.ranges.map(moved) },
+    }))
+    return { read: tableOf(arranged, plan, null), ranges }
   })
 
 async function openParts(
@@ -130,20 +105,25 @@ async function openParts(
   context: ReadContext,
   isGrowing: boolean,
 ): Promise<Part[]> {
-  const key = keyOf(batch)
   const parts: Part[] = []
-  for (const { files, source } of await openBatch(batch, context, isGrowing)) {
+  for (const { files, source, merged } of await openBatch(batch, context, isGrowing)) {
     const { layout, evidence, encoding, notices } = source
-    // Formats hold functions, and only serve to find the rows.
-    const facts = { layout: { ...layout, formats: [] }, evidence, encoding, notices }
-    const differing = await findDiffering(files, source, context)
-    parts.push({ batch: key, files, facts, differing, from: source })
+    parts.push({
+      files,
+      // Formats hold functions, and only serve to find the rows.
+      facts: { layout: { ...layout, formats: [] }, evidence, encoding, notices },
+      differing: await findDiffering(files, source, context),
+      headers: merged?.map(({ names }) => names) ?? [layout.names],
+      from: merged === undefined ? { source } : { source, rows: merged.map(({ rows }) => rows) },
+    })
   }
   return parts
 }
 
+type PlacedPart = Part & { readonly from: KeptRows }
+
 /**
- * Adds the rows of the open sources, and returns where the rows of each part are.
+ * Adds the rows of the open sources.
  * @param explains whether to find the cell that does not convert; that fails in a transaction
  */
 async function insertParts(
@@ -151,24 +131,28 @@ async function insertParts(
   plan: TablePlan,
   rowsBefore: number,
   context: ReadContext,
-  explains = true,
-): Promise<RowRange[]> {
-  const ranges: RowRange[] = []
+  explains: boolean,
+): Promise<PlacedPart[]> {
+  const placed: PlacedPart[] = []
   let start = rowsBefore
-  for (const [index, { files, from }] of parts.entries()) {
+  for (const [index, part] of parts.entries()) {
+    const { files, from } = part
+    if (!('source' in from)) {
+      placed.push({ ...part, from })
+      continue
+    }
     const values = plan.values[index] ?? []
-    if ('sql' in from)
-      try {
-        const rows = await insertRows(from.sql, values, context)
-        ranges.push({ start, rows })
-        start += rows
-      } catch (error) {
-        throw explains ? await explain(error, files, from, plan, values, context) : error
-      }
-    else ranges.push(from.range)
+    const rows = await insertRows(from.source.sql, values, context).catch(
+      async (error: unknown) => {
+        throw explains ? await explain(error, files, from.source, plan, values, context) : error
+      },
+    )
+    const ranges = placeRows(from.rows ?? [rows], start)
+    placed.push({ ...part, from: { conversion: conversion(plan, index), ranges } })
+    start += rows
     context.onProgress(FINDING_SHARE + ((1 - FINDING_SHARE) * (index + 1)) / parts.length)
   }
-  return ranges
+  return placed
 }
 
 /** Finds the file and the line of a cell that does not convert. */
@@ -191,27 +175,15 @@ async function explain(
   )
 }
 
-function tableOf(parts: readonly Part[], plan: TablePlan, ranges: readonly RowRange[]): ReadTable {
-  const files = parts.flatMap((part) => part.files)
-  const stored = parts.map(({ batch, files: own, facts, differing }, index): StoredPart => {
-    const range = ranges[index] as RowRange
-    return {
-      batch,
-      count: own.length,
-      facts,
-      differing,
-      conversion: conversion(plan, index),
-      range,
-    }
-  })
+function tableOf(parts: readonly PlacedPart[], plan: TablePlan, resume: string | null): ReadTable {
   return {
     columns: columnsOf(plan),
-    rows: ranges.reduce((sum, { rows }) => sum + rows, 0),
+    rows: parts.flatMap(({ from }) => from.ranges).reduce((sum, { rows }) => sum + rows, 0),
     encodings: [...new Set(parts.map(({ facts }) => facts.encoding))],
     notices: [...plan.notices, ...bounded(parts.flatMap(({ facts }) => facts.notices))],
-    resume: files.length === 1 ? resumeOf(parts[0] as Part) : null,
+    resume,
     // Only the table of a folder can get further files.
-    ...(files[0]?.name.includes('/') === true ? { parts: JSON.stringify(stored) } : {}),
+    ...(parts[0]?.files[0]?.name.includes('/') === true ? { parts: storeParts(parts) } : {}),
   }
 }
 
@@ -219,7 +191,7 @@ function tableOf(parts: readonly Part[], plan: TablePlan, ranges: readonly RowRa
 function resumeOf({ files, from, facts }: Part): string | null {
   const keys = files.flatMap(({ partitions }) => Object.keys(partitions))
   const hasTwin = keys.some((key) => facts.layout.names.some((name) => isSameName(name, key)))
-  return 'sql' in from && !hasTwin ? resumeText(from) : null
+  return 'source' in from && !hasTwin ? resumeText(from.source) : null
 }
 
 /** Keeps the first notices of each kind. The last one that is kept counts the others. */
@@ -244,10 +216,6 @@ function conversion({ values }: TablePlan, index: number): string {
   return hash('sha256', JSON.stringify(values[index]), 'base64url')
 }
 
-function keyOf(batch: readonly SourceFile[]): string {
-  return hash('sha256', JSON.stringify(batch.map(({ name }) => name)), 'base64url')
-}
-
 function bytesOf({ path, name }: SourceFile): number {
   try {
     return statSync(path).size
@@ -258,6 +226,8 @@ function bytesOf({ path, name }: SourceFile): number {
 
 /** Merged files were read at once, so a later change cannot tear their rows. */
 function isUnchanged({ files: [file, other], from }: Part, isGrowing: boolean): boolean {
-  if (file === undefined || other !== undefined || !('sql' in from)) return true
-  return isGrowing ? bytesOf(file) >= from.fileBytes : bytesOf(file) === from.fileBytes
+  if (file === undefined || other !== undefined || !('source' in from)) return true
+  return isGrowing
+    ? bytesOf(file) >= from.source.fileBytes
+    : bytesOf(file) === from.source.fileBytes
 }

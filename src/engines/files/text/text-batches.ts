@@ -1,21 +1,14 @@
-/**
- * Groups the small files of a table, because each source costs several queries of DuckDB. A batch
- * ends where the hash of a name says so: a new or deleted file leaves the other batches as they are.
- */
-import { crc32 } from 'node:zlib'
+/** Groups the small files of a table, because each source costs several queries of DuckDB. */
 
-/** Tables of up to this many files read each file alone. */
+/** Up to this many files are read one by one. */
 const FEW_FILES = 16
 export const SMALL_BYTES_MAX = 128 * 2 ** 10
-const USUAL_FILES = 64
-const FILES_MAX = 256
+/** A batch is read again when one of its files is changed or deleted. */
+const FILES_MAX = 128
 const BYTES_MAX = 2 ** 20
 
 /** Returns the files in their order, a large one in a batch of its own. */
-export function batchesOf<T extends { readonly name: string }>(
-  files: readonly T[],
-  bytesOf: (file: T) => number,
-): T[][] {
+export function batchesOf<T>(files: readonly T[], bytesOf: (file: T) => number): T[][] {
   if (files.length <= FEW_FILES) return files.map((file) => [file])
   const batches: T[][] = []
   let batch: T[] = []
@@ -32,7 +25,7 @@ export function batchesOf<T extends { readonly name: string }>(
     batch.push(file)
     batchBytes += bytes
     const isFull = batchBytes >= BYTES_MAX || batch.length === FILES_MAX
-    if (isLarge || isFull || crc32(file.name) % USUAL_FILES === 0) end()
+    if (isLarge || isFull) end()
   }
   end()
   return batches

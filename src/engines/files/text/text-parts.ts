@@ -1,0 +1,71 @@
+/**
+ * What a table remembers of each source of text, so that it can be planned again with further files
+ * and without reading the source.
+ */
+import { isDeepStrictEqual } from 'node:util'
+import type { RowRange } from '../row-ranges.ts'
+import type { SourceFile } from '../types.ts'
+import type { SourceFiles } from './text-partitions.ts'
+import type { TextSource } from './text-source.ts'
+import type { PlannedSource } from './text-table.ts'
+
+export interface Part extends SourceFiles {
+  readonly facts: PlannedSource & Pick<TextSource, 'encoding' | 'notices'>
+  /** The names of the columns of each file. */
+  readonly headers: ReadonlyArray<readonly string[]>
+  /** The source to read, with the rows of each merged file; or what the table has of it already. */
+  readonly from: { readonly source: TextSource; readonly rows?: readonly number[] } | KeptRows
+}
+
+export interface KeptRows {
+  /** A hash of the SQL that converted the cells. */
+  readonly conversion: string
+  /** The rows of each file. */
+  readonly ranges: readonly RowRange[]
+}
+
+interface StoredPart extends Pick<Part, 'facts' | 'differing'>, KeptRows {
+  readonly names: readonly string[]
+  /** The distinct headers as JSON, and the position of each file's among them. */
+  readonly headers: readonly string[]
+  readonly headerOf: readonly number[]
+}
+
+export function storeParts(parts: ReadonlyArray<Part & { readonly from: KeptRows }>): string {
+  const stored = parts.map(({ files, facts, differing, headers: own, from }): StoredPart => {
+    const written = own.map((header) => JSON.stringify(header))
+    const headers = [...new Set(written)]
+    const headerOf = written.map((header) => headers.indexOf(header))
+    return { ...from, names: files.map(({ name }) => name), facts, differing, headers, headerOf }
+  })
+  return JSON.stringify(stored)
+}
+
+/** Returns the stored parts whose files are all among the given ones. */
+export function keptParts(stored: string, files: readonly SourceFile[]): Part[] {
+  const byName = new Map(files.map((file) => [file.name, file]))
+  return (JSON.parse(stored) as StoredPart[]).flatMap((part) => {
+    const { names, facts, differing, conversion, ranges } = part
+    const own = names.flatMap((name) => byName.get(name) ?? [])
+    if (own.length < names.length) return []
+    const distinct = part.headers.map((header) => JSON.parse(header) as string[])
+    const headers = part.headerOf.map((index) => distinct[index] ?? [])
+    return [{ files: own, facts, differing, headers, from: { conversion, ranges } }]
+  })
+}
+
+/**
+ * Whether the parts name their columns in the order in which the files do. A new file that sorts
+ * between the files of a part may be the first to name a column.
+ */
+export function hasColumnsInOrder(parts: readonly Part[], files: readonly SourceFile[]): boolean {
+  const headers = new Map(
+    parts.flatMap((part) => part.files.map((file, index) => [file, part.headers[index] ?? []])),
+  )
+  const orderOf = (sorted: readonly SourceFile[]): string[][] =>
+    [
+      sorted.flatMap((file) => headers.get(file) ?? []),
+      sorted.flatMap(({ partitions }) => Object.keys(partitions)),
+    ].map((names) => [...new Set(names)])
+  return isDeepStrictEqual(orderOf([...headers.keys()]), orderOf(files))
+}
