@@ -39,15 +39,17 @@ const VALUES = `SELECT i, 'customer, number ' || i, i / 4, i / 7, i % 3 = 0,
 const median = (values) => values.toSorted((a, b) => a - b)[values.length >> 1]
 
 /** Runs a COPY that takes `data`, or else returns the data that it sends. */
-function copy(client, sql, data) {
+function copy(client, sql, data, chunkBytes = CHUNK_BYTES) {
   const chunks = []
   return new Promise((resolve, reject) => {
     client.query({
       submit: (connection) => connection.query(sql),
       handleCopyInResponse(connection) {
-        for (let at = 0; at < data.length; at += CHUNK_BYTES)
-          connection.sendCopyFromChunk(data.subarray(at, at + CHUNK_BYTES))
+        connection.stream.cork()
+        for (let at = 0; at < data.length; at += chunkBytes)
+          connection.sendCopyFromChunk(data.subarray(at, at + chunkBytes))
         connection.endCopyFrom()
+        connection.stream.uncork()
       },
       handleCopyData: ({ chunk }) => chunks.push(Buffer.from(chunk)),
       handleCommandComplete({ text }) {
@@ -101,6 +103,8 @@ try {
     const sql = `COPY goods FROM STDIN (FORMAT ${format})`
     ways[`COPY, ${format}`] = () => copy(near, sql, data)
     ways[`COPY, ${format}, through another node`] = () => copy(far, sql, data)
+    if (format === 'text')
+      ways['COPY, text, a message a row'] = () => copy(near, sql, data, Math.ceil(data.length / ROWS))
   }
   ways['rdb db:import, through another node'] = () =>
     command(entry, ['db:import', 'shop', file, '--append'])

@@ -28,7 +28,7 @@ const BOOLEANS: ReadonlyArray<readonly [RegExp, boolean]> = [
   [/^(?:f|fa|fal|fals|false|n|no|of|off|0)$/i, false],
 ]
 
-/** @throws SessionError 22P02, 22003, 22007 */
+/** @throws SessionError 22P02, 22003, 22007, 22008 */
 export function readText(name: TypeName, text: string, zone: ZoneOffsets): PlainValue {
   const trimmed = text.trim()
   switch (name) {
@@ -158,8 +158,11 @@ function readMoment(name: TypeName, text: string, zone: ZoneOffsets): string {
   const hasTime = name !== 'date'
   if (found === undefined || (hasDay && year === undefined) || (!hasDay && hour === undefined))
     throw wrongSyntax(name, text, '22007')
-  const two = (part: string | undefined): string => (part ?? '0').padStart(2, '0')
   const isoYear = era === undefined ? Number(year) : 1 - Number(year)
+  const isDayValid = !hasDay || isCalendarDay(isoYear, Number(month), Number(day))
+  if (!isDayValid || Number(hour ?? 0) > 24 || Number(minute) > 59 || Number(second) > 60)
+    throw new SessionError('22008', `date/time field value out of range: "${text.slice(0, 200)}"`)
+  const two = (part: string | undefined): string => (part ?? '0').padStart(2, '0')
   const date = hasDay ? `${yearText(isoYear)}-${two(month)}-${two(day)}` : ''
   if (!hasTime) return date
   const micros = (fraction ?? '').slice(0, 6).replace(/0+$/, '')
@@ -171,6 +174,13 @@ function readMoment(name: TypeName, text: string, zone: ZoneOffsets): string {
     local +
     (isUtc ? '+00' : offset === undefined ? sessionOffset(date, clock, zone) : isoOffset(offset))
   )
+}
+
+const MONTH_DAYS = [31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31]
+
+function isCalendarDay(year: number, month: number, day: number): boolean {
+  const isLeapYear = year % 4 === 0 && (year % 100 !== 0 || year % 400 === 0)
+  return day >= 1 && day <= (month === 2 && isLeapYear ? 29 : (MONTH_DAYS[month - 1] ?? 0))
 }
 
 /** Normalizes an offset: `+2` becomes `+02`, and `+0230` becomes `+02:30`. */

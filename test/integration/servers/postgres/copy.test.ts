@@ -118,6 +118,16 @@ describe('COPY', () => {
   })
 
   it.each([
+    ['day', '2024-02-29', '2023-02-29', '22008'],
+    ['moment', '2024-01-31 24:00:00', '2024-01-01 10:60:00', '22008'],
+    ['price', '-9999999.99', '10000000', '22003'],
+  ])('names the line of a %s that is out of range', async (column, good, bad, code) => {
+    const copy = copyIn(`COPY copies (${column}) FROM STDIN`, Buffer.from(`${good}\n${bad}\n`))
+    const fields = { detail: `COPY copies, line 2, column ${column}` }
+    await expect(copy).rejects.toMatchObject({ code, fields })
+  })
+
+  it.each([
     ['1\n', 'missing data for column "name"'],
     ['1,a,b\n', 'extra data after last expected column'],
     ['1,"a\n', 'unterminated CSV quoted field'],

@@ -12,7 +12,7 @@ import { BinaryRecords } from './binary-records.ts'
 import type { CopyFormat } from './copy-format.ts'
 import type { CopySession, RunQuery } from './copy-out.ts'
 import type { CopyStatement } from './copy-statement.ts'
-import { COMMON_SPELLINGS, engineText } from './engine-text.ts'
+import { checkPrecision, COMMON_SPELLINGS, engineText } from './engine-text.ts'
 import type { CopyRecord, RecordReader } from './record-reader.ts'
 import { type TextField, TextRecords, unescapeText } from './text-records.ts'
 import { readToEnd } from '../../../../query-protocol/results/encoded-result.ts'
@@ -145,7 +145,10 @@ export class CopyIn {
         })
       try {
         const value = field === null ? null : this.#value(column, field)
-        return value === null ? null : engineText(column.type.name, value)
+        if (value === null) return null
+        const text = engineText(column.type.name, value)
+        checkPrecision(column.type, text)
+        return text
       } catch (error) {
         if (!(error instanceof SessionError)) throw error
         const detail = this.#context(`line ${line}, column ${column.name}`)

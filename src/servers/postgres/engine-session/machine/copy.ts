@@ -5,6 +5,9 @@ import { SessionError } from '../session-error.ts'
 import type { SessionState } from './session-state.ts'
 import { nextMessage, perform, type Steps } from './work.ts'
 
+/** Some clients send a message for each row. A piece of work for each would double the time. */
+const PUSH_BYTES_MIN = 16 << 10
+
 /** @throws SessionError, MeshError */
 export function* copy(state: SessionState, statement: CopyStatement): Steps<void> {
   yield* state.block.enter('COPY', statement.direction === 'in')
@@ -45,14 +48,23 @@ function* copyIn(state: SessionState, statement: CopyStatement): Steps<number> {
   }
   const { columnCount, isBinary } = yield* perform({ kind: 'copy-in', statement })
   state.out.copyResponse('G', isBinary, columnCount)
+  const pieces: Buffer[] = []
+  let bytes = 0
   for (;;) {
     const { type, body } = yield* nextMessage()
-    if (type === 'd') yield* perform({ kind: 'copy-push', data: Buffer.from(body) })
-    else if (type === 'c') break
-    else if (type === 'f')
+    if (type === 'f')
       throw new SessionError('57014', `COPY from stdin failed: ${new MessageBody(body).text()}`)
-    else if (type !== 'H' && type !== 'S')
+    if (!'dcHS'.includes(type))
       throw new SessionError('08P01', `unexpected message type ${type} during COPY from stdin`)
+    if (type === 'd' && body.length > 0) {
+      pieces.push(Buffer.from(body))
+      bytes += body.length
+    }
+    if (bytes >= (type === 'd' ? PUSH_BYTES_MIN : 1)) {
+      bytes = 0
+      yield* perform({ kind: 'copy-push', data: Buffer.concat(pieces.splice(0)) })
+    }
+    if (type === 'c') break
   }
   const rows = yield* perform({ kind: 'copy-end' })
   if (isOwn) yield* state.block.endImplicit()
