@@ -104,7 +104,8 @@ try {
     ways[`COPY, ${format}`] = () => copy(near, sql, data)
     ways[`COPY, ${format}, through another node`] = () => copy(far, sql, data)
     if (format === 'text')
-      ways['COPY, text, a message a row'] = () => copy(near, sql, data, Math.ceil(data.length / ROWS))
+      ways['COPY, text, a message a row'] = () =>
+        copy(near, sql, data, Math.ceil(data.length / ROWS))
   }
   ways['rdb db:import, through another node'] = () =>
     command(entry, ['db:import', 'shop', file, '--append'])

@@ -6,8 +6,8 @@
  */
 import { sqlIdentifier } from './quoting.ts'
 
-const ROWS_MAX = 8_192
-const CHARACTERS_MAX = 1 << 20
+const ROWS_MAX = 16_384
+const CHARACTERS_MAX = 2 << 20
 
 /** The cast tells DuckDB the parameter's type at once, which makes the statement much faster. */
 const ROW_SOURCE = ` FROM (SELECT unnest(from_json($1::VARCHAR, '[["VARCHAR"]]')) AS cells)`

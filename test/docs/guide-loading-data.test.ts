@@ -118,6 +118,20 @@ describe('docs/guides/loading-data.md', () => {
     expect(await rows('FROM cents')).toEqual([])
   })
 
+  it('a doubt is a warning, and with --strict an error', async () => {
+    await mkdir(at('parts'))
+    await writeFile(at('parts/1.csv'), 'n\n1\n')
+    await writeFile(at('parts/2.csv.bz2'), 'BZh')
+    const [warned, refused] = await Promise.all([
+      rdb(entry, 'rdb db:import shop parts'),
+      rdb(entry, 'rdb db:import shop parts --table doubtful --strict'),
+    ])
+    expect(warned.code).toBe(0)
+    expect(warned.stderr).toMatch(/^warning: .*2\.csv\.bz2/)
+    expect(refused.stderr).toMatch(/^warning: .*nothing was written/s)
+    expect(await rows("FROM duckdb_tables() WHERE table_name = 'doubtful'")).toEqual([])
+  })
+
   it('a table that exists and a database of files are refused', async () => {
     const [exists, files] = await Promise.all([
       rdb(entry, 'rdb db:import shop orders.csv'),

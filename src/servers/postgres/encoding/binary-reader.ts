@@ -7,14 +7,15 @@ import {
   DATE_INFINITY,
   TIMESTAMP_INFINITY,
 } from '../../../query-protocol/results/calendar.ts'
+import { typeNamed } from '../catalog/server-types.ts'
 import { DAYS_TO_2000, MICROS_TO_2000 } from './binary-writer.ts'
 import { intervalText } from './interval.ts'
 import { readNumeric } from './numeric.ts'
-import { type TypeName, typeOfId, valueType } from './types.ts'
+import { type TypeName, typeOfId } from './types.ts'
 
 /** @throws RangeError for bytes that are not of the type */
 export function readBinary(name: TypeName, bytes: Buffer): PlainValue {
-  const { typeBytes } = valueType(name)
+  const typeBytes = typeNamed(name).bytes
   if (typeBytes >= 0 && bytes.length !== typeBytes)
     throw new RangeError(`a value of ${bytes.length} bytes where ${typeBytes} are due`)
   switch (name) {

@@ -36,6 +36,9 @@ export function engineText(type: TypeName, value: Exclude<PlainValue, null>): st
   // ISO 8601 writes years after 9999 with a plus sign, which DuckDB refuses.
   if (typeof value === 'string')
     return value.startsWith('+') && DATED.has(type) ? value.slice(1) : value
+  // String() would put each text into a cache of V8, and so burden the old generation.
+  if (typeof value === 'number' && Number.isFinite(value) && value !== 0)
+    return JSON.stringify(value)
   if (value instanceof Uint8Array) return blobText(value)
   if (!Array.isArray(value)) return toText(value)
   return `[${value.map((item: PlainValue) => itemText(type, item)).join(',')}]`
