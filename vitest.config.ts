@@ -39,6 +39,7 @@ const long = [
     'rolling-restart',
     'slow-node',
     'transactions',
+    'warnings',
   ].map((name) => `test/integration/node/${name}.test.ts`),
   ...[
     'administrator',
@@ -46,6 +47,7 @@ const long = [
     'commands',
     'connect',
     'coordination',
+    'data-files',
     'developer',
     'hosts',
     'loading-data',

@@ -31,7 +31,15 @@ interface Part extends SqlToken {
 
 const VALUE_WORDS: ReadonlySet<string> = new Set(['NULL', 'TRUE', 'FALSE'])
 /** Tokens after which a string may be the name of a table. */
-const BEFORE_TABLE: ReadonlySet<string> = new Set(['FROM', 'JOIN', ','])
+const BEFORE_TABLE: ReadonlySet<string> = new Set(
+  'FROM JOIN , TABLE SUMMARIZE DESCRIBE DESC PIVOT UNPIVOT PIVOT_WIDER PIVOT_LONGER'.split(' '),
+)
+/** Functions whose strings may be names of tables. */
+const TABLE_FUNCTIONS: ReadonlySet<string> = new Set([
+  'QUERY_TABLE',
+  'HISTOGRAM',
+  'HISTOGRAM_VALUES',
+])
 
 /** Reads the statement by DuckDB's rules. */
 export function outlineSql(sql: string): SqlOutline {
@@ -76,6 +84,8 @@ class OutlineBuilder {
 
   #add(kind: SqlToken['kind'], text: string, written: string): void {
     const { start, end } = this.#lexer
+    if (text === '(')
+      this.#namesTables ||= TABLE_FUNCTIONS.has(this.#parts.at(-1)?.text.toUpperCase() ?? '')
     // A word must not become part of the number in front of it: `1.0e1e1`.
     const isApart =
       start > this.#lastEnd || (kind === 'word' && this.#parts.at(-1)?.kind === 'value')
@@ -85,13 +95,12 @@ class OutlineBuilder {
   #addWord(word: string): void {
     const text = word.toUpperCase()
     if (VALUE_WORDS.has(text) && this.#repeatsValue()) return
-    if (text === 'QUERY_TABLE') this.#namesTables = true
     this.hasSpaceInName ||= hasUnicodeSpace(word)
     this.#add('word', text, word)
   }
 
   #addString(written: string): void {
-    if (this.#repeatsValue()) return
+    if (!this.#namesTables && this.#repeatsValue()) return
     const isTable = this.#namesTables || BEFORE_TABLE.has(this.#parts.at(-1)?.text ?? '')
     const isDollarQuote = written.startsWith('$')
     if (isDollarQuote)

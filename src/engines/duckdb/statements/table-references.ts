@@ -22,6 +22,7 @@ const CATALOG_FUNCTION =
   /^(duckdb_(tables|views|columns|constraints|indexes|dependencies)|pragma_.*)$/
 const CATALOG_TABLE =
   /^(duckdb_(tables|views|columns|constraints|indexes)|sqlite_.*|pg_(class|tables|views|attribute|attrdef|description|index|indexes|constraint|depend))$/
+const TABLE_MACRO = /^histogram(_values)?$/i
 const FILE_ENDING = /^(csv|tsv|json|jsonl|ndjson|parquet|xlsx|gz|zst)$/i
 
 export class ReferenceReader {
@@ -41,6 +42,8 @@ export class ReferenceReader {
     else if (node['type'] === 'SHOW_REF')
       this.#readsCatalog ||= /tables/.test(textOf(node['table_name']))
     else if (node['class'] === 'FUNCTION') this.#handleFunction(node)
+    else if (node['type'] === 'TABLE_FUNCTION' && isMapping(node['function']))
+      this.#handleTableMacro(node['function'])
   }
 
   get references(): Omit<TableReferences, 'read'> {
@@ -70,8 +73,24 @@ export class ReferenceReader {
       this.#file ??= parts.join('.')
   }
 
+  /** Finds the table that a built-in macro passes to `query_table`, as a name or a string. */
+  #handleTableMacro({ function_name: macro, arguments: given }: Node): void {
+    if (!TABLE_MACRO.test(textOf(macro)) || !Array.isArray(given)) return
+    const all = given.filter(isMapping)
+    const source = all.find(({ name }) => textOf(name).toLowerCase() === 'source') ?? all[0]
+    const expression = source?.['expression']
+    if (!isMapping(expression)) return
+    const { column_names: path, literal } = expression
+    if (Array.isArray(path)) this.#add(textOf(path.at(-1)))
+    else if (isMapping(literal)) this.#add(textOf(literal['text']))
+    else this.#computesName = true
+  }
+
   #add(name: string): void {
-    this.#names.add(name.toLowerCase())
+    // The outline has emptied a string that turns out to name a table.
+    if (name === '') this.#computesName = true
+    // A name inside a string may have quotes of its own: query_table('"Orders"').
+    this.#names.add(name.toLowerCase().replace(/^"(.*)"$/, '$1'))
     if (/[./\\]/.test(name)) this.#file ??= name
   }
 

@@ -172,7 +172,7 @@ export class LiveTables {
   }
 
   #check(
-    { names, defined, file, computesName }: TableReferences,
+    { read, file, computesName }: TableReferences,
     tables: ReadonlyMap<string, Pick<LiveTable, 'failure'>>,
   ): void {
     if (file !== null) throw this.#fileError(file)
@@ -181,9 +181,9 @@ export class LiveTables {
         'query_table takes the names of tables as plain text here',
         "Write the names themselves, such as query_table('orders').",
       )
-    for (const name of names) {
+    for (const name of read) {
       const failure = tables.get(name)?.failure ?? null
-      if (failure !== null && !defined.has(name)) throw failure.error
+      if (failure !== null) throw failure.error
     }
   }
 

@@ -85,7 +85,7 @@ export function resultContent(result: ShownResult): HTMLElement[] {
 function warningsBox(warnings: readonly ShownWarning[]): HTMLElement {
   return element(
     'div',
-    { class: 'problem warnings', role: 'group', 'aria-label': 'Warnings', tabindex: '0' },
+    { class: 'problem warnings', role: 'group', 'aria-label': 'Warnings' },
     ...warnings.flatMap(({ text, nextStep }, index) => [
       element('p', {}, element('strong', {}, 'Warning'), ' ', text),
       nextStep === null || nextStep === warnings[index + 1]?.nextStep ? null : quietLine(nextStep),

@@ -9,22 +9,22 @@ import { nextMessage, perform, type Steps } from './work.ts'
 const PUSH_BYTES_MIN = 16 << 10
 
 /** @throws SessionError, MeshError */
-export function* copy(state: SessionState, statement: CopyStatement): Steps<void> {
+export function* copy(state: SessionState, statement: CopyStatement, sql: string): Steps<void> {
   yield* state.block.enter('COPY', statement.direction === 'in')
   const rows = yield* statement.direction === 'out'
-    ? copyOut(state, statement)
+    ? copyOut(state, statement, sql)
     : copyIn(state, statement)
   state.out.commandComplete(`COPY ${rows}`)
 }
 
-function* copyOut(state: SessionState, statement: CopyStatement): Steps<number> {
+function* copyOut(state: SessionState, statement: CopyStatement, sql: string): Steps<number> {
   const { out } = state
   const cursor = state.nextCursor()
   const {
     columnCount,
     isBinary,
     warnings = [],
-  } = yield* perform({ kind: 'copy-out', cursor, statement })
+  } = yield* perform({ kind: 'copy-out', cursor, statement, sql })
   for (const warning of warnings) out.notice(warning)
   out.copyResponse('H', isBinary, columnCount)
   let rows = 0

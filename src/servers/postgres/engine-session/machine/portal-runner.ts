@@ -77,7 +77,7 @@ export function* runPortal(state: SessionState, portal: Portal, rowsMax: number)
     case 'execute':
       return yield* runPortal(state, executedPortal(state, portal, command), rowsMax)
     case 'copy':
-      return yield* copy(state, command.copy)
+      return yield* copy(state, command.copy, statement.sql)
     default:
       if (portal.isDone) throw cannotRunAgain()
       portal.isDone = true

@@ -47,8 +47,13 @@ export type Work =
       readonly formats: readonly number[]
     }
   | { readonly kind: 'close'; readonly cursor: number }
-  /** Makes a cursor whose messages are CopyData. */
-  | { readonly kind: 'copy-out'; readonly cursor: number; readonly statement: CopyStatement }
+  /** Makes a cursor whose messages are CopyData. `sql` is the text of COPY, with its hints. */
+  | {
+      readonly kind: 'copy-out'
+      readonly cursor: number
+      readonly statement: CopyStatement
+      readonly sql: string
+    }
   | { readonly kind: 'copy-in'; readonly statement: CopyStatement }
   | { readonly kind: 'copy-push'; readonly data: Buffer }
   | { readonly kind: 'copy-end' }

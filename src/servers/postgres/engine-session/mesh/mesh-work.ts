@@ -122,7 +122,7 @@ export class MeshWork {
   }
 
   async #describe(sql: string): Promise<Description> {
-    const response = await this.#run(sql, [], toDescription)
+    const response = await this.#run(sql, [], { ask: toDescription })
     const { parameters, columns } = decodeDescription(response)
     await readToEnd(response.batches)
     return {
@@ -143,10 +143,11 @@ export class MeshWork {
     return { columns: opened.columns, notice: this.#settings.handleRoute(route), warnings }
   }
 
-  async #copyOut({ cursor, statement }: WorkOf<'copy-out'>): Promise<WorkResults['copy-out']> {
+  async #copyOut({ cursor, statement, sql }: WorkOf<'copy-out'>): Promise<WorkResults['copy-out']> {
     const { inspection, login } = this.#deps
     const isDuckDb = inspection.engineOf(login.database)?.kind === 'duckdb'
-    const opened = await openCopyOut(statement, this.#ask, { ...this.#timeZone, isDuckDb })
+    const run: RunQuery = (query, parameters) => this.#run(query, parameters, { hinted: sql })
+    const opened = await openCopyOut(statement, run, { ...this.#timeZone, isDuckDb })
     this.#cursors.set(cursor, opened)
     const { columnCount, isBinary, warnings } = opened
     return { columnCount, isBinary, warnings: this.#settings.noticesOf(warnings) }
@@ -198,11 +199,17 @@ export class MeshWork {
     return AbortSignal.any([this.#closed.signal, this.#running.signal])
   }
 
-  /** Runs a statement. `ask` can wrap it, for example to describe it instead. */
+  /**
+   * Runs a statement. `ask` can wrap it, for example to describe it instead. `hinted` is the
+   * client's text with the hints, if the statement was derived from it.
+   */
   async #run(
     sql: string,
     values: readonly QueryValue[],
-    ask: (sql: string) => string = (asked) => asked,
+    {
+      ask = (asked) => asked,
+      hinted = sql,
+    }: { ask?: (sql: string) => string; hinted?: string } = {},
   ): Promise<QueryResponse> {
     const signal = this.#nextSignal()
     if (this.#locks.hasLocks) await this.#locks.confirm(signal)
@@ -212,10 +219,10 @@ export class MeshWork {
       if (plan.kind === 'catalog')
         return await this.#catalog.query(ask(plan.sql), parameters, signal)
       const request = this.#request(ask(plan.sql), parameters)
-      const strict = this.#settings.strictHintOf(sql)
+      const strict = this.#settings.strictHintOf(hinted)
       if (this.#transaction === null)
         return await this.#send(
-          { ...request, hints: { ...this.#settings.hintsOf(sql), ...strict } },
+          { ...request, hints: { ...this.#settings.hintsOf(hinted), ...strict } },
           signal,
         )
       await this.#holdCursors()

@@ -1,0 +1,39 @@
+/** Runs the section "Warnings and settings" of docs/guides/data-files.md in an empty folder. */
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { freePort } from '../support/processes/free-port.ts'
+import { guideBlocks, GuideShell, missingLines } from '../support/processes/guide-shell.ts'
+
+const page = 'docs/guides/data-files.md'
+const text = await readFile(new URL(`../../${page}`, import.meta.url), 'utf8')
+const section = text.split(/^## /m).find((part) => part.startsWith('Warnings and settings')) ?? ''
+const blocks = (await guideBlocks(page)).filter(({ script }) => section.includes(script))
+
+it(`the commands of ${page} show a warning, and settle it`, async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'reedbase-data-files-'))
+  const shell = await GuideShell.create({
+    folder,
+    dataDir: join(folder, 'node'),
+    replacements: [
+      [
+        '--config shop.yaml',
+        `--config shop.yaml --listen 127.0.0.1:${await freePort()} --http-listen off --postgres-listen off`,
+      ],
+    ],
+  })
+  onTestFinished(async () => {
+    await shell.run('rdb db:measure:stop')
+    await rm(folder, { recursive: true, force: true })
+  })
+  const errors: string[] = []
+  for (const { script, shown } of blocks) {
+    const result = await shell.run(script)
+    expect([script, result.code], result.stderr).toEqual([script, 0])
+    expect(missingLines(shown ?? '', result), result.stdout + result.stderr).toEqual([])
+    errors.push(result.stderr)
+  }
+  expect(errors.join('')).toContain('warning: orders')
+  expect(errors.at(-1)).not.toContain('warning: orders')
+}, 120_000)
