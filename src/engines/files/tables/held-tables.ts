@@ -1,5 +1,6 @@
 /** The tables of a query or transaction, from their refresh until its snapshot is taken. */
 import { boundWarnings, type QueryWarning } from '../../../query-protocol/core/warnings.ts'
+import type { TableNotice } from '../../file-tables.ts'
 import type { TableRecord } from '../cache/table-record.ts'
 import type { LiveTable } from './live-table.ts'
 import type { TableDoubts } from './table-doubts.ts'
@@ -8,7 +9,7 @@ interface Held {
   readonly table: LiveTable
   readonly release: () => void
   /** The states that the snapshot may have: one, unless a new state came while it was taken. */
-  readonly records: Array<TableRecord | null>
+  readonly states: Map<TableRecord | null, readonly TableNotice[]>
 }
 
 export class HeldTables {
@@ -21,7 +22,8 @@ export class HeldTables {
     const usedAtMs = Date.now()
     for (const table of tables) {
       table.usedAtMs = usedAtMs
-      this.#held.set(table.name, { table, release: table.hold(), records: [table.record] })
+      const states = new Map([[table.record, table.noticesOf(table.record)]])
+      this.#held.set(table.name, { table, release: table.hold(), states })
     }
   }
 
@@ -29,9 +31,9 @@ export class HeldTables {
   readonly release = (): void => {
     if (this.#isReleased) return
     this.#isReleased = true
-    for (const { table, release, records } of this.#held.values()) {
+    for (const { table, release, states } of this.#held.values()) {
       for (const record of [table.record, table.incoming])
-        if (record !== null && !records.includes(record)) records.push(record)
+        if (record !== null && !states.has(record)) states.set(record, table.noticesOf(record))
       release()
     }
   }
@@ -43,11 +45,9 @@ export class HeldTables {
   }
 
   #warningsOf(name: string): QueryWarning[] {
-    const held = this.#held.get(name)
-    if (held === undefined) return []
-    const { table, records } = held
-    const all = records.flatMap((record) => this.#doubts.warnings(name, table.noticesOf(record)))
-    if (records.length === 1) return all
+    const states = [...(this.#held.get(name)?.states.values() ?? [])]
+    const all = states.flatMap((notices) => this.#doubts.warnings(name, notices))
+    if (states.length <= 1) return all
     return [...new Map(all.map((warning) => [JSON.stringify(warning), warning])).values()]
   }
 }

@@ -97,8 +97,8 @@ function setUp(hedging: Partial<HedgingOptions> = {}) {
       answers: () => {
         settler.resolve(answer(peerId))
       },
-      fails: (code: ErrorCode, started: 'no' | 'unknown' = 'no') => {
-        settler.reject(new MeshError(code, code, { details: { started } }))
+      fails: (code: ErrorCode, started: 'no' | 'unknown' = 'no', message: string = code) => {
+        settler.reject(new MeshError(code, message, { details: { started } }))
       },
     }
   }
@@ -385,6 +385,17 @@ describe('feedback of an attempt', () => {
     at('a').fails(code)
     expect(await outcome).toMatchObject({ kind: 'exhausted' })
     expect(outcomes).toEqual([`a ${expected} 7`])
+  })
+
+  it('takes a strict query from a released peer to the next, whose refusal is final', async () => {
+    const { asked, along, at } = setUp()
+    const outcome = along({ request: request({ access: 'read', hints: { strict: true } }) })
+    await settle()
+    at('a').fails('ERR_OPTION_INVALID', 'no', '"strict" is no hint')
+    await settle()
+    at('b').fails('ERR_TABLE_FILE', 'unknown')
+    await expect(outcome).rejects.toMatchObject({ code: 'ERR_TABLE_FILE' })
+    expect(asked).toEqual(['a', 'b'])
   })
 
   it('counts an SQL error as a response', async () => {
