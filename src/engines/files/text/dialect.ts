@@ -78,7 +78,7 @@ export function findDialect(start: TextStart, settings: TableSettings): FoundDia
   if (dialect.quote === "'") {
     const isValid = read({ ...dialect, quote: '"', escape: '"' }).faults === 0
     if (isValid && settings.quote === undefined) doubts.push({ kind: 'quotes-removed', line })
-  } else if (dialect.delimiter === '\t') {
+  } else if (dialect.delimiter === '\t' && !(dialect.escape === '\\' && body.startsWith('"'))) {
     const tabs = start.tabs ?? surveyTabs(start, settings)
     const quote = settings.quote === undefined ? tabs.quote : dialect.quote
     const isEscaped = tabs.escape === '\\' || settings.escape === 'backslash'
@@ -127,7 +127,9 @@ function bestQuoting(
     if (other.faults === 0 && isUsed) return other
   }
   if (standard.faults === 0 || standard.dialect.quote === '') return standard
-  if (settings.escape === undefined && text.includes('\\"') && delimiter !== '\t') {
+  // Between tabs, only R escapes quotes, and it quotes its header.
+  const mayEscape = delimiter !== '\t' || text.startsWith('"')
+  if (settings.escape === undefined && text.includes('\\"') && mayEscape) {
     const other = withQuote(standard.dialect.quote, true)
     if (other.records.every(({ quotes }) => quotes !== 'stray') && other.faults < standard.faults)
       return other

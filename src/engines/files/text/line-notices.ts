@@ -9,6 +9,8 @@ interface Wording {
   readonly nextStep: string | null
   /** Whether answers are right all the same. */
   readonly isHarmless?: true
+  /** Whether the line is only the first example of a reading that holds for all. */
+  readonly isExample?: true
 }
 
 const REPAIR_CELLS =
@@ -44,14 +46,17 @@ const WORDINGS = {
     nextStep: 'Set delimiter of the table: to "\\t" for one column, or to ",".',
   },
   'quotes-kept': {
+    isExample: true,
     finding: 'quotes are read as part of the value, but may only enclose it',
     nextStep: `Set quote of the table to none, or to '"' if quotes enclose cells.`,
   },
   'quotes-removed': {
+    isExample: true,
     finding: 'quotes are read as enclosing a cell, but may be part of the values',
     nextStep: 'Set quote of the table to that character, or to none.',
   },
   'backslashes-kept': {
+    isExample: true,
     finding: "backslashes are read as written, but may be escapes of PostgreSQL's COPY",
     nextStep: 'Set escape of the table to backslash or none.',
   },
@@ -82,6 +87,11 @@ const WORDINGS = {
       'Repair the line. For lines below the table, set footer of the table to their number.',
   },
   'zero-byte': {
+    finding: 'zero bytes are read as \ufffd',
+    nextStep: 'Repair the line. If the file is UTF-16, set encoding of the table.',
+  },
+  'zero-line-left-out': {
+    kind: 'zero-byte',
     finding: 'left out because of a zero byte',
     nextStep: 'Repair the line. If the file is UTF-16, set encoding of the table.',
   },
@@ -152,13 +162,13 @@ export class LineNotices {
 
   notices(file: string): TableNotice[] {
     return [...this.#ranges].flatMap(([key, ranges]) => {
-      const { kind = key, finding, nextStep, isHarmless }: Wording = WORDINGS[key]
+      const { kind = key, finding, nextStep, isHarmless, isExample }: Wording = WORDINGS[key]
       return ranges.map((range) => ({
         kind,
-        message: `${rangeName(range)}: ${finding}.`,
+        message: `${rangeName(range)}${isExample ? ', for one' : ''}: ${finding}.`,
         nextStep,
         file,
-        line: range.first,
+        line: isExample ? null : range.first,
         column: null,
         isDoubt: isHarmless !== true,
       }))

@@ -1,6 +1,7 @@
 /** The formats of the first rows, by which a header, a row and a remark are told apart. */
 import { CELL_FORMATS, type CellFormat } from '../columns/cell-formats.ts'
 import { matching } from '../columns/column-evidence.ts'
+import { isMissingMark } from '../columns/missing-marks.ts'
 import type { TextRecord } from './text-records.ts'
 import { looksLikeTotal } from './total-row.ts'
 
@@ -11,11 +12,10 @@ const ROWS_MAX = 200
 const ROWS_MIN = 3
 /** Wide tables are judged by fewer rows. */
 const CELLS_MAX = 10_000
-const NO_VALUE = /^\s*(?:n\/?a|#n\/a|null|none|\\n|-)?\s*$/i
 
 /** Whether a cell is neither blank nor a mark such as NA. */
 export function hasValue(cell: string): boolean {
-  return !NO_VALUE.test(cell)
+  return cell.trim() !== '' && !isMissingMark(cell)
 }
 
 /** Finds the formats of the first rows, ignoring a total at their end. */

@@ -12,6 +12,8 @@ export interface Quoting extends Pick<Dialect, 'quote' | 'escape'> {
 }
 
 type Sign =
+  /** Quotes around the first cell of the text. */
+  | 'first'
   /** Quotes as only a writer of CSV sets them: in the first line, or around doubled quotes. */
   | 'written'
   /** Quotes that do not enclose their cell, such as `5" pipe`. */
@@ -49,6 +51,8 @@ export class TabSurvey {
   push(chunk: string, isLast: boolean): void {
     if (chunk.includes('\r')) this.#note('foreign', 0)
     for (const { cells, line } of withoutEmpty(this.#plain.push(chunk, isLast))) {
+      if (this.#plainWidths.size === 0 && /^"[^"]*"$/.test(cells[0] ?? ''))
+        this.#note('first', line)
       for (const cell of cells) {
         if (cell.includes('"')) this.#noteQuotes(cell, line)
         if (cell.includes('\\')) this.#noteBackslashes(cell, line)
@@ -72,7 +76,8 @@ export class TabSurvey {
         ? []
         : [{ kind, line }]
     const isQuotedValid = !this.#hasStrayQuote && this.#quotedWidths.size === 1
-    const isWritten = signs.has('written') && (isQuotedValid || !signs.has('bare'))
+    const isWritten =
+      signs.has('first') || (signs.has('written') && (isQuotedValid || !signs.has('bare')))
     if (escape === 'backslash' && !isWritten) return { quote: '', escape: '\\', doubts: [] }
     if (this.#plainWidths.size > 1 || isWritten) return { quote: '"', escape: '"', doubts: [] }
     const mayBeCopy = !signs.has('foreign') && escape === undefined && (quote ?? 'none') === 'none'

@@ -111,7 +111,7 @@ export class TableRows {
   #takeFilled(record: TextRecord): void {
     const { cells } = record
     const { width, trailing, header, isUndivided } = this.#layout
-    if (cells.some((cell) => cell.includes('\0'))) return this.#note('zero-byte', record)
+    if (cells.some((cell) => cell.includes('\0'))) return this.#takeWithZeros(record)
     if (header !== null && hasNamesOf(header, cells) && this.#takeHeader(record, header)) return
     const expected = this.#places?.length ?? width
     const isComplete =
@@ -134,6 +134,16 @@ export class TableRows {
     this.#releaseValueless()
     this.#rows.push(this.#placed(cells))
     this.#last = { record, isAfterGap: this.#isAfterGap }
+  }
+
+  /** A crash leaves runs of zero bytes in a file, and some databases allow them in texts. */
+  #takeWithZeros(record: TextRecord): void {
+    const cells = record.cells.map((cell) => cell.replaceAll('\0', '\ufffd'))
+    const { width } = this.#layout
+    const hasText = record.cells.some((cell) => cell.replaceAll('\0', '') !== '')
+    const isRow = hasText && cells.length === width && this.#canPlace({ ...record, cells }, width)
+    this.#note(isRow ? 'zero-byte' : 'zero-line-left-out', record)
+    if (isRow) this.#takeFilled({ ...record, cells })
   }
 
   /** Whether a line only lacks the delimiter at the end of the header. */

@@ -144,6 +144,7 @@ export function rowsBelow(header: readonly string[], records: readonly TextRecor
   const usual = rows.filter(
     ({ cells, quotes }) =>
       quotes !== 'stray' &&
+      !cells.some((cell) => cell.includes('\0')) &&
       (cells.length === width || cells.length === header.length) &&
       !hasNamesOf(header, cells),
   )

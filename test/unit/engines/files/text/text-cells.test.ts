@@ -13,7 +13,7 @@ function read(text: string, settings: TableSettings = {}): { table: string[]; do
   const doubts = lines.notices('t').filter(({ isDoubt }) => isDoubt)
   return {
     table: [names, ...rows].map((row) => names.map((_, at) => row[at] ?? '').join('|')),
-    doubts: doubts.map(({ kind, line }) => `${kind} ${line}`),
+    doubts: doubts.map(({ kind, message }) => `${kind} ${/\d+/.exec(message)?.[0]}`),
   }
 }
 
@@ -39,6 +39,7 @@ describe('readTextCells', () => {
     ['a,n\nx,1\nn,b,a\n2,y,z\n', 'a|n|b', 'x|1|', 'z|2|y'],
     ['a\tb\n1\t"x" y\n2\t"z"\n', 'a|b', '1|"x" y', '2|"z"'],
     ['a\tb\n1\t"5"" x"\n2\t"y\tz"\n', 'a|b', '1|5" x', '2|y\tz'],
+    ['"a"\t"b"\n1\t"say \\"hi\\""\n', 'a|b', '1|say "hi"'],
     ['a\tb\n1\tC:\\dir\\temp\n', 'a|b', '1|C:\\dir\\temp'],
     ['a\tb\n\\N\tx\\ty\\\\\n2\t"z"\n', 'a|b', '|x\ty\\', '2|"z"'],
   ])('reads %j without a doubt', (text, ...table) => {
@@ -74,6 +75,7 @@ describe('readTextCells', () => {
   })
 
   it.each([
+    ['a,b\n1,x\0y\n', 'zero-byte 2', 'a|b', '1|x\ufffdy'],
     ['a,b\n1,2\n3,\0\n5,6\n', 'zero-byte 3', 'a|b', '1|2', '5|6'],
     ['a,b\n1,2\n3,4\n5', 'line-too-short 4', 'a|b', '1|2', '3|4', '5|'],
     ['a,n\nx,1\ny, z,2\nu,3\n', 'line-too-long 3', 'a|n', 'x|1', 'u|3'],
@@ -109,7 +111,7 @@ describe('readTextCells', () => {
       const cells = [found.layout.header ?? [], ...found.rows].flat().join()
       const notices = found.lines.notices('t.csv')
       const ranges = notices.map(({ line: first, message }) => ({
-        first: first ?? 0,
+        first: first ?? Infinity,
         last: Number(/(\d+):/.exec(message)?.[1]),
       }))
       const lost = written.flatMap((text, at) => {
