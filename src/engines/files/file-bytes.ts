@@ -1,34 +1,59 @@
 /** Reads the bytes of a data file, from all members or frames if it is compressed. */
 import { createReadStream } from 'node:fs'
 import { open } from 'node:fs/promises'
+import { basename } from 'node:path'
 import { pipeline } from 'node:stream'
 import zlib from 'node:zlib'
+import { fileError } from './file-error.ts'
 import { isZstdMagic, zstdFrames } from './zstd-frames.ts'
 
 export type Compression = 'gzip' | 'zstd'
 
 const CHUNK_BYTES = 2 ** 20
-const GZIP_MAGIC = 0x1f8b
+const GZIP_MAGIC = Buffer.from([0x1f, 0x8b])
+const ZSTD_MAGIC = Buffer.from([0x28, 0xb5, 0x2f, 0xfd])
 
 /** Reads a file in chunks, decompressing it if its name ends in `.gz` or `.zst`. */
 export function readBytes(path: string, start = 0): AsyncIterable<Buffer> {
   if (!isCompressed(path)) return createReadStream(path, { highWaterMark: CHUNK_BYTES, start })
-  return decompress(path, /\.gz$/i.test(path) ? 'gzip' : 'zstd')
+  return decompress(path, /\.gz$/i.test(path) ? 'gzip' : 'zstd', basename(path))
 }
 
 export function isCompressed(path: string): boolean {
   return /\.(?:gz|zst)$/i.test(path)
 }
 
-/** Tells the compression of a file from its first bytes. */
+/** Tells the compression of a file from its first four bytes, or fewer if it is cut short. */
 export function compressionOf(start: Buffer): Compression | null {
-  if (start.length >= 2 && start.readUInt16BE() === GZIP_MAGIC) return 'gzip'
-  return start.length >= 4 && isZstdMagic(start.readUInt32LE()) ? 'zstd' : null
+  if (start.length >= 4 && isZstdMagic(start.readUInt32LE())) return 'zstd'
+  const beginsLike = (magic: Buffer): boolean =>
+    start.length > 0 && magic.every((byte, at) => byte === (start[at] ?? byte))
+  if (beginsLike(GZIP_MAGIC)) return 'gzip'
+  return start.length > 1 && beginsLike(ZSTD_MAGIC) ? 'zstd' : null
 }
 
-/** Throws when the file is cut short, or has other data after the compressed. */
-export function decompress(path: string, compression: Compression): AsyncIterable<Buffer> {
-  return compression === 'gzip' ? gunzip(path) : unzstd(path)
+/** @throws MeshError ERR_TABLE_FILE when the file is cut short, or other data follows its end */
+export async function* decompress(
+  path: string,
+  compression: Compression,
+  name: string,
+): AsyncGenerator<Buffer> {
+  if (compression === 'zstd' && typeof zlib.createZstdDecompress !== 'function')
+    throw fileError(
+      { file: name },
+      'this version of Node cannot unpack Zstandard.',
+      'Update Node to 22.15 or later, or compress the file with gzip.',
+    )
+  try {
+    yield* compression === 'gzip' ? gunzip(path) : unzstd(path)
+  } catch (error) {
+    throw fileError(
+      { file: name },
+      `the file cannot be unpacked (${(error as Error).message}).`,
+      'Copy it here again: part of it may be missing.',
+      error,
+    )
+  }
 }
 
 async function* gunzip(path: string): AsyncGenerator<Buffer> {

@@ -2,9 +2,8 @@
 import { createWriteStream } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
 import { pipeline } from 'node:stream/promises'
-import zlib from 'node:zlib'
 import { compressionOf, decompress } from './file-bytes.ts'
-import { accessError, fileError } from './file-error.ts'
+import { accessError } from './file-error.ts'
 
 export interface PlainFile {
   readonly path: string
@@ -23,31 +22,16 @@ export async function openPlainFile(
 ): Promise<PlainFile> {
   const handle = await openFile(path, name)
   const { size: fileBytes } = await handle.stat()
-  const start = Buffer.alloc(4)
-  await handle.read(start, 0, 4, 0)
-  const compression = compressionOf(start)
+  const { buffer, bytesRead } = await handle.read(Buffer.alloc(4), 0, 4, 0)
+  const compression = compressionOf(buffer.subarray(0, bytesRead))
   if (compression === null) return { path, handle, isDecompressed: false, fileBytes }
   await handle.close()
-  if (compression === 'zstd' && typeof zlib.createZstdDecompress !== 'function')
-    throw fileError(
-      { file: name },
-      'this version of Node cannot unpack Zstandard.',
-      'Update Node to 22.15 or later, or compress the file with gzip.',
-    )
   try {
-    await pipeline(
-      decompress(path, compression),
-      createWriteStream(scratch, { flags: 'wx', mode: 0o600 }),
-      { signal },
-    )
+    const target = createWriteStream(scratch, { flags: 'wx', mode: 0o600 })
+    await pipeline(decompress(path, compression, name), target, { signal })
   } catch (error) {
     signal.throwIfAborted()
-    throw fileError(
-      { file: name },
-      `the file cannot be unpacked (${(error as Error).message}).`,
-      'Copy it here again: part of it may be missing.',
-      error,
-    )
+    throw error
   }
   return { path: scratch, handle: await openFile(scratch, name), isDecompressed: true, fileBytes }
 }

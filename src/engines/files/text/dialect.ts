@@ -170,11 +170,15 @@ function chooseDelimiter(
     const cells = decimal.records[0]?.cells ?? []
     return { best: decimal, isOpen: decimal.width <= valid.width && !cells.every(isWholeCell) }
   }
-  const [best] = readings
+  const regular = readings
     .map((found) => ({ found, score: regularity(found) }))
     .filter(({ score }) => score > REGULAR_MIN)
     .sort((a, b) => b.score - a.score)
     .map(({ found }) => found)
+  const isDecimal = (found: Reading): boolean =>
+    found.dialect.delimiter !== ',' && found.width > 1 && hasDecimalCommas(found)
+  const best =
+    regular[0]?.dialect.delimiter === ',' ? (regular.find(isDecimal) ?? regular[0]) : regular[0]
   if (best === undefined) return { best: single(), isOpen: false }
   const { delimiter } = best.dialect
   const isValidColumn = readings.every(

@@ -117,6 +117,8 @@ function findRowNames(
   const isMatrix = delimiter === '\t' && formats === null && !others.includes(null)
   const isQuoted = [header, ...rows].every(({ quotes }) => quotes === 'regular')
   const namesKey = /(?:\b|_)(?:id|no|nr|key|name)\b|#/i.test(header.cells[0] ?? '')
+  // One word without quotes may as well be a title.
+  if (!isQuoted && width === 2) return 'maybe'
   return (isQuoted && (isNumbered || formats === null)) || (!namesKey && (isNumbered || isMatrix))
     ? 'yes'
     : 'maybe'
@@ -127,6 +129,7 @@ function isSpaced(records: readonly TextRecord[]): boolean {
   const isSpacedCell = (cell: string): boolean => cell.startsWith(' ')
   return (
     records[0]?.cells.slice(1).some(isSpacedCell) === true &&
+    !isSpacedCell(records[0].cells[0] ?? '') &&
     records.some(({ quotes }) => quotes === 'none') &&
     records.every(
       ({ cells, quotes }) =>

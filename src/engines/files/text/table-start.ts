@@ -22,6 +22,7 @@ type Verdict = 'header' | 'text' | 'maybe-header' | 'maybe-row' | 'row'
 
 /** Maximum number of records that are tried as the header. */
 const CANDIDATES_MAX = 8
+const NOTE = /^(?:# |##|-- |\/\/ )/
 const YEAR = /^ *(?:19|20)[0-9]{2} *$/
 const NUMBER = /^ *-?[0-9]+(?:[.,][0-9]+)? *$/
 
@@ -96,7 +97,7 @@ function candidates(records: readonly TextRecord[], width: number): number[] {
     if (found.length === CANDIDATES_MAX || (before.length > 1 && hasNamesOf(before, cells))) break
     const filled = filledCells(cells)
     const isUsual = cells.length === width
-    const isNote = quotes === 'none' && /^(?:# |##|-- |\/\/ )/.test(cells[0] ?? '')
+    const isNote = quotes === 'none' && NOTE.test(cells[0] ?? '')
     if (filled > fullest || (isUsual && !hasUsual)) found.push(position)
     if (isNote) continue
     if (isUsual && filled === width) break
@@ -113,12 +114,13 @@ function isTitle(
   width: number,
   verdictAt: (position: number) => Verdict,
 ): boolean {
-  const { cells, lastLine } = records[position] as TextRecord
+  const { cells, lastLine, quotes } = records[position] as TextRecord
   const next = records[position + 1] as TextRecord
   const [first = ''] = cells
   const isLone = first.trim() !== '' && filledCells(cells) === 1
   const isSetOff = next.line > lastLine + 1
   if (width === 1) return false
+  if (quotes === 'none' && NOTE.test(first) && verdictAt(position) === 'text') return true
   if (cells.length === width)
     return (
       isLone &&
@@ -128,7 +130,7 @@ function isTitle(
   if (/^(?:#|--|\/\/)/.test(first) && cells.length !== next.cells.length) return true
   // R writes no name for its first column.
   if (cells.length === width - 1 && next.cells.length === width && !isSetOff)
-    return isLone && verdictAt(position + 1) === 'text' && records[position]?.quotes === 'none'
+    return isLone && verdictAt(position + 1) === 'text' && quotes === 'none'
   return isLone || (isSetOff && verdictAt(position) !== 'header')
 }
 
@@ -196,8 +198,14 @@ function judgeValues(
     const [step = 0, ...others] = stepsOf(fitting.map((at) => row[at] ?? ''))
     return step > 0 && others.length > 0 && others.every((other) => other === step)
   }
-  // Columns without names are numbered from 0 by pandas.
+  // Columns without names are numbered from 0 by pandas, after the nameless one of its index.
   const isNumbered = cells.length > 1 && cells.every((cell, at) => cell === String(at))
+  if (
+    cells[0] === '' &&
+    cells.length > 2 &&
+    cells.slice(1).every((cell, at) => cell === String(at))
+  )
+    return 'header'
   if (isNumbered || (isEven(cells) && !isEven(below[0]?.cells ?? []))) return 'maybe-header'
   // Names that are numbers stand to the right of those that are words.
   const hasLateText = cells.some(

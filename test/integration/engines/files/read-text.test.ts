@@ -82,6 +82,7 @@ describe('readTextFiles', () => {
       Buffer.concat([gzipSync('a\n1\n'), Buffer.from('\0\n2')]),
       /unpacked/,
     ],
+    ['three bytes of an archive', zstdCompressSync('a\n').subarray(0, 3), /unpacked/],
     ['a workbook', Buffer.from('PK\u0003\u0004\0\0'), /^bad\.csv: .*workbook/],
     ['half of a gzip file', gzipSync('a,b\n1,2\n').subarray(0, 20), /^bad\.csv: .*unpacked/],
   ])('refuses %s', async (_, text, message) => {

@@ -30,6 +30,8 @@ describe('readTextCells', () => {
     ['1,5;x\n2,5;y\n', 'column0|column1', '1,5|x', '2,5|y'],
     ['item,2024,2023\nsales,10,9\n', 'item|2024|2023', 'sales|10|9'],
     ['"a","b"\n"1",5,6\n"2",7,8\n', 'column0|a|b', '1|5|6', '2|7|8'],
+    [',0,1\n0,5,7\n', 'column0|0|1', '0|5|7'],
+    [' a, b\n x, y\n', 'a|b', ' x| y'],
     ['a,b\n1,2,\n3,4,\n', 'a|b', '1|2', '3|4'],
     ['a,,\n1,2,3\n', 'a|column1|column2', '1|2|3'],
     ['a,b\n x , y\nz,  \n', 'a|b', ' x | y', 'z|  '],
@@ -79,6 +81,8 @@ describe('readTextCells', () => {
     ['a,b\n1,2\n3,\0\n5,6\n', 'zero-byte 3', 'a|b', '1|2', '5|6'],
     ['a,b\n1,2\n3,4\n5', 'line-too-short 4', 'a|b', '1|2', '3|4', '5|'],
     ['a,n\nx,1\ny, z,2\nu,3\n', 'line-too-long 3', 'a|n', 'x|1', 'u|3'],
+    ['a;b\n1,5;x\n2,5\n3,5;y\n', 'line-too-short 3', 'a|b', '1,5|x', '2,5|', '3,5|y'],
+    ['# a, b\nname,city\nx,y\n', 'line-above-table 1', 'name|city', 'x|y'],
     ['a\nx\ry\n', 'lone-return 2', 'a', 'x', 'y'],
   ])('names the damaged line of %j', (text, doubt, ...table) => {
     expect(read(text)).toEqual({ table, doubts: [doubt] })
@@ -119,7 +123,7 @@ describe('readTextCells', () => {
         return text === undefined || isNamed || cells.includes(`<${at + 1}>`) ? [] : [at + 1]
       })
       expect(lost).toEqual([])
-      for (const some of Map.groupBy(notices, ({ kind }) => kind).values())
+      for (const some of Map.groupBy(notices, ({ message }) => message.split(':')[1]).values())
         expect(some.length).toBeLessThanOrEqual(11)
     })
     fc.assert(property, { numRuns: 200, seed: 1 })
