@@ -1,5 +1,5 @@
-// What loading rows into DuckDB costs: COPY FROM STDIN and rdb db:import, at the node of the primary
-// and through another node, beside DuckDB's own COPY of the same file, in turns.
+// What loading rows into DuckDB costs: COPY FROM STDIN and rdb db:import, at the primary's node and
+// through another node, beside DuckDB's own COPY of the same file, in turns.
 import { writeFileSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -13,7 +13,7 @@ import { BenchMesh, until } from './node-mesh.mjs'
 const { values: flags } = readFlags(
   `npm run bench:copy [-- --short] [--check] [--json FILE]
 
-Loads 100,000 rows of six columns into a DuckDB primary, and into DuckDB alone. About 30 s.
+Loads 100,000 rows of six columns into a DuckDB primary, and into DuckDB alone. About 1 minute.
 
   --short        one round
   --check        exit 1 when a COPY at the node of the primary takes more than 1 s
@@ -70,6 +70,8 @@ async function clientOf(node) {
   const address = await until('the PostgreSQL port', async () => (await node.status()).postgres)
   const port = Number(address.split(':').at(-1))
   const client = new pg.Client({ host: '127.0.0.1', port, user: 'bench', database: 'shop' })
+  // An interrupted bench ends its nodes, and must live on to remove their folders.
+  client.on('error', ({ message }) => console.error(message))
   await client.connect()
   return client
 }
