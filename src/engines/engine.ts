@@ -31,7 +31,9 @@ export interface EngineRequest {
   readonly formats?: number | undefined
   /** Time zone for points in time. Absent: the engine's own. Servers have that of their session. */
   readonly timeZone?: string | undefined
-  /** `7 / 2` is 3. Engines that divide so anyway ignore it. */
+  /** The statement was placed as a write, which it may be although its text only reads. */
+  readonly isWrite?: boolean
+  /** `7 / 2` is 3, and `7 / 0` is an error. Engines that divide so anyway ignore it. */
   readonly dividesIntegers?: boolean | undefined
   /** The caller wants `EngineResult.position` of a write. Engines without positions ignore it. */
   readonly wantsPosition?: boolean

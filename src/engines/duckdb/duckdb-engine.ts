@@ -15,7 +15,12 @@ import {
   readOnlyError,
 } from '../engine.ts'
 import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
-import { cancelledError, readOnlyTransactionError, replicaError } from '../engine-errors.ts'
+import {
+  cancelledError,
+  misjudgedReadError,
+  readOnlyTransactionError,
+  replicaError,
+} from '../engine-errors.ts'
 import { type EncodedStart, streamResult } from '../result-stream.ts'
 import { ConnectionPool } from './connections/connection-pool.ts'
 import type { EngineConnection } from './connections/engine-connection.ts'
@@ -147,7 +152,8 @@ export class Engine implements DuckDbEngine {
 
   async execute(request: EngineRequest): Promise<EngineResult> {
     const inspection = await this.#classifier.inspect(request.sql, request.signal)
-    const { access, references, isDescription = false } = inspection
+    const { references, isDescription = false } = inspection
+    const access = request.isWrite === true ? 'write' : inspection.access
     if (access === 'write' && this.#writeRefusal !== null) throw this.#refuseWrite()
     const signal = AbortSignal.any([request.signal, this.#closing.signal])
     const isWhole = access === 'write' || isShort(inspection, request.sql)
@@ -238,7 +244,8 @@ export class Engine implements DuckDbEngine {
       throw readOnlyTransactionError({ started: 'no' })
     const fail = (error: unknown): Promise<MeshError> => {
       statement.fail()
-      return this.#fail(statement, request, error)
+      const isWrite = !(error instanceof MeshError) && isReadOnlyViolation(readFailure(error))
+      return this.#fail(statement, request, isWrite ? readOnlyTransactionError({}, error) : error)
     }
     try {
       if (inspection.isDescription === true) return await this.#describe(statement, request.sql)
@@ -347,7 +354,8 @@ export class Engine implements DuckDbEngine {
 
   #refusalOf(failure: EngineFailure, sql: string, signal: AbortSignal): MeshError {
     if (signal.aborted || isInterrupt(failure)) return cancelledError()
-    if (this.#writeRefusal !== null && isReadOnlyViolation(failure)) return this.#refuseWrite()
+    if (isReadOnlyViolation(failure))
+      return this.isReadOnly ? readOnlyError(this) : misjudgedReadError(this.database)
     return sqlError(failure, sql, this.#tables?.nextStepOf(failure))
   }
 

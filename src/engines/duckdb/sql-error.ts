@@ -58,6 +58,12 @@ export function sqlError(failure: EngineFailure, sql: string, nextStep?: string)
   }
   if (isConflict(failure))
     return new MeshError('ERR_TRANSACTION_CONFLICT', failure.message, { details })
+  // DuckDB's message goes on to suggest a setting that clients cannot change.
+  if (failure.kind === 'Invalid Input' && failure.message.startsWith('Division by zero'))
+    return new MeshError('ERR_SQL', 'Out of Range Error: division by zero', {
+      details: { ...details, kind: 'Out of Range' },
+      nextStep: 'Divide by NULLIF(divisor, 0) to get NULL instead.',
+    })
   const step = nextStep ?? NEXT_STEPS[failure.kind]
   return new MeshError('ERR_SQL', `${failure.kind} Error: ${failure.message}`, {
     details,
@@ -90,6 +96,6 @@ function isConflict({ kind, message }: EngineFailure): boolean {
 }
 
 /** Whether the statement tried to write to a read-only database, as a view or a macro may do. */
-export function isReadOnlyViolation(failure: EngineFailure): boolean {
-  return failure.message.includes('read-only mode')
+export function isReadOnlyViolation({ message }: EngineFailure): boolean {
+  return /^Cannot (?:write to|execute statement of type) .* in read-only mode!?$/s.test(message)
 }

@@ -164,7 +164,8 @@ export class RemoteEngine implements QueryEngine {
   }
 
   async execute(request: EngineRequest): Promise<EngineResult> {
-    const access = await this.classify(request.sql, request.signal)
+    const access =
+      request.isWrite === true ? 'write' : await this.classify(request.sql, request.signal)
     try {
       return await this.#runSafely(request, access, request.signal, () =>
         this.#run(request, access),

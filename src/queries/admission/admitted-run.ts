@@ -69,6 +69,7 @@ export async function executeAdmitted(
       timeZone,
       dividesIntegers,
       reader,
+      isWrite: request.access === 'write',
       wantsPosition: after !== undefined && transaction === undefined,
       timeoutMs: Math.max(1, deadlineMs - deps.clock.nowMs()),
     })

@@ -93,10 +93,18 @@ const NO_ROWS: EngineResult = {
 }
 
 function engineRequest(
-  { sql, parameters, timeoutMs, timeZone, dividesIntegers }: QueryRequest,
+  { sql, parameters, timeoutMs, timeZone, dividesIntegers, access }: QueryRequest,
   { signal }: QueryContext,
 ): EngineRequest {
-  return { sql, parameters, timeoutMs, timeZone, dividesIntegers, signal }
+  return {
+    sql,
+    parameters,
+    timeoutMs,
+    timeZone,
+    dividesIntegers,
+    isWrite: access === 'write',
+    signal,
+  }
 }
 
 /** The node counts rows and time itself. */

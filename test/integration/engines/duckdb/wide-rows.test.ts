@@ -76,7 +76,8 @@ describe('a result of wide rows', () => {
   beforeEach(() => {
     emptied.mockClear()
   })
-  afterEach(() => {
+  afterEach(async () => {
+    await untilIdle()
     vi.restoreAllMocks()
   })
   afterAll(async () => {
@@ -92,6 +93,13 @@ describe('a result of wide rows', () => {
     const next = await batches.next()
     if (next.done === true) throw new Error('the result ended early')
     return next.value
+  }
+
+  /** A query releases its connection after its reader has left. */
+  async function untilIdle(): Promise<void> {
+    await vi.waitFor(() => {
+      expect(engine.counts().running).toBe(0)
+    }, 30_000)
   }
 
   /** Gives the engine time to work ahead. The upper bounds below hold however far it gets. */
@@ -164,6 +172,7 @@ describe('a result of wide rows', () => {
     await read(batches)
     expect(destroy).not.toHaveBeenCalled()
     await batches.return?.()
+    await untilIdle()
     expect(destroy).toHaveBeenCalledOnce()
   })
 
@@ -177,9 +186,7 @@ describe('a result of wide rows', () => {
     expect(fetch).toHaveBeenCalledTimes(rows / CHUNK_ROWS + 1)
     expect(emptied).toHaveBeenCalledTimes(rows / CHUNK_ROWS)
     await batches.return?.()
+    await untilIdle()
     expect(emptied).toHaveBeenCalledTimes(rows / CHUNK_ROWS + 1)
-    await vi.waitFor(() => {
-      expect(engine.counts().running).toBe(0)
-    })
   })
 })
