@@ -30,7 +30,11 @@ export function replicaError(database: string): MeshError {
  * A statement that was placed as a read turned out to write, as a view over `nextval` does. It has
  * changed nothing, and `details.writes` makes the entry node place it again as a write.
  */
-export function misjudgedReadError(database: string): MeshError {
+export function misjudgedReadError(database: string, role: 'primary' | 'replica'): MeshError {
+  if (role === 'replica') {
+    const { code, message, details } = replicaError(database)
+    return new MeshError(code, message, { details: { ...details, writes: true } })
+  }
   return new MeshError('ERR_SQL', `the statement writes to ${database}, and was run as a read`, {
     details: { kind: 'Permission', started: 'no', writes: true },
     nextStep: 'Call the function that writes in the statement itself, not through a view.',

@@ -20,7 +20,7 @@ export type Dialect = 'duckdb' | 'postgres'
 export type TokenKind =
   /** A keyword, or a name without quotes. */
   | 'word'
-  /** A name in double quotes. */
+  /** A name in double quotes, or in DuckDB's backticks. */
   | 'name'
   /** A string with its prefix and its continuations, or a dollar quote. */
   | 'string'
@@ -113,6 +113,7 @@ export class SqlLexer {
   }
 
   #scan(at: number): TokenKind {
+    if (this.#isBacktickName(at)) return this.#scanName(at)
     const characterClass = this.#classAt(at)
     if (characterClass === LETTER) return this.#scanWord(at)
     if (characterClass === DIGIT) return this.#scanNumber(at)
@@ -171,12 +172,16 @@ export class SqlLexer {
   #scanOperator(at: number): TokenKind {
     if (at < this.#signsEnd) return this.#token('operator', at + 1)
     let end = at + 1
-    while ((this.#classAt(end) & OPERATOR) !== 0 && !this.#isComment(end)) end++
+    while ((this.#classAt(end) & OPERATOR) !== 0 && !this.#isComment(end) && !this.#isBacktickName(end)) end++
     if (end > at + 1 && !KEEPS_SIGN.test(this.#sql.slice(at, end))) {
       this.#signsEnd = end
       while (end > at + 1 && (this.#classAt(end - 1) & SIGN) !== 0) end--
     }
     return this.#token('operator', end)
+  }
+
+  #isBacktickName(at: number): boolean {
+    return this.#sql[at] === '`' && this.#dialect === 'duckdb'
   }
 
   #isComment(at: number): boolean {
@@ -197,9 +202,10 @@ export class SqlLexer {
   }
 
   #scanName(quote: number): TokenKind {
-    let close = this.#sql.indexOf('"', quote + 1)
-    while (close >= 0 && this.#sql[close + 1] === '"') close = this.#sql.indexOf('"', close + 2)
-    return close < 0 ? this.#unclosed('name', '"') : this.#token('name', close + 1)
+    const mark = this.#sql.charAt(quote)
+    let close = this.#sql.indexOf(mark, quote + 1)
+    while (close >= 0 && this.#sql[close + 1] === mark) close = this.#sql.indexOf(mark, close + 2)
+    return close < 0 ? this.#unclosed('name', mark) : this.#token('name', close + 1)
   }
 
   #scanString(prefix: string, quote: number): TokenKind {

@@ -10,6 +10,7 @@ export function sqlIdentifier(name: string): string {
 
 /** The name in a `name` token. The escapes of U&"…" stay as they are written. */
 export function nameValue(token: string): string {
+  if (token.startsWith('`')) return token.slice(1, -1).replaceAll('``', '`')
   return token.slice(token.indexOf('"') + 1, -1).replaceAll('""', '"')
 }
 

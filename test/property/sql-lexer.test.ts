@@ -166,6 +166,7 @@ describe('the lexer and DuckDB', () => {
   const item = fc.oneof(
     string,
     around(['"a'], '"'),
+    around(['`a'], '`'),
     gap.map((between) => `probe${between}()`),
     textOf([...WORDS, ...NUMBERS, '+', '-', '*', '/', '--', '/*', '*/', '$$', 'probe()'], 3),
   )

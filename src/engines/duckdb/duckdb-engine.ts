@@ -355,7 +355,7 @@ export class Engine implements DuckDbEngine {
   #refusalOf(failure: EngineFailure, sql: string, signal: AbortSignal): MeshError {
     if (signal.aborted || isInterrupt(failure)) return cancelledError()
     if (isReadOnlyViolation(failure))
-      return this.isReadOnly ? readOnlyError(this) : misjudgedReadError(this.database)
+      return this.isReadOnly ? readOnlyError(this) : misjudgedReadError(this.database, this.role)
     return sqlError(failure, sql, this.#tables?.nextStepOf(failure))
   }
 

@@ -20,6 +20,7 @@ import { describeFailed, type Exhausted, isBreak } from './exhausted-error.ts'
 import { askPeer, type PeerAttemptDeps, type PeerTarget } from './peer-attempt.ts'
 import { loggedError } from '../../query-protocol/logged-error.ts'
 import { explainStrictRefusal } from '../strict.ts'
+import { isFoundToWrite } from './found-writes.ts'
 
 export interface ForwardingDeps extends PeerAttemptDeps, SilentPeersDeps {
   readonly peerName: (peerId: string) => string
@@ -263,7 +264,7 @@ export class Forwarding {
     const isFinal = signal.aborted || copyBehind(error) !== null
     if (!(error instanceof MeshError) || !movesOn.has(error.code) || isFinal) throw error
     const { code, message, details } = error
-    if (request.access === 'unknown' && code === 'ERR_NOT_PRIMARY') throw error
+    if (isFoundToWrite(request, error)) throw error
     failed.push({ peerId, name, code, message })
     if (code === 'ERR_OVERLOADED' && !lastResort && asksAgain)
       steps.push({ peerId, lastResort: true })

@@ -15,6 +15,7 @@ import type { RouteHints } from '../../sql/hints.ts'
 import { ReconnectTries } from '../routing/core/reconnect-tries.ts'
 import type { RetryBudget } from '../routing/core/retry-budget.ts'
 import { ExhaustedError } from './exhausted-error.ts'
+import { isFoundToWrite } from './found-writes.ts'
 
 /** Longest wait for a primary. */
 export const PRIMARY_WAIT_MS = 60_000
@@ -128,8 +129,7 @@ export class Waits {
         return await attempt({ ...hints, pinnedTo }, isLast)
       } catch (error) {
         if (!isUnstarted(error, endsWithPrimary) || signal.aborted) throw error
-        // A replica has found that the statement writes, so that it is placed anew.
-        if (request.access === 'unknown' && error.code === 'ERR_NOT_PRIMARY') throw error
+        if (isFoundToWrite(request, error)) throw error
         if (isLast) throw afterWait(error, clock.nowMs() - startedMs)
         await database.untilWriter(untilMs, signal)
       }

@@ -28,7 +28,8 @@ export class OpenResult {
   async stop(connection: duckdb.Connection): Promise<void> {
     for (;;) {
       duckdb.interrupt(connection)
-      const chunk = await duckdb.fetch_chunk(this.raw)
+      // The interrupt, or a failure that came before it, ends the stream with an error.
+      const chunk = await duckdb.fetch_chunk(this.raw).catch(() => null)
       if (chunk === null || duckdb.data_chunk_get_size(chunk) === 0) return
       emptyChunk(chunk)
     }

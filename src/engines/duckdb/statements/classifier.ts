@@ -26,6 +26,7 @@ import {
 import {
   checkFunctions,
   checkKeywords,
+  checkNestedCopy,
   emptyStatement,
   explainPrefix,
   oneStatementOnly,
@@ -104,6 +105,7 @@ const HARMLESS_VOLATILE = new Set([
   'error',
   'sleep_ms',
   'stats',
+  'vector_type',
 ])
 /** Table functions that write. The catalog does not mark their side effects. */
 const WRITING_TABLE_FUNCTIONS = ['checkpoint', 'force_checkpoint']
@@ -249,6 +251,7 @@ export class StatementClassifier implements Classifier {
   async #inspectRun({ tokens, text }: SqlOutline, sql: string): Promise<Inspection> {
     const statements = statementCount(tokens)
     if (statements === 0) throw emptyStatement()
+    checkNestedCopy(tokens)
     const explained = explainPrefix(tokens)
     const body = tokens.slice(explained)
     const from = body[0]?.start ?? sql.length

@@ -32,6 +32,8 @@ const REFUSED_KEYWORDS: Readonly<Record<string, string>> = {
   CONNECT: FILES,
   DISCONNECT: FILES,
   COPY: FILES,
+  REGISTER: FILES,
+  DESTROY: FILES,
   EXPORT: FILES,
   IMPORT: FILES,
   INSTALL: FILES,
@@ -40,6 +42,9 @@ const REFUSED_KEYWORDS: Readonly<Record<string, string>> = {
   PRAGMA: 'Use DESCRIBE, SHOW TABLES or the duckdb_…() functions.',
   CALL: 'Use SELECT * FROM the function.',
 }
+
+/** First words of the kinds of object that lie outside of the database. */
+const REFUSED_OBJECTS: ReadonlySet<string> = new Set(['SECRET', 'DATABASE', 'EXTENSION', 'EXTERNAL'])
 
 /** Functions that change the instance for all users, or run SQL that was not checked. */
 const REFUSED_FUNCTIONS: ReadonlySet<string> = new Set([
@@ -114,8 +119,27 @@ export function checkKeywords(tokens: readonly SqlToken[]): void {
   if (first.text === 'CREATE' || first.text === 'DROP' || first.text === 'ALTER') {
     const object = objectKind(tokens)
     if (object.temporary) throw refusal('temporary objects are not allowed here', SESSION, position)
-    if (object.kind === 'SECRET' || object.kind === 'DATABASE')
+    if (REFUSED_OBJECTS.has(object.kind))
       throw refusal(`${first.text} ${object.kind} is not allowed here`, FILES, position)
+  }
+}
+
+/**
+ * Refuses `COPY … TO` in parentheses, as a WITH clause of any statement may hold it.
+ * @throws MeshError ERR_SQL
+ */
+export function checkNestedCopy(tokens: readonly SqlToken[]): void {
+  /** The first token inside of each open parenthesis. */
+  const openings: Array<SqlToken | undefined> = []
+  for (const [index, { kind, text }] of tokens.entries()) {
+    if (kind === 'mark' && text === '(') openings.push(tokens[index + 1])
+    if (kind === 'mark' && text === ')') openings.pop()
+    const first = openings.at(-1)
+    if (kind !== 'word' || text !== 'TO' || first?.kind !== 'word' || first.text !== 'COPY') continue
+    // A column may be called copy: `(copy SIMILAR TO 'a%')`.
+    const before = tokens[index - 1]
+    const isPattern = before?.kind === 'word' && before.text === 'SIMILAR' && tokens[index - 2]?.text !== '.'
+    if (!isPattern) throw refusal('COPY is not allowed here', FILES, first.start)
   }
 }
 

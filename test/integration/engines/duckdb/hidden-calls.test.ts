@@ -8,7 +8,8 @@ import { openEngine, prepareFile, temporaryFolder } from './fixtures.ts'
 /** Statements in which DuckDB runs the expression in place of `%`. */
 const HIDING = [
   'SELECT 1 -- note\r, %',
-  "SELECT E'a'\n'\\'', % --'",
+  "SELECT E'a'\n'\\', % --'",
+  "SELECT 1 AS `'`, % --'",
   "SELECT 1 AS a,\u00a0E'\\'', % --'",
   "/* ' */ SELECT \u00a0E'\\', % --'",
   "/* ' */ EXPLAIN ANALYZE SELECT \u00a0E'\\', % --'",

@@ -1,0 +1,104 @@
+/** Division by zero, and reads that turn out to write, at a primary, a replica and a third node. */
+import { copyFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import pg from 'pg'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { connect } from '../../../../src/client/connect.ts'
+import type { Client } from '../../../../src/client/types.ts'
+import { collect } from '../../../support/collect.ts'
+import { TestMesh, until } from '../../../support/processes/nodes.ts'
+import { prepareFile } from '../../engines/duckdb/fixtures.ts'
+
+const NAMES = ['primary', 'replica', 'entry'] as const
+const TYPES = ['smallint', 'integer', 'bigint', 'numeric(9, 2)', 'real', 'double precision']
+const database = 'shop'
+
+let mesh: TestMesh
+const clients: Array<{ readonly library: Client; readonly postgres: pg.Client }> = []
+
+beforeAll(async () => {
+  mesh = await TestMesh.create()
+  const path = (role: string): string => join(mesh.folder, `${role}.duckdb`)
+  await prepareFile(path('primary'), [
+    'CREATE SEQUENCE s',
+    "CREATE VIEW next_id AS SELECT nextval('s')::INTEGER AS id",
+    'CREATE TABLE zero AS SELECT 0 AS n',
+    'CREATE TABLE log (n INTEGER)',
+  ])
+  await copyFile(path('primary'), path('replica'))
+  const args = ['--postgres-listen', '127.0.0.1:0']
+  const serve = (role: string): string[] => ['--db', `shop=${path(role)},role=${role},threads=1`]
+  const primary = await mesh.start('primary', { args, databaseArgs: serve('primary') })
+  const seeds = (await primary.ready()).tcpMultiaddrs.slice(0, 1)
+  const nodes = [
+    primary,
+    await mesh.start('replica', { seeds, args, databaseArgs: serve('replica') }),
+    await mesh.start('entry', { seeds, args, databaseArgs: [] }),
+  ]
+  for (const node of nodes) await node.ready()
+  await mesh.untilAllSee(nodes)
+  for (const node of nodes) {
+    const address = await until('the address', async () => (await node.status()).postgres)
+    const port = Number(address.split(':')[1])
+    const postgres = new pg.Client({ host: '127.0.0.1', port, user: 'ann', database })
+    const library = await connect({ dataDir: node.dataDir })
+    await until('the primary', () => rows(library, 'DELETE FROM log').catch(() => null))
+    await postgres.connect()
+    clients.push({ library, postgres })
+  }
+}, 90_000)
+afterAll(async () => {
+  await Promise.all(clients.flatMap(({ library, postgres }) => [library.close(), postgres.end()]))
+  await mesh.stop()
+})
+
+async function rows(client: Client, sql: string): Promise<unknown[]> {
+  return await collect((await client.query(sql, { database })).rows())
+}
+
+describe.each(NAMES)('through the %s node', (name) => {
+  const own = (): (typeof clients)[number] => clients[NAMES.indexOf(name)] as (typeof clients)[number]
+
+  it('division by zero is an error at the PostgreSQL port only', async () => {
+    const { library, postgres } = own()
+    for (const type of TYPES)
+      for (const operator of ['/', '%']) {
+        const sql = `SELECT 1::${type} ${operator} n::${type} FROM zero`
+        await expect(postgres.query(sql), sql).rejects.toMatchObject({ code: '22012' })
+      }
+    const sql = 'SELECT 1 % n AS rest FROM zero'
+    expect(await rows(library, sql)).toEqual([{ rest: null }])
+    await expect(postgres.query(sql)).rejects.toMatchObject({ code: '22012' })
+    expect(await rows(library, 'SELECT 1 / n AS ratio FROM zero')).toEqual([{ ratio: Infinity }])
+  })
+
+  it('a view over a sequence gives each query a number of its own', async () => {
+    const { library, postgres } = own()
+    const sql = 'SELECT id FROM next_id'
+    const answers = await Promise.all([
+      rows(library, sql),
+      rows(library, sql),
+      postgres.query(sql).then((result) => result.rows as unknown[]),
+    ])
+    answers.push(await rows(library, sql))
+    expect(new Set(answers.flat().map((row) => JSON.stringify(row))).size).toBe(4)
+  })
+
+  it('a read-only transaction refuses that view', async () => {
+    const reading = own().library.transaction(
+      database,
+      (transaction) => transaction.query('SELECT id FROM next_id'),
+      { readOnly: true },
+    )
+    await expect(reading).rejects.toMatchObject({ code: 'ERR_READ_ONLY' })
+  })
+
+  it('a write in a WITH clause belongs to its transaction', async () => {
+    const { library, postgres } = own()
+    await postgres.query('BEGIN')
+    const added = await postgres.query('WITH a AS (INSERT INTO log VALUES (1) RETURNING n) TABLE a')
+    await postgres.query('ROLLBACK')
+    expect(added.rows).toEqual([{ n: 1 }])
+    expect(await rows(library, 'DELETE FROM log RETURNING n')).toEqual([])
+  })
+})
