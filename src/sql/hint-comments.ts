@@ -76,7 +76,7 @@ export function findHintComments(sql: string): HintComments {
   const texts: string[] = []
   const starts: number[] = []
   const lastAt = sql.lastIndexOf('/*+')
-  const lexer = new SqlLexer(sql, 'duckdb')
+  const lexer = new SqlLexer(sql, 'unknown')
   let tokens = 0
   let isHintAllowed = true
   // The engine reports a comment that is not closed.

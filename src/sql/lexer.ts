@@ -12,10 +12,12 @@ import { blankUnicodeSpaces } from './unicode-spaces.ts'
 
 /**
  * DuckDB takes most Unicode spaces for white space, PostgreSQL for letters. Only PostgreSQL has
- * numbers such as 0x1F. Callers that do not know the engine use `duckdb`, so that a pasted no-break
- * space or a byte order mark hides no keyword from them.
+ * numbers such as 0x1F. Only DuckDB has names in backticks, and ends the continuation of an E'…' at
+ * a quote behind a backslash. Callers that do not know the engine use `unknown`: it has DuckDB's
+ * spaces and numbers and PostgreSQL's quotes, so that a pasted no-break space or a byte order mark
+ * hides no keyword from them.
  */
-export type Dialect = 'duckdb' | 'postgres'
+export type Dialect = 'duckdb' | 'postgres' | 'unknown'
 
 export type TokenKind =
   /** A keyword, or a name without quotes. */
@@ -78,7 +80,7 @@ export class SqlLexer {
   #signsEnd = 0
 
   constructor(sql: string, dialect: Dialect) {
-    this.#sql = dialect === 'duckdb' ? blankUnicodeSpaces(sql) : sql
+    this.#sql = dialect === 'postgres' ? sql : blankUnicodeSpaces(sql)
     this.#dialect = dialect
   }
 
@@ -172,7 +174,12 @@ export class SqlLexer {
   #scanOperator(at: number): TokenKind {
     if (at < this.#signsEnd) return this.#token('operator', at + 1)
     let end = at + 1
-    while ((this.#classAt(end) & OPERATOR) !== 0 && !this.#isComment(end) && !this.#isBacktickName(end)) end++
+    while (
+      (this.#classAt(end) & OPERATOR) !== 0 &&
+      !this.#isComment(end) &&
+      !this.#isBacktickName(end)
+    )
+      end++
     if (end > at + 1 && !KEEPS_SIGN.test(this.#sql.slice(at, end))) {
       this.#signsEnd = end
       while (end > at + 1 && (this.#classAt(end - 1) & SIGN) !== 0) end--

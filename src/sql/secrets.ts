@@ -103,7 +103,7 @@ class SecretFinder {
 
   /** Returns the secrets by their start. They may overlap. */
   find(): Secret[] {
-    const lexer = new SqlLexer(this.#sql, 'duckdb')
+    const lexer = new SqlLexer(this.#sql, 'unknown')
     for (let kind = lexer.nextWithComments(); kind !== null; kind = lexer.nextWithComments()) {
       const { text, keyword, start, end, isClosed } = lexer
       const token = { kind, text, keyword, start, end, isClosed }

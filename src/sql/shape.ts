@@ -38,7 +38,7 @@ export function shapeOf(sql: string): Shape {
 }
 
 function piecesOf(sql: string): Piece[] {
-  const lexer = new SqlLexer(sql, 'duckdb')
+  const lexer = new SqlLexer(sql, 'unknown')
   const pieces: Piece[] = []
   for (let end = 0; lexer.next() !== null; end = lexer.end) {
     const { kind, text, keyword } = lexer

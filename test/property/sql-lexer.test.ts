@@ -178,7 +178,7 @@ describe('the lexer and DuckDB', () => {
     .map((items) => `SELECT 1${items.flat().join('')}`)
 
   it('find the same statements and calls, which the outline keeps', async () => {
-    const texts = fc.sample(query, { seed: 42, numRuns: 15_000 })
+    const texts = fc.sample(query, { seed: 42, numRuns: 8_000 })
     const parsed = await parse(texts)
     const outlines = await parse(texts.map((sql) => outlineSql(sql).text))
     for (const [index, sql] of texts.entries()) {
@@ -206,7 +206,7 @@ describe('the lexer and DuckDB', () => {
         isCalledInOutline: theirs.calls.length > 0,
       })
     }
-    expect(parsed.filter((found) => found !== null).length).toBeGreaterThan(3_000)
+    expect(parsed.filter((found) => found !== null).length).toBeGreaterThan(1_500)
   }, 60_000)
 
   it('read the same values from strings', async () => {

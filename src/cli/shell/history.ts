@@ -77,7 +77,7 @@ export function shouldSave(entry: string): boolean {
 /** Joins the lines of a statement. Null if that would change it, because of a comment or a text. */
 export function asOneLine(sql: string): string | null {
   const lines = sql.split('\n')
-  const lexer = new SqlLexer(sql, 'duckdb')
+  const lexer = new SqlLexer(sql, 'unknown')
   while (lines.length > 1 && lexer.nextWithComments() !== null) {
     const { kind, text } = lexer
     if (kind === 'comment' ? text.startsWith('--') : text.includes('\n')) return null

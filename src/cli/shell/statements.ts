@@ -52,7 +52,7 @@ export class StatementReader {
     let from = this.#reopening.length
     let reopening = ''
     let isQuoted = false
-    const lexer = new SqlLexer(text, 'duckdb')
+    const lexer = new SqlLexer(text, 'unknown')
     while (lexer.nextWithComments() !== null) {
       // A line comment may stand between a string and its continuation.
       if (!text.startsWith('--', lexer.start)) reopening = lexer.reopening

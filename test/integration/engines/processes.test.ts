@@ -92,7 +92,7 @@ const SLOW_SQL =
   'SELECT count(*) AS c FROM numbers a, numbers b WHERE a.n < 20000 AND b.n < 20000 AND (a.n + b.n) % 2 = 0'
 
 describe('a query that ends its engine process', () => {
-  const DEEP = `SELECT json_structure(repeat('[', 100000) || repeat(']', 100000)) AS shape`
+  const DEEP = `SELECT json_transform('1', repeat('[', 100000) || repeat(']', 100000)) AS shape`
 
   it('is refused after a second attempt, and harms no other query', async () => {
     const engine = await open('crashed', 'replica')

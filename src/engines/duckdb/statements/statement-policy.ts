@@ -44,7 +44,12 @@ const REFUSED_KEYWORDS: Readonly<Record<string, string>> = {
 }
 
 /** First words of the kinds of object that lie outside of the database. */
-const REFUSED_OBJECTS: ReadonlySet<string> = new Set(['SECRET', 'DATABASE', 'EXTENSION', 'EXTERNAL'])
+const REFUSED_OBJECTS: ReadonlySet<string> = new Set([
+  'SECRET',
+  'DATABASE',
+  'EXTENSION',
+  'EXTERNAL',
+])
 
 /** Functions that change the instance for all users, or run SQL that was not checked. */
 const REFUSED_FUNCTIONS: ReadonlySet<string> = new Set([
@@ -135,10 +140,12 @@ export function checkNestedCopy(tokens: readonly SqlToken[]): void {
     if (kind === 'mark' && text === '(') openings.push(tokens[index + 1])
     if (kind === 'mark' && text === ')') openings.pop()
     const first = openings.at(-1)
-    if (kind !== 'word' || text !== 'TO' || first?.kind !== 'word' || first.text !== 'COPY') continue
+    if (kind !== 'word' || text !== 'TO' || first?.kind !== 'word' || first.text !== 'COPY')
+      continue
     // A column may be called copy: `(copy SIMILAR TO 'a%')`.
     const before = tokens[index - 1]
-    const isPattern = before?.kind === 'word' && before.text === 'SIMILAR' && tokens[index - 2]?.text !== '.'
+    const isPattern =
+      before?.kind === 'word' && before.text === 'SIMILAR' && tokens[index - 2]?.text !== '.'
     if (!isPattern) throw refusal('COPY is not allowed here', FILES, first.start)
   }
 }

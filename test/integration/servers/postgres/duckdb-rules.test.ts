@@ -57,7 +57,8 @@ async function rows(client: Client, sql: string): Promise<unknown[]> {
 }
 
 describe.each(NAMES)('through the %s node', (name) => {
-  const own = (): (typeof clients)[number] => clients[NAMES.indexOf(name)] as (typeof clients)[number]
+  const own = (): (typeof clients)[number] =>
+    clients[NAMES.indexOf(name)] as (typeof clients)[number]
 
   it('division by zero is an error at the PostgreSQL port only', async () => {
     const { library, postgres } = own()

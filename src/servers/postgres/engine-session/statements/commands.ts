@@ -276,7 +276,9 @@ function readQuery(tokens: readonly SqlToken[]): Command {
     first === 'WITH' ? (top.find((word) => READS.has(word) || CHANGES.has(word)) ?? '') : first
   if (READS.has(verb)) {
     const tag = verb === 'EXPLAIN' ? verb : 'SELECT'
-    const changes = verb === 'EXPLAIN' && top.includes('ANALYZE') && top.some((w) => CHANGES.has(w))
+    const isRun = verb !== 'EXPLAIN' || top.includes('ANALYZE')
+    const changes =
+      isRun && ((verb === 'EXPLAIN' && top.some((w) => CHANGES.has(w))) || changesInWith(tokens))
     const query = { kind: 'query', tag, returnsRows: true, mayWrite: changes } as const
     return tag === 'SELECT' && locksRows(tokens) ? { ...query, locksRows: true } : query
   }
@@ -289,6 +291,18 @@ function readQuery(tokens: readonly SqlToken[]): Command {
     return { ...query, tag: isFilled ? 'SELECT' : `${verb} ${object}` }
   }
   return { ...query, tag: verb === 'TRUNCATE' ? 'TRUNCATE TABLE' : verb }
+}
+
+/** Whether a WITH clause holds a statement that changes rows. */
+function changesInWith(tokens: readonly SqlToken[]): boolean {
+  if (!tokens.some(({ kind, text }) => kind === 'word' && text === 'WITH')) return false
+  return tokens.some(({ kind, text }, index) => {
+    const before = tokens[index - 1]
+    // The statement follows the opening parenthesis, or the last expression of its own WITH clause.
+    const isFirst = before?.kind === 'mark' && (before.text === '(' || before.text === ')')
+    const next = tokens[index + 1]?.kind
+    return isFirst && kind === 'word' && CHANGES.has(text) && (next === 'word' || next === 'name')
+  })
 }
 
 /** Looks for a locking clause at any depth, since it may stand in parentheses. */
