@@ -152,6 +152,37 @@ try {
     figures.appendedMs <= 50,
   )
 
+  console.error('reading 5,000 columns …')
+  const widePath = join(served, 'wide.csv')
+  const wideLine = (cell) => Array.from({ length: 5_000 }, (_, at) => cell(at)).join()
+  const wideCell = (row, at) =>
+    [(row * at) % 9973, ((row * at) % 977) / 10, `w${row % 50}`, `2024-01-${10 + (row % 19)}`][
+      at % 4
+    ]
+  figures.wideMs = {}
+  for (const count of flags.short ? [100] : [100, 1_000]) {
+    const lines = Array.from({ length: count }, (_, row) => wideLine((at) => wideCell(row, at)))
+    await writeFile(`${served}/.new`, `${[wideLine((at) => `c${at}`), ...lines].join('\n')}\n`)
+    await rename(`${served}/.new`, widePath)
+    const wideNodeMs = await timed(async () => {
+      const options = { database: 'flights', timeoutMs: 300_000 }
+      for await (const batch of await client.query('SELECT count(c4999) FROM wide', options))
+        if (Number(batch.value(0, 0)) !== count) throw new Error('wide lacks rows')
+    })
+    const aloneMs = await timed(() =>
+      alone.run(`CREATE OR REPLACE TABLE wide AS FROM read_csv('${widePath}', sample_size = -1)`),
+    )
+    figures.wideMs[count] = { node: wideNodeMs, alone: aloneMs }
+    report(
+      `first query on 5,000 columns, ${count} rows (DuckDB reads it in ${ms(aloneMs)})`,
+      `${ms(wideNodeMs)}, ${(wideNodeMs / aloneMs).toFixed(2)} ×`,
+      '3 ×',
+      wideNodeMs / aloneMs <= 3,
+    )
+  }
+  await rm(widePath)
+  await alone.run('DROP TABLE wide')
+
   console.error('reading 4,000 small files …')
   const smallRows = `${line}\n`.repeat(10)
   const putSmall = (folder, number, names) =>

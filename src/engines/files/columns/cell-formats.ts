@@ -15,7 +15,14 @@ export type { CellFormat, DecimalSign } from './cell-format.ts'
 
 /** Whether a cell is blank or one of the marks for a missing value, in SQL. */
 export function isMissing(cell: string, marks: readonly string[] = ['', ...MISSING_MARKS]): string {
-  return `trim(${cell}, ' ') IN (${marks.map(sqlString).join(', ')})`
+  // Trimming costs more than the rest of a conversion.
+  const isPadded = `starts_with(${cell}, ' ') OR ends_with(${cell}, ' ')`
+  return isOneOf(`CASE WHEN ${isPadded} THEN trim(${cell}, ' ') ELSE ${cell} END`, marks)
+}
+
+/** DuckDB plans a long IN list as a join, which is slow when each of many columns has one. */
+export function isOneOf(cell: string, texts: readonly string[]): string {
+  return `list_contains([${texts.map(sqlString).join(', ')}], ${cell})`
 }
 
 /** Spells each word in lower case, in upper case, and capitalised. */

@@ -2,9 +2,8 @@
  * Gathers the evidence of one column, cell by cell. This class alone decides what a cell means; the
  * SQL that it writes only counts the cells from which there is nothing more to learn.
  */
-import { sqlString } from '../../../sql/quoting.ts'
 import { type CellFormat, fits, matchesInSql, padded, surelyFits } from './cell-format.ts'
-import { isMissing } from './cell-formats.ts'
+import { isMissing, isOneOf } from './cell-formats.ts'
 import { type ColumnEvidence, mayBeDecimal } from './column-evidence.ts'
 import { isMissingMark, withoutPadding } from './missing-marks.ts'
 import { GAPS, NOT_FINITE } from './number-formats.ts'
@@ -62,6 +61,11 @@ export class ColumnSurvey {
     }
   }
 
+  /** Whether `kindSql` may find words. */
+  get mayBeWord(): boolean {
+    return this.#mayBeWord
+  }
+
   /** The formats whose patterns all values match, and that only DuckDB can check further. */
   get unchecked(): readonly CellFormat[] {
     if (this.#narrowest === null) return []
@@ -90,6 +94,12 @@ export class ColumnSurvey {
     }
   }
 
+  /** Prepares for a scan that counts all cells again. */
+  forgetCounts(): void {
+    this.#figures = 0
+    this.#words = 0
+  }
+
   addTotals({ figures, words, word, whole, scale }: CellTotals): void {
     this.#figures += figures
     this.#words += words
@@ -105,10 +115,10 @@ export class ColumnSurvey {
   /** Returns SQL for the `CellKind` of a cell. A cell is news unless it surely changes nothing. */
   kindSql(cell: string): string {
     const { mark, figure, word, news } = CellKind
-    const marks = [...this.#marks].map(sqlString).join(', ')
+    const marks = [...this.#marks]
     const start = [
       `WHEN ${cell} IS NULL THEN NULL`,
-      ...(marks === '' ? [] : [`WHEN ${cell} IN (${marks}) THEN ${mark}`]),
+      ...(marks.length === 0 ? [] : [`WHEN ${isOneOf(cell, marks)} THEN ${mark}`]),
       ...this.#openCuts.map(({ pattern }) => `WHEN ${matchesInSql(cell, pattern)} THEN ${news}`),
     ].join(' ')
     if (this.#narrowest === null) return `CASE ${start} ELSE ${news} END`
@@ -127,7 +137,7 @@ export class ColumnSurvey {
   /** Returns SQL for the digits of a number before and after its decimal sign, as in `#measure`. */
   digitsSql(cell: string): readonly [whole: string, scale: string] | null {
     if (!this.#mayBeDecimal) return null
-    const minus = `CAST(starts_with(${cell}, '-') AS INTEGER)`
+    const minus = `CAST(ascii(${cell}) = 45 AS BIGINT)`
     const signs = this.#formats.filter(({ type }) => type === 'DECIMAL')
     if (signs.length > 1) return [`strlen(${cell}) - ${minus}`, '0']
     const at = `nullif(instr(${cell}, '${signs[0]?.decimal ?? '.'}'), 0)`

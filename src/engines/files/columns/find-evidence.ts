@@ -9,8 +9,13 @@ import { CellKind, ColumnSurvey } from './column-survey.ts'
 
 /** The size of one DuckDB chunk. */
 const SAMPLE_ROWS = 2048
-/** With more columns, planning a query with expressions for each takes longer than the cells do. */
-const QUERIED_COLUMNS_MAX = 500
+/** Planning a scan costs as much for each column as surveying so many of its cells does. */
+const WIDE_SAMPLE_ROWS = 20_000
+const NARROW_COLUMNS_MAX = 24
+/** The time to plan a scan grows faster than the number of its columns. */
+const SCAN_COLUMNS_MAX = 100
+/** With more columns, scans would read the source too often. */
+const SCANNED_COLUMNS_MAX = 500
 /** A scan returns so many cells of a column that SQL does not recognise. */
 const NEWS_MAX = 100
 const SCANS_MAX = 3
@@ -42,17 +47,20 @@ export async function scanColumns(
 ): Promise<{ readonly evidence: readonly ColumnEvidence[]; readonly rows: number }> {
   const columns = openColumns(names, formats)
   const query = `SELECT ${asJson(columns)} FROM ${source}`
+  const limit = columns.length > NARROW_COLUMNS_MAX ? WIDE_SAMPLE_ROWS : SAMPLE_ROWS
+  const isSampled = columns.length <= SCANNED_COLUMNS_MAX
   let rows = 0
-  if (columns.length > QUERIED_COLUMNS_MAX)
-    for await (const chunk of streamStrings(connection, query)) {
-      for (const [row] of chunk) addRow(columns, row, 1)
-      rows += chunk.length
-    }
-  else {
-    const sample = await queryTexts(connection, `${query} LIMIT ${SAMPLE_ROWS}`)
-    const isWhole = sample.length < SAMPLE_ROWS
-    for (const [row] of sample) addRow(columns, row, isWhole ? 1 : 0)
-    rows = isWhole ? sample.length : await scanAll(connection, source, columns, SCANS_MAX)
+  for await (const chunk of streamStrings(
+    connection,
+    isSampled ? `${query} LIMIT ${limit}` : query,
+  )) {
+    for (const [row] of chunk) addRow(columns, row)
+    rows += chunk.length
+  }
+  if (isSampled && rows === limit) {
+    for (const { survey } of columns) survey.forgetCounts()
+    for (let at = 0; at < columns.length; at += SCAN_COLUMNS_MAX)
+      rows = await scanAll(connection, source, columns.slice(at, at + SCAN_COLUMNS_MAX), SCANS_MAX)
   }
   await checkInEngine(connection, source, columns)
   return { rows, evidence: columns.map(({ survey }) => survey.evidence) }
@@ -76,7 +84,7 @@ export async function findGroupEvidence(
     for (const [key = null, row] of chunk) {
       const columns = groups.get(key) ?? openColumns(names, formats)
       groups.set(key, columns)
-      addRow(columns, row, 1)
+      addRow(columns, row)
     }
   return Array.from(groups.values(), (columns) => columns.map(({ survey }) => survey.evidence))
 }
@@ -90,14 +98,10 @@ function asJson(columns: readonly OpenColumn[]): string {
   return `CAST(to_json([${columns.map(({ cell }) => cell).join(', ')}]) AS VARCHAR)`
 }
 
-function addRow(
-  columns: readonly OpenColumn[],
-  json: Cells[number] | undefined,
-  times: number,
-): void {
+function addRow(columns: readonly OpenColumn[], json: Cells[number] | undefined): void {
   const cells = JSON.parse(json ?? '[]') as Cells
   cells.forEach((cell, index) => {
-    if (cell !== null) columns[index]?.survey.add(cell, times)
+    if (cell !== null) columns[index]?.survey.add(cell)
   })
 }
 
@@ -122,8 +126,9 @@ async function scanAll(
     return [
       `CAST(to_json(max(${of(CellKind.news)}, ${NEWS_MAX})) AS VARCHAR)`,
       `count(${of(CellKind.figure, '1')})`,
-      `count(${of(CellKind.word, '1')})`,
-      `min(${of(CellKind.word)})`,
+      ...(survey.mayBeWord
+        ? [`count(${of(CellKind.word, '1')})`, `min(${of(CellKind.word)})`]
+        : ['0', 'NULL::VARCHAR']),
       ...(digits ?? ['0', '0']),
     ]
   })
@@ -166,7 +171,7 @@ async function addNews(
   const query = `SELECT CAST(to_json(news) AS VARCHAR)
     FROM (SELECT [${news.join(', ')}] AS news FROM ${source}) WHERE list_count(news) > 0`
   for await (const chunk of streamStrings(connection, query))
-    for (const [row] of chunk) addRow(columns, row, 1)
+    for (const [row] of chunk) addRow(columns, row)
 }
 
 /** Rules out the formats from the settings that some cell does not fit. */

@@ -205,7 +205,16 @@ describe('types of text columns', () => {
 
   it('finds the same evidence in a long column as in its parts', async () => {
     // DuckDB judges most cells of a long column, and JavaScript all cells of a short one.
-    const columns = [...CASES, ...NOTICES].map(([cells]) => cells)
+    const columns = [
+      ['1', '-20.125', 'NA'],
+      ['1.5', '0.30000000000000004', '0.123456789012345678'],
+      ['NA', '2 500', '1,5'],
+      ['7', 'x', ' - '],
+      ['word', '12', 'None'],
+      ['2024-01-31 10:00', '2024-01-31 10:00:00.123456789', '2024-01-31 10:00Z'],
+      ['02/03/2024', '31/12/2024', '12/31/2024'],
+      ['t', 'f', '\\N'],
+    ].flatMap((cells) => [cells, cells])
     const names = columns.map((_, at) => `c${at}`)
     const formats = cellFormats({ types: { v: 'DECIMAL(18,2)' } })
     const rows = (from: number, to: number): string => {
