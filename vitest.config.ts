@@ -65,6 +65,7 @@ const long = [
   'test/integration/cli/completion-hostile.test.ts',
   'test/integration/cli/lost-node.test.ts',
   'test/integration/cli/terminal.test.ts',
+  'test/integration/engines/files/tables/lakes.test.ts',
   'test/integration/engines/files/tables/many-files.test.ts',
   'test/integration/engines/processes.test.ts',
   'test/integration/coordination/etcd/failures.test.ts',

@@ -1,5 +1,5 @@
 /** Reads the bytes of a data file, from all members or frames if it is compressed. */
-import { createReadStream } from 'node:fs'
+import { createReadStream, readFileSync, statSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { pipeline } from 'node:stream'
@@ -12,9 +12,19 @@ export type Compression = 'gzip' | 'zstd'
 const CHUNK_BYTES = 2 ** 20
 const GZIP_MAGIC = Buffer.from([0x1f, 0x8b])
 const ZSTD_MAGIC = Buffer.from([0x28, 0xb5, 0x2f, 0xfd])
+/** A plain file up to this size is read at once, as a stream would cost far more. */
+export const SMALL_BYTES = 2 ** 16
 
 /** Reads a file in chunks, decompressing it if its name ends in `.gz` or `.zst`. */
-export function readBytes(path: string, start = 0): AsyncIterable<Buffer> {
+export async function* readBytes(path: string, start = 0): AsyncIterable<Buffer> {
+  if (isCompressed(path) || statSync(path).size > SMALL_BYTES) yield* streamBytes(path, start)
+  else {
+    const bytes = readFileSync(path).subarray(start)
+    if (bytes.length > 0) yield bytes
+  }
+}
+
+function streamBytes(path: string, start: number): AsyncIterable<Buffer> {
   if (!isCompressed(path)) return createReadStream(path, { highWaterMark: CHUNK_BYTES, start })
   return decompress(path, /\.gz$/i.test(path) ? 'gzip' : 'zstd', basename(path))
 }

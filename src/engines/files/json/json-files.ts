@@ -19,6 +19,7 @@ import { hasEmptyKey, isOneColumn, nonRecordNotices } from './json-records.ts'
 import { nameEmptyKeys, quoteNumbers } from './json-tokens.ts'
 import { columnShapes, leavesOf } from './json-types.ts'
 import type { ReadFiles, ReadContext, SourceFile } from '../types.ts'
+import { placeRows, type RowRange } from '../row-ranges.ts'
 import { fingerprint } from '../fingerprint.ts'
 
 /** Bytes that are scanned before DuckDB starts, because values nested too deeply crash it. */
@@ -47,8 +48,38 @@ export const readJsonFiles: ReadFiles = withPartitions(async (files, context) =>
     encodings: [...new Set(facts.map(({ input }) => input.encoding))],
     notices: [...facts.flatMap((each) => fileNotices(each, settings)), ...notices],
     resume: await resumeOf(facts, leaves),
+    // Only the table of a folder can get further files.
+    ...(files[0]?.name.includes('/') === true
+      ? { parts: partsOf(facts, leaves, Number(rows)) }
+      : {}),
   }
 })
+
+/** The state that a later read needs to add files. */
+export interface JsonParts {
+  readonly names: readonly string[]
+  readonly leaves: readonly LeafEvidence[]
+  /** The rows of each file. Null unless each line is a row. */
+  readonly ranges: readonly RowRange[] | null
+}
+
+function partsOf(
+  facts: readonly JsonFacts[],
+  leaves: readonly LeafEvidence[],
+  rows: number,
+): string {
+  const lines = facts.map(({ scan }) => scan.lineEnds)
+  // Some writers leave out the last line end.
+  const counts = [facts.length === 1 ? [rows] : lines, lines.map((count) => count + 1)].find(
+    (each) => each.reduce((sum, count) => sum + count, 0) === rows,
+  )
+  const names = facts.map(({ input }) => input.file.name)
+  return JSON.stringify({
+    names,
+    leaves,
+    ranges: counts === undefined ? null : placeRows(counts, 0),
+  } satisfies JsonParts)
+}
 
 /** Returns the resume state for a single file of JSON lines; otherwise null. */
 async function resumeOf(

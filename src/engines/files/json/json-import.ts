@@ -8,6 +8,7 @@ import { readFailure } from '../../duckdb/sql-error.ts'
 import { isCompressed } from '../file-bytes.ts'
 import { sqlPath } from '../sql-path.ts'
 import type { JsonInput } from './json-input.ts'
+import { DETECTED_FILES_MAX, joinInputs } from './json-joined.ts'
 import { FILE_COLUMN, fileNumberOf } from '../columns/partition-types.ts'
 import { columnConversion, type ColumnShape, columnShapes, leavesOf } from './json-types.ts'
 
@@ -38,6 +39,7 @@ const ROWS_ONLY: ReaderOptions = { map_inference_threshold: -1, field_appearance
 export interface ImportContext {
   readonly connection: duckdb.Connection
   readonly target: string
+  readonly scratchDir: string
 }
 
 /**
@@ -70,9 +72,19 @@ interface Sample {
 /** Makes a table of the first records, with the types that DuckDB finds in all of them. */
 async function readSample(inputs: readonly JsonInput[], context: ImportContext): Promise<Sample> {
   const { connection, target } = context
+  const isMany = inputs.length > DETECTED_FILES_MAX
+  const joined = isMany ? await joinInputs(inputs, context.scratchDir) : inputs
   const read = async (more: ReaderOptions): Promise<Sample> => {
     const detecting = readerCall(inputs, { ...DETECT, ...more })
-    const detected = await columnShapes(connection, detecting)
+    const detect = (some: readonly JsonInput[]): ReturnType<typeof columnShapes> =>
+      columnShapes(connection, readerCall(some, { ...DETECT, ...more }))
+    const detected = await detect(joined).catch(async (error: unknown) => {
+      if (!isMany || !readFailure(error).message.startsWith('Malformed')) throw error
+      // The error must name the original file.
+      for (let at = 0; at < inputs.length; at += DETECTED_FILES_MAX)
+        await detect(inputs.slice(at, at + DETECTED_FILES_MAX))
+      return await detect(inputs)
+    })
     const columns = knownColumns(inputs, detected)
     // Without known columns, DuckDB scans the files once more.
     const known = columns === null ? null : { ...DETECT, ...more, columns }

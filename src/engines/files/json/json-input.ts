@@ -10,7 +10,7 @@ import duckdb from '@duckdb/node-bindings'
 import type { TableSettings } from '../../file-tables.ts'
 import { strings } from '../../duckdb/raw-database.ts'
 import { sqlString } from '../../../sql/quoting.ts'
-import { isCompressed, readBytes } from '../file-bytes.ts'
+import { isCompressed, readBytes, SMALL_BYTES } from '../file-bytes.ts'
 import type { SourceFile } from '../types.ts'
 
 export interface JsonInput {
@@ -123,7 +123,7 @@ async function endOfLastLine(
   head: Buffer,
 ): Promise<number | null> {
   const firstEnd = head.subarray(0, FIRST_LINE_BYTES_MAX).indexOf(NEWLINE)
-  if (firstEnd === -1) return null
+  if (firstEnd === -1 || (head.length <= SMALL_BYTES && head.at(-1) === NEWLINE)) return null
   const file = await open(path)
   try {
     const { size } = await file.stat()

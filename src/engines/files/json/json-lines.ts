@@ -25,7 +25,7 @@ export const appendJsonFile: AppendFile = async (file, before, context) => {
   await pipeline(createReadStream(file.path, { start: old.bytes }), createWriteStream(path))
   const { connection, target } = context
   await runStatement(connection, `DROP TABLE IF EXISTS ${ADDED}`)
-  const added = await readAdded({ ...file, path }, { ...context, target: ADDED })
+  const added = await readAdded([{ ...file, path }], { ...context, target: ADDED })
   if (added === null || added.resume === null) return null
   const { bytes, lines, leaves: addedLeaves } = JSON.parse(added.resume) as JsonResume
   const leaves = mergeLeaves(old.leaves, addedLeaves, context.settings)
@@ -34,7 +34,7 @@ export const appendJsonFile: AppendFile = async (file, before, context) => {
       notice.kind !== 'incomplete-line' &&
       !before.notices.some((known) => isDeepStrictEqual(known, notice)),
   )
-  if (leaves === null || hasNews || !(await fitsTable(connection, target))) return null
+  if (leaves === null || hasNews || !(await fitsTable(connection, target, ADDED))) return null
   await runStatement(connection, `INSERT INTO ${target} BY NAME FROM ${ADDED}`)
   await runStatement(connection, `DROP TABLE ${ADDED}`)
   return {
@@ -54,7 +54,7 @@ export const appendJsonFile: AppendFile = async (file, before, context) => {
 }
 
 /** Returns null unless the old lines, the added ones and both together are read in one way. */
-function mergeLeaves(
+export function mergeLeaves(
   old: readonly LeafEvidence[],
   added: readonly LeafEvidence[],
   settings: TableSettings,
@@ -77,9 +77,12 @@ function mergeLeaves(
 }
 
 /** Returns null for faulty lines: only a full read can report their position in the file. */
-async function readAdded(file: SourceFile, context: ReadContext): Promise<ReadTable | null> {
+export async function readAdded(
+  files: readonly SourceFile[],
+  context: ReadContext,
+): Promise<ReadTable | null> {
   try {
-    return await readJsonFiles([file], context)
+    return await readJsonFiles(files, context)
   } catch (error) {
     if (error instanceof MeshError && error.code === 'ERR_TABLE_FILE') return null
     throw error
@@ -87,11 +90,15 @@ async function readAdded(file: SourceFile, context: ReadContext): Promise<ReadTa
 }
 
 /** Whether a full read would give the table the types that it has. */
-async function fitsTable(connection: duckdb.Connection, target: string): Promise<boolean> {
+export async function fitsTable(
+  connection: duckdb.Connection,
+  target: string,
+  added: string,
+): Promise<boolean> {
   const leaves = async (table: string): Promise<Leaf[]> =>
     (await columnShapes(connection, table)).flatMap((shape) => leavesOf(shape, table))
   const types = new Map((await leaves(target)).map(({ path, type }) => [path, type]))
-  for (const { path, type, source, name } of await leaves(ADDED)) {
+  for (const { path, type, source, name } of await leaves(added)) {
     const expected = types.get(path)
     if (expected === undefined) return false
     if (expected === type) continue

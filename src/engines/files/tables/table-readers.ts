@@ -2,6 +2,7 @@
 import { appendTextFile } from '../text/append-text.ts'
 import { readJsonFiles } from '../json/json-files.ts'
 import { appendJsonFile } from '../json/json-lines.ts'
+import { updateJsonFiles } from '../json/json-update.ts'
 import { readTextFiles, updateTextFiles } from '../text/read-text.ts'
 import type { AppendFile, ReadFiles, UpdateFiles } from '../types.ts'
 import { viewParquet } from '../lake/parquet-view.ts'
@@ -26,7 +27,7 @@ const viewDelta: ReadFiles = async (files, context) =>
 
 export const READERS: Readonly<Record<TableFormat, Reader>> = {
   text: { read: readTextFiles, append: appendTextFile, update: updateTextFiles },
-  json: { read: readJsonFiles, append: appendJsonFile },
+  json: { read: readJsonFiles, append: appendJsonFile, update: updateJsonFiles },
   workbook: { read: withPartitions(readWorkbooks), append: null },
   parquet: { read: viewParquet, append: null },
   delta: { read: viewDelta, append: null },

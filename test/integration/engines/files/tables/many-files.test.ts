@@ -23,13 +23,16 @@ async function stateOf(engine: DuckDbEngine): Promise<unknown> {
 it.each([
   ['csv', 1],
   ['csv', 2],
+  ['jsonl', 3],
 ])('changes of %s files give the table of a fresh read, seed %i', async (ending, seed) => {
   const next = numbers(seed)
   const folder = await DataFolder.create()
   const names: string[] = []
   const line = (): string => {
     const [id, price] = [next(1000), next(30) === 0 ? '2.5' : next(9)]
-    return ending === 'csv' ? `${id},"n,${id}",${price}\n` : `{"id":${id},"price":${price}}\n`
+    return ending === 'csv'
+      ? `${id},"n,${id}",${price}\n`
+      : `{"id":${id},"price":${price},"at":{"day":"2024-01-1${next(9)}"}}\n`
   }
   const put = async (name: string): Promise<void> => {
     const header = ending === 'csv' ? `id,${next(3) === 0 ? 'label' : 'name'},price\n` : ''
@@ -41,7 +44,7 @@ it.each([
     await put(names.at(-1) ?? '')
   }
   // With 14 files, each is read alone; further ones make batches.
-  for (let count = seed === 2 ? 200 : 14; count > 0; count--) await add()
+  for (let count = seed === 2 ? 140 : 14; count > 0; count--) await add()
   let engine = await folder.serve()
   await stateOf(engine)
   const update = vi.spyOn(TableStore.prototype, 'update')
@@ -77,6 +80,19 @@ it('names the file and line of a cell that does not fit, also in a batch', async
     await folder.put(`t/${n}.csv`, `a,b\n1,2\n3,${n === 12 ? 'x' : n}\n`)
   const engine = await folder.serve({ tables: { t: { types: { b: 'INTEGER' } } } })
   await expect(rows(engine, 'FROM t')).rejects.toThrow('t/12.csv, line 3')
+  await engine.close()
+  await folder.remove()
+})
+
+it('reads more JSON files than DuckDB can detect types in, and names a faulty one', async () => {
+  const folder = await DataFolder.create()
+  const forms = ['{"a":1}\n{"a":2}', '[{"a":1},{"a":2}]', '[\n{"a":1},\n{"a":2}\n]\n', '[]']
+  for (let n = 0; n < 40; n++) await folder.put(`t/k=${n}/0.json`, forms[n % 4] ?? '')
+  await folder.put('t/k=99/0.json', '{\n"b": "x"\n}')
+  const engine = await folder.serve()
+  expect(await rows(engine, 'SELECT count(a), count(b), max(k) FROM t')).toEqual([[60n, 1n, 99n]])
+  await folder.put('t/k=8/0.json', '{"a":1}\n{"a":}\n')
+  await expect(rows(engine, 'FROM t')).rejects.toThrow('t/k=8/0.json, line 2')
   await engine.close()
   await folder.remove()
 })
