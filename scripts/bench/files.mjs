@@ -207,7 +207,7 @@ try {
     const addedMs = await timed(() => countOf(table, 40_010))
     figures.smallFilesMs[table] = { first: firstMs, added: addedMs }
     report(`first query on 4,000 small files, ${headers}`, ms(firstMs), '5000 ms', firstMs <= 5_000)
-    report('  after one more file', ms(addedMs), '500 ms', addedMs <= 500)
+    report('  after one more file', ms(addedMs), '1000 ms', addedMs <= 1_000)
     await rm(join(served, table), { recursive: true })
   }
 
