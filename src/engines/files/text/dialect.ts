@@ -186,7 +186,7 @@ function chooseDelimiter(
   )
   if (delimiter === own || !isValidColumn || isTable(best)) return { best, isOpen: false }
   const rows = best.records.slice(1)
-  const isDivided = rows.every(({ cells }) => cells.length === best.width)
+  const isDivided = best.width > 1 && rows.every(({ cells }) => cells.length === best.width)
   return { best: single(), isOpen: isDivided && rows.length >= DIVIDED_LINES_MIN }
 }
 

@@ -111,7 +111,7 @@ export class TabSurvey {
       else if (inner !== '') this.#note(inner.includes(',') ? 'comma' : 'needless', line)
     }
     // A quote that only opens a cell may as well be damage, which the rows then report.
-    else if (!isOpened || cell.slice(1).replaceAll('""', '').includes('"')) this.#note('bare', line)
+    else if (!isOpened || (cell.includes('"', 1) && !cell.includes('""'))) this.#note('bare', line)
   }
 
   #noteBackslashes(cell: string, line: number): void {

@@ -245,10 +245,13 @@ export class TableRows {
     const hasMisfit = record.cells.some((cell, at) => isMisfit(cell, formats[at]))
     if (!looksLikeTotal(record))
       return filled.length === 1 && (hasMisfit || (isAfterGap && this.#hasNulls[0] === false))
-    const hasSum = filled.some(
-      (cell) => /^[^\p{L}]*\d$/u.test(cell.trim()) && !/\d[-:/]\d/.test(cell),
-    )
-    return hasMisfit || (hasSum && (isAfterGap || isOnlyTotal(record)))
+    // Beside its word, a total has only numbers.
+    const hasSum =
+      filled.length > 1 &&
+      filled
+        .slice(1)
+        .every((cell) => /^[^\p{L}]*\d[^\p{L}]*$/u.test(cell) && !/\d[-:/]\d/.test(cell))
+    return hasMisfit || isAfterGap || (hasSum && isOnlyTotal(record))
   }
 
   #note(kind: LineKind, { line, lastLine }: TextRecord): void {

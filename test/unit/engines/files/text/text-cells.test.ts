@@ -20,6 +20,8 @@ function read(text: string, settings: TableSettings = {}): { table: string[]; do
 describe('readTextCells', () => {
   it.each<[string, ...string[]]>([
     ['a,n\n#1,1\n-- x,2\nTotal,3\nb,4\n', 'a|n', '#1|1', '-- x|2', 'Total|3', 'b|4'],
+    ['a,b,n\nx,y,1\nSum,z,2\n', 'a|b|n', 'x|y|1', 'Sum|z|2'],
+    ['a;b\n1\n2\n3\n', 'a;b', '1', '2', '3'],
     ['tag\n#a\nTotal\n', 'tag', '#a', 'Total'],
     ['#,name\n1,a\n', '#|name', '1|a'],
     ['a,b\n1,"C:\\dir\\"\n2,"{""k"": ""\\""x""}"\n', 'a|b', '1|C:\\dir\\', '2|{"k": "\\"x"}'],
