@@ -89,6 +89,7 @@ export class Engine implements DuckDbEngine {
   readonly #writeRefusal: 'ERR_READ_ONLY' | 'ERR_NOT_PRIMARY' | null
   readonly #log: Log
   readonly #closing = new AbortController()
+  #isClosed = false
   #writes = 0
 
   constructor(
@@ -129,7 +130,7 @@ export class Engine implements DuckDbEngine {
     return this.#writes
   }
 
-  /** Counts writes for a DuckDB file, which no other process can change while it is open here. */
+  /** Counts writes for a DuckDB file. A file that another program changes gets a new instance. */
   dataVersion(): Promise<string | null> {
     return this.#tables?.version() ?? Promise.resolve(String(this.#writes))
   }
@@ -370,10 +371,16 @@ export class Engine implements DuckDbEngine {
     await this.close()
   }
 
-  async close(): Promise<void> {
-    if (this.#closing.signal.aborted) return
+  /** Cancels all queries and transactions, and refuses new ones. */
+  protected async interrupt(): Promise<void> {
     this.#closing.abort()
-    await Promise.all([this.#pool.close(), this.#transactionPool.close(), this.#tables?.close()])
+    await Promise.all([this.#pool.close(), this.#transactionPool.close()])
+  }
+
+  async close(): Promise<void> {
+    if (this.#isClosed) return
+    this.#isClosed = true
+    await Promise.all([this.interrupt(), this.#tables?.close()])
     await this.#classifier.close()
     duckdb.close_sync(this.#instance)
     this.#log.info({ database: this.database }, `Database ${this.database} is closed.`)

@@ -68,12 +68,13 @@ export async function spillFolder(
 
 /**
  * Lets SQL reach only these files and folders, and locks the settings. DuckDB adds its own file and
- * the spill folder.
+ * the spill folder. The engine can still change `ownSettings`.
  */
 export async function applySandbox(
   connection: duckdb.Connection,
   paths: readonly string[],
   folders: readonly string[],
+  ownSettings: readonly string[] = [],
 ): Promise<void> {
   await runStatement(connection, "SET GLOBAL TimeZone = 'UTC'")
   await runStatement(connection, `SET GLOBAL allowed_paths = [${paths.map(sqlString).join(', ')}]`)
@@ -83,7 +84,9 @@ export async function applySandbox(
   )
   await runStatement(connection, 'SET GLOBAL enable_external_access = false')
   // Connections set these for themselves; users' statements cannot set anything.
-  const connectionSettings = [STREAMING_BUFFER.setting, ...CALLER_SETTINGS].map(sqlString)
+  const connectionSettings = [STREAMING_BUFFER.setting, ...CALLER_SETTINGS, ...ownSettings].map(
+    sqlString,
+  )
   await runStatement(connection, `SET GLOBAL allowed_configs = [${connectionSettings.join(', ')}]`)
   await runStatement(connection, 'SET GLOBAL lock_configuration = true')
 }

@@ -25,6 +25,8 @@ import type { QueryRequest } from '../../query-protocol/wire/types.ts'
 export interface EngineProcessDeps {
   /** A free path for the socket. */
   readonly socketPath: string
+  /** Called when the process has opened a database's file again, or has failed to. */
+  readonly onReopened: (database: string, refusal: MeshError | null) => void
   readonly clock: Clock
   readonly log: Log
 }
@@ -254,6 +256,9 @@ export class EngineProcess {
         return
       case 'failure':
         this.#commands.get(message.id)?.reject(errorOfMessage(message.error))
+        return
+      case 'reopened':
+        this.#deps.onReopened(message.database, message.refusal && errorOfMessage(message.refusal))
         return
       case 'log':
         this.#deps.log[message.level](message.fields, message.message)

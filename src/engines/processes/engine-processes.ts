@@ -6,7 +6,7 @@
 import { socketPathBeside } from '../../base/local/runtime-file.ts'
 import { background } from '../../base/background.ts'
 import type { DatabaseToOpen } from './messages.ts'
-import { notStarted } from '../../base/errors.ts'
+import { type MeshError, notStarted } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../base/time/clock.ts'
 import type { Log } from '../../base/log.ts'
 import type { Access } from '../engine.ts'
@@ -25,6 +25,8 @@ export interface DatabaseSpec {
   readonly bytes: number
   /** Called each time that a process opens the database. */
   readonly options: () => DatabaseToOpen
+  /** Called when its process has opened the database's file again, or has failed to. */
+  readonly onReopened?: (refusal: MeshError | null) => void
 }
 
 const SMALL_BYTES = 64 << 20
@@ -40,6 +42,7 @@ export interface EnteredProcess {
 }
 
 interface Use {
+  readonly spec: DatabaseSpec
   readonly process: EngineProcess
   lastMs: number
   running: number
@@ -73,7 +76,7 @@ export class EngineProcesses {
     const { database: name, options } = database
     for (let attempt = 1; ; attempt++) {
       const process = this.#processOf(database)
-      const use = this.#useOf(name, process)
+      const use = this.#useOf(database, process)
       use.running++
       const leave = process.enter()
       const release = (): void => {
@@ -141,10 +144,11 @@ export class EngineProcesses {
     return hasOwn ? this.#start() : this.#sharedProcess()
   }
 
-  #useOf(database: string, process: EngineProcess): Use {
+  #useOf(spec: DatabaseSpec, process: EngineProcess): Use {
+    const { database } = spec
     const known = this.#uses.get(database)
     if (known?.process === process) return known
-    const use: Use = { process, lastMs: this.#deps.clock.nowMs(), running: 0 }
+    const use: Use = { spec, process, lastMs: this.#deps.clock.nowMs(), running: 0 }
     this.#uses.set(database, use)
     return use
   }
@@ -158,6 +162,7 @@ export class EngineProcesses {
     const { nodeSocketPath, clock, log } = this.#deps
     const process = new EngineProcess({
       socketPath: socketPathBeside(nodeSocketPath, `e${++this.#started}`),
+      onReopened: (database, refusal) => this.#uses.get(database)?.spec.onReopened?.(refusal),
       clock,
       log,
     })

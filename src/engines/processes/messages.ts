@@ -59,6 +59,8 @@ export type FromEngine =
   | { readonly kind: 'ready' }
   | { readonly kind: 'answer'; readonly id: number; readonly value: unknown }
   | { readonly kind: 'failure'; readonly id: number; readonly error: ErrorMessage }
+  /** Another instance serves the database's file, or none can, for the given reason. */
+  | { readonly kind: 'reopened'; readonly database: string; readonly refusal: ErrorMessage | null }
   | {
       readonly kind: 'log'
       readonly level: LogLevel

@@ -26,6 +26,7 @@ import { TIMEOUT_MS_MAX } from '../../query-protocol/wire/messages.ts'
 import { unlessAborted } from '../../base/unless-aborted.ts'
 import type { EngineProcess } from './engine-process.ts'
 import type { EngineProcesses, EnteredProcess, DatabaseSpec } from './engine-processes.ts'
+import { FileReadiness, isPathError } from './file-readiness.ts'
 import { isBreak, RemoteTransaction } from './remote-transaction.ts'
 import { SuspectQueries, type SuspectQuery } from './suspect-queries.ts'
 import { Semaphore } from '../../base/semaphore.ts'
@@ -90,6 +91,7 @@ export class RemoteEngine implements QueryEngine {
   readonly #deps: RemoteEngineDeps
   readonly #statements = new LruMap<Classified>(STATEMENTS_MAX)
   readonly #suspects: SuspectQueries
+  readonly #readiness: FileReadiness
   readonly #retries = new Semaphore({
     slots: 1,
     waitingMax: RETRIES_MAX,
@@ -116,13 +118,29 @@ export class RemoteEngine implements QueryEngine {
         this.#openings++
         return spec.options()
       },
+      onReopened: (refusal) => {
+        // Another file has other rows and macros.
+        this.#handleWrite()
+        this.#readiness.handleState(refusal)
+      },
     }
     this.#deps = deps
+    this.#readiness = new FileReadiness(deps.clock, () =>
+      this.#ask('version', { database: this.database }),
+    )
     this.#suspects = new SuspectQueries(this.database)
   }
 
   isReady(): boolean {
-    return !this.#isClosed
+    return !this.#isClosed && this.#readiness.refusal === null
+  }
+
+  refusal(): MeshError | null {
+    return this.#readiness.refusal
+  }
+
+  onChange(listener: () => void): () => void {
+    return this.#readiness.onChange(listener)
   }
 
   async classify(sql: string, signal: AbortSignal = noSignal): Promise<Access> {
@@ -192,6 +210,7 @@ export class RemoteEngine implements QueryEngine {
 
   async close(): Promise<void> {
     this.#isClosed = true
+    this.#readiness.stop()
     await this.#deps.processes.close(this.database)
   }
 
@@ -226,6 +245,7 @@ export class RemoteEngine implements QueryEngine {
     try {
       return await unlessCancelled(entering, signal)
     } catch (error) {
+      if (!this.isReadOnly && isPathError(error)) this.#readiness.handleState(error)
       if (signal.aborted) entering.then(({ release }) => release()).catch(() => undefined)
       throw error
     }

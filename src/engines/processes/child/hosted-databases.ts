@@ -14,8 +14,11 @@ type Handlers = {
   ) => Promise<EngineCommands[Name]['gives']>
 }
 
+type OnReopened = (database: string, refusal: MeshError | null) => void
+
 export class HostedDatabases {
   readonly #log: Log
+  readonly #onReopened: OnReopened
   readonly #engines = new Map<string, Promise<DuckDbEngine>>()
   /** DuckDB must not open a file that is still being closed. */
   readonly #closing = new Map<string, Promise<void>>()
@@ -27,7 +30,8 @@ export class HostedDatabases {
       const opening = openDuckDb({ ...options, log: this.#log })
       this.#engines.set(options.database, opening)
       try {
-        await opening
+        const engine = await opening
+        engine.onChange?.(() => this.#onReopened(options.database, engine.refusal?.() ?? null))
       } catch (error) {
         this.#engines.delete(options.database)
         throw error
@@ -63,7 +67,8 @@ export class HostedDatabases {
     },
   }
 
-  constructor(log: Log) {
+  constructor(log: Log, onReopened: OnReopened) {
+    this.#onReopened = onReopened
     this.#log = log
   }
 

@@ -56,7 +56,9 @@ async function main(socketPath: string): Promise<void> {
   const log = logOf({})
   offerToOutOfMemoryKiller(log)
   collectBuffersEarly()
-  const databases = new HostedDatabases(log)
+  const databases = new HostedDatabases(log, (database, refusal) => {
+    sendToNode({ kind: 'reopened', database, refusal: refusal && errorMessage(refusal) })
+  })
   const server = new QueryServer({
     handler: new HostedQueries(databases).handle,
     stallMs: STALL_MS,

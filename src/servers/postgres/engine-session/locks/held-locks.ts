@@ -1,4 +1,4 @@
-/** The advisory locks of one session. The keeper hears only of the first lock and the last unlock. */
+/** The advisory locks of one session. Only the first lock and last unlock reach the keeper. */
 import type { Lock } from '../../advisory-locks/core/lock-table.ts'
 import { SESSION_LOCKS_MAX } from '../../advisory-locks/lock-messages.ts'
 import { perform, type Steps } from '../machine/work.ts'

@@ -1,0 +1,270 @@
+/**
+ * One instance of DuckDB on one file, which a primary writes. A write is acknowledged only if it
+ * would survive a kill, and if the file is still the one at the served path.
+ */
+import type duckdb from '@duckdb/node-bindings'
+import { background } from '../../../base/background.ts'
+import { MeshError, notStarted } from '../../../base/errors.ts'
+import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
+import type { BeginOptions, EngineRequest, EngineTransaction } from '../../engine.ts'
+import type { TableDigest, TableReport } from '../../file-tables.ts'
+import { DatabaseTables } from '../../files/tables/database-tables.ts'
+import { pathError } from '../database-path.ts'
+import { Engine } from '../duckdb-engine.ts'
+import type { DuckDbOptions } from '../duckdb-options.ts'
+import type { EngineFailure } from '../sql-error.ts'
+import type { StatementClassifier } from '../statements/classifier.ts'
+import { Checkpoints } from './checkpoints.ts'
+import type { FileWatch } from './file-watch.ts'
+import { logPathOf } from './log-file.ts'
+import { kindOfWrite, type WriteKind } from './schema-changes.ts'
+
+/** Kinds of error that never invalidate a database. */
+const HARMLESS = /^(?:Parser|Binder|Catalog|Constraint|Conversion|Permission)$/
+
+export interface DatabaseFileDeps {
+  readonly instance: duckdb.Database
+  readonly classifier: StatementClassifier
+  /** A connection for checkpoints. */
+  readonly connection: duckdb.Connection
+  readonly watch: FileWatch
+}
+
+export class DatabaseFileEngine extends Engine {
+  readonly watch: FileWatch
+  readonly checkpoints: Checkpoints
+  readonly #options: DuckDbOptions
+  readonly #tables: DatabaseTables
+  /** Ends the writes and transactions when the file is no longer served. */
+  readonly #leaving = new AbortController()
+  readonly #transactions = new Set<EngineTransaction>()
+  /** The writes and commits that are running. */
+  readonly #writing = new Set<Promise<unknown>>()
+  /** Statements and begins that have not returned yet. */
+  #starting = 0
+  #invalidation: EngineFailure | null = null
+  #left: Promise<void> | null = null
+  #closed: Promise<void> | null = null
+
+  constructor(options: DuckDbOptions, deps: DatabaseFileDeps) {
+    const { instance, classifier, connection, watch } = deps
+    // A computed column needs a transaction even where clients get none.
+    const own = options.transactionsMax === 0 ? { ...options, transactionsMax: 1 } : options
+    super(own, instance, classifier, null, options.role === 'primary' ? null : 'ERR_NOT_PRIMARY')
+    const { database, log } = options
+    this.#options = options
+    this.watch = watch
+    this.#tables = new DatabaseTables({ database, instance, log, writes: () => this.writes })
+    this.checkpoints = new Checkpoints({
+      database,
+      connection,
+      watch,
+      log,
+      users: () => this.#starting + this.counts().running + this.#transactions.size,
+      onFailure: ({ kind }) => background(this.#checkValidity(kind)),
+    })
+  }
+
+  /** The fatal error after which DuckDB refuses all statements; null while it works. */
+  get invalidation(): EngineFailure | null {
+    return this.#invalidation
+  }
+
+  get hasWritten(): boolean {
+    return this.writes > 0
+  }
+
+  override tables(): Promise<readonly TableReport[]> {
+    return this.#tables.reports()
+  }
+
+  override tableDigests(): Promise<readonly TableDigest[] | null> {
+    return this.#tables.digests()
+  }
+
+  override async execute(request: EngineRequest): Promise<EngineResult> {
+    const { sql, signal } = request
+    const isWrite = this.role === 'primary' && (await this.classify(sql, signal)) === 'write'
+    if (!isWrite) return await this.#start(signal, () => super.execute(request))
+    const kind = kindOfWrite(request)
+    if (kind === 'computed') return await this.#executeInTransaction(request)
+    const ended = AbortSignal.any([signal, this.#leaving.signal])
+    const result = await this.#start(signal, () =>
+      this.#commit(() => super.execute({ ...request, signal: ended })),
+    )
+    if (kind === 'schema') await this.checkpoints.checkpoint()
+    return result
+  }
+
+  override begin(options: BeginOptions): Promise<EngineTransaction> {
+    const signal = AbortSignal.any([options.signal, this.#leaving.signal])
+    return this.#start(signal, async () => {
+      const transaction = await super.begin({ ...options, signal })
+      return this.#guard(transaction, options.access === 'write', signal)
+    })
+  }
+
+  /**
+   * Ends all transactions and writes, while reads go on. Afterwards this instance no longer touches
+   * the log, and another may open the path. Never rejects.
+   */
+  leave(): Promise<void> {
+    this.#left ??= (async () => {
+      const transactions = [...this.#transactions]
+      this.#leaving.abort()
+      await Promise.allSettled([...this.#writing, ...transactions.map((open) => open.rollback())])
+      if (this.role === 'primary' && this.#invalidation === null)
+        await this.checkpoints.checkpoint()
+      await this.checkpoints.close()
+      this.#recordOwner(true)
+    })()
+    return this.#left
+  }
+
+  override close(): Promise<void> {
+    this.#closed ??= (async () => {
+      await this.#tables.close()
+      // Reads would prevent the last checkpoint.
+      await this.interrupt()
+      await this.leave()
+      await super.close()
+      this.watch.close()
+    })()
+    return this.#closed
+  }
+
+  async #start<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    while (this.checkpoints.isPaused) await this.checkpoints.untilResumed(signal)
+    if (this.#leaving.signal.aborted) throw this.#switchedError('ERR_NOT_SERVING')
+    this.#starting++
+    try {
+      return await this.#checked(work)
+    } finally {
+      this.#starting--
+    }
+  }
+
+  async #executeInTransaction(request: EngineRequest): Promise<EngineResult> {
+    const transaction = await this.begin({ access: 'write', signal: request.signal })
+    try {
+      const result = await transaction.execute(request)
+      await transaction.commit()
+      return result
+    } finally {
+      await transaction.rollback()
+    }
+  }
+
+  #guard(transaction: EngineTransaction, mayWrite: boolean, life: AbortSignal): EngineTransaction {
+    const kinds = new Set<WriteKind>()
+    // A large transaction writes blocks before its commit.
+    const run = <T>(work: () => Promise<T>): Promise<T> =>
+      mayWrite ? this.watch.write(work) : work()
+    const rollback = async (): Promise<void> => {
+      life.removeEventListener('abort', handleAbort)
+      await transaction.rollback()
+      this.#transactions.delete(transaction)
+    }
+    const handleAbort = (): void => background(rollback())
+    const checkServed = async (): Promise<void> => {
+      if (!this.#leaving.signal.aborted && this.watch.change() === null) return
+      await rollback()
+      throw this.#switchedError('ERR_TRANSACTION_LOST')
+    }
+    this.#transactions.add(transaction)
+    life.addEventListener('abort', handleAbort, { once: true })
+    return {
+      execute: async (request) => {
+        if (this.#leaving.signal.aborted || this.watch.change() !== null) await checkServed()
+        if (mayWrite) kinds.add(kindOfWrite(request))
+        return await this.#checked(() => run(() => transaction.execute(request)))
+      },
+      commit: async () => {
+        await checkServed()
+        const commit = (): Promise<void> =>
+          mayWrite ? this.#commit(() => transaction.commit()) : transaction.commit()
+        try {
+          await this.#checked(() =>
+            kinds.has('computed') ? this.checkpoints.commitAlone(commit) : commit(),
+          )
+        } catch (error) {
+          // The transaction stays open, unlike after every other failure.
+          if (!(error instanceof MeshError) || error.code !== 'ERR_TRANSACTION_BUSY')
+            await rollback()
+          throw error
+        }
+        // After a commit this only forgets the transaction.
+        await rollback()
+        if (kinds.has('schema')) await this.checkpoints.checkpoint()
+      },
+      rollback,
+    }
+  }
+
+  /** Runs work that commits. @throws MeshError */
+  async #commit<T>(work: () => Promise<T>): Promise<T> {
+    const { watch, database } = this
+    if (this.#leaving.signal.aborted || watch.change() !== null)
+      throw this.#switchedError('ERR_NOT_SERVING')
+    if (watch.logChange() !== null)
+      throw pathError(
+        database,
+        `another program has changed ${logPathOf(watch.realPath)}, so nothing can be written.`,
+        'Finish replacing the file, or move that log away.',
+        watch.realPath,
+      )
+    const writing = watch.write(work)
+    this.#writing.add(writing)
+    const [outcome] = await Promise.allSettled([writing])
+    this.#writing.delete(writing)
+    if (this.#left === null) this.#recordOwner(false)
+    if (watch.change() !== null)
+      throw new MeshError(
+        'ERR_QUERY_AMBIGUOUS',
+        `the file of ${database} was replaced during the write`,
+        {
+          details: { database, started: 'unknown' },
+        },
+      )
+    if (outcome.status === 'fulfilled') return outcome.value
+    const error: unknown = outcome.reason
+    // A commit may be in the log although the checkpoint that it began has failed.
+    if (error instanceof MeshError && /^fatal$/i.test(String(error.details['kind'])))
+      throw new MeshError('ERR_QUERY_AMBIGUOUS', error.message, { details: error.details })
+    throw error
+  }
+
+  /** Runs work, and after a failure finds out whether DuckDB has given the database up. */
+  async #checked<T>(work: () => Promise<T>): Promise<T> {
+    try {
+      return await work()
+    } catch (error) {
+      const kind = error instanceof MeshError ? error.details['kind'] : undefined
+      if (typeof kind === 'string') await this.#checkValidity(kind)
+      throw error
+    }
+  }
+
+  async #checkValidity(kind: string): Promise<void> {
+    if (HARMLESS.test(kind) || this.#invalidation !== null || this.#left !== null) return
+    this.#invalidation = await this.checkpoints.probe()
+  }
+
+  /** The write is safe without the record, so a failure is only reported. */
+  #recordOwner(isFinal: boolean): void {
+    try {
+      this.watch.recordOwner(isFinal)
+    } catch (error) {
+      const { database, log } = this.#options
+      log.warn(
+        { database, err: error },
+        `Could not record which file the log of ${database} is for.`,
+      )
+    }
+  }
+
+  #switchedError(code: 'ERR_NOT_SERVING' | 'ERR_TRANSACTION_LOST'): MeshError {
+    const cause = this.watch.change() === null ? 'is being closed' : 'was replaced'
+    return notStarted(code, `the file of ${this.database} ${cause}`)
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * The write-ahead log beside a DuckDB file. Unless the file has the format of DuckDB 2.0, nothing in
+ * a log says which file it belongs to, and DuckDB replays it on any. It also passes over a log that
+ * it cannot parse. This module closes both gaps.
+ */
+import { closeSync, fstatSync, openSync, readFileSync, readSync, statSync } from 'node:fs'
+import { constants, copyFile, rename, rm } from 'node:fs/promises'
+import { ignoreMissing } from '../../../base/files/atomic-write.ts'
+import { parseFields } from '../../../base/json-fields.ts'
+
+/** DuckDB has the further logs during a checkpoint and during a recovery. */
+const LOG_ENDINGS = ['.wal', '.wal.checkpoint', '.wal.recovery']
+/** Each log begins with the first field of an entry. */
+const ENTRY_START = Buffer.from('6400', 'hex')
+/** The header of a log whose entries each have a length and a checksum. */
+const FRAMED_START = Buffer.from('640062650002', 'hex')
+const HEADER_END = Buffer.from('ffff', 'hex')
+const HEADER_BYTES_MAX = 128
+const FRAME_HEAD_BYTES = 16
+
+/** Names a file across renames and restarts. */
+export interface FileId {
+  readonly inode: string
+  /** Tells files with a reused inode apart. Null if the file system may not record it. */
+  readonly birth: string | null
+}
+
+/** Says that a log was written for a file. */
+export interface LogOwner {
+  /** Null if the file has been overwritten since. */
+  readonly file: FileId | null
+  readonly log: FileId
+  /** Size and modification time of the log, once no more is written to it. */
+  readonly logStamp?: string
+}
+
+export const logPathOf = (path: string): string => `${path}.wal`
+export const ownerPathOf = (path: string): string => `${path}.wal.owner`
+
+export function isSameFile(a: FileId | null, b: FileId | null): boolean {
+  if (a === null || b === null) return a === b
+  return a.inode === b.inode && (a.birth === null || b.birth === null || a.birth === b.birth)
+}
+
+/** Returns null without a record, and for one that a kill has cut off. */
+export function readLogOwner(path: string): LogOwner | null {
+  if (statSync(ownerPathOf(path), { throwIfNoEntry: false }) === undefined) return null
+  const { file, log, logStamp } = parseFields(readFileSync(ownerPathOf(path)))
+  if (!isFileId(log) || !(file === null || isFileId(file))) return null
+  return { file, log, ...(typeof logStamp === 'string' && { logStamp }) }
+}
+
+function isFileId(value: unknown): value is FileId {
+  const { inode, birth } = (value ?? {}) as Partial<FileId>
+  return typeof inode === 'string' && (birth === null || typeof birth === 'string')
+}
+
+/** `cut`: the last entry is incomplete, as after a kill during a commit. */
+export function inspectLog(path: string): 'whole' | 'cut' | 'junk' {
+  const descriptor = openSync(logPathOf(path), 'r')
+  try {
+    const { size } = fstatSync(descriptor)
+    const bytes = Buffer.alloc(HEADER_BYTES_MAX)
+    const start = bytes.subarray(0, readSync(descriptor, bytes, 0, bytes.length, 0))
+    const beginsWith = (mark: Buffer): boolean =>
+      start.subarray(0, mark.length).equals(mark.subarray(0, start.length))
+    if (!beginsWith(ENTRY_START)) return 'junk'
+    if (size === 0 || !beginsWith(FRAMED_START)) return 'whole'
+    let at = start.indexOf(HEADER_END) + HEADER_END.length
+    while (at > FRAMED_START.length && at + FRAME_HEAD_BYTES <= size) {
+      readSync(descriptor, bytes, 0, FRAME_HEAD_BYTES, at)
+      at += FRAME_HEAD_BYTES + Number(bytes.readBigUInt64LE())
+    }
+    return at === size ? 'whole' : 'cut'
+  } finally {
+    closeSync(descriptor)
+  }
+}
+
+/** Renames the logs so that DuckDB does not find them. Returns the new path of the main log. */
+export async function setLogAside(path: string): Promise<string> {
+  const mark = `.replaced-${new Date().toISOString().replace(/[-:.]/g, '')}`
+  // The main log goes last: while it is there, the next start repeats this.
+  for (const ending of LOG_ENDINGS.toReversed())
+    await rename(path + ending, path + ending + mark).catch(ignoreMissing)
+  await rm(ownerPathOf(path), { force: true })
+  return logPathOf(path) + mark
+}
+
+/** Copies the log before a recovery that may shorten it. Returns the path of the copy. */
+export async function keepLogCopy(path: string): Promise<string> {
+  const log = logPathOf(path)
+  // The name is the same for each attempt on one log, so that retries do not fill the disk.
+  const copy = `${log}.kept-${statSync(log).mtime.toISOString().replace(/[-:.]/g, '')}`
+  if (statSync(copy, { throwIfNoEntry: false })?.size !== statSync(log).size)
+    await copyFile(log, copy, constants.COPYFILE_FICLONE)
+  return copy
+}
