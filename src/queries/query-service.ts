@@ -267,6 +267,14 @@ export class QueryService {
       const found = await engine.classify(sql, signal)
       if (found === 'write' && engine.isReadOnly === true) throw readOnlyError(engine)
       return found
+    } catch (error) {
+      // A DuckDB file that cannot be opened has no parser. Another copy may run the query.
+      if (!(error instanceof MeshError) || error.code !== 'ERR_DATABASE_PATH') throw error
+      if (engine.isReady()) throw error
+      if (visited.length > 0) throw notStarted('ERR_NOT_SERVING', error.message)
+      const guessed = access === 'write' ? access : await classifyUnserved(database, sql)
+      // Only the engine knows its macros, so the guess must not hold for a run here.
+      return engine.isReady() ? await engine.classify(sql, signal) : guessed
     } finally {
       uses?.handleEnd(database, 'queries')
     }

@@ -14,7 +14,7 @@ import { readFlags } from '../../flags.ts'
 import { LabError } from '../lab-error.ts'
 import { Primary } from './primary.ts'
 import { checkpoints } from './workload.ts'
-import { Writer } from './writer.ts'
+import { firstText, Writer } from './writer.ts'
 
 const usage = `npm run lab -- kills [flags]
 
@@ -174,5 +174,5 @@ async function verify(primary: Primary, writers: readonly Writer[]): Promise<str
 }
 
 async function query(primary: Primary, sql: string): Promise<void> {
-  await Array.fromAsync(await (await primary.client()).query(sql))
+  await firstText(await (await primary.client()).query(sql))
 }

@@ -121,7 +121,8 @@ function throwsDice({ statements }: Write): boolean {
   return statements.some((sql) => sql.includes('@.dice'))
 }
 
-async function firstText(result: Awaited<ReturnType<Client['query']>>): Promise<string> {
+/** Reads a result to its end, and returns the column `text` of its first row. */
+export async function firstText(result: Awaited<ReturnType<Client['query']>>): Promise<string> {
   let text: string | undefined
   for await (const row of result.rows<{ text?: string }>()) text ??= row.text
   return text ?? ''

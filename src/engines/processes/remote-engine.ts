@@ -144,6 +144,9 @@ export class RemoteEngine implements QueryEngine {
   }
 
   async classify(sql: string, signal: AbortSignal = noSignal): Promise<Access> {
+    // Queries must not add attempts to open the file.
+    const refusal = this.refusal()
+    if (refusal !== null) throw refusal
     const known = this.#statements.get(sql)
     if (known !== undefined) return known.access
     // Parsing alone can end the process.

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { brotliDecompressSync } from 'node:zlib'
 import { DuckDBInstance } from '@duckdb/node-api'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { connect } from '../../../../src/client/connect.ts'
 import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-options.ts'
 import { kindOfWrite } from '../../../../src/engines/duckdb/file/schema-changes.ts'
@@ -17,6 +17,7 @@ import type { DatabaseRole, EngineTransaction } from '../../../../src/engines/en
 import { valueAt } from '../../../../src/engines/postgres/wire/message-fields.ts'
 import { readToEnd } from '../../../../src/query-protocol/results/encoded-result.ts'
 import { ResultCursor } from '../../../../src/servers/postgres/engine-session/mesh/result-cursor.ts'
+import { collect } from '../../../support/collect.ts'
 import { silentLog } from '../../../support/log.ts'
 import { TestMesh, until } from '../../../support/processes/nodes.ts'
 
@@ -248,12 +249,13 @@ describe('a node', () => {
 
   it.skipIf(!hasPrlimit)('follows its file through a kill, a rename and a full disk', async () => {
     const mesh = await TestMesh.create()
+    onTestFinished(() => mesh.stop())
     const databaseArgs = ['--db', `shop=${await make('shop.duckdb', 1)},role=primary,threads=1`]
-    const node = await mesh.start('one', { databaseArgs })
+    const node = await mesh.start('one', { databaseArgs, args: ['--cache-size', '16MB'] })
     const { pid } = await node.ready()
     const client = await connect({ dataDir: node.dataDir })
     const query = async (sql: string): Promise<unknown> =>
-      Object.values((await Array.fromAsync((await client.query(sql)).rows()))[0] ?? {})[0]
+      Object.values((await collect((await client.query(sql)).rows()))[0] ?? {})[0]
     const untilDays = (days: string): Promise<boolean> =>
       until(days, async () => (await query(DAYS).catch(String)) === days)
     const enginePid = (): string =>
@@ -271,12 +273,9 @@ describe('a node', () => {
       await untilDays('3')
       fs.rmSync(path)
       await until('the refusal', async () =>
-        /ERR_NO_HEALTHY_PEER|ERR_NOT_SERVING/.test(
-          JSON.stringify(
-            await query('SELECT 1').catch((error: unknown) => (error as { code: string }).code),
-          ),
-        ),
+        /no such file/.test(String(await query(DAYS).catch(String))),
       )
+      await expect(query(DAYS)).rejects.toMatchObject({ code: 'ERR_NOT_SERVING' })
       fs.renameSync(await make('new.duckdb', 4), path)
       await untilDays('4')
       await query('INSERT INTO t VALUES (40)')
@@ -290,7 +289,6 @@ describe('a node', () => {
       await untilDays('4,40,41')
     } finally {
       await client.close()
-      await mesh.stop()
     }
   })
 })
