@@ -92,6 +92,14 @@ export function roundedNotice(column: string, type: string): TableNotice {
   })
 }
 
+export function oneAnswerNotice(column: string, answer: string): TableNotice {
+  return about(column, {
+    kind: 'kept-as-text',
+    message: `Column ${column} stays text: its only value is "${answer}", which may be a code.`,
+    nextStep: `If it is a truth value, set types.${column} of the table to BOOLEAN.`,
+  })
+}
+
 export function longNumbersNotice(column: string): TableNotice {
   return about(column, {
     kind: 'kept-as-text',

@@ -8,7 +8,7 @@ import { type ColumnEvidence, mayBeDecimal } from './column-evidence.ts'
 import { isMissingMark, withoutPadding } from './missing-marks.ts'
 import { GAPS, NOT_FINITE } from './number-formats.ts'
 
-/** Matches every cell of the built-in formats of numbers and dates, and cells that resemble them. */
+/** Matches all cells of the built-in formats of numbers and dates, and similar ones. */
 const FIGURE = padded(
   `[-+$€£]{0,2}[.,]?[0-9][-+0-9.,:/eET${GAPS}]*(?:[%Z$€£]|UTC|[AaPp][Mm])?|[0-9]{1,2}[- ][A-Za-z]{3}[- ][-0-9.:T ]+(?:[AaPp][Mm])?|${NOT_FINITE}`,
 )

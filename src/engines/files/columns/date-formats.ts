@@ -1,4 +1,4 @@
-/** The formats of dates and times. Each accepts only values whose digits and zone its type keeps. */
+/** The formats of dates and times. Each accepts only values that its type keeps whole. */
 import { sqlString } from '../../../sql/quoting.ts'
 import { type CellFormat, fits, padded } from './cell-format.ts'
 

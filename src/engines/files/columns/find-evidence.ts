@@ -109,7 +109,7 @@ async function queryTexts(connection: duckdb.Connection, sql: string): Promise<C
   return nullableStrings(await duckdb.query(connection, sql))
 }
 
-/** Has DuckDB count the cells that teach nothing, adds the others, and returns the number of rows. */
+/** Has DuckDB count the cells that teach nothing, adds the others, and counts the rows. */
 async function scanAll(
   connection: duckdb.Connection,
   source: string,

@@ -1,6 +1,6 @@
 /** Tells whether a DOUBLE keeps the digits of a number that is written with a decimal point. */
 
-/** Whether the number is the shortest text of a DOUBLE, apart from zeros and the exponent's form. */
+/** Whether the number has the digits of the shortest text of a DOUBLE. */
 export function isShortestDouble(number: string): boolean {
   const shortest = String(Number(number))
   return shortest === number || significantDigits(shortest) === significantDigits(number)

@@ -6,6 +6,7 @@ import type { ColumnEvidence, ColumnFacts } from './column-evidence.ts'
 import {
   assumedNotice,
   marksNotices,
+  oneAnswerNotice,
   openNotice,
   roundedNotice,
   textNotices,
@@ -84,7 +85,9 @@ function asText(name: string, notices: readonly TableNotice[], type = 'VARCHAR')
 }
 
 function inferred({ name, facts, fitting }: FoundColumn, hints: ReadingHints): Typing {
-  if (facts === null || fitting[0]?.id.startsWith('only ') === true) return asText(name, [])
+  if (facts === null) return asText(name, [])
+  const answer = /^only (.+)/.exec(fitting[0]?.id ?? '')?.[1]
+  if (answer !== undefined) return asText(name, [oneAnswerNotice(name, answer)])
   const { format, question, isGuess } = chooseReading(fitting, hints)
   if (format === null) return asText(name, textNotices(name, facts))
   if (question !== null && isGuess) return asText(name, [openNotice(name, question)])

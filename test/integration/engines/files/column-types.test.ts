@@ -155,6 +155,7 @@ const NOTICES: Notices[] = [
   [['DE', 'NA', '7', 'FR'], ''],
   [['1', '2', 'x'], 'stray-text'],
   [['1', '007'], 'kept-as-text'],
+  [['t', 't'], 'kept-as-text'],
   [['12:00:00.1234567'], 'kept-as-text'],
   [['19.99'], 'rounded-numbers!', { types: { v: 'BIGINT' } }],
   [['19.00', '1.5e3'], '', { types: { v: 'BIGINT' } }],
