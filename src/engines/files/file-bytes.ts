@@ -70,7 +70,7 @@ async function* gunzip(path: string): AsyncGenerator<Buffer> {
   const stream = zlib.createGunzip({ chunkSize: CHUNK_BYTES })
   // The iterator reports the error.
   yield* pipeline(readRange(path), stream, () => undefined) as AsyncIterable<Buffer>
-  // zlib ends without an error at a zero after a member. Tapes pad files so, but nothing may follow.
+  // zlib ends without an error at a zero after a member. Only more padding may follow.
   for await (const rest of readRange(path, { start: stream.bytesWritten }))
     if ((rest as Buffer).some((byte) => byte !== 0))
       throw new Error('other data follows the archive')

@@ -34,7 +34,7 @@ export async function directSource(
   return csvSource({ path, dialect, width, skipLines, isCopy: false, isSpaced })
 }
 
-/** Whether the last lines are ordinary rows, when read from a line that begins outside of quotes. */
+/** Whether the last lines are ordinary rows, when read from a line outside of quotes. */
 function endsPlainly(tail: string, layout: TextLayout, settings: TableSettings): boolean {
   for (let start = 0, tries = 0; tries < TAIL_STARTS_MAX; tries++) {
     const records = new RecordSplitter(layout.dialect, layout.width).push(tail.slice(start), true)
