@@ -191,6 +191,14 @@ export class RemoteEngine implements QueryEngine {
       return await this.#runSafely(request, access, request.signal, () =>
         this.#run(request, access),
       )
+    } catch (error) {
+      if (this.isReadOnly || !isPathError(error)) throw error
+      // This query is the first to find the file unusable. Another copy may run it.
+      const { message, nextStep, details } = error
+      throw new MeshError('ERR_NOT_SERVING', message, {
+        nextStep,
+        details: { ...details, started: 'no' },
+      })
     } finally {
       if (access === 'write') this.#handleWrite()
     }

@@ -84,7 +84,9 @@ export class DatabaseFileEngine extends Engine {
 
   override async execute(request: EngineRequest): Promise<EngineResult> {
     const { sql, signal } = request
-    const isWrite = this.role === 'primary' && (await this.classify(sql, signal)) === 'write'
+    const isWrite =
+      this.role === 'primary' &&
+      (request.isWrite === true || (await this.classify(sql, signal)) === 'write')
     if (!isWrite) return await this.#start(signal, () => super.execute(request))
     const kind = kindOfWrite(request)
     if (kind === 'computed') return await this.#executeInTransaction(request)

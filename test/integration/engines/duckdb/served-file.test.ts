@@ -179,6 +179,18 @@ describe('a change of the schema', () => {
   })
 })
 
+describe('a read that runs as a write', () => {
+  it('does not make its own log look like that of another program', async () => {
+    const engine = await open('primary', await make('shop.duckdb', 1))
+    await ask(engine, 'CREATE SEQUENCE numbers')
+    await ask(engine, "CREATE VIEW drawn AS SELECT nextval('numbers') AS n")
+    const request = { sql: 'SELECT n FROM drawn', parameters: [], signal, isWrite: true }
+    await readToEnd((await engine.execute(request)).batches)
+    await ask(engine, 'INSERT INTO t VALUES (10)')
+    expect(await ask(engine, DAYS)).toBe('1,10')
+  })
+})
+
 describe('a replaced file', () => {
   it('is served without the old log, while reads end on the old file', async () => {
     const engine = await open('primary', await make('shop.duckdb', 1))
