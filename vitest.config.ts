@@ -68,6 +68,7 @@ const long = [
   'test/integration/engines/files/tables/lakes.test.ts',
   'test/integration/engines/files/tables/many-files.test.ts',
   'test/integration/engines/duckdb/served-file.test.ts',
+  'test/integration/databases/replication/*.test.ts',
   'test/integration/engines/processes.test.ts',
   'test/integration/coordination/etcd/failures.test.ts',
   'test/integration/coordination/etcd/nodes.test.ts',

@@ -257,6 +257,10 @@ export const ERRORS = {
     'No reachable copy is known to be as fresh as the query asks.',
     'Allow more staleness than the lag that rdb db:nodes shows. If it shows none, make the primary reachable or drop the hint.',
   ),
+  ERR_FOLLOW: transient(
+    'A copy cannot be made equal to its source; the message says why.',
+    'See rdb db:nodes for the state of each copy.',
+  ),
   ERR_WRITE_LOST: transient(
     'A failover lost the last write of the session: the new primary never received it.',
     'Check what the session wrote last, and write again what is missing. Its next queries run as usual.',

@@ -231,13 +231,17 @@ function shownLagMs(role: string, lagMs: number | null): number | null {
 
 /** Says what is wrong with a copy; null if it is healthy or its engine gives no reason. */
 export function copyProblem(
-  engine: Pick<QueryEngine, 'isReady' | 'refusal' | 'failover'>,
+  engine: Pick<QueryEngine, 'isReady' | 'refusal' | 'problem' | 'failover'>,
 ): CopyProblemView | null {
   if (!engine.isReady()) {
     const refusal = engine.refusal?.() ?? null
     return refusal === null ? null : { reason: refusal.message, nextStep: refusal.nextStep }
   }
   if (engine.failover?.isOrphaned() !== true) return null
+  if (engine.problem !== undefined) {
+    const problem = engine.problem()
+    return problem === null ? null : { reason: problem.message, nextStep: problem.nextStep }
+  }
   return {
     reason: orphaned.reason,
     nextStep:

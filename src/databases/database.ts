@@ -375,6 +375,11 @@ export class Database {
     onChange()
   }
 
+  /** Makes the local copy the primary in use if it is refused in favour of one that is gone. */
+  promoteIfVacant(): void {
+    if (this.#writer.isVacant && this.#writer.chooseLocal()) this.#deps.onChange()
+  }
+
   /** The position of the primary in use. Null if it is the local server, or does not answer. */
   async askPrimaryPosition(): Promise<AskedPosition | null> {
     const { self, askPosition } = this.#deps

@@ -14,12 +14,15 @@ import type { TableSettings } from '../engines/file-tables.ts'
 import { didYouMean } from '../base/options/suggestion.ts'
 import { tables, unknownTableSettings } from '../engines/files/table-options.ts'
 import { maskPasswords } from '../base/options/values.ts'
+import type { FollowSettings } from './replication/types.ts'
 import { isMapping } from '../base/json-fields.ts'
 
 export interface DatabaseOptions {
   readonly name: string
   /** An absolute path, or the URL of a PostgreSQL database without a password. */
   readonly path: string
+  /** Present if the node keeps a copy of another's files. `path` is then empty. */
+  readonly follow?: FollowSettings
   /** Always `replica` for PostgreSQL, whose server knows its role. */
   readonly role: 'primary' | 'replica'
   /** Null leaves the number of threads to the engine. */
@@ -65,6 +68,8 @@ const settingForms = {
       typeof value === 'string' && isUrl(value) ? value : path.read(value, folder),
   } as Form<string>,
   role: choice(['primary', 'replica']),
+  follow: onOff,
+  bandwidth: inRange({ unit: 'bytes', min: 10_000, max: 1e12 }),
   threads: inRange({ unit: 'count', min: 1, max: 256 }),
   memory: inRange({ unit: 'bytes', min: 16_000_000, max: 16_000_000_000_000 }),
   strategy: choice(STRATEGY_NAMES),
@@ -133,6 +138,7 @@ function readDatabase(
   const options: DatabaseOptions = {
     name: String(name),
     path: location,
+    ...(values.follow === true && { follow: { bandwidthBytes: values.bandwidth ?? null } }),
     role: role ?? 'replica',
     threads: threads ?? null,
     memoryBytes: memory ?? null,
@@ -152,7 +158,7 @@ function readDatabase(
   )
   const problem = !databaseNameForm.test(options.name)
     ? `is ${JSON.stringify(name)}; it takes a database name: a letter or underscore, then up to 62 letters, digits, underscores and hyphens`
-    : (given['path'] ?? '') === ''
+    : (given['path'] ?? '') === '' && values.follow !== true
       ? `gives ${options.name} no path; add one, such as ./${options.name}`
       : problems.length > 0
         ? `for ${options.name}: ${problems.join(', and ')}`

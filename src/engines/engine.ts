@@ -89,7 +89,7 @@ export interface FailoverServer {
 
 export interface QueryEngine {
   /** Absent where `role` is set by the user, or never changes. */
-  readonly failover?: FailoverServer
+  readonly failover?: FailoverServer | undefined
   readonly database: string
   readonly kind: EngineKind
   /** May change when the engine is a server that fails over; see `onChange`. */
@@ -114,6 +114,8 @@ export interface QueryEngine {
    * Null while it is ready, or when the reason is unknown.
    */
   refusal?(): MeshError | null
+  /** Why a copy that is ready does not catch up with its primary; null if it does. */
+  problem?(): MeshError | null
   /**
    * Calls back when `role`, `isReady()` or the state of `failover` has changed. Returns a function
    * that unsubscribes. Absent when they never change before `close`.
@@ -138,12 +140,12 @@ export interface QueryEngine {
    * @throws MeshError ERR_TOO_STALE with `details.reason` `position` if another copy may have the
    * write, ERR_WRITE_LOST if none will ever have it
    */
-  awaitPosition?(position: string, signal: AbortSignal): Promise<string>
+  readonly awaitPosition?: ((position: string, signal: AbortSignal) => Promise<string>) | undefined
   /**
    * The position that covers everything that a read here would see now; null if it is unknown.
    * With it and `awaitPosition`, reads that move between copies never go back in time.
    */
-  currentPosition?(): Promise<string | null>
+  readonly currentPosition?: (() => Promise<string | null>) | undefined
   /**
    * Classifies a statement with the engine's own parser. When in doubt, it is a write.
    * @throws MeshError ERR_SQL when the text does not parse or has more than one statement

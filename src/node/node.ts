@@ -21,6 +21,7 @@ import { createLoadMonitor, openLoad } from '../mesh/load/open-load.ts'
 import { openLatency } from '../mesh/latency/open-latency.ts'
 import { MemberViews } from '../mesh/member-views.ts'
 import { openDatabases } from '../databases/open-databases.ts'
+import { openReplication } from '../databases/replication/open-replication.ts'
 import { DatabaseViews } from '../databases/database-views.ts'
 import { openRouting } from '../queries/routing/open-routing.ts'
 import { NO_PLUGINS, type NodePlugins } from './plugins.ts'
@@ -81,6 +82,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     const coordination = await openCoordination({ ...context, membership, messages })
     closers.keep('coordination', coordination)
     const databases = closers.keep('databases', await openDatabases({ ...mesh, engines }))
+    const replication = closers.keep('replication', await openReplication({ ...mesh, databases }))
     const databaseViews = new DatabaseViews({ ...mesh, databases })
     const routing = closers.keep('routing', await openRouting({ ...mesh, databases }))
     const routed = { ...mesh, engines, databases, databaseViews, routing }
@@ -91,6 +93,7 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     const advisoryLocks = closers.keep('advisory locks', await openAdvisoryLocks(routed))
     await load.start()
     await membership.start()
+    replication.start()
     await users.start(coordination.agreement)
     await messages.start()
     await coordination.start()

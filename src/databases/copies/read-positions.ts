@@ -83,7 +83,7 @@ export class ReadPositions {
   async required(peerId: string, consistency: Consistency): Promise<string | null> {
     if (consistency === 'eventual') return ''
     const leavesLocal = this.#leavesLocal(peerId)
-    if (consistency === 'strong' || (leavesLocal && this.#deps.local()?.role === 'primary'))
+    if (consistency === 'strong' || (leavesLocal && this.#deps.local()?.isSource === true))
       return await this.#ofPrimary.ask()
     const [written, local] = await Promise.all([
       this.written(),
@@ -107,7 +107,7 @@ export class ReadPositions {
 
   /** The position of the last commit if the local copy is the primary, otherwise null. */
   async committedHere(): Promise<string | null> {
-    return this.#deps.local()?.role === 'primary' ? await this.#ofLocal.ask() : null
+    return this.#deps.local()?.isSource === true ? await this.#ofLocal.ask() : null
   }
 
   /** After a failover the new primary defines what exists: no copy may ever reach this position. */

@@ -18,6 +18,12 @@ export class LocalCopy {
     return this.engine.role
   }
 
+  /** Whether the others follow this copy. The source of data files takes no writes. */
+  get isSource(): boolean {
+    const { failover } = this.engine
+    return this.role === 'primary' || (failover?.report()?.state === 'primary' && !this.isOrphaned)
+  }
+
   get ready(): boolean {
     return this.engine.isReady()
   }

@@ -14,6 +14,9 @@ import { grantedMemoryBytes } from '../../base/process/granted-memory.ts'
 import type { PlaneDeps } from '../../base/plane.ts'
 import type { DatabaseOffer } from '../../mesh/membership/core/types.ts'
 import type { DatabaseOptions, DatabasesOptions } from '../options.ts'
+import { copyFolderOf } from '../replication/paths.ts'
+import { Replica, type ReplicaDeps, type ServedFiles } from '../replication/replica.ts'
+import { ReplicatedEngine } from '../replication/replicated-engine.ts'
 import { LocalCopy } from './local-copy.ts'
 import { openInTime, START_OPEN_TIMEOUT_MS } from './opening.ts'
 import { EngineProcesses } from '../../engines/processes/engine-processes.ts'
@@ -95,16 +98,47 @@ async function openConfigured(
 }
 
 async function openDatabase(
-  { name, path, role, threads, memoryBytes, tables, serveStaleMs, strict }: DatabaseOptions,
-  { options, dataDir, log, clock }: EnginesDeps,
+  database: DatabaseOptions,
+  deps: EnginesDeps,
   processes: EngineProcesses,
 ): Promise<QueryEngine> {
+  const { name, path, role, tables, strict = false, follow } = database
+  const { dataDir, log, clock } = deps
   if (isUrl(path)) {
     // The library is large, so load it only when a database needs it.
     const { openPostgres } = await import('../../engines/postgres/open-postgres.ts')
     return await openPostgres({ database: name, url: path, log })
   }
-  const { kind, bytes } = await inspectDatabasePath(name, path, role)
+  const replicaDeps: ReplicaDeps = {
+    database: name,
+    folder: copyFolderOf(dataDir, name),
+    makeEngine: (files, gate) =>
+      new RemoteEngine(specOf(database, files, deps), { processes, clock, enterWrite: gate.enter }),
+    clock,
+    log,
+  }
+  const replica =
+    follow === undefined
+      ? await Replica.ofOwnFiles(
+          {
+            ...(await inspectDatabasePath(name, path, role)),
+            path,
+            role,
+            tables,
+            strict,
+            isFollowed: false,
+          },
+          replicaDeps,
+        )
+      : await Replica.following(follow, replicaDeps)
+  return new ReplicatedEngine(replica, processes.classifier)
+}
+
+function specOf(
+  { name, threads, memoryBytes, serveStaleMs }: DatabaseOptions,
+  { path, role, kind, bytes, tables, strict, isFollowed }: ServedFiles,
+  { options, dataDir }: EnginesDeps,
+): ConstructorParameters<typeof RemoteEngine>[0] {
   const database = {
     database: name,
     path,
@@ -117,18 +151,16 @@ async function openDatabase(
     cacheBytesMax: options.tableCacheBytes,
     tables,
     serveStaleMs,
+    isFollowed,
     concurrentQueriesMax: options.inFlightMax,
     transactionsMax: options.transactionsMax,
   }
-  return new RemoteEngine(
-    {
-      database: name,
-      role,
-      isReadOnly: kind !== 'duckdb',
-      isStrict: strictTables(strict ?? false, tables),
-      bytes,
-      options: () => database,
-    },
-    { processes, clock },
-  )
+  return {
+    database: name,
+    role,
+    isReadOnly: kind !== 'duckdb',
+    isStrict: strictTables(strict, tables),
+    bytes,
+    options: () => database,
+  }
 }

@@ -50,6 +50,11 @@ export class Writer {
     return this.#servers.size > 0
   }
 
+  /** Whether a primary was in use, and none that may take writes answers now. */
+  get isVacant(): boolean {
+    return this.inUse !== null && !this.#choice.isPrimaryUp
+  }
+
   get memory(): PrimaryMemory | null {
     return this.#choice.memory
   }

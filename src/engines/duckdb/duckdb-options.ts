@@ -32,6 +32,8 @@ export interface DuckDbOptions {
   readonly tables?: Readonly<Record<string, TableSettings>>
   /** Maximum staleness of a table that is served while its files reload; null: queries wait. */
   readonly serveStaleMs?: number | null
+  /** The node writes the files itself, as it follows another copy. */
+  readonly isFollowed?: boolean
   /** Opens a database in memory instead of `path`. */
   readonly memory?: MemoryContent
   readonly log: Log
@@ -45,6 +47,10 @@ export interface DuckDbEngine extends QueryEngine {
   tableDigests(): Promise<readonly TableDigest[] | null>
   /** Changes the tables of a database in memory; absent for others. */
   define?(statements: readonly OwnStatement[]): Promise<void>
+  /** Makes later queries see the files as they are now. Only for a followed DuckDB file. */
+  advance?(): void
+  /** Resolves when no query reads the followed DuckDB file in this folder any more. */
+  untilReleased?(folder: string): Promise<void>
   /** Queries that hold a connection, and those that wait for one. */
   counts(): { readonly running: number; readonly waiting: number }
 }

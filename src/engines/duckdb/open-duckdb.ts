@@ -5,6 +5,7 @@
 import { resolve } from 'node:path'
 import { inspectDatabasePath } from './database-path.ts'
 import type { DuckDbEngine, DuckDbOptions } from './duckdb-options.ts'
+import { FollowedFile } from './file/followed-file.ts'
 import { ServedFile } from './file/served-file.ts'
 import { MemoryEngine } from './memory-database.ts'
 import { DataFilesEngine } from '../files/tables/data-files-engine.ts'
@@ -14,6 +15,8 @@ export async function openDuckDb(options: DuckDbOptions): Promise<DuckDbEngine> 
   if (options.memory !== undefined) return await MemoryEngine.open(options, options.memory)
   const path = resolve(options.path)
   const { kind } = await inspectDatabasePath(options.database, path, options.role)
+  if (kind === 'duckdb' && options.isFollowed === true)
+    return new FollowedFile({ ...options, path })
   return await (kind === 'duckdb'
     ? ServedFile.open(options, path)
     : DataFilesEngine.open(options, path, kind))

@@ -45,7 +45,8 @@ interface Use {
   readonly spec: DatabaseSpec
   readonly process: EngineProcess
   lastMs: number
-  running: number
+  /** Resolves, for each running query, at its end. */
+  readonly running: Set<Promise<void>>
 }
 
 export class EngineProcesses {
@@ -77,10 +78,12 @@ export class EngineProcesses {
     for (let attempt = 1; ; attempt++) {
       const process = this.#processOf(database)
       const use = this.#useOf(database, process)
-      use.running++
+      const ended = Promise.withResolvers<void>()
+      use.running.add(ended.promise)
       const leave = process.enter()
       const release = (): void => {
-        use.running--
+        use.running.delete(ended.promise)
+        ended.resolve()
         use.lastMs = this.#deps.clock.nowMs()
         leave()
       }
@@ -105,6 +108,11 @@ export class EngineProcesses {
   openIn(database: string): EngineProcess | null {
     const process = this.#uses.get(database)?.process
     return process === undefined || process.isEnded ? null : process
+  }
+
+  /** Resolves when the queries and transactions that run now have ended. */
+  async untilRunningEnd(database: string): Promise<void> {
+    await Promise.all(this.#uses.get(database)?.running ?? [])
   }
 
   /** Gives the database a process of its own from its next use on. */
@@ -148,7 +156,7 @@ export class EngineProcesses {
     const { database } = spec
     const known = this.#uses.get(database)
     if (known?.process === process) return known
-    const use: Use = { spec, process, lastMs: this.#deps.clock.nowMs(), running: 0 }
+    const use: Use = { spec, process, lastMs: this.#deps.clock.nowMs(), running: new Set() }
     this.#uses.set(database, use)
     return use
   }
@@ -190,7 +198,9 @@ export class EngineProcesses {
   /** Closes the least recently used idle database when too many are open. */
   #closeOldest(opening: string): void {
     if (this.#uses.size <= OPEN_DATABASES_MAX) return
-    const idle = [...this.#uses].filter(([name, { running }]) => running === 0 && name !== opening)
+    const idle = [...this.#uses].filter(
+      ([name, { running }]) => running.size === 0 && name !== opening,
+    )
     const [oldest] = idle.toSorted(([, a], [, b]) => a.lastMs - b.lastMs)
     if (oldest !== undefined) this.#closeQuietly(oldest[0])
   }
@@ -204,7 +214,7 @@ export class EngineProcesses {
   #closeIdle(): void {
     const idleSinceMs = this.#deps.clock.nowMs() - IDLE_MS
     for (const [database, { running, lastMs }] of this.#uses)
-      if (running === 0 && lastMs < idleSinceMs) this.#closeQuietly(database)
+      if (running.size === 0 && lastMs < idleSinceMs) this.#closeQuietly(database)
     for (const process of this.#processes)
       if (process.databases.length === 0 && process.lastUsedMs < idleSinceMs)
         background(process.stop())

@@ -32,6 +32,11 @@ export interface EngineCommands {
     readonly takes: { readonly database: string; readonly statements: readonly OwnStatement[] }
     readonly gives: null
   }
+  advance: { readonly takes: { readonly database: string }; readonly gives: null }
+  release: {
+    readonly takes: { readonly database: string; readonly folder: string }
+    readonly gives: null
+  }
   version: { readonly takes: { readonly database: string }; readonly gives: string | null }
   tables: {
     readonly takes: { readonly database: string }

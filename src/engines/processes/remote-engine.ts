@@ -34,6 +34,11 @@ import { cancelledError } from '../engine-errors.ts'
 
 export interface RemoteEngineDeps {
   readonly processes: EngineProcesses
+  /**
+   * Called before each write and write transaction, which it may refuse by throwing. Returns the
+   * function to call when that has ended.
+   */
+  readonly enterWrite?: () => () => void
   readonly clock: Clock
 }
 
@@ -187,6 +192,7 @@ export class RemoteEngine implements QueryEngine {
   async execute(request: EngineRequest): Promise<EngineResult> {
     const access =
       request.isWrite === true ? 'write' : await this.classify(request.sql, request.signal)
+    const leave = this.#enterFor(access)
     try {
       return await this.#runSafely(request, access, request.signal, () =>
         this.#run(request, access),
@@ -200,15 +206,19 @@ export class RemoteEngine implements QueryEngine {
         details: { ...details, started: 'no' },
       })
     } finally {
-      if (access === 'write') this.#handleWrite()
+      leave()
     }
   }
 
   async begin(options: BeginOptions): Promise<EngineTransaction> {
-    const { process, release } = await this.#enter(options.signal)
+    const leave = this.#enterFor(options.access)
+    const { process, release } = await this.#enter(options.signal).catch((error: unknown) => {
+      leave()
+      throw error
+    })
     const handleEnded = (): void => {
       release()
-      if (options.access === 'write') this.#handleWrite()
+      leave()
     }
     return await RemoteTransaction.begin(
       {
@@ -219,10 +229,45 @@ export class RemoteEngine implements QueryEngine {
     )
   }
 
+  /** Makes later queries see the new state of a followed database. */
+  async advance(): Promise<void> {
+    const { database } = this
+    await this.#askIfOpen((process) => process.ask('advance', { database }))
+    this.#handleWrite()
+  }
+
+  /** Resolves when no query reads the earlier state of a followed database in this folder. */
+  async untilReleased(folder: string): Promise<void> {
+    const { database } = this
+    // Queries of data files look up their paths as they go, so each may read any recent state.
+    if (this.isReadOnly) await this.#deps.processes.untilRunningEnd(database)
+    else await this.#askIfOpen((process) => process.ask('release', { database, folder }))
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true
     this.#readiness.stop()
     await this.#deps.processes.close(this.database)
+  }
+
+  /** A process that ends meanwhile has closed the database, too. */
+  async #askIfOpen(ask: (process: EngineProcess) => Promise<unknown>): Promise<void> {
+    const process = this.#deps.processes.openIn(this.database)
+    try {
+      if (process !== null) await ask(process)
+    } catch (error) {
+      if (!(error instanceof MeshError) || !(isBreak(error) || isPathError(error))) throw error
+    }
+  }
+
+  /** Returns the function to call when the statement or transaction has ended. */
+  #enterFor(access: Access): () => void {
+    if (access === 'read') return () => undefined
+    const leave = this.#deps.enterWrite?.()
+    return () => {
+      this.#handleWrite()
+      leave?.()
+    }
   }
 
   /** A write may have changed macros, and so what a statement does. */

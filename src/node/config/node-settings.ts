@@ -63,6 +63,16 @@ export interface DatabaseSettings {
   readonly overloadDwell?: Duration
 }
 
+/** A DuckDB file or data files of another node, of which this node keeps an equal copy. */
+export interface FollowedDatabaseSettings extends Omit<
+  DatabaseSettings,
+  'path' | 'role' | 'tables' | 'strict'
+> {
+  readonly follow: true
+  /** Limit for fetching, in bytes a second, such as `10MB`. */
+  readonly bandwidth?: string
+}
+
 /** A database with a custom engine. */
 export interface EngineDatabaseSettings {
   /** An engine, or the name of one in the `engines` passed to `createNode`. */
@@ -136,7 +146,9 @@ export interface NodeSettings {
   readonly connectionsMax?: number
   readonly seedRetryMax?: Duration
   /** Databases by name; a text is a path. */
-  readonly databases?: Readonly<Record<string, string | DatabaseSettings | EngineDatabaseSettings>>
+  readonly databases?: Readonly<
+    Record<string, string | DatabaseSettings | FollowedDatabaseSettings | EngineDatabaseSettings>
+  >
   /** Disk space for the tables made of data files, such as `20GB`. */
   readonly tableCacheSize?: string
   readonly pingInterval?: Duration

@@ -58,6 +58,14 @@ export class HostedDatabases {
       await (await this.engine(database)).define?.(statements)
       return null
     },
+    advance: async ({ database }) => {
+      ;(await this.#engines.get(database))?.advance?.()
+      return null
+    },
+    release: async ({ database, folder }) => {
+      await (await this.#engines.get(database))?.untilReleased?.(folder)
+      return null
+    },
     version: async ({ database }) => await (await this.engine(database)).dataVersion(),
     tables: async ({ database }) => (await (await this.engine(database)).tables?.()) ?? [],
     digests: async ({ database }) => await (await this.engine(database)).tableDigests(),

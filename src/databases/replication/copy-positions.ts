@@ -1,0 +1,105 @@
+/**
+ * Presents a source or a follower as a server that replicates: its identity is the system, its
+ * epoch the timeline, and its sequence number the position in the log. So routing gives the same
+ * promises as for PostgreSQL, by the same code.
+ */
+import { MeshError } from '../../base/errors.ts'
+import type { FailoverServer, PrimaryState } from '../../engines/engine.ts'
+import type { ServerReport } from '../../mesh/membership/core/types.ts'
+import { readPosition, writePosition } from '../../query-protocol/core/position.ts'
+import type { Stamp } from './core/state.ts'
+import type { Follower } from './follower/follower.ts'
+import type { Source } from './source/source.ts'
+
+/** What a copy does in replication. A plain copy has neither. */
+export type Part =
+  | { readonly source: Source; readonly follower?: undefined }
+  | { readonly source?: undefined; readonly follower: Follower }
+
+/** After this time, running the read at the primary is faster than waiting for the state. */
+const STATE_WAIT_MS = 250
+
+export class CopyPositions implements FailoverServer {
+  readonly #database: string
+  readonly #part: () => Part
+  readonly #startedUs: number
+  #refusal: string | null = null
+
+  constructor(database: string, part: () => Part, startedWallMs: number) {
+    this.#database = database
+    this.#part = part
+    this.#startedUs = Math.round(startedWallMs * 1000)
+  }
+
+  /** Why the mesh does not use this source; null if it does, and for a follower. */
+  get refusal(): string | null {
+    return this.#part().source === undefined ? null : this.#refusal
+  }
+
+  report(): ServerReport | null {
+    const { source, follower } = this.#part()
+    const stamp = source === undefined ? follower.served : source.history
+    if (stamp === null) return null
+    const state = source === undefined ? 'standby' : 'primary'
+    return { state, system: stamp.identity, timeline: stamp.epoch, startedUs: this.#startedUs }
+  }
+
+  isOrphaned(): boolean {
+    return this.#part().follower?.isOrphaned ?? this.#refusal !== null
+  }
+
+  stalenessMs(): number | null {
+    const { follower } = this.#part()
+    return follower === undefined ? this.lagMs() : follower.stalenessMs
+  }
+
+  lagMs(): number | null {
+    const { follower } = this.#part()
+    if (follower !== undefined) return follower.lagMs
+    return this.#refusal === null ? 0 : null
+  }
+
+  async position(): Promise<string | null> {
+    return this.#part().source === undefined ? null : await this.current()
+  }
+
+  handlePrimary({ refusal }: PrimaryState): void {
+    this.#refusal = refusal
+  }
+
+  /** A follower learns the source's position from its answers. */
+  followPosition(): void {}
+
+  /** The position that covers all that a read here would see now. */
+  async current(): Promise<string | null> {
+    const { source, follower } = this.#part()
+    const stamp = source === undefined ? follower.shown : await source.settledPosition()
+    return stamp === null ? null : positionText(stamp)
+  }
+
+  /** @throws MeshError ERR_TOO_STALE */
+  async untilReached(text: string, signal: AbortSignal): Promise<string> {
+    const { source, follower } = this.#part()
+    const wanted = readPosition(text)
+    if (source !== undefined && this.#refusal === null)
+      return wanted?.system === source.history.identity ? text : positionText(source.position())
+    const isReached = (): boolean => {
+      const served = follower?.isRefusing === false ? follower.served : null
+      if (served === null || wanted?.system !== served.identity) return false
+      return served.epoch >= wanted.timeline && served.sequence >= wanted.lsn
+    }
+    const waitMs = this.isOrphaned() ? 0 : STATE_WAIT_MS
+    if ((await follower?.until(isReached, waitMs, signal)) === true) return text
+    throw new MeshError('ERR_TOO_STALE', `this copy of ${this.#database} lacks a recent write`, {
+      details: { database: this.#database, started: 'no', reason: 'position' },
+    })
+  }
+}
+
+export function positionText({
+  identity,
+  epoch,
+  sequence,
+}: Pick<Stamp, 'identity' | 'epoch' | 'sequence'>): string {
+  return writePosition({ system: identity, timeline: epoch, lsn: BigInt(sequence) })
+}

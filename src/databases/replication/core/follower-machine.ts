@@ -1,0 +1,204 @@
+/**
+ * Keeps a follower at the newest state of its source. It asks for the next state, has it built,
+ * rests for a moment, and asks again. One step runs at a time, and the driver reports its end.
+ *
+ * The source holds a question until it has something new, or for `HOLD_MS`. So an idle follower
+ * learns each second that it is still fresh, and a busy one skips the states that it is too slow
+ * for.
+ */
+import type { Relation } from './lineage.ts'
+import type { Stamp } from './state.ts'
+
+export const HOLD_MS = 900
+/** Each switch empties the engine's cache, so states follow no faster unless a read waits. */
+export const PACE_MS = 100
+/** A follower that may miss writes this old gets reads only when no better copy can take them. */
+export const ORPHANED_AFTER_MS = 5_000
+const ANSWER_LATE_MS = 500
+const RETRY_MS_MIN = 50
+const RETRY_MS_MAX = 2_000
+
+export interface StateSummary {
+  readonly stamp: Stamp
+  readonly digest: string
+  readonly isEmpty: boolean
+}
+
+export interface SourceAnswer extends StateSummary {
+  readonly relation: Relation
+  /** Whether any file that the follower holds is still there, changed or not. */
+  readonly sharesFiles: boolean
+  /** The state has all that was committed until this long after the question arrived. */
+  readonly freshMs: number
+}
+
+/** Why a follower keeps its state until an operator decides. */
+export type Refusal = Exclude<Relation, 'follows'> | 'emptied'
+
+export type FollowerEffect =
+  /** Ends with `handleAnswer` or `handleFailed`. */
+  | { readonly kind: 'ask'; readonly held: Stamp | null; readonly holdMs: number }
+  /** Builds and serves the answered state. Ends with `handleBuilt` or `handleFailed`. */
+  | { readonly kind: 'build'; readonly mayAppend: boolean }
+
+type Step =
+  | { readonly kind: 'opening' }
+  | { readonly kind: 'resting'; readonly untilMs: number }
+  | { readonly kind: 'asking'; readonly sinceMs: number }
+  | {
+      readonly kind: 'building'
+      readonly state: StateSummary
+      readonly sinceMs: number
+      readonly freshAtMs: number
+    }
+
+export class FollowerMachine {
+  /** The last state that was served. It binds the follower to its database, even when damaged. */
+  #held: StateSummary | null
+  #isWhole = false
+  #step: Step = { kind: 'opening' }
+  /** The held state has all that was committed until then. */
+  #freshAtMs: number | null = null
+  #isOrphaned = false
+  #orphanedAtMs: number
+  #refusal: Refusal | null = null
+  #failures = 0
+  #isUrged = false
+  #isReset = false
+
+  /** The driver verifies the files of `held`, and ends with `handleOpened` or `handleFailed`. */
+  constructor(nowMs: number, held: StateSummary | null) {
+    this.#held = held
+    this.#orphanedAtMs = nowMs + ORPHANED_AFTER_MS
+  }
+
+  /** The state that may be served. */
+  get served(): Stamp | null {
+    return this.#isWhole ? (this.#held?.stamp ?? null) : null
+  }
+
+  get refusal(): Refusal | null {
+    return this.#refusal
+  }
+
+  get isOrphaned(): boolean {
+    return this.#isOrphaned || this.#refusal !== null
+  }
+
+  get isBuilding(): boolean {
+    return this.#step.kind === 'building'
+  }
+
+  /** The served state misses nothing that was committed longer ago than this; null if unknown. */
+  stalenessMs(nowMs: number): number | null {
+    return this.#freshAtMs === null ? null : Math.max(0, nowMs - this.#freshAtMs)
+  }
+
+  /** 0 while the source holds the question, since it answers as soon as it has something new. */
+  lagMs(nowMs: number): number | null {
+    const stalenessMs = this.stalenessMs(nowMs)
+    const isHeld = this.#step.kind === 'asking' && this.#failures === 0 && this.#refusal === null
+    return isHeld && stalenessMs !== null && stalenessMs < HOLD_MS + ANSWER_LATE_MS
+      ? 0
+      : stalenessMs
+  }
+
+  nextDeadlineMs(): number | null {
+    const askAtMs = this.#step.kind === 'resting' ? this.#step.untilMs : Infinity
+    const atMs = Math.min(askAtMs, this.#isOrphaned ? Infinity : this.#orphanedAtMs)
+    return atMs === Infinity ? null : atMs
+  }
+
+  handleOpened(nowMs: number, isWhole: boolean): FollowerEffect | null {
+    this.#isWhole = isWhole
+    return this.#rest(nowMs)
+  }
+
+  handleTimeout(nowMs: number): FollowerEffect | null {
+    this.#isOrphaned = nowMs >= this.#orphanedAtMs
+    if (this.#step.kind !== 'resting' || nowMs < this.#step.untilMs) return null
+    this.#step = { kind: 'asking', sinceMs: nowMs }
+    this.#isUrged = false
+    const isSettled = this.#isWhole && this.#freshAtMs !== null && this.#failures === 0
+    const held = this.#isReset ? null : (this.#held?.stamp ?? null)
+    return { kind: 'ask', held, holdMs: isSettled ? HOLD_MS : 0 }
+  }
+
+  handleAnswer(nowMs: number, answer: SourceAnswer): FollowerEffect | null {
+    if (this.#step.kind !== 'asking') return null
+    const freshAtMs = Math.min(nowMs, this.#step.sinceMs + answer.freshMs)
+    const { stamp, digest, isEmpty } = answer
+    this.#refusal = this.#judge(answer)
+    if (this.#refusal !== null) return this.#rest(nowMs + (this.#isUrged ? 0 : RETRY_MS_MAX))
+    if (stamp.run === this.served?.run && stamp.sequence === this.served.sequence) {
+      this.#confirm(nowMs, freshAtMs)
+      return this.#rest(nowMs)
+    }
+    this.#step = { kind: 'building', state: { stamp, digest, isEmpty }, sinceMs: nowMs, freshAtMs }
+    const isPlain = this.#isWhole && this.#failures === 0 && !this.#isReset
+    return { kind: 'build', mayAppend: isPlain && answer.relation === 'follows' }
+  }
+
+  /** @param isWhole false if damage was found since the state was switched to */
+  handleBuilt(nowMs: number, isWhole: boolean): FollowerEffect | null {
+    if (this.#step.kind !== 'building') return null
+    const { state, sinceMs, freshAtMs } = this.#step
+    this.#held = state
+    this.#isWhole = isWhole
+    this.#confirm(nowMs, freshAtMs)
+    return this.#rest(this.#isUrged ? nowMs : sinceMs + PACE_MS)
+  }
+
+  handleFailed(nowMs: number): FollowerEffect | null {
+    return this.#rest(nowMs + Math.min(RETRY_MS_MAX, RETRY_MS_MIN * 2 ** this.#failures++))
+  }
+
+  /** A read waits for a newer state. */
+  urge(nowMs: number): void {
+    if (this.#failures === 0 && this.#refusal === null) this.#hurry(nowMs)
+  }
+
+  /** The served files are not what they should be. */
+  handleDamage(nowMs: number): void {
+    this.#isWhole = false
+    this.#hurry(nowMs)
+  }
+
+  /** An operator accepts whatever the source has now. */
+  reset(nowMs: number): void {
+    this.#isReset = true
+    this.#refusal = null
+    this.#hurry(nowMs)
+  }
+
+  #judge({ relation, stamp, digest, isEmpty, sharesFiles }: SourceAnswer): Refusal | null {
+    const held = this.#held
+    if (held === null || this.#isReset) return null
+    // The same files under another stamp overwrite nothing.
+    if (digest === held.digest && relation !== 'older-epoch') return null
+    if (relation !== 'follows') return relation
+    if (stamp.identity !== held.stamp.identity) return 'other-database'
+    if (stamp.sequence < held.stamp.sequence) return 'rewound'
+    // New files in the place of an unmounted disk do not make up for those that are gone.
+    const isEmptied = isEmpty || (this.#refusal === 'emptied' && !sharesFiles)
+    return isEmptied && !held.isEmpty ? 'emptied' : null
+  }
+
+  #confirm(nowMs: number, freshAtMs: number): void {
+    this.#freshAtMs = freshAtMs
+    this.#orphanedAtMs = freshAtMs + ORPHANED_AFTER_MS
+    this.#isOrphaned = nowMs >= this.#orphanedAtMs
+    this.#failures = 0
+    this.#isReset = false
+  }
+
+  #hurry(nowMs: number): void {
+    this.#isUrged = true
+    if (this.#step.kind === 'resting') this.#rest(nowMs)
+  }
+
+  #rest(untilMs: number): null {
+    this.#step = { kind: 'resting', untilMs }
+    return null
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * Tells whether a source's data comes from the state that a follower holds. Numbers alone cannot: a
+ * source that was restored from a backup counts on, and overtakes its followers in time.
+ *
+ * So the source keeps a history of its runs. At each start it notes where its file stands, before
+ * it opens it. A follower that had got further in the run before holds commits that are now lost.
+ */
+import type { Mark, Stamp } from './state.ts'
+
+/** A writable DuckDB file, as it is found on disk. */
+export interface Origin {
+  readonly inode: string
+  /** The hash of its headers. */
+  readonly head: string
+  readonly mark: Mark
+}
+
+export interface EndedRun {
+  readonly run: string
+  /** No state of the run has a higher sequence number. */
+  readonly sequence: number
+  /** Where the file stood when the next run began. */
+  readonly mark: Mark | null
+}
+
+export interface History {
+  readonly identity: string
+  readonly epoch: number
+  readonly run: string
+  /** No state has a higher sequence number. */
+  readonly reserved: number
+  /** The oldest first. */
+  readonly ended: readonly EndedRun[]
+  readonly origin: Origin | null
+}
+
+export const RELATIONS = [
+  'follows',
+  'other-database',
+  'older-epoch',
+  'replaced',
+  'rewound',
+] as const
+
+/** How a source stands to the state of a follower. */
+export type Relation = (typeof RELATIONS)[number]
+
+const RUNS_MAX = 1_000
+
+export function firstRun(identity: string, run: string, origin: Origin | null): History {
+  return { identity, epoch: 1, run, reserved: 0, ended: [], origin }
+}
+
+/** Another file in the place of the known one has none of its history, unless it is a true copy. */
+export function nextRun(history: History, run: string, origin: Origin | null): History {
+  const known = history.origin
+  const isSameFile = known?.inode === origin?.inode || known?.head === origin?.head
+  const last = { run: history.run, sequence: history.reserved, mark: origin?.mark ?? null }
+  const ended = isSameFile ? [...history.ended, last].slice(-RUNS_MAX) : []
+  return { ...history, run, ended, origin }
+}
+
+/** Whether the file was replaced or has gone back since it was seen last, within a run. */
+export function isBreak(before: Origin | null, after: Origin | null): boolean {
+  if (before === null || after === null) return false
+  return before.inode !== after.inode || isBehind(after.mark, before.mark)
+}
+
+export function relationTo(held: Stamp, history: History): Relation {
+  if (held.identity !== history.identity) return 'other-database'
+  if (held.epoch > history.epoch) return 'older-epoch'
+  if (held.sequence > history.reserved) return 'rewound'
+  if (held.run === history.run) return 'follows'
+  const end = history.ended.find(({ run }) => run === held.run)
+  if (end === undefined) return 'replaced'
+  const isLost = end.mark !== null && held.mark !== null && isBehind(end.mark, held.mark)
+  return isLost || held.sequence > end.sequence ? 'rewound' : 'follows'
+}
+
+function isBehind(mark: Mark, other: Mark): boolean {
+  return mark.checkpoints === other.checkpoints
+    ? mark.logBytes < other.logBytes
+    : mark.checkpoints < other.checkpoints
+}

@@ -1,0 +1,76 @@
+/**
+ * A state of a database: its files as lists of block hashes, and a stamp that says where the state
+ * stands in the history of the database. Folders and DuckDB files are copied alike.
+ */
+import type { TableSettings } from '../../../engines/file-tables.ts'
+
+/** How far a DuckDB file has got, as its own bytes say. */
+export interface Mark {
+  readonly checkpoints: number
+  readonly logBytes: number
+}
+
+export interface Stamp {
+  /** A random number of up to 20 digits, chosen when the database is first followed. */
+  readonly identity: string
+  /** Rises by one when the writes move to another node. */
+  readonly epoch: number
+  /** Rises with each state, across epochs. */
+  readonly sequence: number
+  /** A random name for the time from one start of the source to the next. */
+  readonly run: string
+  /** Null for a database that the source only reads. */
+  readonly mark: Mark | null
+}
+
+export interface FileEntry {
+  readonly size: number
+  /** SHA-256 of each block, in Base64. */
+  readonly hashes: readonly string[]
+}
+
+/** By path from the folder that holds `Description.root`, with `/` between its names. */
+export type Files = ReadonlyMap<string, FileEntry>
+
+/** What a follower needs to know, apart from the files, to answer as the source does. */
+export interface Description {
+  /** `file` is a single data file. */
+  readonly kind: 'duckdb' | 'folder' | 'file'
+  /** The name of the file or folder. Names of tables and catalogues depend on it. */
+  readonly root: string
+  readonly tables: Readonly<Record<string, TableSettings>>
+  readonly strict: boolean
+  /** The source's version of DuckDB. */
+  readonly duckdb: string
+}
+
+export interface State {
+  readonly stamp: Stamp
+  readonly description: Description
+  readonly files: Files
+  /** Equal digests mean equal files. */
+  readonly digest: string
+}
+
+export interface BlockPlace {
+  readonly file: string
+  readonly index: number
+}
+
+export const NO_FILES: Files = new Map()
+
+export function logNameOf({ root }: Pick<Description, 'root'>): string {
+  return `${root}.wal`
+}
+
+export function bytesOf(files: Files): number {
+  let bytes = 0
+  for (const { size } of files.values()) bytes += size
+  return bytes
+}
+
+export function isSameEntry(a: FileEntry | undefined, b: FileEntry | undefined): boolean {
+  if (a === b) return true
+  if (a === undefined || a.size !== b?.size) return false
+  return a.hashes.every((hash, index) => hash === b.hashes[index])
+}

@@ -1,0 +1,38 @@
+import { errorMessage, MeshError } from '../../base/errors.ts'
+import { isDiskFull } from '../../base/files/full-disk.ts'
+import type { Refusal } from './core/follower-machine.ts'
+
+export function followError(message: string, nextStep: string, cause?: unknown): MeshError {
+  return new MeshError('ERR_FOLLOW', message, { nextStep, cause, details: { started: 'no' } })
+}
+
+/** Explains an error of the file system in the folder of a copy. */
+export function diskError(database: string, folder: string, error: unknown): MeshError {
+  if (isDiskFull(error))
+    return followError(
+      `the disk of ${folder} is too full for the next state of ${database}`,
+      'Free some space there. The copy goes on by itself.',
+      error,
+    )
+  if (error instanceof MeshError) return error
+  return followError(
+    `the copy of ${database} cannot be written: ${errorMessage(error)}`,
+    `Check the disk and the permissions of ${folder}.`,
+    error,
+  )
+}
+
+const REFUSALS: Readonly<Record<Refusal, string>> = {
+  'other-database': 'is another database of that name',
+  'older-epoch': 'is a former primary, which has missed later writes',
+  replaced: 'was replaced by another file',
+  rewound: 'has gone back, and lacks writes that this copy has',
+  emptied: 'has no files any more',
+}
+
+export function refusalError(refusal: Refusal, database: string, source: string): MeshError {
+  return followError(
+    `${database} at ${source} ${REFUSALS[refusal]}, so this copy keeps what it has`,
+    `Put the right data back at ${source}. To accept it as it is and discard this copy's data, run rdb db:follow ${database} --reset here; rdb db:export saves that data first.`,
+  )
+}

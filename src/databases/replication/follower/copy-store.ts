@@ -1,0 +1,243 @@
+/**
+ * The files of a followed database. One slot is served, by way of a symbolic link, and never
+ * changes, except that a log grows by whole commits. The next state is put together in a spare slot
+ * that no query reads any more. Then the link is switched.
+ *
+ * Files are not synced: after a restart they are hashed, and served only if they are right.
+ */
+import { mkdir, readdir, rename, rm, stat, symlink, truncate } from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import { background } from '../../../base/background.ts'
+import { ignoreMissing } from '../../../base/files/atomic-write.ts'
+import { Changes } from '../../../base/time/changes.ts'
+import type { Clock } from '../../../base/time/clock.ts'
+import type { Layout } from '../core/blocks.ts'
+import { type BlockPlace, isSameEntry, logNameOf, type State } from '../core/state.ts'
+import { followError } from '../follow-error.ts'
+import { digestOf } from '../hashes.ts'
+import { type HeldState, writeHeldState } from './held-state.ts'
+import { type BuildOptions, Slot } from './slot.ts'
+
+export interface CopyStoreDeps {
+  readonly database: string
+  readonly folder: string
+  /** Resolves when no query reads the slot that was served until now. Never rejects. */
+  readonly untilReleased: (slot: Slot) => Promise<void>
+  readonly signal: AbortSignal
+  readonly clock: Clock
+}
+
+export interface Served {
+  readonly state: State
+  readonly slot: Slot
+}
+
+export interface Staging extends Pick<BuildOptions, 'fetch' | 'onBytes'> {
+  readonly mayAppend: boolean
+  /** Called just before queries can see the state. */
+  readonly onShowing: () => void
+}
+
+/** Slots of folders share their files, and cost little. */
+const SLOTS_MAX = { duckdb: 3, file: 3, folder: 8 } as const
+const SLOTS_KEPT = 2
+/** After this time, a further slot is better than waiting for the readers of the spare one. */
+const READERS_WAIT_MS = 1_000
+const APPENDED_BYTES_MAX = 8 * 2 ** 20
+
+export class CopyStore {
+  readonly #deps: CopyStoreDeps
+  readonly #released: Changes
+  /** Slots that are not served, the most recently used last. */
+  #spares: Slot[] = []
+  readonly #read = new Set<Slot>()
+  #served: Served | null = null
+  #building: Slot | null = null
+  /** Names of the slots that an earlier run has left. */
+  #left: string[] = []
+  #lastName = 0
+
+  constructor(deps: CopyStoreDeps) {
+    this.#deps = deps
+    this.#released = new Changes(deps.clock)
+  }
+
+  get served(): Served | null {
+    return this.#served
+  }
+
+  /** The path that the engine opens. It leads to whichever slot is served. */
+  pathOf({ root }: Layout): string {
+    return join(this.#deps.folder, 'served', root)
+  }
+
+  /** Finds the slots of an earlier run, and serves the held state if its files are right. */
+  async open(held: HeldState | null): Promise<void> {
+    const { folder, signal } = this.#deps
+    await mkdir(join(folder, 'slots'), { recursive: true, mode: 0o700 })
+    const names = (await readdir(join(folder, 'slots'))).filter((name) => /^\d+$/.test(name))
+    this.#left = names.filter((name) => name !== held?.slot)
+    this.#lastName = Math.max(0, Number(held?.slot ?? 0), ...names.map(Number))
+    if (held === null) return
+    const { stamp, description, digest, logBytes } = held
+    const slot = new Slot(join(folder, 'slots', held.slot), description)
+    const log = slot.pathOf(logNameOf(description))
+    if (((await stat(log).catch(ignoreMissing))?.size ?? 0) > logBytes)
+      await (logBytes === 0 ? rm(log) : truncate(log, logBytes))
+    this.#spares.push(slot)
+    await slot.scan(signal)
+    if (digestOf(slot.files) !== digest) return
+    await this.#link(slot)
+    this.#spares = []
+    this.#served = { state: { stamp, description, digest, files: new Map(slot.files) }, slot }
+  }
+
+  /** Builds a state and serves it. Returns the blocks that were missing; then nothing is served. */
+  async advance(state: State, staging: Staging): Promise<readonly BlockPlace[]> {
+    const served = this.#served
+    if (served !== null && isSameLayout(served.slot.layout, state.description)) {
+      if (state.digest === served.state.digest) return await this.#show(state, served.slot, staging)
+      if (staging.mayAppend && (await this.#append(state, served, staging))) return []
+    }
+    const slot = await this.#freeSlot(state.description)
+    this.#building = slot
+    try {
+      const beside = isSameLayout(served?.slot.layout, slot.layout) ? served?.slot : null
+      const { signal } = this.#deps
+      const missed = await slot.build(state.files, { ...staging, beside: beside ?? null, signal })
+      return missed.length > 0 ? missed : await this.#show(state, slot, staging)
+    } finally {
+      this.#building = null
+    }
+  }
+
+  /** Keeps one spare slot that is near the served one, so that the next switch is quick. */
+  async tidy(): Promise<void> {
+    const { folder, signal } = this.#deps
+    const served = this.#served
+    if (served === null) return
+    if (!this.#spares.some((slot) => isSameLayout(slot.layout, served.slot.layout))) {
+      const nothing = { fetch: () => Promise.resolve(null), onBytes: () => undefined }
+      const spare = this.#newSlot(served.slot.layout)
+      await spare.build(served.state.files, { ...nothing, beside: served.slot, signal })
+    }
+    const surplus = this.#spares.filter((slot) => !this.#read.has(slot)).slice(0, 1 - SLOTS_KEPT)
+    this.#spares = this.#spares.filter((slot) => !surplus.includes(slot))
+    const left = this.#left.splice(0).map((name) => join(folder, 'slots', name))
+    for (const path of [...surplus.map(({ path }) => path), ...left])
+      await rm(path, { recursive: true, force: true })
+  }
+
+  /** Serves nothing until the next state is built, for which all files are hashed again. */
+  handleDamage(): void {
+    if (this.#served !== null) this.#retire(this.#served.slot)
+    this.#served = null
+    for (const slot of this.#spares) slot.distrust()
+  }
+
+  /** Returns the block from the served state or from the one that is being built; or null. */
+  async read(place: BlockPlace, hash: string): Promise<Uint8Array | null> {
+    for (const slot of [this.#building, this.#served?.slot, ...this.#spares]) {
+      const bytes = (await slot?.read(place, hash)) ?? null
+      if (bytes !== null) return bytes
+    }
+    return null
+  }
+
+  has({ file, index }: BlockPlace, hash: string): boolean {
+    return [this.#building, this.#served?.slot].some(
+      (slot) => slot?.files.get(file)?.hashes[index] === hash,
+    )
+  }
+
+  /** Returns false if the state is more than the served one with a longer log. */
+  async #append(state: State, { slot }: Served, staging: Staging): Promise<boolean> {
+    const { kind, root } = state.description
+    const name = logNameOf(state.description)
+    const log = state.files.get(name)
+    const addedBytes = (log?.size ?? 0) - (slot.files.get(name)?.size ?? 0)
+    if (kind !== 'duckdb' || log === undefined || addedBytes <= 0) return false
+    if (
+      addedBytes > APPENDED_BYTES_MAX ||
+      !isSameEntry(slot.files.get(root), state.files.get(root))
+    )
+      return false
+    const end = await slot.fetchEnd(name, log, staging.fetch)
+    if (end === null) return false
+    staging.onShowing()
+    await slot.append(name, log, end)
+    this.#served = { state, slot }
+    await this.#record(state, slot)
+    return true
+  }
+
+  async #show(state: State, slot: Slot, { onShowing }: Staging): Promise<[]> {
+    await this.#record(state, slot)
+    const before = this.#served?.slot
+    onShowing()
+    if (slot !== before) await this.#link(slot)
+    this.#served = { state, slot }
+    this.#spares = this.#spares.filter((spare) => spare !== slot)
+    if (before !== undefined && before !== slot) this.#retire(before)
+    return []
+  }
+
+  #record({ stamp, description, digest, files }: State, slot: Slot): Promise<void> {
+    return writeHeldState(this.#deps.folder, {
+      stamp,
+      description,
+      digest,
+      isEmpty: files.size === 0,
+      slot: nameOf(slot),
+      logBytes: files.get(logNameOf(description))?.size ?? 0,
+    })
+  }
+
+  async #link(slot: Slot): Promise<void> {
+    const path = join(this.#deps.folder, 'served')
+    await rm(`${path}.new`, { force: true })
+    await symlink(join('slots', nameOf(slot)), `${path}.new`, 'dir')
+    await rename(`${path}.new`, path)
+  }
+
+  #retire(slot: Slot): void {
+    if (!this.#spares.includes(slot)) this.#spares.push(slot)
+    this.#read.add(slot)
+    background(
+      this.#deps.untilReleased(slot).then(() => {
+        this.#read.delete(slot)
+        this.#released.notify()
+      }),
+    )
+  }
+
+  async #freeSlot(layout: Layout): Promise<Slot> {
+    const { database, signal } = this.#deps
+    const fitting = (): Slot[] => this.#spares.filter((slot) => isSameLayout(slot.layout, layout))
+    const free = (): Slot | undefined => fitting().findLast((slot) => !this.#read.has(slot))
+    if (fitting().length > 0)
+      await this.#released.until(() => free() !== undefined, READERS_WAIT_MS, signal)
+    const slot = free()
+    if (slot !== undefined) return slot
+    if (fitting().length + 1 < SLOTS_MAX[layout.kind]) return this.#newSlot(layout)
+    throw followError(
+      `queries or transactions still read earlier states of ${database}, so there is no room for the next`,
+      'End them, or wait: the copy goes on by itself. rdb db:transactions shows open transactions.',
+    )
+  }
+
+  #newSlot(layout: Layout): Slot {
+    const name = this.#left.pop() ?? String(++this.#lastName)
+    const slot = new Slot(join(this.#deps.folder, 'slots', name), layout)
+    this.#spares.push(slot)
+    return slot
+  }
+}
+
+function nameOf({ path }: Slot): string {
+  return basename(path)
+}
+
+function isSameLayout(a: Layout | undefined, b: Layout): boolean {
+  return a?.kind === b.kind && a.root === b.root
+}

@@ -1,0 +1,324 @@
+/** Drives the follower's machine: asks the source, builds states, and lets others fetch them. */
+import { background } from '../../../base/background.ts'
+import { MeshError } from '../../../base/errors.ts'
+import type { Log } from '../../../base/log.ts'
+import { Changes } from '../../../base/time/changes.ts'
+import type { Clock } from '../../../base/time/clock.ts'
+import { MachineTimer } from '../../../base/time/machine-timer.ts'
+import { DUCKDB_VERSION, isNewerDuckDb } from '../../../engines/duckdb/version.ts'
+import { chooseSource, type PeerCopy } from '../core/choose-peers.ts'
+import { type FollowerEffect, FollowerMachine } from '../core/follower-machine.ts'
+import { type BlockPlace, bytesOf, type Stamp, type State } from '../core/state.ts'
+import { diskError, followError, refusalError } from '../follow-error.ts'
+import { Fetcher } from '../transfer/fetcher.ts'
+import type {
+  BlockQuestion,
+  FollowSettings,
+  Peers,
+  Publisher,
+  StateAnswer,
+  StateQuestion,
+  Traffic,
+} from '../types.ts'
+import { MISSED_MAX } from '../wire/messages.ts'
+import { CopyStore, type CopyStoreDeps } from './copy-store.ts'
+import { type HeldState, readHeldState } from './held-state.ts'
+
+export interface FollowerDeps extends Pick<CopyStoreDeps, 'database' | 'folder' | 'untilReleased'> {
+  readonly settings: FollowSettings
+  readonly traffic: Traffic
+  /** Makes later queries see the state at `path`. The state counts as served once this resolves. */
+  readonly serve: (state: State, path: string) => Promise<void>
+  /** Called when the follower's readiness, identity or epoch has changed, or it is orphaned. */
+  readonly onChange: () => void
+  readonly clock: Clock
+  readonly log: Log
+}
+
+export interface Progress {
+  readonly doneBytes: number
+  readonly totalBytes: number
+}
+
+/** Longest wait of another follower for a state or block that this one is about to have. */
+const STATE_WAIT_MS = 500
+const BLOCK_WAIT_MS = 30_000
+const LOGGED_AFTER_MS = 2_000
+
+export class Follower implements Publisher {
+  readonly store: CopyStore
+  readonly #deps: FollowerDeps
+  readonly #closing = new AbortController()
+  /** Notified after each block and each step. */
+  readonly #changes: Changes
+  readonly #machine: FollowerMachine
+  readonly #timer: MachineTimer
+  readonly #held: HeldState | null
+  #connected: { readonly peers: Peers; readonly fetcher: Fetcher } | null = null
+  #answered: { readonly state: State; readonly source: PeerCopy } | null = null
+  #missed: readonly BlockPlace[] = []
+  /** The newest state that a query may have seen. */
+  #shown: Stamp | null = null
+  #progress: Progress | null = null
+  #failure: { readonly error: MeshError; readonly sinceMs: number; isLogged: boolean } | null = null
+  #step: Promise<void> = Promise.resolve()
+  #announced = ''
+
+  private constructor(deps: FollowerDeps, held: HeldState | null) {
+    const { clock } = deps
+    this.#deps = deps
+    this.#held = held
+    this.#changes = new Changes(clock)
+    this.store = new CopyStore({ ...deps, signal: this.#closing.signal })
+    this.#machine = new FollowerMachine(clock.nowMs(), held)
+    this.#timer = new MachineTimer(clock, this.#machine, (nowMs) => {
+      this.#perform(this.#machine.handleTimeout(nowMs))
+    })
+  }
+
+  /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
+  static async open(deps: FollowerDeps): Promise<Follower> {
+    return new Follower(deps, await readHeldState(deps.folder))
+  }
+
+  /** Verifies the files of the last run and serves them, then follows the source. */
+  start(peers: Peers): void {
+    if (this.#connected !== null) return
+    const { signal } = this.#closing
+    const fetcher = new Fetcher({ ...this.#deps, ...this.#deps.settings, peers, signal })
+    this.#connected = { peers, fetcher }
+    this.#run(async () => {
+      await this.store.open(this.#held)
+      const state = this.store.served?.state
+      this.#shown = state?.stamp ?? null
+      if (state !== undefined) await this.#deps.serve(state, this.store.pathOf(state.description))
+      else if (this.#held !== null) this.#logDamage()
+      return this.#machine.handleOpened(this.#deps.clock.nowMs(), state !== undefined)
+    })
+  }
+
+  /** The state that every query sees; null while none may be served. */
+  get served(): Stamp | null {
+    return this.#machine.served
+  }
+
+  /** No query has seen a later state than this. */
+  get shown(): Stamp | null {
+    return this.#shown
+  }
+
+  get isOrphaned(): boolean {
+    return this.#machine.isOrphaned
+  }
+
+  /** Whether the source has another history, so that positions cannot be compared. */
+  get isRefusing(): boolean {
+    return this.#machine.refusal !== null
+  }
+
+  get lagMs(): number | null {
+    return this.#machine.lagMs(this.#deps.clock.nowMs())
+  }
+
+  get stalenessMs(): number | null {
+    return this.#machine.stalenessMs(this.#deps.clock.nowMs())
+  }
+
+  /** Null unless a state is being built. */
+  get progress(): Progress | null {
+    return this.#progress
+  }
+
+  /** Why the follower does not advance; null if it does. */
+  get problem(): MeshError | null {
+    const { refusal } = this.#machine
+    if (refusal === null) return this.#failure?.error ?? null
+    return refusalError(refusal, this.#deps.database, this.#answered?.source.name ?? 'the source')
+  }
+
+  /** Hurries, and returns whether the condition holds within the time. */
+  async until(holds: () => boolean, withinMs: number, signal?: AbortSignal): Promise<boolean> {
+    if (holds()) return true
+    this.#machine.urge(this.#deps.clock.nowMs())
+    this.#perform(null)
+    return await this.#changes.until(holds, withinMs, signal)
+  }
+
+  /** Accepts whatever the source has, in place of the own data. */
+  reset(): void {
+    this.#machine.reset(this.#deps.clock.nowMs())
+    this.#perform(null)
+  }
+
+  /** Stops serving until the files are right again. */
+  handleDamage(): void {
+    if (this.served === null) return
+    this.#logDamage()
+    this.store.handleDamage()
+    this.#machine.handleDamage(this.#deps.clock.nowMs())
+    this.#perform(null)
+  }
+
+  /** Answers for an export. Followers ask the source, which alone knows the history. */
+  answerState({ held }: StateQuestion): Promise<StateAnswer> {
+    const state = this.served === null ? undefined : this.store.served?.state
+    if (state === undefined || held !== null) {
+      const message = `that copy of ${this.#deps.database} is a follower, and not its source`
+      return Promise.reject(followError(message, 'Wait: the copy goes on by itself.'))
+    }
+    return Promise.resolve({ state, relation: 'follows', freshMs: -(this.stalenessMs ?? 1e12) })
+  }
+
+  async answerBlock(question: BlockQuestion, signal: AbortSignal): Promise<Uint8Array | null> {
+    const { file, index, hash, sequence, mayWait } = question
+    const isHere = (): boolean => this.store.has(question, hash)
+    const isComing = (): boolean =>
+      this.#machine.isBuilding && this.#answered?.state.files.get(file)?.hashes[index] === hash
+    const isAhead = (): boolean => (this.#answered?.state.stamp.sequence ?? -1) >= sequence
+    if (mayWait && this.problem === null) {
+      await this.#changes.until(() => isHere() || isComing() || isAhead(), STATE_WAIT_MS, signal)
+      await this.#changes.until(() => isHere() || !isComing(), BLOCK_WAIT_MS, signal)
+    }
+    return await this.store.read(question, hash)
+  }
+
+  async close(): Promise<void> {
+    this.#timer.stop()
+    this.#closing.abort()
+    await this.#step
+  }
+
+  #perform(effect: FollowerEffect | null): void {
+    if (this.#connected === null || this.#closing.signal.aborted) return
+    const { peers, fetcher } = this.#connected
+    if (effect?.kind === 'ask') this.#run(() => this.#ask(effect, peers, fetcher))
+    else if (effect?.kind === 'build') this.#run(() => this.#build(effect.mayAppend, fetcher))
+    this.#timer.rearm()
+    this.#changes.notify()
+    const { served, isOrphaned } = this
+    const announced = `${served?.identity} ${served?.epoch} ${isOrphaned}`
+    if (announced === this.#announced) return
+    this.#announced = announced
+    this.#deps.onChange()
+  }
+
+  /** Runs a step after the last has tidied up, and passes its end to the machine. */
+  #run(step: () => Promise<FollowerEffect | null>): void {
+    const { database, folder, clock } = this.#deps
+    const handleError = (error: unknown): null => {
+      if (!this.#closing.signal.aborted) this.#noteFailure(diskError(database, folder, error))
+      this.#machine.handleFailed(clock.nowMs())
+      return null
+    }
+    this.#step = this.#step
+      .then(step)
+      .catch(handleError)
+      .then((effect) => this.#perform(effect))
+    background(this.#step)
+  }
+
+  async #ask(
+    { held, holdMs }: Extract<FollowerEffect, { kind: 'ask' }>,
+    peers: Peers,
+    fetcher: Fetcher,
+  ): Promise<FollowerEffect | null> {
+    const { database, clock, log } = this.#deps
+    const source = chooseSource(peers.copies(), peers.sourceInUse())
+    if (source?.isUp !== true) throw peers.unfit() ?? noSourceError(database, source)
+    const missed = this.#missed.slice(0, MISSED_MAX)
+    const { state, ...answer } = await fetcher.askState(source, { held, holdMs, missed })
+    const { stamp, digest, files, description } = state
+    if (description.kind === 'duckdb' && isNewerDuckDb(description.duckdb))
+      throw followError(
+        `${source.name} writes ${database} with DuckDB ${description.duckdb}, which ${DUCKDB_VERSION} may misread`,
+        'Upgrade this node. Upgrade followers before their source.',
+      )
+    this.#missed = []
+    this.#answered = { state, source }
+    const own = this.store.served?.state.files
+    const sharesFiles = this.isRefusing && [...files.keys()].some((file) => own?.has(file) === true)
+    const summary = { ...answer, stamp, digest, isEmpty: files.size === 0, sharesFiles }
+    const wasRefusing = this.isRefusing
+    const effect = this.#machine.handleAnswer(clock.nowMs(), summary)
+    if (effect === null) this.#noteSuccess()
+    const { problem } = this
+    if (problem !== null && this.isRefusing && !wasRefusing)
+      log.warn({ database }, `${problem.message}. ${problem.nextStep}`)
+    return effect
+  }
+
+  async #build(mayAppend: boolean, fetcher: Fetcher): Promise<FollowerEffect | null> {
+    const { database, serve, clock, log } = this.#deps
+    if (this.#answered === null) throw new Error('no state was answered')
+    const { state, source } = this.#answered
+    const progress = { doneBytes: 0, totalBytes: bytesOf(state.files) }
+    const isFirst = this.served === null
+    this.#progress = progress
+    try {
+      this.#missed = await this.store.advance(state, {
+        mayAppend,
+        fetch: fetcher.blocksOf(state.stamp, source),
+        onBytes: (bytes) => {
+          progress.doneBytes += bytes
+          this.#changes.notify()
+        },
+        onShowing: () => {
+          this.#shown = state.stamp
+        },
+      })
+    } finally {
+      this.#progress = null
+    }
+    if (this.#missed.length > 0)
+      throw followError(
+        `${database} changes at ${source.name} faster than it arrives here`,
+        'Wait: what has arrived is kept. If it lasts, raise the bandwidth, or write less.',
+      )
+    await serve(state, this.store.pathOf(state.description))
+    this.#noteSuccess()
+    if (isFirst)
+      log.info({ database, ...progress }, `The copy of ${database} is whole, and is served.`)
+    this.#perform(this.#machine.handleBuilt(clock.nowMs(), this.store.served?.state === state))
+    await this.store.tidy().catch((error: unknown) => {
+      log.debug({ database, err: error }, 'no spare copy was made; the next state reports why')
+    })
+    return null
+  }
+
+  /** Most failures pass at once, as when a peer restarts. Only those that last are logged. */
+  #noteFailure(error: MeshError): void {
+    const { database, clock, log } = this.#deps
+    const known = this.#failure
+    const isLogged = known?.isLogged === true && known.error.message === error.message
+    this.#failure = { error, sinceMs: known?.sinceMs ?? clock.nowMs(), isLogged }
+    if (isLogged || clock.nowMs() - this.#failure.sinceMs < LOGGED_AFTER_MS) return
+    this.#failure.isLogged = true
+    log.warn({ database }, `${database} is not followed: ${error.message}. ${error.nextStep}`)
+  }
+
+  #noteSuccess(): void {
+    const { database, log } = this.#deps
+    if (this.#failure?.isLogged === true) log.info({ database }, `${database} is followed again.`)
+    this.#failure = null
+  }
+
+  #logDamage(): void {
+    const { database, folder, log } = this.#deps
+    log.warn(
+      { database },
+      `Files in ${folder} have changed. ${database} is served again once they are mended.`,
+    )
+  }
+}
+
+function noSourceError(database: string, source: PeerCopy | null): MeshError {
+  return source === null
+    ? followError(
+        `no member serves ${database} from files of its own`,
+        'Start the node that has it, or check the name with rdb db:list. The copy then begins by itself.',
+      )
+    : followError(
+        `${source.name}, the source of ${database}, is down`,
+        'Start that node. The copy goes on by itself.',
+      )
+}

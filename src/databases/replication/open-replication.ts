@@ -1,0 +1,113 @@
+/** Connects the local copies to the mesh, and answers the peers that fetch from them. */
+import { background } from '../../base/background.ts'
+import type { Stoppable } from '../../base/closers.ts'
+import { toError } from '../../base/errors.ts'
+import type { PlaneDeps } from '../../base/plane.ts'
+import type { ByteStream } from '../../base/streams/streams.ts'
+import type { LatencyPlane } from '../../mesh/latency/open-latency.ts'
+import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
+import type { Database, RemoteCopy } from '../database.ts'
+import type { Databases } from '../databases.ts'
+import type { PeerCopy } from './core/choose-peers.ts'
+import { followError } from './follow-error.ts'
+import type { Replica } from './replica.ts'
+import { ReplicatedEngine } from './replicated-engine.ts'
+import type { ServedLink } from './transfer/served-link.ts'
+import { COPIES_PROTOCOL, type Peers } from './types.ts'
+
+export interface ReplicationDeps extends PlaneDeps {
+  readonly membership: MembershipPlane
+  readonly latency: Pick<LatencyPlane, 'health'>
+  readonly databases: Databases
+}
+
+export interface Replication extends Stoppable {
+  readonly counters: { readonly dropped: number }
+  /** Lets the followers begin. Call it once peers are answered. */
+  start(): void
+}
+
+/** A peer has a stream for each database that it follows, and some for exports. */
+const STREAMS_MAX = 300
+
+export function replicaOf({ local }: Pick<Database, 'local'>): Replica | null {
+  return local?.engine instanceof ReplicatedEngine ? local.engine.replica : null
+}
+
+export async function openReplication(deps: ReplicationDeps): Promise<Replication> {
+  const { membership, databases, clock } = deps
+  const counters = { dropped: 0 }
+  const links = new Set<ServedLink>()
+
+  const copyFor = ({ remote }: ByteStream, name: string): Replica => {
+    membership.permissions.check('queries', { remote, visited: [] })
+    const replica = replicaOf(databases.get(name))
+    if (replica !== null) return replica
+    const message = `${membership.self.name} has no files of ${name}`
+    throw followError(message, 'Register the database there again. The copy goes on by itself.')
+  }
+  const serve = async (stream: ByteStream): Promise<void> => {
+    const { ServedLink } = await import('./transfer/served-link.ts')
+    const link = new ServedLink(stream, {
+      copyOf: (name) => copyFor(stream, name),
+      onDropped: () => counters.dropped++,
+      clock,
+    })
+    if (link.signal.aborted) return
+    links.add(link)
+    link.signal.addEventListener('abort', () => links.delete(link))
+  }
+  await membership.mesh.handle(
+    COPIES_PROTOCOL,
+    (stream) => background(serve(stream), (error) => stream.abort(toError(error))),
+    { inboundStreamsMax: STREAMS_MAX, isDirect: true },
+  )
+
+  const startAll = (): void => {
+    for (const database of databases.served())
+      replicaOf(database)?.start(peersOf(database.name, deps))
+  }
+  return {
+    counters,
+    start: () => {
+      databases.listeners.add({ handleOffers: startAll })
+      startAll()
+    },
+    stop: () => {
+      for (const link of links) link.close()
+    },
+  }
+}
+
+export function peersOf(name: string, { membership, latency, databases }: ReplicationDeps): Peers {
+  const copyOf = ({ peerId, offer: { role, server }, state }: RemoteCopy): PeerCopy => ({
+    peerId,
+    name: membership.nameOf(peerId),
+    isUp: state !== 'failed' && state !== 'left',
+    takesWrites: role === 'primary',
+    part:
+      server === undefined ? 'plain' : server.report?.state === 'primary' ? 'source' : 'follower',
+    identity: server?.report?.system ?? null,
+    roundTripMs: latency.health.latencyTo(peerId),
+  })
+  const allowed = (): RemoteCopy[] =>
+    databases
+      .get(name)
+      .remoteCopies()
+      .filter(({ peerId }) => membership.access.isAllowed(peerId))
+  return {
+    self: membership.self,
+    streams: membership.mesh,
+    copies: () => allowed().flatMap((copy) => (copy.offer.engine === 'duckdb' ? copyOf(copy) : [])),
+    sourceInUse: () => databases.get(name).primary?.peerId ?? null,
+    unfit: () => {
+      const kinds = allowed().map(({ offer }) => offer.engine)
+      if (kinds.length === 0 || kinds.includes('duckdb')) return null
+      return followError(
+        `${name} is served by the engine ${kinds[0]}, and only DuckDB files and data files can be followed`,
+        `Run rdb db:unfollow ${name}. For PostgreSQL, set up a replica with pg_basebackup.`,
+      )
+    },
+    claimIfVacant: () => databases.get(name).promoteIfVacant(),
+  }
+}

@@ -1,0 +1,142 @@
+/**
+ * The engine of a DuckDB file or of data files, as the rest of the node sees it. It has positions
+ * and a lag from the moment at which its copy follows another or is followed.
+ */
+import { type MeshError, notStarted } from '../../base/errors.ts'
+import type {
+  Access,
+  BeginOptions,
+  DatabaseRole,
+  EngineRequest,
+  EngineTransaction,
+  FailoverServer,
+  QueryEngine,
+} from '../../engines/engine.ts'
+import type { TableDigest, TableReport } from '../../engines/file-tables.ts'
+import type { EngineResult } from '../../query-protocol/results/encoded-result.ts'
+import { positionText } from './copy-positions.ts'
+import type { Replica } from './replica.ts'
+
+export class ReplicatedEngine implements QueryEngine {
+  readonly kind = 'duckdb'
+  readonly database: string
+  readonly replica: Replica
+  /** Classifies statements until a follower has its first state. */
+  readonly #parser: Pick<QueryEngine, 'classify'>
+
+  constructor(replica: Replica, parser: Pick<QueryEngine, 'classify'>) {
+    this.database = replica.database
+    this.replica = replica
+    this.#parser = parser
+  }
+
+  get role(): DatabaseRole {
+    return this.replica.role
+  }
+
+  get isReadOnly(): boolean {
+    return this.replica.engine?.isReadOnly ?? false
+  }
+
+  get isStrict(): QueryEngine['isStrict'] {
+    return this.replica.engine?.isStrict
+  }
+
+  get failover(): FailoverServer | undefined {
+    return this.replica.positions ?? undefined
+  }
+
+  get awaitPosition(): QueryEngine['awaitPosition'] {
+    const { positions } = this.replica
+    return positions?.untilReached.bind(positions)
+  }
+
+  get currentPosition(): QueryEngine['currentPosition'] {
+    const { positions } = this.replica
+    return positions?.current.bind(positions)
+  }
+
+  lagMs(): number | null {
+    return this.replica.positions?.lagMs() ?? null
+  }
+
+  isReady(): boolean {
+    const { part, engine } = this.replica
+    return part?.follower?.served !== null && engine?.isReady() === true
+  }
+
+  refusal(): MeshError | null {
+    return this.replica.unready ?? this.replica.engine?.refusal() ?? null
+  }
+
+  problem(): MeshError | null {
+    return this.replica.part?.follower?.problem ?? null
+  }
+
+  onChange(listener: () => void): () => void {
+    return this.replica.onChange(listener)
+  }
+
+  async dataVersion(): Promise<string | null> {
+    const follower = this.replica.part?.follower
+    const version = (await this.replica.engine?.dataVersion()) ?? null
+    return follower?.served === follower?.shown ? version : null
+  }
+
+  classify(sql: string, signal?: AbortSignal): Promise<Access> {
+    const { part, engine } = this.replica
+    return ((part?.follower?.served === null ? null : engine) ?? this.#parser).classify(sql, signal)
+  }
+
+  tablesOf(sql: string): readonly string[] {
+    return this.replica.engine?.tablesOf(sql) ?? []
+  }
+
+  async tables(): Promise<readonly TableReport[]> {
+    return await this.#serving().tables()
+  }
+
+  /** A follower's files are verified by their hashes, and its lag is no difference. */
+  async tableDigests(): Promise<readonly TableDigest[] | null> {
+    return this.replica.part?.follower === undefined ? await this.#serving().tableDigests() : null
+  }
+
+  execute(request: EngineRequest): Promise<EngineResult> {
+    const { engine, part } = this.replica
+    return part === null && engine !== null ? engine.execute(request) : this.#execute(request)
+  }
+
+  async #execute(request: EngineRequest): Promise<EngineResult> {
+    const { gate } = this.replica
+    const endedBefore = gate.ended
+    const result = await this.#serving().execute(request)
+    if (request.wantsPosition !== true || gate.ended === endedBefore) return result
+    return { ...result, position: () => this.#writtenPosition() }
+  }
+
+  async begin(options: BeginOptions): Promise<EngineTransaction> {
+    const transaction = await this.#serving().begin(options)
+    if (options.wantsPosition !== true || options.access === 'read') return transaction
+    return {
+      execute: (request) => transaction.execute(request),
+      commit: () => transaction.commit(),
+      rollback: () => transaction.rollback(),
+      position: () => this.#writtenPosition(),
+    }
+  }
+
+  close(): Promise<void> {
+    return this.replica.close()
+  }
+
+  #writtenPosition(): string | null {
+    const source = this.replica.part?.source
+    return source === undefined ? null : positionText(source.position())
+  }
+
+  #serving(): NonNullable<Replica['engine']> {
+    const { unready, engine } = this.replica
+    if (unready === null && engine !== null) return engine
+    throw notStarted('ERR_NOT_SERVING', unready?.message ?? `${this.database} is not open`)
+  }
+}

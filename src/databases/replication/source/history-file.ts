@@ -1,0 +1,58 @@
+/** The history of a source, and where its DuckDB file stands. */
+import { mkdir, realpath, stat } from 'node:fs/promises'
+import * as z from 'zod'
+import { ignoreMissing } from '../../../base/files/atomic-write.ts'
+import { readJsonFile, writeJsonFile } from '../../../base/files/json-file.ts'
+import { DUCKDB_HEAD_BYTES } from '../core/blocks.ts'
+import type { History, Origin } from '../core/lineage.ts'
+import { hashOf, readRange, withFile } from '../hashes.ts'
+import { historyPathOf } from '../paths.ts'
+import { markSchema, stampSchema } from '../wire/messages.ts'
+
+const { identity, epoch, run, sequence, mark } = stampSchema.shape
+
+export const historySchema = z.object({
+  identity,
+  epoch,
+  run,
+  reserved: sequence,
+  ended: z.array(z.object({ run, sequence, mark })).readonly(),
+  origin: z.object({ inode: z.string(), head: z.string(), mark: markSchema }).nullable(),
+})
+
+const HISTORY_BYTES_MAX = 2 ** 20
+/** A checkpoint writes its number into one of two headers, by turns. */
+const CHECKPOINT_NUMBER_OFFSETS = [4096 + 8, 2 * 4096 + 8]
+
+/** @throws MeshError ERR_DATA_DIR_UNUSABLE */
+export function readHistory(folder: string): Promise<History | null> {
+  return readJsonFile(historyPathOf(folder), {
+    bytesMax: HISTORY_BYTES_MAX,
+    read: (fields) => historySchema.safeParse(fields).data ?? null,
+    nextStep: 'Delete it, then run rdb db:follow --reset at the followers of this database.',
+  })
+}
+
+/** @throws MeshError ERR_DATA_DIR_UNUSABLE */
+export async function writeHistory(folder: string, history: History): Promise<void> {
+  await mkdir(folder, { recursive: true, mode: 0o700 })
+  await writeJsonFile(historyPathOf(folder), history)
+}
+
+/** @param head the three headers of a DuckDB file */
+export async function originOf(inode: bigint, head: Buffer, logBytes: number): Promise<Origin> {
+  const numbers = CHECKPOINT_NUMBER_OFFSETS.map((offset) =>
+    head.length < DUCKDB_HEAD_BYTES ? 0 : Number(BigInt.asUintN(52, head.readBigUInt64LE(offset))),
+  )
+  const mark = { checkpoints: Math.max(...numbers), logBytes }
+  return { inode: String(inode), head: await hashOf(head), mark }
+}
+
+/** Reads where a DuckDB file stands while no engine writes it. */
+export function readOrigin(path: string): Promise<Origin> {
+  return withFile(path, 'r', async (file) => {
+    const head = await readRange(file, { offset: 0, length: DUCKDB_HEAD_BYTES })
+    const log = await stat(`${await realpath(path)}.wal`).catch(ignoreMissing)
+    return await originOf((await file.stat({ bigint: true })).ino, head, log?.size ?? 0)
+  })
+}

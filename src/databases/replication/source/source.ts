@@ -1,0 +1,243 @@
+/**
+ * The copy that others follow. It takes a state only when a follower asks for one, so that many
+ * commits share a state, and nothing is hashed while nobody follows.
+ *
+ * The position of a write is the sequence number of the next state that will be taken.
+ */
+import { randomBytes } from 'node:crypto'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Log } from '../../../base/log.ts'
+import { Changes } from '../../../base/time/changes.ts'
+import type { Clock } from '../../../base/time/clock.ts'
+import { unlessAborted } from '../../../base/unless-aborted.ts'
+import { blockRange } from '../core/blocks.ts'
+import {
+  firstRun,
+  type History,
+  isBreak,
+  nextRun,
+  type Origin,
+  relationTo,
+} from '../core/lineage.ts'
+import type { BlockPlace, Description, Stamp, State } from '../core/state.ts'
+import { diskError } from '../follow-error.ts'
+import { digestOf } from '../hashes.ts'
+import type { BlockQuestion, Publisher, StateAnswer, StateQuestion } from '../types.ts'
+import type { Capture, CaptureDeps } from './capture.ts'
+import { readHistory, readOrigin, writeHistory } from './history-file.ts'
+
+export interface SourceDeps {
+  readonly database: string
+  /** The folder for the history. */
+  readonly folder: string
+  /** The served file or folder. */
+  readonly path: string
+  readonly description: Description
+  readonly isWritable: boolean
+  readonly capture: (deps: CaptureDeps) => Capture
+  /** Whether a write may commit at any moment. */
+  readonly isWriting: () => boolean
+  readonly clock: Clock
+  readonly log: Log
+}
+
+/** Sequence numbers are reserved on disk this many at a time. A crash skips the rest. */
+const RESERVED = 1_000
+/** Followers may still fetch the blocks of this many states. */
+const RECENT_STATES = 8
+const SUSPECTS_MAX = 4_096
+
+export class Source implements Publisher {
+  readonly #deps: SourceDeps
+  readonly #capture: Capture
+  readonly #closing = new AbortController()
+  readonly #changes: Changes
+  #history: History
+  #isSaved = false
+  /** The newest last. */
+  #recent: State[] = []
+  /** The sequence number of the next state that is begun. */
+  #next: number
+  /** Since when the newest state may lack a commit; null if it lacks none. */
+  #changedAtMs: number | null = -Infinity
+  /** Whether `#next` was given out as a position, so that such a state must come. */
+  #isPromised = true
+  #suspects: BlockPlace[] = []
+  #taking: Promise<{ readonly state: State; readonly freshAtMs: number }> | null = null
+
+  private constructor(deps: SourceDeps, history: History) {
+    this.#deps = deps
+    this.#history = history
+    this.#next = history.reserved + 1
+    this.#changes = new Changes(deps.clock)
+    this.#capture = deps.capture({
+      ...deps,
+      layout: deps.description,
+      onChange: () => this.handleChange(),
+      signal: this.#closing.signal,
+    })
+  }
+
+  /**
+   * Begins a run. For a source that has a history, call it before the engine opens the file.
+   * @throws MeshError ERR_DATA_DIR_UNUSABLE
+   */
+  static async open(deps: SourceDeps): Promise<Source> {
+    const known = await readHistory(deps.folder)
+    const origin = deps.isWritable ? await readOrigin(deps.path) : null
+    const identity = String(randomBytes(8).readBigUInt64BE())
+    const history =
+      known === null ? firstRun(identity, newRun(), origin) : nextRun(known, newRun(), origin)
+    const source = new Source(deps, history)
+    // A full disk must not keep the database from being served. Taking a state tries again.
+    await source.#save(history).catch((error: unknown) => {
+      if (known === null) throw error
+    })
+    return source
+  }
+
+  get history(): History {
+    return this.#history
+  }
+
+  /** The newest state that was taken; null before the first. */
+  get state(): State | null {
+    return this.#recent.at(-1) ?? null
+  }
+
+  /** Call it after each write, before its client hears of it. */
+  handleChange(): void {
+    this.#changedAtMs ??= this.#deps.clock.nowMs()
+    this.#changes.notify()
+  }
+
+  /** Returns the position of a state that has all that a read here would see now. */
+  position(): Pick<Stamp, 'identity' | 'epoch' | 'sequence'> {
+    const { identity, epoch } = this.#history
+    if (this.#changedAtMs === null && this.#taking === null && !this.#deps.isWriting())
+      return { identity, epoch, sequence: this.#next - 1 }
+    this.#isPromised = true
+    this.handleChange()
+    return { identity, epoch, sequence: this.#next }
+  }
+
+  /** Like `position`, after the file system's pending reports of changes have arrived. */
+  async settledPosition(): Promise<Pick<Stamp, 'identity' | 'epoch' | 'sequence'>> {
+    if (!this.#deps.isWritable) await nextTurn().then(() => nextTurn())
+    return this.position()
+  }
+
+  /** Returns a state with all that was committed before the call. @throws MeshError ERR_FOLLOW */
+  async latest(): Promise<State> {
+    await this.#taking?.catch(() => undefined)
+    return (await this.#current()).state
+  }
+
+  async answerState(
+    { held, holdMs, missed }: StateQuestion,
+    signal: AbortSignal,
+  ): Promise<StateAnswer> {
+    const askedMs = this.#deps.clock.nowMs()
+    if (missed.length > 0) {
+      this.#suspects = [...this.#suspects, ...missed].slice(-SUSPECTS_MAX)
+      this.handleChange()
+    }
+    const hasNews = (): boolean =>
+      this.#changedAtMs !== null ||
+      this.#taking !== null ||
+      this.state?.stamp.sequence !== held?.sequence
+    await this.#changes.until(hasNews, holdMs, signal)
+    const { state, freshAtMs } = await unlessAborted(this.#current(), signal)
+    const relation = held === null ? 'follows' : relationTo(held, this.#history)
+    return { state, relation, freshMs: freshAtMs - askedMs }
+  }
+
+  async answerBlock({ file, index, hash }: BlockQuestion): Promise<Uint8Array | null> {
+    const { description, database, path } = this.#deps
+    const entry = this.#recent
+      .map(({ files }) => files.get(file))
+      .findLast((known) => known?.hashes[index] === hash)
+    if (entry === undefined) return null
+    const range = blockRange(description, file, entry.size, index)
+    return await this.#capture.read(file, range, hash).catch((error: unknown) => {
+      throw diskError(database, path, error)
+    })
+  }
+
+  /** Call it after the engine has closed the file, so that its last checkpoint is known. */
+  async close(): Promise<void> {
+    const { isWritable, path, database, log } = this.#deps
+    this.#closing.abort()
+    await this.#taking?.catch(() => undefined)
+    try {
+      const known = this.#history.origin
+      const found = isWritable ? await readOrigin(path) : null
+      const origin = isBreak(known, found) ? known : found
+      await this.#save({ ...this.#history, origin, reserved: this.#next })
+    } catch (error) {
+      log.debug({ database, err: error }, 'the end of the run was not recorded, as after a crash')
+    }
+  }
+
+  /** Shares a state that is being taken, although a commit may have come since it was begun. */
+  #current(): Promise<{ readonly state: State; readonly freshAtMs: number }> {
+    const { database, folder, clock } = this.#deps
+    const { state } = this
+    if (this.#taking === null && this.#changedAtMs === null && state !== null)
+      return Promise.resolve({ state, freshAtMs: clock.nowMs() })
+    this.#taking ??= this.#take()
+      .catch((error: unknown) => {
+        this.#isPromised = true
+        this.#changedAtMs = -Infinity
+        throw diskError(database, folder, error)
+      })
+      .finally(() => {
+        this.#taking = null
+      })
+    return this.#taking
+  }
+
+  async #take(): Promise<{ readonly state: State; readonly freshAtMs: number }> {
+    const { description, clock } = this.#deps
+    const sequence = this.#next++
+    const wasPromised = this.#isPromised
+    this.#isPromised = false
+    this.#changedAtMs = null
+    const { files, origin } = await this.#capture.take(this.#suspects.splice(0))
+    const last = this.state
+    const digest = files === last?.files ? last.digest : digestOf(files)
+    const freshAtMs = this.#changedAtMs ?? clock.nowMs()
+    if (digest === last?.digest && !wasPromised && !this.#isPromised) {
+      this.#next--
+      return { state: last, freshAtMs }
+    }
+    await this.#advance(sequence, origin)
+    const { identity, epoch, run } = this.#history
+    const stamp = { identity, epoch, sequence, run, mark: origin?.mark ?? null }
+    const state = { stamp, description, files, digest }
+    this.#recent = [...this.#recent.slice(1 - RECENT_STATES), state]
+    return { state, freshAtMs }
+  }
+
+  /** Makes the history cover a state, and saves it if the next start depends on that. */
+  async #advance(sequence: number, origin: Origin | null): Promise<void> {
+    const before = this.#history
+    const isNewRun = this.state !== null && isBreak(before.origin, origin)
+    const history = isNewRun ? nextRun(before, newRun(), origin) : { ...before, origin }
+    // One more is needed for the position of a write that comes after this state.
+    const isUsedUp = sequence + 1 >= history.reserved
+    if (isNewRun || isUsedUp || !this.#isSaved || origin?.head !== before.origin?.head)
+      await this.#save(isUsedUp ? { ...history, reserved: sequence + RESERVED } : history)
+    else this.#history = history
+  }
+
+  async #save(history: History): Promise<void> {
+    await writeHistory(this.#deps.folder, history)
+    this.#history = history
+    this.#isSaved = true
+  }
+}
+
+function newRun(): string {
+  return randomBytes(8).toString('hex')
+}

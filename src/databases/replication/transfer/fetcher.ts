@@ -1,0 +1,148 @@
+/** Gets the states of one database from a peer, and their blocks from the nearest that has them. */
+import { MeshError } from '../../../base/errors.ts'
+import { Semaphore } from '../../../base/semaphore.ts'
+import { type Clock, pause } from '../../../base/time/clock.ts'
+import { type BlockPeer, chooseBlockPeers, type PeerCopy } from '../core/choose-peers.ts'
+import type { BlockPlace, Stamp } from '../core/state.ts'
+import { TransferPace } from '../core/transfer-pace.ts'
+import { hashOf } from '../hashes.ts'
+import type { Peers, StateAnswer, StateQuestion, Traffic } from '../types.ts'
+import { Link } from './link.ts'
+import { REQUESTS_MAX } from './served-link.ts'
+
+export interface WantedBlock extends BlockPlace {
+  readonly hash: string
+  readonly length: number
+  /** Bytes with which the block probably begins, because its file has grown. */
+  readonly start: Uint8Array | null
+}
+
+/** Returns bytes with the block's hash, or null if nobody has them any more. */
+export type FetchBlock = (block: WantedBlock) => Promise<Uint8Array | null>
+
+export interface FetcherDeps {
+  readonly database: string
+  readonly peers: Peers
+  readonly bandwidthBytes: number | null
+  readonly traffic: Traffic
+  readonly signal: AbortSignal
+  readonly clock: Clock
+}
+
+/** The rest of a log is cheaper from the source than by way of a follower. */
+const SMALL_BYTES = 4_096
+/** A follower that has failed to answer is not asked for this long. */
+const AVOIDED_MS = 10_000
+
+export class Fetcher {
+  readonly #deps: FetcherDeps
+  readonly #links = new Map<string, Promise<Link>>()
+  readonly #avoidedUntilMs = new Map<string, number>()
+  readonly #pace: TransferPace
+  /** Waiting callers are bounded by the builder of a state. */
+  readonly #requests = new Semaphore({ slots: REQUESTS_MAX - 1, waitingMax: Infinity })
+  readonly #turns = new Semaphore({ slots: 1, waitingMax: Infinity })
+
+  constructor(deps: FetcherDeps) {
+    this.#deps = deps
+    this.#pace = new TransferPace(deps.bandwidthBytes)
+    deps.signal.addEventListener('abort', () => this.#closeLinks(() => true), { once: true })
+  }
+
+  /** @throws MeshError */
+  async askState(source: PeerCopy, question: StateQuestion): Promise<StateAnswer> {
+    return await (await this.#link(source)).askState(question)
+  }
+
+  /** Returns the function that fetches the blocks of a state. It throws when the source fails. */
+  blocksOf({ identity, sequence }: Stamp, source: PeerCopy): FetchBlock {
+    const { peers, signal, clock } = this.#deps
+    const copies = new Map([...peers.copies(), source].map((copy) => [copy.peerId, copy]))
+    const order = chooseBlockPeers([...copies.values()], source, identity, peers.self.peerId)
+    this.#closeLinks((peerId) => !order.some((asked) => asked.peerId === peerId))
+    const fetchFrom = async (asked: BlockPeer, block: WantedBlock): Promise<Uint8Array | null> => {
+      const copy = copies.get(asked.peerId) ?? source
+      const ask = (start: Uint8Array | null): Promise<Uint8Array | null> =>
+        this.#requests.run(() => this.#ask(copy, { ...block, start }, sequence, asked), signal)
+      return (block.start === null ? null : await ask(block.start)) ?? (await ask(null))
+    }
+    return async (block) => {
+      const isSmall = block.start !== null && block.length - block.start.length < SMALL_BYTES
+      for (const asked of isSmall ? order.slice(-1) : order) {
+        const isSource = asked.peerId === source.peerId
+        if (!isSource && clock.nowMs() < (this.#avoidedUntilMs.get(asked.peerId) ?? 0)) continue
+        try {
+          const bytes = await fetchFrom(asked, block)
+          if (bytes !== null) return bytes
+        } catch (error) {
+          if (isSource || !(error instanceof MeshError)) throw error
+          this.#avoidedUntilMs.set(asked.peerId, clock.nowMs() + AVOIDED_MS)
+        }
+      }
+      return null
+    }
+  }
+
+  async #ask(
+    peer: PeerCopy,
+    { file, index, hash, length, start }: WantedBlock,
+    sequence: number,
+    { mayWait }: BlockPeer,
+  ): Promise<Uint8Array | null> {
+    const { signal, clock } = this.#deps
+    const link = await this.#link(peer)
+    const from = start?.length ?? 0
+    await this.#turns.run(async () => {
+      for (let delayMs; (delayMs = this.#pace.delayMs(clock.nowMs())) > 0 && !signal.aborted;)
+        await pause(clock, delayMs, signal)
+      this.#pace.handleRequest(clock.nowMs(), length - from)
+    }, signal)
+    const mayCompress = this.#pace.mayCompress(peer.roundTripMs)
+    let wireBytes = 0
+    try {
+      const fetched = await link.askBlock({
+        file,
+        index,
+        hash,
+        sequence,
+        mayWait,
+        from,
+        mayCompress,
+      })
+      if (fetched === null) return null
+      wireBytes = fetched.wireBytes
+      const bytes = start === null ? fetched.bytes : Buffer.concat([start, fetched.bytes])
+      return bytes.length === length && (await hashOf(bytes)) === hash ? bytes : null
+    } finally {
+      this.#pace.handleAnswer(clock.nowMs(), length - from, wireBytes)
+    }
+  }
+
+  async #link(peer: PeerCopy): Promise<Link> {
+    const { peers, signal } = this.#deps
+    signal.throwIfAborted()
+    const known = this.#links.get(peer.peerId)
+    const opening = known ?? Link.open({ ...this.#deps, peer, streams: peers.streams }, signal)
+    const forget = (): void => {
+      if (this.#links.get(peer.peerId) === opening) this.#links.delete(peer.peerId)
+    }
+    this.#links.set(peer.peerId, opening)
+    const link = await opening.catch((error: unknown) => {
+      forget()
+      throw error
+    })
+    if (link.isOpen || known === undefined) return link
+    forget()
+    return await this.#link(peer)
+  }
+
+  #closeLinks(isUnused: (peerId: string) => boolean): void {
+    for (const [peerId, opening] of this.#links) {
+      if (!isUnused(peerId)) continue
+      this.#links.delete(peerId)
+      this.#avoidedUntilMs.delete(peerId)
+      // Whoever began a failed opening has got its error.
+      opening.then((link) => link.close()).catch(() => undefined)
+    }
+  }
+}

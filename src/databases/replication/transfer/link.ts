@@ -1,0 +1,203 @@
+/** A stream to one peer, on which a follower asks for the states and blocks of one database. */
+import { guarded } from '../../../base/background.ts'
+import { errorMessage, isErrorCode, MeshError } from '../../../base/errors.ts'
+import { FrameReader, FrameWriter } from '../../../base/streams/framing.ts'
+import { type ByteStream, isUnknownProtocol } from '../../../base/streams/streams.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
+import { withDeadline } from '../../../base/time/with-deadline.ts'
+import { ChangedFiles } from '../core/file-changes.ts'
+import { NO_FILES, type State } from '../core/state.ts'
+import { followError } from '../follow-error.ts'
+import { digestOf } from '../hashes.ts'
+import {
+  type BlockQuestion,
+  COPIES_PROTOCOL,
+  type Peers,
+  type StateAnswer,
+  type StateQuestion,
+  type Traffic,
+} from '../types.ts'
+import {
+  type Answer,
+  decodeAnswer,
+  encodeHead,
+  type Frame,
+  type Request,
+} from '../wire/messages.ts'
+import { unpackBlock } from './compression.ts'
+
+/** A peer that works on an answer says so each second. */
+const SILENCE_MS = 10_000
+const OPEN_MS = 5_000
+
+export interface LinkDeps {
+  readonly database: string
+  readonly peer: { readonly peerId: string; readonly name: string }
+  readonly streams: Peers['streams']
+  readonly traffic: Traffic
+  readonly clock: Clock
+}
+
+export interface FetchedBlock {
+  readonly bytes: Uint8Array
+  readonly wireBytes: number
+}
+
+type Question<Message = Request> = Message extends Request
+  ? Omit<Message, 'id' | 'database'>
+  : never
+
+export class Link {
+  readonly #deps: LinkDeps
+  readonly #stream: ByteStream
+  readonly #writer: FrameWriter
+  readonly #asked = new Map<number, PromiseWithResolvers<Frame<Answer>>>()
+  #lastId = 0
+  /** The last state that the peer has sent. It sends only how the next differs. */
+  #state: State | null = null
+  #changed = new ChangedFiles(NO_FILES)
+  #heardMs = 0
+  #silence: Timer | null = null
+  #failure: MeshError | null = null
+
+  private constructor(deps: LinkDeps, stream: ByteStream) {
+    this.#deps = deps
+    this.#stream = stream
+    this.#writer = new FrameWriter(stream)
+    const reader = new FrameReader((frame) => this.#receive(frame))
+    stream.onBytes((bytes) => {
+      this.#heardMs = deps.clock.nowMs()
+      deps.traffic.receivedBytes += bytes.length
+      try {
+        reader.push(bytes)
+      } catch (error) {
+        this.#fail(invalidError(deps, error))
+      }
+    })
+    stream.onEnd(guarded(() => this.close()))
+    stream.onClose(guarded(() => this.close()))
+  }
+
+  /** @throws MeshError ERR_FOLLOW */
+  static async open(deps: LinkDeps, signal: AbortSignal): Promise<Link> {
+    const { peer, streams, clock } = deps
+    const deadline = { clock, timeoutMs: OPEN_MS, signal, timeoutError: () => lostError(deps) }
+    try {
+      const stream = await withDeadline(deadline, (opening) =>
+        streams.openDirect(peer.peerId, COPIES_PROTOCOL, opening),
+      )
+      return new Link(deps, stream)
+    } catch (error) {
+      if (!isUnknownProtocol(error)) throw lostError(deps, error)
+      throw followError(`${peer.name} runs a version that cannot be followed`, 'Upgrade that node.')
+    }
+  }
+
+  get isOpen(): boolean {
+    return this.#failure === null
+  }
+
+  /** Ask for one state at a time. @throws MeshError */
+  async askState({ held, holdMs, missed }: StateQuestion): Promise<StateAnswer> {
+    const { message } = await this.#ask({ type: 'state', held, holdMs, missed: [...missed] })
+    try {
+      if (message.type !== 'state') throw new Error(`it is of the type ${message.type}`)
+      const { stamp, digest, relation, freshMs, description = this.#state?.description } = message
+      if (description === undefined) throw new Error('it does not describe the database')
+      const isSame = description === this.#state?.description
+      const files = this.#changed.finish(description, isSame)
+      if (digest !== (files === this.#state?.files ? this.#state.digest : digestOf(files)))
+        throw new Error('its files do not have its digest')
+      this.#state = { stamp, description, files, digest }
+      this.#changed = new ChangedFiles(files)
+      return { state: this.#state, relation, freshMs }
+    } catch (error) {
+      throw this.#fail(invalidError(this.#deps, error))
+    }
+  }
+
+  /** Returns null if the peer lacks the block. @throws MeshError */
+  async askBlock(
+    question: BlockQuestion & { readonly from: number; readonly mayCompress: boolean },
+  ): Promise<FetchedBlock | null> {
+    const { message, bytes } = await this.#ask({ type: 'block', ...question })
+    if (message.type !== 'block') return null
+    try {
+      return {
+        bytes: message.isCompressed ? await unpackBlock(bytes) : bytes,
+        wireBytes: bytes.length,
+      }
+    } catch (error) {
+      throw this.#fail(invalidError(this.#deps, error))
+    }
+  }
+
+  close(): void {
+    this.#fail(lostError(this.#deps))
+  }
+
+  #ask(question: Question): Promise<Frame<Answer>> {
+    if (this.#failure !== null) return Promise.reject(this.#failure)
+    const { database, clock } = this.#deps
+    const answer = Promise.withResolvers<Frame<Answer>>()
+    if (this.#asked.size === 0) this.#heardMs = clock.nowMs()
+    this.#asked.set(++this.#lastId, answer)
+    this.#silence ??= clock.setTimer(SILENCE_MS, () => this.#checkSilence())
+    this.#writer.push(encodeHead({ ...question, id: this.#lastId, database }))
+    return answer.promise
+  }
+
+  #receive(bytes: Uint8Array): void {
+    const frame = decodeAnswer(bytes)
+    if (frame === null) throw new Error('this version cannot read it')
+    const { message } = frame
+    if (message.type === 'working') return
+    if (message.type === 'changes') {
+      for (const change of message.changes) this.#changed.add(change)
+      return
+    }
+    const asked = this.#asked.get(message.id)
+    this.#asked.delete(message.id)
+    if (message.type !== 'error') asked?.resolve(frame)
+    else {
+      const code = isErrorCode(message.code) ? message.code : 'ERR_FOLLOW'
+      asked?.reject(new MeshError(code, message.message, { nextStep: message.nextStep }))
+    }
+  }
+
+  #checkSilence(): void {
+    const { clock } = this.#deps
+    const leftMs = this.#heardMs + SILENCE_MS - clock.nowMs()
+    this.#silence = null
+    if (this.#asked.size === 0) return
+    if (leftMs > 0) this.#silence = clock.setTimer(leftMs, () => this.#checkSilence())
+    else this.close()
+  }
+
+  #fail(error: MeshError): MeshError {
+    if (this.#failure !== null) return this.#failure
+    this.#failure = error
+    this.#silence?.cancel()
+    this.#writer.close()
+    this.#stream.abort(error)
+    for (const asked of this.#asked.values()) asked.reject(error)
+    this.#asked.clear()
+    return error
+  }
+}
+
+function lostError({ database, peer }: LinkDeps, cause?: unknown): MeshError {
+  return followError(
+    `${peer.name}, which has ${database}, does not answer`,
+    'Start that node, or mend the network to it. The copy goes on by itself.',
+    cause,
+  )
+}
+
+function invalidError({ database, peer }: LinkDeps, error: unknown): MeshError {
+  return followError(
+    `what ${peer.name} sent of ${database} is refused: ${errorMessage(error)}`,
+    `Compare the versions of both nodes (rdb members --wide). If they are equal, do not trust ${peer.name}.`,
+    error,
+  )
+}

@@ -1,0 +1,170 @@
+/** Answers the requests of one peer's link. */
+import { background, guarded } from '../../../base/background.ts'
+import { MeshError, toError, toMeshError } from '../../../base/errors.ts'
+import { FrameReader, FrameWriter } from '../../../base/streams/framing.ts'
+import type { ByteStream } from '../../../base/streams/streams.ts'
+import type { Clock, Timer } from '../../../base/time/clock.ts'
+import { CHANGE_BLOCKS_MAX, changesBetween, type FileChange } from '../core/file-changes.ts'
+import { NO_FILES, type State } from '../core/state.ts'
+import type { Publisher, Traffic } from '../types.ts'
+import { type Answer, decodeRequest, encodeHead, type Request } from '../wire/messages.ts'
+import { packBlock } from './compression.ts'
+
+/** A peer that has more requests open breaks the protocol. Each may hold a block in memory. */
+export const REQUESTS_MAX = 64
+const REQUEST_BYTES_MAX = 512 * 1024
+const CHANGES_A_FRAME = 128
+const WORKING_MS = 2_000
+const ERROR_CHARACTERS_MAX = 2_000
+
+export interface ServedLinkDeps {
+  /**
+   * Checks the peer's permission, and returns the local copy.
+   * @throws MeshError ERR_FORBIDDEN, ERR_FOLLOW
+   */
+  readonly copyOf: (database: string) => Publisher & { readonly traffic: Traffic }
+  /** Called when the peer sends something malformed. */
+  readonly onDropped: () => void
+  readonly clock: Clock
+}
+
+type RequestOf<Type> = Extract<Request, { type: Type }>
+
+export class ServedLink {
+  readonly #deps: ServedLinkDeps
+  readonly #stream: ByteStream
+  readonly #writer: FrameWriter
+  readonly #closing = new AbortController()
+  #open = 0
+  #sent: State | null = null
+  #isAnsweringState = false
+  #working: Timer | null = null
+
+  constructor(stream: ByteStream, deps: ServedLinkDeps) {
+    this.#deps = deps
+    this.#stream = stream
+    this.#writer = new FrameWriter(stream)
+    const reader = new FrameReader((frame) => this.#receive(frame), REQUEST_BYTES_MAX)
+    stream.onBytes((bytes) => {
+      try {
+        reader.push(bytes)
+      } catch (error) {
+        deps.onDropped()
+        this.close(toError(error))
+      }
+    })
+    stream.onEnd(guarded(() => this.close()))
+    stream.onClose(guarded(() => this.close()))
+  }
+
+  /** Aborts when the link has closed. */
+  get signal(): AbortSignal {
+    return this.#closing.signal
+  }
+
+  close(error: Error = new Error('the link has ended')): void {
+    if (this.signal.aborted) return
+    this.#closing.abort(error)
+    this.#working?.cancel()
+    this.#writer.close()
+    this.#stream.abort(error)
+  }
+
+  #receive(frame: Uint8Array): void {
+    const request = decodeRequest(frame)?.message
+    if (request === undefined) throw new Error('a request is malformed')
+    // An answer that is on its way out still counts, although the peer may have it already.
+    if (this.#open >= 2 * REQUESTS_MAX || (request.type === 'state' && this.#isAnsweringState))
+      throw new Error('too many requests are open')
+    this.#open++
+    this.#working ??= this.#deps.clock.setTimer(WORKING_MS, () => this.#reportWorking())
+    background(this.#answer(request), (error) => this.close(error))
+  }
+
+  async #answer(request: Request): Promise<void> {
+    try {
+      const copy = this.#deps.copyOf(request.database)
+      await (request.type === 'state'
+        ? this.#answerState(request, copy)
+        : this.#answerBlock(request, copy))
+    } catch (error) {
+      if (this.signal.aborted) return
+      const { code, message, nextStep } = toMeshError(error)
+      const [shown = '', step = ''] = [message, nextStep].map((text) =>
+        text.slice(0, ERROR_CHARACTERS_MAX),
+      )
+      this.#send({ id: request.id, type: 'error', code, message: shown, nextStep: step })
+      if (!(error instanceof MeshError)) throw error
+    } finally {
+      await this.#writer.flushed()
+      this.#open--
+    }
+  }
+
+  async #answerState(
+    request: RequestOf<'state'>,
+    copy: Publisher & { readonly traffic: Traffic },
+  ): Promise<void> {
+    const { id } = request
+    this.#isAnsweringState = true
+    try {
+      const { state, relation, freshMs } = await copy.answerState(request, this.signal)
+      const { stamp, description, files, digest } = state
+      for (const changes of inFrames(changesBetween(this.#sent?.files ?? NO_FILES, files))) {
+        copy.traffic.sentBytes += this.#send({ id, type: 'changes', changes })
+        await this.#writer.flushed()
+      }
+      const described = description === this.#sent?.description ? {} : { description }
+      const answer = { id, type: 'state', stamp, digest, relation, freshMs, ...described } as const
+      copy.traffic.sentBytes += this.#send(answer)
+      this.#sent = state
+    } finally {
+      this.#isAnsweringState = false
+    }
+  }
+
+  async #answerBlock(
+    request: RequestOf<'block'>,
+    copy: Publisher & { readonly traffic: Traffic },
+  ): Promise<void> {
+    const { id, from, mayCompress } = request
+    const block = (await copy.answerBlock(request, this.signal))?.subarray(from)
+    if (block === undefined) {
+      this.#send({ id, type: 'missing' })
+      return
+    }
+    const packed = mayCompress ? await packBlock(block) : null
+    const bytes = packed ?? block
+    await this.#writer.flushed()
+    this.#writer.pushLarge(encodeHead({ id, type: 'block', isCompressed: packed !== null }), bytes)
+    copy.traffic.sentBytes += bytes.length
+  }
+
+  #reportWorking(): void {
+    this.#working = null
+    if (this.#open === 0) return
+    if (!this.#writer.isBlocked) this.#send({ id: 0, type: 'working' })
+    this.#working = this.#deps.clock.setTimer(WORKING_MS, () => this.#reportWorking())
+  }
+
+  /** Returns the number of bytes. */
+  #send(answer: Answer): number {
+    const head = encodeHead(answer)
+    this.#writer.push(head)
+    return head.length
+  }
+}
+
+function* inFrames(changes: Iterable<FileChange>): Generator<FileChange[]> {
+  let frame: FileChange[] = []
+  let blocks = 0
+  for (const change of changes) {
+    frame.push(change)
+    blocks += change.blocks.length
+    if (frame.length < CHANGES_A_FRAME && blocks < CHANGE_BLOCKS_MAX) continue
+    yield frame
+    frame = []
+    blocks = 0
+  }
+  if (frame.length > 0) yield frame
+}

@@ -1,0 +1,66 @@
+/** The seams between a copy's part in replication, its engine, and the mesh. */
+import type { MeshError } from '../../base/errors.ts'
+import type { PeerStreams } from '../../base/streams/streams.ts'
+import type { PeerCopy } from './core/choose-peers.ts'
+import type { Relation } from './core/lineage.ts'
+import type { BlockPlace, Stamp, State } from './core/state.ts'
+
+export const COPIES_PROTOCOL = '/reedbase/copies/1.0.0'
+
+/** Settings of a followed database. */
+export interface FollowSettings {
+  /** Limit for fetching, in bytes a second; null for none. */
+  readonly bandwidthBytes: number | null
+}
+
+/** The rest of the mesh, as one database sees it. */
+export interface Peers {
+  readonly self: { readonly peerId: string; readonly name: string }
+  readonly streams: Pick<PeerStreams, 'openDirect'>
+  /** The copies at other members that can be followed. */
+  copies(): readonly PeerCopy[]
+  /** The PeerId of the source that the mesh has agreed on. */
+  sourceInUse(): string | null
+  /** The error for a database whose only copies cannot be followed; otherwise null. */
+  unfit(): MeshError | null
+  /** Makes the local source the one in use if no other is there. */
+  claimIfVacant(): void
+}
+
+export interface StateQuestion {
+  /** The state that the asker holds. */
+  readonly held: Stamp | null
+  /** The answer may wait this long for a state other than `held`. */
+  readonly holdMs: number
+  /** Blocks of the last answer that the asker could not get. */
+  readonly missed: readonly BlockPlace[]
+}
+
+export interface StateAnswer {
+  readonly state: State
+  readonly relation: Relation
+  /** The state has all that was committed until this long after the question arrived. */
+  readonly freshMs: number
+}
+
+export interface BlockQuestion extends BlockPlace {
+  readonly hash: string
+  /** Of the state that needs the block. */
+  readonly sequence: number
+  /** The answer may wait while this copy fetches the block itself. */
+  readonly mayWait: boolean
+}
+
+/** A copy that others can fetch from: a source or a follower. */
+export interface Publisher {
+  /** @throws MeshError ERR_FOLLOW */
+  answerState(question: StateQuestion, signal: AbortSignal): Promise<StateAnswer>
+  /** Returns null without the block. The bytes may be wrong: whoever asks checks their hash. */
+  answerBlock(question: BlockQuestion, signal: AbortSignal): Promise<Uint8Array | null>
+}
+
+/** Bytes as they travelled, after compression. */
+export interface Traffic {
+  sentBytes: number
+  receivedBytes: number
+}

@@ -1,0 +1,39 @@
+/** Counts the writes and write transactions of a copy, and keeps new ones out when it has to. */
+import type { MeshError } from '../../base/errors.ts'
+
+export interface WriteGateDeps {
+  /** The error for a new write; null while writes are allowed. */
+  readonly refusal: () => MeshError | null
+  /** Called when a write has ended, however it did, and before its client hears of it. */
+  readonly onEnded: () => void
+}
+
+export class WriteGate {
+  readonly #deps: WriteGateDeps
+  #running = 0
+  #ended = 0
+
+  constructor(deps: WriteGateDeps) {
+    this.#deps = deps
+  }
+
+  get running(): number {
+    return this.#running
+  }
+
+  get ended(): number {
+    return this.#ended
+  }
+
+  /** Returns the function to call once, when the write has ended. @throws MeshError */
+  readonly enter = (): (() => void) => {
+    const refusal = this.#deps.refusal()
+    if (refusal !== null) throw refusal
+    this.#running++
+    return () => {
+      this.#running--
+      this.#ended++
+      this.#deps.onEnded()
+    }
+  }
+}
