@@ -50,15 +50,17 @@ def pandas_csv(_, table, delimiter):
 
 def copy_out(table, options):
     with server.cursor() as cursor:
+        names = ['"{}"'.format(name.replace('"', '""')) for name in table.names]
         columns = ', '.join(
-            '"{}" {}'.format(name.replace('"', '""'), SERVER_TYPES.get(kind, kind))
-            for name, kind in zip(table.names, table.kinds)
+            f'{name} {SERVER_TYPES.get(kind, kind)}' for name, kind in zip(names, table.kinds)
         )
-        cursor.execute(f'CREATE TEMPORARY TABLE t ({columns})')
-        values = b','.join(cursor.mogrify('%s', [tuple(row)]) for row in table.rows)
+        cursor.execute(f'CREATE TEMPORARY TABLE t (place integer, {columns})')
+        rows = enumerate(table.rows)
+        values = b','.join(cursor.mogrify('%s', [(place, *row)]) for place, row in rows)
         cursor.execute(b'INSERT INTO t VALUES ' + values)
         text = io.BytesIO()
-        cursor.copy_expert(f'COPY t TO STDOUT ({options}, HEADER)', text)
+        query = f'SELECT {", ".join(names)} FROM t ORDER BY place'
+        cursor.copy_expert(f'COPY ({query}) TO STDOUT ({options}, HEADER)', text)
     server.rollback()
     return text.getvalue().decode()
 
