@@ -9,11 +9,17 @@ import { CONSISTENCIES, type Consistency } from '../base/core/consistency.ts'
 import { MeshError } from '../base/errors.ts'
 import { databaseNameForm, MESH_DATABASE } from '../base/name-forms.ts'
 import { choice, type Form, inRange, onOff, path, readSettings } from '../base/options/forms.ts'
-import { type Fields, type MappingContext, type OptionSpecs } from '../base/options/specs.ts'
+import {
+  type Fields,
+  fieldsOf,
+  type MappingContext,
+  type OptionSpecs,
+  type ValuesByKey,
+} from '../base/options/specs.ts'
 import type { TableSettings } from '../engines/file-tables.ts'
 import { didYouMean } from '../base/options/suggestion.ts'
 import { tables, unknownTableSettings } from '../engines/files/table-options.ts'
-import { maskPasswords } from '../base/options/values.ts'
+import { maskPasswords, writeSize } from '../base/options/values.ts'
 import type { FollowSettings } from './replication/types.ts'
 import { isMapping } from '../base/json-fields.ts'
 
@@ -96,6 +102,12 @@ const database: Form<DatabaseOptions> = {
   problemOf: (value) => readDatabase(value as Mapping, '.').problem,
 }
 
+/** Settings that only a followed database takes, and those that its source decides. */
+const FOLLOWER_SETTINGS: readonly string[] = ['bandwidth']
+const SOURCE_SETTINGS: readonly string[] = ['path', 'role', 'tables', 'strict']
+
+const followLine = 'name[,bandwidth=10MB][,threads=2][,memory=1GB], or other settings of --db'
+
 export const DATABASES_OPTION_SPECS = {
   databases: {
     form: database,
@@ -106,6 +118,18 @@ export const DATABASES_OPTION_SPECS = {
     fromMapping: databasesOfMapping,
     help: 'Database to serve, as name=path: a .duckdb file, a folder of data files (CSV, JSON, Excel, Parquet), one such file, or a postgres:// URL. Repeat it for each database. Settings follow after commas, such as role=primary to accept writes, threads=2 or memory=1GB; cpuThreshold and strategy replace those of the node.',
   },
+  follow: {
+    form: { ...database, placeholder: 'name', allowed: followLine },
+    default: null,
+    listMax: 256,
+    fromText: followedOfText,
+    fromMapping: (_value, { at }) => {
+      throw new MeshError('ERR_OPTION_INVALID', `${at(['follow'])} is only a flag or a variable`, {
+        nextStep: 'Set it for the database: databases: {sales: {follow: true}}',
+      })
+    },
+    help: 'Database of another node to fetch into the data folder, serve, and keep equal: a DuckDB file or data files. Repeat it for each database. Settings follow after commas, such as bandwidth=10MB (a second) or threads=2. In the configuration file, give the database follow: true in place of a path.',
+  },
   tableCacheSize: {
     field: 'tableCacheBytes',
     form: inRange({ unit: 'bytes', min: 10_000_000, max: 1_000_000_000_000_000 }),
@@ -114,7 +138,25 @@ export const DATABASES_OPTION_SPECS = {
   },
 } as const satisfies OptionSpecs
 
-export type DatabasesOptions = Fields<typeof DATABASES_OPTION_SPECS>
+export type DatabasesOptions = Omit<Fields<typeof DATABASES_OPTION_SPECS>, 'follow'>
+
+/** Adds the databases of `--follow` to the others. @throws MeshError ERR_OPTION_INVALID */
+export function databasesOptionsOf(values: ValuesByKey): DatabasesOptions {
+  const { follow, databases, ...others } = fieldsOf(DATABASES_OPTION_SPECS, values)
+  const twice = follow.find(({ name }) => databases.some((own) => own.name === name))
+  if (twice !== undefined)
+    throw new MeshError(
+      'ERR_OPTION_INVALID',
+      `follow (${twice.name}) and databases (${twice.name}) name the same database`,
+      { nextStep: 'Leave one out: a node either follows a database or has files of its own.' },
+    )
+  return { ...others, databases: [...databases, ...follow] }
+}
+
+/** Writes the settings of a follower as the configuration file has them; null for a default. */
+export function followFieldsOf({ bandwidthBytes }: FollowSettings): Mapping {
+  return { follow: true, bandwidth: bandwidthBytes === null ? null : writeSize(bandwidthBytes) }
+}
 
 type Mapping = Readonly<Record<string, unknown>>
 
@@ -156,16 +198,27 @@ function readDatabase(
   const serverOwned = ['role', 'threads', 'memory', 'serveStale', 'strict', 'tables'].filter(
     (key) => key in values,
   )
+  const misplaced = followProblem(values)
   const problem = !databaseNameForm.test(options.name)
     ? `is ${JSON.stringify(name)}; it takes a database name: a letter or underscore, then up to 62 letters, digits, underscores and hyphens`
-    : (given['path'] ?? '') === '' && values.follow !== true
+    : (given['path'] ?? '') === '' && (values.follow ?? given['follow'] ?? false) === false
       ? `gives ${options.name} no path; add one, such as ./${options.name}`
-      : problems.length > 0
-        ? `for ${options.name}: ${problems.join(', and ')}`
+      : problems.length > 0 || misplaced !== null
+        ? `for ${options.name}: ${misplaced ?? problems.join(', and ')}`
         : isUrl(location) && serverOwned.length > 0
           ? `for ${options.name}: remove ${serverOwned.join(', ')}, which a PostgreSQL server does not take`
           : null
   return { options, problem }
+}
+
+/** Names the settings that contradict `follow`, or need it; null if there are none. */
+function followProblem(values: Mapping): string | null {
+  const isFollowed = values['follow'] === true
+  const keys = (isFollowed ? SOURCE_SETTINGS : FOLLOWER_SETTINGS).filter((key) => key in values)
+  if (keys.length === 0) return null
+  return isFollowed
+    ? `remove ${keys.join(', ')}: a followed database is a replica in the data folder, with the tables of its source`
+    : `remove ${keys.join(', ')}, which only a followed database takes`
 }
 
 /** Reads the thresholds of a database with a custom engine. @throws MeshError ERR_OPTION_INVALID */
@@ -195,7 +248,24 @@ export function databaseOfText(text: string): Mapping {
   const [first = '', ...parts] = text.split(',')
   const [name = '', start = ''] = first.split(/=(.*)/s)
   const { location, settings } = rejoinUrl(start, parts)
-  const database: Record<string, string> = { name, path: location }
+  return { name, path: location, ...settingsOfText(text, settings, oneLine) }
+}
+
+/** Splits `name[,setting=…]…`. @throws MeshError ERR_OPTION_UNKNOWN, ERR_OPTION_INVALID */
+function followedOfText(text: string): Mapping {
+  const [first = '', ...parts] = text.split(',')
+  const [name = '', location] = first.split(/=(.*)/s)
+  const settings = location === undefined ? settingsOfText(text, parts, followLine) : null
+  if (settings !== null && !('follow' in settings)) return { name, ...settings, follow: true }
+  throw new MeshError(
+    'ERR_OPTION_INVALID',
+    `the followed database ${name} takes ${settings === null ? 'no path: its files go into the data folder' : 'no setting follow'}`,
+    { nextStep: `Write --follow ${name}, or use --db for files of this node's own.` },
+  )
+}
+
+function settingsOfText(text: string, settings: readonly string[], usage: string): Mapping {
+  const database: Record<string, string> = {}
   const known = DATABASE_SETTINGS.filter((key) => key !== 'path' && key !== 'tables')
   for (const setting of settings) {
     const [key = '', value = ''] = setting.split(/=(.*)/s)
@@ -205,7 +275,9 @@ export function databaseOfText(text: string): Mapping {
       throw new MeshError(
         'ERR_OPTION_UNKNOWN',
         `${shown === text ? JSON.stringify(setting) : 'a part'} in the database ${JSON.stringify(shown)} is not a setting${didYouMean(key, known)}`,
-        { nextStep: `Write ${oneLine}. Put a path with a comma into a configuration file.` },
+        {
+          nextStep: `Write ${usage}.${usage === oneLine ? ' Put a path with a comma into a configuration file.' : ''}`,
+        },
       )
     }
     database[key] = setting === 'strict' ? 'true' : value
@@ -268,6 +340,7 @@ export function checkDatabases(
   const refuse = (message: string, nextStep: string): never => {
     throw new MeshError('ERR_OPTION_INVALID', `${source} ${message}`, { nextStep })
   }
+  if (databases.length > 256) refuse('names more than 256 databases', 'Leave some out.')
   const names = new Set<string>()
   for (const { name, path: location, thresholds } of databases) {
     if (name === MESH_DATABASE)

@@ -85,9 +85,10 @@ async function checkPostgres(options: NodeOptions, log: Log): Promise<void> {
 }
 
 async function checkDatabase(
-  { name, path, role }: DatabaseOptions,
+  { name, path, role, follow }: DatabaseOptions,
   { log, connects }: { readonly log: Log; readonly connects: boolean },
 ): Promise<void> {
+  if (follow !== undefined) return
   if (!isUrl(path)) {
     await inspectDatabasePath(name, path, role)
     return

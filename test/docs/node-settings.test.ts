@@ -17,7 +17,7 @@ const textOf = (path: string): Promise<string> =>
 const source = await textOf('src/node/config/node-settings.ts')
 const keysOf = (name: string): string[] => {
   const [, body = ''] =
-    new RegExp(`^export interface ${name} \\{\\n(.*?)^\\}`, 'ms').exec(source) ?? []
+    new RegExp(`^export interface ${name} [^{]*\\{\\n(.*?)^\\}`, 'ms').exec(source) ?? []
   return [...body.matchAll(/^ {2}readonly (\w+)\??:/gm)].map(([, key]) => key ?? '')
 }
 
@@ -30,11 +30,12 @@ type SettingKey = {
 describe('NodeSettings', () => {
   // The type checker enforces this test; its error names the missing key.
   it('has every declared option, nested ones included', () => {
-    expectTypeOf((key: OptionKey): SettingKey => key).toBeFunction()
+    expectTypeOf((key: Exclude<OptionKey, 'follow'>): SettingKey => key).toBeFunction()
   })
 
   it('has the keys of the option table, and databases their fields', () => {
-    expect(keysOf('NodeSettings').toSorted()).toEqual(
+    // `follow` is a setting of a database here.
+    expect([...keysOf('NodeSettings'), 'follow'].toSorted()).toEqual(
       [
         ...new Set(
           [...OPTION_TABLE, ...ROUTING_OPTION_TABLE].map(({ key }) => key.split('.')[0] ?? ''),
@@ -42,7 +43,9 @@ describe('NodeSettings', () => {
       ].toSorted(),
     )
     expect(keysOf('RoutingSettings').toSorted()).toEqual(Object.keys(ROUTING_GROUPS).toSorted())
-    expect(keysOf('DatabaseSettings').toSorted()).toEqual(DATABASE_SETTINGS.toSorted())
+    expect(
+      [...keysOf('DatabaseSettings'), ...keysOf('FollowedDatabaseSettings')].toSorted(),
+    ).toEqual(DATABASE_SETTINGS.toSorted())
   })
 
   it('takes every form that the schema takes, with units and without', () => {

@@ -109,7 +109,7 @@ async function chooseFolder(flags: Flags, cwd: string): Promise<string> {
       if (last !== null && last.cwd === cwd && isSameList(ownArgs(last), args))
         throw await alreadyRunning(path)
     } else if (
-      flags['databases'] !== undefined &&
+      databasesOf({ args }).length > 0 &&
       isSameList(databasesOf(last), databasesOf({ args }))
     )
       return folder
@@ -125,7 +125,7 @@ function ownArgs({ args }: Pick<StartFile, 'args'>): readonly string[] {
 }
 
 function databasesOf(start: Pick<StartFile, 'args'> | null): readonly string[] {
-  return (start?.args ?? []).filter((arg) => arg.startsWith('--db='))
+  return (start?.args ?? []).filter((arg) => /^--(?:db|follow)=/.test(arg))
 }
 
 function isSameList(one: readonly string[], other: readonly string[]): boolean {

@@ -40,7 +40,7 @@ export async function openReplication(deps: ReplicationDeps): Promise<Replicatio
   const links = new Set<ServedLink>()
 
   const copyFor = ({ remote }: ByteStream, name: string): Replica => {
-    membership.permissions.check('queries', { remote, visited: [] })
+    membership.permissions.checkFetch(remote)
     const replica = replicaOf(databases.get(name))
     if (replica !== null) return replica
     const message = `${membership.self.name} has no files of ${name}`

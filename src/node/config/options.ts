@@ -6,11 +6,12 @@
 import { existsSync } from 'node:fs'
 import { dirname, resolve } from 'node:path'
 import { MeshError } from '../../base/errors.ts'
+import type { Fields } from '../../base/json-fields.ts'
 import { type Form, path, problemWith } from '../../base/options/forms.ts'
 import { fieldsOf, type ValuesByKey } from '../../base/options/specs.ts'
 import { maskPasswords } from '../../base/options/values.ts'
 import { COORDINATION_OPTION_SPECS } from '../../coordination/options.ts'
-import { checkDatabases, DATABASES_OPTION_SPECS } from '../../databases/options.ts'
+import { checkDatabases, databasesOptionsOf } from '../../databases/options.ts'
 import { pingOptionsOf } from '../../mesh/latency/options.ts'
 import { overloadOptionsOf, thresholdsOf } from '../../mesh/load/options.ts'
 import { ACCESS_OPTION_SPECS } from '../../mesh/membership/access/options.ts'
@@ -114,16 +115,27 @@ export function loadNodeConfiguration(sources: OptionSources): NodeConfiguration
   }
 }
 
-/** Returns the databases of a flag or variable with those that commands have saved in the file. */
+/**
+ * Returns the databases of a flag or variable with those that commands have saved in the file.
+ * `--follow` replaces only the databases that it names.
+ */
 function keptDatabases(
   higher: readonly SourcedOptions[],
   lower: readonly SourcedOptions[],
   cwd: string,
 ): SourcedOptions {
   const [flagged, inFile] = [firstValue(higher, 'databases'), firstValue(lower, 'databases')]
-  if (flagged === undefined || inFile === undefined) return new Map()
+  const followed = firstValue(higher, 'follow')
+  if ((flagged ?? followed) === undefined || inFile === undefined) return new Map()
   const registered = readRegistered(resolve(cwd, dataDirOf([...higher, ...lower], cwd)))
-  return new Map([['databases', withRegistered(flagged, inFile, registered)]])
+  const names = ((followed?.value ?? []) as readonly Fields[]).map(({ name }) => name)
+  const value = (inFile.value as readonly Fields[]).filter(({ name }) => !names.includes(name))
+  const rest = { ...inFile, value }
+  const kept = new Map<string, SourcedValue>()
+  kept.set('databases', flagged === undefined ? rest : withRegistered(flagged, rest, registered))
+  if (followed !== undefined)
+    kept.set('follow', withRegistered(followed, inFile, { ...registered, databases: [] }))
+  return kept
 }
 
 function firstValue(sources: readonly SourcedOptions[], key: string): SourcedValue | undefined {
@@ -184,7 +196,7 @@ function complete(given: SourcedOptions, cwd: string): Pick<OwnOptions, 'options
   checkDatabases(
     options.databases,
     thresholdsOf(options),
-    given.get('databases')?.source ?? 'databases',
+    ['databases', 'follow'].flatMap((key) => given.get(key)?.source ?? []).join(' or '),
   )
   return { options: freeze(options), values }
 }
@@ -202,7 +214,7 @@ function nodeOptionsOf(values: ValuesByKey, given: SourcedOptions) {
       ...overload,
       ...pingOptionsOf(values),
       ...fieldsOf(COORDINATION_OPTION_SPECS, values),
-      ...fieldsOf(DATABASES_OPTION_SPECS, values),
+      ...databasesOptionsOf(values),
       ...queriesOptionsOf(values, overload.loadIntervalMs),
       ...monitoringOptionsOf(values),
       ...fieldsOf(HTTP_OPTION_SPECS, values),

@@ -7,7 +7,9 @@ import type { OptionSources } from './options.ts'
 import type { FlagValues } from './sources.ts'
 import { CONFIG_ENV, OPTION_TABLE } from './table.ts'
 
-const DATABASES_ENV = 'REEDBASE_DATABASES'
+/** The variables of the options that list databases. */
+const LIST_ENV = { databases: 'REEDBASE_DATABASES', follow: 'REEDBASE_FOLLOW' } as const
+type ListKey = keyof typeof LIST_ENV
 
 /** The changes that `rdb restart` makes to the flags of a node. */
 export interface FlagChange {
@@ -37,15 +39,25 @@ export function withoutOption(sources: OptionSources, key: string): OptionSource
   }
 }
 
-/** Returns the items of `--db` or of its variable; null if neither is given. */
-export function databaseTexts({ flags, env }: OptionSources): readonly string[] | null {
-  const listed = env[DATABASES_ENV]?.split(';').map((item) => item.trim())
-  const flagged = flags['databases'] as readonly string[] | undefined
+/** Returns the items of `--db`, `--follow` or their variable; null if neither is given. */
+export function databaseTexts(
+  { flags, env }: OptionSources,
+  key: ListKey = 'databases',
+): readonly string[] | null {
+  const listed = env[LIST_ENV[key]]?.split(';').map((item) => item.trim())
+  const flagged = flags[key] as readonly string[] | undefined
   return flagged ?? listed?.filter((item) => item !== '') ?? null
 }
 
-export function namesDatabase(sources: OptionSources, name: string): boolean {
-  return databaseTexts(sources)?.some((text) => text.startsWith(`${name}=`)) === true
+/** Returns the option whose flag or variable names the database; null if none does. */
+export function optionNaming(sources: OptionSources, name: string): ListKey | null {
+  const names = (key: ListKey): boolean =>
+    databaseTexts(sources, key)?.some((text) => nameOf(text) === name) === true
+  return names('databases') ? 'databases' : names('follow') ? 'follow' : null
+}
+
+function nameOf(text: string): string {
+  return text.replace(/[=,].*/s, '')
 }
 
 export function withoutDatabase(sources: OptionSources, name: string): OptionSources {
@@ -68,15 +80,16 @@ function editDatabase(
   name: string,
   edit: (text: string) => readonly string[],
 ): OptionSources {
-  const texts = databaseTexts(sources)?.flatMap((text) =>
-    text.startsWith(`${name}=`) ? edit(text) : [text],
+  const key = optionNaming(sources, name)
+  if (key === null) return sources
+  const texts = (databaseTexts(sources, key) ?? []).flatMap((text) =>
+    nameOf(text) === name ? edit(text) : [text],
   )
-  if (texts === undefined) return sources
-  if (sources.flags['databases'] !== undefined && texts.length > 0)
-    return { ...sources, flags: { ...sources.flags, databases: texts } }
+  if (sources.flags[key] !== undefined && texts.length > 0)
+    return { ...sources, flags: { ...sources.flags, [key]: texts } }
   // Only the variable can give an empty list, which keeps the other databases of the file hidden.
-  const rest = withoutOption(sources, 'databases')
-  return { ...rest, env: { ...rest.env, [DATABASES_ENV]: texts.join(';') } }
+  const rest = withoutOption(sources, key)
+  return { ...rest, env: { ...rest.env, [LIST_ENV[key]]: texts.join(';') } }
 }
 
 /** Makes the paths in flags absolute, for a node that has another working directory. */

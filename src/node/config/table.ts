@@ -96,6 +96,7 @@ export const OPTION_TABLE: readonly Option[] = Object.entries<readonly OptionSpe
 /** The options that most operators set, in the order of the help text and docs/OPTIONS.md. */
 const basicKeys: readonly OptionKey[] = [
   'databases',
+  'follow',
   'name',
   'listen',
   'advertise',

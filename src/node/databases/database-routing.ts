@@ -12,7 +12,11 @@ import { MeshError } from '../../base/errors.ts'
 import type { Log } from '../../base/log.ts'
 import type { DatabaseEntry, MeasurementView, RoutingChange, RoutingConfigView } from './views.ts'
 import type { NodesView } from '../../databases/views.ts'
-import { DATABASE_THRESHOLDS, type DatabaseOptions } from '../../databases/options.ts'
+import {
+  DATABASE_THRESHOLDS,
+  type DatabaseOptions,
+  followFieldsOf,
+} from '../../databases/options.ts'
 import type { NodeOptions } from '../config/options.ts'
 import { thresholdsOf } from '../../mesh/load/options.ts'
 import { writeSize } from '../../base/options/values.ts'
@@ -333,6 +337,7 @@ function changed({ thresholds, strategy, pingIntervalMs }: State, change: Routin
 /** Writes a database as the configuration file has it, without its defaults. */
 export function entryOf({
   path,
+  follow,
   role,
   threads,
   memoryBytes,
@@ -344,7 +349,7 @@ export function entryOf({
   thresholds,
 }: Omit<DatabaseOptions, 'strategy' | 'name'> & Pick<Overrides, 'strategy'>): DatabaseEntry {
   const entry = {
-    path,
+    ...(follow === undefined ? { path } : followFieldsOf(follow)),
     role: role === 'primary' ? role : null,
     threads,
     memory: memoryBytes === null ? null : writeSize(memoryBytes),

@@ -7,7 +7,7 @@ import type { OptionSources } from '../config/options.ts'
 import { addRegistered, removeRegistered } from '../config/registered-file.ts'
 import {
   databaseTexts,
-  namesDatabase,
+  optionNaming,
   withoutDatabase,
   withoutOption,
   withoutSettings,
@@ -59,16 +59,17 @@ export class NextStart {
   async changeDatabase(name: string, keys: readonly string[]): Promise<readonly string[]> {
     const { dataDir } = this.#deps
     return await this.#enqueue(async () => {
-      const before = databaseTexts(this.#sources)
+      const option = optionNaming(this.#sources, name)
+      const before = databaseTexts(this.#sources, option ?? 'databases')
       if (before === null || keys.length === 0) return []
-      if (!namesDatabase(this.#sources, name)) {
+      if (option === null) {
         await addRegistered(dataDir, { databases: [name] })
         return []
       }
       await addRegistered(dataDir, { settings: keys.map((key) => `${name}.${key}`) })
       const next = withoutSettings(this.#sources, name, keys)
-      if (String(databaseTexts(next)) === String(before)) return []
-      return await this.#replace(next, 'databases', `${keys.join(' or ')} of ${name}`)
+      if (String(databaseTexts(next, option)) === String(before)) return []
+      return await this.#replace(next, option, `${keys.join(' or ')} of ${name}`)
     })
   }
 
@@ -82,8 +83,9 @@ export class NextStart {
   }
 
   async #dropDatabase(name: string): Promise<readonly string[]> {
-    if (!namesDatabase(this.#sources, name)) return []
-    return await this.#replace(withoutDatabase(this.#sources, name), 'databases', name)
+    const option = optionNaming(this.#sources, name)
+    if (option === null) return []
+    return await this.#replace(withoutDatabase(this.#sources, name), option, name)
   }
 
   async #replace(next: OptionSources, key: string, what: string): Promise<readonly string[]> {

@@ -74,6 +74,7 @@ function permissionsText({ permissions = [] }: PeersView): string {
 const permissionTexts = {
   queries: 'May run queries here',
   writes: 'May write here',
+  copies: 'May fetch whole databases here',
   keys: 'May change the cluster keys of this node',
   settings: 'May remove members and change settings for this node',
   messages: 'May send messages to programs here',

@@ -22,8 +22,8 @@ export async function startBackground(
   // Check options and paths here, so that the error is not buried in a log and no data folder is
   // created for a start that must fail.
   const { options } = loadNodeConfiguration({ flags, env, cwd, defaultName })
-  for (const { name, path, role } of options.databases)
-    if (!isUrl(path)) await inspectDatabasePath(name, path, role)
+  for (const { name, path, role, follow } of options.databases)
+    if (follow === undefined && !isUrl(path)) await inspectDatabasePath(name, path, role)
   const { dataDir } = options
   for (const note of notes) await stderr.write(`${note}.\n`)
   await interruptible(context, async (signal) => {

@@ -45,6 +45,7 @@ export function configureStart(command: Command, context: CliContext): void {
       'rdb start ./data',
       'rdb start ./data --background',
       'rdb start --name remote1 --listen 0.0.0.0:7400 --seed 10.0.0.1:7400 --db users_prod=/srv/users.duckdb,role=primary',
+      'rdb start --join local --follow sales',
       'rdb start --config reedbase.yaml',
     ],
   })

@@ -81,6 +81,11 @@ export const ACCESS_OPTION_SPECS = {
     default: 'all',
     help: 'Which nodes may send writes here. Set the PeerIds of the nodes whose clients may write; all others only read.',
   },
+  'peers.copies': {
+    form: allowedPeers,
+    default: 'all',
+    help: 'Which nodes may fetch whole databases here, to follow or export them; they need peers.queries too. Set none, or the PeerIds of the followers, where the files must not leave the node.',
+  },
   'peers.keys': {
     form: allowedPeers,
     default: 'all',

@@ -21,9 +21,15 @@ interface PeerPermissionsDeps {
   readonly selfName: () => string
 }
 
+interface Sender {
+  readonly remote: StreamRemote
+  readonly visited: readonly string[]
+}
+
 const refusalTexts: Readonly<Record<PeerAction, string>> = {
   queries: 'runs no queries for',
   writes: 'accepts no writes from',
+  copies: 'gives no copies of its databases to',
   keys: 'accepts no cluster keys from',
   settings: 'lets no members be removed by',
 }
@@ -59,9 +65,23 @@ export class PeerPermissions {
    * which only the sender vouches for. A relay thus cannot extend its own permission to others.
    * @throws MeshError ERR_FORBIDDEN
    */
-  check(
-    action: 'queries' | 'writes',
-    { remote, visited }: { readonly remote: StreamRemote; readonly visited: readonly string[] },
+  check(action: 'queries' | 'writes', sender: Sender): void {
+    this.#check(action, sender, 'Send it from a node that may, or')
+  }
+
+  /**
+   * Checks a peer that fetches files. A copy answers every query, so it needs that right, too.
+   * @throws MeshError ERR_FORBIDDEN
+   */
+  checkFetch(remote: StreamRemote): void {
+    for (const action of ['queries', 'copies'] as const)
+      this.#check(action, { remote, visited: [] }, 'To let it fetch the database,')
+  }
+
+  #check(
+    action: 'queries' | 'writes' | 'copies',
+    { remote, visited }: Sender,
+    advice: string,
   ): void {
     const allowed = this.#rules[action]
     if (remote.kind === 'local-client' || allowed === 'all') return
@@ -74,7 +94,7 @@ export class PeerPermissions {
       'ERR_FORBIDDEN',
       `${selfName()} ${refusalTexts[action]} ${nameOf(peerId)}: ${rule} there`,
       {
-        nextStep: `Send it from a node that may, or add ${peerId} to peers.${action} at ${selfName()}.`,
+        nextStep: `${advice} add ${peerId} to peers.${action} at ${selfName()}.`,
         details: { rule, node: selfName(), action, peerId, started: 'no' },
       },
     )

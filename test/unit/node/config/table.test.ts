@@ -16,6 +16,7 @@ describe('the option table', () => {
   it("brings the options of every feature into the node's options", () => {
     const { options } = parseOwnOptions({}, '/srv')
     const outerFields = OPTION_TABLE.map(({ key, field = key }) => field.split('.')[0] ?? field)
-    expect(outerFields.filter((field) => !(field in options))).toEqual([])
+    // The databases of `follow` join the others.
+    expect(outerFields.filter((field) => !(field in options))).toEqual(['follow'])
   })
 })

@@ -4,10 +4,11 @@ import { type Allowed, isAllowed } from '../../../../base/core/allowed.ts'
 /**
  * - `queries`: run statements here, also those that write;
  * - `writes`: run statements and transactions that write;
+ * - `copies`: fetch whole databases, which needs `queries` as well;
  * - `keys`: add, choose and remove cluster keys of this node, and change its users;
  * - `settings`: remove members from the mesh, and change settings of the whole mesh.
  */
-export const PEER_ACTIONS = ['queries', 'writes', 'keys', 'settings'] as const
+export const PEER_ACTIONS = ['queries', 'writes', 'copies', 'keys', 'settings'] as const
 export type PeerAction = (typeof PEER_ACTIONS)[number]
 
 /**

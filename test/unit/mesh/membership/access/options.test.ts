@@ -14,6 +14,7 @@ it('reads who may do what from flags and from the configuration file', () => {
     writes: [a, b],
     keys: 'none',
     settings: 'all',
+    copies: 'all',
     messages: 'all',
   }
   expect(loadNodeOptions({ flags, env: {}, cwd: '/' }).peers).toEqual(expected)

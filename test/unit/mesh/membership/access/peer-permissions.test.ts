@@ -5,6 +5,7 @@ import { PeerPermissions } from '../../../../../src/mesh/membership/access/peer-
 const all: PeerRules = {
   queries: 'all',
   writes: 'all',
+  copies: 'all',
   keys: 'all',
   settings: 'all',
   messages: 'all',
@@ -60,6 +61,13 @@ describe('the permissions of peers', () => {
         guarded.check('writes', refused)
       }).toThrow('db1 accepts no writes from')
     expect(guarded.counters.refused).toBe(3)
+  })
+
+  it('let a peer fetch a database only if it may query, too', () => {
+    const { remote } = from('a')
+    permissions({ copies: ['a'], writes: 'none' }).checkFetch(remote)
+    expect(() => permissions({ copies: ['b'] }).checkFetch(remote)).toThrow('peers.copies is B')
+    expect(() => permissions({ queries: 'none' }).checkFetch(remote)).toThrow('peers.queries')
   })
 
   it('can be replaced, and are shown with names', () => {
