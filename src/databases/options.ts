@@ -76,6 +76,8 @@ const settingForms = {
   role: choice(['primary', 'replica']),
   follow: onOff,
   bandwidth: inRange({ unit: 'bytes', min: 10_000, max: 1e12 }),
+  keep: inRange({ unit: 'ms', min: 1000, max: 366 * 86_400_000 }),
+  keepSize: inRange({ unit: 'bytes', min: 1_000_000, max: 1e15 }),
   threads: inRange({ unit: 'count', min: 1, max: 256 }),
   memory: inRange({ unit: 'bytes', min: 16_000_000, max: 16_000_000_000_000 }),
   strategy: choice(STRATEGY_NAMES),
@@ -180,7 +182,14 @@ function readDatabase(
   const options: DatabaseOptions = {
     name: String(name),
     path: location,
-    ...(values.follow === true && { follow: { bandwidthBytes: values.bandwidth ?? null } }),
+    ...(values.follow === true && {
+      follow: {
+        bandwidthBytes: values.bandwidth ?? null,
+        ...(values.keep !== undefined && {
+          keep: { forMs: values.keep, bytesMax: values.keepSize ?? null },
+        }),
+      },
+    }),
     role: role ?? 'replica',
     threads: threads ?? null,
     memoryBytes: memory ?? null,

@@ -153,6 +153,21 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./databases/import.ts')).configureImport,
     },
     {
+      name: 'db:export',
+      summary: 'write a consistent copy of a running database',
+      load: async () => (await import('./databases/backups.ts')).configureExport,
+    },
+    {
+      name: 'db:states',
+      summary: 'list the earlier states that this follower keeps',
+      load: async () => (await import('./databases/backups.ts')).configureStates,
+    },
+    {
+      name: 'db:recover',
+      summary: 'bring an earlier state back as a new database',
+      load: async () => (await import('./databases/backups.ts')).configureRecover,
+    },
+    {
       name: 'db:register',
       summary: 'start serving a database on the local node',
       load: async () => (await import('./databases/registry.ts')).configureRegister,

@@ -27,7 +27,7 @@ const REFUSALS: Readonly<Record<Refusal, string>> = {
   'older-epoch': 'is a former primary, which has missed later writes',
   replaced: 'was replaced by another file',
   rewound: 'has gone back, and lacks writes that this copy has',
-  emptied: 'has no files any more',
+  emptied: 'has no data files any more',
 }
 
 export function refusalError(refusal: Refusal, database: string, source: string): MeshError {

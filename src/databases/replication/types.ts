@@ -11,6 +11,14 @@ export const COPIES_PROTOCOL = '/reedbase/copies/1.0.0'
 export interface FollowSettings {
   /** Limit for fetching, in bytes a second; null for none. */
   readonly bandwidthBytes: number | null
+  /** Absent if no earlier states are kept. */
+  readonly keep?: KeepSettings
+}
+
+export interface KeepSettings {
+  readonly forMs: number
+  /** Null: three times the database, and at least 1 GB. */
+  readonly bytesMax: number | null
 }
 
 /** The rest of the mesh, as one database sees it. */

@@ -1,11 +1,11 @@
-/** Makes the file of an empty DuckDB database. */
+/** Prepares DuckDB files that nobody serves yet. */
 import { randomBytes } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
 import duckdb from '@duckdb/node-bindings'
 import { writeFileAtomically } from '../../base/files/atomic-write.ts'
 import { pathError } from './database-path.ts'
-import { openDatabase } from './raw-database.ts'
+import { openDatabase, runStatement } from './raw-database.ts'
 import { readFailure } from './sql-error.ts'
 
 /** The oldest DuckDB that can open the file. */
@@ -40,5 +40,23 @@ export async function createDatabaseFile(database: string, path: string): Promis
     )
   } finally {
     if (existsSync(draft)) await rm(draft)
+  }
+}
+
+/** Moves the log of a file into it. @throws MeshError ERR_DATABASE_PATH */
+export async function checkpointFile(database: string, path: string): Promise<void> {
+  const settings = { autoinstall_known_extensions: false, autoload_known_extensions: false }
+  try {
+    const instance = await openDatabase(path, settings)
+    const connection = await duckdb.connect(instance)
+    try {
+      await runStatement(connection, 'CHECKPOINT')
+    } finally {
+      duckdb.disconnect_sync(connection)
+      duckdb.close_sync(instance)
+    }
+  } catch (error) {
+    const problem = `the log of the copy cannot be moved into it: ${readFailure(error).message}`
+    throw pathError(database, problem, 'Check the free disk space, and try again.', path)
   }
 }

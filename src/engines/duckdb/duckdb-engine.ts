@@ -88,6 +88,8 @@ export class Engine implements DuckDbEngine {
   /** Error code that refuses writes; null if writes are allowed. */
   readonly #writeRefusal: 'ERR_READ_ONLY' | 'ERR_NOT_PRIMARY' | null
   readonly #log: Log
+  /** Such an engine serves one of many states, so that its end is no news. */
+  readonly #isFollowed: boolean
   readonly #closing = new AbortController()
   #isClosed = false
   #writes = 0
@@ -115,6 +117,7 @@ export class Engine implements DuckDbEngine {
     this.isReadOnly = writeRefusal === 'ERR_READ_ONLY'
     this.#writeRefusal = writeRefusal
     this.#log = options.log
+    this.#isFollowed = options.isFollowed === true
   }
 
   isReady(): boolean {
@@ -383,7 +386,8 @@ export class Engine implements DuckDbEngine {
     await Promise.all([this.interrupt(), this.#tables?.close()])
     await this.#classifier.close()
     duckdb.close_sync(this.#instance)
-    this.#log.info({ database: this.database }, `Database ${this.database} is closed.`)
+    const { database } = this
+    this.#log[this.#isFollowed ? 'debug' : 'info']({ database }, `Database ${database} is closed.`)
   }
 }
 

@@ -132,6 +132,11 @@ export class EngineProcesses {
     await this.#sharedProcess().ask('create', { database, path })
   }
 
+  /** Moves the log of a DuckDB file that nobody serves into it. @throws MeshError ERR_DATABASE_PATH */
+  async checkpoint(database: string, path: string): Promise<void> {
+    await this.#sharedProcess().ask('checkpoint', { database, path })
+  }
+
   async close(database: string): Promise<void> {
     const use = this.#uses.get(database)
     this.#uses.delete(database)

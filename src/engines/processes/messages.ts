@@ -32,6 +32,7 @@ export interface EngineCommands {
     readonly takes: { readonly database: string; readonly statements: readonly OwnStatement[] }
     readonly gives: null
   }
+  checkpoint: EngineCommands['create']
   advance: { readonly takes: { readonly database: string }; readonly gives: null }
   release: {
     readonly takes: { readonly database: string; readonly folder: string }

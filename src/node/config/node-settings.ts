@@ -71,6 +71,10 @@ export interface FollowedDatabaseSettings extends Omit<
   readonly follow: true
   /** Limit for fetching, in bytes a second, such as `10MB`. */
   readonly bandwidth?: string
+  /** How long earlier states stay for `rdb db:recover`. By default none do. */
+  readonly keep?: Duration
+  /** Disk space for them. Default: three times the database, and at least 1 GB. */
+  readonly keepSize?: string
 }
 
 /** A database with a custom engine. */

@@ -11,6 +11,7 @@ import { keyMethods } from '../../mesh/membership/keys/control.ts'
 import { monitoringMethods } from '../../monitoring/control.ts'
 import { routingMethods } from '../../queries/routing/control.ts'
 import { userMethods } from '../../servers/access/users/control.ts'
+import { backupMethods } from '../databases/backups.ts'
 import { registryMethods } from '../databases/control.ts'
 import { settingsMethods } from '../mesh-settings/control.ts'
 import { restartMethods } from '../restarts/control.ts'
@@ -31,6 +32,7 @@ export const controlMethods = {
   ...userMethods,
   ...nodeMethods,
   ...registryMethods,
+  ...backupMethods,
   ...settingsMethods,
   ...restartMethods,
 }

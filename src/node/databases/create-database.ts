@@ -7,7 +7,7 @@ import { pathError } from '../../engines/duckdb/database-path.ts'
 import type { EngineProcesses } from '../../engines/processes/engine-processes.ts'
 import { DATABASES_FOLDER } from '../backup/folder-contents.ts'
 import type { DatabaseRegistry } from './database-registry.ts'
-import type { RegistryView } from './views.ts'
+import type { DatabaseEntry, RegistryView } from './views.ts'
 
 export interface CreationDeps {
   readonly dataDir: string
@@ -36,14 +36,7 @@ export async function createDatabase(
       'Give the path of a file that ends in .duckdb, or none for a file in the data folder.',
       path,
     )
-  registry.check(name, entry)
-  const copies = databaseViews.databasesView([]).find((view) => view.name === name)?.copies ?? []
-  if (copies.length > 0)
-    throw new MeshError(
-      'ERR_DATABASE_IN_USE',
-      `the mesh has a database ${name} already, on ${copies.map(({ node }) => node).join(', ')}`,
-      { nextStep: 'Choose another name.', details: { database: name } },
-    )
+  checkNewName({ registry, databaseViews }, name, entry)
   if (given === null) await makeFolder(dirname(path))
   await engines.processes.create(name, path)
   try {
@@ -53,6 +46,22 @@ export async function createDatabase(
     if (!registry.list().some((database) => database.path === path)) await rm(path, { force: true })
     throw error
   }
+}
+
+/** @throws MeshError ERR_DATABASE_IN_USE, and as `DatabaseRegistry.check` */
+export function checkNewName(
+  { registry, databaseViews }: Pick<CreationDeps, 'registry' | 'databaseViews'>,
+  name: string,
+  entry: DatabaseEntry,
+): void {
+  registry.check(name, entry)
+  const copies = databaseViews.databasesView([]).find((view) => view.name === name)?.copies ?? []
+  if (copies.length > 0)
+    throw new MeshError(
+      'ERR_DATABASE_IN_USE',
+      `the mesh has a database ${name} already, on ${copies.map(({ node }) => node).join(', ')}`,
+      { nextStep: 'Choose another name.', details: { database: name } },
+    )
 }
 
 async function makeFolder(path: string): Promise<void> {

@@ -82,3 +82,29 @@ export interface RegistryView {
   readonly isSaved: boolean
   readonly notes: readonly string[]
 }
+
+export type CopyProgress<View> =
+  | { readonly kind: 'copying'; readonly doneBytes: number; readonly totalBytes: number }
+  | { readonly kind: 'done'; readonly view: View }
+
+export interface ExportView {
+  readonly database: string
+  readonly path: string
+  /** The node whose copy was read. */
+  readonly from: string
+  readonly epoch: number
+  readonly sequence: number
+  readonly bytes: number
+  /** False if writes from before the export may be missing, as when the source is down. */
+  readonly isCurrent: boolean
+}
+
+export interface KeptStateView {
+  readonly sequence: number
+  /** When the follower began to serve the state. */
+  readonly wallMs: number
+}
+
+export interface RecoveryView extends RegistryView {
+  readonly state: KeptStateView
+}

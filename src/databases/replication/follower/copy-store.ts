@@ -12,7 +12,7 @@ import { ignoreMissing } from '../../../base/files/atomic-write.ts'
 import { Changes } from '../../../base/time/changes.ts'
 import type { Clock } from '../../../base/time/clock.ts'
 import type { Layout } from '../core/blocks.ts'
-import { type BlockPlace, isSameEntry, logNameOf, type State } from '../core/state.ts'
+import { type BlockPlace, bytesOf, isSameEntry, logNameOf, type State } from '../core/state.ts'
 import { followError } from '../follow-error.ts'
 import { digestOf } from '../hashes.ts'
 import { type HeldState, writeHeldState } from './held-state.ts'
@@ -187,7 +187,7 @@ export class CopyStore {
       stamp,
       description,
       digest,
-      isEmpty: files.size === 0,
+      isEmpty: bytesOf(files) === 0,
       slot: nameOf(slot),
       logBytes: files.get(logNameOf(description))?.size ?? 0,
     })

@@ -6,6 +6,7 @@ import { Changes } from '../../../base/time/changes.ts'
 import type { Clock } from '../../../base/time/clock.ts'
 import { MachineTimer } from '../../../base/time/machine-timer.ts'
 import { DUCKDB_VERSION, isNewerDuckDb } from '../../../engines/duckdb/version.ts'
+import { Keeper } from '../backups/keeper.ts'
 import { chooseSource, type PeerCopy } from '../core/choose-peers.ts'
 import { type FollowerEffect, FollowerMachine } from '../core/follower-machine.ts'
 import { type BlockPlace, bytesOf, type Stamp, type State } from '../core/state.ts'
@@ -54,6 +55,7 @@ export class Follower implements Publisher {
   readonly #machine: FollowerMachine
   readonly #timer: MachineTimer
   readonly #held: HeldState | null
+  readonly #keeper: Keeper | null
   #connected: { readonly peers: Peers; readonly fetcher: Fetcher } | null = null
   #answered: { readonly state: State; readonly source: PeerCopy } | null = null
   #missed: readonly BlockPlace[] = []
@@ -70,6 +72,10 @@ export class Follower implements Publisher {
     this.#held = held
     this.#changes = new Changes(clock)
     this.store = new CopyStore({ ...deps, signal: this.#closing.signal })
+    const { keep } = deps.settings
+    const read = this.store.read.bind(this.store)
+    const { signal } = this.#closing
+    this.#keeper = keep === undefined ? null : new Keeper({ ...deps, keep, read, signal })
     this.#machine = new FollowerMachine(clock.nowMs(), held)
     this.#timer = new MachineTimer(clock, this.#machine, (nowMs) => {
       this.#perform(this.#machine.handleTimeout(nowMs))
@@ -93,6 +99,7 @@ export class Follower implements Publisher {
       this.#shown = state?.stamp ?? null
       if (state !== undefined) await this.#deps.serve(state, this.store.pathOf(state.description))
       else if (this.#held !== null) this.#logDamage()
+      if (state !== undefined) this.#keeper?.handleServed(state)
       return this.#machine.handleOpened(this.#deps.clock.nowMs(), state !== undefined)
     })
   }
@@ -185,7 +192,7 @@ export class Follower implements Publisher {
   async close(): Promise<void> {
     this.#timer.stop()
     this.#closing.abort()
-    await this.#step
+    await Promise.all([this.#step, this.#keeper?.done])
   }
 
   #perform(effect: FollowerEffect | null): void {
@@ -236,8 +243,9 @@ export class Follower implements Publisher {
     this.#missed = []
     this.#answered = { state, source }
     const own = this.store.served?.state.files
-    const sharesFiles = this.isRefusing && [...files.keys()].some((file) => own?.has(file) === true)
-    const summary = { ...answer, stamp, digest, isEmpty: files.size === 0, sharesFiles }
+    const sharesFiles =
+      this.isRefusing && [...files].some(([file, { size }]) => size > 0 && own?.has(file) === true)
+    const summary = { ...answer, stamp, digest, isEmpty: bytesOf(files) === 0, sharesFiles }
     const wasRefusing = this.isRefusing
     const effect = this.#machine.handleAnswer(clock.nowMs(), summary)
     if (effect === null) this.#noteSuccess()
@@ -275,6 +283,7 @@ export class Follower implements Publisher {
         'Wait: what has arrived is kept. If it lasts, raise the bandwidth, or write less.',
       )
     await serve(state, this.store.pathOf(state.description))
+    this.#keeper?.handleServed(state)
     this.#noteSuccess()
     if (isFirst)
       log.info({ database, ...progress }, `The copy of ${database} is whole, and is served.`)

@@ -2,156 +2,126 @@
  * Takes the states of files that other programs write: a folder, one data file, or a DuckDB file
  * that this node only reads. Nothing says when such a change is complete, so a state is taken when
  * two scans find the same.
+ *
+ * A folder that never rests still gets states. A file of lines that grows is then taken up to its
+ * last whole line, and any other file that still changes stays as it was in the last state.
  */
-import { type FSWatcher, realpathSync, statSync, watch } from 'node:fs'
-import { readdir, realpath } from 'node:fs/promises'
-import { basename, dirname, join, sep } from 'node:path'
+import { realpath } from 'node:fs/promises'
 import { errorMessage } from '../../../base/errors.ts'
-import { ignoreMissing, isMissing } from '../../../base/files/atomic-write.ts'
+import { ignoreMissing } from '../../../base/files/atomic-write.ts'
 import { inParallel } from '../../../base/in-parallel.ts'
-import { pause, type Timer } from '../../../base/time/clock.ts'
-import type { ByteRange } from '../core/blocks.ts'
-import { FILES_MAX, isPlainName } from '../core/file-changes.ts'
-import { type BlockPlace, type FileEntry, logNameOf } from '../core/state.ts'
+import { pause } from '../../../base/time/clock.ts'
+import { blockAt, blockRange, type ByteRange } from '../core/blocks.ts'
+import { type BlockPlace, type FileEntry, type Files, NO_FILES } from '../core/state.ts'
 import { followError } from '../follow-error.ts'
-import { hashFile, readBlock } from '../hashes.ts'
+import { hashFile, hashOf, readBlock } from '../hashes.ts'
 import type { Capture, CaptureDeps, Captured } from './capture.ts'
+import { FolderScan, type FoundFile } from './folder-scan.ts'
+import { FolderWatch } from './folder-watch.ts'
 
-interface Found {
-  /** Without symbolic links. */
-  readonly path: string
-  /** Differs after any change of the file. */
-  readonly look: string
+interface HashedFile extends FoundFile {
+  readonly entry: FileEntry
 }
 
-type Scan = ReadonlyMap<string, Found>
-
-const QUIET_MS = 50
-const RESCAN_MS = 5_000
+const QUIET_MS = 150
+const RESTLESS_MS = 1_000
 const FILES_AT_ONCE = 8
+const EMPTY: FileEntry = { size: 0, hashes: [] }
+const OF_LINES = /\.(?:csv|tsv|jsonl|ndjson)$/i
 
 export class FolderCapture implements Capture {
   readonly #deps: CaptureDeps
-  #known = new Map<string, Found & { readonly entry: FileEntry }>()
-  readonly #watchers = new Map<string, FSWatcher>()
-  #rescan: Timer | null = null
+  readonly #watch: FolderWatch
+  #hashed = new Map<string, HashedFile>()
+  #taken: Files = NO_FILES
 
   constructor(deps: CaptureDeps) {
     this.#deps = deps
-    deps.signal.addEventListener('abort', () => {
-      this.#rescan?.cancel()
-      this.#watch(new Set())
-    })
+    this.#watch = new FolderWatch(deps)
   }
 
   async take(suspects: readonly BlockPlace[]): Promise<Captured> {
-    const { layout, signal, clock, onChange } = this.#deps
-    for (const { file } of suspects) this.#known.delete(file)
-    // Changes on a file server reach no watcher.
-    this.#rescan?.cancel()
-    this.#rescan = clock.setTimer(RESCAN_MS, onChange)
-    for (let scan = await this.#scan(); !this.#isKnown(scan); scan = await this.#scan()) {
-      const known = new Map<string, Found & { readonly entry: FileEntry }>()
-      await inParallel(scan, FILES_AT_ONCE, async ([name, found]) => {
-        const old = this.#known.get(name)
-        const entry =
-          old?.look === found.look
-            ? old.entry
-            : await hashFile(found.path, layout, name, signal).catch(ignoreMissing)
-        if (entry !== undefined) known.set(name, { ...found, entry })
-      })
-      this.#known = known
-      await pause(clock, QUIET_MS, signal)
+    const { layout, signal, clock } = this.#deps
+    for (const { file } of suspects) this.#hashed.delete(file)
+    const restlessAtMs = layout.kind === 'duckdb' ? Infinity : clock.nowMs() + RESTLESS_MS
+    for (let rounds = 0; ; rounds++) {
+      const scan = await this.#scan()
+      const isChanged = (name: string): boolean =>
+        this.#hashed.get(name)?.look !== scan.files.get(name)?.look
+      const isQuiet =
+        scan.files.size === this.#hashed.size && ![...scan.files.keys()].some(isChanged)
+      if (isQuiet || (rounds > 1 && clock.nowMs() > restlessAtMs)) {
+        const files = new Map<string, FileEntry>()
+        for (const [name, hashed] of this.#hashed) {
+          const entry = isChanged(name) ? await this.#settledPart(name, hashed) : hashed.entry
+          if (entry !== undefined) files.set(name, entry)
+        }
+        if (!isQuiet) this.#deps.onChange()
+        this.#taken = files
+        return { files, origin: null }
+      }
+      const quiet = pause(clock, QUIET_MS, signal)
+      await this.#hash(scan)
+      await quiet
       signal.throwIfAborted()
     }
-    const files = new Map(Array.from(this.#known, ([name, { entry }]) => [name, entry]))
-    return { files, origin: null }
   }
 
   async read(file: string, range: ByteRange): Promise<Uint8Array | null> {
-    const path = this.#known.get(file)?.path
-    if (path === undefined || (await realpath(path).catch(ignoreMissing)) !== path) return null
+    const path = this.#hashed.get(file)?.path ?? null
+    if (path === null || (await realpath(path).catch(ignoreMissing)) !== path) return null
     return await readBlock(path, range)
   }
 
-  #isKnown(scan: Scan): boolean {
-    if (scan.size !== this.#known.size) return false
-    for (const [name, { look }] of scan) if (this.#known.get(name)?.look !== look) return false
-    return true
+  async #scan(): Promise<FolderScan> {
+    const { path, layout } = this.#deps
+    try {
+      const scan = await FolderScan.of(path, layout)
+      this.#watch.follow(scan)
+      return scan
+    } catch (error) {
+      this.#watch.follow(null)
+      throw this.#unreadable(error)
+    }
   }
 
-  async #scan(): Promise<Scan> {
-    const { database, path, layout } = this.#deps
-    const scan = new Map<string, Found>()
-    const folders = new Set([dirname(path)])
-    try {
-      const root = await realpath(path)
-      if (layout.kind === 'folder') await scanFolder(root, root, layout.root, scan, folders)
+  async #hash({ files }: FolderScan): Promise<void> {
+    const { layout, signal } = this.#deps
+    const hashed = new Map<string, HashedFile>()
+    await inParallel(files, FILES_AT_ONCE, async ([name, found]) => {
+      const known = this.#hashed.get(name)
+      if (known?.look === found.look) hashed.set(name, { ...found, entry: known.entry })
+      else if (found.path === null) hashed.set(name, { ...found, entry: EMPTY })
       else {
-        folders.add(dirname(root))
-        addFile(layout.root, root, scan)
-        if (layout.kind === 'duckdb') addFile(logNameOf(layout), `${root}.wal`, scan)
+        const entry = await hashFile(found.path, layout, name, signal).catch(ignoreMissing)
+        if (entry !== undefined) hashed.set(name, { ...found, entry })
       }
-    } catch (error) {
-      throw followError(
-        `${basename(path)}, the source of ${database}, cannot be read: ${errorMessage(error)}`,
-        'Put it back, or mount its disk. Followers keep their data meanwhile.',
-        error,
-      )
-    } finally {
-      this.#watch(this.#deps.signal.aborted ? new Set() : folders)
-    }
-    return scan
+    }).catch((error: unknown) => {
+      throw this.#unreadable(error)
+    })
+    this.#hashed = hashed
   }
 
-  #watch(folders: ReadonlySet<string>): void {
-    const { database, onChange, log } = this.#deps
-    for (const [folder, watcher] of this.#watchers) {
-      if (folders.has(folder)) continue
-      watcher.close()
-      this.#watchers.delete(folder)
-    }
-    for (const folder of folders) {
-      if (this.#watchers.has(folder)) continue
-      try {
-        this.#watchers.set(
-          folder,
-          watch(folder, { persistent: false }, onChange).on('error', onChange),
-        )
-      } catch (error) {
-        log.debug({ database, folder, err: error }, 'a folder is scanned instead of watched')
-      }
-    }
+  /** Returns what may be published of a file that has changed again since it was hashed. */
+  async #settledPart(name: string, { entry }: HashedFile): Promise<FileEntry | undefined> {
+    const { layout } = this.#deps
+    const last = this.#taken.get(name)
+    if (!OF_LINES.test(name) || entry.size === 0) return last
+    const index = blockAt(layout, name, entry.size - 1)
+    const range = blockRange(layout, name, entry.size, index)
+    const bytes = await this.read(name, range)
+    const end = (bytes?.lastIndexOf(0x0a) ?? -1) + 1
+    if (bytes === null || end === 0 || (await hashOf(bytes)) !== entry.hashes[index]) return last
+    const hashes = [...entry.hashes.slice(0, index), await hashOf(bytes.subarray(0, end))]
+    return { size: range.offset + end, hashes }
   }
-}
 
-/** Leaves out hidden files, and links that lead out of `root`, as the engine does. */
-async function scanFolder(
-  root: string,
-  folder: string,
-  name: string,
-  scan: Map<string, Found>,
-  folders: Set<string>,
-): Promise<void> {
-  folders.add(folder)
-  for (const entry of await readdir(folder, { withFileTypes: true })) {
-    if (entry.name.startsWith('.') || !isPlainName(entry.name)) continue
-    try {
-      const written = join(folder, entry.name)
-      const path = entry.isSymbolicLink() ? realpathSync(written) : written
-      if (!path.startsWith(root + sep) || `${folder}${sep}`.startsWith(path + sep)) continue
-      if (entry.isDirectory() || (entry.isSymbolicLink() && statSync(path).isDirectory()))
-        await scanFolder(root, path, `${name}/${entry.name}`, scan, folders)
-      else addFile(`${name}/${entry.name}`, path, scan)
-    } catch (error) {
-      if (!isMissing(error)) throw error
-    }
-    if (scan.size > FILES_MAX) throw new Error(`it has more than ${FILES_MAX} files`)
+  #unreadable(error: unknown): Error {
+    const { database } = this.#deps
+    return followError(
+      `the source of ${database} cannot read its files: ${errorMessage(error)}`,
+      'Put them back there, or mount their disk. Followers keep their data meanwhile.',
+      error,
+    )
   }
-}
-
-function addFile(name: string, path: string, scan: Map<string, Found>): void {
-  const found = statSync(path, { throwIfNoEntry: false })
-  if (found?.isFile() !== true) return
-  scan.set(name, { path, look: `${found.ino} ${found.size} ${found.mtimeMs} ${found.ctimeMs}` })
 }

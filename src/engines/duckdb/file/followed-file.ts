@@ -145,9 +145,7 @@ export class FollowedFile implements DuckDbEngine {
 
   async #open(path: string): Promise<Instance> {
     const options = this.#options
-    const { database } = options
-    // States come several times a second, and their opening is no news.
-    const log = { ...options.log, info: () => undefined }
+    const { database, log } = options
     // Instances name their spill files alike, so each needs a folder of its own.
     const name = `state-${++this.#openings}`
     const parent = await spillFolder(options)
@@ -160,7 +158,7 @@ export class FollowedFile implements DuckDbEngine {
     await applySandbox(connection, [], [])
     const lookup = macroLookup(await duckdb.connect(instance))
     const classifier = await StatementClassifier.create(connection, lookup)
-    this.#latest = new Engine({ ...options, log }, instance, classifier, null, 'ERR_NOT_PRIMARY')
+    this.#latest = new Engine(options, instance, classifier, null, 'ERR_NOT_PRIMARY')
     const tables = new DatabaseTables({ database, instance, log, writes: () => 0 })
     return { engine: this.#latest, tables, spillDir }
   }

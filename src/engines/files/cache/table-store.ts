@@ -53,8 +53,12 @@ export class TableStore {
   /**
    * Returns the records of the tables that were built with the given settings, by name. Drops the
    * other tables, and those that an earlier process left unfinished.
+   * `hasMoved` drops the views, too, because they name the paths of their files.
    */
-  async load(settings: Readonly<Record<string, TableSettings>>): Promise<Map<string, TableRecord>> {
+  async load(
+    settings: Readonly<Record<string, TableSettings>>,
+    { hasMoved = false } = {},
+  ): Promise<Map<string, TableRecord>> {
     await rm(this.#scratchDir, { recursive: true, force: true })
     const found = await this.#connected(async (connection) =>
       strings(
@@ -68,7 +72,8 @@ export class TableStore {
     const records = new Map<string, TableRecord>()
     for (const [name = '', comment = '', kind] of found) {
       if (kind === 'view') this.#views.add(name)
-      const record = name.endsWith(UNFINISHED) ? null : parseRecord(comment)
+      const isUseless = name.endsWith(UNFINISHED) || (hasMoved && kind === 'view')
+      const record = isUseless ? null : parseRecord(comment)
       if (record === null || !isDeepStrictEqual(record.settings, settings[name] ?? {}))
         await this.drop(name)
       else records.set(name, record)

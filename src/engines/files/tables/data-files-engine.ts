@@ -3,6 +3,7 @@
  * target, because the sandbox names the folder, and when the cache turns out to be damaged.
  */
 import { realpath } from 'node:fs/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { MeshError } from '../../../base/errors.ts'
 import { background } from '../../../base/background.ts'
 import type { TableDigest, TableReport } from '../../file-tables.ts'
@@ -17,7 +18,12 @@ import { type DataFiles, openDataFiles, type OpenDataFiles } from './open-data-f
 
 interface Current extends OpenDataFiles {
   readonly realPath: string
+  /** Calls of the engine that have not returned yet. */
+  readonly calls: Set<Promise<unknown>>
 }
+
+/** Longest wait for the queries of the last state. Then the next state gets a new cache. */
+const CACHE_WAIT_MS = 2_000
 
 export class DataFilesEngine implements DuckDbEngine {
   readonly kind = 'duckdb'
@@ -103,12 +109,12 @@ export class DataFilesEngine implements DuckDbEngine {
       await this.#follow()
     const current = this.#current
     try {
-      return await work(current.engine)
+      return await call(current, work)
     } catch (error) {
       if (this.#isClosed) throw error
       if (isDamage(error)) await this.#reopen(current, { isDamaged: true })
       else if (current === this.#current || !isClosing(error)) throw error
-      return await work(this.#current.engine)
+      return await call(this.#current, work)
     }
   }
 
@@ -141,14 +147,19 @@ export class DataFilesEngine implements DuckDbEngine {
       this.#current = await open(this.#options, this.#files)
       return
     }
+    // A followed folder changes often and little, so its next engine should get the same cache.
+    const retired = this.#options.isFollowed === true ? this.#retire(before) : null
+    if (retired !== null) await Promise.race([retired, sleep(CACHE_WAIT_MS, null, { ref: false })])
     this.#current = await open(this.#options, this.#files)
+    background(retired ?? this.#retire(before))
+  }
+
+  async #retire(before: Current): Promise<void> {
     this.#retiring.add(before)
-    background(
-      before.engine.retire().then(() => {
-        before.cache.release()
-        this.#retiring.delete(before)
-      }),
-    )
+    await Promise.allSettled(before.calls)
+    await before.engine.retire()
+    before.cache.release()
+    this.#retiring.delete(before)
   }
 
   async close(): Promise<void> {
@@ -161,13 +172,30 @@ export class DataFilesEngine implements DuckDbEngine {
   }
 }
 
+async function call<T>(
+  { engine, calls }: Current,
+  work: (engine: Current['engine']) => Promise<T>,
+): Promise<T> {
+  const running = work(engine)
+  calls.add(running)
+  try {
+    return await running
+  } finally {
+    calls.delete(running)
+  }
+}
+
 async function open(
   options: DuckDbOptions,
   { kind, path }: Pick<DataFiles, 'kind' | 'path'>,
 ): Promise<Current> {
   try {
     const realPath = await realpath(path)
-    return { ...(await openDataFiles(options, { kind, path, realPath })), realPath }
+    return {
+      ...(await openDataFiles(options, { kind, path, realPath })),
+      realPath,
+      calls: new Set(),
+    }
   } catch (error) {
     if (error instanceof MeshError) throw error
     throw pathError(

@@ -39,10 +39,10 @@ export async function openDataFiles(
   options: DuckDbOptions,
   { kind, path, realPath, listing: fixed }: DataFiles,
 ): Promise<OpenDataFiles> {
-  const { database, log } = options
+  const { database, log, isFollowed = false } = options
   const spillDir = await spillFolder(options)
-  const scratchDir = await scratchFolder(options)
-  const cache = await openCache(options, realPath, spillDir, scratchDir)
+  // The states of a followed database lie in several folders, which share their unchanged files.
+  const { cache, scratchDir } = await openCache(options, isFollowed ? path : realPath, spillDir)
   try {
     const connection = await duckdb.connect(cache.instance)
     await applySandbox(connection, kind === 'file' ? [realPath] : [], [
@@ -65,13 +65,13 @@ export async function openDataFiles(
       cacheBytesMax: options.cacheBytesMax ?? null,
       serveStaleMs: options.serveStaleMs ?? null,
       store,
-      records: await store.load(settings),
+      records: await store.load(settings, { hasMoved: isFollowed }),
       log,
     })
     const classifier = await StatementClassifier.create(connection, NO_MACROS)
     const engine = new Engine(options, cache.instance, classifier, tables, 'ERR_READ_ONLY')
     const names = [...listing.tables().keys()]
-    log.info(
+    log[isFollowed ? 'debug' : 'info'](
       { database, path, kind, tables: names },
       `Database ${database} is open: ${names.length} ${names.length === 1 ? 'table' : 'tables'} of ${path}.`,
     )
@@ -83,39 +83,26 @@ export async function openDataFiles(
   }
 }
 
-function cacheFolder({ cacheDir = null, database }: DuckDbOptions): string | null {
-  return cacheDir === null ? null : join(cacheDir, encodeURIComponent(database))
-}
-
-async function scratchFolder(options: DuckDbOptions): Promise<string> {
-  const folder = cacheFolder(options)
-  return folder === null
-    ? await mkdtemp(join(tmpdir(), 'reedbase-tables-'))
-    : join(folder, 'scratch')
-}
-
 async function openCache(
   options: DuckDbOptions,
   source: string,
   spillDir: string,
-  scratchDir: string,
-): Promise<CacheFile> {
-  const { database, log } = options
-  const folder = cacheFolder(options)
+): Promise<{ readonly cache: CacheFile; readonly scratchDir: string }> {
+  const { database, cacheDir = null, log } = options
   const settings = {
     ...configuration(options, spillDir),
     // A query sees the state at its BEGIN, not at the first use of a table.
     immediate_transaction_mode: true,
   }
-  if (folder !== null)
-    return await openCacheFile({ database, folder, source, configuration: settings, log })
-  return {
-    instance: await openDatabase(':memory:', settings),
-    path: null,
-    release: () => {
-      rmSync(scratchDir, { recursive: true, force: true })
-    },
+  if (cacheDir !== null) {
+    const folder = join(cacheDir, encodeURIComponent(database))
+    const cache = await openCacheFile({ database, folder, source, configuration: settings, log })
+    return { cache, scratchDir: `${cache.path}.scratch` }
   }
+  const scratchDir = await mkdtemp(join(tmpdir(), 'reedbase-tables-'))
+  const release = (): void => rmSync(scratchDir, { recursive: true, force: true })
+  const instance = await openDatabase(':memory:', settings)
+  return { cache: { instance, path: null, release }, scratchDir }
 }
 
 /** Lists a single file. The given path names the table, even if it links to another name. */

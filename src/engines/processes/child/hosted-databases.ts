@@ -3,7 +3,7 @@ import { stat } from 'node:fs/promises'
 import { MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import type { DuckDbEngine } from '../../duckdb/duckdb-options.ts'
-import { createDatabaseFile } from '../../duckdb/create-database.ts'
+import { checkpointFile, createDatabaseFile } from '../../duckdb/create-database.ts'
 import { openDuckDb } from '../../duckdb/open-duckdb.ts'
 import { type Classifier, createClassifier } from '../../duckdb/statements/classifier.ts'
 import type { Classified, EngineCommands, ToEngine } from '../messages.ts'
@@ -56,6 +56,10 @@ export class HostedDatabases {
     classify: async ({ database, sql }) => await this.#classify(database, sql),
     define: async ({ database, statements }) => {
       await (await this.engine(database)).define?.(statements)
+      return null
+    },
+    checkpoint: async ({ database, path }) => {
+      await checkpointFile(database, path)
       return null
     },
     advance: async ({ database }) => {

@@ -1,0 +1,105 @@
+/** Chooses the copy that an export reads, and writes its state. */
+import { MeshError } from '../../../base/errors.ts'
+import type { Clock } from '../../../base/time/clock.ts'
+import type { Database } from '../../database.ts'
+import { chooseSource, type PeerCopy } from '../core/choose-peers.ts'
+import type { State } from '../core/state.ts'
+import { followError } from '../follow-error.ts'
+import { hashOf } from '../hashes.ts'
+import type { Replica } from '../replica.ts'
+import { Fetcher } from '../transfer/fetcher.ts'
+import type { Peers } from '../types.ts'
+import { MISSED_MAX } from '../wire/messages.ts'
+import { type NextState, type WriteOptions, writeState } from './write-state.ts'
+
+export interface ExportDeps {
+  readonly owner: Pick<Database, 'untilReadableAt'>
+  readonly replica: Replica | null
+  readonly peers: Peers
+  readonly clock: Clock
+}
+
+export interface Exported {
+  readonly state: State
+  /** The name of the node whose copy was read. */
+  readonly from: string
+  /** False if the source could not confirm that the state has every write before the export. */
+  readonly isCurrent: boolean
+}
+
+const CATCH_UP_MS = 5_000
+
+/** @throws MeshError ERR_DATABASE_PATH, ERR_DATABASE_UNKNOWN, ERR_FOLLOW, ERR_FORBIDDEN */
+export async function exportDatabase(deps: ExportDeps, options: WriteOptions): Promise<Exported> {
+  const { replica, peers, clock } = deps
+  const { peer, isCurrent } = await chooseCopy(deps, options)
+  const ended = new AbortController()
+  const signal = AbortSignal.any([options.signal, ended.signal])
+  const traffic = replica?.traffic ?? { sentBytes: 0, receivedBytes: 0 }
+  const { database } = options
+  const fetcher = new Fetcher({ database, peers, bandwidthBytes: null, traffic, signal, clock })
+  const next: NextState = async (all) => {
+    const question = { held: null, holdMs: 0, missed: all.slice(0, MISSED_MAX) }
+    if (peer === null) return await localState(replica as Replica, question, signal)
+    const { state } = await fetcher.askState(peer, question)
+    return { state, fetch: fetcher.blocksOf(state.stamp, peer) }
+  }
+  try {
+    return { state: await writeState(next, options), from: (peer ?? peers.self).name, isCurrent }
+  } finally {
+    ended.abort()
+  }
+}
+
+/** Prefers a follower, the nearest first, to spare the source. A null `peer` is the local copy. */
+async function chooseCopy(
+  { owner, replica, peers }: ExportDeps,
+  { database, signal }: WriteOptions,
+): Promise<{ readonly peer: PeerCopy | null; readonly isCurrent: boolean }> {
+  const local = replica?.part?.follower
+  // This is how an operator saves the data that a reset would discard.
+  if (local?.isRefusing === true && local.served !== null) return { peer: null, isCurrent: false }
+  const [nearest] = peers
+    .copies()
+    .filter(({ part, isUp, identity }) => part === 'follower' && isUp && identity !== null)
+    .sort((a, b) => (a.roundTripMs ?? Infinity) - (b.roundTripMs ?? Infinity))
+  const follower = local === undefined || local.served === null ? nearest : null
+  const other = chooseSource(peers.copies(), peers.sourceInUse())
+  const isOwn = replica !== null && local === undefined
+  const isSource = isOwn && (replica.role === 'primary' || other?.takesWrites !== true)
+  const source = isSource ? null : other?.isUp === true ? other : undefined
+  if (follower !== undefined) {
+    const { peerId } = follower ?? peers.self
+    const limits = { withinMs: CATCH_UP_MS, signal }
+    const isCurrent =
+      source !== undefined && (await owner.untilReadableAt(peerId, 'strong', limits))
+    if (isCurrent || source === undefined) return { peer: follower, isCurrent }
+  }
+  if (source !== undefined) return { peer: source, isCurrent: true }
+  if (other !== null)
+    throw followError(`${other.name}, which has ${database}, is down`, 'Start that node.')
+  const unfit = peers.unfit()
+  if (unfit !== null) throw followError(unfit.message, 'For PostgreSQL, use pg_dump.')
+  throw new MeshError('ERR_DATABASE_UNKNOWN', `no member has files of a database ${database}`)
+}
+
+async function localState(
+  replica: Replica,
+  question: Parameters<Replica['answerState']>[0],
+  signal: AbortSignal,
+): ReturnType<NextState> {
+  // A state that is being taken may have begun before the last write.
+  await replica.part?.source?.latest()
+  const { state } = await replica.answerState(question, signal)
+  const { sequence } = state.stamp
+  return {
+    state,
+    fetch: async ({ file, index, hash }) => {
+      const bytes = await replica.answerBlock(
+        { file, index, hash, sequence, mayWait: false },
+        signal,
+      )
+      return bytes !== null && (await hashOf(bytes)) === hash ? bytes : null
+    },
+  }
+}

@@ -1,0 +1,106 @@
+/** Writes a state as a file or folder that stands on its own. It appears whole or not at all. */
+import { existsSync } from 'node:fs'
+import { link, mkdtemp, rename, rm } from 'node:fs/promises'
+import { dirname } from 'node:path'
+import { errorMessage, MeshError } from '../../../base/errors.ts'
+import { syncFolder } from '../../../base/files/atomic-write.ts'
+import { isDiskFull } from '../../../base/files/full-disk.ts'
+import { inParallel } from '../../../base/in-parallel.ts'
+import { pathError } from '../../../engines/duckdb/database-path.ts'
+import { type BlockPlace, bytesOf, logNameOf, type State } from '../core/state.ts'
+import { followError } from '../follow-error.ts'
+import type { Progress } from '../follower/follower.ts'
+import { Slot } from '../follower/slot.ts'
+import { withFile } from '../hashes.ts'
+import type { FetchBlock } from '../transfer/fetcher.ts'
+
+/** Returns a state and the way to its blocks. `missed` are those that the last one lacked. */
+export type NextState = (
+  missed: readonly BlockPlace[],
+) => Promise<{ readonly state: State; readonly fetch: FetchBlock }>
+
+export interface WriteOptions {
+  readonly database: string
+  readonly path: string
+  /** Moves the log of a DuckDB file into it. */
+  readonly checkpoint: (path: string) => Promise<void>
+  readonly onProgress: (progress: Progress) => void
+  readonly signal: AbortSignal
+}
+
+/** Each round keeps the blocks of the one before, so few are needed while writes go on. */
+const ROUNDS_MAX = 30
+const SYNCED_AT_ONCE = 8
+
+/** @throws MeshError ERR_DATABASE_PATH, ERR_FOLLOW, ERR_FORBIDDEN */
+export async function writeState(next: NextState, options: WriteOptions): Promise<State> {
+  const { database, path, checkpoint } = options
+  checkFree(options)
+  let draft: string | null = null
+  try {
+    draft = await mkdtemp(`${path}.partial-`)
+    const { state, slot } = await build(next, draft, options)
+    const { description, files } = state
+    const root = slot.pathOf(description.root)
+    const log = logNameOf(description)
+    if (description.kind === 'duckdb' && files.has(log)) await checkpoint(root)
+    const names = [...files.keys()].filter((file) => description.kind !== 'duckdb' || file !== log)
+    await inParallel(names, SYNCED_AT_ONCE, (file) =>
+      withFile(slot.pathOf(file), 'r', (handle) => handle.sync()),
+    )
+    checkFree(options)
+    // Unlike `rename`, `link` never replaces a file. Some file systems lack it.
+    if (description.kind === 'folder') await rename(root, path)
+    else
+      await link(root, path).catch(() => {
+        checkFree(options)
+        return rename(root, path)
+      })
+    await syncFolder(dirname(path))
+    return state
+  } catch (error) {
+    if (error instanceof MeshError || options.signal.aborted) throw error
+    throw pathError(
+      database,
+      `${path} cannot be written: ${errorMessage(error)}`,
+      isDiskFull(error)
+        ? 'Free some space on its disk, or choose another.'
+        : 'Check that its folder exists, and that the node may write there.',
+      path,
+    )
+  } finally {
+    if (draft !== null) await rm(draft, { recursive: true, force: true })
+  }
+}
+
+async function build(
+  next: NextState,
+  draft: string,
+  { database, onProgress, signal }: WriteOptions,
+): Promise<{ readonly state: State; readonly slot: Slot }> {
+  let slot: Slot | null = null
+  let missed: readonly BlockPlace[] = []
+  for (let round = 0; round < ROUNDS_MAX; round++) {
+    const { state, fetch } = await next(missed)
+    const progress = { doneBytes: 0, totalBytes: bytesOf(state.files) }
+    const onBytes = (bytes: number): void => {
+      progress.doneBytes += bytes
+      onProgress(progress)
+    }
+    slot ??= new Slot(draft, state.description)
+    missed = await slot.build(state.files, { beside: null, fetch, onBytes, signal })
+    if (missed.length === 0) return { state, slot }
+  }
+  throw followError(
+    `${database} changes faster than it can be copied, or its files are damaged`,
+    `Check it with rdb db:verify ${database}, or try again when it is written less.`,
+  )
+}
+
+/** DuckDB would replay the log of an earlier database into the new one. */
+function checkFree({ database, path }: WriteOptions): void {
+  const taken = [path, `${path}.wal`].find((one) => existsSync(one))
+  if (taken === undefined) return
+  const problem = `${taken} exists already, and is never overwritten.`
+  throw pathError(database, problem, 'Give another path, or move it away.', path)
+}
