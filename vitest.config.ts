@@ -119,6 +119,7 @@ const long = [
   ),
   'test/integration/servers/postgres/catalog/recorded-statements.test.ts',
   'test/integration/servers/postgres/duckdb-rules.test.ts',
+  'test/integration/servers/postgres/catalog/migrations.test.ts',
   'test/released/mixed-versions.test.ts',
   'test/released/sql-answers.test.ts',
   'test/simulation/consensus/consensus.test.ts',

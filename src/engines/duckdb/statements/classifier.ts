@@ -269,7 +269,9 @@ export class StatementClassifier implements Classifier {
       tree = await this.#queue.run(() => this.#parse(sql.slice(from)))
     if (tree.error) {
       if (tree.error_type === 'parser') throw parserError(tree, sql, from)
-      return await this.#inspectOther(text, statements, body)
+      // DuckDB's parser judges the numbers of a definition, such as the range of a sequence.
+      const isDefinition = body[0]?.text === 'CREATE' || body[0]?.text === 'ALTER'
+      return await this.#inspectOther(isDefinition ? sql : text, statements, body)
     }
     const count = tree.statements?.length ?? 0
     if (count === 0) throw emptyStatement()

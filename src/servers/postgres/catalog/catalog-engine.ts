@@ -9,8 +9,15 @@ import type { QueryResponse } from '../../../query-protocol/types.ts'
 import { encodeArrowSchema } from '../../../query-protocol/results/arrow-schema.ts'
 import type { ColumnField } from '../../../query-protocol/results/column-field.ts'
 import { encodeColumnsHeader } from '../../../query-protocol/results/columns-format.ts'
-import { createResultDecoder, decodeFields } from '../../../query-protocol/results/decoder.ts'
-import { hasPublicSchema, OBJECTS_QUERY, readObjects } from './engine-objects.ts'
+import { decodeFields } from '../../../query-protocol/results/decoder.ts'
+import {
+  hasPublicSchema,
+  KEYS_SCHEMA,
+  type ListedObjects,
+  objectsQuery,
+  readObjects,
+  textRows,
+} from './engine-objects.ts'
 import {
   type CatalogRows,
   createStatements,
@@ -18,6 +25,7 @@ import {
   insertStatements,
   serverRows,
 } from './server-tables.ts'
+import type { StatementPlan } from './types.ts'
 import { readDatabase } from './user-objects.ts'
 import { userRows } from './user-rows.ts'
 import type { MemoryContent, OwnStatement } from '../../../engines/duckdb/memory-content.ts'
@@ -25,8 +33,7 @@ import { functionStatements } from './functions.ts'
 
 /** The list of tables is cached this long, as clients send several queries in a row. */
 const CACHED_MS = 1_000
-/** For this long after a statement that changes tables, every query refreshes the list. */
-const CHANGING_MS = 10_000
+const DEFERRED_QUERY = `SELECT 1 FROM duckdb_tables() WHERE schema_name = '${KEYS_SCHEMA}' AND table_name = 'deferred'`
 const MEMORY_BYTES_MAX = 128 * 2 ** 20
 const CONCURRENT_QUERIES_MAX = 4
 
@@ -37,10 +44,12 @@ export class CatalogEngine {
   /** The list of tables as text, to see whether it has changed. */
   #listed = ''
   #rows: CatalogRows = new Map()
-  #refreshedMs = -Infinity
-  #refreshing: Promise<void> | null = null
-  #changedMs = -Infinity
-  #hasPublic = false
+  /** Recent answers about the database's objects by their query, of which there are three. */
+  readonly #recent = new Map<string, { readonly atMs: number; readonly rows: ListedObjects }>()
+  /** Ends when the last query has started. Queries take turns, as each may need other rows. */
+  #turn: Promise<unknown> = Promise.resolve()
+  #changes = 0
+  #hasPublic: boolean | null = null
 
   constructor(inspection: PostgresInspection, database: string) {
     this.#inspection = inspection
@@ -67,73 +76,94 @@ export class CatalogEngine {
     )
   }
 
-  /** @throws MeshError */
+  /**
+   * @param own the objects as the session's transaction sees them; null for the committed ones
+   * @throws MeshError
+   */
   async query(
-    sql: string,
+    { sql, nameLists = [] }: StatementPlan,
     parameters: readonly QueryValue[],
     signal: AbortSignal,
+    own: ListedObjects | null,
   ): Promise<QueryResponse> {
-    const nowMs = this.#inspection.clock.nowMs()
-    const isChanging = nowMs - this.#changedMs < CHANGING_MS
-    if (isChanging || nowMs - this.#refreshedMs > CACHED_MS) await this.#refreshOnce()
-    const result = await this.#engine.execute({ sql, parameters, signal })
-    return { ...result, header: nameServerTypes(result), route: null, trailer: () => null }
+    const objects = own ?? (await this.#cached(objectsQuery()))
+    const started = this.#turn.then(async () => {
+      await this.#show(objects)
+      return await this.#engine.execute({ sql, parameters, signal })
+    })
+    this.#turn = Promise.allSettled([started])
+    const result = await started
+    return {
+      ...result,
+      header: nameServerTypes(result, nameLists),
+      route: null,
+      trailer: () => null,
+    }
   }
 
   /** The schema that clients mean by `public`: `main`, unless the database has one of that name. */
   async publicSchema(): Promise<'main' | 'public'> {
-    if (this.#listed === '') await this.#refreshOnce()
+    this.#hasPublic ??= hasPublicSchema(readObjects(await this.schemas()))
     return this.#hasPublic ? 'public' : 'main'
   }
 
-  /** Records that a client is about to change tables. */
+  async schemas(): Promise<ListedObjects> {
+    return await this.#cached(objectsQuery(['schemas']))
+  }
+
+  async mayDefer(read: (sql: string) => Promise<ListedObjects>): Promise<boolean> {
+    return (await this.#cached(DEFERRED_QUERY, read)).length > 0
+  }
+
+  /** Records that a client has changed tables. */
   handleChange(): void {
-    this.#changedMs = this.#inspection.clock.nowMs()
+    this.#changes++
+    this.#recent.clear()
   }
 
   async close(): Promise<void> {
     await this.#engine.close()
   }
 
-  async #refreshOnce(): Promise<void> {
-    await (this.#refreshing ??= this.#refresh().finally(() => (this.#refreshing = null)))
+  async #cached(
+    query: string,
+    read = (sql: string): Promise<ListedObjects> => this.list(sql),
+  ): Promise<ListedObjects> {
+    const atMs = this.#inspection.clock.nowMs()
+    const known = this.#recent.get(query)
+    if (known !== undefined && atMs - known.atMs <= CACHED_MS) return known.rows
+    const changes = this.#changes
+    const rows = await read(query)
+    if (changes === this.#changes) this.#recent.set(query, { atMs, rows })
+    return rows
   }
 
-  async #refresh(): Promise<void> {
-    const startedMs = this.#inspection.clock.nowMs()
-    const objects = await this.#objects()
+  /** Fills the catalogue's tables with these objects. */
+  async #show(objects: ListedObjects): Promise<void> {
     const listed = JSON.stringify(objects)
-    if (listed !== this.#listed) {
-      const lists = readObjects(objects)
-      this.#hasPublic = hasPublicSchema(lists)
-      this.#rows = userRows(readDatabase(lists, this.#database))
-      // A closed database opens with the new rows, and then harmlessly gets them again.
-      await this.#engine.define(changeStatements(this.#rows), new AbortController().signal)
-      this.#listed = listed
-    }
-    this.#refreshedMs = startedMs
+    if (listed === this.#listed) return
+    const lists = readObjects(objects)
+    this.#hasPublic = hasPublicSchema(lists)
+    this.#rows = userRows(readDatabase(lists, this.#database))
+    this.#listed = ''
+    // A closed database opens with the new rows, and then harmlessly gets them again.
+    await this.#engine.define(changeStatements(this.#rows), new AbortController().signal)
+    this.#listed = listed
   }
 
   /** Lists the database's objects; empty for an engine without DuckDB's `duckdb_…()` functions. */
-  async #objects(): Promise<Array<readonly [string, string]>> {
-    const request = toRequest(OBJECTS_QUERY, { database: this.#database })
-    const rows: Array<readonly [string, string]> = []
+  async list(query: string): Promise<ListedObjects> {
+    const request = toRequest(query, { database: this.#database })
     try {
-      const response = await this.#inspection.query(request, new AbortController().signal)
-      const decoder = createResultDecoder(response.format, response.header)
-      for await (const { bytes } of response.batches) {
-        const batch = decoder.decode(bytes)
-        for (let row = 0; row < batch.rowCount; row++)
-          rows.push([String(batch.value(row, 0)), String(batch.value(row, 1))])
-      }
+      return await textRows(await this.#inspection.query(request, new AbortController().signal))
     } catch (error) {
       if (!(error instanceof MeshError) || error.code !== 'ERR_SQL') throw error
       this.#inspection.log.debug(
         { database: this.#database, error: error.message },
         'an engine does not list its tables for PostgreSQL clients',
       )
+      return []
     }
-    return rows
   }
 }
 
@@ -141,13 +171,19 @@ export class CatalogEngine {
  * Gives columns the types that PostgreSQL has for ids of objects and for single characters. Only
  * these are UINTEGER and ENUM in the catalogue.
  */
-function nameServerTypes({ format, header }: EngineResult): Uint8Array {
+function nameServerTypes(
+  { format, header }: EngineResult,
+  nameLists: readonly number[],
+): Uint8Array {
   const rename = (field: ColumnField): ColumnField => ({
     ...field,
     sqlType: serverType(field.sqlType),
     children: field.children.map(rename),
   })
-  const fields = decodeFields(format, header).map(rename)
+  const asName = (item: ColumnField): ColumnField => ({ ...item, sqlType: 'name' })
+  const fields = decodeFields(format, header).map((field, at) =>
+    nameLists.includes(at) ? { ...field, children: field.children.map(asName) } : rename(field),
+  )
   return format === 'arrow' ? encodeArrowSchema(fields) : encodeColumnsHeader(fields)
 }
 

@@ -9,10 +9,22 @@ import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import { MeshError } from '../../../base/errors.ts'
 import type { PostgresInspection } from '../inspection.ts'
 import type { QueryResponse } from '../../../query-protocol/types.ts'
-import { firstWord } from '../../../sql/statements.ts'
+import type { RowColumn } from '../wire/server-messages.ts'
 import { CatalogEngine } from './catalog-engine.ts'
-import { checkNumberedColumns } from './rewriting/numbered-columns.ts'
+import { declaredType } from './declared-objects.ts'
+import {
+  type EngineObjects,
+  type ListedObjects,
+  objectsQuery,
+  readObjects,
+  TABLE_LISTS,
+} from './engine-objects.ts'
+import { mayNameSchema, ownSchemaOf, qualifyOwnSchema } from './rewriting/own-schema.ts'
 import { mentionsPostgres, planStatement } from './rewriting/plan-statement.ts'
+import { completeQuery, neededTables } from './schema/complete-query.ts'
+import { Draft } from './schema/draft.ts'
+import { probedTable, targetOf } from './schema/source.ts'
+import { uniqueKeysOf } from './schema/tables.ts'
 import type { Catalog, CatalogSession, StatementPlan } from './types.ts'
 
 const PLANS_MAX = 1024
@@ -22,7 +34,6 @@ const CACHED_CHARACTERS_MAX = 16_384
 const PARSED_CHARACTERS_MAX = 131_072
 const VERSION = '15.0'
 const PUBLIC = /\bpublic\b/i
-const CHANGES: ReadonlySet<string> = new Set(['CREATE', 'ALTER', 'DROP', 'COMMENT'])
 /** Matches statements whose plan holds values of their session, and so cannot be cached. */
 const ABOUT_SESSION = /\b(?:user|current_role|session_user|current_user|current_setting)\b/i
 
@@ -61,12 +72,82 @@ class SessionCatalog implements Catalog {
     this.#deps = deps
   }
 
+  get isDuckDb(): boolean {
+    return this.#deps.isDuckDb
+  }
+
+  handleChange(): void {
+    this.#deps.engines.get(this.#deps.database)?.handleChange()
+  }
+
+  async mayDefer(read: (sql: string) => Promise<ListedObjects>): Promise<boolean> {
+    return await this.#ask((engine) => engine.mayDefer(read))
+  }
+
+  async withDeclaredTypes(
+    sql: string,
+    columns: readonly RowColumn[],
+  ): Promise<readonly RowColumn[]> {
+    const name = this.#deps.isDuckDb ? probedTable(sql) : null
+    if (name === null) return columns
+    const draft = new Draft(await this.#objects(objectsQuery(TABLE_LISTS, name.slice(-1))))
+    const table = draft.find(draft.dottedName(name))
+    return columns.map((column) => {
+      const own = table?.columns.find((each) => each.name === column.name)
+      if (own === undefined || !/^(?:var|bp)char$/.test(own.declared?.name ?? '')) return column
+      const { type, modifier } = declaredType(own, () => undefined)
+      return type.name.startsWith('_')
+        ? column
+        : { ...column, typeId: type.id, typeModifier: modifier }
+    })
+  }
+
+  /** Lists objects anew, as the session's transaction sees them. */
+  async #objects(query: string): Promise<EngineObjects> {
+    const own = this.#deps.session.readOwn?.(query)
+    return readObjects(await (own ?? this.#ask((engine) => engine.list(query))))
+  }
+
+  async findKey(sql: string, columns: string): Promise<{ table: string; name: string } | null> {
+    const target = targetOf(sql)
+    if (target === null) return null
+    const query = objectsQuery([...TABLE_LISTS, 'indexes'], target.slice(-1))
+    const draft = new Draft(readObjects(await this.#ask((engine) => engine.list(query))))
+    const table = draft.find(draft.dottedName(target))
+    const name =
+      table && uniqueKeysOf(table).find((key) => key.columns.join(', ') === columns)?.name
+    return table === undefined || name === undefined ? null : { table: table.name, name }
+  }
+
   async plan(sql: string): Promise<StatementPlan> {
-    const { engines, database, isDuckDb, plans } = this.#deps
-    if (CHANGES.has(firstWord(sql, 'duckdb'))) {
-      if (isDuckDb) checkNumberedColumns(sql)
-      engines.get(database)?.handleChange()
-    }
+    const { database, isDuckDb, session } = this.#deps
+    const plan = await this.#completedPlan(sql)
+    if (
+      !mayNameSchema(sql, database) ||
+      !isDuckDb ||
+      plan.kind === 'catalog' ||
+      plan.change !== undefined
+    )
+      return plan
+    const listed = await (session.readOwn?.(objectsQuery(['schemas'])) ??
+      this.#ask((engine) => engine.schemas()))
+    const schema = ownSchemaOf(readObjects(listed))
+    if (schema === null) return plan
+    return { ...plan, sql: qualifyOwnSchema(plan.sql, schema), originOf: () => 0 }
+  }
+
+  async #completedPlan(sql: string): Promise<StatementPlan> {
+    const plan = await this.#cachedPlan(sql)
+    const { incomplete: tree } = plan
+    if (tree === undefined) return plan
+    // The keys are read anew each time, because any node may have changed them.
+    const query = objectsQuery(TABLE_LISTS, neededTables(tree))
+    const completed = completeQuery(sql, tree, await this.#objects(query))
+    return completed === sql ? plan : await this.#cachedPlan(completed)
+  }
+
+  async #cachedPlan(sql: string): Promise<StatementPlan> {
+    const { database, isDuckDb, plans } = this.#deps
     if (sql.length > PARSED_CHARACTERS_MAX || !mentionsPostgres(sql)) return { kind: 'mesh', sql }
     const publicSchema =
       isDuckDb && PUBLIC.test(sql) ? await this.#ask((engine) => engine.publicSchema()) : 'main'
@@ -75,7 +156,7 @@ class SessionCatalog implements Catalog {
     const known = isCached ? plans.get(key) : undefined
     if (known !== undefined) return known
     const plan = await this.#plan(sql, publicSchema)
-    if (isCached) plans.set(key, plan)
+    if (isCached && plan.change === undefined) plans.set(key, plan)
     return plan
   }
 
@@ -84,17 +165,17 @@ class SessionCatalog implements Catalog {
     const tree = await parser.tree(sql).catch(ignoreSyntax)
     if (tree === null) return { kind: 'mesh', sql }
     const { user, setting } = session
-    const facts = { user, database, version: VERSION, publicSchema, setting }
-    const plan = planStatement(sql, tree, facts)
-    return plan.kind === 'mesh' && !isDuckDb ? { kind: 'mesh', sql } : plan
+    const facts = { user, database, version: VERSION, publicSchema, setting, isDuckDb }
+    return planStatement(sql, tree, facts)
   }
 
   async query(
-    sql: string,
+    plan: StatementPlan,
     parameters: readonly QueryValue[],
     signal: AbortSignal,
   ): Promise<QueryResponse> {
-    return await this.#ask((engine) => engine.query(sql, parameters, signal))
+    const own = await this.#deps.session.readOwn?.(objectsQuery())
+    return await this.#ask((engine) => engine.query(plan, parameters, signal, own ?? null))
   }
 
   /** Asks the catalogue's engine. Drops it if the database is unknown: clients may name any. */

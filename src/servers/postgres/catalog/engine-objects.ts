@@ -1,17 +1,51 @@
 /** Tables and other objects of a database, as a DuckDB engine lists them. */
 import { createHash } from 'node:crypto'
+import { createResultDecoder, decodeFields } from '../../../query-protocol/results/decoder.ts'
+import type { QueryResponse } from '../../../query-protocol/types.ts'
+import { sqlString } from '../../../sql/quoting.ts'
 import { FIRST_USER_ID } from './server-tables.ts'
+
+/** The schema of the tables that the triggers of foreign keys use. Clients do not see it. */
+export const KEYS_SCHEMA = 'reedbase_keys'
+
+/** The lists that every version of DuckDB has. */
+const LISTS = 'databases schemas tables views columns constraints indexes sequences types'.split(
+  ' ',
+)
+export const TABLE_LISTS: readonly string[] = ['schemas', 'tables', 'columns', 'constraints']
 
 /**
  * Lists each object as one JSON text, so that nodes with another version of DuckDB can answer too:
- * their lists may have other columns.
+ * their lists may have other columns. `tables` limits the lists about tables to these names.
  */
-export const OBJECTS_QUERY = ['schemas', 'tables', 'views', 'columns', 'constraints', 'indexes']
-  .map(
-    (list) =>
-      `SELECT '${list}' AS list, to_json(o)::VARCHAR AS object FROM duckdb_${list}() o WHERE database_name = current_database()`,
-  )
-  .join(' UNION ALL ')
+export function objectsQuery(lists: readonly string[] = LISTS, tables?: readonly string[]): string {
+  const names = tables && ['', ...tables].map((name) => `lower(${sqlString(name)})`).join(', ')
+  const queries = lists.map((list) => {
+    const conditions = [
+      'database_name = current_database()',
+      ...(list === 'types' ? ["logical_type = 'ENUM'"] : []),
+      ...(names !== undefined && list !== 'schemas' ? [`lower(table_name) IN (${names})`] : []),
+    ]
+    return `SELECT '${list}' AS list, to_json(o)::VARCHAR AS object FROM duckdb_${list}() o WHERE ${conditions.join(' AND ')}`
+  })
+  return queries.join(' UNION ALL ')
+}
+
+/** Rows of texts. For `objectsQuery`, each has the name of a list and an object. */
+export type ListedObjects = ReadonlyArray<readonly string[]>
+
+/** Reads the first two columns of a result. @throws MeshError */
+export async function textRows({ format, header, batches }: QueryResponse): Promise<ListedObjects> {
+  const rows: string[][] = []
+  const decoder = createResultDecoder(format, header)
+  const columns = decodeFields(format, header).slice(0, 2)
+  for await (const { bytes } of batches) {
+    const batch = decoder.decode(bytes)
+    for (let row = 0; row < batch.rowCount; row++)
+      rows.push(columns.map((_, column) => String(batch.value(row, column))))
+  }
+  return rows
+}
 
 export type EngineObject = Readonly<Record<string, unknown>>
 
@@ -22,23 +56,34 @@ export interface EngineObjects {
   readonly columns: readonly EngineObject[]
   readonly constraints: readonly EngineObject[]
   readonly indexes: readonly EngineObject[]
+  readonly sequences: readonly EngineObject[]
+  /** Enums. */
+  readonly types: readonly EngineObject[]
+  readonly triggers: readonly EngineObject[]
+  /** Whether the file's storage version can hold triggers. */
+  readonly hasTriggers: boolean
 }
 
-export function readObjects(rows: ReadonlyArray<readonly [string, string]>): EngineObjects {
-  const lists: Record<keyof EngineObjects, EngineObject[]> = {
-    schemas: [],
-    tables: [],
-    views: [],
-    columns: [],
-    constraints: [],
-    indexes: [],
+export function readObjects(rows: ListedObjects): EngineObjects {
+  const byList = Map.groupBy(rows, ([list]) => list)
+  const read = (list: string): EngineObject[] =>
+    (byList.get(list) ?? [])
+      .map(([, text = '']) => JSON.parse(text) as EngineObject)
+      .filter((object) => object['internal'] !== true || list === 'schemas')
+      .filter((object) => object['schema_name'] !== KEYS_SCHEMA)
+  const tags = read('databases')[0]?.['tags'] as EngineObject | undefined
+  return {
+    schemas: read('schemas'),
+    tables: read('tables'),
+    views: read('views'),
+    columns: read('columns'),
+    constraints: read('constraints'),
+    indexes: read('indexes'),
+    sequences: read('sequences'),
+    types: read('types'),
+    triggers: read('triggers'),
+    hasTriggers: Number.parseInt(String(tags?.['storage_version']).slice(1)) >= 2,
   }
-  for (const [list, text] of rows) {
-    const object = JSON.parse(text) as EngineObject
-    const isOwn = object['internal'] === true && list !== 'schemas'
-    if (!isOwn && list in lists) lists[list as keyof EngineObjects].push(object)
-  }
-  return lists
 }
 
 /** Whether the database has its own schema `public`. If so, `main` is not shown as `public`. */

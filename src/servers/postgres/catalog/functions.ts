@@ -3,8 +3,6 @@
  * client may pass, because DuckDB would take the inner one.
  */
 import type { OwnStatement } from '../../../engines/duckdb/memory-content.ts'
-import { sqlString } from '../../../sql/quoting.ts'
-import { SERVER_TYPES } from './server-types.ts'
 
 const NAMES_VIEW = `CREATE VIEW object_names AS
   SELECT 'relation' AS object_kind, c.oid AS object_id, n.nspname || '.' || c.relname AS object_path, c.relname AS object_name,
@@ -13,7 +11,7 @@ const NAMES_VIEW = `CREATE VIEW object_names AS
   UNION ALL SELECT 'schema', oid, nspname, nspname, quote_ident(nspname) FROM pg_namespace
   UNION ALL SELECT 'function', oid, 'pg_catalog.' || proname, proname, proname FROM pg_proc
   UNION ALL SELECT 'role', oid, rolname, rolname, quote_ident(rolname) FROM pg_authid
-  UNION ALL SELECT 'type', t.oid, 'pg_catalog.' || t.typname, t.typname, s.type_shown FROM pg_type t JOIN type_names s ON s.type_id = t.oid
+  UNION ALL SELECT 'type', t.oid, n.nspname || '.' || t.typname, t.typname, s.type_shown FROM pg_type t JOIN pg_namespace n ON n.oid = t.typnamespace JOIN type_names s ON s.type_id = t.oid
   UNION ALL SELECT 'type', type_id, type_shown, type_shown, type_shown FROM type_names WHERE type_shown NOT IN (SELECT typname FROM pg_type)`
 
 /** Kinds of objects, as errors about missing objects name them. */
@@ -67,7 +65,6 @@ const NULL_FUNCTIONS = [
   'pg_get_function_sqlbody',
   'pg_get_statisticsobjdef',
   'pg_get_statisticsobjdef_columns',
-  'pg_get_serial_sequence',
   'pg_stat_get_numscans',
   'pg_describe_object',
   'pg_identify_object',
@@ -81,7 +78,14 @@ const FUNCTIONS: Readonly<Record<string, ReadonlyArray<readonly [string, string]
       `(SELECT any_value(CASE WHEN modifier IS NULL OR modifier < 0 THEN type_shown
         WHEN type_base IN ('numeric') THEN replace(type_shown, type_base, printf('numeric(%d,%d)', (modifier::BIGINT - 4) >> 16, (modifier::BIGINT - 4) & 65535))
         WHEN type_base IN ('character varying', 'character') THEN replace(type_shown, type_base, type_base || '(' || (modifier - 4) || ')')
+        WHEN type_base LIKE 'time%' THEN regexp_replace(type_shown, ' ', '(' || modifier || ') ')
         ELSE type_shown END) FROM type_names WHERE type_id = x)`,
+    ],
+  ],
+  pg_get_serial_sequence: [
+    [
+      'x, column_',
+      `(SELECT any_value(object_definition) FROM object_definitions WHERE object_columns = [relation_id(x)::VARCHAR, column_::VARCHAR])`,
     ],
   ],
   pg_get_userbyid: [['x', 'role_name(x)']],
@@ -181,7 +185,9 @@ function setting(missing: string): string {
 }
 
 function objectId(kind: string, value: string): string {
-  const name = `lower(replace(${value}::VARCHAR, '"', ''))`
+  // A name may begin with its database, and that of a function may end with its arguments.
+  const rest = kind === 'relation' ? '^[^.]+\\.([^.]+\\.[^.]+)$' : '^([^(]*)\\(.*$'
+  const name = `regexp_replace(lower(replace(${value}::VARCHAR, '"', '')), '${rest}', '\\1')`
   return `(SELECT min(object_id) FROM object_names WHERE object_kind = '${kind}' AND (lower(object_path) = ${name} OR (lower(object_name) = ${name} AND (object_path = object_name OR object_path LIKE 'public.%' OR object_path LIKE 'main.%' OR object_path LIKE 'pg_catalog.%'))))`
 }
 
@@ -202,13 +208,7 @@ function constants(names: readonly string[], value: string): OwnStatement[] {
 }
 
 export function functionStatements(): OwnStatement[] {
-  const types = SERVER_TYPES.map(
-    ({ id, shown }) => `(${id}, ${sqlString(shown)}, ${sqlString(shown.replace('[]', ''))})`,
-  )
   return [
-    {
-      sql: `CREATE TABLE type_names AS SELECT id::UINTEGER AS type_id, shown AS type_shown, base AS type_base FROM (VALUES ${types.join(', ')}) t(id, shown, base)`,
-    },
     macro('quote_ident', [
       [
         'x',

@@ -1,5 +1,6 @@
 /** Rows of `information_schema` for the tables of a database. */
-import { type CatalogRow, OWNER } from './server-tables.ts'
+import { ACTIONS } from './declared-objects.ts'
+import { type CatalogRow, FIRST_USER_ID, OWNER } from './server-tables.ts'
 import type { UserColumn, UserConstraint, UserDatabase, UserRelation } from './user-objects.ts'
 
 const KIND_NAMES = { p: 'PRIMARY KEY', u: 'UNIQUE', f: 'FOREIGN KEY', c: 'CHECK' } as const
@@ -38,9 +39,9 @@ export function informationRows(user: UserDatabase): ReadonlyMap<string, Catalog
       ...nameOf(database, constraint),
       ...tableColumnsOf(database, constraint.relation),
       constraint_type: KIND_NAMES[constraint.kind],
-      is_deferrable: 'NO',
-      initially_deferred: 'NO',
-      enforced: 'YES',
+      is_deferrable: yesOrNo(constraint.reference?.isDeferrable),
+      initially_deferred: yesOrNo(constraint.reference?.isDeferred),
+      enforced: yesOrNo(constraint.reference?.keptBy !== 'nothing'),
     })),
     key_column_usage: keys.flatMap((constraint) =>
       constraint.columns.map(({ name }, index) => ({
@@ -71,6 +72,10 @@ export function informationRows(user: UserDatabase): ReadonlyMap<string, Catalog
   return new Map(Object.entries(rows).map(([name, table]) => [`information_schema.${name}`, table]))
 }
 
+function yesOrNo(isSo = false): string {
+  return isSo ? 'YES' : 'NO'
+}
+
 function tableColumnsOf(database: string, { schema, name }: UserRelation): CatalogRow {
   return { table_catalog: database, table_schema: schema, table_name: name }
 }
@@ -94,13 +99,16 @@ function referenceRow(database: string, constraint: UserConstraint): CatalogRow 
     unique_constraint_schema: constraint.index?.relation.schema ?? null,
     unique_constraint_name: constraint.index?.name ?? null,
     match_option: 'NONE',
-    update_rule: 'NO ACTION',
-    delete_rule: 'NO ACTION',
+    update_rule: ACTIONS[constraint.reference?.onUpdate ?? 'a'],
+    delete_rule: ACTIONS[constraint.reference?.onDelete ?? 'a'],
   }
 }
 
 function columnRow(database: string, relation: UserRelation, column: UserColumn): CatalogRow {
   const { type, modifier } = column.type
+  const { identity, isGenerated } = column
+  const sequence = identity === '' ? null : column.sequence
+  const isEnum = type.id >= FIRST_USER_ID
   const binary = PRECISIONS[type.name]
   const isTime = /^(?:date|time)/.test(type.name)
   const isDecimal = type.name === 'numeric' && modifier >= 0
@@ -109,22 +117,30 @@ function columnRow(database: string, relation: UserRelation, column: UserColumn)
     ...tableColumnsOf(database, relation),
     column_name: column.name,
     ordinal_position: column.number,
-    column_default: column.default,
+    column_default: isGenerated ? null : column.default,
     is_nullable: column.isNullable ? 'YES' : 'NO',
-    data_type: type.name.startsWith('_') ? 'ARRAY' : type.shown,
+    data_type: type.name.startsWith('_') ? 'ARRAY' : isEnum ? 'USER-DEFINED' : type.shown,
+    character_maximum_length:
+      /^(?:var|bp)char$/.test(type.name) && modifier > 0 ? modifier - 4 : null,
     character_octet_length: type.name === 'text' ? 1_073_741_824 : null,
     numeric_precision: isDecimal ? (modifier - 4) >> 16 : (binary ?? null),
     numeric_precision_radix: type.name === 'numeric' ? 10 : binary === undefined ? null : 2,
     numeric_scale: isDecimal ? (modifier - 4) & 0xffff : isInteger ? 0 : null,
-    datetime_precision: isTime ? (type.name === 'date' ? 0 : 6) : null,
+    datetime_precision: isTime ? (type.name === 'date' ? 0 : modifier < 0 ? 6 : modifier) : null,
     udt_catalog: database,
-    udt_schema: 'pg_catalog',
+    udt_schema: isEnum ? relation.schema : 'pg_catalog',
     udt_name: type.name,
     dtd_identifier: String(column.number),
     is_self_referencing: 'NO',
-    is_identity: 'NO',
-    identity_cycle: 'NO',
-    is_generated: 'NEVER',
+    is_identity: yesOrNo(sequence !== null),
+    identity_generation: sequence && (identity === 'a' ? 'ALWAYS' : 'BY DEFAULT'),
+    identity_start: sequence?.start ?? null,
+    identity_increment: sequence?.increment ?? null,
+    identity_maximum: sequence?.max ?? null,
+    identity_minimum: sequence?.min ?? null,
+    identity_cycle: yesOrNo(sequence?.isCyclic),
+    is_generated: isGenerated ? 'ALWAYS' : 'NEVER',
+    generation_expression: isGenerated ? column.default : null,
     is_updatable: relation.kind === 'v' ? 'NO' : 'YES',
   }
 }

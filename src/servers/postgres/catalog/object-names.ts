@@ -1,4 +1,4 @@
-/** Names and definitions of constraints, as PostgreSQL gives and writes them. */
+/** Names of constraints, as PostgreSQL gives and writes them. */
 import type { EngineObject } from './engine-objects.ts'
 import { sqlIdentifier } from '../../../sql/quoting.ts'
 
@@ -16,16 +16,6 @@ export function constraintName(constraint: EngineObject): string {
   const referenced = names(constraint['referenced_column_names']).join('_')
   if (name === `${table}_${columns}_${referenced}_fkey`) return `${table}_${columns}_fkey`
   return name
-}
-
-export function spellConstraint(kind: 'p' | 'u' | 'f' | 'c', constraint: EngineObject): string {
-  const columns = names(constraint['constraint_column_names']).map(quoteName).join(', ')
-  if (kind === 'p') return `PRIMARY KEY (${columns})`
-  if (kind === 'u') return `UNIQUE (${columns})`
-  if (kind === 'c') return `CHECK (${String(constraint['expression'])})`
-  const referenced = names(constraint['referenced_column_names']).map(quoteName).join(', ')
-  const table = quoteName(String(constraint['referenced_table']))
-  return `FOREIGN KEY (${columns}) REFERENCES ${table}(${referenced})`
 }
 
 function names(value: unknown): string[] {

@@ -4,7 +4,7 @@ import { sqlIdentifier, sqlString } from '../../../sql/quoting.ts'
 import { FUNCTIONS } from './facts/functions.ts'
 import { RELATIONS } from './facts/relations.ts'
 import { SETTINGS } from './facts/settings.ts'
-import { SERVER_TYPES } from './server-types.ts'
+import { SERVER_TYPES, type ServerType } from './server-types.ts'
 
 /** A row by the names of its columns. Missing ones are null. */
 export type CatalogRow = Readonly<Record<string, unknown>>
@@ -50,7 +50,22 @@ const DEFINITIONS: ServerRelation = {
     { name: 'object_bytes', type: 'int8' },
   ],
 }
-const TABLES = [...SERVER_RELATIONS, DEFINITIONS]
+/** The table behind `format_type`. */
+const TYPE_NAMES: ServerRelation = {
+  name: 'type_names',
+  id: 0,
+  kind: 'r',
+  columns: [
+    { name: 'type_id', type: 'oid' },
+    { name: 'type_shown', type: 'text' },
+    { name: 'type_base', type: 'text' },
+  ],
+}
+const TABLES = [...SERVER_RELATIONS, DEFINITIONS, TYPE_NAMES]
+
+export function typeNameRow({ id, shown }: ServerType): CatalogRow {
+  return { type_id: id, type_shown: shown, type_base: shown.replace('[]', '') }
+}
 
 /** Numbers of the relations in `pg_catalog` by name. */
 export const CATALOG_IDS: ReadonlyMap<string, number> = new Map(
@@ -152,6 +167,8 @@ export function deleteStatements(rows: CatalogRows): OwnStatement[] {
 /** Conditions that select the rows of user objects, in tables that also have built-in rows. */
 const USER_ROWS: Readonly<Record<string, string>> = {
   pg_class: `oid >= ${FIRST_USER_ID}`,
+  pg_type: `oid >= ${FIRST_USER_ID}`,
+  type_names: `type_id >= ${FIRST_USER_ID}`,
   pg_attribute: `attrelid >= ${FIRST_USER_ID}`,
   pg_namespace: `oid NOT IN (${SCHEMA_IDS.catalog}, ${SCHEMA_IDS.information})`,
 }
@@ -160,6 +177,7 @@ export function serverRows(): CatalogRows {
   return new Map<string, CatalogRow[]>([
     ['pg_namespace', schemaRows()],
     ['pg_type', SERVER_TYPES.map(({ row }) => row)],
+    ['type_names', SERVER_TYPES.map(typeNameRow)],
     ['pg_proc', functionRows()],
     ['pg_range', rangeRows()],
     ['pg_settings', settingRows()],
@@ -186,6 +204,11 @@ export function serverRows(): CatalogRows {
       ].map(([oid, collname]) => ({ oid, collname, collnamespace: 11, collowner: OWNER_ID })),
     ],
   ])
+}
+
+/** Returns the id of an access method, such as `btree`. */
+export function accessId(name: string): unknown {
+  return accessRows().find(({ amname }) => amname === name)?.['oid'] ?? 0
 }
 
 function accessRows(): CatalogRow[] {

@@ -1,9 +1,12 @@
 /** The interface between a session and PostgreSQL's catalogue for databases of other engines. */
 import type { QueryValue } from '../../../query-protocol/core/query-value.ts'
 import type { QueryResponse } from '../../../query-protocol/types.ts'
+import type { RowColumn } from '../wire/server-messages.ts'
+import type { ListedObjects } from './engine-objects.ts'
+import type { SchemaStatement } from './schema/translate.ts'
 
 export interface StatementPlan {
-  /** `catalog`: pass the SQL to `Catalog.query`; `mesh`: query the mesh with it. */
+  /** `catalog`: pass the plan to `Catalog.query`; `mesh`: query the mesh with it. */
   readonly kind: 'mesh' | 'catalog'
   /** The statement rewritten for DuckDB; unchanged if it uses nothing specific to PostgreSQL. */
   readonly sql: string
@@ -14,6 +17,12 @@ export interface StatementPlan {
   readonly lists?: ReadonlySet<number>
   /** Maps a position in `sql` to the client's statement. Absent when `sql` is unchanged. */
   readonly originOf?: (position: number) => number
+  /** Positions of the catalogue's results that have the type `name[]`. */
+  readonly nameLists?: readonly number[]
+  /** A change of tables that takes several of DuckDB's statements, which `SchemaWork` runs. */
+  readonly change?: SchemaStatement
+  /** The syntax tree of a query that `completeQuery` must see before it can be planned. */
+  readonly incomplete?: unknown
 }
 
 /** Facts of the session on which the answers of the catalogue depend. */
@@ -21,6 +30,8 @@ export interface CatalogSession {
   readonly user: string
   /** Current value of a setting, for `current_setting()` and `pg_settings`. */
   setting?(name: string): string | undefined
+  /** Runs a query in the session's transaction if that has changed tables; otherwise null. */
+  readOwn?(sql: string): Promise<ListedObjects> | null
 }
 
 /** The catalogue as one session uses it. `openCatalog` creates one cheaply. */
@@ -30,6 +41,23 @@ export interface Catalog {
    * be in DuckDB's own syntax, and otherwise the engine explains the mistake.
    */
   plan(sql: string): Promise<StatementPlan>
+  /** Whether the engine speaks DuckDB's SQL. */
+  readonly isDuckDb: boolean
+  /** Records that the session has committed a change of tables. */
+  handleChange(): void
+  /** Whether the database had deferrable foreign keys a moment ago. `read` runs a query. */
+  mayDefer(read: (sql: string) => Promise<ListedObjects>): Promise<boolean>
+  /**
+   * Gives the columns of `SELECT * FROM t LIMIT 1` their declared types of text. Other queries
+   * report `text`, which saves them a look at the table.
+   */
+  withDeclaredTypes(sql: string, columns: readonly RowColumn[]): Promise<readonly RowColumn[]>
+  /** Finds the committed unique key on these columns of the table that a statement changes. */
+  findKey(sql: string, columns: string): Promise<{ table: string; name: string } | null>
   /** @throws MeshError ERR_SQL, ERR_QUERY_CANCELLED, ERR_OVERLOADED */
-  query(sql: string, parameters: readonly QueryValue[], signal: AbortSignal): Promise<QueryResponse>
+  query(
+    plan: StatementPlan,
+    parameters: readonly QueryValue[],
+    signal: AbortSignal,
+  ): Promise<QueryResponse>
 }

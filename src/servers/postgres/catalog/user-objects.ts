@@ -1,20 +1,49 @@
 /** Tables, keys and indexes of a database as PostgreSQL sees them, from the lists of its engine. */
+import { sqlIdentifier } from '../../../sql/quoting.ts'
+import {
+  declaredType,
+  enumTypes,
+  spellConstraint,
+  spellDefault,
+  spellKey,
+} from './declared-objects.ts'
 import {
   type EngineObject,
   type EngineObjects,
   hasPublicSchema,
   ObjectIds,
 } from './engine-objects.ts'
-import { type ColumnType, columnTypeOf } from './engine-types.ts'
-import { constraintName, quoteName, spellConstraint } from './object-names.ts'
+import type { ColumnType } from './engine-types.ts'
+import { quoteName } from './object-names.ts'
+import { storedSequences } from './schema/sequences.ts'
+import {
+  type Column,
+  type Index,
+  keyColumn,
+  nameOf,
+  qualified,
+  readColumns,
+  readTables,
+  type Reference,
+  type Sequence,
+  type Table,
+  type TableName,
+  textsOf,
+} from './schema/tables.ts'
 import { SCHEMA_IDS } from './server-tables.ts'
+import type { ServerType } from './server-types.ts'
 
 export interface UserColumn {
   readonly name: string
   readonly number: number
   readonly type: ColumnType
   readonly isNullable: boolean
+  /** The default, or the expression of a generated column. */
   readonly default: string | null
+  readonly isGenerated: boolean
+  /** `a` for GENERATED ALWAYS AS IDENTITY, `d` for BY DEFAULT; otherwise empty. */
+  readonly identity: string
+  readonly sequence: Sequence | null
   readonly comment: string | null
 }
 
@@ -41,6 +70,14 @@ export interface UserIndex {
   readonly columns: readonly UserColumn[]
   readonly isPrimary: boolean
   readonly isUnique: boolean
+  readonly method: string
+  /** Each key as SQL, with its column's number; 0 for an expression. */
+  readonly keys: ReadonlyArray<{
+    readonly sql: string
+    readonly number: number
+    readonly isDescending: boolean
+  }>
+  readonly predicate: string | null
   readonly definition: string
 }
 
@@ -52,9 +89,22 @@ export interface UserConstraint {
   readonly columns: readonly UserColumn[]
   readonly referenced: UserRelation | null
   readonly referencedColumns: readonly UserColumn[]
+  readonly reference: Reference | null
   readonly definition: string
   /** Index of the key. For a foreign key, it is the index of the referenced key. */
   readonly index: UserIndex | null
+}
+
+export interface UserSequence extends Sequence {
+  readonly id: number
+  readonly schema: string
+  readonly owner: { readonly relation: UserRelation; readonly column: UserColumn } | null
+}
+
+export interface UserEnum {
+  /** The enum's type, and the type of its arrays. */
+  readonly types: readonly [ServerType, ServerType]
+  readonly labels: readonly string[]
 }
 
 export interface UserDatabase {
@@ -64,72 +114,116 @@ export interface UserDatabase {
   readonly relations: readonly UserRelation[]
   readonly indexes: readonly UserIndex[]
   readonly constraints: readonly UserConstraint[]
+  readonly sequences: readonly UserSequence[]
+  readonly enums: readonly UserEnum[]
 }
 
-const CONSTRAINT_KINDS: Readonly<Record<string, UserConstraint['kind']>> = {
-  'PRIMARY KEY': 'p',
-  UNIQUE: 'u',
-  'FOREIGN KEY': 'f',
-  CHECK: 'c',
+/** Names and numbers the objects of one database. */
+interface Naming {
+  readonly ids: ObjectIds
+  /** DuckDB's schema `main` is PostgreSQL's `public`. */
+  readonly shownSchema: (schema: unknown) => string
+  readonly shownName: (name: TableName) => string
 }
 
 export function readDatabase(objects: EngineObjects, name: string): UserDatabase {
   const ids = new ObjectIds()
   const hasPublic = hasPublicSchema(objects)
-  // DuckDB's schema `main` is PostgreSQL's `public`.
   const shownSchema = (schema: unknown): string =>
     schema === 'main' && !hasPublic ? 'public' : String(schema)
-  const relations = readRelations(objects, ids, shownSchema)
-  const find = (schema: unknown, table: unknown): UserRelation | undefined =>
-    relations.get(JSON.stringify([shownSchema(schema), table]))
+  const shownName = ({ schema, name: own }: TableName): string =>
+    shownSchema(schema) === 'public' ? quoteName(own) : `${quoteName(schema)}.${quoteName(own)}`
+  const naming = { ids, shownSchema, shownName }
+  const schemas = readSchemas(objects, ids, shownSchema)
+  const enums = readEnums(objects, naming, schemas)
+  const tables = readTables(objects)
+  const relations = readRelations(objects, tables, naming, enums)
   const indexes: UserIndex[] = []
   const constraints: UserConstraint[] = []
-  // Read foreign keys last, because they refer to the indexes of other keys.
-  const inOrder = objects.constraints.toSorted(
-    (a, b) => Number(isForeign(a)) - Number(isForeign(b)),
+  const relationOf = (table: Table): UserRelation => relations.get(qualified(table)) as UserRelation
+  const owned = tables.flatMap((table) =>
+    table.constraints.map((constraint) => ({ relation: relationOf(table), constraint })),
   )
-  for (const object of inOrder) {
-    const relation = find(object['schema_name'], object['table_name'])
-    const kind = CONSTRAINT_KINDS[String(object['constraint_type'])]
-    if (relation === undefined || kind === undefined) continue
-    const shownName = constraintName(object)
-    const columns = columnsNamed(relation, object['constraint_column_names'])
-    const referenced = find(object['schema_name'], object['referenced_table']) ?? null
-    const referencedColumns = columnsNamed(referenced, object['referenced_column_names'])
+  // Read foreign keys last, because they refer to the indexes of other keys.
+  owned.sort((a, b) => Number(a.constraint.kind === 'f') - Number(b.constraint.kind === 'f'))
+  for (const { relation, constraint } of owned) {
+    const { kind, reference = null } = constraint
+    const referenced = reference && (relations.get(qualified(reference.table)) ?? null)
+    const referencedColumns = columnsNamed(referenced, reference?.columns)
     let index: UserIndex | null = null
     // DuckDB does not list the indexes of keys.
     if (kind === 'p' || kind === 'u') {
-      index = toIndex(ids, relation, shownName, columns, true, kind === 'p')
+      const keys = constraint.columns.map((column) => ({ sql: sqlIdentifier(column), suffix: '' }))
+      const key = { name: constraint.name, isUnique: true, method: 'btree', keys, predicate: null }
+      index = toIndex(ids, relation, key, kind === 'p')
       indexes.push(index)
     } else if (kind === 'f')
       index = indexes.find((key) => isKeyOf(key, referenced, referencedColumns)) ?? null
     constraints.push({
-      id: ids.idOf('constraint', relation.schema, `${relation.name}.${shownName}`),
-      name: shownName,
+      id: ids.idOf('constraint', relation.schema, `${relation.name}.${constraint.name}`),
+      name: constraint.name,
       kind,
       relation,
-      columns,
+      columns: columnsNamed(relation, constraint.columns),
       referenced,
       referencedColumns,
-      definition: spellConstraint(kind, object),
+      reference,
+      definition: spellConstraint(constraint, shownName),
       index,
     })
   }
-  for (const object of objects.indexes) {
-    const relation = find(object['schema_name'], object['table_name'])
-    if (relation === undefined) continue
-    const columns = columnsNamed(relation, indexedNames(object['expressions']))
-    const isUnique = object['is_unique'] === true
-    indexes.push(toIndex(ids, relation, String(object['index_name']), columns, isUnique, false))
-  }
+  for (const table of tables)
+    indexes.push(...table.indexes.map((index) => toIndex(ids, relationOf(table), index, false)))
   return {
     id: ids.idOf('database', '', name),
     name,
-    schemas: readSchemas(objects, ids, shownSchema),
+    schemas,
     relations: [...relations.values()],
     indexes,
     constraints,
+    sequences: readSequences(objects, naming, [...relations.values()]),
+    enums: [...enums.values()],
   }
+}
+
+function readEnums(
+  objects: EngineObjects,
+  { ids, shownSchema, shownName }: Naming,
+  schemas: ReadonlyMap<string, number>,
+): ReadonlyMap<string, UserEnum> {
+  return new Map(
+    objects.types.map((object) => {
+      const named = nameOf(object, 'type_name')
+      const [schema, { name }] = [shownSchema(named.schema), named]
+      const types = enumTypes(name, shownName(named), [
+        ids.idOf('type', schema, name),
+        ids.idOf('array', schema, name),
+        schemas.get(schema) ?? 0,
+      ])
+      return [qualified(named), { types, labels: textsOf(object['labels']) }]
+    }),
+  )
+}
+
+function readSequences(
+  objects: EngineObjects,
+  { ids, shownSchema }: Naming,
+  relations: readonly UserRelation[],
+): UserSequence[] {
+  const owners = new Map(
+    relations.flatMap((relation) =>
+      relation.columns.map((column) => {
+        const name = qualified({ schema: relation.schema, name: column.sequence?.name ?? '' })
+        return [name, { relation, column }] as const
+      }),
+    ),
+  )
+  return storedSequences(objects).map((stored) => {
+    const schema = shownSchema(stored.schema)
+    const owner = owners.get(qualified({ schema, name: stored.name })) ?? null
+    const id = ids.idOf('relation', schema, stored.name)
+    return { ...(owner?.column.sequence ?? stored), id, schema, owner }
+  })
 }
 
 function readSchemas(
@@ -148,68 +242,84 @@ function readSchemas(
 
 function readRelations(
   objects: EngineObjects,
-  ids: ObjectIds,
-  shownSchema: (schema: unknown) => string,
+  tables: readonly Table[],
+  { ids, shownSchema }: Naming,
+  enums: ReadonlyMap<string, UserEnum>,
 ): Map<string, UserRelation> {
-  const columnsOf = Map.groupBy(objects.columns, (column) =>
-    JSON.stringify([column['schema_name'], column['table_name']]),
-  )
   const relations = new Map<string, UserRelation>()
-  const add = (object: EngineObject, kind: 'r' | 'v', name: string): void => {
-    const schema = shownSchema(object['schema_name'])
-    const columns = columnsOf.get(JSON.stringify([object['schema_name'], name])) ?? []
-    const bytes = bytesOfFiles(object['comment'])
-    relations.set(JSON.stringify([schema, name]), {
-      id: ids.idOf('relation', schema, name),
+  const add = (object: EngineObject, kind: 'r' | 'v', read: Described): void => {
+    const schema = shownSchema(read.schema)
+    const bytes = bytesOfFiles(read.comment)
+    relations.set(qualified(read), {
+      id: ids.idOf('relation', schema, read.name),
       schema,
-      name,
+      name: read.name,
       kind,
-      columns: columns.map(toColumn).toSorted((a, b) => a.number - b.number),
+      columns: read.columns.map((column, at) => toColumn(column, at + 1, enums)),
       rows: Number(object['estimated_size'] ?? -1),
       bytes,
-      comment: bytes === null ? textOrNull(object['comment']) : null,
+      comment: bytes === null ? read.comment : null,
       definition: kind === 'v' ? String(object['sql']).replace(/^CREATE VIEW .*? AS /s, ' ') : null,
     })
   }
-  for (const table of objects.tables) add(table, 'r', String(table['table_name']))
-  for (const view of objects.views) add(view, 'v', String(view['view_name']))
+  objects.tables.forEach((object, at) => add(object, 'r', tables[at] as Table))
+  const columnsOf = Map.groupBy(objects.columns, (each) => qualified(nameOf(each, 'table_name')))
+  for (const view of objects.views) {
+    const name = nameOf(view, 'view_name')
+    const columns = readColumns(columnsOf.get(qualified(name)) ?? [])
+    add(view, 'v', { ...name, columns, comment: textOrNull(view['comment']) })
+  }
   return relations
 }
 
-function toColumn(object: EngineObject): UserColumn {
+type Described = Pick<Table, 'schema' | 'name' | 'columns' | 'comment'>
+
+function toColumn(
+  column: Column,
+  number: number,
+  enums: ReadonlyMap<string, UserEnum>,
+): UserColumn {
+  const { name, isNullable, isGenerated, comment, identity = '', sequence = null } = column
+  const type = declaredType(column, (named) => enums.get(qualified(named))?.types)
+  const value = identity === '' ? spellDefault(column.default, type) : null
   return {
-    name: String(object['column_name']),
-    number: Number(object['column_index']),
-    type: columnTypeOf(String(object['data_type'])),
-    isNullable: object['is_nullable'] !== false,
-    default: spellDefault(textOrNull(object['column_default'])),
-    comment: textOrNull(object['comment']),
+    name,
+    number,
+    type,
+    isNullable,
+    default: value,
+    isGenerated,
+    identity,
+    sequence,
+    comment,
   }
 }
 
 function toIndex(
   ids: ObjectIds,
   relation: UserRelation,
-  name: string,
-  columns: readonly UserColumn[],
-  isUnique: boolean,
+  { name, isUnique, method, keys, predicate }: Index,
   isPrimary: boolean,
 ): UserIndex {
   const table = `${quoteName(relation.schema)}.${quoteName(relation.name)}`
-  const names = columns.map((column) => quoteName(column.name)).join(', ')
+  const list = keys.map((key) => spellKey(key) + key.suffix).join(', ')
+  const where = predicate === null ? '' : ` WHERE ${predicate}`
   return {
     id: ids.idOf('relation', relation.schema, name),
     name,
     relation,
-    columns,
+    columns: columnsNamed(relation, keys.map(keyColumn)),
     isPrimary,
     isUnique,
-    definition: `CREATE ${isUnique ? 'UNIQUE ' : ''}INDEX ${quoteName(name)} ON ${table} USING btree (${names})`,
+    method,
+    keys: keys.map((key) => ({
+      sql: spellKey(key),
+      number: columnsNamed(relation, [keyColumn(key)])[0]?.number ?? 0,
+      isDescending: key.suffix.includes(' DESC'),
+    })),
+    predicate,
+    definition: `CREATE ${isUnique ? 'UNIQUE ' : ''}INDEX ${quoteName(name)} ON ${table} USING ${method} (${list})${where}`,
   }
-}
-
-function isForeign(constraint: EngineObject): boolean {
-  return constraint['constraint_type'] === 'FOREIGN KEY'
 }
 
 function isKeyOf(
@@ -229,21 +339,6 @@ function columnsNamed(relation: UserRelation | null, names: unknown): UserColumn
   return (names as readonly unknown[]).flatMap((name) =>
     relation.columns.filter((column) => column.name === name),
   )
-}
-
-/** DuckDB lists the columns of an index as text: `['"order date"', item]`. */
-function indexedNames(expressions: unknown): string[] {
-  const text = String(expressions ?? '').replace(/^\[|\]$/g, '')
-  return text.split(/,\s*/).map((name) => name.replace(/^'?"?|"?'?$/g, ''))
-}
-
-/** Writes `CAST('f' AS BOOLEAN)` as `false`, and `'new'` as `'new'::text`. */
-function spellDefault(expression: string | null): string | null {
-  const truth = /^CAST\('([ft])' AS BOOLEAN\)$/.exec(expression ?? '')?.[1]
-  if (truth !== undefined) return truth === 't' ? 'true' : 'false'
-  return expression !== null && /^'(?:[^']|'')*'$/.test(expression)
-    ? `${expression}::text`
-    : expression
 }
 
 function textOrNull(value: unknown): string | null {

@@ -1,6 +1,9 @@
 /** Rows of PostgreSQL's catalogue for the tables of a database. */
 import { informationRows } from './information-rows.ts'
+import { quoteName } from './object-names.ts'
+import { enumRows, sequenceRows } from './sequence-rows.ts'
 import {
+  accessId,
   attributeRow,
   type CatalogRow,
   type CatalogRows,
@@ -16,6 +19,8 @@ export function userRows(database: UserDatabase): CatalogRows {
   const indexed = new Set(indexes.map(({ relation }) => relation))
   const rows: Readonly<Record<string, CatalogRow[]>> = {
     ...ownerRows(database),
+    ...sequenceRows(database),
+    ...enumRows(database),
     pg_namespace: [...database.schemas].map(([name, oid]) => ({
       oid,
       nspname: name,
@@ -26,7 +31,7 @@ export function userRows(database: UserDatabase): CatalogRows {
       ...relations.flatMap(({ id, columns }) => columns.map((column) => columnRow(id, column))),
       ...indexes.flatMap(({ id, columns }) =>
         columns.map((column, position) =>
-          columnRow(id, { ...column, number: position + 1, default: null }),
+          columnRow(id, { ...column, number: position + 1, default: null, identity: '' }),
         ),
       ),
     ],
@@ -81,6 +86,11 @@ function viewRows(
       relname: name,
       n_live_tup: Math.max(count, 0),
     })),
+    pg_statio_all_tables: tables.map(({ id, schema, name }) => ({
+      relid: id,
+      schemaname: schema,
+      relname: name,
+    })),
     pg_views: views.map(({ schema, name, definition }) => ({
       schemaname: schema,
       viewname: name,
@@ -133,11 +143,12 @@ function ownerRows({ id, name }: UserDatabase): Readonly<Record<string, CatalogR
 }
 
 function classRows(
-  { schemas, relations, indexes, constraints }: UserDatabase,
+  { schemas, relations, indexes, constraints, sequences }: UserDatabase,
   indexed: ReadonlySet<unknown>,
 ): CatalogRow[] {
   // psql asks for foreign keys only where it sees triggers, which enforce them in PostgreSQL.
   const foreign = constraints.filter(({ kind }) => kind === 'f')
+  const checks = Map.groupBy(constraints, ({ kind, relation }) => (kind === 'c' ? relation : null))
   const triggered = new Set(foreign.flatMap(({ relation, referenced }) => [relation, referenced]))
   return [
     ...relations.map((relation) =>
@@ -151,15 +162,19 @@ function classRows(
         reltuples: relation.rows,
         relhasindex: indexed.has(relation),
         relhastriggers: triggered.has(relation),
+        relchecks: checks.get(relation)?.length ?? 0,
       }),
     ),
-    ...indexes.map(({ id, name, relation, columns }) =>
+    ...sequences.map(({ id, schema, name }) =>
+      classRow({ oid: id, relname: name, relnamespace: schemas.get(schema), relkind: 'S' }),
+    ),
+    ...indexes.map(({ id, name, relation, columns, method }) =>
       classRow({
         oid: id,
         relname: name,
         relnamespace: schemas.get(relation.schema),
         relkind: 'i',
-        relam: 403,
+        relam: accessId(method),
         relnatts: columns.length,
         reltuples: Math.max(relation.rows, 0),
         relhasindex: false,
@@ -180,6 +195,8 @@ function columnRow(attrelid: number, column: UserColumn): CatalogRow {
     attndims: type.name.startsWith('_') ? 1 : 0,
     attnotnull: !column.isNullable,
     atthasdef: column.default !== null,
+    attidentity: column.identity,
+    attgenerated: column.isGenerated ? 's' : '',
     attcollation: type.collation,
     attstorage: type.storage,
     attalign: type.align,
@@ -187,12 +204,14 @@ function columnRow(attrelid: number, column: UserColumn): CatalogRow {
   })
 }
 
-function indexRow({ id, relation, columns, isPrimary, isUnique }: UserIndex): CatalogRow {
+function indexRow(index: UserIndex): CatalogRow {
+  const { id, relation, keys, isPrimary, isUnique, predicate } = index
+  const expressions = keys.filter(({ number }) => number === 0).map(({ sql }) => sql)
   return {
     indexrelid: id,
     indrelid: relation.id,
-    indnatts: columns.length,
-    indnkeyatts: columns.length,
+    indnatts: keys.length,
+    indnkeyatts: keys.length,
     indisunique: isUnique,
     indnullsnotdistinct: false,
     indisprimary: isPrimary,
@@ -204,31 +223,34 @@ function indexRow({ id, relation, columns, isPrimary, isUnique }: UserIndex): Ca
     indisready: true,
     indislive: true,
     indisreplident: false,
-    indkey: columns.map(({ number }) => number),
-    indcollation: columns.map(({ type }) => type.type.collation),
-    indclass: columns.map(() => 0),
-    indoption: columns.map(() => 0),
+    indkey: keys.map(({ number }) => number),
+    indcollation: keys.map(({ number }) => relation.columns[number - 1]?.type.type.collation ?? 0),
+    indclass: keys.map(() => 0),
+    indoption: keys.map(({ isDescending }) => (isDescending ? 3 : 0)),
+    indexprs: expressions.length === 0 ? null : expressions.join(', '),
+    indpred: predicate,
   }
 }
 
 function constraintRow({ schemas }: UserDatabase, constraint: UserConstraint): CatalogRow {
   const { id, name, kind, relation, columns, referenced, referencedColumns, index } = constraint
+  const { reference } = constraint
   const isForeign = kind === 'f'
   return {
     oid: id,
     conname: name,
     connamespace: schemas.get(relation.schema),
     contype: kind,
-    condeferrable: false,
-    condeferred: false,
-    convalidated: true,
+    condeferrable: reference?.isDeferrable ?? false,
+    condeferred: reference?.isDeferred ?? false,
+    convalidated: reference?.keptBy !== 'nothing',
     conrelid: relation.id,
     contypid: 0,
     conindid: index?.id ?? 0,
     conparentid: 0,
     confrelid: referenced?.id ?? 0,
-    confupdtype: isForeign ? 'a' : ' ',
-    confdeltype: isForeign ? 'a' : ' ',
+    confupdtype: reference?.onUpdate ?? ' ',
+    confdeltype: reference?.onDelete ?? ' ',
     confmatchtype: isForeign ? 's' : ' ',
     conislocal: true,
     coninhcount: 0,
@@ -239,7 +261,8 @@ function constraintRow({ schemas }: UserDatabase, constraint: UserConstraint): C
 }
 
 /** Returns the rows behind `pg_get_viewdef`, `pg_get_indexdef`, `pg_table_size` and similar. */
-function definitionRows({ relations, indexes, constraints }: UserDatabase): CatalogRow[] {
+function definitionRows(database: UserDatabase): CatalogRow[] {
+  const { relations, indexes, constraints, sequences } = database
   const row = (id: number, definition: string | null): CatalogRow => ({
     object_id: id,
     object_definition: definition,
@@ -251,9 +274,14 @@ function definitionRows({ relations, indexes, constraints }: UserDatabase): Cata
       ...row(id, definition),
       object_bytes: bytes,
     })),
-    ...indexes.map(({ id, definition, columns }) => ({
+    ...indexes.map(({ id, definition, keys }) => ({
       ...row(id, definition),
-      object_columns: columns.map(({ name }) => name),
+      object_columns: keys.map(({ sql }) => sql),
+    })),
+    // `pg_get_serial_sequence` finds a sequence by its table's id and its column.
+    ...sequences.map(({ id, schema, name, owner }) => ({
+      ...row(id, `${quoteName(schema)}.${quoteName(name)}`),
+      object_columns: owner === null ? [] : [String(owner.relation.id), owner.column.name],
     })),
     ...constraints.map(({ id, definition }) => row(id, definition)),
   ]

@@ -56,6 +56,7 @@ export function readBinary(name: TypeName, bytes: Buffer): PlainValue {
       return bytes.toString('hex').replace(/^(.{8})(.{4})(.{4})(.{4})/, '$1-$2-$3-$4-')
     case 'varbit':
       return bitsOf(bytes)
+    case 'name':
     case 'text':
     case 'char':
     case 'varchar':

@@ -66,6 +66,20 @@ export function intervalText({ months, days, micros }: Interval): string {
   return parts.join(' ')
 }
 
+/** Formats an interval as PostgreSQL does with `IntervalStyle = iso_8601`. */
+export function isoIntervalText({ months, days, micros }: Interval): string {
+  const part = (count: number | bigint | string, unit: string): string =>
+    Number(count) === 0 ? '' : `${count}${unit}`
+  const seconds = (Number(micros % 60_000_000n) / 1e6).toFixed(6).replace(/\.?0+$/, '')
+  const date = part(Math.trunc(months / 12), 'Y') + part(months % 12, 'M') + part(days, 'D')
+  const time =
+    part(micros / 3_600_000_000n, 'H') +
+    part((micros / 60_000_000n) % 60n, 'M') +
+    part(seconds, 'S')
+  if (time === '') return date === '' ? 'PT0S' : `P${date}`
+  return `P${date}T${time}`
+}
+
 function clockText(micros: bigint): string {
   const two = (value: bigint): string => String(value).padStart(2, '0')
   const seconds = micros / 1_000_000n

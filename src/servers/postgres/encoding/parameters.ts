@@ -123,6 +123,7 @@ const ENGINE_TYPES: Readonly<Record<Exclude<TypeName, 'numeric'>, string>> = {
   varbit: 'BIT',
   text: 'VARCHAR',
   char: 'VARCHAR',
+  name: 'VARCHAR',
   varchar: 'VARCHAR',
   json: 'VARCHAR',
 }

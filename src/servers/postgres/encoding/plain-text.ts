@@ -9,7 +9,7 @@ import { createValueReader, numbersOf } from '../../../query-protocol/results/co
 import { shortestFloat } from '../../../query-protocol/results/printed-numbers.ts'
 import type { ByteWriter } from '../../../base/byte-writer.ts'
 import type { RowWriter, WriterDeps } from './row-writer.ts'
-import { intervalText, parseInterval } from './interval.ts'
+import { intervalText, isoIntervalText, parseInterval } from './interval.ts'
 import { splitMicros, type TemporalWriter } from './temporal-writer.ts'
 import { wideIntegers } from './wide-integers.ts'
 import type { ZoneOffsets } from './zone-offsets.ts'
@@ -49,8 +49,9 @@ export function plainText(field: ColumnField, column: ColumnData, deps: WriterDe
     }
     default: {
       const offsets = column.offsets as Int32Array
+      const format = deps.hasIsoIntervals === true ? isoIntervalText : intervalText
       if (sqlType === 'INTERVAL')
-        return rareText(field, column, out, (text) => intervalText(parseInterval(text)))
+        return rareText(field, column, out, (text) => format(parseInterval(text)))
       return (row) => {
         out.copy(data, offsets[row] as number, offsets[row + 1] as number)
       }

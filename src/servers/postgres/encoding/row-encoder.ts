@@ -23,6 +23,8 @@ export interface EncodedRows {
 export interface RowOptions {
   /** The session's `TimeZone` setting, for timestamps as text. The default is UTC. */
   readonly timeZone?: string
+  /** The session's `IntervalStyle` setting. The default is `postgres`. */
+  readonly intervalStyle?: string
 }
 
 /** Number of copies of a batch that are made on its way to the client's socket. */
@@ -32,6 +34,7 @@ export class RowEncoder {
   readonly #format: QueryResponse['format']
   readonly #fields: readonly ColumnField[]
   readonly #isBinary: (column: number) => boolean
+  readonly #hasIsoIntervals: boolean
   readonly #zone: ZoneOffsets
   readonly #out = new ByteWriter(FIRST_BYTES, REUSED_BYTES_MAX)
   readonly #temporal = new TemporalWriter(this.#out)
@@ -40,11 +43,12 @@ export class RowEncoder {
   constructor(
     { format, header }: Pick<QueryResponse, 'format' | 'header'>,
     formats: readonly number[] = [],
-    { timeZone = 'UTC' }: RowOptions = {},
+    { timeZone = 'UTC', intervalStyle }: RowOptions = {},
   ) {
     this.#format = format
     this.#fields = decodeFields(format, header)
     this.#isBinary = (column) => (formats.length > 1 ? formats[column] : formats[0]) === 1
+    this.#hasIsoIntervals = intervalStyle === 'iso_8601'
     this.#zone = new ZoneOffsets(timeZone)
   }
 
@@ -65,6 +69,7 @@ export class RowEncoder {
         out,
         temporal: this.#temporal,
         zone: this.#zone,
+        hasIsoIntervals: this.#hasIsoIntervals,
         isBinary: this.#isBinary(index),
       }),
     )

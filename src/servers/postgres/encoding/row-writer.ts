@@ -10,5 +10,6 @@ export interface WriterDeps {
   readonly temporal: TemporalWriter
   /** The time zone of the session. */
   readonly zone: ZoneOffsets
+  readonly hasIsoIntervals?: boolean
   readonly isBinary: boolean
 }

@@ -11,6 +11,7 @@ const TYPE_NAMES = [
   'int2',
   'int4',
   'text',
+  'name',
   'oid',
   'json',
   'float4',
@@ -40,7 +41,8 @@ export interface ValueType {
 }
 
 const names = new Map<number, { readonly name: TypeName; readonly isArray: boolean }>(
-  TYPE_NAMES.flatMap((name) => [
+  // Parameters of the type `name` are read as those of any unknown type.
+  TYPE_NAMES.filter((name) => name !== 'name').flatMap((name) => [
     [valueType(name).typeId, { name, isArray: false }] as const,
     [valueType(name, true).typeId, { name, isArray: true }] as const,
   ]),
@@ -68,8 +70,9 @@ const TEXT_TYPES: Readonly<Record<string, TypeName>> = {
   JSON: 'json',
   'TIME WITH TIME ZONE': 'timetz',
   BIT: 'varbit',
-  // Only the catalogue for PostgreSQL clients has this type: see catalog/catalog-engine.ts.
+  // Only the catalogue for PostgreSQL clients has these types: see catalog/catalog-engine.ts.
   '"char"': 'char',
+  name: 'name',
 }
 
 export function typeOfField(field: ColumnField): ValueType {

@@ -6,6 +6,7 @@ import { type ErrorCode, ERRORS, MeshError } from '../../../base/errors.ts'
 import { ProtocolViolation } from '../wire/client-messages.ts'
 import type { ReportFields } from '../wire/server-messages.ts'
 import { SettingError } from '../settings/setting-error.ts'
+import { readViolation } from './violations.ts'
 import { SessionError } from './session-error.ts'
 
 /** SQLSTATEs for the error codes that map to exactly one. */
@@ -62,6 +63,7 @@ const KINDS: Readonly<Record<string, ReadonlyArray<readonly [RegExp, string]>>> 
     [/referenced table|table .* (?:not found|does not)/i, '42P01'],
     [/referenced column|column .* (?:not found|does not)|does not have a column/i, '42703'],
     [/group by/i, '42803'],
+    [/no function matches .*'(?:@>|<@|\?[|&]?|#>>?|#-|@@)\(JSON/i, '0A000'],
     [/no function matches|best candidate function/i, '42883'],
     [/compare|cannot (?:mix|combine)/i, '42804'],
     [/ /, '42000'],
@@ -83,7 +85,10 @@ const KINDS: Readonly<Record<string, ReadonlyArray<readonly [RegExp, string]>>> 
     [/ /, '22003'],
   ],
   'Divide by Zero': [[/ /, '22012']],
-  'Invalid Input': [[/ /, '22023']],
+  'Invalid Input': [
+    [/: relation ".*" does not exist$/, '42P01'],
+    [/ /, '22023'],
+  ],
   'Invalid type': [[/ /, '42804']],
   'Mismatch Type': [[/ /, '42804']],
   Parameter: [[/ /, '08P01']],
@@ -101,7 +106,7 @@ const KINDS: Readonly<Record<string, ReadonlyArray<readonly [RegExp, string]>>> 
 
 /** Builds an ErrorResponse. `offset` is the statement's offset in the client's text. */
 export function reportError(error: unknown, offset: number): ReportFields {
-  const { code, message, detail, hint, position } = describeError(error)
+  const { code, message, detail, hint, position, names } = describeError(error)
   return {
     S: 'ERROR',
     V: 'ERROR',
@@ -109,6 +114,7 @@ export function reportError(error: unknown, offset: number): ReportFields {
     M: message,
     D: detail,
     H: hint,
+    ...names,
     P: position === undefined ? undefined : String(offset + position + 1),
   }
 }
@@ -129,6 +135,8 @@ interface Described {
   readonly detail?: string | undefined
   readonly hint?: string | undefined
   readonly position?: number | undefined
+  /** The fields that name a table, a column and a constraint. */
+  readonly names?: ReportFields
 }
 
 function describeError(error: unknown): Described {
@@ -144,12 +152,16 @@ function describeError(error: unknown): Described {
   if (code !== 'ERR_SQL')
     return { code: MESH_STATES[code] ?? 'XX000', message, hint: nextStep, detail: `code ${code}` }
   const { kind, position } = details
+  const violation = readViolation(message)
+  if (violation !== null) return violation
   const [first = '', ...rest] = message.split('\n')
   return {
     code: KINDS[String(kind)]?.find(([pattern]) => pattern.test(message))?.[1] ?? '42000',
     message: first.replace(/^[A-Z][A-Za-z ]* Error: /, ''),
     // The general hint would only repeat that the statement is wrong.
-    hint: rest.join('\n').trim() || (nextStep === ERRORS.ERR_SQL.nextStep ? undefined : nextStep),
+    hint:
+      rest.join('\n').trim() ||
+      (nextStep.startsWith(ERRORS.ERR_SQL.nextStep) ? undefined : nextStep),
     position: typeof position === 'number' ? position : undefined,
   }
 }

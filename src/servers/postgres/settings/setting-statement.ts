@@ -4,7 +4,7 @@
  */
 import { SqlLexer } from '../../../sql/lexer.ts'
 import { nameValue, stringValue, sqlIdentifier } from '../../../sql/quoting.ts'
-import { SettingError } from './setting-error.ts'
+import { invalidValue, SettingError } from './setting-error.ts'
 
 export type SettingStatement =
   | {
@@ -73,6 +73,8 @@ function readSet(reader: Reader): SettingStatement {
     return { kind: 'characteristics', isLocal: true, values: readModes(reader) }
   const isLocal = reader.takeWord('local')
   if (!isLocal && !reader.isWord(1, 'authorization')) reader.takeWord('session')
+  if (reader.takeWords('time', 'zone', 'interval'))
+    return { kind: 'set', name: 'TimeZone', value: readOffset(reader), isLocal }
   if (reader.takeWords('time', 'zone'))
     return { kind: 'set', name: 'TimeZone', value: readValue(reader, 'local'), isLocal }
   if (reader.takeWord('names'))
@@ -83,6 +85,19 @@ function readSet(reader: Reader): SettingStatement {
   if (name !== 'session_authorization' && !reader.takeMark('=') && !reader.takeWord('to'))
     throw reader.mistake()
   return { kind: 'set', name, value: readValue(reader), isLocal }
+}
+
+/** Reads `'+05:30' HOUR TO MINUTE` or `'2' HOUR`, and returns the hours to the east. */
+function readOffset(reader: Reader): string {
+  const text = reader.take()?.text ?? ''
+  const isHours = reader.takeWord('hour')
+  const hasMinutes = !isHours || reader.takeWords('to', 'minute')
+  if (!reader.isAtEnd) throw reader.mistake()
+  const [, sign, hours, minutes, unit] =
+    /^\s*([+-]?)(\d+)(?::(\d\d)(?::00)?|\s*(hours?))?\s*$/i.exec(text) ?? []
+  if (hours === undefined || (hasMinutes && (minutes ?? unit) === undefined))
+    throw invalidValue('TimeZone', text, "Write the offset as in INTERVAL '+05:30'.")
+  return `${sign}${Number(hours) + (hasMinutes ? Number(minutes ?? 0) / 60 : 0)}`
 }
 
 /** Reads a value, or null for DEFAULT. `more` is another keyword that means the default. */

@@ -29,9 +29,20 @@ export function oneOf(...words: readonly string[]): ValueForm {
 /** Checks a setting for which engines support only one value. */
 export function only(wanted: string): ValueForm {
   return (value, name) => {
-    if (value.trim().toLowerCase() === wanted.toLowerCase()) return wanted
+    const given = wanted === 'on' || wanted === 'off' ? flag(value, name) : value.trim()
+    if (given.toLowerCase() === wanted.toLowerCase()) return wanted
     throw new SettingError('0A000', `parameter "${name}" can only be ${wanted} here`)
   }
+}
+
+export const intervalStyle: ValueForm = (value, name) => {
+  const style = oneOf('postgres', 'postgres_verbose', 'sql_standard', 'iso_8601')(value, name)
+  if (style === 'postgres' || style === 'iso_8601') return style
+  throw new SettingError(
+    '0A000',
+    `IntervalStyle ${style} is not supported`,
+    'Set IntervalStyle to postgres or iso_8601.',
+  )
 }
 
 export const fixed: ValueForm = (_value, name) => {
@@ -78,7 +89,10 @@ export function readMs(value: string): number | null {
 /** Accepts names of the time zone database, and offsets in hours or as `+02:30`. */
 export const timeZone: ValueForm = (value, name) => {
   const zone = value.trim()
-  if (/^[+-]?\d{1,2}(\.5)?$/.test(zone) && Math.abs(Number(zone)) <= 14) return offsetZone(zone)
+  if (/^[+-]?\d{1,2}(\.(?:25|5|75))?$/.test(zone) && Math.abs(Number(zone)) <= 14)
+    return offsetZone(zone)
+  // RESET and rollbacks set a value again in the form that SHOW prints.
+  if (/^<[+-](\d\d(?::\d\d)?)>[+-]\1$/.test(zone)) return zone
   try {
     const found = new Intl.DateTimeFormat('en', { timeZone: zone }).resolvedOptions().timeZone
     return found.toLowerCase() === zone.toLowerCase() ? found : zone
@@ -93,7 +107,7 @@ function offsetZone(hours: string): string {
   const minutes = Math.round(60 * Number(hours))
   if (minutes === 0) return 'UTC'
   const each = Math.abs(minutes)
-  const text = `${String(Math.floor(each / 60)).padStart(2, '0')}${each % 60 === 0 ? '' : ':30'}`
+  const text = `${String(Math.floor(each / 60)).padStart(2, '0')}${each % 60 === 0 ? '' : `:${each % 60}`}`
   return minutes > 0 ? `<+${text}>-${text}` : `<-${text}>+${text}`
 }
 

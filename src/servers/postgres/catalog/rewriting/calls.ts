@@ -1,7 +1,14 @@
 /** Writes calls of functions as DuckDB spells them. */
 import { sqlString } from '../../../../sql/quoting.ts'
-import { FUNCTION_SPELLINGS, ROW_FUNCTIONS } from './spellings.ts'
-import type { StatementText } from './statement-text.ts'
+import { unsupported } from '../schema/draft.ts'
+import { sequenceText } from '../schema/table-sql.ts'
+import {
+  FUNCTION_SPELLINGS,
+  ROW_FUNCTIONS,
+  SEQUENCE_FUNCTIONS,
+  VECTOR_COLUMNS,
+} from './spellings.ts'
+import { nameParts, type StatementText } from './statement-text.ts'
 import { constantText, type Fields, listOf, locationOf, namesOf, unwrap } from './syntax-tree.ts'
 import { timeFormat } from './time-formats.ts'
 
@@ -38,6 +45,14 @@ export function spellCall(text: StatementText, fields: Fields, context: RewriteC
     text.replace(at, end, constant)
     return true
   }
+  // The subscripts of a vector start at 0.
+  const isVector = VECTOR_COLUMNS.has(namesOf(unwrap(args[0])[1]['fields']).at(-1) ?? '')
+  if (context.isCatalog && name === 'generate_subscripts' && isVector && !isRowSource(text, at)) {
+    text.before(at, '(')
+    text.after(end, ' - 1)')
+  }
+  if (name === 'lastval') throw unsupported('lastval()', 'Use INSERT … RETURNING.')
+  if (SEQUENCE_FUNCTIONS.has(name)) spellSequence(text, args[0], last + 2, context)
   // As a table, the function cannot take columns of other tables; its list form can.
   const isList =
     name === 'generate_series'
@@ -56,6 +71,21 @@ export function spellCall(text: StatementText, fields: Fields, context: RewriteC
   return false
 }
 
+/** Writes `'public.ids'::regclass`, which begins at the token `at`, as DuckDB names a sequence. */
+function spellSequence(
+  text: StatementText,
+  value: unknown,
+  at: number,
+  { publicSchema }: RewriteContext,
+): void {
+  const [kind, fields] = unwrap(value)
+  const name = constantText(kind === 'TypeCast' ? fields['arg'] : value)
+  if (name === null) return
+  const [sequence = '', schema = 'main'] = nameParts(name).toReversed()
+  const spelled = sequenceText(schema === 'public' ? publicSchema : schema, sequence)
+  text.replace(at, text.operandEnd(at), spelled)
+}
+
 function constantOf(
   name: string,
   args: readonly unknown[],
@@ -63,6 +93,10 @@ function constantOf(
 ): string | undefined {
   if (args.length === 0) return constants.get(name)
   if (!isCatalog && TRUE_CALL.test(name)) return 'true'
+  if (name === 'current_schemas') {
+    const hasImplicit = JSON.stringify(args).includes('"boolval":true')
+    return hasImplicit ? "['pg_catalog', 'public']" : "['public']"
+  }
   if (name !== 'current_setting') return undefined
   const asked = constantText(args[0])
   const value = asked === null ? undefined : setting(asked)

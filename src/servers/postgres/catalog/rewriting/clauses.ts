@@ -1,4 +1,6 @@
 /** Writes clauses of a query as DuckDB spells them. */
+import { sqlIdentifier } from '../../../../sql/quoting.ts'
+import { itemEnd } from '../schema/source.ts'
 import type { StatementText } from './statement-text.ts'
 import { type Fields, lastName, listOf, locationOf, namesOf, unwrap } from './syntax-tree.ts'
 
@@ -17,16 +19,30 @@ const ONE_VALUE = new Set(['string_to_array', 'current_schemas'])
  * Rewrites `FROM f(…) x`, where `x` names both the table and its only column.
  * @param fields the fields of a `RangeFunction`
  */
-export function spellRowSource(text: StatementText, fields: Fields): void {
+export function spellRowSource(
+  text: StatementText,
+  fields: Fields,
+  constants: ReadonlyMap<string, string>,
+): void {
   const alias = fields['alias'] as Fields | undefined
   const [call] = listOf(unwrap(listOf(fields['functions'])[0])[1]['items'])
   const [kind, called] = unwrap(call)
   const name = kind === 'FuncCall' ? lastName(called['funcname']) : ''
-  if (!ONE_COLUMN.has(name)) return
   const start = text.at(locationOf(called))
+  if (constants.has(kind === 'SQLValueFunction' ? text.text(start) : name)) {
+    const column = sqlIdentifier(String(alias?.['aliasname'] ?? (name || text.text(start))))
+    text.before(start, '(SELECT ')
+    text.after(text.operandEnd(start), ` AS ${column})`)
+    return
+  }
+  if (!ONE_COLUMN.has(name)) return
   let at = start
   while (text.text(at) !== '(') at++
   const end = text.matching(at)
+  if (name === 'unnest' && listOf(called['args']).length > 1) {
+    spellUnnests(text, start, at, fields['ordinality'] === true)
+    return
+  }
   if (ONE_VALUE.has(name)) {
     text.before(start, '(SELECT ')
     text.after(end, ')')
@@ -37,6 +53,18 @@ export function spellRowSource(text: StatementText, fields: Fields): void {
   if (text.text(named) === 'as') named++
   const column = text.written(named)
   text.after(named, isOrdinal ? `(${column}, ordinality)` : `(${column})`)
+}
+
+/** Writes `unnest(a, b)` as a query: as a table, DuckDB's function takes one list only. */
+function spellUnnests(text: StatementText, start: number, open: number, isOrdinal: boolean): void {
+  const end = text.matching(open)
+  const lists: string[] = []
+  for (let at = open + 1; at < end; at = itemEnd(text, at) + 2)
+    lists.push(text.changedFrom(at, itemEnd(text, at)))
+  const longest = `greatest(${lists.map((list) => `len(${list})`).join(', ')})`
+  const columns = [...lists, ...(isOrdinal ? [`generate_series(1, ${longest})`] : [])]
+  const query = `(SELECT ${columns.map((list) => `unnest(${list})`).join(', ')})`
+  text.replace(start, end + (isOrdinal ? 2 : 0), query)
 }
 
 /** Removes COLLATE. DuckDB compares texts by their bytes, as PostgreSQL's collation C does. */

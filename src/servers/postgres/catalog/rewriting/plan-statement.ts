@@ -1,15 +1,25 @@
 /** Decides whether the catalogue or the mesh answers a statement, and rewrites it for DuckDB. */
 import { sqlString } from '../../../../sql/quoting.ts'
+import { firstWord } from '../../../../sql/statements.ts'
 import { MeshError } from '../../../../base/errors.ts'
 import { CATALOG_FUNCTIONS } from '../functions.ts'
 import { SETTINGS } from '../facts/settings.ts'
+import { needsTables } from '../schema/complete-query.ts'
+import { isTranslated } from '../schema/translate.ts'
 import { CATALOG_IDS, linesOf } from '../server-tables.ts'
 import type { StatementPlan } from '../types.ts'
 import { putNullsFirst } from './clauses.ts'
 import { Rewriter } from './rewriter.ts'
-import { FUNCTION_SPELLINGS, TYPE_SPELLINGS } from './spellings.ts'
+import { FUNCTION_SPELLINGS, SEQUENCE_FUNCTIONS, TYPE_SPELLINGS } from './spellings.ts'
 import { StatementText } from './statement-text.ts'
-import { type Fields, findNames, listOf, type NamedThings, unwrap } from './syntax-tree.ts'
+import {
+  type Fields,
+  findNames,
+  lastName,
+  listOf,
+  type NamedThings,
+  unwrap,
+} from './syntax-tree.ts'
 
 /** Values of `current_user` and similar names in this session. */
 export interface SessionFacts {
@@ -18,6 +28,8 @@ export interface SessionFacts {
   readonly version: string
   /** Name of the schema `public` in the database; `main` if absent. */
   readonly publicSchema?: string
+  /** False for an engine that gets the statements about its own tables unchanged. */
+  readonly isDuckDb?: boolean
   /** Current value of a setting. */
   readonly setting?: ((name: string) => string | undefined) | undefined
 }
@@ -35,11 +47,11 @@ const WORDS = [
     'col_description',
     'shobj_description',
   ],
-  ...['collate', 'operator', 'explain', 'any', 'all', 'similar', 'desc'],
+  ...['collate', 'operator', 'explain', 'any', 'all', 'similar', 'desc', 'group', 'lastval'],
 ]
 /** A cheap test for PostgreSQL's names and syntax, which lets most statements skip the parser. */
 const MENTION = new RegExp(
-  `\\b(?:pg_\\w+|reg[a-z]+|to_reg\\w+|has_\\w+_privilege|inet_\\w+|txid_\\w+|${WORDS.join('|')})\\b|"?public"?\\s*\\.|(?:::|\\bas)\\s*(?:${[...TYPE_SPELLINGS.keys()].join('|')})\\b|\\bu&['"]|~|'\\{|\\bfor\\s+(?:update|share|no|key)\\b`,
+  `\\b(?:pg_\\w+|reg[a-z]+|to_reg\\w+|has_\\w+_privilege|inet_\\w+|txid_\\w+|${WORDS.join('|')})\\b|"?public"?\\s*\\.|(?:::|\\bas)\\s*(?:${[...TYPE_SPELLINGS.keys()].join('|')})\\b|\\bu&['"]| [+-]\\d\\d(?::?\\d\\d)?'|~|'\\{|\\bfor\\s+(?:update|share|no|key)\\b`,
   'i',
 )
 /** Results that DuckDB names as PostgreSQL does: columns and aliases. */
@@ -53,7 +65,13 @@ const PLAIN_QUERY = new RegExp(
 /** Matches an alias with capitals, which PostgreSQL turns into lower case. */
 const CAPITAL_ALIAS = /\b[aA][sS]\s+\w*[A-Z]/
 
+/** First words of statements that define objects, which are always parsed. */
+const DEFINING = new Set(
+  'CREATE ALTER DROP COMMENT TRUNCATE LOCK SET DO GRANT REVOKE REFRESH REINDEX CLUSTER'.split(' '),
+)
+
 export function mentionsPostgres(sql: string): boolean {
+  if (DEFINING.has(firstWord(sql, 'duckdb'))) return true
   if (MENTION.test(sql) || CAPITAL_ALIAS.test(sql)) return true
   return /^\s*(?:select|with|\()/i.test(sql) && !PLAIN_QUERY.test(sql)
 }
@@ -106,19 +124,35 @@ export function planStatement(sql: string, tree: unknown, session: SessionFacts)
         nextStep: 'Send two statements, or use the duckdb_…() functions.',
       },
     )
+  if (!isCatalog && session.isDuckDb === false) return { kind: 'mesh', sql }
   const text = new StatementText(sql)
   const root = unwrap((listOf((tree as Fields)['stmts'])[0] as Fields | undefined)?.['stmt'])
   if (root[0] === 'ExplainStmt') spellExplain(text, root[1])
   const { publicSchema = 'main' } = session
   const options = { isCatalog, constants, publicSchema, setting, aliases: named.aliases }
   new Rewriter(text, options).visit(tree, 'output')
-  // DuckDB does not accept NULLS FIRST in an index.
-  if (root[0] !== 'IndexStmt') putNullsFirst(text)
+  const [kind, fields] = root
+  if (!isCatalog && (kind === 'ConstraintsSetStmt' || isTranslated(kind, fields)))
+    return { kind: 'mesh', sql: text.toString(), change: { kind, fields, text } }
+  putNullsFirst(text)
+  const nameLists = isCatalog ? nameListsOf(fields) : []
   return {
     kind: isCatalog ? 'catalog' : 'mesh',
     ...(text.isChanged ? { sql: text.toString(), originOf: text.origins() } : { sql }),
     ...(named.lists.size === 0 ? {} : { lists: named.lists }),
+    ...(nameLists.length === 0 ? {} : { nameLists }),
+    ...(needsTables(tree, text) && catalogued.length === 0 ? { incomplete: tree } : {}),
   }
+}
+
+/** Returns the positions of the results that collect names, and so have the type `name[]`. */
+function nameListsOf(select: Fields): number[] {
+  return listOf(select['targetList']).flatMap((target, at) => {
+    const [, call] = unwrap(unwrap(target)[1]['val'])
+    const column = lastName(unwrap(listOf(call['args'])[0])[1]['fields'])
+    const isName = /^(?:(?:att|rel|con|nsp|typ)name|enumlabel)$/.test(column)
+    return isName && lastName(call['funcname']) === 'array_agg' ? [at] : []
+  })
 }
 
 function isOfCatalog({ schema, name }: NamedThings['relations'][number]): boolean {
@@ -132,6 +166,8 @@ function asksCatalog(
   constants: Map<string, string>,
 ): boolean {
   const isAsked = (name: string): boolean => CATALOG_FUNCTIONS.has(name) || constants.has(name)
+  // Sequences are in the database, although `nextval('ids'::regclass)` looks like the catalogue.
+  if ([...functions].some((name) => SEQUENCE_FUNCTIONS.has(name))) return false
   return (
     [...functions].some(isAsked) ||
     [...types].some((type) => type.startsWith('reg')) ||

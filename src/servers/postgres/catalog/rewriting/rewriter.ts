@@ -32,8 +32,13 @@ const VECTORS_OF: Readonly<Record<string, readonly string[]>> = {
   pg_index: ['indkey', 'indcollation', 'indclass', 'indoption'],
   pg_proc: ['proargtypes'],
 }
+/** Columns of the catalogue that a function turns into the text that PostgreSQL outputs. */
+const SHOWN_BY: ReadonlyMap<string, string> = new Map([
+  ...[...VECTOR_COLUMNS].map((column) => [column, 'vector_text'] as const),
+  ...['typinput', 'typoutput'].map((column) => [column, 'function_name'] as const),
+])
 /** Columns that are replaced by an expression, which then needs the column's name as an alias. */
-const REPLACED_COLUMNS = new Set([...VECTOR_COLUMNS, 'tableoid', 'xmin'])
+const REPLACED_COLUMNS = new Set([...SHOWN_BY.keys(), 'tableoid', 'xmin'])
 const TARGET_END = new Set(
   'from where union intersect except order group having limit offset window fetch for into'.split(
     ' ',
@@ -85,7 +90,7 @@ export class Rewriter {
         return
       case 'RangeFunction':
         this.visit(fields['functions'], 'value')
-        spellRowSource(this.#text, fields)
+        spellRowSource(this.#text, fields, this.#context.constants)
         return
       case 'CaseExpr':
         this.visit(fields['arg'], 'value')
@@ -203,8 +208,9 @@ export class Rewriter {
     if (names.length > 2) this.#renameSchema(at, names[0] as string)
     if (this.#context.isCatalog && use === 'output' && names.at(-1) === '*')
       this.#replaceVectors(at + 2 * names.length - 2, names.at(-2))
-    if (this.#context.isCatalog && use === 'output' && VECTOR_COLUMNS.has(names.at(-1) as string)) {
-      this.#text.before(at, 'vector_text(')
+    const shownBy = SHOWN_BY.get(names.at(-1) as string)
+    if (this.#context.isCatalog && use === 'output' && shownBy !== undefined) {
+      this.#text.before(at, `${shownBy}(`)
       this.#text.after(at + 2 * names.length - 2, ')')
     }
   }
@@ -297,6 +303,8 @@ export class Rewriter {
     // Keywords such as `double precision` stand for other names in the tree.
     const end = this.#typeEnd(at)
     if (this.#text.text(end) !== name) return
+    if (end > at && !['public', 'pg_catalog', 'information_schema'].includes(names[0] as string))
+      return
     const spelled = this.#context.isCatalog && OBJECT_TYPES.has(name) ? 'UINTEGER' : undefined
     const type = TYPE_SPELLINGS.get(name) ?? spelled
     if (type !== undefined || end > at) this.#text.replace(at, end, type ?? this.#text.written(end))

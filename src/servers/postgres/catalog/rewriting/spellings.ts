@@ -35,6 +35,7 @@ export const FUNCTION_SPELLINGS: ReadonlyMap<string, string> = new Map([
   ['jsonb_object_agg', 'json_group_object'],
   ['row_to_json', 'to_json'],
   ['to_jsonb', 'to_json'],
+  ['uuid_generate_v4', 'gen_random_uuid'],
   ['btrim', 'trim'],
   ['every', 'bool_and'],
   ['clock_timestamp', 'now'],
@@ -43,6 +44,8 @@ export const FUNCTION_SPELLINGS: ReadonlyMap<string, string> = new Map([
   ['character_length', 'length'],
   ['regexp_split_to_array', 'string_split_regex'],
 ])
+
+export const SEQUENCE_FUNCTIONS: ReadonlySet<string> = new Set(['nextval', 'currval', 'setval'])
 
 /** Functions of the catalogue that return rows; here they return lists. */
 export const ROW_FUNCTIONS: ReadonlySet<string> = new Set([

@@ -88,6 +88,11 @@ export class StatementText {
     return Buffer.from(this.#bytes.slice(start, end), 'latin1').toString()
   }
 
+  /** The text from one token to another, both included, with its changes. */
+  changedFrom(first: number, last: number): string {
+    return this.#changed((this.tokens[first] as Token).start, (this.tokens[last] as Token).end)
+  }
+
   /** Returns the index of the matching parenthesis or bracket. */
   matching(index: number): number {
     const step = this.text(index) === '(' || this.text(index) === '[' ? 1 : -1
@@ -151,7 +156,7 @@ export class StatementText {
 
   /** Returns the edits that take effect, in order. An edit inside a replaced range does not. */
   #applied(): Edit[] {
-    const edits = this.#edits.toSorted((a, b) => a.start - b.start || a.end - b.end)
+    const edits = this.#edits.toSorted(byPosition)
     let at = 0
     return edits.filter(({ start, end }) => {
       const isApplied = start >= at
@@ -191,15 +196,31 @@ export class StatementText {
   }
 
   toString(): string {
+    return this.#changed(0, this.#bytes.length)
+  }
+
+  #changed(from: number, to: number): string {
     const parts: string[] = []
-    let at = 0
+    let at = from
     for (const { start, end, text } of this.#applied()) {
+      if (start < from || end > to) continue
       parts.push(this.#bytes.slice(at, start), text)
       at = end
     }
-    parts.push(this.#bytes.slice(at))
+    parts.push(this.#bytes.slice(at, to))
     return Buffer.from(parts.join(''), 'latin1').toString()
   }
+}
+
+/** Reads a name within a text, such as `'public."Orders"'`. */
+export function nameParts(name: string): string[] {
+  const parts = tokenize(name).filter(({ kind }) => kind !== 'mark')
+  return parts.map(({ text }) => text)
+}
+
+/** Sorts insertions before replacements at the same place, and wide replacements before narrow. */
+function byPosition(a: Edit, b: Edit): number {
+  return a.start - b.start || Number(a.end > a.start) - Number(b.end > b.start) || b.end - a.end
 }
 
 function latin1(text: string): string {

@@ -35,6 +35,27 @@ export function constantText(node: unknown): string | null {
   return String((fields['sval'] as Fields)['sval'] ?? '')
 }
 
+/** Visits the nodes of a tree, and skips the children of those for which `visit` returns false. */
+export function walk(tree: unknown, visit: (kind: string, fields: Fields) => boolean): void {
+  const open: unknown[] = [tree]
+  while (open.length > 0) {
+    const node = open.pop()
+    if (typeof node !== 'object' || node === null) continue
+    for (const [kind, value] of Object.entries(node))
+      if (typeof value === 'object' && value !== null && visit(kind, value as Fields))
+        open.push(value)
+  }
+}
+
+export function findAll(tree: unknown, ...kinds: readonly string[]): Fields[] {
+  const found: Fields[] = []
+  walk(tree, (kind, fields) => {
+    if (kinds.includes(kind)) found.push(fields)
+    return true
+  })
+  return found
+}
+
 export interface NamedThings {
   /** Tables and views by their alias, or else by their name. */
   readonly aliases: ReadonlyMap<string, string>

@@ -6,6 +6,7 @@
 import { SqlLexer } from '../../../../sql/lexer.ts'
 import { calledNames, type SqlToken } from '../../../../sql/outline.ts'
 import { nameValue } from '../../../../sql/quoting.ts'
+import { readSettingStatement } from '../../settings/setting-statement.ts'
 import { SessionError } from '../session-error.ts'
 
 export interface LockCall {
@@ -55,6 +56,23 @@ export function readLockCalls(sql: string, outline: readonly SqlToken[]): LockCa
   )
   if (first?.text !== 'select' || hasClause) throw unsupported()
   return split(tokens, 0).flatMap((item, column) => readItem(sql, item, column) ?? [])
+}
+
+/**
+ * Splits `WITH s AS (SELECT set_config(…)) SELECT pg_advisory_lock(…) FROM s`, which sets a timeout
+ * for the wait, into its two queries. Returns null for any other statement.
+ */
+export function splitSettings(sql: string): { settingSql: string; sql: string } | null {
+  if (!/advisory_/i.test(sql)) return null
+  const outer = tokensOf(sql).filter(({ depth }) => depth === 0)
+  if (!outer.some(({ text }) => FUNCTION.test(text))) return null
+  const [first, name, as, opening, closing] = outer
+  const [from, source] = outer.slice(-2)
+  if (first?.text !== 'with' || as?.text !== 'as' || opening?.text !== '(') return null
+  if (closing === undefined || from?.text !== 'from' || source?.text !== name?.text) return null
+  const settingSql = sql.slice(opening.end, closing.start)
+  if (readSettingStatement(settingSql)?.kind !== 'select') return null
+  return { settingSql, sql: ' '.repeat(closing.end) + sql.slice(closing.end, from.start) }
 }
 
 /** Returns the statement with the answers in place of the calls. It keeps all parameters. */

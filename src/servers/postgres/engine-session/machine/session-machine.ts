@@ -37,6 +37,7 @@ export class SessionMachine {
   #awaited: IteratorResult<StepRequest, void> | null
   /** An error of the extended protocol makes the server skip to the next Sync. */
   #isSkipping = false
+  #isOver = false
   readonly #bugs: unknown[] = []
 
   constructor(settings: SessionSettings) {
@@ -128,9 +129,9 @@ export class SessionMachine {
     return out.length === 0 ? bugs : [...bugs, { kind: 'send', bytes: out.take() }]
   }
 
-  /** Serves the client until it sends Terminate. */
+  /** Serves the client until it sends Terminate, or an error ends the session. */
   *#serve(): Steps<void> {
-    for (;;) {
+    while (!this.#isOver) {
       const { type, body } = yield* nextMessage()
       if (type === 'X') return
       if (this.#isSkipping && type !== 'S') continue
@@ -187,7 +188,7 @@ export class SessionMachine {
     } catch (error) {
       yield* this.#fail(error)
     }
-    this.#state.ready()
+    if (!this.#isOver) this.#state.ready()
   }
 
   /** Handles Sync: ends the implicit transaction, and reports that the session is ready. */
@@ -206,7 +207,11 @@ export class SessionMachine {
   *#fail(error: unknown): Steps<void> {
     const { block, out } = this.#state
     if (isBug(error)) this.#bugs.push(error)
-    out.error(reportError(error, this.#state.textOffset))
+    const report = reportError(error, this.#state.textOffset)
+    this.#isOver = error instanceof SessionError && error.fields.endsSession === true
+    // After an error, a pool would lend the connection again before it sees it closed.
+    if (this.#isOver) out.notice({ ...report, S: 'WARNING', V: 'WARNING' })
+    else out.error(report)
     yield* block.fail()
   }
 }

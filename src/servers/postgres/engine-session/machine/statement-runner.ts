@@ -1,6 +1,7 @@
 /** Runs the queries of simple Query messages, portals and cursors. */
 import type { RowColumn } from '../../wire/server-messages.ts'
 import { MeshError } from '../../../../base/errors.ts'
+import { SPACED_OFFSET } from '../../catalog/schema/spaced-offsets.ts'
 import { valueType } from '../../encoding/types.ts'
 import { readParameter } from '../../encoding/parameters.ts'
 import { openLockCalls } from '../locks/lock-calls.ts'
@@ -128,11 +129,26 @@ const NEEDS_TYPES = /no function matches|best candidate|explicit type cast|unnes
 function* openTyped(state: SessionState, portal: Portal, cursor: number): Steps<Opened> {
   const { parameters, untyped, prepared } = portal
   const statement = portal.statement as Statement
+  if (statement.settingSql !== undefined) {
+    // Outside of a block, a local setting holds for this statement.
+    const isAlone = !state.block.isExplicit
+    if (isAlone) state.settings.handleBegin()
+    try {
+      state.settings.handle(statement.settingSql)
+      return yield* openLockCalls(state, statement, parameters, cursor)
+    } finally {
+      if (isAlone) state.settings.handleEnd(true)
+    }
+  }
   if (statement.lockCalls.length > 0)
     return yield* openLockCalls(state, statement, parameters, cursor)
   const { sql } = statement
+  const mayBeTime = (index: number): boolean => {
+    const value = parameters[index]
+    return typeof value === 'string' && SPACED_OFFSET.test(value)
+  }
   // A failed attempt would end the transaction.
-  const mayTry = untyped.length === 0 || !state.block.isInEngine
+  const mayTry = untyped.length === 0 || !(state.block.isInEngine || untyped.some(mayBeTime))
   if (mayTry) {
     try {
       return yield* perform({ kind: 'open', cursor, sql, parameters })

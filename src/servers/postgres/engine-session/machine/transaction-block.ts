@@ -33,6 +33,8 @@ export class TransactionBlock {
   /** Writes in the engine's transaction; null without one. */
   #engineWrites: number | null = null
   #savepoints: Savepoint[] = []
+  /** The savepoint to which the transaction could not roll back; null if there is none. */
+  #refused: string | null = null
 
   constructor(settings: SessionSettings) {
     this.#settings = settings
@@ -160,6 +162,7 @@ export class TransactionBlock {
     this.#isFailed = false
     this.#engineWrites = null
     this.#savepoints = []
+    this.#refused = null
     try {
       if (isOpen) yield* perform({ kind: isCommitted ? 'commit' : 'rollback' })
     } catch (error) {
@@ -190,14 +193,23 @@ export class TransactionBlock {
       })
       return
     }
+    // A client that asks again takes this for the end of its transaction, and would return a failed
+    // session to its pool.
+    if (step === 'rollback' && this.#refused === name)
+      throw new SessionError('0A000', `the session ends, because savepoint "${name}" is lost`, {
+        hint: 'Use no nested transactions on this database.',
+        endsSession: true,
+      })
     const at = this.#savepoints.findLastIndex((savepoint) => savepoint.name === name)
     const found = this.#savepoints[at]
+    if (step === 'rollback' && (found !== undefined || this.#isFailed)) this.#refused = name
     if (found === undefined) throw this.#unknownSavepoint(name)
     if (step === 'release') this.#savepoints.length = at
     else {
       yield* this.#rollBackTo(found, at)
       yield* this.locks.endTransaction(found.lockCount)
       this.#settings.handleSavepoint(step, name)
+      this.#refused = null
     }
   }
 

@@ -6,10 +6,14 @@ import type { Timer } from '../../../../base/time/clock.ts'
 import { decodeDescription, toDescription } from '../../../../query-protocol/description.ts'
 import type { QueryResponse } from '../../../../query-protocol/types.ts'
 import type { QueryRequest } from '../../../../query-protocol/wire/types.ts'
+import { MeshError } from '../../../../base/errors.ts'
+import { firstWord } from '../../../../sql/statements.ts'
 import type { RowColumn } from '../../wire/server-messages.ts'
 import { TIMEOUT_MS_MAX } from '../../../../query-protocol/wire/messages.ts'
 import type { ColumnField } from '../../../../query-protocol/results/column-field.ts'
 import { openCatalog, withClientPosition } from '../../catalog/catalog.ts'
+import { type ListedObjects, textRows } from '../../catalog/engine-objects.ts'
+import type { SchemaStatement } from '../../catalog/schema/translate.ts'
 import { toListText } from '../../catalog/rewriting/operators.ts'
 import type { Catalog, StatementPlan } from '../../catalog/types.ts'
 import { type CopyIn, openCopyIn } from '../../encoding/copy/copy-in.ts'
@@ -20,7 +24,9 @@ import type { SessionSettings } from '../../settings/session-settings.ts'
 import type { Description, Fetched, Opened, Work, WorkResults } from '../machine/work.ts'
 import { LockWork } from '../locks/lock-work.ts'
 import { SessionError } from '../session-error.ts'
+import { readViolation } from '../violations.ts'
 import { MeshTransaction, type SendRequest } from './mesh-transaction.ts'
+import { SchemaWork } from './schema-work.ts'
 import { SessionCopy } from './session-copy.ts'
 import { ResultCursor } from './result-cursor.ts'
 import { readToEnd } from '../../../../query-protocol/results/encoded-result.ts'
@@ -28,6 +34,12 @@ import { readToEnd } from '../../../../query-protocol/results/encoded-result.ts'
 type WorkOf<Kind extends Work['kind']> = Extract<Work, { readonly kind: Kind }>
 
 const KEEP_ALIVE_MS = 10_000
+const CHANGES_TABLES: ReadonlySet<string> = new Set(['CREATE', 'ALTER', 'DROP', 'COMMENT'])
+
+interface RunOptions {
+  readonly ask?: (sql: string) => string
+  readonly hinted?: string
+}
 
 interface Cursor {
   fetch(rowsMax: number, formats: readonly number[]): Promise<Fetched>
@@ -35,6 +47,11 @@ interface Cursor {
   /** Buffers the remaining rows, so that the transaction can run another statement. */
   hold?(): Promise<void>
   keepAlive?(): void
+}
+
+const NO_ROWS: Cursor = {
+  fetch: () => Promise.resolve({ messages: Buffer.alloc(0), rows: 0, isAtEnd: true }),
+  close: () => Promise.resolve(),
 }
 
 export class MeshWork {
@@ -48,6 +65,8 @@ export class MeshWork {
   #transaction: MeshTransaction | null = null
   /** Resolves when the latest commit or rollback has ended. */
   #ending: Promise<unknown> = Promise.resolve()
+  /** Null without a transaction that may write, and for engines other than DuckDB. */
+  #schema: SchemaWork | null = null
   #running = new AbortController()
   #keepAliveTimer: Timer | null = null
   /** Takes the data of COPY FROM STDIN. */
@@ -63,6 +82,7 @@ export class MeshWork {
     this.#catalog = openCatalog(inspection, login.database, {
       user: login.user,
       setting: (name) => settings.get(name),
+      readOwn: (sql) => (this.#schema?.hasChangedTables === true ? this.#read(sql) : null),
     })
   }
 
@@ -132,15 +152,27 @@ export class MeshWork {
   }
 
   async #open({ cursor, sql, parameters }: WorkOf<'open'>): Promise<Opened> {
-    const response = await this.#run(sql, parameters)
-    const opened = new ResultCursor(response, this.#timeZone)
+    const signal = this.#nextSignal()
+    const plan = await this.#catalog.plan(sql)
+    if (plan.change !== undefined && this.#locks.hasLocks) await this.#locks.confirm(signal)
+    const changed = plan.change === undefined ? null : await this.#change(plan.change)
+    if (changed !== null) {
+      this.#cursors.set(cursor, NO_ROWS)
+      const isShown = this.#settings.get('client_min_messages') !== 'error'
+      const warnings = changed.map((M) => ({ S: 'WARNING', V: 'WARNING', C: '01000', M }))
+      return { columns: [], notice: null, warnings: isShown ? warnings : [] }
+    }
+    const response = await this.#runPlan(sql, plan, parameters, signal)
+    const intervalStyle = this.#settings.get('IntervalStyle')
+    const opened = new ResultCursor(response, { ...this.#timeZone, intervalStyle })
     this.#cursors.set(cursor, opened)
     if (this.#cursors.size === 1) this.#keepAlive()
     const { route } = response
     const warnings = this.#settings.noticesOf(response.warnings)
-    if (route === null) return { columns: opened.columns, notice: null, warnings }
+    const columns = await this.#catalog.withDeclaredTypes(sql, opened.columns)
+    if (route === null) return { columns, notice: null, warnings }
     this.#copy.handleRoute(route)
-    return { columns: opened.columns, notice: this.#settings.handleRoute(route), warnings }
+    return { columns, notice: this.#settings.handleRoute(route), warnings }
   }
 
   async #copyOut({ cursor, statement, sql }: WorkOf<'copy-out'>): Promise<WorkResults['copy-out']> {
@@ -182,20 +214,88 @@ export class MeshWork {
       hints: this.#settings.strictHintOf(''),
     }
     this.#transaction = await MeshTransaction.begin(this.#send, request, this.#closed.signal)
+    if (access === 'read' || !this.#catalog.isDuckDb) return
+    this.#schema = new SchemaWork({
+      run: (sql) => this.#execute(sql),
+      readCommitted: (sql) => this.#readCommitted(sql),
+      mayDefer: () => this.#catalog.mayDefer((sql) => this.#read(sql)),
+    })
+  }
+
+  /**
+   * Changes tables, in a transaction of its own if none is open. Returns the warnings; null if the
+   * engine has no transactions, and so must take the statement as it is.
+   */
+  async #change(statement: SchemaStatement): Promise<readonly string[] | null> {
+    if (this.#transaction !== null) return (await this.#schema?.change(statement, false)) ?? null
+    try {
+      await this.#begin('write')
+    } catch (error) {
+      if (error instanceof MeshError && error.code === 'ERR_TRANSACTION_UNSUPPORTED') return null
+      throw error
+    }
+    try {
+      const warnings = (await this.#schema?.change(statement, true)) ?? null
+      await this.#end('commit')
+      return warnings
+    } finally {
+      await this.#end('rollback')
+    }
+  }
+
+  /** Runs one of the session's own statements in its transaction. */
+  async #execute(sql: string): Promise<QueryResponse> {
+    await this.#holdCursors()
+    const transaction = this.#transaction as MeshTransaction
+    try {
+      return await transaction.execute(this.#request(sql, []), this.#signal)
+    } catch (error) {
+      throw withoutPosition(error)
+    }
+  }
+
+  async #read(sql: string): Promise<ListedObjects> {
+    return await textRows(await this.#execute(sql))
+  }
+
+  /** Reads in a second transaction that may write, because only the primary begins one. */
+  async #readCommitted(sql: string): Promise<ListedObjects> {
+    const begin = { ...this.#request('BEGIN', []), access: 'write' } as const
+    const transaction = await MeshTransaction.begin(this.#send, begin, this.#signal)
+    try {
+      return await textRows(await transaction.execute(this.#request(sql, []), this.#signal))
+    } finally {
+      await transaction.end('rollback', this.#request('ROLLBACK', []))
+    }
   }
 
   async #end(step: 'commit' | 'rollback'): Promise<void> {
-    const transaction = this.#transaction
-    if (step === 'commit') await this.#holdCursors()
+    const [transaction, schema] = [this.#transaction, this.#schema]
+    try {
+      if (step === 'commit') {
+        this.#nextSignal()
+        await this.#holdCursors()
+        await schema?.beforeCommit()
+      }
+    } catch (error) {
+      await this.#end('rollback')
+      throw error
+    }
     this.#transaction = null
+    this.#schema = null
     const ending = transaction?.end(step, this.#request(step.toUpperCase(), []))
     this.#ending = Promise.allSettled([ending])
     await ending
+    if (schema?.hasChangedTables === true) this.#catalog.handleChange()
   }
 
   /** Returns the signal that cancels the statement that starts now. */
   #nextSignal(): AbortSignal {
     this.#running = new AbortController()
+    return this.#signal
+  }
+
+  get #signal(): AbortSignal {
     return AbortSignal.any([this.#closed.signal, this.#running.signal])
   }
 
@@ -206,18 +306,28 @@ export class MeshWork {
   async #run(
     sql: string,
     values: readonly QueryValue[],
-    {
-      ask = (asked) => asked,
-      hinted = sql,
-    }: { ask?: (sql: string) => string; hinted?: string } = {},
+    options?: RunOptions,
   ): Promise<QueryResponse> {
     const signal = this.#nextSignal()
+    return await this.#runPlan(sql, await this.#catalog.plan(sql), values, signal, options)
+  }
+
+  async #runPlan(
+    sql: string,
+    plan: StatementPlan,
+    values: readonly QueryValue[],
+    signal: AbortSignal,
+    { ask = (asked) => asked, hinted = sql }: RunOptions = {},
+  ): Promise<QueryResponse> {
     if (this.#locks.hasLocks) await this.#locks.confirm(signal)
-    const plan = await this.#catalog.plan(sql)
+    const verb = firstWord(sql, 'duckdb')
+    const changesTables = CHANGES_TABLES.has(verb)
+    if (changesTables) this.#schema?.handleChange()
+    else if (verb !== 'SELECT') await this.#schema?.beforeWrite(sql)
     const parameters = withLists(values, plan)
     try {
       if (plan.kind === 'catalog')
-        return await this.#catalog.query(ask(plan.sql), parameters, signal)
+        return await this.#catalog.query({ ...plan, sql: ask(plan.sql) }, parameters, signal)
       const request = this.#request(ask(plan.sql), parameters)
       const strict = this.#settings.strictHintOf(hinted)
       if (this.#transaction === null)
@@ -228,8 +338,21 @@ export class MeshWork {
       await this.#holdCursors()
       return await this.#transaction.execute({ ...request, hints: strict }, signal)
     } catch (error) {
-      throw withClientPosition(error, plan)
+      throw withClientPosition(await this.#withKeyName(error, sql), plan)
+    } finally {
+      if (changesTables) this.#catalog.handleChange()
     }
+  }
+
+  /** Adds the name of a violated key to the error, because DuckDB names only its columns. */
+  async #withKeyName(error: unknown, sql: string): Promise<unknown> {
+    const violation = error instanceof MeshError ? readViolation(error.message) : null
+    if (violation?.columns === undefined) return error
+    const { code, message, detail = '', columns } = violation
+    const key = await this.#catalog.findKey(sql, columns)
+    if (key === null) return error
+    const names = { t: key.table, n: key.name }
+    return new SessionError(code, `${message} "${key.name}"`, { detail, names })
   }
 
   /** Buffers all open results, because a transaction runs one statement at a time. */
@@ -259,6 +382,14 @@ function engineZone(timeZone: string): string | null {
   // The `Etc/GMT` names have inverted signs.
   if (hours !== undefined) return `Etc/GMT${sign === '+' ? '-' : '+'}${Number(hours)}`
   return /^[A-Za-z][\w+/-]*$/.test(timeZone) ? timeZone : null
+}
+
+/** Removes the position from the error of a statement that the client did not write. */
+function withoutPosition(error: unknown): unknown {
+  if (!(error instanceof MeshError)) return error
+  const { code, message, nextStep, details } = error
+  const rest = Object.entries(details).filter(([name]) => name !== 'position')
+  return new MeshError(code, message, { nextStep, details: Object.fromEntries(rest), cause: error })
 }
 
 /** Converts array parameters from PostgreSQL's text form to the engine's. */

@@ -157,7 +157,10 @@ const COMMANDS: Readonly<Record<string, ReadCommand>> = {
     return reader.end({ kind: 'discard', what: text === 'TEMPORARY' ? 'TEMP' : text })
   },
   COPY: ({ sql, tokens }) => ({ kind: 'copy', copy: readCopyStatement(sql, tokens) }),
-  SET: () => ({ kind: 'setting' }),
+  SET: (reader) =>
+    reader.take('CONSTRAINTS')
+      ? { kind: 'query', tag: 'SET CONSTRAINTS', returnsRows: false, mayWrite: true }
+      : { kind: 'setting' },
   RESET: () => ({ kind: 'setting' }),
   SHOW: () => ({ kind: 'setting' }),
   UNLISTEN: () => ({ kind: 'unlisten' }),
@@ -290,7 +293,7 @@ function readQuery(tokens: readonly SqlToken[]): Command {
     const isFilled = verb === 'CREATE' && object === 'TABLE' && top.includes('AS')
     return { ...query, tag: isFilled ? 'SELECT' : `${verb} ${object}` }
   }
-  return { ...query, tag: verb === 'TRUNCATE' ? 'TRUNCATE TABLE' : verb }
+  return { ...query, tag: verb === 'TRUNCATE' || verb === 'LOCK' ? `${verb} TABLE` : verb }
 }
 
 /** Whether a WITH clause holds a statement that changes rows. */

@@ -1,7 +1,7 @@
 /** Splits the text of a query into statements. */
 import { outlineSql, type SqlToken } from '../../../../sql/outline.ts'
 import { splitAtSemicolons } from '../../../../sql/statements.ts'
-import { type LockCall, readLockCalls } from '../locks/lock-statement.ts'
+import { type LockCall, readLockCalls, splitSettings } from '../locks/lock-statement.ts'
 import { type Command, readCommand } from './commands.ts'
 
 export interface Statement {
@@ -14,6 +14,8 @@ export interface Statement {
   readonly parameters: number
   /** Calls of advisory lock functions, which the session makes itself. */
   readonly lockCalls: readonly LockCall[]
+  /** A query that changes settings before the locks are taken. */
+  readonly settingSql?: string
 }
 
 /** Returns no statement for a text that is empty. @throws SessionError for a malformed command */
@@ -24,8 +26,9 @@ export function readStatements(text: string): Statement[] {
     const { tokens } = outlineSql(sql)
     if (tokens.length > 0) {
       const command = readCommand(sql, tokens)
-      const lockCalls = command.kind === 'query' ? readLockCalls(sql, tokens) : []
-      statements.push({ sql, offset, command, lockCalls, parameters: countParameters(tokens) })
+      const own = splitSettings(sql) ?? { sql }
+      const lockCalls = command.kind === 'query' ? readLockCalls(own.sql, tokens) : []
+      statements.push({ ...own, offset, command, lockCalls, parameters: countParameters(tokens) })
     }
     offset += sql.length + 1
   }

@@ -16,8 +16,6 @@ it.each([
   ['Catalog', 'Scalar Function with name f does not exist!', '42883'],
   ['Binder', 'Referenced column "x" not found in FROM clause!', '42703'],
   ['Binder', 'Ambiguous reference to column name "id"', '42702'],
-  ['Constraint', 'Duplicate key "id: 1" violates primary key constraint.', '23505'],
-  ['Constraint', 'NOT NULL constraint failed: t.id', '23502'],
   ['Constraint', 'CHECK constraint failed on table t', '23514'],
   ['Conversion', "Could not convert string 'x' to INT32", '22P02'],
 ])('%s: %s', (kind, message, code) => {
@@ -47,4 +45,14 @@ describe('reportError', () => {
     expect(reportError(error, 0)).toMatchObject({ C: 'XX000', M: 'this program has a bug' })
     expect(isBug(error)).toBe(true)
   })
+})
+
+it.each([
+  [
+    'Duplicate key "a: 1, b: x" violates unique constraint.',
+    { C: '23505', D: 'Key (a, b)=(1, x) already exists.' },
+  ],
+  ['NOT NULL constraint failed: t.id', { C: '23502', t: 't', c: 'id' }],
+])('words the violation %s as PostgreSQL does', (message, fields) => {
+  expect(reportError(sqlError('Constraint', message), 10)).toMatchObject(fields)
 })

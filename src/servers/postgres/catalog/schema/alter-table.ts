@@ -1,0 +1,243 @@
+/** The actions of ALTER TABLE, and renaming. */
+import { sqlIdentifier } from '../../../../sql/quoting.ts'
+import { SessionError } from '../../engine-session/session-error.ts'
+import { type Fields, listOf, unwrap } from '../rewriting/syntax-tree.ts'
+import {
+  addColumn,
+  addConstraint,
+  addIdentity,
+  defaultOf,
+  type Definition,
+  setType,
+} from './definitions.ts'
+import { type Draft, unsupported } from './draft.ts'
+import { type ForeignKey, foreignKeysOf } from './foreign-keys.ts'
+import { alterSequence, columnOf, dropSequenceOf, fitSequence, readOptions } from './sequences.ts'
+import { findToken, itemEnd, startOf, usesColumn, withColumnRenamed } from './source.ts'
+import { columnSql, lengthCheck } from './table-sql.ts'
+import {
+  type Column,
+  isSameList,
+  isSameName,
+  isSameTable,
+  qualified,
+  type Table,
+} from './tables.ts'
+
+/** `start` is a token of the action, before its expressions. */
+type Action = (definition: Definition, fields: Fields, start: number) => void
+
+/** @throws SessionError */
+export function alterTable(definition: Definition, statement: Fields): void {
+  const { text } = definition
+  let start = startOf(text, statement['relation'] as Fields)
+  for (const command of listOf(statement['cmds'])) {
+    const [, fields] = unwrap(command)
+    const action = ACTIONS[String(fields['subtype'])]
+    if (action === undefined)
+      throw unsupported('this action of ALTER TABLE', 'Leave it out of the migration.')
+    action(definition, fields, start)
+    start = itemEnd(text, start) + 2
+  }
+}
+
+function onColumn(
+  action: (definition: Definition, column: Column, fields: Fields, start: number) => void,
+): Action {
+  return (definition, fields, start) =>
+    action(definition, columnOf(definition.table, String(fields['name'])), fields, start)
+}
+
+/** Changes a table in place if DuckDB can: if it has neither indexes nor constraints. */
+function changeOrRebuild(draft: Draft, table: Table, action: string): void {
+  const hasMore = table.columns.some((column) => lengthCheck(column).length > 0)
+  if (hasMore || table.indexes.length + table.constraints.length > 0) draft.rebuild(table)
+  else draft.alter(table, action)
+}
+
+function setNullable(isNullable: boolean): Action {
+  return onColumn(({ draft, table }, column) => {
+    if (column.isNullable === isNullable) return
+    column.isNullable = isNullable
+    const action = `ALTER ${sqlIdentifier(column.name)} ${isNullable ? 'DROP' : 'SET'} NOT NULL`
+    changeOrRebuild(draft, table, action)
+  })
+}
+
+function setDefault({ draft, table }: Definition, column: Column, value: string | null): void {
+  // A new column fills the stored rows with the default that it was added with.
+  if (column.source === null) column.source = column.default ?? 'NULL'
+  column.default = value
+  const action = value === null ? 'DROP DEFAULT' : `SET DEFAULT (${value})`
+  draft.change(
+    table,
+    `ALTER TABLE ${qualified(table)} ALTER ${sqlIdentifier(column.name)} ${action}`,
+  )
+}
+
+const ACTIONS: Readonly<Record<string, Action>> = {
+  AT_AddColumn: (definition, fields) => {
+    const { draft, table } = definition
+    const [, defined] = unwrap(fields['def'])
+    const exists = table.columns.some(({ name }) => isSameName(name, String(defined['colname'])))
+    if (exists && fields['missing_ok'] === true) return
+    const constraints = addColumn(definition, defined)
+    const column = table.columns.at(-1) as Column
+    const needsMore = !column.isNullable && table.indexes.length > 0
+    if (needsMore || column.isGenerated || column.sequence || lengthCheck(column).length > 0)
+      draft.rebuild(table)
+    else draft.alter(table, `ADD COLUMN ${columnSql(column)}`)
+    for (const constraint of constraints) addConstraint(definition, constraint)
+  },
+  AT_DropColumn: ({ draft, table }, fields) => {
+    const exists = table.columns.some(({ name }) => isSameName(name, String(fields['name'])))
+    if (!exists && fields['missing_ok'] === true) return
+    const column = columnOf(table, String(fields['name']))
+    const { name } = column
+    const users = keysTo(draft, table).filter(({ reference }) => reference.columns.includes(name))
+    dropDependents(draft, users, fields, `column ${name} of table ${table.name}`)
+    changeOrRebuild(draft, table, `DROP COLUMN ${sqlIdentifier(name)}`)
+    table.columns = table.columns.filter((each) => each !== column)
+    table.constraints = table.constraints.filter(({ columns }) => !columns.includes(name))
+    table.indexes = table.indexes.filter(
+      ({ keys, predicate }) =>
+        ![predicate ?? '', ...keys.map(({ sql }) => sql)].some((sql) => usesColumn(sql, name)),
+    )
+    draft.after.push(...dropSequenceOf(table, column))
+  },
+  AT_ColumnDefault: onColumn((definition, column, fields, start) => {
+    const { text } = definition
+    const first = findToken(text, start, 'default') + 1
+    const value = 'def' in fields ? text.changedFrom(first, itemEnd(text, start)) : null
+    setDefault(definition, column, value === null ? null : defaultOf(column, value))
+  }),
+  AT_SetNotNull: setNullable(false),
+  AT_DropNotNull: setNullable(true),
+  AT_AlterColumnType: onColumn((definition, column, fields) => {
+    const { draft, text, table } = definition
+    const [, defined] = unwrap(fields['def'])
+    const type = defined['typeName'] as Fields
+    const end = itemEnd(text, startOf(text, type))
+    const using = 'raw_default' in defined ? findToken(text, startOf(text, type), 'using') : end + 1
+    const collation = defined['collClause'] as Fields | undefined
+    if (collation !== undefined)
+      throw unsupported('changing a collation', 'Write COLLATE in the queries that need it.')
+    const hadCheck = lengthCheck(column).length > 0
+    setType(definition, column, type, using - 1)
+    if (using <= end) column.source = `(${text.changedFrom(using + 1, end)})`
+    const action = `ALTER ${sqlIdentifier(column.name)} TYPE ${column.type}`
+    if (hadCheck) draft.rebuild(table)
+    else changeOrRebuild(draft, table, using <= end ? `${action} USING ${column.source}` : action)
+    fitSequence(draft, table, column)
+  }),
+  AT_AddConstraint: (definition, fields) => addConstraint(definition, unwrap(fields['def'])[1]),
+  AT_DropConstraint: ({ draft, table }, fields) => {
+    const found = table.constraints.find(({ name }) => name === fields['name'])
+    if (found === undefined && fields['missing_ok'] === true) return
+    if (found === undefined) throw noConstraint(table, String(fields['name']))
+    const users = keysTo(draft, table).filter(
+      ({ reference }) => 'pu'.includes(found.kind) && isSameList(reference.columns, found.columns),
+    )
+    dropDependents(draft, users, fields, `constraint ${found.name} on table ${table.name}`)
+    table.constraints = table.constraints.filter((constraint) => constraint !== found)
+    if ((found.reference?.keptBy ?? 'engine') === 'engine') draft.rebuild(table)
+    else draft.change(table)
+  },
+  // The stored rows were checked when the constraint was added, even with NOT VALID.
+  AT_ValidateConstraint: ({ table }, fields) => {
+    if (!table.constraints.some(({ name }) => name === fields['name']))
+      throw noConstraint(table, String(fields['name']))
+  },
+  AT_AddIdentity: onColumn((definition, column, fields) => {
+    addIdentity(definition, column, unwrap(fields['def'])[1])
+    definition.draft.rebuild(definition.table)
+  }),
+  AT_DropIdentity: onColumn(({ draft, table }, column, fields) => {
+    if (column.identity === undefined && fields['missing_ok'] === true) return
+    if (column.identity === undefined) throw noIdentity(column)
+    draft.between.push(...dropSequenceOf(table, column))
+    Object.assign(column, { identity: undefined, sequence: undefined, default: null })
+    draft.rebuild(table)
+  }),
+  AT_SetIdentity: onColumn(({ draft, table }, column, fields) => {
+    if (column.sequence === undefined) throw noIdentity(column)
+    const options = readOptions(unwrap(fields['def'])[1]['items'])
+    alterSequence(draft, { schema: table.schema, name: column.sequence.name }, options)
+  }),
+}
+
+function noIdentity({ name }: Column): SessionError {
+  return new SessionError('55000', `column "${name}" is not an identity column`)
+}
+
+export function noConstraint(table: Table, name: string): SessionError {
+  return new SessionError(
+    '42704',
+    `constraint "${name}" of relation "${table.name}" does not exist`,
+  )
+}
+
+export function keysTo(draft: Draft, table: Table): ForeignKey[] {
+  return foreignKeysOf(draft.tables).filter(({ reference }) => isSameTable(reference.table, table))
+}
+
+/** Drops foreign keys if the statement says CASCADE. @throws SessionError otherwise */
+export function dropDependents(
+  draft: Draft,
+  keys: readonly ForeignKey[],
+  statement: Fields,
+  object: string,
+): void {
+  for (const { table, constraint, reference } of keys) {
+    if (statement['behavior'] !== 'DROP_CASCADE')
+      throw new SessionError('2BP01', `cannot drop ${object} because other objects depend on it`, {
+        detail: `constraint ${constraint.name} on table ${table.name} depends on ${object}`,
+        hint: 'Add CASCADE to drop the dependent objects too.',
+      })
+    table.constraints = table.constraints.filter((each) => each !== constraint)
+    if (reference.keptBy === 'engine') draft.rebuild(table)
+    else draft.change(table)
+  }
+}
+
+export function renameTable(draft: Draft, table: Table, name: string): void {
+  const { schema, name: before } = table
+  draft.checkFree({ schema, name })
+  for (const key of keysTo(draft, table)) {
+    key.reference.table = { schema, name }
+    draft.change(key.table)
+  }
+  table.name = name
+  const hasSequence = table.columns.some(({ sequence }) => sequence !== undefined)
+  if (hasSequence || table.indexes.length + table.constraints.length > 0) draft.rebuild(table)
+  else {
+    const old = qualified({ schema, name: before })
+    draft.change(table, `ALTER TABLE ${old} RENAME TO ${sqlIdentifier(name)}`)
+  }
+}
+
+export function renameColumn(draft: Draft, table: Table, column: Column, to: string): void {
+  const { name: from } = column
+  if (table.columns.some((other) => other !== column && isSameName(other.name, to)))
+    throw new SessionError('42701', `column "${to}" of relation "${table.name}" already exists`)
+  const inList = (names: string[]): string[] => names.map((name) => (name === from ? to : name))
+  const inSql = (sql: string): string => withColumnRenamed(sql, from, to)
+  column.name = to
+  for (const key of keysTo(draft, table)) {
+    key.reference.columns = inList(key.reference.columns)
+    draft.change(key.table)
+  }
+  for (const other of table.columns)
+    if (other.isGenerated) other.default = inSql(other.default ?? '')
+  for (const constraint of table.constraints) {
+    constraint.columns = inList(constraint.columns)
+    if (constraint.expression !== undefined) constraint.expression = inSql(constraint.expression)
+  }
+  for (const index of table.indexes) {
+    for (const key of index.keys) key.sql = inSql(key.sql)
+    if (index.predicate !== null) index.predicate = inSql(index.predicate)
+  }
+  const action = `RENAME COLUMN ${sqlIdentifier(from)} TO ${sqlIdentifier(to)}`
+  if (table.indexes.length > 0) draft.rebuild(table)
+  else draft.change(table, `ALTER TABLE ${qualified(table)} ${action}`)
+}

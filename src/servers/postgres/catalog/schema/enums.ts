@@ -1,0 +1,78 @@
+/** ALTER TYPE for enums. DuckDB cannot alter one, so the type and its columns are made anew. */
+import { sqlString } from '../../../../sql/quoting.ts'
+import { SessionError } from '../../engine-session/session-error.ts'
+import { type Fields, namesOf } from '../rewriting/syntax-tree.ts'
+import type { Draft } from './draft.ts'
+import {
+  type Column,
+  isSameTable,
+  nameOf,
+  qualified,
+  type Table,
+  type TableName,
+  textsOf,
+} from './tables.ts'
+
+/** @throws SessionError */
+function labelsOf(draft: Draft, type: TableName): string[] {
+  const found = draft.objects.types.find((each) => isSameTable(nameOf(each, 'type_name'), type))
+  if (found !== undefined) return textsOf(found['labels'])
+  throw new SessionError('42704', `type "${type.name}" does not exist`)
+}
+
+/** Returns the columns of the type, each with its table. */
+function usersOf({ tables }: Draft, type: TableName): Array<readonly [Table, Column]> {
+  return tables.flatMap((table) =>
+    table.columns
+      .filter(({ declared }) =>
+        isSameTable({ schema: declared?.schema ?? '', name: declared?.name ?? '' }, type),
+      )
+      .map((column) => [table, column] as const),
+  )
+}
+
+function replaceType(draft: Draft, from: TableName, to: TableName, labels: string[]): void {
+  const values = `ENUM (${labels.map(sqlString).join(', ')})`
+  draft.between.push(`DROP TYPE ${qualified(from)}`, `CREATE TYPE ${qualified(to)} AS ${values}`)
+  for (const [table, column] of usersOf(draft, from)) {
+    const isArray = column.declared?.isArray === true
+    column.declared = { ...to, isArray }
+    column.type = isArray ? `${values}[]` : values
+    column.source = `${column.source}::VARCHAR${isArray ? '[]' : ''}`
+    column.default = column.default?.replace(/^CAST\(('(?:[^']|'')*') AS .*\)$/s, '$1') ?? null
+    draft.rebuild(table)
+  }
+}
+
+/** @throws SessionError */
+export function alterEnum(draft: Draft, fields: Fields): void {
+  const type = draft.dottedName(namesOf(fields['typeName']))
+  const labels = labelsOf(draft, type)
+  const { oldVal: old, newValNeighbor: neighbor } = fields
+  const label = String(fields['newVal'] ?? '')
+  if (labels.includes(label) && fields['skipIfNewValExists'] === true) return
+  if (labels.includes(label))
+    throw new SessionError('42710', `enum label "${label}" already exists`)
+  const named = (old ?? neighbor) as string | undefined
+  const at = named === undefined ? labels.length : labels.indexOf(named)
+  if (at < 0) throw new SessionError('22023', `"${named}" is not an existing enum label`)
+  if (typeof old !== 'string') {
+    const place = at + Number(fields['newValIsAfter'] === true)
+    return replaceType(draft, type, type, labels.toSpliced(place, 0, label))
+  }
+  const [from, to] = [sqlString(old), sqlString(label)]
+  const renamed = (value: string): string =>
+    `CASE WHEN ${value} = ${from} THEN ${to} ELSE ${value} END`
+  replaceType(draft, type, type, labels.with(at, label))
+  for (const [, column] of usersOf(draft, type)) {
+    column.source =
+      column.declared?.isArray === true
+        ? `list_transform(${column.source}, lambda item: ${renamed('item')})`
+        : renamed(column.source ?? '')
+    if (column.default === from) column.default = to
+  }
+}
+
+export function renameEnum(draft: Draft, type: TableName, name: string): void {
+  replaceType(draft, type, { schema: type.schema, name }, labelsOf(draft, type))
+}

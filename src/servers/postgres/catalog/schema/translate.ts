@@ -1,0 +1,299 @@
+/** Translates one of PostgreSQL's statements about tables into steps that DuckDB can run. */
+import { sqlIdentifier } from '../../../../sql/quoting.ts'
+import { SessionError } from '../../engine-session/session-error.ts'
+import type { EngineObjects } from '../engine-objects.ts'
+import type { StatementText } from '../rewriting/statement-text.ts'
+import { type Fields, listOf, namesOf, unwrap } from '../rewriting/syntax-tree.ts'
+import {
+  alterTable,
+  dropDependents,
+  keysTo,
+  noConstraint,
+  renameColumn,
+  renameTable,
+} from './alter-table.ts'
+import { addColumn, addConstraint } from './definitions.ts'
+import { Draft, type Step, unsupported } from './draft.ts'
+import { alterEnum, renameEnum } from './enums.ts'
+import { addIndex, dropIndex, findIndex } from './indexes.ts'
+import {
+  alterSequence,
+  columnOf,
+  createSequenceStatement,
+  dropSequenceOf,
+  ownerOf,
+  readOptions,
+  replaceSequence,
+} from './sequences.ts'
+import { commentOn, createSequence } from './table-sql.ts'
+import { isSameName, qualified, type Table, type TableName } from './tables.ts'
+
+/** A parsed statement, with its text as DuckDB spells it. */
+export interface SchemaStatement {
+  readonly kind: string
+  readonly fields: Fields
+  readonly text: StatementText
+}
+
+export interface SchemaChange {
+  readonly steps: readonly Step[]
+  readonly warnings: readonly string[]
+}
+
+interface Translation extends SchemaStatement {
+  readonly draft: Draft
+  /** Whether the transaction has updated rows. */
+  readonly hasUpdated: boolean
+}
+
+/** Extensions whose usual functions DuckDB has built in. */
+const EXTENSIONS: ReadonlySet<unknown> = new Set(['plpgsql', 'pgcrypto', 'uuid-ossp'])
+
+const TRANSLATORS: Readonly<Record<string, (translation: Translation) => void>> = {
+  CreateStmt: createTable,
+  AlterTableStmt: (translation) => {
+    const { draft, fields, text } = translation
+    const name = draft.nameOf(fields['relation'])
+    if (fields['missing_ok'] !== true || draft.find(name) !== undefined)
+      alterTable({ draft, text, table: draft.get(name) }, fields)
+  },
+  IndexStmt: ({ draft, fields, text, hasUpdated }) =>
+    addIndex(
+      { draft, text, table: draft.get(draft.nameOf(fields['relation'])) },
+      fields,
+      hasUpdated,
+    ),
+  DropStmt: drop,
+  RenameStmt: rename,
+  TruncateStmt: truncate,
+  CommentStmt: comment,
+  CreateSeqStmt: ({ draft, fields }) => createSequenceStatement(draft, fields),
+  AlterSeqStmt: ({ draft, fields }) => {
+    const name = draft.nameOf(fields['sequence'])
+    if (fields['missing_ok'] !== true || draft.isTaken(name))
+      alterSequence(draft, name, readOptions(fields['options']))
+  },
+  AlterEnumStmt: ({ draft, fields }) => alterEnum(draft, fields),
+  CreateExtensionStmt: ({ fields: { extname } }) => {
+    if (!EXTENSIONS.has(extname))
+      throw unsupported(`the extension ${String(extname)}`, 'Use a PostgreSQL server for it.')
+  },
+  LockStmt: ({ draft, fields }) => {
+    for (const each of listOf(fields['relations'])) draft.get(draft.nameOf(unwrap(each)[1]))
+    draft.warnings.push('LOCK TABLE locks nothing: DuckDB lets other transactions go on')
+  },
+}
+
+/** Statements that have no counterpart in DuckDB, with what they are about. */
+const REFUSED: ReadonlyArray<readonly [RegExp, string]> = [
+  [/^(?:Do|CreateFunction|AlterFunction|CreateTrig|CreateEventTrig|Rule)Stmt$/, 'procedural code'],
+  [
+    /^(?:Grant|GrantRole|\w+Role|\w+Policy|AlterOwner|AlterDefaultPrivileges)Stmt$/,
+    'access control',
+  ],
+  [/^(?:CreateDomain|AlterDomain|CreateRange|Define|CreateCast)Stmt$/, 'this kind of definition'],
+  [/^(?:Createdb|Dropdb|AlterDatabase\w*)Stmt$/, 'managing databases'],
+  [/^(?:AlterObjectSchema|RefreshMatView|Cluster|Reindex|CreateStats)Stmt$/, 'this statement'],
+]
+
+/**
+ * Whether `translate` handles the statement. DuckDB runs the others as they are.
+ * @throws SessionError for a statement that DuckDB has no counterpart of
+ */
+export function isTranslated(kind: string, fields: Fields): boolean {
+  const refused =
+    fields['objtype'] === 'OBJECT_MATVIEW'
+      ? 'a materialized view'
+      : REFUSED.find(([pattern]) => pattern.test(kind))?.[1]
+  if (refused !== undefined) throw unsupported(refused, 'Use a PostgreSQL server for it.')
+  const relation = (fields['relation'] ?? fields['sequence']) as Fields | undefined
+  // The engine explains why it refuses temporary objects, and knows the names of its databases.
+  if (relation?.['relpersistence'] === 't' || relation?.['catalogname'] !== undefined) return false
+  const object = fields['removeType'] ?? fields['renameType'] ?? fields['objtype'] ?? 'OBJECT_TABLE'
+  const objects = /^OBJECT_(?:TABLE|COLUMN|TABCONSTRAINT|INDEX|SEQUENCE|SCHEMA|TYPE)$/
+  return kind in TRANSLATORS && objects.test(String(object))
+}
+
+/** @throws SessionError */
+export function translate(
+  statement: SchemaStatement,
+  objects: EngineObjects,
+  hasUpdated: boolean,
+): SchemaChange {
+  const draft = new Draft(objects)
+  TRANSLATORS[statement.kind]?.({ ...statement, draft, hasUpdated })
+  return { steps: draft.steps(), warnings: draft.warnings }
+}
+
+function runUnchanged({ draft, text }: Translation): void {
+  draft.after.push(text.toString())
+}
+
+function createTable({ draft, fields, text }: Translation): void {
+  const name = draft.nameOf(fields['relation'])
+  if (fields['if_not_exists'] === true && draft.isTaken(name)) return
+  draft.checkFree(name)
+  const elements = listOf(fields['tableElts']).map(unwrap)
+  const isDerived = ['inhRelations', 'partspec', 'ofTypename'].some((field) => field in fields)
+  if (isDerived || elements.some(([kind]) => kind === 'TableLikeClause'))
+    throw unsupported('PARTITION, INHERITS, OF or LIKE', 'Create a table with its own columns.')
+  const table: Table = {
+    ...name,
+    columns: [],
+    constraints: [],
+    indexes: [],
+    comment: null,
+    hasEngineOptions: false,
+  }
+  draft.tables.push(table)
+  draft.change(table)
+  const definition = { draft, text, table }
+  const constraints = elements.flatMap(([kind, element]) =>
+    kind === 'ColumnDef' ? addColumn(definition, element) : [element],
+  )
+  // A foreign key may refer to a key of the same table.
+  const isForeign = ({ contype }: Fields): number => Number(contype === 'CONSTR_FOREIGN')
+  for (const constraint of constraints.toSorted((a, b) => isForeign(a) - isForeign(b)))
+    addConstraint(definition, constraint)
+}
+
+function drop(translation: Translation): void {
+  const { draft, fields } = translation
+  const mayMiss = fields['missing_ok'] === true
+  const objects = listOf(fields['objects'])
+  const names = objects.map((each) => draft.dottedName(namesOf(unwrap(each)[1]['items'])))
+  switch (fields['removeType']) {
+    case 'OBJECT_INDEX':
+      for (const name of names) dropIndex(draft, name, mayMiss)
+      return
+    case 'OBJECT_TABLE': {
+      const present = names.filter((name) => !mayMiss || draft.find(name) !== undefined)
+      return dropTables(
+        translation,
+        present.map((name) => draft.get(name)),
+      )
+    }
+    case 'OBJECT_SCHEMA':
+      for (const name of namesOf(objects)) dropSchema(translation, draft.schemaOf(name))
+      return
+    case 'OBJECT_SEQUENCE':
+      for (const name of names) dropSequence(translation, name)
+      return
+    default:
+      runUnchanged(translation)
+  }
+}
+
+function dropTables({ draft, fields }: Translation, tables: readonly Table[]): void {
+  draft.tables = draft.tables.filter((table) => !tables.includes(table))
+  for (const table of tables) {
+    dropDependents(draft, keysTo(draft, table), fields, `table ${table.name}`)
+    draft.between.push(...table.columns.flatMap((column) => dropSequenceOf(table, column)))
+  }
+}
+
+function dropSchema(translation: Translation, schema: string): void {
+  const { draft, fields } = translation
+  if (schema === 'main') throw unsupported('dropping the schema public', 'Drop its tables.')
+  const isCascade = fields['behavior'] === 'DROP_CASCADE'
+  const tables = draft.tables.filter((table) => isSameName(table.schema, schema))
+  if (isCascade) dropTables(translation, tables)
+  const start = fields['missing_ok'] === true ? 'DROP SCHEMA IF EXISTS' : 'DROP SCHEMA'
+  draft.after.push(`${start} ${sqlIdentifier(schema)}${isCascade ? ' CASCADE' : ''}`)
+}
+
+/** Drops a sequence. DuckDB's CASCADE would drop the tables that use it, not their defaults. */
+function dropSequence({ draft, fields }: Translation, name: TableName): void {
+  const [table, column] = ownerOf(draft, name) ?? []
+  if (table !== undefined && column !== undefined && column.identity === undefined) {
+    column.sequence = undefined
+    if (fields['behavior'] === 'DROP_CASCADE') column.default = null
+    draft.rebuild(table)
+  }
+  const start = fields['missing_ok'] === true ? 'DROP SEQUENCE IF EXISTS' : 'DROP SEQUENCE'
+  draft.after.push(`${start} ${qualified(name)}`)
+}
+
+function rename(translation: Translation): void {
+  const { draft, fields } = translation
+  const [from, to] = [String(fields['subname']), String(fields['newname'])]
+  const { renameType: kind, relation } = fields
+  if (kind === 'OBJECT_TYPE')
+    return renameEnum(draft, draft.dottedName(namesOf(unwrap(fields['object'])[1]['items'])), to)
+  if (relation === undefined) throw unsupported('renaming a schema', 'Create another schema.')
+  const name = draft.nameOf(relation)
+  if (fields['missing_ok'] === true && !draft.isTaken(name)) return
+  if (kind === 'OBJECT_COLUMN')
+    return renameColumn(draft, draft.get(name), columnOf(draft.get(name), from), to)
+  if (kind === 'OBJECT_TABCONSTRAINT') return renameConstraint(draft, draft.get(name), from, to)
+  const table = draft.find(name)
+  if (table !== undefined) return renameTable(draft, table, to)
+  draft.checkFree({ schema: name.schema, name: to })
+  const keyed = draft.tables.find(
+    ({ schema, constraints }) =>
+      schema === name.schema && constraints.some((each) => each.name === name.name),
+  )
+  const [indexed, owner] = [findIndex(draft, name), ownerOf(draft, name)]
+  if (indexed !== undefined) {
+    indexed[1].name = to
+    draft.rebuild(indexed[0])
+  } else if (keyed !== undefined) renameConstraint(draft, keyed, name.name, to)
+  else if (owner?.[1].sequence !== undefined)
+    replaceSequence(draft, ...owner, { ...owner[1].sequence, name: to })
+  else runUnchanged(translation)
+}
+
+function renameConstraint(draft: Draft, table: Table, from: string, to: string): void {
+  const constraint = table.constraints.find(({ name }) => name === from)
+  if (constraint === undefined) throw noConstraint(table, from)
+  constraint.name = to
+  if (constraint.kind !== 'c') return draft.change(table)
+  // The name is a part of the check's error.
+  constraint.isUnnamed = false
+  draft.rebuild(table)
+}
+
+function truncate({ draft, fields }: Translation): void {
+  const named = listOf(fields['relations']).map((each) => draft.nameOf(unwrap(each)[1]))
+  const tables = new Set(named.map((name) => draft.get(name)))
+  for (const table of tables)
+    for (const key of keysTo(draft, table)) {
+      if (!tables.has(key.table) && fields['behavior'] !== 'DROP_CASCADE')
+        throw new SessionError(
+          '0A000',
+          'cannot truncate a table referenced in a foreign key constraint',
+          {
+            hint: `Truncate table "${key.table.name}" at the same time, or add CASCADE.`,
+          },
+        )
+      tables.add(key.table)
+    }
+  for (const table of tables) {
+    const restarted = fields['restart_seqs'] === true ? table.columns : []
+    draft.change(table, `TRUNCATE ${qualified(table)}`)
+    // A rollback undoes a new sequence, but would not undo `setval`.
+    for (const column of restarted) {
+      if (column.sequence === undefined) continue
+      draft.rebuild(table, 'empty')
+      const create = createSequence(table.schema, column.sequence)
+      draft.between.push(...dropSequenceOf(table, column), create)
+    }
+  }
+}
+
+function comment(translation: Translation): void {
+  const { draft, fields } = translation
+  const parts = namesOf(unwrap(fields['object'])[1]['items'])
+  const value = (fields['comment'] as string | undefined) ?? null
+  const isColumn = fields['objtype'] === 'OBJECT_COLUMN'
+  const table = draft.find(draft.dottedName(isColumn ? parts.slice(0, -1) : parts))
+  if (fields['objtype'] === 'OBJECT_TABCONSTRAINT')
+    throw unsupported('a comment on a constraint', 'Comment on the table instead.')
+  if (table === undefined) return runUnchanged(translation)
+  if (isColumn) {
+    const column = sqlIdentifier(columnOf(table, parts.at(-1) ?? '').name)
+    return draft.change(table, commentOn(`COLUMN ${qualified(table)}.${column}`, value))
+  }
+  table.comment = value
+  draft.change(table)
+}

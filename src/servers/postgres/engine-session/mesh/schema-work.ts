@@ -1,0 +1,205 @@
+/** Changes tables and defers foreign keys within one transaction of the engine. */
+import type { QueryResponse } from '../../../../query-protocol/types.ts'
+import { sqlString } from '../../../../sql/quoting.ts'
+import {
+  type EngineObjects,
+  type ListedObjects,
+  objectsQuery,
+  readObjects,
+  textRows,
+} from '../../catalog/engine-objects.ts'
+import { ownSchemaOf, qualifyOwnSchema } from '../../catalog/rewriting/own-schema.ts'
+import { type Fields, listOf, unwrap } from '../../catalog/rewriting/syntax-tree.ts'
+import type { Hold, Step } from '../../catalog/schema/draft.ts'
+import {
+  checkKey,
+  DEFERRED,
+  DEFERS,
+  foreignKeysOf,
+  type Trigger,
+  VIOLATIONS,
+} from '../../catalog/schema/foreign-keys.ts'
+import { qualified, readTables } from '../../catalog/schema/tables.ts'
+import { type SchemaStatement, translate } from '../../catalog/schema/translate.ts'
+import { SessionError } from '../session-error.ts'
+
+export interface SchemaWorkDeps {
+  /** Runs a statement in the transaction. */
+  readonly run: (sql: string) => Promise<QueryResponse>
+  /** Runs a query on the primary's newest committed state, and returns its rows. */
+  readonly readCommitted: (sql: string) => Promise<ListedObjects>
+  /** Whether the database has deferrable foreign keys. A stale `false` checks them at once. */
+  readonly mayDefer: () => Promise<boolean>
+}
+
+export class SchemaWork {
+  readonly #deps: SchemaWorkDeps
+  /** Tables that no other transaction has changed since this one began, or can change now. */
+  readonly #held = new Set<string>()
+  /** New names of tables. The committed state does not know such a table, although it has rows. */
+  readonly #renamed = new Set<unknown>()
+  /** Triggers wait until a write or the commit needs them. The key is the statement to drop one. */
+  readonly #waiting = new Map<string, Trigger>()
+  /** The triggers to create anew before the commit, by the statement that drops each. */
+  readonly #narrowed = new Map<string, string>()
+  /** The stored triggers; null until they are needed. */
+  #triggers: EngineObjects['triggers'] | null = null
+  #ownSchema: string | null = null
+  #hasChangedTables = false
+  #hasChangedRows = false
+  #hasUpdated = false
+  /** Whether the transaction has rows in `DEFERRED`; null until it first changes rows. */
+  #isDeferring: boolean | null = null
+
+  constructor(deps: SchemaWorkDeps) {
+    this.#deps = deps
+  }
+
+  /** Whether the transaction sees other tables than the rest of the mesh does. */
+  get hasChangedTables(): boolean {
+    return this.#hasChangedTables
+  }
+
+  /** Records a change of tables that the engine runs as it is. */
+  handleChange(): void {
+    this.#triggers = null
+    this.#hasChangedTables = true
+  }
+
+  /** Prepares for a statement that changes rows. @throws MeshError */
+  async beforeWrite(sql: string): Promise<void> {
+    this.#hasChangedRows = true
+    this.#hasUpdated ||= /\bupdate\b/i.test(sql)
+    for (const { create, drop, narrowed } of this.#waiting.values()) {
+      await this.#rows(create)
+      if (narrowed !== null) this.#narrowed.set(drop, narrowed)
+    }
+    this.#waiting.clear()
+    if (this.#isDeferring !== null) return
+    this.#isDeferring = false
+    const mayDefer = this.#hasChangedTables
+      ? hasDeferrableKeys(await this.#objects())
+      : await this.#deps.mayDefer()
+    if (mayDefer) await this.#defer([DEFERS.declared])
+  }
+
+  /** Finishes the triggers, and checks the deferred foreign keys. @throws MeshError */
+  async beforeCommit(): Promise<void> {
+    for (const statement of [...this.#narrowed].flat()) await this.#rows(statement)
+    for (const { create, narrowed } of this.#waiting.values()) await this.#rows(narrowed ?? create)
+    if (this.#isDeferring !== true) return
+    await this.#checkDeferred(null)
+    await this.#rows(`DELETE FROM ${DEFERRED}`)
+  }
+
+  /**
+   * Runs a statement, and returns its warnings. `isLast` says that the commit follows it.
+   * @throws MeshError, SessionError
+   */
+  async change(statement: SchemaStatement, isLast: boolean): Promise<readonly string[]> {
+    if (statement.kind === 'ConstraintsSetStmt') {
+      await this.#setConstraints(statement.fields)
+      return []
+    }
+    // A stored violation names its key, which the statement may rename.
+    if (this.#isDeferring === true) await this.#checkDeferred(null)
+    else this.#isDeferring = null
+    const objects = await this.#objects()
+    const triggers =
+      (this.#triggers ??=
+        objects.hasTriggers && statement.kind !== 'CreateStmt'
+          ? readObjects(await this.#rows(objectsQuery(['triggers']))).triggers
+          : null) ?? []
+    if (statement.kind === 'RenameStmt') this.#renamed.add(statement.fields['newname'])
+    const { steps, warnings } = translate(statement, { ...objects, triggers }, this.#hasUpdated)
+    this.#hasChangedTables = true
+    for (const step of steps) await this.#take(step, isLast)
+    return warnings
+  }
+
+  async #take(step: Step, isLast: boolean): Promise<void> {
+    if (typeof step === 'string') {
+      this.#narrowed.delete(step)
+      if (!this.#waiting.delete(step)) await this.#rows(step)
+    } else if ('create' in step) this.#waiting.set(step.drop, step)
+    else if (step.alter === null) this.#held.add(qualified(step.table))
+    else if (this.#held.has(qualified(step.table)) || (isLast && !step.isNeeded))
+      await this.#rows(step.alter)
+    else await this.#hold(step, step.alter)
+  }
+
+  /** Compares the rows that the transaction sees with the committed ones, once those are final. */
+  async #hold({ table, isNeeded }: Hold, alter: string): Promise<void> {
+    const { readCommitted } = this.#deps
+    const name = qualified(table)
+    const sum = `SELECT count(*), sum(hash(row(*COLUMNS(*))))::VARCHAR FROM ${name}`
+    const seen = String(await this.#rows(sum))
+    await this.#rows(alter)
+    const committed = readObjects(await readCommitted(objectsQuery(['tables'], [table.name])))
+    const isRenamed = this.#renamed.has(table.name)
+    const isSame = readTables(committed).some((each) => qualified(each) === name)
+      ? seen === String(await readCommitted(qualifyOwnSchema(sum, this.#ownSchema)))
+      : !isRenamed
+    if (isSame) this.#held.add(name)
+    else if (isNeeded) throw changedMeanwhile(table.name, this.#hasChangedRows || isRenamed)
+  }
+
+  async #setConstraints(fields: Fields): Promise<void> {
+    const names = listOf(fields['constraints']).map((each) => String(unwrap(each)[1]['relname']))
+    if (!hasDeferrableKeys(await this.#objects())) return
+    if (this.#isDeferring === null) await this.#defer([DEFERS.declared])
+    if (fields['deferred'] === true)
+      return await this.#defer(names.length > 0 ? names : [DEFERS.all])
+    await this.#checkDeferred(names.length > 0 ? names : null)
+    await this.#rows(`DELETE FROM ${DEFERRED}${whereNamed(names.length > 0 ? names : null)}`)
+  }
+
+  async #defer(names: readonly string[]): Promise<void> {
+    const rows = names.map((name) => `(${sqlString(name)})`)
+    await this.#rows(`INSERT INTO ${DEFERRED} VALUES ${rows.join(', ')}`)
+    this.#isDeferring = true
+  }
+
+  /** Checks the keys again that were violated on the way; null stands for all names. */
+  async #checkDeferred(names: readonly string[] | null): Promise<void> {
+    const rows = await this.#rows(`DELETE FROM ${VIOLATIONS}${whereNamed(names)} RETURNING name`)
+    if (rows.length === 0) return
+    const violated = new Set(rows.flat())
+    for (const key of foreignKeysOf(readTables(await this.#objects())))
+      if (violated.has(key.constraint.name)) await this.#rows(checkKey(key))
+  }
+
+  async #objects(): Promise<EngineObjects> {
+    const objects = readObjects(await this.#rows(objectsQuery()))
+    this.#ownSchema = ownSchemaOf(objects)
+    return objects
+  }
+
+  async #rows(sql: string): Promise<ListedObjects> {
+    return await textRows(await this.#deps.run(qualifyOwnSchema(sql, this.#ownSchema)))
+  }
+}
+
+function hasDeferrableKeys(objects: EngineObjects): boolean {
+  return foreignKeysOf(readTables(objects)).some(
+    ({ reference }) => reference.isDeferrable && reference.keptBy === 'triggers',
+  )
+}
+
+function whereNamed(names: readonly string[] | null): string {
+  return names === null ? '' : ` WHERE name IN (${names.map(sqlString).join(', ')})`
+}
+
+function changedMeanwhile(table: string, mayBeOwn: boolean): SessionError {
+  return mayBeOwn
+    ? new SessionError(
+        '0A000',
+        `DuckDB cannot alter table "${table}" after its rows or its name changed`,
+        {
+          hint: 'Commit that change first, and alter the table in the next transaction.',
+        },
+      )
+    : new SessionError('40001', `another transaction has changed the rows of table "${table}"`, {
+        hint: 'Run the transaction again.',
+      })
+}
