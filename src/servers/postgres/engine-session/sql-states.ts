@@ -50,6 +50,7 @@ const KINDS: Readonly<Record<string, ReadonlyArray<readonly [RegExp, string]>>> 
   Parser: [[/ /, '42601']],
   Syntax: [[/ /, '42601']],
   Catalog: [
+    [/this table is main key table/, '0A000'],
     [/already exists/, '42P07'],
     [/function .* does not exist/i, '42883'],
     [/type .* does not exist/i, '42704'],

@@ -47,7 +47,18 @@ const WORDS = [
     'col_description',
     'shobj_description',
   ],
-  ...['collate', 'operator', 'explain', 'any', 'all', 'similar', 'desc', 'group', 'lastval'],
+  ...[
+    'collate',
+    'operator',
+    'explain',
+    'any',
+    'all',
+    'similar',
+    'desc',
+    'group',
+    'lastval',
+    'constraint',
+  ],
 ]
 /** A cheap test for PostgreSQL's names and syntax, which lets most statements skip the parser. */
 const MENTION = new RegExp(

@@ -1,6 +1,7 @@
 /**
  * Completes queries whose meaning in PostgreSQL depends on the tables' definitions: those that
- * group by a primary key alone, ask for the sequence of a column, or hold certain texts for times.
+ * group by a primary key alone, name a constraint, ask for the sequence of a column, or hold
+ * certain texts for times.
  */
 import { sqlIdentifier } from '../../../../sql/quoting.ts'
 import type { EngineObjects } from '../engine-objects.ts'
@@ -15,11 +16,12 @@ import {
   unwrap,
   walk,
 } from '../rewriting/syntax-tree.ts'
+import { noConstraint } from './alter-table.ts'
 import { Draft } from './draft.ts'
 import { columnOf } from './sequences.ts'
 import { closeOffsets, hasSpacedOffset, relationsOf } from './spaced-offsets.ts'
 import { startOf } from './source.ts'
-import { sequenceText } from './table-sql.ts'
+import { columnList, sequenceText } from './table-sql.ts'
 import { isSameName, type Table } from './tables.ts'
 
 /** The usual aggregates. A column in another one is harmless: it only costs a look at the keys. */
@@ -109,9 +111,18 @@ function sequenceCalls(tree: unknown): Fields[] {
     .filter(({ args }) => listOf(args).every((value) => constantText(value) !== null))
 }
 
+/** Returns the table and the target of each `INSERT … ON CONFLICT ON CONSTRAINT`. */
+function namedConflicts(tree: unknown): Array<readonly [unknown, Fields]> {
+  return findAll(tree, 'InsertStmt').flatMap(({ relation, onConflictClause: clause }) => {
+    const target = (clause as Fields | undefined)?.['infer'] as Fields | undefined
+    return target !== undefined && 'conname' in target ? [[relation, target] as const] : []
+  })
+}
+
 export function needsTables(tree: unknown, statement: StatementText): boolean {
   const { tokens } = statement
   if (hasSpacedOffset(statement)) return true
+  if (tokens.some(({ text }) => text === 'conflict') && namedConflicts(tree).length > 0) return true
   if (!tokens.some(({ text }) => text === 'group' || text === 'pg_get_serial_sequence'))
     return false
   return groupingsOf(tree).length > 0 || sequenceCalls(tree).length > 0
@@ -130,7 +141,7 @@ function argumentsOf(call: Fields): { readonly table: string[]; readonly column:
   return { table: nameParts(name), column }
 }
 
-/** @throws SessionError for the sequence of a column that does not exist */
+/** @throws SessionError for a column or a constraint that does not exist */
 export function completeQuery(sql: string, tree: unknown, objects: EngineObjects): string {
   const text = new StatementText(sql)
   const draft = new Draft(objects)
@@ -147,6 +158,12 @@ export function completeQuery(sql: string, tree: unknown, objects: EngineObjects
     const start = startOf(text, call)
     const value = sequence === undefined ? 'NULL' : sequenceText(table.schema, sequence.name)
     text.replace(start, text.matching(start + 2 * namesOf(call['funcname']).length - 1), value)
+  }
+  for (const [relation, target] of namedConflicts(tree)) {
+    const table = draft.get(draft.nameOf(relation))
+    const key = table.constraints.find(({ name }) => name === target['conname'])
+    if (key?.kind !== 'p' && key?.kind !== 'u') throw noConstraint(table, String(target['conname']))
+    text.replace(startOf(text, target), startOf(text, target) + 2, `(${columnList(key.columns)})`)
   }
   closeOffsets(text, tree, draft)
   return text.toString()

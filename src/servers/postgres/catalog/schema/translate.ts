@@ -38,6 +38,8 @@ export interface SchemaStatement {
 export interface SchemaChange {
   readonly steps: readonly Step[]
   readonly warnings: readonly string[]
+  /** All tables after the change. */
+  readonly tables: readonly Table[]
 }
 
 interface Translation extends SchemaStatement {
@@ -122,7 +124,7 @@ export function translate(
 ): SchemaChange {
   const draft = new Draft(objects)
   TRANSLATORS[statement.kind]?.({ ...statement, draft, hasUpdated })
-  return { steps: draft.steps(), warnings: draft.warnings }
+  return { steps: draft.steps(), warnings: draft.warnings, tables: draft.tables }
 }
 
 function runUnchanged({ draft, text }: Translation): void {

@@ -12,7 +12,7 @@ import type { RowColumn } from '../../wire/server-messages.ts'
 import { TIMEOUT_MS_MAX } from '../../../../query-protocol/wire/messages.ts'
 import type { ColumnField } from '../../../../query-protocol/results/column-field.ts'
 import { openCatalog, withClientPosition } from '../../catalog/catalog.ts'
-import { type ListedObjects, textRows } from '../../catalog/engine-objects.ts'
+import { type ListedObjects, objectsQuery, textRows } from '../../catalog/engine-objects.ts'
 import type { SchemaStatement } from '../../catalog/schema/translate.ts'
 import { toListText } from '../../catalog/rewriting/operators.ts'
 import type { Catalog, StatementPlan } from '../../catalog/types.ts'
@@ -218,15 +218,19 @@ export class MeshWork {
     this.#schema = new SchemaWork({
       run: (sql) => this.#execute(sql),
       readCommitted: (sql) => this.#readCommitted(sql),
-      mayDefer: () => this.#catalog.mayDefer((sql) => this.#read(sql)),
+      mayDefer: () => this.#catalog.mayDefer(async (sql) => (await this.#askDuckDb(sql)) ?? []),
     })
   }
 
   /**
    * Changes tables, in a transaction of its own if none is open. Returns the warnings; null if the
-   * engine has no transactions, and so must take the statement as it is.
+   * engine is not DuckDB or has no transactions, and so must take the statement as it is.
    */
   async #change(statement: SchemaStatement): Promise<readonly string[] | null> {
+    // A node without a copy does not know the database's engine.
+    const { inspection, login } = this.#deps
+    const isRemote = inspection.engineOf(login.database)?.kind === undefined
+    if (isRemote && (await this.#askDuckDb(objectsQuery(['schemas']))) === null) return null
     if (this.#transaction !== null) return (await this.#schema?.change(statement, false)) ?? null
     try {
       await this.#begin('write')
@@ -258,14 +262,19 @@ export class MeshWork {
     return await textRows(await this.#execute(sql))
   }
 
-  /** Reads in a second transaction that may write, because only the primary begins one. */
+  /** Reads outside of the session's transaction, as a write: those run on the primary only. */
   async #readCommitted(sql: string): Promise<ListedObjects> {
-    const begin = { ...this.#request('BEGIN', []), access: 'write' } as const
-    const transaction = await MeshTransaction.begin(this.#send, begin, this.#signal)
+    const request = { ...this.#request(sql, []), access: 'write' } as const
+    return await textRows(await this.#send(request, this.#signal))
+  }
+
+  /** Like `#readCommitted`; null if the primary's engine lacks DuckDB's `duckdb_…()` functions. */
+  async #askDuckDb(sql: string): Promise<ListedObjects | null> {
     try {
-      return await textRows(await transaction.execute(this.#request(sql, []), this.#signal))
-    } finally {
-      await transaction.end('rollback', this.#request('ROLLBACK', []))
+      return await this.#readCommitted(sql)
+    } catch (error) {
+      if (error instanceof MeshError && error.code === 'ERR_SQL') return null
+      throw error
     }
   }
 

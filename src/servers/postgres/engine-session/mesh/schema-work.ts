@@ -19,7 +19,7 @@ import {
   type Trigger,
   VIOLATIONS,
 } from '../../catalog/schema/foreign-keys.ts'
-import { qualified, readTables } from '../../catalog/schema/tables.ts'
+import { qualified, readTables, type Table } from '../../catalog/schema/tables.ts'
 import { type SchemaStatement, translate } from '../../catalog/schema/translate.ts'
 import { SessionError } from '../session-error.ts'
 
@@ -45,6 +45,8 @@ export class SchemaWork {
   /** The stored triggers; null until they are needed. */
   #triggers: EngineObjects['triggers'] | null = null
   #ownSchema: string | null = null
+  /** Whether there are deferrable keys after the latest change; null before the first. */
+  #mayDefer: boolean | null = null
   #hasChangedTables = false
   #hasChangedRows = false
   #hasUpdated = false
@@ -77,9 +79,7 @@ export class SchemaWork {
     this.#waiting.clear()
     if (this.#isDeferring !== null) return
     this.#isDeferring = false
-    const mayDefer = this.#hasChangedTables
-      ? hasDeferrableKeys(await this.#objects())
-      : await this.#deps.mayDefer()
+    const mayDefer = this.#mayDefer ?? (await this.#deps.mayDefer())
     if (mayDefer) await this.#defer([DEFERS.declared])
   }
 
@@ -111,8 +111,13 @@ export class SchemaWork {
           ? readObjects(await this.#rows(objectsQuery(['triggers']))).triggers
           : null) ?? []
     if (statement.kind === 'RenameStmt') this.#renamed.add(statement.fields['newname'])
-    const { steps, warnings } = translate(statement, { ...objects, triggers }, this.#hasUpdated)
+    const { steps, warnings, tables } = translate(
+      statement,
+      { ...objects, triggers },
+      this.#hasUpdated,
+    )
     this.#hasChangedTables = true
+    this.#mayDefer = hasDeferrableKeys(tables)
     for (const step of steps) await this.#take(step, isLast)
     return warnings
   }
@@ -146,7 +151,7 @@ export class SchemaWork {
 
   async #setConstraints(fields: Fields): Promise<void> {
     const names = listOf(fields['constraints']).map((each) => String(unwrap(each)[1]['relname']))
-    if (!hasDeferrableKeys(await this.#objects())) return
+    if (!hasDeferrableKeys(readTables(await this.#objects()))) return
     if (this.#isDeferring === null) await this.#defer([DEFERS.declared])
     if (fields['deferred'] === true)
       return await this.#defer(names.length > 0 ? names : [DEFERS.all])
@@ -180,8 +185,8 @@ export class SchemaWork {
   }
 }
 
-function hasDeferrableKeys(objects: EngineObjects): boolean {
-  return foreignKeysOf(readTables(objects)).some(
+function hasDeferrableKeys(tables: readonly Table[]): boolean {
+  return foreignKeysOf(tables).some(
     ({ reference }) => reference.isDeferrable && reference.keptBy === 'triggers',
   )
 }

@@ -27,6 +27,7 @@ const SCRIPTS: Readonly<Record<string, readonly Step[]>> = {
     'CREATE UNIQUE INDEX large ON k (n) WHERE n > 5; ALTER TABLE k RENAME n TO size',
     ["INSERT INTO k VALUES (2, 'long', 1)", '22001'],
     ["INSERT INTO k VALUES (2, 'a', 1)", '23505 one_name'],
+    "INSERT INTO k VALUES (2, 'a', 1) ON CONFLICT ON CONSTRAINT one_name DO NOTHING",
     ["INSERT INTO k VALUES (2, 'b', 0)", '23514 positive'],
     ['ALTER TABLE k ADD CHECK (size > 1)', '23514 k_size_check'],
     'ALTER TABLE k ALTER name TYPE varchar(4), DROP CONSTRAINT one_name, ADD meta jsonb',
@@ -64,9 +65,12 @@ const SCRIPTS: Readonly<Record<string, readonly Step[]>> = {
     ['COMMIT', '23503 late'],
     ['DELETE FROM p WHERE id = 1; SELECT d FROM c', '2'],
     ['DROP TABLE p', '2BP01'],
+    'ALTER TABLE c DROP CONSTRAINT late; INSERT INTO c (d) VALUES (9)',
   ],
   'changes enums, and honours the settings that drivers send': [
     "CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE TABLE e (m mood DEFAULT 'sad', seen timestamptz, tags text[] DEFAULT '{a}')",
+    "WITH s AS (SELECT set_config('lock_timeout', '9s', true)) SELECT pg_advisory_lock(7) FROM s",
+    ['SELECT pg_advisory_unlock(7)', 't'],
     "ALTER TYPE mood ADD VALUE 'calm' BEFORE 'glad'",
     "SET intervalstyle = iso_8601; SET TIME ZONE INTERVAL '+02:00' HOUR TO MINUTE",
     "INSERT INTO e (m, seen) VALUES ('glad', NULL), ('calm', '2024-05-01 10:00:00.000 +00:00')",
@@ -79,6 +83,8 @@ const SCRIPTS: Readonly<Record<string, readonly Step[]>> = {
 
 let sample: SampleNode
 const clients: pg.Client[] = []
+/** Why connections were lost. */
+const lost: string[] = []
 
 async function connect(database: string): Promise<(sql: string) => Promise<string>> {
   const types = { getTypeParser: () => (text: string) => text }
@@ -90,6 +96,7 @@ async function connect(database: string): Promise<(sql: string) => Promise<strin
     types,
   })
   clients.push(client)
+  client.on('error', (error) => lost.push(error.message))
   await client.connect()
   return async (text) => {
     try {
@@ -137,3 +144,11 @@ it(
     expect(await writer('SELECT id FROM busy')).toBe('1')
   },
 )
+
+it('ends a session that asks twice for a lost savepoint', { timeout: 120_000 }, async () => {
+  const run = await connect('shop')
+  await run('BEGIN; CREATE TABLE nested (n int); SAVEPOINT s; INSERT INTO nested VALUES (1)')
+  expect(await run('ROLLBACK TO s')).toBe('0A000')
+  await expect(run('ROLLBACK TO s')).rejects.toThrow('terminated')
+  expect(lost).toContain('Connection terminated unexpectedly')
+})
