@@ -143,6 +143,12 @@ export function planStatement(sql: string, tree: unknown, session: SessionFacts)
   const options = { isCatalog, constants, publicSchema, setting, aliases: named.aliases }
   new Rewriter(text, options).visit(tree, 'output')
   const [kind, fields] = root
+  // The names in these statements have no positions in the tree.
+  if (/^(?:CreateEnum|Drop|Comment)Stmt$/.test(kind))
+    text.tokens.forEach(({ text: name }, at) => {
+      const isSchema = name === 'public' && text.text(at + 1) === '.' && text.text(at - 1) !== '.'
+      if (isSchema) text.replace(at, at, publicSchema)
+    })
   if (!isCatalog && (kind === 'ConstraintsSetStmt' || isTranslated(kind, fields)))
     return { kind: 'mesh', sql: text.toString(), change: { kind, fields, text } }
   putNullsFirst(text)

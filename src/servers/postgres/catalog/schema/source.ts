@@ -46,7 +46,7 @@ export function targetOf(sql: string): string[] | null {
 /** The ways to ask for one row or none, with which programs read the types of a table's columns. */
 const PROBE_END = /^(?:where (?:false|\d = \d) ?)?(?:limit [01])?$/
 
-/** Returns the parts of the table's name in `SELECT * FROM t LIMIT 1`; null for other statements. */
+/** Returns the parts of the table's name in `SELECT * FROM t LIMIT 1`; otherwise null. */
 export function probedTable(sql: string): string[] | null {
   if (sql.length > 300 || !/^\s*select\s+\*\s+from\s[^$]*\b(?:[01]|false)\s*$/i.test(sql))
     return null

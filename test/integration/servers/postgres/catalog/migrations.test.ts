@@ -68,7 +68,7 @@ const SCRIPTS: Readonly<Record<string, readonly Step[]>> = {
     'ALTER TABLE c DROP CONSTRAINT late; INSERT INTO c (d) VALUES (9)',
   ],
   'changes enums, and honours the settings that drivers send': [
-    "CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE TABLE e (m mood DEFAULT 'sad', seen timestamptz, tags text[] DEFAULT '{a}')",
+    "CREATE TYPE public.mood AS ENUM ('sad', 'glad'); CREATE TABLE e (m mood DEFAULT 'sad', seen timestamptz, tags text[] DEFAULT '{a}')",
     "WITH s AS (SELECT set_config('lock_timeout', '9s', true)) SELECT pg_advisory_lock(7) FROM s",
     ['SELECT pg_advisory_unlock(7)', 't'],
     "ALTER TYPE mood ADD VALUE 'calm' BEFORE 'glad'",
