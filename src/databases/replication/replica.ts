@@ -192,6 +192,7 @@ export class Replica implements Publisher {
       path,
       description: { kind, root: basename(path), tables, strict, duckdb: DUCKDB_VERSION },
       isWritable: kind === 'duckdb' && role === 'primary',
+      engine: () => this.engine,
       isWriting: () => this.gate.running > 0,
     })
   }

@@ -39,6 +39,21 @@ export interface DuckDbOptions {
   readonly log: Log
 }
 
+export interface WrittenRange {
+  readonly offset: number
+  readonly length: number
+}
+
+/** The parts of a DuckDB file that were written since the last such answer. */
+export interface WrittenSince {
+  /** Names the instance that has the file open. */
+  readonly session: string
+  /** Counts the answers of the instance, so that a lost one is noticed. */
+  readonly turn: number
+  /** Null if they are unknown. */
+  readonly ranges: readonly WrittenRange[] | null
+}
+
 export interface DuckDbEngine extends QueryEngine {
   readonly kind: 'duckdb'
   dataVersion(): Promise<string | null>
@@ -51,6 +66,13 @@ export interface DuckDbEngine extends QueryEngine {
   advance?(): void
   /** Resolves when no query reads the followed DuckDB file in this folder any more. */
   untilReleased?(folder: string): Promise<void>
+  /**
+   * Answers once the engine's own checkpoints have ended. New writes then wait until the next call,
+   * for `holdMs` at most. Only for a DuckDB file that is written.
+   */
+  writtenBlocks?(holdMs: number): Promise<WrittenSince>
+  /** Returns whether the log is now in the file. New writes may wait for a moment. */
+  checkpoint?(): Promise<boolean>
   /** Queries that hold a connection, and those that wait for one. */
   counts(): { readonly running: number; readonly waiting: number }
 }

@@ -5,7 +5,7 @@
 import { isErrorCode, MeshError } from '../../base/errors.ts'
 import type { TableDigest, TableReport } from '../file-tables.ts'
 import type { Access } from '../engine.ts'
-import type { DuckDbOptions } from '../duckdb/duckdb-options.ts'
+import type { DuckDbOptions, WrittenSince } from '../duckdb/duckdb-options.ts'
 import type { OwnStatement } from '../duckdb/memory-content.ts'
 
 export type DatabaseToOpen = Omit<DuckDbOptions, 'log'>
@@ -38,6 +38,12 @@ export interface EngineCommands {
     readonly takes: { readonly database: string; readonly folder: string }
     readonly gives: null
   }
+  /** Gives null if the database is closed by now. */
+  written: {
+    readonly takes: { readonly database: string; readonly holdMs: number }
+    readonly gives: WrittenSince | null
+  }
+  checkpoint: { readonly takes: { readonly database: string }; readonly gives: boolean }
   version: { readonly takes: { readonly database: string }; readonly gives: string | null }
   tables: {
     readonly takes: { readonly database: string }

@@ -7,6 +7,7 @@
  */
 import { LruMap } from '../../base/core/lru-map.ts'
 import type { Classified, EngineCommand, EngineCommands } from './messages.ts'
+import type { WrittenSince } from '../duckdb/duckdb-options.ts'
 import type { OwnStatement } from '../duckdb/memory-content.ts'
 import { MeshError, notStarted } from '../../base/errors.ts'
 import type { Clock } from '../../base/time/clock.ts'
@@ -244,6 +245,21 @@ export class RemoteEngine implements QueryEngine {
     else await this.#askIfOpen((process) => process.ask('release', { database, folder }))
   }
 
+  /** See `DuckDbEngine.writtenBlocks`. Returns null while the database is closed. */
+  writtenBlocks(holdMs: number): Promise<WrittenSince | null> {
+    return this.#askIfOpen((process) => process.ask('written', { database: this.database, holdMs }))
+  }
+
+  /** Returns whether the log is now in the file. */
+  checkpoint(): Promise<boolean> {
+    return this.#ask('checkpoint', { database: this.database })
+  }
+
+  /** Does not keep an idle database open. */
+  async checkpointIfOpen(): Promise<void> {
+    await this.#askIfOpen((process) => process.ask('checkpoint', { database: this.database }))
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true
     this.#readiness.stop()
@@ -251,12 +267,13 @@ export class RemoteEngine implements QueryEngine {
   }
 
   /** A process that ends meanwhile has closed the database, too. */
-  async #askIfOpen(ask: (process: EngineProcess) => Promise<unknown>): Promise<void> {
+  async #askIfOpen<T>(ask: (process: EngineProcess) => Promise<T>): Promise<T | null> {
     const process = this.#deps.processes.openIn(this.database)
     try {
-      if (process !== null) await ask(process)
+      return process === null ? null : await ask(process)
     } catch (error) {
       if (!(error instanceof MeshError) || !(isBreak(error) || isPathError(error))) throw error
+      return null
     }
   }
 

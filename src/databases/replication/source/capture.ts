@@ -4,6 +4,7 @@ import type { Origin } from '../core/lineage.ts'
 import type { BlockPlace, Files } from '../core/state.ts'
 import type { Log } from '../../../base/log.ts'
 import type { Clock } from '../../../base/time/clock.ts'
+import type { RemoteEngine } from '../../../engines/processes/remote-engine.ts'
 
 export interface Captured {
   /** Entries of unchanged files are the same objects as before. */
@@ -17,6 +18,11 @@ export interface CaptureDeps {
   /** The served file or folder. */
   readonly path: string
   readonly layout: Layout
+  /** Null until the copy is served. */
+  readonly engine: () => Pick<
+    RemoteEngine,
+    'writtenBlocks' | 'checkpoint' | 'checkpointIfOpen'
+  > | null
   /** Call it when something other than a client's write may have changed the files. */
   readonly onChange: () => void
   /** Aborts when the source closes. */
@@ -32,9 +38,11 @@ export interface Capture {
    * @throws MeshError ERR_FOLLOW
    */
   take(suspects: readonly BlockPlace[]): Promise<Captured>
+  /** Returns a block that is kept in memory, which may be one of a state that is long gone. */
+  cached?(hash: string): Uint8Array | null
   /**
    * Reads a block of a recent state. Returns null if it is gone. The bytes may have changed since:
    * whoever asks checks their hash.
    */
-  read(file: string, range: ByteRange, hash: string): Promise<Uint8Array | null>
+  read(file: string, range: ByteRange): Promise<Uint8Array | null>
 }

@@ -1,25 +1,349 @@
-/** Takes the states of a DuckDB file that this node writes. */
-import type { ByteRange } from '../core/blocks.ts'
-import type { BlockPlace } from '../core/state.ts'
+/**
+ * Takes the states of a DuckDB file while this node writes it, at the cost of what has changed.
+ *
+ * A state is the file as of one checkpoint, and its log up to the end of a commit. DuckDB leaves
+ * both in place until the next checkpoint, which it announces in the log and ends by writing a
+ * header. So a capture reads without a lock, and is valid if it has seen neither of the two.
+ * Otherwise it keeps the hashes and tries again; after some attempts, new writes wait for it.
+ *
+ * Small commits change only the log. For all others the engine says which blocks it has written.
+ * When it cannot, the whole file is hashed.
+ */
+import { realpathSync, statSync } from 'node:fs'
+import { type FileHandle, open } from 'node:fs/promises'
+import { background } from '../../../base/background.ts'
+import { LruMap } from '../../../base/core/lru-map.ts'
+import { errorMessage, MeshError } from '../../../base/errors.ts'
+import { ignoreMissing } from '../../../base/files/atomic-write.ts'
+import { inParallel } from '../../../base/in-parallel.ts'
+import { pause, type Timer } from '../../../base/time/clock.ts'
+import type { WrittenSince } from '../../../engines/duckdb/duckdb-options.ts'
+import {
+  blockAt,
+  blockCount,
+  blockRange,
+  type ByteRange,
+  DUCKDB_HEAD_BYTES,
+} from '../core/blocks.ts'
+import { type BlockPlace, type FileEntry, logNameOf } from '../core/state.ts'
+import { followError } from '../follow-error.ts'
+import { hashOf, readBlock, readRange, withFile } from '../hashes.ts'
 import type { Capture, CaptureDeps, Captured } from './capture.ts'
-import { FolderCapture } from './folder-capture.ts'
-import { readOrigin } from './history-file.ts'
+import { type Commits, NO_COMMITS, readCommits } from './committed-log.ts'
+import { originOf } from './history-file.ts'
+
+/** The last valid capture. */
+interface Taken {
+  readonly inode: bigint
+  readonly head: Buffer
+  /** Tells the log from a later one. */
+  readonly logId: string | null
+  readonly commits: Commits
+  readonly file: FileEntry
+  readonly log: FileEntry | null
+}
+
+const HEAD = { offset: 0, length: DUCKDB_HEAD_BYTES } as const
+/** The first bit of the flags in the first header. */
+const ENCRYPTED_AT = 20
+const HASHED_AT_ONCE = 3
+/** 32 MiB at most. */
+const CACHED_BLOCKS = 128
+
+/** A follower replays the log for each state that it opens. This much of it is cheap. */
+const REPLAY = { commits: 100, bytes: 4 * 2 ** 20 } as const
+/** The time between two checkpoints for that reason, as a multiple of the time that one takes. */
+const CHECKPOINT_SPACING = 20
+const CHECKPOINT_SPACING_MS_MAX = 10_000
+/** A log that has rested is checkpointed, so that closing an idle engine writes nothing. */
+const REST_MS = 10_000
+const FORGET_MS = 120_000
+const WATCH_MS = 500
+
+const FREE_ATTEMPTS = 3
+const HOLD_MS = 1_000
+const RETRY_MS = 5
+const ATTEMPTS_MS_MAX = 10_000
 
 export class DatabaseCapture implements Capture {
   readonly #deps: CaptureDeps
-  readonly #files: FolderCapture
+  readonly #logName: string
+  /** The changed blocks of recent states, by hash. */
+  readonly #cache = new LruMap<Buffer>(CACHED_BLOCKS)
+  #realPath = ''
+  #taken: Taken | null = null
+  /** The hash of each block as it was read last, also in an attempt that failed. */
+  #hashes: string[] = []
+  #hashedInode: bigint | null = null
+  /** Blocks that were written since they were read. */
+  #stale: Set<number> | 'all' = 'all'
+  /** The engine's last answer; null if it was closed. */
+  #listed: WrittenSince | null = null
+  /**
+   * While the file has this stat, the hashes hold without a list. A write within the same tick of
+   * the file system's clock matters only once a header or a commit refers to it, which clears this.
+   */
+  #unwrittenLook: string | null = null
+  #isHolding = false
+  #wantsCheckpoint = false
+  #nextCheckpointMs = -Infinity
+  #watch: Timer | null = null
 
   constructor(deps: CaptureDeps) {
     this.#deps = deps
-    this.#files = new FolderCapture(deps)
+    this.#logName = logNameOf(deps.layout)
+    deps.signal.addEventListener('abort', () => this.#watch?.cancel())
   }
 
   async take(suspects: readonly BlockPlace[]): Promise<Captured> {
-    const { files } = await this.#files.take(suspects)
-    return { files, origin: await readOrigin(this.#deps.path) }
+    const { database, path, layout } = this.#deps
+    this.#watch?.cancel()
+    for (const { file, index } of suspects) {
+      if (file === layout.root) this.#markStale(index)
+      else if (this.#taken !== null) this.#taken = { ...this.#taken, logId: null }
+    }
+    try {
+      const looks = this.#looks()
+      const { inode, head, file, log } = await this.#takeValid()
+      this.#watchFor(looks)
+      const files = new Map([[layout.root, file]])
+      if (log !== null) files.set(this.#logName, log)
+      return { files, origin: await originOf(inode, head, log?.size ?? 0) }
+    } catch (error) {
+      if (error instanceof MeshError) throw error
+      throw followError(
+        `${path}, the source of ${database}, cannot be read: ${errorMessage(error)}`,
+        'Put it back, or mount its disk. Followers keep their data meanwhile.',
+        error,
+      )
+    } finally {
+      if (this.#isHolding) await this.#list(0)
+    }
+  }
+
+  cached(hash: string): Uint8Array | null {
+    return this.#cache.get(hash) ?? null
   }
 
   read(file: string, range: ByteRange): Promise<Uint8Array | null> {
-    return this.#files.read(file, range)
+    return readBlock(file === this.#logName ? `${this.#realPath}.wal` : this.#realPath, range)
+  }
+
+  async #takeValid(): Promise<Taken> {
+    const { database, path, clock, signal } = this.#deps
+    let untilMs = Infinity
+    for (let attempt = 1; clock.nowMs() < untilMs; attempt++) {
+      this.#realPath = realpathSync.native(path)
+      const outcome = await withFile(this.#realPath, 'r', (file) =>
+        this.#attempt(file, attempt > FREE_ATTEMPTS),
+      )
+      if (typeof outcome === 'object') {
+        this.#taken = outcome
+        await this.#keepReplayShort(outcome.commits)
+        return outcome
+      }
+      if (attempt === FREE_ATTEMPTS) untilMs = clock.nowMs() + ATTEMPTS_MS_MAX
+      // This also waits for a checkpoint that the engine has begun, and recovers after a kill.
+      if (outcome === 'schema' || (outcome === 'checkpoint' && attempt > FREE_ATTEMPTS))
+        await this.#checkpointFor(outcome)
+      else await pause(clock, RETRY_MS * attempt, signal)
+      signal.throwIfAborted()
+    }
+    throw followError(
+      `the file of ${database} is being rewritten, and no whole state of it could be read yet`,
+      'Wait: the copy goes on by itself once the checkpoint has ended.',
+    )
+  }
+
+  async #attempt(
+    file: FileHandle,
+    mayHold: boolean,
+  ): Promise<Taken | 'changed' | NonNullable<Commits['obstacle']>> {
+    const head = await readRange(file, HEAD)
+    this.#checkHead(head)
+    const log = await open(`${this.#realPath}.wal`, 'r').catch(ignoreMissing)
+    try {
+      const { ino: inode } = await file.stat({ bigint: true })
+      if (inode !== this.#hashedInode) this.#stale = 'all'
+      this.#hashedInode = inode
+      const logStats = await log?.stat({ bigint: true })
+      const logId = logStats === undefined ? null : `${logStats.ino} ${logStats.birthtimeNs}`
+      const logSize = Number(logStats?.size ?? 0)
+      const last =
+        this.#taken?.inode === inode && this.#taken.head.equals(head) ? this.#taken : null
+      const known = last?.logId === logId && last.commits.size <= logSize ? last : null
+      const before = known?.commits ?? NO_COMMITS
+      const commits = log === undefined ? before : await readCommits(log, logSize, before)
+      if (last === null || commits.withBlocks > before.withBlocks) this.#unwrittenLook = null
+      if (mayHold) await this.#list(HOLD_MS)
+      if (commits.obstacle !== null) return commits.obstacle
+
+      const look = lookOf(this.#realPath)
+      const hasStale = this.#stale === 'all' || this.#stale.size > 0
+      const isListed =
+        hasStale || this.#unwrittenLook !== look || last?.file.hashes !== this.#hashes
+      const entry = last !== null && !isListed ? last.file : await this.#hashFile(file, head, look)
+      if (entry === null) return 'changed'
+      let logEntry = known?.log ?? null
+      if (log !== undefined && commits.size > before.size) {
+        logEntry = await this.#hashLog(log, commits.size, logEntry)
+        // A follower must not get a commit that a power cut can take from the source.
+        await log.datasync()
+      }
+
+      // The order matters: the announcement disappears only after the header is written.
+      if (isListed && (await this.#isCheckpointing(commits))) return 'changed'
+      if (!head.equals(await readRange(file, HEAD))) return 'changed'
+      if (statSync(this.#deps.path, { bigint: true }).ino !== inode) return 'changed'
+      return { inode, head, logId, commits, file: entry, log: logEntry }
+    } finally {
+      await log?.close()
+    }
+  }
+
+  /** Returns null if the file has changed in ways that are unknown. */
+  async #hashFile(file: FileHandle, head: Buffer, look: string): Promise<FileEntry | null> {
+    const { layout, signal } = this.#deps
+    await this.#list(this.#isHolding ? HOLD_MS : 0)
+    const { size } = await file.stat()
+    const count = blockCount(layout, layout.root, size)
+    const [stale, old] = [this.#stale, this.#hashes]
+    const hashes = [await this.#keep(head), ...old.slice(1, count)]
+    // The length of the last block changes with that of the file.
+    const indexes = Array.from({ length: count - 1 }, (_, index) => index + 1).filter(
+      (index) => stale === 'all' || stale.has(index) || index >= hashes.length - 1,
+    )
+    await inParallel(indexes, HASHED_AT_ONCE, async (index) => {
+      signal.throwIfAborted()
+      const bytes = await readRange(file, blockRange(layout, layout.root, size, index))
+      const hash = await hashOf(bytes)
+      if (old.length > 0 && (stale !== 'all' || hash !== old[index])) this.#cache.set(hash, bytes)
+      hashes[index] = hash
+    })
+    this.#hashes = hashes
+    this.#stale = new Set()
+    this.#unwrittenLook = look
+    return this.#listed !== null || lookOf(this.#realPath) === look ? { size, hashes } : null
+  }
+
+  async #hashLog(log: FileHandle, size: number, old: FileEntry | null): Promise<FileEntry> {
+    const { layout } = this.#deps
+    const hashes = old?.hashes.slice(0, blockAt(layout, this.#logName, old.size)) ?? []
+    while (hashes.length < blockCount(layout, this.#logName, size)) {
+      const range = blockRange(layout, this.#logName, size, hashes.length)
+      hashes.push(await this.#keep(await readRange(log, range)))
+    }
+    return { size, hashes }
+  }
+
+  async #keep(bytes: Buffer): Promise<string> {
+    const hash = await hashOf(bytes)
+    this.#cache.set(hash, bytes)
+    return hash
+  }
+
+  /** Whether a checkpoint may have begun, and so rewritten a block while it was read. */
+  async #isCheckpointing(commits: Commits): Promise<boolean> {
+    // Without a log nothing announces it. The engine answers once such a checkpoint has ended.
+    if (commits.size === 0) await this.#list(this.#isHolding ? HOLD_MS : 0)
+    const later = await withFile(`${this.#realPath}.wal`, 'r', async (log) =>
+      readCommits(log, (await log.stat()).size, commits),
+    ).catch(ignoreMissing)
+    return (later?.obstacle ?? null) !== null
+  }
+
+  /** Learns which blocks the engine has written. New writes then wait for up to `holdMs`. */
+  async #list(holdMs: number): Promise<void> {
+    const { layout, engine } = this.#deps
+    const before = this.#listed
+    this.#isHolding = holdMs > 0
+    const listed = (await engine()?.writtenBlocks(holdMs)) ?? null
+    this.#listed = listed
+    if (listed === null || listed.session !== before?.session) {
+      if (this.#unwrittenLook !== lookOf(this.#realPath)) this.#stale = 'all'
+    } else if (listed.ranges === null || listed.turn !== before.turn + 1) this.#stale = 'all'
+    for (const { offset, length } of listed?.ranges ?? []) {
+      const last = blockAt(layout, layout.root, offset + length - 1)
+      for (let index = blockAt(layout, layout.root, offset); index <= last; index++)
+        if (index > 0) this.#markStale(index)
+    }
+  }
+
+  #markStale(index: number): void {
+    if (this.#stale !== 'all') this.#stale.add(index)
+  }
+
+  /** @throws MeshError ERR_FOLLOW */
+  async #checkpointFor(obstacle: NonNullable<Commits['obstacle']>): Promise<void> {
+    const { database, engine } = this.#deps
+    if ((await engine()?.checkpoint()) === true || obstacle === 'checkpoint') return
+    throw followError(
+      `a change of the schema of ${database} travels with its checkpoint, which is delayed`,
+      'End the open transactions and long queries at the primary, or wait. rdb db:transactions shows them. If there are none, look at the log of that node.',
+    )
+  }
+
+  /** Begins a checkpoint if followers would replay too much. The next state has its blocks. */
+  async #keepReplayShort({ count, size }: Commits): Promise<void> {
+    const { clock, engine, onChange } = this.#deps
+    const isLong = count >= REPLAY.commits || size >= REPLAY.bytes
+    const isDue = this.#wantsCheckpoint || (isLong && clock.nowMs() >= this.#nextCheckpointMs)
+    this.#wantsCheckpoint = false
+    if (!isDue || size === 0) return
+    // An engine that was opened since the last list begins its own now.
+    await this.#list(0)
+    if (this.#listed === null) return
+    this.#nextCheckpointMs = Infinity
+    const sinceMs = clock.nowMs()
+    background(
+      Promise.resolve(engine()?.checkpointIfOpen()).finally(() => {
+        const spacingMs = CHECKPOINT_SPACING * (clock.nowMs() - sinceMs)
+        this.#nextCheckpointMs = clock.nowMs() + Math.min(spacingMs, CHECKPOINT_SPACING_MS_MAX)
+        onChange()
+      }),
+    )
+  }
+
+  /** Reports changes that no client's write has caused, once. */
+  #watchFor(looks: string, sinceMs = this.#deps.clock.nowMs()): void {
+    const { clock, signal, onChange } = this.#deps
+    if (signal.aborted) return
+    this.#watch = clock.setTimer(WATCH_MS, () => {
+      const restMs = clock.nowMs() - sinceMs
+      if (restMs >= FORGET_MS) this.#cache.clear()
+      if (this.#looks() !== looks) return onChange()
+      if (restMs < REST_MS || this.#taken?.log === null) return this.#watchFor(looks, sinceMs)
+      this.#wantsCheckpoint = true
+      onChange()
+    })
+  }
+
+  #looks(): string {
+    return `${lookOf(this.#deps.path)} ${lookOf(`${this.#realPath}.wal`)}`
+  }
+
+  /** @throws MeshError ERR_FOLLOW */
+  #checkHead(head: Buffer): void {
+    const { database, path } = this.#deps
+    if (head.length < HEAD.length || head.toString('latin1', 8, 12) !== 'DUCK')
+      throw followError(
+        `${path}, the source of ${database}, is no longer a DuckDB file`,
+        'Put the file back. Followers keep their data meanwhile.',
+      )
+    if ((head.readUInt8(ENCRYPTED_AT) & 1) === 1)
+      throw followError(
+        `${database} cannot be followed: ${path} is encrypted, and nodes have no key to read it`,
+        'Copy its tables into a file without encryption (COPY FROM DATABASE), and serve that.',
+      )
+  }
+}
+
+/** Differs after a change of the file, except within one tick of the file system's clock. */
+function lookOf(path: string): string {
+  try {
+    const stats = statSync(path, { bigint: true, throwIfNoEntry: false })
+    return `${stats?.ino} ${stats?.size} ${stats?.mtimeNs} ${stats?.ctimeNs}`
+  } catch (error) {
+    return errorMessage(error)
   }
 }

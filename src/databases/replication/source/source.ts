@@ -35,6 +35,7 @@ export interface SourceDeps {
   readonly description: Description
   readonly isWritable: boolean
   readonly capture: (deps: CaptureDeps) => Capture
+  readonly engine: CaptureDeps['engine']
   /** Whether a write may commit at any moment. */
   readonly isWriting: () => boolean
   readonly clock: Clock
@@ -154,12 +155,14 @@ export class Source implements Publisher {
 
   async answerBlock({ file, index, hash }: BlockQuestion): Promise<Uint8Array | null> {
     const { description, database, path } = this.#deps
+    const cached = this.#capture.cached?.(hash) ?? null
+    if (cached !== null) return cached
     const entry = this.#recent
       .map(({ files }) => files.get(file))
       .findLast((known) => known?.hashes[index] === hash)
     if (entry === undefined) return null
     const range = blockRange(description, file, entry.size, index)
-    return await this.#capture.read(file, range, hash).catch((error: unknown) => {
+    return await this.#capture.read(file, range).catch((error: unknown) => {
       throw diskError(database, path, error)
     })
   }

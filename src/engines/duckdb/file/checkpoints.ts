@@ -1,6 +1,6 @@
 /**
  * Decides when a primary checkpoints, besides DuckDB's own rule for a log of 16 MiB: after a change
- * of the schema, after a recovery, and before the file is closed.
+ * of the schema, after a recovery, before the file is closed, and when its followers need it.
  *
  * DuckDB refuses a checkpoint while a transaction has changes or is older than a change of the
  * schema. The log is then enough, and the checkpoint stays due. It is not enough for a computed
@@ -12,11 +12,14 @@ import duckdb from '@duckdb/node-bindings'
 import { MeshError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/log.ts'
 import { unlessAborted } from '../../../base/unless-aborted.ts'
-import { cancelledError } from '../../engine-errors.ts'
+import { cancelledError, closedError } from '../../engine-errors.ts'
+import type { Access } from '../../engine.ts'
 import { engineThreads } from '../connections/engine-threads.ts'
+import type { WrittenSince } from '../duckdb-options.ts'
 import { runStatement } from '../raw-database.ts'
 import { type EngineFailure, readFailure } from '../sql-error.ts'
 import type { FileWatch } from './file-watch.ts'
+import { WrittenBlocks } from './written-blocks.ts'
 
 /** At zero, these settings make each commit a checkpoint. The sandbox must leave them open. */
 export const CHECKPOINT_SETTINGS = {
@@ -26,6 +29,13 @@ export const CHECKPOINT_SETTINGS = {
 
 /** Longest wait of a commit for the other statements and transactions. New ones wait as long. */
 const ALONE_WAIT_MS = 5_000
+/** New writes wait this long for a checkpoint that the running ones prevent. */
+const MAKE_WAY_MS = 250
+/** If that was in vain, they do not wait again for this long. */
+const MAKE_WAY_AGAIN_MS = 5_000
+const COLLECT_MS = 2_000
+/** Makes every commit go to the log, where a checkpoint then announces itself to the node. */
+const ALWAYS_LOG = `SET GLOBAL auto_checkpoint_skip_wal_threshold = ${Number.MAX_SAFE_INTEGER}`
 const POLL_MS = 10
 const NEVER = new AbortController().signal
 
@@ -47,24 +57,59 @@ export class Checkpoints {
   /** Resolves when the commit that must be alone has ended. */
   #alone: Promise<void> | null = null
   #isDue = false
+  readonly #written: WrittenBlocks
+  /** New writes wait until each of these has resolved. */
+  readonly #holds = new Set<Promise<void>>()
+  #endNodesHold: (() => void) | null = null
+  #makeWayAtMs = 0
+  #collectAtMs = 0
+  #isUsed = false
+  #isClosed = false
 
   constructor(deps: CheckpointsDeps) {
     this.#deps = deps
+    this.#written = new WrittenBlocks(deps.connection, deps.watch)
   }
 
-  /** Whether new statements and transactions must wait for `untilResumed`. */
-  get isPaused(): boolean {
-    return this.#alone !== null
+  /** Whether a new statement or transaction must wait for `untilResumed`. */
+  isPaused(access: Access): boolean {
+    this.#isUsed = true
+    return this.#alone !== null || (access === 'write' && this.#holds.size > 0)
   }
 
   /** @throws MeshError ERR_QUERY_CANCELLED */
   async untilResumed(signal: AbortSignal): Promise<void> {
-    if (this.#alone !== null)
-      await unlessAborted(this.#alone, signal, () => cancelledError({ started: 'no' }))
+    const resumed = this.#alone ?? Promise.all(this.#holds)
+    await unlessAborted<unknown>(resumed, signal, () => cancelledError({ started: 'no' }))
+  }
+
+  /** See `DuckDbEngine.writtenBlocks`. @throws the engine's own error */
+  async writtenBlocks(holdMs: number): Promise<WrittenSince> {
+    const endEarlier = this.#endNodesHold
+    this.#endNodesHold = holdMs > 0 ? this.#holdWrites(holdMs) : null
+    endEarlier?.()
+    await this.#alone
+    if (this.#isClosed) throw closedError()
+    return await this.#inTurn(async () => {
+      if (!this.#written.isOn) await runStatement(this.#deps.connection, ALWAYS_LOG)
+      return await this.#written.take()
+    })
+  }
+
+  /** Like `checkpoint`, but writes that keep overlapping do not prevent it. */
+  async insist(): Promise<boolean> {
+    await this.#alone
+    if (await this.checkpoint()) return true
+    if (!this.#isDue || performance.now() < this.#makeWayAtMs) return false
+    const endHold = this.#holdWrites(MAKE_WAY_MS)
+    const isDone = await within(MAKE_WAY_MS, () => this.checkpoint()).finally(endHold)
+    if (!isDone) this.#makeWayAtMs = performance.now() + MAKE_WAY_AGAIN_MS
+    return isDone
   }
 
   /** Returns whether the log is now in the file. Never rejects. */
   checkpoint(): Promise<boolean> {
+    if (this.#isClosed) return Promise.resolve(false)
     this.#isDue = true
     return this.#inTurn(async () => {
       const { connection, watch, database, log, onFailure } = this.#deps
@@ -83,9 +128,20 @@ export class Checkpoints {
     })
   }
 
-  /** Repeats a checkpoint that transactions have prevented. Never rejects. */
+  /**
+   * Repeats a checkpoint that transactions have prevented, and keeps DuckDB's record of file
+   * operations short. Never rejects.
+   */
   async catchUp(): Promise<void> {
-    if (this.#isDue && !this.isPaused) await this.checkpoint()
+    const { users, onFailure } = this.#deps
+    if (this.#isDue && this.#alone === null) await this.checkpoint()
+    if (this.#isClosed || !this.#written.isOn || performance.now() < this.#collectAtMs) return
+    if (!this.#isUsed && users() === 0) return
+    this.#isUsed = false
+    this.#collectAtMs = performance.now() + COLLECT_MS
+    await this.#inTurn(() => this.#written.collect()).catch((error: unknown) => {
+      onFailure(readFailure(error))
+    })
   }
 
   /**
@@ -100,7 +156,7 @@ export class Checkpoints {
     try {
       if (!(await within(ALONE_WAIT_MS, () => users() <= 1))) throw notAloneError()
       await this.#configure((name, value) => `SET GLOBAL ${name} = ${value}`)
-      await commit().finally(() => this.#configure((name) => `RESET GLOBAL ${name}`))
+      await commit().finally(() => this.#configure((name) => `RESET GLOBAL ${name}`, ALWAYS_LOG))
       // DuckDB has used the log after all if the engine's own reads, as for digests, were in the way.
       if (!(await within(ALONE_WAIT_MS, () => this.checkpoint())))
         throw new MeshError(
@@ -122,14 +178,33 @@ export class Checkpoints {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true
+    this.#endNodesHold?.()
     await this.#queue
     duckdb.disconnect_sync(this.#deps.connection)
   }
 
+  /** Returns the function that ends the hold before its time. */
+  #holdWrites(ms: number): () => void {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const end = (): void => {
+      clearTimeout(timer)
+      this.#holds.delete(promise)
+      resolve()
+    }
+    const timer = setTimeout(end, ms)
+    this.#holds.add(promise)
+    return end
+  }
+
   /** Only an invalidated database refuses, and the commit or checkpoint then reports that. */
-  #configure(statement: (name: string, value: string) => string): Promise<void> {
+  #configure(
+    statement: (name: string, value: string) => string,
+    ifFollowed?: string,
+  ): Promise<void> {
     const { connection, onFailure } = this.#deps
     const sql = Object.entries(CHECKPOINT_SETTINGS).map(([name, value]) => statement(name, value))
+    if (ifFollowed !== undefined && this.#written.isOn) sql.push(ifFollowed)
     return this.#inTurn(() =>
       runStatement(connection, sql.join('; ')).catch((error: unknown) => {
         onFailure(readFailure(error))

@@ -6,13 +6,13 @@ import type duckdb from '@duckdb/node-bindings'
 import { background } from '../../../base/background.ts'
 import { MeshError, notStarted } from '../../../base/errors.ts'
 import type { EngineResult } from '../../../query-protocol/results/encoded-result.ts'
-import type { BeginOptions, EngineRequest, EngineTransaction } from '../../engine.ts'
+import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { TableDigest, TableReport } from '../../file-tables.ts'
 import { DatabaseTables } from '../../files/tables/database-tables.ts'
 import { pathError } from '../database-path.ts'
 import { Engine } from '../duckdb-engine.ts'
-import type { DuckDbOptions } from '../duckdb-options.ts'
-import type { EngineFailure } from '../sql-error.ts'
+import type { DuckDbOptions, WrittenSince } from '../duckdb-options.ts'
+import { type EngineFailure, readFailure, sqlError } from '../sql-error.ts'
 import type { StatementClassifier } from '../statements/classifier.ts'
 import { Checkpoints } from './checkpoints.ts'
 import type { FileWatch } from './file-watch.ts'
@@ -82,16 +82,24 @@ export class DatabaseFileEngine extends Engine {
     return this.#tables.digests()
   }
 
+  writtenBlocks(holdMs: number): Promise<WrittenSince> {
+    return this.#checked(() =>
+      this.checkpoints.writtenBlocks(holdMs).catch((error: unknown) => {
+        throw error instanceof MeshError ? error : sqlError(readFailure(error), '')
+      }),
+    )
+  }
+
   override async execute(request: EngineRequest): Promise<EngineResult> {
     const { sql, signal } = request
     const isWrite =
       this.role === 'primary' &&
       (request.isWrite === true || (await this.classify(sql, signal)) === 'write')
-    if (!isWrite) return await this.#start(signal, () => super.execute(request))
+    if (!isWrite) return await this.#start('read', signal, () => super.execute(request))
     const kind = kindOfWrite(request)
     if (kind === 'computed') return await this.#executeInTransaction(request)
     const ended = AbortSignal.any([signal, this.#leaving.signal])
-    const result = await this.#start(signal, () =>
+    const result = await this.#start('write', signal, () =>
       this.#commit(() => super.execute({ ...request, signal: ended })),
     )
     if (kind === 'schema') await this.checkpoints.checkpoint()
@@ -100,7 +108,7 @@ export class DatabaseFileEngine extends Engine {
 
   override begin(options: BeginOptions): Promise<EngineTransaction> {
     const signal = AbortSignal.any([options.signal, this.#leaving.signal])
-    return this.#start(signal, async () => {
+    return this.#start(options.access, signal, async () => {
       const transaction = await super.begin({ ...options, signal })
       return this.#guard(transaction, options.access === 'write', signal)
     })
@@ -135,8 +143,8 @@ export class DatabaseFileEngine extends Engine {
     return this.#closed
   }
 
-  async #start<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
-    while (this.checkpoints.isPaused) await this.checkpoints.untilResumed(signal)
+  async #start<T>(access: Access, signal: AbortSignal, work: () => Promise<T>): Promise<T> {
+    while (this.checkpoints.isPaused(access)) await this.checkpoints.untilResumed(signal)
     if (this.#leaving.signal.aborted) throw this.#switchedError('ERR_NOT_SERVING')
     this.#starting++
     try {

@@ -42,6 +42,8 @@ export class FileWatch {
   #log: FileId | null = null
   #logStamp = ''
   #writing = 0
+  /** Resolves when writes may begin again. */
+  #unwritten: Promise<unknown> | null = null
   #change: FileChange | null = null
   /** The content of the owner file, as far as this watch has written it. */
   #recorded = ''
@@ -106,6 +108,7 @@ export class FileWatch {
 
   /** Runs work that may write the file or the log. */
   async write<T>(work: () => Promise<T>): Promise<T> {
+    while (this.#unwritten !== null) await this.#unwritten
     this.#writing++
     try {
       return await work()
@@ -113,6 +116,17 @@ export class FileWatch {
       this.#writing--
       this.#handleWritten()
     }
+  }
+
+  /** Runs short work while new writes wait. Returns false, without running it, if a write runs. */
+  async whileUnwritten(work: () => Promise<void>): Promise<boolean> {
+    if (this.#writing > 0 || this.#unwritten !== null) return false
+    const working = work().finally(() => {
+      this.#unwritten = null
+    })
+    this.#unwritten = Promise.allSettled([working])
+    await working
+    return true
   }
 
   /** Takes the log that is there now for that of this file. */

@@ -22,6 +22,7 @@ import {
   readLogOwner,
   setLogAside,
 } from './log-file.ts'
+import { LOGGING_SETTING, makeLoggable } from './written-blocks.ts'
 
 const USED_BYTES = `SELECT (used_blocks * block_size)::VARCHAR FROM pragma_database_size()
   WHERE database_name = current_database()`
@@ -44,12 +45,16 @@ export async function openDatabaseFile(opening: FileOpening): Promise<DatabaseFi
   try {
     watch = new FileWatch(path, role === 'primary')
     instance = await openWithLog(opening, watch)
-    while (connections.length < 3) connections.push(await duckdb.connect(instance))
-    const [connection, parser, macros] = connections as [Connection, Connection, Connection]
+    const connection = await duckdb.connect(instance)
+    connections.push(connection)
     // DuckDB would remove whatever log lies at the path by then. `Checkpoints` looks first.
     await runStatement(connection, 'PRAGMA disable_checkpoint_on_shutdown')
     if (watch.owner === null) await checkWhole(opening, watch, connection)
-    await applySandbox(connection, [], [], Object.keys(CHECKPOINT_SETTINGS))
+    const { realPath } = watch
+    if (role === 'primary') await watch.write(() => makeLoggable(connection, realPath))
+    await applySandbox(connection, [], [], [...Object.keys(CHECKPOINT_SETTINGS), LOGGING_SETTING])
+    while (connections.length < 3) connections.push(await duckdb.connect(instance))
+    const [, parser, macros] = connections as [Connection, Connection, Connection]
     const classifier = await StatementClassifier.create(parser, macroLookup(macros))
     const computingMax = threadsForQueries(process.env.UV_THREADPOOL_SIZE)
     log.info(

@@ -13,7 +13,7 @@ import { closedError } from '../../engine-errors.ts'
 import type { Access, BeginOptions, EngineRequest, EngineTransaction } from '../../engine.ts'
 import type { TableDigest, TableReport } from '../../file-tables.ts'
 import { inspectDatabasePath, pathError } from '../database-path.ts'
-import type { DuckDbEngine, DuckDbOptions } from '../duckdb-options.ts'
+import type { DuckDbEngine, DuckDbOptions, WrittenSince } from '../duckdb-options.ts'
 import { spillFolder } from '../instance.ts'
 import type { DatabaseFileEngine } from './database-file-engine.ts'
 import { stampOf, statOf } from './file-watch.ts'
@@ -111,6 +111,14 @@ export class ServedFile implements DuckDbEngine {
 
   begin(options: BeginOptions): Promise<EngineTransaction> {
     return this.#use((engine) => engine.begin(options))
+  }
+
+  writtenBlocks(holdMs: number): Promise<WrittenSince> {
+    return this.#use((engine) => engine.writtenBlocks(holdMs))
+  }
+
+  checkpoint(): Promise<boolean> {
+    return this.#use((engine) => engine.checkpoints.insist())
   }
 
   async close(): Promise<void> {

@@ -24,6 +24,7 @@ import {
   statementCount,
 } from '../../../sql/outline.ts'
 import {
+  checkEngineLog,
   checkFunctions,
   checkKeywords,
   checkNestedCopy,
@@ -252,6 +253,7 @@ export class StatementClassifier implements Classifier {
     const statements = statementCount(tokens)
     if (statements === 0) throw emptyStatement()
     checkNestedCopy(tokens)
+    checkEngineLog(tokens)
     const explained = explainPrefix(tokens)
     const body = tokens.slice(explained)
     const from = body[0]?.start ?? sql.length

@@ -56,6 +56,7 @@ const REFUSED_FUNCTIONS: ReadonlySet<string> = new Set([
   'enable_logging',
   'disable_logging',
   'truncate_duckdb_logs',
+  'write_log',
   'enable_profiling',
   'disable_profiling',
   'json_execute_serialized_sql',
@@ -80,6 +81,19 @@ export function checkFunctions(names: Iterable<string>): void {
         details: { kind: 'Permission' },
       })
   }
+}
+
+/**
+ * Refuses the view and the functions of DuckDB's own log, which lists the node's file operations.
+ * @throws MeshError ERR_SQL
+ */
+export function checkEngineLog(tokens: readonly SqlToken[]): void {
+  const named = tokens.find(
+    ({ kind, text }) =>
+      (kind === 'word' || kind === 'name') && /^"?duckdb_logs(_parsed)?"?$/i.test(text),
+  )
+  if (named !== undefined)
+    throw refusal('duckdb_logs is not allowed here', 'Look at the log of the node.', named.start)
 }
 
 /**

@@ -70,6 +70,12 @@ export class HostedDatabases {
       await (await this.#engines.get(database))?.untilReleased?.(folder)
       return null
     },
+    written: async ({ database, holdMs }) => {
+      await this.#closing.get(database)
+      return (await (await this.#engines.get(database))?.writtenBlocks?.(holdMs)) ?? null
+    },
+    checkpoint: async ({ database }) =>
+      (await (await this.#engines.get(database))?.checkpoint?.()) ?? false,
     version: async ({ database }) => await (await this.engine(database)).dataVersion(),
     tables: async ({ database }) => (await (await this.engine(database)).tables?.()) ?? [],
     digests: async ({ database }) => await (await this.engine(database)).tableDigests(),

@@ -1,0 +1,87 @@
+/**
+ * Reads the write-ahead log of a DuckDB file up to the end of its last whole commit, while it
+ * grows. After a header, each entry is its length, its checksum, and a payload that begins with the
+ * entry's type.
+ */
+import type { FileHandle } from 'node:fs/promises'
+import { BLOCK_BYTES } from '../core/blocks.ts'
+import { readRange } from '../hashes.ts'
+
+export interface Commits {
+  /** The end of the last whole commit; 0 without one. */
+  readonly size: number
+  readonly count: number
+  /** Commits that refer to blocks of the file, as large inserts do. */
+  readonly withBlocks: number
+  /**
+   * Why the log cannot travel before the next checkpoint has ended. `schema`: a replay of DDL may
+   * fail or compute other values. `checkpoint`: one has begun, and later commits go to another log.
+   */
+  readonly obstacle: 'schema' | 'checkpoint' | null
+}
+
+export const NO_COMMITS: Commits = { size: 0, count: 0, withBlocks: 0, obstacle: null }
+
+const LOG_START = Buffer.from('640062650002', 'hex')
+const HEADER_END = Buffer.from('ffff', 'hex')
+/** With the format of DuckDB 2.0, the header has the 16 bytes of the file's identity here. */
+const IDENTITY_FIELD = Buffer.from('660010', 'hex')
+const FRAME_BYTES = 16
+/** The number of a field, then the type. */
+const TYPE_AT = FRAME_BYTES + 2
+const TYPE = { blocks: 29, checkpoint: 99, commit: 100 } as const
+/** The value of a sequence, the choice of a table, and inserted, deleted and updated rows. */
+const ROW_TYPES: ReadonlySet<number> = new Set([10, 25, 26, 27, 28])
+
+/** Returns `known` with the commits that follow it in the first `size` bytes. */
+export async function readCommits(log: FileHandle, size: number, known: Commits): Promise<Commits> {
+  let commits = known
+  let at = known.size
+  let window = { offset: at, bytes: Buffer.alloc(0) as Buffer }
+  let pending = { hasBlocks: false, hasSchema: false }
+  while (at + TYPE_AT < size) {
+    if (at + TYPE_AT >= window.offset + window.bytes.length) {
+      const length = Math.min(BLOCK_BYTES, size - at)
+      window = { offset: at, bytes: await readRange(log, { offset: at, length }) }
+      if (window.bytes.length < length) break
+    }
+    const bytes = window.bytes.subarray(at - window.offset)
+    if (at === 0) {
+      // A log in an older format waits for its checkpoint.
+      if (!bytes.subarray(0, LOG_START.length).equals(LOG_START))
+        return { ...commits, obstacle: 'schema' }
+      at = headerBytesOf(bytes)
+      continue
+    }
+    const type = bytes.readUInt8(TYPE_AT)
+    at += FRAME_BYTES + Number(bytes.readBigUInt64LE())
+    if (type === TYPE.checkpoint) return { ...commits, obstacle: 'checkpoint' }
+    if (at > size) break
+    if (type === TYPE.blocks) pending.hasBlocks = true
+    else if (type !== TYPE.commit) pending.hasSchema ||= !ROW_TYPES.has(type)
+    else if (pending.hasSchema) return { ...commits, obstacle: 'schema' }
+    else {
+      const withBlocks = commits.withBlocks + Number(pending.hasBlocks)
+      commits = { size: at, count: commits.count + 1, withBlocks, obstacle: null }
+      pending = { hasBlocks: false, hasSchema: false }
+    }
+  }
+  return commits
+}
+
+/** Returns Infinity for a header that is not whole yet. */
+function headerBytesOf(bytes: Buffer): number {
+  let at = LOG_START.length
+  const skipNumber = (): void => {
+    while ((bytes[at++] ?? 0) >= 0x80);
+  }
+  // The bytes of these numbers may look like the end of the header.
+  if (bytes.subarray(at, at + IDENTITY_FIELD.length).equals(IDENTITY_FIELD)) {
+    at += IDENTITY_FIELD.length
+    for (let count = 0; count < 16; count++) skipNumber()
+    at += 2
+    skipNumber()
+  }
+  const end = bytes.indexOf(HEADER_END, at)
+  return end === -1 ? Infinity : end + HEADER_END.length
+}

@@ -1,0 +1,230 @@
+import { mkdir, mkdtemp, open, readFile, rename, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import duckdb from '@duckdb/node-bindings'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { silentLog } from '../../../../src/base/log.ts'
+import { systemClock } from '../../../../src/base/time/system-clock.ts'
+import { blockRange } from '../../../../src/databases/replication/core/blocks.ts'
+import { hashFile, hashOf } from '../../../../src/databases/replication/hashes.ts'
+import type { Captured } from '../../../../src/databases/replication/source/capture.ts'
+import { DatabaseCapture } from '../../../../src/databases/replication/source/database-capture.ts'
+import type { DuckDbEngine } from '../../../../src/engines/duckdb/duckdb-options.ts'
+import { openDuckDb } from '../../../../src/engines/duckdb/open-duckdb.ts'
+import { openDatabase, strings } from '../../../../src/engines/duckdb/raw-database.ts'
+import { DUCKDB_VERSION } from '../../../../src/engines/duckdb/version.ts'
+import { collect } from '../../../support/collect.ts'
+import { prepareFile } from '../../engines/duckdb/fixtures.ts'
+
+const layout = { kind: 'duckdb', root: `it's "süd".duckdb` } as const
+const { signal } = new AbortController()
+const TABLE = 'CREATE TABLE t AS SELECT n, hash(n) AS h FROM range(300000) AS r(n)'
+
+describe('the capture of a DuckDB file', () => {
+  let folder: string
+  let path: string
+  let engine: DuckDbEngine | null
+  let capture: DatabaseCapture
+  let closing: AbortController
+  let wholeLists: number
+  let changes: number
+
+  const opened = async (): Promise<DuckDbEngine> =>
+    (engine ??= await openDuckDb({
+      database: 'sales',
+      path,
+      role: 'primary',
+      memoryLimitBytes: 2 ** 29,
+      threads: 2,
+      tempDir: null,
+      concurrentQueriesMax: 8,
+      log: silentLog,
+    }))
+  const run = async (sql: string): Promise<void> => {
+    await collect((await (await opened()).execute({ sql, parameters: [], signal })).batches)
+  }
+  const closeEngine = async (): Promise<void> => {
+    await engine?.close()
+    engine = null
+  }
+
+  /** Builds a state as a follower does, and queries it. Returns null if a block is gone. */
+  const query = async ({ files }: Captured, sql: string): Promise<string | null> => {
+    const copy = join(folder, 'copy')
+    await rm(copy, { recursive: true, force: true })
+    await mkdir(copy)
+    for (const [file, { size, hashes }] of files) {
+      const blocks: Uint8Array[] = []
+      for (const [index, hash] of hashes.entries()) {
+        const range = blockRange(layout, file, size, index)
+        const bytes = capture.cached(hash) ?? (await capture.read(file, range))
+        if (bytes === null || (await hashOf(bytes)) !== hash) return null
+        blocks.push(bytes)
+      }
+      await writeFile(join(copy, file), blocks)
+    }
+    const instance = await openDatabase(join(copy, layout.root), { access_mode: 'READ_ONLY' })
+    const connection = await duckdb.connect(instance)
+    try {
+      return (await strings(await duckdb.query(connection, sql))).join()
+    } finally {
+      duckdb.disconnect_sync(connection)
+      duckdb.close_sync(instance)
+    }
+  }
+  const expectWhole = async (count: number): Promise<Captured> => {
+    const state = await capture.take([])
+    expect(await query(state, 'SELECT count(*) FROM t')).toBe(String(count))
+    return state
+  }
+
+  beforeEach(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'reedbase-capture-'))
+    path = join(folder, layout.root)
+    await prepareFile(path, [TABLE])
+    engine = null
+    closing = new AbortController()
+    wholeLists = changes = 0
+    const checkpoint = async (): Promise<boolean> =>
+      (await (await opened()).checkpoint?.()) === true
+    const port = {
+      writtenBlocks: async (holdMs: number) => {
+        const written = (await engine?.writtenBlocks?.(holdMs)) ?? null
+        if (written?.ranges === null) wholeLists++
+        return written
+      },
+      checkpoint,
+      checkpointIfOpen: async () => void (await engine?.checkpoint?.()),
+    }
+    capture = new DatabaseCapture({
+      database: 'sales',
+      path,
+      layout,
+      engine: () => port,
+      onChange: () => changes++,
+      signal: closing.signal,
+      clock: systemClock,
+      log: silentLog,
+    })
+  })
+  afterEach(async () => {
+    closing.abort()
+    await closeEngine()
+    await rm(folder, { recursive: true, force: true })
+  })
+
+  it('knows the version of the library', () => {
+    expect(duckdb.library_version()).toBe(`v${DUCKDB_VERSION}`)
+  })
+
+  it('has the hashes of the file after each kind of write, from the list alone', async () => {
+    await opened()
+    const first = await expectWhole(300_000)
+    await run('INSERT INTO t VALUES (-1, 0)')
+    expect((await expectWhole(300_001)).files.get(layout.root)).toBe(first.files.get(layout.root))
+    for (const [sql, count] of [
+      ['INSERT INTO t SELECT n, hash(n + 1) FROM range(250000) AS r(n)', 550_001],
+      ['UPDATE t SET n = 3 - n WHERE n IN (1, 2)', 550_001],
+      ['CHECKPOINT', 550_001],
+      ['ALTER TABLE t ADD COLUMN made TIMESTAMP DEFAULT now()', 550_001],
+      ['ALTER TABLE t ALTER h TYPE DOUBLE USING random()', 550_001],
+      ['DELETE FROM t WHERE n >= 10', 21],
+      ['CHECKPOINT', 21],
+    ] as const) {
+      await run(sql)
+      // A long log makes the capture begin a checkpoint, which the next state has.
+      await vi.waitFor(async () => {
+        const entry = (await expectWhole(count)).files.get(layout.root)
+        expect(entry, sql).toEqual(await hashFile(path, layout, layout.root, signal))
+      }, 20_000)
+    }
+    expect(wholeLists).toBe(1)
+  })
+
+  it('takes whole commits while rows, bulk inserts and DDL keep coming', async () => {
+    await run('DELETE FROM t')
+    let isWriting = true
+    let pairs = 0
+    const repeat = async (step: (round: number) => Promise<void>): Promise<void> => {
+      for (let round = 0; isWriting; round++) await step(round)
+    }
+    const writers = Promise.all([
+      repeat(async () => {
+        await run('INSERT INTO t VALUES (1, 0), (-1, 0)')
+        pairs++
+      }),
+      repeat((round) => run(`CREATE OR REPLACE TABLE u AS SELECT ${round} AS n`)),
+      repeat(() => run('INSERT INTO t SELECT n, 1 FROM range(-70000, 70001) AS r(n)')),
+    ])
+    try {
+      for (let round = 0; round < 8; round++)
+        await vi
+          .waitFor(
+            async () => {
+              const before = pairs
+              const sql = `SELECT coalesce(sum(n), 0), count(*) FILTER (h = 0) >= ${2 * before} FROM t`
+              const answer = await query(await capture.take([]), sql).catch(String)
+              if (answer === null) throw new Error('a block is gone')
+              return answer
+            },
+            { timeout: 60_000 },
+          )
+          .then((answer) => expect(answer).toBe('0,true'))
+    } finally {
+      isWriting = false
+      await writers
+    }
+  })
+
+  it('keeps DDL out of the log, and says why it waits', async () => {
+    const old = await (await opened()).begin?.({ access: 'write', signal })
+    if (old === undefined) throw new Error('the engine has no transactions')
+    const update = { sql: 'UPDATE t SET h = 0 WHERE n = 1', parameters: [], signal }
+    await collect((await old.execute(update)).batches)
+    await run('CREATE TABLE u (made TIMESTAMP DEFAULT now())')
+    await expect(capture.take([])).rejects.toThrow('travels with its checkpoint')
+    await old.rollback()
+    const state = await capture.take([])
+    expect([...state.files.keys()]).toEqual([layout.root])
+    expect(await query(state, 'SELECT count(*) FROM u')).toBe('0')
+  })
+
+  it('checkpoints a long log, and still has the state before', async () => {
+    await opened()
+    await capture.take([])
+    for (let row = 0; row < 100; row++) await run('INSERT INTO t VALUES (0, 0)')
+    const before = await capture.take([])
+    await vi.waitFor(async () => expect((await capture.take([])).files.size).toBe(1), 30_000)
+    expect(before.files.size).toBe(2)
+    expect(capture.cached(before.files.get(`${layout.root}.wal`)?.hashes[0] ?? '')).not.toBeNull()
+  })
+
+  it('follows a closing engine, a replaced file and a suspect block', async () => {
+    await run('INSERT INTO t VALUES (0, 0)')
+    await expectWhole(300_001)
+    await closeEngine()
+    await vi.waitFor(() => expect(changes).toBeGreaterThan(0), 30_000)
+    const closed = await expectWhole(300_001)
+    await prepareFile(join(folder, 'new.duckdb'), ['CREATE TABLE t AS FROM range(7)'])
+    await rename(join(folder, 'new.duckdb'), path)
+    const replaced = await expectWhole(7)
+    expect(replaced.origin?.inode).not.toBe(closed.origin?.inode)
+    await opened()
+    const { files } = await capture.take([{ file: layout.root, index: 1 }])
+    expect(files).toEqual(replaced.files)
+  })
+
+  it('refuses an encrypted file', async () => {
+    const flags = (await readFile(path)).readUInt8(20)
+    const file = await open(path, 'r+')
+    await file.write(Buffer.of(flags | 1), 0, 1, 20).finally(() => file.close())
+    await expect(capture.take([])).rejects.toThrow('is encrypted')
+  })
+
+  it('hides the record of file operations from clients', async () => {
+    await opened()
+    await capture.take([])
+    for (const sql of ['FROM duckdb_logs()', "SELECT write_log('a')", 'FROM duckdb_logs'])
+      await expect(run(sql), sql).rejects.toMatchObject({ details: { kind: 'Permission' } })
+  })
+})
