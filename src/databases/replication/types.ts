@@ -5,7 +5,7 @@ import type { PeerCopy } from './core/choose-peers.ts'
 import type { Relation } from './core/lineage.ts'
 import type { BlockPlace, Stamp, State } from './core/state.ts'
 
-export const COPIES_PROTOCOL = '/reedbase/copies/1.0.0'
+export const COPIES_PROTOCOL = '/reedbase/copies/1.0'
 
 /** Settings of a followed database. */
 export interface FollowSettings {

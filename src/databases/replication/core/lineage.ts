@@ -3,7 +3,7 @@
  * source that was restored from a backup counts on, and overtakes its followers in time.
  *
  * So the source keeps a history of its runs. At each start it notes where its file stands, before
- * it opens it. A follower that had got further in the run before holds commits that are now lost.
+ * it opens it. A follower that had got further than that holds commits that are now lost.
  */
 import type { Mark, Stamp } from './state.ts'
 
@@ -71,9 +71,13 @@ export function relationTo(held: Stamp, history: History): Relation {
   if (held.epoch > history.epoch) return 'older-epoch'
   if (held.sequence > history.reserved) return 'rewound'
   if (held.run === history.run) return 'follows'
-  const end = history.ended.find(({ run }) => run === held.run)
+  const index = history.ended.findIndex(({ run }) => run === held.run)
+  const end = history.ended[index]
   if (end === undefined) return 'replaced'
-  const isLost = end.mark !== null && held.mark !== null && isBehind(end.mark, held.mark)
+  // The file may have gone back after any later run, too.
+  const isLost = history.ended
+    .slice(index)
+    .some(({ mark }) => mark !== null && held.mark !== null && isBehind(mark, held.mark))
   return isLost || held.sequence > end.sequence ? 'rewound' : 'follows'
 }
 
