@@ -36,11 +36,12 @@ export type {
 } from './monitoring/metrics/program-metrics.ts'
 export type { Lease, LeaseOptions, LeaseService } from './coordination/leases/leases.ts'
 export type { LeaseHolder, LeaseView } from './coordination/coordination.ts'
-export type { MeshNode } from './node/mesh-node.ts'
+export type { FollowOptions, MeshNode } from './node/mesh-node.ts'
 export type {
   DatabaseSettings,
   Duration,
   EngineDatabaseSettings,
+  FollowedDatabaseSettings,
   NodeSettings,
   RoutingSettings,
   StrategyChoice,

@@ -10,7 +10,15 @@ import type { InvitationView, JoinView } from '../mesh/membership/joining/views.
 import type { NodeMessages } from '../mesh/messages/types.ts'
 import { toRequest } from '../client/request.ts'
 import type { LeaseService } from '../coordination/leases/leases.ts'
+import type { FollowedDatabaseSettings } from './config/node-settings.ts'
+import { untilDone } from './databases/following.ts'
 import { type Inspection, inspectNode, type NodePlanes } from './inspection-of-node.ts'
+
+export interface FollowOptions extends Omit<FollowedDatabaseSettings, 'follow'> {
+  /** Discards this copy's data for whatever the source has now. */
+  readonly reset?: boolean
+  readonly signal?: AbortSignal
+}
 
 export interface MeshNode {
   readonly peerId: string
@@ -69,6 +77,18 @@ export interface MeshNode {
    */
   invite(options?: { readonly forMs?: number }): InvitationView
   /**
+   * Follows a database of another node until this node stops, and resolves once the copy is served.
+   * The node goes on following if the signal aborts, or the copy is stuck.
+   * @throws MeshError ERR_DATABASE_UNKNOWN, ERR_DATABASE_IN_USE, ERR_FOLLOW, ERR_FORBIDDEN
+   */
+  follow(database: string, options?: FollowOptions): Promise<void>
+  /**
+   * Stops serving a followed database, and deletes its fetched files. Without `force`, it refuses
+   * while they may be the only copy.
+   * @throws MeshError ERR_DATABASE_UNKNOWN, ERR_DATABASE_IN_USE
+   */
+  unfollow(database: string, options?: { readonly force?: boolean }): Promise<void>
+  /**
    * Reads the files of tokens and certificates again, and with `rdb start` the configuration file.
    * Changes nothing if anything is wrong with them.
    * @throws MeshError
@@ -88,6 +108,8 @@ export interface InspectedNode extends MeshNode {
 export function createMeshNode(planes: NodePlanes): InspectedNode {
   const { membership, messages, coordination, observation, memberViews, queries, control } = planes
   const { ownQueries, service } = queries
+  const { following, meshSettings } = control
+  const checkOwn = (name: string): void => meshSettings.databases.checkOwn(name)
   return {
     inspection: inspectNode(planes),
     ...membership.self,
@@ -109,6 +131,16 @@ export function createMeshNode(planes: NodePlanes): InspectedNode {
       ),
     join: (to) => membership.joiner.join(to),
     invite: ({ forMs = INVITATION_MS } = {}) => membership.invitations.invite(forMs),
+    follow: async (name, { reset = false, signal, ...settings } = {}) => {
+      signal?.throwIfAborted()
+      await following.follow({ name, settings, reset, save: false }, checkOwn)
+      const steps = following.untilServed(name, signal)
+      while ((await steps.next()).done !== true);
+    },
+    unfollow: async (name, { force = false } = {}) => {
+      checkOwn(name)
+      await untilDone(following.unfollow({ name, force, save: false }, { deletes: true }))
+    },
     reload: () => control.reloading.run(),
     stop: (reason) => control.shutdown.start(reason),
     done: control.shutdown.done,

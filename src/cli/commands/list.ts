@@ -179,6 +179,17 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./databases/registry.ts')).configureUnregister,
     },
     {
+      name: 'db:follow',
+      summary: 'fetch a database from another node, serve it, and keep it equal',
+      load: async () => (await import('./databases/follow.ts')).configureFollow,
+    },
+    {
+      name: 'db:unfollow',
+      summary: 'stop following a database, and delete its fetched files',
+      isDestructive: true,
+      load: async () => (await import('./databases/follow.ts')).configureUnfollow,
+    },
+    {
       name: 'db:promote',
       summary: 'let the PostgreSQL server of the local node take the writes of a database',
       load: async () => (await import('./databases/promote.ts')).configurePromote,

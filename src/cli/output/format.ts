@@ -1,6 +1,8 @@
 /** Formats numbers, times and addresses for the text output of all commands. */
 import { formatDuration } from '../../base/duration-text.ts'
 
+export { formatBytes } from '../../base/byte-text.ts'
+
 export function formatPercent(percent: number | null): string {
   return percent === null ? '–' : `${Math.round(percent)}%`
 }
@@ -35,15 +37,6 @@ export function wrapWords(text: string, width: number): string[] {
     else lines.push(word)
   }
   return lines
-}
-
-/** `512 B`, `1.2 kB`, `3.4 MB`. */
-export function formatBytes(bytes: number): string {
-  const units = ['B', 'kB', 'MB', 'GB', 'TB']
-  let value = bytes
-  let unit = 0
-  for (; value >= 999.5 && unit < units.length - 1; unit++) value /= 1000
-  return `${value < 9.95 ? Number(value.toFixed(1)) : Math.round(value)} ${units[unit] ?? ''}`
 }
 
 export function formatLatency(ms: number | null): string {

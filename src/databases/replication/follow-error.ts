@@ -22,6 +22,13 @@ export function diskError(database: string, folder: string, error: unknown): Mes
   )
 }
 
+export function unfitError(database: string, engine: string): MeshError {
+  return followError(
+    `${database} is served by the engine ${engine}, and only DuckDB files and data files can be followed`,
+    `Do not follow ${database}. For PostgreSQL, set up a replica with pg_basebackup, and serve that.`,
+  )
+}
+
 const REFUSALS: Readonly<Record<Refusal, string>> = {
   'other-database': 'is another database of that name',
   'older-epoch': 'is a former primary, which has missed later writes',

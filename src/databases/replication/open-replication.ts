@@ -2,6 +2,7 @@
 import { background } from '../../base/background.ts'
 import type { Stoppable } from '../../base/closers.ts'
 import { toError } from '../../base/errors.ts'
+import { didYouMean } from '../../base/options/suggestion.ts'
 import type { PlaneDeps } from '../../base/plane.ts'
 import type { ByteStream } from '../../base/streams/streams.ts'
 import type { LatencyPlane } from '../../mesh/latency/open-latency.ts'
@@ -9,7 +10,7 @@ import type { MembershipPlane } from '../../mesh/membership/open-membership.ts'
 import type { Database, RemoteCopy } from '../database.ts'
 import type { Databases } from '../databases.ts'
 import type { PeerCopy } from './core/choose-peers.ts'
-import { followError } from './follow-error.ts'
+import { followError, unfitError } from './follow-error.ts'
 import type { Replica } from './replica.ts'
 import { ReplicatedEngine } from './replicated-engine.ts'
 import type { ServedLink } from './transfer/served-link.ts'
@@ -90,6 +91,7 @@ export function peersOf(name: string, { membership, latency, databases }: Replic
     identity: server?.report?.system ?? null,
     roundTripMs: latency.health.latencyTo(peerId),
   })
+  const isDuckDb = ({ offer }: RemoteCopy): boolean => offer.engine === 'duckdb'
   const allowed = (): RemoteCopy[] =>
     databases
       .get(name)
@@ -98,14 +100,16 @@ export function peersOf(name: string, { membership, latency, databases }: Replic
   return {
     self: membership.self,
     streams: membership.mesh,
-    copies: () => allowed().flatMap((copy) => (copy.offer.engine === 'duckdb' ? copyOf(copy) : [])),
+    copies: () => allowed().filter(isDuckDb).map(copyOf),
     sourceInUse: () => databases.get(name).primary?.peerId ?? null,
     unfit: () => {
-      const kinds = allowed().map(({ offer }) => offer.engine)
-      if (kinds.length === 0 || kinds.includes('duckdb')) return null
+      const own = allowed().filter((copy) => copyOf(copy).part !== 'follower' || !isDuckDb(copy))
+      if (own[0] !== undefined)
+        return own.some(isDuckDb) ? null : unfitError(name, own[0].offer.engine)
+      const others = databases.names().filter((other) => other !== name)
       return followError(
-        `${name} is served by the engine ${kinds[0]}, and only DuckDB files and data files can be followed`,
-        `Run rdb db:unfollow ${name}. For PostgreSQL, set up a replica with pg_basebackup.`,
+        `no member serves ${name} from files of its own${didYouMean(name, others)}`,
+        'Check the name with rdb db:databases, and start or join the node that has it. The copy then begins by itself.',
       )
     },
     claimIfVacant: () => databases.get(name).promoteIfVacant(),

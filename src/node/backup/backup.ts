@@ -10,6 +10,7 @@ import { errorMessage, MeshError } from '../../base/errors.ts'
 import { isMissing, writeFileAtomically } from '../../base/files/atomic-write.ts'
 import { readRuntimeFile } from '../../base/local/runtime-file.ts'
 import { LOG_FILE } from '../../coordination/raft/log-file.ts'
+import { fetchedCopies, type FetchedCopy } from '../../databases/replication/copy-folders.ts'
 import {
   type ArchivedFile,
   BACKUP_FORMAT,
@@ -44,6 +45,8 @@ export interface BackupView extends Manifest {
   readonly files: readonly string[]
   /** Files and folders in the data folder that are not the node's, and so not in the backup. */
   readonly unknownFiles: readonly string[]
+  /** Followed databases, whose files are not in the backup. */
+  readonly fetchedCopies: readonly FetchedCopy[]
 }
 
 /** @throws MeshError ERR_BACKUP_FILE, ERR_DATA_DIR_UNUSABLE, ERR_KEY_FILE_DAMAGED */
@@ -60,6 +63,7 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
   const named = optionFiles.filter(isInside).map((path) => nameIn(dataDir, path))
   const state = await readState(dataDir, named, signal)
   const present = await listFolder(dataDir)
+  const copies = await fetchedCopies(dataDir)
   const manifest: Manifest = {
     format: BACKUP_FORMAT,
     version,
@@ -72,6 +76,7 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
       ...present
         .filter((name) => classOf(name) === 'database' && !name.endsWith('.wal'))
         .map((name) => join(dataDir, name)),
+      ...copies.filter(({ isPrimary }) => isPrimary).map(({ folder }) => join(folder, 'served')),
     ],
   }
   const files = state.map(({ name }) => name)
@@ -98,7 +103,8 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
       (name) => classOf(name) === null || (classOf(name) !== 'recreated' && !isArchivable(name)),
     )
     .filter((name) => !files.some((kept) => `${kept}/`.startsWith(`${name}/`)))
-  return { ...manifest, file, sizeBytes: (await stat(file)).size, files, unknownFiles }
+  const sizeBytes = (await stat(file)).size
+  return { ...manifest, file, sizeBytes, files, unknownFiles, fetchedCopies: copies }
 }
 
 function nameIn(folder: string, path: string): string {
@@ -160,7 +166,7 @@ async function readState(
 async function listFolder(dataDir: string, folder = ''): Promise<string[]> {
   const path = join(dataDir, folder)
   const entries = await readdir(path).catch((error: unknown) => {
-    if (isMissing(error)) return []
+    if (isMissing(error) || (error as NodeJS.ErrnoException).code === 'ENOTDIR') return []
     throw unreadable(path, error)
   })
   const lists = entries.toSorted().map(async (entry) => {

@@ -41,6 +41,8 @@ export const FOLDER_CONTENTS: Readonly<Record<string, FileClass>> = {
   'history/': 'history',
   'slow-queries*.jsonl': 'history',
   [`${DATABASES_FOLDER}/`]: 'database',
+  'copies/*/source.json': 'state',
+  'copies/*/*/': 'recreated',
   'nodes.csv': 'recreated',
   'coordination/log.damaged': 'recreated',
   'node.json': 'recreated',
@@ -74,5 +76,6 @@ export function classOf(name: string): FileClass | null {
 
 /** Whether the table names files within this folder. */
 export function hasListedFiles(folder: string): boolean {
-  return Object.keys(FOLDER_CONTENTS).some((pattern) => pattern.startsWith(`${folder}/`))
+  const listed = folder.replace(/^copies\/[^/]+$/, 'copies/*')
+  return Object.keys(FOLDER_CONTENTS).some((pattern) => pattern.startsWith(`${listed}/`))
 }

@@ -3,7 +3,7 @@
  * own, then moved into place. The data folder itself is never renamed: it may be a mount point.
  */
 import { existsSync } from 'node:fs'
-import { lchown, mkdir, readdir, rename, rm, rmdir, stat, utimes } from 'node:fs/promises'
+import { lchown, mkdir, readdir, rename, rm, stat, utimes } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { errorMessage, MeshError } from '../../base/errors.ts'
 import { syncFolder, writeFileAtomically } from '../../base/files/atomic-write.ts'
@@ -96,11 +96,22 @@ async function unpack(
 }
 
 /** Lets a service read the files that root restores into its folder. */
-async function giveToOwner(staging: string, dataDir: string): Promise<void> {
+async function giveToOwner(folder: string, dataDir: string): Promise<void> {
   const { uid, gid } = await stat(dataDir)
   if (process.getuid?.() !== 0 || uid === 0) return
-  for (const name of await readdir(staging, { recursive: true }))
-    await lchown(join(staging, name), uid, gid)
+  for (const name of ['.', ...(await readdir(folder, { recursive: true }))])
+    await lchown(join(folder, name), uid, gid)
+}
+
+/** Lists what moves as a whole. The folder of a copy stays, because it may hold a primary. */
+async function entriesOf(folder: string, within = ''): Promise<string[]> {
+  const entries = await readdir(join(folder, within), { withFileTypes: true })
+  const lists = entries.map(async (entry) => {
+    const name = `${within}${entry.name}`
+    const isEntered = !entry.isFile() && /^copies(?:\/[^/]+)?$/.test(name)
+    return isEntered ? await entriesOf(folder, `${name}/`) : [name]
+  })
+  return (await Promise.all(lists)).flat()
 }
 
 /** Returns what the folder has of an earlier node, and what else is in the way of the backup. */
@@ -109,8 +120,8 @@ async function entriesToReplace(
   staging: string,
   { replaces }: RestoreOptions,
 ): Promise<readonly string[]> {
-  const staged = await readdir(staging)
-  const earlier = (await readdir(dataDir)).filter(
+  const staged = await entriesOf(staging)
+  const earlier = (await entriesOf(dataDir)).filter(
     (name) =>
       classOf(name) !== 'recreated' &&
       classOf(name) !== 'database' &&
@@ -141,20 +152,23 @@ async function moveIntoPlace(
   const wasUnfinished = existsSync(marker)
   const moves = [
     ...earlier.map((name) => [join(dataDir, name), join(replacedDir, name)] as const),
-    ...(await readdir(staging)).map((name) => [join(staging, name), join(dataDir, name)] as const),
+    ...(await entriesOf(staging)).map(
+      (name) => [join(staging, name), join(dataDir, name)] as const,
+    ),
   ]
-  if (earlier.length > 0) await mkdir(replacedDir, { mode: 0o700 })
   let moved = 0
   try {
     await writeFileAtomically(marker, '', { mode: 'replace' })
     for (const [from, to] of moves) {
+      const made = await mkdir(dirname(to), { recursive: true, mode: 0o700 })
+      if (made !== undefined) await giveToOwner(made, dataDir)
       await rename(from, to)
       moved++
     }
     await syncFolder(dataDir)
   } catch (error) {
     for (const [from, to] of moves.slice(0, moved).toReversed()) await rename(to, from)
-    if (earlier.length > 0) await rmdir(replacedDir)
+    if (earlier.length > 0) await rm(replacedDir, { recursive: true, force: true })
     if (!wasUnfinished) await rm(marker, { force: true })
     throw error
   }

@@ -11,7 +11,7 @@ import { toError, MeshError } from '../../base/errors.ts'
 import { ignoreMissing, isMissing, writeFileAtomically } from '../../base/files/atomic-write.ts'
 import { yaml } from '../../base/files/yaml.ts'
 
-export type ConfigValue = string | number
+export type ConfigValue = string | number | boolean
 
 export interface ConfigFileDeps {
   /** Absolute path; the file need not exist. */

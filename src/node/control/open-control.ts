@@ -39,6 +39,7 @@ import { StartNotes } from './start-notes.ts'
 import { softwareBuild, softwareVersion } from '../../base/version.ts'
 import { DatabaseRegistry } from '../databases/database-registry.ts'
 import { DatabaseRouting, NODE_ROUTING_KEYS } from '../databases/database-routing.ts'
+import { Following } from '../databases/following.ts'
 import { controlMethods } from './methods.ts'
 import { controlHandler } from '../../base/control/methods.ts'
 import { servedNodes } from '../../queries/routing/served-nodes.ts'
@@ -78,6 +79,7 @@ interface ControlDeps extends StatusDeps, SettingsAtStart {
 export interface Control extends Stoppable {
   readonly formerPorts: ServerInspection['formerPorts']
   readonly registry: DatabaseRegistry
+  readonly following: Following
   readonly shutdown: Shutdown
   readonly reloading: Reloading
   readonly meshSettings: MeshSettingsPlane
@@ -102,8 +104,9 @@ export async function openControl(deps: ControlDeps): Promise<Control> {
     const reloading = new Reloading({ own: deps.own, configuration, settings, log })
     const local = openSettings(deps, reloading)
     closers.add('registry', () => local.registry.stop())
-    const checkDatabase = (name: string): void => {
+    const checkDatabase = (name: string, isFollowed: boolean): void => {
       servedNodes(deps.databaseViews, name)
+      if (isFollowed) local.following.checkFollowable(name)
     }
     const meshSettings = await openMeshSettings({ ...deps, ...local, reloading, checkDatabase })
     closers.keep('settings of the mesh', meshSettings)
@@ -149,6 +152,7 @@ export async function openControl(deps: ControlDeps): Promise<Control> {
     return {
       formerPorts: { http: former?.httpPort ?? null, postgres: former?.postgresPort ?? null },
       registry: local.registry,
+      following: local.following,
       shutdown,
       reloading,
       meshSettings,
@@ -267,6 +271,7 @@ function openSettings(
 ): {
   readonly databaseRouting: DatabaseRouting
   readonly registry: DatabaseRegistry
+  readonly following: Following
 } {
   const {
     options,
@@ -329,5 +334,5 @@ function openSettings(
     databases: () => databaseViews.databasesView(registry.list()),
     isDraining: () => membership.members.selfState === 'left',
   })
-  return { databaseRouting, registry }
+  return { databaseRouting, registry, following: new Following({ ...deps, registry }) }
 }

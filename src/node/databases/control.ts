@@ -3,9 +3,15 @@ import { type Fields, flag, invalid, nullable } from '../../base/control/fields.
 import { method } from '../../base/control/methods.ts'
 import { databaseName } from '../../databases/control.ts'
 import { createDatabase, type CreationDeps } from './create-database.ts'
-import type { Unregistration } from './database-registry.ts'
 import type { DatabaseRouting } from './database-routing.ts'
-import type { DatabaseEntry, RegistryProgress, RoutingChange } from './views.ts'
+import type { Following } from './following.ts'
+import type {
+  DatabaseEntry,
+  FollowProgress,
+  RegistryProgress,
+  RegistryView,
+  RoutingChange,
+} from './views.ts'
 import type { MeshDatabases } from '../mesh-settings/mesh-databases.ts'
 import { isMapping } from '../../base/json-fields.ts'
 
@@ -14,6 +20,7 @@ const settingsMax = 16
 
 export interface Deps extends CreationDeps {
   readonly databaseRouting: DatabaseRouting
+  readonly following: Following
   readonly meshSettings: { readonly databases: Pick<MeshDatabases, 'checkOwn' | 'takeOver'> }
 }
 
@@ -53,22 +60,54 @@ export const registryMethods = {
     },
   ),
   /** Streams the progress, which ends with `done`. Completes even when the caller disconnects. */
-  'database-unregister': method({ name: databaseName, save, force: flag }, unregistering),
+  'database-unregister': method({ name: databaseName, save, force: flag }, (deps: Deps, request) =>
+    unregistering(deps, request.name, deps.registry.unregister(request), (view) =>
+      deps.following.withKeptFiles(view),
+    ),
+  ),
+  /** Begins to follow a database. `database-fetching` waits for its copy. */
+  'database-follow': method(
+    { name: databaseName, settings: databaseSettings, save, reset: flag },
+    async function* ({ following, meshSettings }: Deps, request): AsyncGenerator<RegistryProgress> {
+      const view = await following.follow(request, (name) => meshSettings.databases.checkOwn(name))
+      yield { kind: 'done', view }
+    },
+  ),
+  'database-fetching': method(
+    { name: databaseName },
+    async function* ({ following }: Deps, { name }, signal): AsyncGenerator<FollowProgress> {
+      for await (const progress of following.untilServed(name, signal))
+        yield { kind: 'fetching', ...progress }
+      yield { kind: 'served' }
+    },
+  ),
+  /** Like `database-unregister`, and with `save` it deletes the fetched files. */
+  'database-unfollow': method({ name: databaseName, save, force: flag }, (deps: Deps, request) =>
+    unregistering(deps, request.name, deps.following.unfollow(request, { deletes: request.save })),
+  ),
 }
 
 async function* unregistering(
-  { registry, meshSettings: { databases: meshDatabases } }: Deps,
-  request: Unregistration,
+  { meshSettings: { databases: meshDatabases } }: Deps,
+  name: string,
+  steps: AsyncIterable<RegistryProgress>,
+  complete = (view: RegistryView): RegistryView => view,
 ): AsyncGenerator<RegistryProgress, void, void> {
-  const { name } = request
   meshDatabases.checkOwn(name)
-  for await (const progress of registry.unregister(request)) {
-    const path = progress.kind === 'done' ? meshDatabases.takeOver(name) : null
-    if (progress.kind !== 'done' || path === null) yield progress
-    else {
-      const note = `The whole mesh serves ${name}, so this node now serves it from ${path}.`
-      const { view } = progress
-      yield { ...progress, view: { ...view, notes: [...view.notes, note] } }
+  for await (const progress of steps) {
+    if (progress.kind !== 'done') {
+      yield progress
+      continue
+    }
+    const { view } = progress
+    const entry = meshDatabases.takeOver(name)
+    const note =
+      entry?.path === undefined
+        ? `The whole mesh follows ${name}, so this node follows it now.`
+        : `The whole mesh serves ${name}, so this node now serves it from ${entry.path}.`
+    yield {
+      ...progress,
+      view: entry === null ? complete(view) : { ...view, notes: [...view.notes, note] },
     }
   }
 }
@@ -98,16 +137,19 @@ function routingChange(value: unknown): RoutingChange {
 }
 
 function databaseEntry(value: unknown): DatabaseEntry {
-  const given = mappingOf(value, 'database')
-  const settings = Object.entries(given)
+  const entry = databaseSettings(value)
+  return { ...entry, path: textOf(entry.path, 'path') }
+}
+
+function databaseSettings(value: unknown): DatabaseEntry {
+  const settings = Object.entries(mappingOf(value, 'database'))
   if (settings.length > settingsMax) throw invalid(`a database has at most ${settingsMax} settings`)
-  const entry = Object.fromEntries(
+  return Object.fromEntries(
     settings.map(([key, setting]) => [
       key,
       typeof setting === 'number' ? setting : textOf(setting, key),
     ]),
   )
-  return { ...entry, path: textOf(given['path'], 'path') }
 }
 
 function mappingOf(value: unknown, what: string): Fields {

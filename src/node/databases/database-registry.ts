@@ -15,6 +15,7 @@ import type { Databases } from '../../databases/databases.ts'
 import type { SlowQueries } from '../../queries/log/slow-queries.ts'
 import type { EngineUses } from '../../databases/local/uses.ts'
 import type { DatabaseOptions } from '../../databases/options.ts'
+import { copyFolderOf } from '../../databases/replication/paths.ts'
 import { type NodeOptions, parseNodeOptions } from '../config/options.ts'
 import { didYouMean } from '../../base/options/suggestion.ts'
 import { type DatabaseRouting, UNSAVED_NOTE } from './database-routing.ts'
@@ -27,6 +28,7 @@ export interface DatabaseRegistryDeps {
   readonly options: Pick<
     NodeOptions,
     | 'databases'
+    | 'dataDir'
     | 'drainMs'
     | 'cpuThresholdPercent'
     | 'memoryThresholdPercent'
@@ -61,6 +63,8 @@ interface Registration {
 
 export interface Unregistration extends Omit<Registration, 'entry'> {
   readonly force: boolean
+  /** Runs once the engine is closed, before the name can be registered again. */
+  readonly afterClose?: () => Promise<void>
 }
 
 interface Closing {
@@ -83,8 +87,12 @@ export class DatabaseRegistry {
   }
 
   /** The configured and registered databases, without those of custom engines. */
-  list(): DatabaseOptions[] {
-    return [...this.#databases.values()]
+  list(): Array<{ readonly name: string; readonly path: string }> {
+    return Array.from(this.#databases.keys(), (name) => ({ name, path: this.#pathOf(name) }))
+  }
+
+  get isStopped(): boolean {
+    return this.#stopping.signal.aborted
   }
 
   get(name: string): DatabaseOptions | undefined {
@@ -96,7 +104,7 @@ export class DatabaseRegistry {
    * @throws MeshError ERR_DATABASE_IN_USE, ERR_OPTION_INVALID, ERR_OPTION_UNKNOWN, ERR_DRAINING
    */
   check(name: string, entry: DatabaseEntry): DatabaseOptions {
-    const database = this.#parse(name, entry)
+    const database = this.parse(name, entry)
     this.#checkFree(name)
     return database
   }
@@ -141,7 +149,7 @@ export class DatabaseRegistry {
         await engine.close()
         throw error
       }
-      log.info({ database: name, path: database.path }, `registered ${name}`)
+      log.info({ database: name, path: this.#pathOf(name) }, `registered ${name}`)
       return this.#view(name, engines.get(name) ?? null, { isSaved, ended: 0, notes })
     } finally {
       this.#opening.delete(name)
@@ -158,6 +166,7 @@ export class DatabaseRegistry {
     name,
     save,
     force,
+    afterClose,
   }: Unregistration): AsyncGenerator<RegistryProgress, void, void> {
     const { config, nextStart, engines, uses, clock, log, nodeName } = this.#deps
     const engine = engines.get(name)
@@ -169,7 +178,8 @@ export class DatabaseRegistry {
     this.#checkIdle(name, { force })
     const isSaved = save && config !== null
     let wasInFile = false
-    const close = (): Closing | null => (engine === undefined ? null : this.#close(name, engine))
+    const close = (): Closing | null =>
+      engine === undefined ? null : this.#close(name, engine, afterClose)
     const closing = !isSaved
       ? close()
       : await config.change((tree) => {
@@ -209,6 +219,23 @@ export class DatabaseRegistry {
     yield { kind: 'done', view }
   }
 
+  /** Describes a served database, as a call that has changed nothing. */
+  view(name: string): RegistryView {
+    const engine = this.#deps.engines.get(name) ?? null
+    return { ...this.#view(name, engine, { isSaved: false, ended: 0, notes: [] }), notes: [] }
+  }
+
+  /**
+   * Removes what is left of a database that is not served, while nobody can register its name.
+   * @throws MeshError ERR_DATABASE_IN_USE, ERR_DRAINING
+   */
+  async clear(name: string, remove: () => Promise<void>): Promise<RegistryView> {
+    this.#checkFree(name)
+    this.#opening.add(name)
+    await remove().finally(() => this.#opening.delete(name))
+    return this.view(name)
+  }
+
   /** Closes the databases that are still draining, without waiting for their queries. */
   async stop(): Promise<void> {
     this.#stopping.abort(new MeshError('ERR_DRAINING', 'this node is shutting down'))
@@ -216,7 +243,8 @@ export class DatabaseRegistry {
     await Promise.all([...this.#closing.values()].map(({ done }) => done))
   }
 
-  #parse(name: string, entry: DatabaseEntry): DatabaseOptions {
+  /** @throws MeshError ERR_OPTION_INVALID, ERR_OPTION_UNKNOWN */
+  parse(name: string, entry: DatabaseEntry): DatabaseOptions {
     const { cpuThresholdPercent, memoryThresholdPercent, overloadLeaveMarginPercent } =
       this.#deps.options
     const tree = {
@@ -230,14 +258,20 @@ export class DatabaseRegistry {
     return database
   }
 
+  /** The path of a database's own files, or the folder of its fetched ones. */
+  #pathOf(name: string): string {
+    const { path = '', follow } = this.#databases.get(name) ?? {}
+    return follow === undefined ? path : copyFolderOf(this.#deps.options.dataDir, name)
+  }
+
   #checkFree(name: string): void {
     const { engines, isDraining } = this.#deps
     if (isDraining()) throw new MeshError('ERR_DRAINING', 'this node is shutting down')
     if (engines.has(name)) {
-      const path = this.#databases.get(name)?.path
+      const path = this.#pathOf(name)
       throw new MeshError(
         'ERR_DATABASE_IN_USE',
-        `this node already serves ${name}${path === undefined ? '' : `, from ${path}`}`,
+        `this node already serves ${name}${path === '' ? '' : `, from ${path}`}`,
         {
           nextStep: `Choose another name, or remove the current one first: rdb db:unregister ${name}`,
           details: { database: name },
@@ -284,7 +318,7 @@ export class DatabaseRegistry {
     owners.handleAdded(engine, database.consistency)
   }
 
-  #close(name: string, engine: QueryEngine): Closing {
+  #close(name: string, engine: QueryEngine, afterClose?: () => Promise<void>): Closing {
     const { engines, owners, routing, forgetResults, options, clock } = this.#deps
     // Queries now go to other nodes.
     engines.delete(name)
@@ -295,20 +329,25 @@ export class DatabaseRegistry {
     const closing: Closing = {
       engine,
       untilMs: clock.nowMs() + options.drainMs,
-      done: this.#drainAndClose(name, engine),
+      done: this.#drainAndClose(name, engine, afterClose),
     }
     this.#closing.set(name, closing)
     return closing
   }
 
   /** Returns the number of queries that it cancelled. Never rejects. */
-  async #drainAndClose(name: string, engine: QueryEngine): Promise<number> {
+  async #drainAndClose(
+    name: string,
+    engine: QueryEngine,
+    afterClose?: () => Promise<void>,
+  ): Promise<number> {
     const { uses, options, clock, log } = this.#deps
     const idleOrStopped = Promise.race([uses.untilIdle(name), this.#stop.promise])
     await waitAtMost(clock, options.drainMs, idleOrStopped)
     const ended = uses.cutOff(name)
     try {
       await engine.close()
+      await afterClose?.()
     } catch (error) {
       log.error({ err: error, database: name }, `closing ${name} failed`)
     }
@@ -334,7 +373,7 @@ export class DatabaseRegistry {
         engine === null
           ? null
           : {
-              path: this.#databases.get(name)?.path ?? '',
+              path: this.#pathOf(name),
               role: engine.role,
               engine: engine.kind,
               ready: engine.isReady(),
@@ -351,5 +390,5 @@ export class DatabaseRegistry {
 
 /** Writes an entry that only has a path as that path. */
 function shortened(entry: DatabaseEntry): string | DatabaseEntry {
-  return Object.keys(entry).length === 1 ? entry.path : entry
+  return Object.keys(entry).length === 1 ? (entry.path ?? entry) : entry
 }

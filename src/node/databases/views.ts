@@ -1,4 +1,5 @@
 /** The databases of a running node, as the control protocol shows and changes them. */
+import type { FetchProgress } from '../../databases/replication/progress-text.ts'
 import type { NodesView } from '../../databases/views.ts'
 
 /** A change of routing. Missing keys stay; null restores the node's own value. */
@@ -56,7 +57,13 @@ export interface MeasurementView {
 }
 
 /** A database in the configuration file, without its name. */
-export type DatabaseEntry = Readonly<Record<string, string | number>> & { readonly path: string }
+export type DatabaseEntry = Readonly<Record<string, string | number | boolean>> & {
+  /** Absent for a followed database. */
+  readonly path?: string
+}
+
+export type FollowProgress =
+  ({ readonly kind: 'fetching' } & FetchProgress) | { readonly kind: 'served' }
 
 export type RegistryProgress =
   /** Queries and transactions still running, and the time left for them. */
@@ -77,6 +84,8 @@ export interface RegistryView {
   readonly otherNodes: readonly string[]
   /** Queries and transactions that were ended with an error after their time was up. */
   readonly ended: number
+  /** The folder of fetched files, if it was deleted. */
+  readonly deleted?: string
   /** The configuration file; null when a program gave the options. */
   readonly file: string | null
   readonly isSaved: boolean

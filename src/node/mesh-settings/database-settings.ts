@@ -1,11 +1,13 @@
 /**
- * Settings `databases.NAME` of the whole mesh. With a path, every node serves the database. Without
- * one, thresholds and strategy apply at each node that serves the database.
+ * Settings `databases.NAME` of the whole mesh. With a path, every node serves the database, and with
+ * `follow=true` every node without files of its own follows it. Thresholds and strategy apply at
+ * each node that serves the database.
  */
 import { isAbsolute } from 'node:path'
 import { isUrl } from '../../engines/postgres/connections/connection-target.ts'
 import type { MeshSetting } from './core/settings.ts'
 import { MeshError } from '../../base/errors.ts'
+import { readSwitch } from '../../base/options/values.ts'
 import type { DatabaseEntry } from '../databases/views.ts'
 import {
   DATABASE_SETTINGS,
@@ -19,11 +21,11 @@ import { parseNodeOptions } from '../config/options.ts'
 /** The fields of a database setting by name, in the notation of files and flags. */
 export type DatabaseFields = Readonly<Record<string, string | number>>
 
-const ROUTING_FIELDS: readonly string[] = [...Object.keys(DATABASE_THRESHOLDS), 'strategy']
+export const ROUTING_FIELDS: readonly string[] = [...Object.keys(DATABASE_THRESHOLDS), 'strategy']
 
 export interface DatabaseSetting {
   readonly name: string
-  /** The database to serve; null without a path. Thresholds and strategy are in `routing`. */
+  /** The database to serve; null for only thresholds and strategy, which are in `routing`. */
   readonly entry: DatabaseEntry | null
   readonly routing: Pick<DatabaseOptions, 'thresholds' | 'strategy'>
 }
@@ -36,7 +38,8 @@ export function readDatabaseSetting({ key, value }: MeshSetting): DatabaseSettin
   const refuse = (problem: string, nextStep: string): never => {
     throw new MeshError('ERR_OPTION_INVALID', `${key} ${problem}`, { nextStep })
   }
-  if (path === null && engineFields.length > 0)
+  const isFollowed = readSwitch(others['follow']) === true
+  if (path === null && !isFollowed && engineFields.length > 0)
     refuse(
       `has no path, which ${engineFields.map(([field]) => field).join(', ')} needs`,
       `Write the path first: ${key} /srv/${name},${value}`,
@@ -47,13 +50,17 @@ export function readDatabaseSetting({ key, value }: MeshSetting): DatabaseSettin
       'Use an absolute path or a postgres:// URL.',
     )
   // Parsing needs a path, so the root folder stands in for the one that each node has.
-  const entry = { path: path ?? '/', ...others }
+  const entry = { ...(path === null && isFollowed ? {} : { path: path ?? '/' }), ...others }
   const [database] = parseNodeOptions({ databases: { [name]: entry } }, '/').databases
   if (database === undefined) throw new MeshError('ERR_OPTION_INVALID', `${key} names no database`)
   const { thresholds, strategy } = database
+  const served = {
+    ...(path === null ? {} : { path: String(path) }),
+    ...Object.fromEntries(engineFields),
+  }
   return {
     name,
-    entry: path === null ? null : { path: String(path), ...Object.fromEntries(engineFields) },
+    entry: path === null && !isFollowed ? null : served,
     routing: { thresholds, strategy },
   }
 }

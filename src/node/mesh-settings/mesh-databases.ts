@@ -11,10 +11,12 @@ import { type DatabaseSetting, readDatabaseSetting } from './database-settings.t
 import { DATABASE_THRESHOLDS } from '../../databases/options.ts'
 import { DATABASE_PREFIX } from './apply-settings.ts'
 import type { DatabaseRegistry } from '../databases/database-registry.ts'
+import { type Following, untilDone } from '../databases/following.ts'
 import type { DatabaseRouting } from '../databases/database-routing.ts'
 
 export interface MeshDatabasesDeps {
   readonly registry: Pick<DatabaseRegistry, 'get' | 'register' | 'unregister'>
+  readonly following: Pick<Following, 'unfollow'>
   readonly databaseRouting: Pick<DatabaseRouting, 'ownOf' | 'share'>
   /** Returns whether an engine of this name is running here. */
   readonly isServed: (name: string) => boolean
@@ -41,24 +43,28 @@ export class MeshDatabases {
    * @throws MeshError ERR_OPTION_INVALID
    */
   checkOwn(name: string): void {
-    if (this.#opened.has(name) && this.#isWanted(name))
-      throw new MeshError(
-        'ERR_OPTION_INVALID',
-        `${name} is a database of the whole mesh, which every node serves`,
-        {
-          nextStep: `Remove it from all nodes: rdb db:unregister ${name} --everywhere. To give only this node another path, add the database to its configuration file and restart it.`,
-        },
-      )
+    if (!this.#isWanted(name)) return
+    if (this.#opened.get(name)?.path === undefined)
+      throw new MeshError('ERR_OPTION_INVALID', `the whole mesh follows ${name}`, {
+        nextStep: `Change that for all nodes: rdb db:follow ${name} --everywhere with the new settings, or rdb db:unfollow ${name} --everywhere.`,
+      })
+    throw new MeshError(
+      'ERR_OPTION_INVALID',
+      `${name} is a database of the whole mesh, which every node serves`,
+      {
+        nextStep: `Remove it from all nodes: rdb db:unregister ${name} --everywhere. To give only this node another path, add the database to its configuration file and restart it.`,
+      },
+    )
   }
 
   /**
    * Starts serving a mesh-wide database that the node's own entry has overridden until now. Returns
-   * the new path, or null if the mesh has no such database.
+   * the new entry, or null if the mesh has no such database.
    */
-  takeOver(name: string): string | null {
-    const path = this.#wanted.get(name)?.entry?.path ?? null
-    if (path !== null) background(this.#settle(name))
-    return path
+  takeOver(name: string): DatabaseEntry | null {
+    const entry = this.#wanted.get(name)?.entry ?? null
+    if (entry !== null) background(this.#settle(name))
+    return entry
   }
 
   /** The state of each setting of a database, by key. */
@@ -106,7 +112,7 @@ export class MeshDatabases {
       ([, threshold]) => routing.thresholds[threshold] !== undefined,
     )
     const overriding = [
-      ...(entry !== null && opened === undefined && path !== entry.path ? ['path'] : []),
+      ...(entry !== null && opened === undefined && path !== (entry.path ?? '') ? ['path'] : []),
       ...shared.flatMap(([field, name]) => (own.thresholds[name] === undefined ? [] : [field])),
       ...(routing.strategy !== null && own.strategy !== null ? ['strategy'] : []),
     ]
@@ -142,8 +148,8 @@ export class MeshDatabases {
   }
 
   #isWanted(name: string): boolean {
-    const path = this.#wanted.get(name)?.entry?.path
-    return path !== undefined && path === this.#opened.get(name)?.path
+    const [wanted = null, opened] = [this.#wanted.get(name)?.entry, this.#opened.get(name)]
+    return wanted !== null && opened !== undefined && wanted.path === opened.path
   }
 
   async #open(name: string, entry: DatabaseEntry): Promise<void> {
@@ -153,13 +159,14 @@ export class MeshDatabases {
   }
 
   async #close(name: string): Promise<void> {
-    // Closing fails while transactions are open, and is then retried.
-    for await (const progress of this.#deps.registry.unregister({
-      name,
-      save: false,
-      force: false,
-    }))
-      if (progress.kind === 'done') this.#opened.delete(name)
+    const { registry, following } = this.#deps
+    const request = { name, save: false, force: false }
+    // Closing fails while transactions are open or a copy may be the only one, and is then retried.
+    if (this.#opened.get(name)?.path !== undefined) await untilDone(registry.unregister(request))
+    // An operator may have removed it here after such a failure.
+    else if (registry.get(name)?.follow !== undefined)
+      await untilDone(following.unfollow(request, { deletes: true }))
+    this.#opened.delete(name)
   }
 }
 

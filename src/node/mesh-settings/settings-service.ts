@@ -50,8 +50,8 @@ export interface SettingsServiceDeps {
   readonly nodeName: () => string
   /** Returns the PeerIds of the members that agree through another group or etcd. */
   readonly rivals: () => ReadonlySet<string>
-  /** @throws MeshError ERR_DATABASE_UNKNOWN if no member serves the database */
-  readonly checkDatabase: (name: string) => void
+  /** @throws MeshError ERR_DATABASE_UNKNOWN if no member serves it, ERR_FOLLOW */
+  readonly checkDatabase: (name: string, isFollowed: boolean) => void
   readonly clock: Clock
   readonly log: Log
 }
@@ -155,7 +155,7 @@ export class SettingsService {
     if (key.startsWith(DATABASE_PREFIX)) {
       const { name, entry } = readDatabaseSetting({ key, value })
       // With a path, the setting itself makes the nodes serve the database.
-      if (entry === null) this.#deps.checkDatabase(name)
+      if (entry?.path === undefined) this.#deps.checkDatabase(name, entry !== null)
     } else checkSettingValue({ key, value })
     const { peerId } = this.#deps.signer
     if (key === 'peers.settings' && value !== 'all' && !value.split(',').includes(peerId))

@@ -52,6 +52,12 @@ export function configureBackup(command: Command, context: CliContext): void {
         await stderr.write(
           `note: The node also needs these files, which are not in the backup: ${outsideFiles.join(', ')}\n`,
         )
+      for (const { database, folder, isPrimary } of view.fetchedCopies)
+        await stderr.write(
+          isPrimary
+            ? `warning: ${folder} holds the primary of ${database}, which is not in the backup. Save it with rdb db:export ${database} FILE.\n`
+            : `note: The fetched files of ${database} are left out. A restored node fetches them again.\n`,
+        )
       if (unknownFiles.length > 0)
         await stderr.write(
           `note: Left out, because the node did not write them: ${listed(unknownFiles, 10)}\n`,

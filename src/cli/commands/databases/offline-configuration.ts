@@ -36,24 +36,30 @@ export async function registerOffline(
   offline: OfflineOptions,
   context: CliContext,
 ): Promise<RegistryView> {
-  const { file } = await openConfiguration(offline, context)
+  const { file, configuration } = await openConfiguration(offline, context)
+  const { path } = entry
   // Checks the entry alone, so that an error names nothing else.
   parseNodeOptions({ databases: { [name]: entry } }, '/')
-  if (!isUrl(entry.path))
-    await access(entry.path).catch((error: unknown) => {
+  const isFollowedAgain = path === undefined && followOf(configuration, name) !== undefined
+  if (path !== undefined && !isUrl(path))
+    await access(path).catch((error: unknown) => {
       throw new MeshError(
         'ERR_DATABASE_PATH',
-        `cannot read ${entry.path} for the database ${name}: ${errorMessage(error)}`,
-        { cause: error, details: { path: entry.path } },
+        `cannot read ${path} for the database ${name}: ${errorMessage(error)}`,
+        { cause: error, details: { path } },
       )
     })
   await file.change(
     (tree) => {
+      if (isFollowedAgain) {
+        for (const [key, value] of Object.entries(entry)) tree.set(['databases', name, key], value)
+        return
+      }
       if (tree.has(['databases', name]))
         throw new MeshError('ERR_DATABASE_IN_USE', `${file.path} already has a database ${name}`, {
           nextStep: `Choose another name, or remove the old one first: rdb db:unregister ${name}`,
         })
-      tree.set(['databases', name], Object.keys(entry).length === 1 ? entry.path : entry)
+      tree.set(['databases', name], Object.keys(entry).length === 1 ? (path ?? entry) : entry)
     },
     async () => {
       await mkdir(offline.dataDir, { recursive: true, mode: 0o700 })
@@ -65,13 +71,21 @@ export async function registerOffline(
   ])
 }
 
+function followOf({ options }: NodeConfiguration, name: string): object | undefined {
+  return options.databases.find((database) => database.name === name)?.follow
+}
+
 /** @throws MeshError ERR_DATABASE_UNKNOWN, ERR_CONFIG_FILE */
 export async function unregisterOffline(
   name: string,
-  offline: OfflineOptions,
+  offline: OfflineOptions & { readonly isFollowed?: boolean },
   context: CliContext,
 ): Promise<RegistryView> {
-  const { file } = await openConfiguration(offline, context)
+  const { file, configuration } = await openConfiguration(offline, context)
+  if (offline.isFollowed === true && followOf(configuration, name) === undefined)
+    throw new MeshError('ERR_DATABASE_UNKNOWN', `${file.path} has no followed database ${name}`, {
+      nextStep: 'Check the name. If --follow names it, run the command while the node runs.',
+    })
   await file.change(
     (tree) => {
       if (!tree.has(['databases', name])) throw unknownDatabase(name, file)

@@ -19,7 +19,7 @@ import { thresholdFlag } from '../../flag-values.ts'
 import { counted } from '../../output/format.ts'
 import { changedSettingExitCode, changedSettingText } from '../settings/settings-text.ts'
 
-interface RegistryFlags extends ViewFlags {
+export interface RegistryFlags extends ViewFlags {
   readonly save: boolean
   readonly config?: string
   readonly everywhere?: true
@@ -87,6 +87,7 @@ export function configureRegister(command: Command, context: CliContext): void {
         refuseWithEverywhere({ '--no-save': !save, '--config': config !== undefined })
         const edit = (fields: DatabaseFields): DatabaseFields => {
           if (fields['path'] !== undefined) throw alreadyServed(name, String(fields['path']))
+          refuseFollowed(name, fields)
           return { ...fields, ...entry }
         }
         return await changeDatabaseEverywhere(node, name, edit, context)
@@ -114,7 +115,7 @@ export function configureUnregister(command: Command, context: CliContext): void
     .option('--force', 'roll back transactions that are still open after the --drain of the node')
   addFileOptions(command, 'remove a database that every node serves')
   viewCommand(command, context, {
-    notes: `New queries go to other nodes. Running ones may finish within the --drain of the node, then the engine closes. The data stay where they are. If no node is running, only the configuration file changes. Ctrl-C stops the waiting, not the unregistering.`,
+    notes: `New queries go to other nodes. Running ones may finish within the --drain of the node, then the engine closes. The data stay where they are, also those of a followed database. If no node is running, only the configuration file changes. Ctrl-C stops the waiting, not the unregistering.`,
     examples: [
       'rdb db:unregister users_prod',
       'rdb db:unregister users_prod --force',
@@ -129,7 +130,11 @@ export function configureUnregister(command: Command, context: CliContext): void
           '--config': config !== undefined,
           '--force': force,
         })
-        return await changeDatabaseEverywhere(node, name, () => ({}), context)
+        const edit = (fields: DatabaseFields): DatabaseFields => {
+          refuseFollowed(name, fields)
+          return {}
+        }
+        return await changeDatabaseEverywhere(node, name, edit, context)
       }
       return await node.onlineOrOffline(
         () => untilDone(node.stream('database-unregister', { name, save, force }), context),
@@ -153,7 +158,7 @@ export function addThresholdOptions(command: Command): void {
     .option('--memory-threshold <percent>', `memory ${meaning}`)
 }
 
-function alreadyServed(name: string, path: string): MeshError {
+export function alreadyServed(name: string, path: string): MeshError {
   return new MeshError(
     'ERR_DATABASE_IN_USE',
     `the whole mesh already serves ${name}, from ${path}`,
@@ -164,14 +169,22 @@ function alreadyServed(name: string, path: string): MeshError {
   )
 }
 
-function addFileOptions(command: Command, everywhere: string): void {
+function refuseFollowed(name: string, fields: DatabaseFields): void {
+  if (fields['follow'] !== undefined)
+    throw new MeshError('ERR_DATABASE_IN_USE', `the whole mesh follows ${name}`, {
+      nextStep: `To end that and delete the fetched files, run rdb db:unfollow ${name} --everywhere.`,
+      details: { database: name },
+    })
+}
+
+export function addFileOptions(command: Command, everywhere: string): void {
   command
     .option('--everywhere', everywhere)
     .option('--no-save', 'change the running node, but not its configuration file')
     .option('--config <file>', 'configuration file, if no node is running')
 }
 
-function entryOf(path: string, flags: RegisterFlags, cwd: string): DatabaseEntry {
+function entryOf(path: string, flags: RegisterFlags, cwd: string): DatabaseEntry & DatabaseFields {
   const { role, threads, memory, strategy } = flags
   const settings = {
     role,
@@ -195,7 +208,7 @@ function registeredText({ name, node, database, otherNodes }: RegistryView): str
   return `${node} serves ${name} (${role}, ${engine}${ready ? '' : ', not ready yet'}) from ${path}.\n${others}`
 }
 
-function unregisteredText({ name, node, otherNodes, ended }: RegistryView): string {
+export function unregisteredText({ name, node, otherNodes, ended }: RegistryView): string {
   if (node === '') return `${name} is unregistered.\n`
   const others =
     otherNodes.length === 0 ? 'No other node serves it' : `Still served by ${otherNodes.join(', ')}`
@@ -223,7 +236,7 @@ export function savedText(
 }
 
 /** Waits for a change of the registry. Reports on stderr which queries the node waits for. */
-async function untilDone(
+export async function untilDone(
   steps: AsyncIterable<RegistryProgress>,
   { stderr }: CliContext,
 ): Promise<RegistryView> {

@@ -92,6 +92,10 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
       : options === null
         ? []
         : await network.networkFindings({ ...options, dataDir })),
+    ...(await folder.leftCopyFindings(
+      dataDir,
+      await servedNames(node.at(dataDir), state, options),
+    )),
     ...(options === null
       ? []
       : await access.httpAccessFindings(
@@ -105,6 +109,29 @@ async function examine(node: LocalNode, flags: Flags, context: CliContext): Prom
   ].filter((one) => one !== null)
   const areas = [...new Set(found.map(({ area }) => area))]
   return areas.flatMap((area) => found.filter((one) => one.area === area))
+}
+
+/** The databases that the node serves, or will serve at its next start; null if unknown. */
+async function servedNames(
+  node: LocalNode,
+  { isAnswering }: { readonly isAnswering: boolean },
+  options: NodeOptions | null,
+): Promise<readonly string[] | null> {
+  const { loadMeshSettings } = await import('../../../node/mesh-settings/settings-file.ts')
+  try {
+    if (isAnswering) return (await node.ask('status')).databases.map(({ name }) => name)
+    if (options === null) return null
+    const { records } = await loadMeshSettings(node.dataDir)
+    const shared = [...records.values()].filter(({ value }) => value?.includes('follow=') === true)
+    return [
+      ...options.databases.map(({ name }) => name),
+      ...shared.map(({ key }) => key.slice(key.indexOf('.') + 1)),
+    ]
+  } catch (error) {
+    // Other checks report a node that does not answer, and a folder that cannot be read.
+    if (!(error instanceof MeshError) || node.signal.aborted) throw error
+    return null
+  }
 }
 
 /** Checks whether the next start would succeed. Connects to servers only if no node runs. */

@@ -9,6 +9,7 @@ import { readStartFile, type StartFile } from '../../../node/restarts/start-file
 import { openToOthers } from '../../../base/process/platform.ts'
 import { connectOnce } from '../../../base/streams/connect-once.ts'
 import { MeshError } from '../../../base/errors.ts'
+import { fetchedCopies } from '../../../databases/replication/copy-folders.ts'
 import { counted } from '../../output/format.ts'
 import { fail, type Finding, ok, shellWord, warn } from './finding.ts'
 
@@ -72,6 +73,25 @@ export async function examineFolder(dataDir: string): Promise<FolderState> {
       nodeFinding(dataDir, node),
     ].filter((finding) => finding !== null),
   }
+}
+
+/** Names the fetched files of databases that are not among the `served` ones. */
+export async function leftCopyFindings(
+  dataDir: string,
+  served: readonly string[] | null,
+): Promise<Finding[]> {
+  if (served === null) return []
+  // The check of the data folder reports one that cannot be read.
+  const copies = await fetchedCopies(dataDir).catch(() => [])
+  return copies
+    .filter(({ database }) => !served.includes(database))
+    .map(({ database, folder, isPrimary }) =>
+      warn(
+        'data folder',
+        `${folder} holds ${isPrimary ? 'the primary' : 'fetched files'} of ${database}, which this node no longer follows`,
+        `Serve it again with rdb db:follow ${database}, or delete it with rdb db:unfollow ${database}`,
+      ),
+    )
 }
 
 /** Turns an error into a finding. A missing node is no error here. */

@@ -1,4 +1,5 @@
 /** `rdb start --background`: starts a node that outlives the command. */
+import { MeshError } from '../../../base/errors.ts'
 import { isUrl } from '../../../engines/postgres/connections/connection-target.ts'
 import { inspectDatabasePath } from '../../../engines/duckdb/database-path.ts'
 import { loadNodeConfiguration } from '../../../node/config/options.ts'
@@ -8,9 +9,12 @@ import { interruptible, LocalNode } from '../../local-node.ts'
 import { argsOf, nodeLogName } from '../../node-process/start-file.ts'
 import type { StartPlan } from '../../node-process/start-plan.ts'
 import { listed } from '../../output/format.ts'
+import { showFetching } from '../databases/fetch-progress.ts'
 import { startInBackground } from './measurement.ts'
 
 const databasesShown = 5
+/** A small database has arrived by then, and a follower knows whether it may fetch one. */
+const FETCH_WAIT_MS = 6_000
 
 /** @throws MeshError ERR_START_FAILED with the end of the log, or any error of `rdb start` */
 export async function startBackground(
@@ -29,13 +33,41 @@ export async function startBackground(
   await interruptible(context, async (signal) => {
     const node = new LocalNode(context, dataDir, signal)
     await startInBackground(node, { args: argsOf(flags, { withSecrets: true }), env, cwd }, context)
+    const untilMs = context.nowMs() + FETCH_WAIT_MS
+    const fetching: string[] = []
+    for (const { name } of options.databases.filter(({ follow }) => follow !== undefined))
+      if (!(await isServedSoon(node, name, untilMs - context.nowMs(), context))) fetching.push(name)
     const status = await node.ask('status')
     if (isJson) return await stdout.write(jsonText(status))
     const { name, databases, http, pid } = status
-    const served = databases.map((database) => database.name)
+    const served = databases
+      .map((database) => database.name)
+      .filter((one) => !fetching.includes(one))
     const what = served.length === 0 ? 'runs' : `serves ${listed(served, databasesShown)}`
     await stdout.write(
       `${name} ${what} in the background (process ${pid}, log ${dataDir}/${nodeLogName}).\n${http === null ? '' : `Dashboard: ${http}\n`}`,
     )
   })
+}
+
+/** Waits a moment for a followed database. Says on stderr why it is not served, if it is not. */
+async function isServedSoon(
+  node: LocalNode,
+  name: string,
+  withinMs: number,
+  context: CliContext,
+): Promise<boolean> {
+  const { stderr } = context
+  try {
+    if (await showFetching(node, name, context, withinMs)) return true
+    await stderr.write(
+      `${stderr.style('yellow', 'note:')} The node goes on fetching ${name}, and forwards its queries meanwhile. To watch that: rdb db:follow ${name}\n`,
+    )
+  } catch (error) {
+    if (!(error instanceof MeshError) || node.signal.aborted) throw error
+    await stderr.write(
+      `${stderr.style('yellow', 'warning:')} ${name} is not followed: ${error.message}\n  next: ${error.nextStep}\n`,
+    )
+  }
+  return false
 }

@@ -85,6 +85,11 @@ export class FollowerMachine {
     return this.#isOrphaned || this.#refusal !== null
   }
 
+  /** The source has confirmed a served state since the start, and since the last reset. */
+  get isConfirmed(): boolean {
+    return this.#isWhole && this.#freshAtMs !== null && !this.#isReset
+  }
+
   get isBuilding(): boolean {
     return this.#step.kind === 'building'
   }

@@ -23,6 +23,7 @@ import type {
 } from '../types.ts'
 import { MISSED_MAX } from '../wire/messages.ts'
 import { CopyStore, type CopyStoreDeps } from './copy-store.ts'
+import { FirstCopyLog } from './first-copy-log.ts'
 import { type HeldState, readHeldState } from './held-state.ts'
 
 export interface FollowerDeps extends Pick<CopyStoreDeps, 'database' | 'folder' | 'untilReleased'> {
@@ -65,11 +66,16 @@ export class Follower implements Publisher {
   #failure: { readonly error: MeshError; readonly sinceMs: number; isLogged: boolean } | null = null
   #step: Promise<void> = Promise.resolve()
   #announced = ''
+  readonly #firstCopyLog: FirstCopyLog
+  /** Without its record, the files may be of any database. They stay until a reset. */
+  #lostRecord: MeshError | null = null
+  #lacksSource = false
 
   private constructor(deps: FollowerDeps, held: HeldState | null) {
     const { clock } = deps
     this.#deps = deps
     this.#held = held
+    this.#firstCopyLog = new FirstCopyLog(deps)
     this.#changes = new Changes(clock)
     this.store = new CopyStore({ ...deps, signal: this.#closing.signal })
     const { keep } = deps.settings
@@ -82,9 +88,18 @@ export class Follower implements Publisher {
     })
   }
 
-  /** @throws MeshError ERR_DATA_DIR_UNUSABLE */
   static async open(deps: FollowerDeps): Promise<Follower> {
-    return new Follower(deps, await readHeldState(deps.folder))
+    try {
+      return new Follower(deps, await readHeldState(deps.folder))
+    } catch (error) {
+      if (!(error instanceof MeshError)) throw error
+      const follower = new Follower(deps, null)
+      follower.#lostRecord = followError(
+        error.message.replace(/\.$/, ''),
+        `Run rdb db:follow ${deps.database} --reset here, which makes this copy equal to the source.`,
+      )
+      return follower
+    }
   }
 
   /** Verifies the files of the last run and serves them, then follows the source. */
@@ -123,6 +138,10 @@ export class Follower implements Publisher {
     return this.#machine.refusal !== null
   }
 
+  get isConfirmed(): boolean {
+    return this.#machine.isConfirmed
+  }
+
   get lagMs(): number | null {
     return this.#machine.lagMs(this.#deps.clock.nowMs())
   }
@@ -153,6 +172,7 @@ export class Follower implements Publisher {
 
   /** Accepts whatever the source has, in place of the own data. */
   reset(): void {
+    this.#lostRecord = null
     this.#machine.reset(this.#deps.clock.nowMs())
     this.#perform(null)
   }
@@ -231,6 +251,10 @@ export class Follower implements Publisher {
   ): Promise<FollowerEffect | null> {
     const { database, clock, log } = this.#deps
     const source = chooseSource(peers.copies(), peers.sourceInUse())
+    if (this.#lostRecord !== null) throw this.#lostRecord
+    // The first answer of a large source takes long, and the old reason would be shown meanwhile.
+    if (this.#lacksSource && source?.isUp === true) this.#noteSuccess()
+    this.#lacksSource = source?.isUp !== true
     if (source?.isUp !== true) throw peers.unfit() ?? noSourceError(database, source)
     const missed = this.#missed.slice(0, MISSED_MAX)
     const { state, ...answer } = await fetcher.askState(source, { held, holdMs, missed })
@@ -268,6 +292,7 @@ export class Follower implements Publisher {
         fetch: fetcher.blocksOf(state.stamp, source),
         onBytes: (bytes) => {
           progress.doneBytes += bytes
+          if (isFirst) this.#firstCopyLog.handleBytes(source.name, progress)
           this.#changes.notify()
         },
         onShowing: () => {
@@ -324,7 +349,7 @@ function noSourceError(database: string, source: PeerCopy | null): MeshError {
   return source === null
     ? followError(
         `no member serves ${database} from files of its own`,
-        'Start the node that has it, or check the name with rdb db:list. The copy then begins by itself.',
+        'Start the node that has it, or check the name with rdb db:databases. The copy then begins by itself.',
       )
     : followError(
         `${source.name}, the source of ${database}, is down`,

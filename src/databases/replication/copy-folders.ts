@@ -1,0 +1,26 @@
+/** What the folders under `copies/` hold, for commands that work whether the node runs or not. */
+import { existsSync } from 'node:fs'
+import { readdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { ignoreMissing } from '../../base/files/atomic-write.ts'
+import { COPIES_FOLDER, copyFolderOf, historyPathOf } from './paths.ts'
+
+/** A folder with files that were fetched from another node. */
+export interface FetchedCopy {
+  readonly database: string
+  readonly folder: string
+  /** The copy has taken over the writes, so it may have data that no other node has. */
+  readonly isPrimary: boolean
+}
+
+/** Returns null if the data folder has no fetched files of the database. */
+export function fetchedCopyOf(dataDir: string, database: string): FetchedCopy | null {
+  const folder = copyFolderOf(dataDir, database)
+  if (!existsSync(join(folder, 'slots'))) return null
+  return { database, folder, isPrimary: existsSync(historyPathOf(folder)) }
+}
+
+export async function fetchedCopies(dataDir: string): Promise<FetchedCopy[]> {
+  const names = (await readdir(join(dataDir, COPIES_FOLDER)).catch(ignoreMissing)) ?? []
+  return names.toSorted().flatMap((name) => fetchedCopyOf(dataDir, name) ?? [])
+}
