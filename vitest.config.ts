@@ -47,6 +47,7 @@ const long = [
     'commands',
     'connect',
     'coordination',
+    'copies',
     'data-files',
     'developer',
     'hosts',

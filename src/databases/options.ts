@@ -17,6 +17,7 @@ import {
   type ValuesByKey,
 } from '../base/options/specs.ts'
 import type { TableSettings } from '../engines/file-tables.ts'
+import { writeDuration } from '../base/options/core/quantity.ts'
 import { didYouMean } from '../base/options/suggestion.ts'
 import { tables, unknownTableSettings } from '../engines/files/table-options.ts'
 import { maskPasswords, writeSize } from '../base/options/values.ts'
@@ -105,10 +106,11 @@ const database: Form<DatabaseOptions> = {
 }
 
 /** Settings that only a followed database takes, and those that its source decides. */
-const FOLLOWER_SETTINGS: readonly string[] = ['bandwidth']
+const FOLLOWER_SETTINGS: readonly string[] = ['bandwidth', 'keep', 'keepSize']
 const SOURCE_SETTINGS: readonly string[] = ['path', 'role', 'tables', 'strict']
 
-const followLine = 'name[,bandwidth=10MB][,threads=2][,memory=1GB], or other settings of --db'
+const followLine =
+  'name[,bandwidth=10MB][,keep=24h][,threads=2][,memory=1GB], or other settings of --db'
 
 export const DATABASES_OPTION_SPECS = {
   databases: {
@@ -130,7 +132,7 @@ export const DATABASES_OPTION_SPECS = {
         nextStep: 'Set it for the database: databases: {sales: {follow: true}}',
       })
     },
-    help: 'Database of another node to fetch into the data folder, serve, and keep equal: a DuckDB file or data files. Repeat it for each database. Settings follow after commas, such as bandwidth=10MB (a second) or threads=2. In the configuration file, give the database follow: true in place of a path.',
+    help: 'Database of another node to fetch into the data folder, serve, and keep equal: a DuckDB file or data files. Repeat it for each database. Settings follow after commas, such as bandwidth=10MB (a second), keep=24h (earlier states) or threads=2. In the configuration file, give the database follow: true in place of a path.',
   },
   tableCacheSize: {
     field: 'tableCacheBytes',
@@ -156,8 +158,13 @@ export function databasesOptionsOf(values: ValuesByKey): DatabasesOptions {
 }
 
 /** Writes the settings of a follower as the configuration file has them; null for a default. */
-export function followFieldsOf({ bandwidthBytes }: FollowSettings): Mapping {
-  return { follow: true, bandwidth: bandwidthBytes === null ? null : writeSize(bandwidthBytes) }
+export function followFieldsOf({ bandwidthBytes, keep }: FollowSettings): Mapping {
+  const size = (bytes: number | null): string | null => (bytes === null ? null : writeSize(bytes))
+  return {
+    follow: true,
+    bandwidth: size(bandwidthBytes),
+    ...(keep && { keep: writeDuration(keep.forMs), keepSize: size(keep.bytesMax) }),
+  }
 }
 
 type Mapping = Readonly<Record<string, unknown>>
@@ -224,7 +231,8 @@ function readDatabase(
 function followProblem(values: Mapping): string | null {
   const isFollowed = values['follow'] === true
   const keys = (isFollowed ? SOURCE_SETTINGS : FOLLOWER_SETTINGS).filter((key) => key in values)
-  if (keys.length === 0) return null
+  if (keys.length === 0)
+    return 'keepSize' in values && !('keep' in values) ? 'keepSize needs keep, such as 24h' : null
   return isFollowed
     ? `remove ${keys.join(', ')}: a followed database is a replica in the data folder, with the tables of its source`
     : `remove ${keys.join(', ')}, which only a followed database takes`

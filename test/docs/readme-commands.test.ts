@@ -14,6 +14,7 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { runningNodes } from '../../src/base/local/running-nodes.ts'
 import { callControlOnce } from '../../src/base/control/control-client.ts'
+import type { DatabaseView } from '../../src/databases/views.ts'
 import type { MemberView } from '../../src/mesh/membership/views.ts'
 import { type CommandResult, until } from '../support/processes/nodes.ts'
 
@@ -58,7 +59,7 @@ async function shell(command: string): Promise<CommandResult> {
   )
 }
 
-/** Pins the loads of the running nodes, and waits until all know that of one another. */
+/** Pins the loads of the running nodes, and waits until all know them and all ready copies. */
 async function pinLoads(dataDirs: readonly string[]): Promise<void> {
   for (const dataDir of dataDirs)
     await callControlOnce(
@@ -68,7 +69,14 @@ async function pinLoads(dataDirs: readonly string[]): Promise<void> {
   for (const dataDir of dataDirs) {
     await until('the nodes to see, measure and hear each other', async () => {
       const members = (await callControlOnce({ dataDir }, { method: 'members' })) as MemberView[]
+      const databases = (await callControlOnce(
+        { dataDir },
+        { method: 'databases' },
+      )) as DatabaseView[]
       return (
+        databases.every(
+          ({ copies }) => copies.length === dataDirs.length && copies.every(({ ready }) => ready),
+        ) &&
         members.length === dataDirs.length &&
         members.every(
           ({ state, local, latency, load }) =>

@@ -138,7 +138,7 @@ function placeOf(
   databases: string,
   name: string,
   { description: { kind, root, tables, strict } }: State,
-): { readonly folder: string; readonly entry: DatabaseEntry } {
+): { readonly folder: string; readonly entry: DatabaseEntry & { readonly path: string } } {
   if (kind === 'duckdb')
     return {
       folder: databases,

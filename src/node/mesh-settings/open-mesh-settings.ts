@@ -35,7 +35,7 @@ interface MeshSettingsDeps
     Pick<SettingsAtStart, 'knownSettings'>,
     Pick<SourceDeps, 'options'>,
     Pick<SettingsServiceDeps, 'checkDatabase'>,
-    Pick<MeshDatabasesDeps, 'registry' | 'databaseRouting'> {
+    Pick<MeshDatabasesDeps, 'registry' | 'databaseRouting' | 'following'> {
   readonly identity: Ed25519PrivateKey
   readonly engines: { readonly engines: Pick<Engines['engines'], 'has'> }
   readonly membership: Pick<MembershipPlane, 'self' | 'nameOf'> & {

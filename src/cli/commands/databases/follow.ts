@@ -26,6 +26,8 @@ import {
 /** Settings of the database that are flags, too. */
 const SETTING_FLAGS = {
   bandwidth: ['<size>', 'limit for fetching, in bytes a second, such as 10MB'],
+  keep: ['<duration>', 'keep earlier states for this long, such as 24h'],
+  keepSize: ['<size>', 'disk space for them (default: three times the database)'],
   threads: ['<n>', 'threads of its engine'],
   memory: ['<size>', 'memory of its engine, such as 1GB'],
 } as const
@@ -38,7 +40,7 @@ interface FollowFlags extends RegistryFlags, Partial<Record<keyof typeof SETTING
 export function configureFollow(command: Command, context: CliContext): void {
   command.argument('<database>', 'a DuckDB database or data files that another node serves')
   for (const [key, [value, help]] of Object.entries(SETTING_FLAGS))
-    command.option(`--${key} ${value}`, help)
+    command.option(`--${key.replace('Size', '-size')} ${value}`, help)
   command
     .option('--reset', "discard this copy's data for whatever the source has now")
     .option('--no-wait', 'return at once, while the node fetches the database')
@@ -94,7 +96,7 @@ export function configureUnfollow(command: Command, context: CliContext): void {
     .option('--force', 'delete the files even if no other node has their data; end transactions')
   addFileOptions(command, 'stop all nodes that follow it because of db:follow --everywhere')
   viewCommand(command, context, {
-    notes: `The node stops serving the database as with rdb db:unregister, and deletes the files that it has fetched. It refuses while this copy is the primary, or its source is not up. With --no-save, or if no node is running, the files stay.`,
+    notes: `The node stops serving the database as with rdb db:unregister, and deletes the files that it has fetched, with the earlier states that it keeps. It refuses while this copy is the primary, or its source is not up. With --no-save, or if no node is running, the files stay.`,
     examples: ['rdb db:unfollow sales', 'rdb db:unfollow sales --everywhere'],
     look: async (node, flags: RegistryFlags & { readonly force?: true }, name: string) => {
       const { save, config, force = false } = flags
@@ -122,7 +124,7 @@ export function configureUnfollow(command: Command, context: CliContext): void {
     text: (view) =>
       'settings' in view
         ? `${changedSettingText(view, context.stdout)}Each follower deletes its fetched files, unless they may be the only copy.\n`
-        : `${unregisteredText(view)}${view.deleted === undefined ? '' : `Deleted the fetched files in ${view.deleted}.\n`}${savedText(view, context.stdout, 'Removed from')}`,
+        : `${unregisteredText(view)}${view.deleted === undefined ? '' : `Deleted ${view.deleted}, with the fetched files and any earlier states.\n`}${savedText(view, context.stdout, 'Removed from')}`,
   })
 }
 

@@ -185,6 +185,29 @@ describe('a lost access file', () => {
   })
 })
 
+it('a backup leaves fetched files out, and a restore leaves them in place', async () => {
+  const names = ['own/source.json', 'far/state.json', 'far/slots/1/a.csv', 'moved/slots/1/b.duckdb']
+  for (const name of [...names, 'moved/source.json']) await put(`old/copies/${name}`)
+  const view = await backUp()
+  expect(view.files.filter((name) => name.startsWith('copies'))).toEqual([
+    'copies/moved/source.json',
+    'copies/own/source.json',
+  ])
+  expect(view).toMatchObject({
+    unknownFiles: [],
+    fetchedCopies: [
+      { database: 'far', isPrimary: false },
+      { database: 'moved', isPrimary: true },
+    ],
+  })
+  for (const name of ['moved/slots/1/b.duckdb', 'moved/source.json'])
+    await put(`new/copies/${name}`)
+  const { replacedDir } = await restore(true)
+  expect(await readdir(join(replacedDir ?? '', 'copies/moved'))).toEqual(['source.json'])
+  expect(await readdir(at('new/copies/moved'))).toEqual(['slots', 'source.json'])
+  expect(await readFile(at('new/copies/own/source.json'), 'utf8')).toContain('old/copies/own')
+})
+
 it('docs/DATA-FOLDER.md lists the same files, in the same classes', async () => {
   const page = await readFile(new URL('../../../../docs/DATA-FOLDER.md', import.meta.url), 'utf8')
   const words = { state: 'yes', history: 'history', recreated: 'no', database: 'named' }

@@ -40,6 +40,8 @@ describe('--follow', () => {
     [{ follow: ['sales,follow=false'] }, 'takes no setting follow'],
     [{ follow: ['sales,bandwith=1MB'] }, 'bandwidth'],
     [{ follow: ['sales,bandwidth=fast'] }, 'bandwidth is "fast"'],
+    [{ follow: ['sales,keepSize=1GB'] }, 'keepSize needs keep'],
+    [{ databases: ['sales=./s,keep=1h'] }, 'remove keep'],
     [{ follow: ['./sales'] }, 'takes a database name'],
     [{ follow: ['sales', 'sales'] }, '--follow names the database sales twice'],
     [{ follow: ['sales'], databases: ['sales=./s'] }, '--follow (sales) and --db (sales)'],

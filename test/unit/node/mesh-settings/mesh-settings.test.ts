@@ -215,7 +215,7 @@ describe('a database of the whole mesh', () => {
     ])
     // A path of its own wins, until the node stops serving it.
     two.served.delete('users')
-    expect(two.plane.databases.takeOver('users')).toBe('/srv/users')
+    expect(two.plane.databases.takeOver('users')).toEqual({ path: '/srv/users' })
     expect(two.plane.databases.takeOver('orders')).toBe(null)
     await until('the path of the mesh', () => two.served.get('users') === '/srv/users')
     await one.set('databases.users', '/srv/other')

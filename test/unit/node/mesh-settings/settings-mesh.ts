@@ -108,9 +108,14 @@ export class SettingsMesh {
         ownOf: () => ({ thresholds: {}, strategy: null }),
         share: () => undefined,
       },
+      following: {
+        unfollow: () => {
+          throw new Error('no database is followed')
+        },
+      },
       registry: {
         get: () => undefined,
-        register: ({ name: database, entry: { path } }) => {
+        register: ({ name: database, entry: { path = '' } }) => {
           if (path.startsWith('/nowhere'))
             return Promise.reject(new MeshError('ERR_DATABASE_PATH', `${path} does not exist`))
           served.set(database, path)
