@@ -31,7 +31,6 @@ async function rdb(line: string): Promise<CommandResult> {
       ? {
           REEDBASE_LATENCY_THRESHOLD: '1m',
           REEDBASE_HTTP_LISTEN: 'off',
-          REEDBASE_COORDINATION: 'on',
         }
       : { REEDBASE_DATA_DIR: follower() }
   return await runRdb(words.slice(1), { cwd: folder, env })
@@ -54,6 +53,7 @@ beforeAll(async () => {
   await writeFile(join(folder, 'orders/items.csv'), 'n\n1\n')
   await succeed('rdb start ./orders --name one --background')
   await succeed('rdb db:create sales --node one')
+  await succeed('rdb coordination:init --node one')
   for (const line of lines) {
     if (line.endsWith('--everywhere'))
       await until('a leader', async () => (await rdb('rdb lease:list')).code === 0)

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { ignoreMissing } from '../../base/files/atomic-write.ts'
-import { COPIES_FOLDER, copyFolderOf, historyPathOf } from './paths.ts'
+import { COPIES_FOLDER, copyFolderOf, primaryFolderOf } from './paths.ts'
 
 /** A folder with files that were fetched from another node. */
 export interface FetchedCopy {
@@ -16,8 +16,8 @@ export interface FetchedCopy {
 /** Returns null if the data folder has no fetched files of the database. */
 export function fetchedCopyOf(dataDir: string, database: string): FetchedCopy | null {
   const folder = copyFolderOf(dataDir, database)
-  if (!existsSync(join(folder, 'slots'))) return null
-  return { database, folder, isPrimary: existsSync(historyPathOf(folder)) }
+  const isPrimary = existsSync(primaryFolderOf(folder))
+  return isPrimary || existsSync(join(folder, 'slots')) ? { database, folder, isPrimary } : null
 }
 
 export async function fetchedCopies(dataDir: string): Promise<FetchedCopy[]> {

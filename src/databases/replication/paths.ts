@@ -11,3 +11,18 @@ export function copyFolderOf(dataDir: string, database: string): string {
 export function historyPathOf(folder: string): string {
   return join(folder, 'source.json')
 }
+
+/** The file exists while a handover overrides the settings of the copy, or is not finished. */
+export function standingPathOf(folder: string): string {
+  return join(folder, 'handover.json')
+}
+
+/** Holds the primary of a node that has no path for the database. */
+export function primaryFolderOf(folder: string): string {
+  return join(folder, 'primary')
+}
+
+/** The file exists while the writes are elsewhere for a rolling restart. */
+export function lentPathOf(folder: string): string {
+  return join(folder, 'lent')
+}

@@ -63,7 +63,6 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
   const named = optionFiles.filter(isInside).map((path) => nameIn(dataDir, path))
   const state = await readState(dataDir, named, signal)
   const present = await listFolder(dataDir)
-  const copies = await fetchedCopies(dataDir)
   const manifest: Manifest = {
     format: BACKUP_FORMAT,
     version,
@@ -76,7 +75,6 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
       ...present
         .filter((name) => classOf(name) === 'database' && !name.endsWith('.wal'))
         .map((name) => join(dataDir, name)),
-      ...copies.filter(({ isPrimary }) => isPrimary).map(({ folder }) => join(folder, 'served')),
     ],
   }
   const files = state.map(({ name }) => name)
@@ -103,6 +101,7 @@ export async function writeBackup(options: BackupOptions): Promise<BackupView> {
       (name) => classOf(name) === null || (classOf(name) !== 'recreated' && !isArchivable(name)),
     )
     .filter((name) => !files.some((kept) => `${kept}/`.startsWith(`${name}/`)))
+  const copies = await fetchedCopies(dataDir)
   const sizeBytes = (await stat(file)).size
   return { ...manifest, file, sizeBytes, files, unknownFiles, fetchedCopies: copies }
 }

@@ -42,6 +42,8 @@ export const FOLDER_CONTENTS: Readonly<Record<string, FileClass>> = {
   'slow-queries*.jsonl': 'history',
   [`${DATABASES_FOLDER}/`]: 'database',
   'copies/*/source.json': 'state',
+  'copies/*/handover.json': 'state',
+  'copies/*/primary/': 'database',
   'copies/*/*/': 'recreated',
   'nodes.csv': 'recreated',
   'coordination/log.damaged': 'recreated',
@@ -76,6 +78,6 @@ export function classOf(name: string): FileClass | null {
 
 /** Whether the table names files within this folder. */
 export function hasListedFiles(folder: string): boolean {
-  const listed = folder.replace(/^copies\/[^/]+$/, 'copies/*')
+  const listed = folder.replace(/^copies\/[^/]+/, 'copies/*')
   return Object.keys(FOLDER_CONTENTS).some((pattern) => pattern.startsWith(`${listed}/`))
 }

@@ -8,8 +8,9 @@ import type { DatabaseViews } from '../../databases/database-views.ts'
 import type { Databases } from '../../databases/databases.ts'
 import { fetchedCopyOf } from '../../databases/replication/copy-folders.ts'
 import { followError, unfitError } from '../../databases/replication/follow-error.ts'
+import type { Follower } from '../../databases/replication/follower/follower.ts'
 import { replicaOf } from '../../databases/replication/open-replication.ts'
-import { copyFolderOf } from '../../databases/replication/paths.ts'
+import { copyFolderOf, standingPathOf } from '../../databases/replication/paths.ts'
 import { type FetchProgress, rateOf } from '../../databases/replication/progress-text.ts'
 import { servedNodes } from '../../queries/routing/served-nodes.ts'
 import type { DatabaseRegistry, Unregistration } from './database-registry.ts'
@@ -55,7 +56,13 @@ export class Following {
   ): Promise<RegistryView> {
     const { registry, databases } = this.#deps
     const known = registry.get(name)
-    if (known !== undefined && known.follow === undefined)
+    const follower = (): Follower | undefined => replicaOf(databases.get(name))?.part?.follower
+    if (known !== undefined && known.follow === undefined) {
+      // A former primary follows since a handover, although its settings name a path.
+      if (follower() !== undefined && Object.keys(settings).length === 0) {
+        if (reset) follower()?.reset()
+        return registry.view(name)
+      }
       throw new MeshError(
         'ERR_DATABASE_IN_USE',
         `this node serves ${name} from ${known.path}, so it cannot follow it`,
@@ -64,6 +71,7 @@ export class Following {
           details: { database: name },
         },
       )
+    }
     const before = known === undefined ? null : entryOf(known)
     const entry = { ...before, ...settings, follow: true }
     const isSame = isDeepStrictEqual(entryOf(registry.parse(name, entry)), before)
@@ -73,7 +81,7 @@ export class Following {
       await untilDone(registry.unregister({ name, save: false, force: false }))
     }
     const view = isSame ? registry.view(name) : await registry.register({ name, entry, save })
-    if (reset) replicaOf(databases.get(name))?.part?.follower?.reset()
+    if (reset) follower()?.reset()
     return view
   }
 
@@ -139,7 +147,7 @@ export class Following {
     if (known !== undefined && known.follow === undefined)
       throw new MeshError(
         'ERR_DATABASE_IN_USE',
-        `this node does not follow ${name}, but serves it from ${known.path}`,
+        `this node has files of its own for ${name}: ${known.path}`,
         { nextStep: `To stop serving it, run rdb db:unregister ${name}. That deletes nothing.` },
       )
     const folder = copyFolderOf(dataDir, name)
@@ -152,7 +160,7 @@ export class Following {
       })
     const afterClose = async (): Promise<void> => {
       // A handover may have come in between.
-      const isKept = !deletes || (!force && fetchedCopyOf(dataDir, name)?.isPrimary === true)
+      const isKept = !deletes || (!force && existsSync(standingPathOf(folder)))
       if (!isKept) await rm(folder, { recursive: true, force: true, maxRetries: 3 })
     }
     const done = (view: RegistryView): RegistryProgress => ({
@@ -185,6 +193,7 @@ export class Following {
     const database = databases.get(name)
     const part = replicaOf(database)?.part
     if (copy.isPrimary || part?.source !== undefined) return 'this copy is its primary'
+    if (existsSync(standingPathOf(copy.folder))) return 'it still has a part in a handover'
     const { readHeldState } = await import('../../databases/replication/follower/held-state.ts')
     const held = await readHeldState(copy.folder).catch((error: unknown) => {
       if (error instanceof MeshError) return error

@@ -32,7 +32,7 @@ it('names the rule that forbids it, and goes on once it may', async () => {
   await follow()
   expect(await askLocal(two, 'shop', 'FROM items')).toBe('7')
   await expect(one.follow('shop')).rejects.toThrow('cannot follow it')
-  await expect(one.unfollow('shop')).rejects.toThrow('does not follow shop')
+  await expect(one.unfollow('shop')).rejects.toThrow('has files of its own')
   await expect(two.unfollow('../one')).rejects.toThrow('it takes a database name')
 })
 

@@ -186,7 +186,7 @@ describe('a lost access file', () => {
 })
 
 it('a backup leaves fetched files out, and a restore leaves them in place', async () => {
-  const names = ['own/source.json', 'far/state.json', 'far/slots/1/a.csv', 'moved/slots/1/b.duckdb']
+  const names = ['own/source.json', 'far/state.json', 'far/slots/1/a.csv', 'moved/primary/b.duckdb']
   for (const name of [...names, 'moved/source.json']) await put(`old/copies/${name}`)
   const view = await backUp()
   expect(view.files.filter((name) => name.startsWith('copies'))).toEqual([
@@ -195,16 +195,17 @@ it('a backup leaves fetched files out, and a restore leaves them in place', asyn
   ])
   expect(view).toMatchObject({
     unknownFiles: [],
+    outsideFiles: [at('old/copies/moved/primary/b.duckdb')],
     fetchedCopies: [
       { database: 'far', isPrimary: false },
       { database: 'moved', isPrimary: true },
     ],
   })
-  for (const name of ['moved/slots/1/b.duckdb', 'moved/source.json'])
+  for (const name of ['moved/primary/b.duckdb', 'moved/source.json'])
     await put(`new/copies/${name}`)
   const { replacedDir } = await restore(true)
   expect(await readdir(join(replacedDir ?? '', 'copies/moved'))).toEqual(['source.json'])
-  expect(await readdir(at('new/copies/moved'))).toEqual(['slots', 'source.json'])
+  expect(await readdir(at('new/copies/moved'))).toEqual(['primary', 'source.json'])
   expect(await readFile(at('new/copies/own/source.json'), 'utf8')).toContain('old/copies/own')
 })
 
