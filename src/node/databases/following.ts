@@ -116,8 +116,8 @@ export class Following {
       if (isConfirmed && problem === null && database.local?.ready === true) return
       const atMs = clock.nowMs()
       const { doneBytes = 0, totalBytes = 0 } = progress ?? {}
-      if (progress !== null && doneBytes <= (first?.doneBytes ?? Infinity))
-        first = { atMs, doneBytes }
+      // The rate counts from the first bytes, which may have been here already.
+      if (doneBytes > 0 && doneBytes < (first?.doneBytes ?? Infinity)) first = { atMs, doneBytes }
       const trouble = problem ?? (isConfirmed ? (replica.engine?.refusal() ?? null) : null)
       if (trouble === null || doneBytes > best.doneBytes) best = { atMs, doneBytes }
       const isFinal = follower.isRefusing || trouble?.code === 'ERR_FORBIDDEN'

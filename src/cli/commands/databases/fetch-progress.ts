@@ -16,7 +16,7 @@ export async function showFetching(
   node: LocalNode,
   name: string,
   context: Pick<CliContext, 'stderr' | 'nowMs'>,
-  withinMs = Infinity,
+  { withinMs = Infinity, isQuiet = false } = {},
 ): Promise<boolean> {
   const { stderr } = context
   const startedMs = context.nowMs()
@@ -26,11 +26,13 @@ export async function showFetching(
       if (progress.kind === 'served') return true
       const elapsedMs = context.nowMs() - startedMs
       if (elapsedMs > withinMs) return false
-      if (elapsedMs < nextMs) continue
+      if (isQuiet || elapsedMs < nextMs) continue
       const text = progress.totalBytes === 0 ? 'waiting for its source' : progressText(progress)
       const line = `Fetching ${name}: ${text}`
       if (stderr.isTerminal)
-        await stderr.write(Buffer.from(CLEAR_LINE + line.slice(0, stderr.columns() - 1)))
+        await stderr.write(
+          Buffer.from(CLEAR_LINE + line.slice(0, Math.max(40, stderr.columns() - 1))),
+        )
       else {
         nextMs = elapsedMs + LINE_INTERVAL_MS
         await stderr.write(`${line}\n`)

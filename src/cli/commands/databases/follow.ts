@@ -8,6 +8,7 @@ import {
   type DatabaseFields,
   ROUTING_FIELDS,
 } from '../../../node/mesh-settings/database-settings.ts'
+import type { MeshSettingsView } from '../../../node/mesh-settings/views.ts'
 import { viewCommand } from '../../command.ts'
 import { type CliContext, Exit } from '../../context.ts'
 import type { LocalNode } from '../../local-node.ts'
@@ -84,7 +85,7 @@ export function configureFollow(command: Command, context: CliContext): void {
     },
     text: (view) =>
       'settings' in view
-        ? changedSettingText(view, context.stdout)
+        ? `${changedSettingText(view, context.stdout)}${everywhereText(view)}`
         : `${followedText(view)}${savedText(view, context.stdout)}`,
     exitCode: (view) => ('settings' in view ? changedSettingExitCode(view) : 0),
   })
@@ -165,6 +166,12 @@ async function served(
     throw error
   }
   return { ...view, database: database && { ...database, ready: true } }
+}
+
+function everywhereText({ settings }: MeshSettingsView): string {
+  const hasFailed = settings[0]?.exceptions.some(({ kind }) => kind === 'failed') === true
+  const advice = hasFailed ? ' A node that cannot read the setting needs an upgrade.' : ''
+  return `The followers fetch it now: rdb db:nodes shows their copies.${advice}\n`
 }
 
 function followedText({ name, node, database }: RegistryView): string {

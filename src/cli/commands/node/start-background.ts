@@ -33,10 +33,13 @@ export async function startBackground(
   await interruptible(context, async (signal) => {
     const node = new LocalNode(context, dataDir, signal)
     await startInBackground(node, { args: argsOf(flags, { withSecrets: true }), env, cwd }, context)
-    const untilMs = context.nowMs() + FETCH_WAIT_MS
-    const fetching: string[] = []
-    for (const { name } of options.databases.filter(({ follow }) => follow !== undefined))
-      if (!(await isServedSoon(node, name, untilMs - context.nowMs(), context))) fetching.push(name)
+    const followed = options.databases.filter(({ follow }) => follow !== undefined)
+    // A terminal has one line for the progress.
+    const remarks = await Promise.all(
+      followed.map(({ name }, index) => remarkOn(node, name, index > 0, context)),
+    )
+    const fetching = followed.filter((_, index) => remarks[index] !== '').map(({ name }) => name)
+    if (fetching.length > 0) await stderr.write(remarks.join(''))
     const status = await node.ask('status')
     if (isJson) return await stdout.write(jsonText(status))
     const { name, databases, http, pid } = status
@@ -50,24 +53,19 @@ export async function startBackground(
   })
 }
 
-/** Waits a moment for a followed database. Says on stderr why it is not served, if it is not. */
-async function isServedSoon(
+/** Waits a moment for a followed database. Returns why it is not served; nothing if it is. */
+async function remarkOn(
   node: LocalNode,
   name: string,
-  withinMs: number,
+  isQuiet: boolean,
   context: CliContext,
-): Promise<boolean> {
-  const { stderr } = context
+): Promise<string> {
+  const { style } = context.stderr
   try {
-    if (await showFetching(node, name, context, withinMs)) return true
-    await stderr.write(
-      `${stderr.style('yellow', 'note:')} The node goes on fetching ${name}, and forwards its queries meanwhile. To watch that: rdb db:follow ${name}\n`,
-    )
+    if (await showFetching(node, name, context, { withinMs: FETCH_WAIT_MS, isQuiet })) return ''
+    return `${style('yellow', 'note:')} The node goes on fetching ${name}, and forwards its queries meanwhile. To watch that: rdb db:follow ${name}\n`
   } catch (error) {
     if (!(error instanceof MeshError) || node.signal.aborted) throw error
-    await stderr.write(
-      `${stderr.style('yellow', 'warning:')} ${name} is not followed: ${error.message}\n  next: ${error.nextStep}\n`,
-    )
+    return `${style('yellow', 'warning:')} ${name} is not followed: ${error.message}\n  next: ${error.nextStep}\n`
   }
-  return false
 }

@@ -327,7 +327,10 @@ export class Follower implements Publisher {
     this.#failure = { error, sinceMs: known?.sinceMs ?? clock.nowMs(), isLogged }
     if (isLogged || clock.nowMs() - this.#failure.sinceMs < LOGGED_AFTER_MS) return
     this.#failure.isLogged = true
-    log.warn({ database }, `${database} is not followed: ${error.message}. ${error.nextStep}`)
+    log.warn(
+      { database, nextStep: error.nextStep },
+      `${database} is not followed: ${error.message}`,
+    )
   }
 
   #noteSuccess(): void {
