@@ -128,7 +128,7 @@ export class BenchMesh {
    * Starts a node with databases by URL instead of a copy of the flights. `profile`: folder for a
    * CPU profile, which the node writes when it ends.
    */
-  async startWith(name, seeds, { databases = {}, profile } = {}) {
+  async startWith(name, seeds, { databases = {}, args: further = [], profile } = {}) {
     const dataDir = join(this.folder, name, '.reedbase')
     const logPath = join(this.folder, name, 'log.jsonl')
     await mkdir(dataDir, { recursive: true, mode: 0o700 })
@@ -137,6 +137,7 @@ export class BenchMesh {
       '--listen',
       '127.0.0.1:0',
       ...Object.entries(databases).flatMap(([database, url]) => ['--db', `${database}=${url}`]),
+      ...further,
       ...seeds.flatMap((seed) => ['--seed', seed]),
     ]
     const execArgv =
