@@ -1,32 +1,64 @@
 /** Hashes of blocks, of files and of whole states. */
-import { createHash, hash, subtle } from 'node:crypto'
+import { createHash, hash } from 'node:crypto'
+import { read, readSync } from 'node:fs'
 import { type FileHandle, open } from 'node:fs/promises'
+import { promisify } from 'node:util'
 import { ignoreMissing } from '../../base/files/atomic-write.ts'
 import { inParallel } from '../../base/in-parallel.ts'
 import { blockCount, blockRange, type ByteRange, type Layout } from './core/blocks.ts'
 import type { FileEntry, Files } from './core/state.ts'
 
-/** Up to this size, hashing at once is cheaper than handing the bytes to a thread. */
-const SMALL_BYTES = 32 * 1024
-const HASHED_AT_ONCE = 3
+/** Up to this size, reading at once is cheaper than handing the call to a thread. */
+const SMALL_BYTES = 64 * 1024
+const READ_AT_ONCE = 3
 
-export async function hashOf(bytes: Uint8Array): Promise<string> {
-  if (bytes.length <= SMALL_BYTES) return hash('sha256', bytes, 'base64')
-  return Buffer.from(await subtle.digest('SHA-256', bytes as Uint8Array<ArrayBuffer>)).toString(
-    'base64',
-  )
+const readInThread = promisify(read)
+
+export type OpenFile = Pick<FileHandle, 'fd'>
+
+/** A block takes 0.2 ms. A thread would spare the event loop little: Node.js copies it for that. */
+export function hashOf(bytes: Uint8Array): string {
+  return hash('sha256', bytes, 'base64')
 }
 
 /** Returns fewer bytes if the file ends earlier. */
-export async function readRange(file: FileHandle, { offset, length }: ByteRange): Promise<Buffer> {
-  const bytes = Buffer.allocUnsafe(length)
+export async function readRange(
+  { fd }: OpenFile,
+  { offset, length }: ByteRange,
+  bytes: Buffer = Buffer.allocUnsafe(length),
+): Promise<Buffer> {
   let filled = 0
   while (filled < length) {
-    const { bytesRead } = await file.read(bytes, filled, length - filled, offset + filled)
+    const { bytesRead } = await readInThread(fd, bytes, filled, length - filled, offset + filled)
     if (bytesRead === 0) break
     filled += bytesRead
   }
   return bytes.subarray(0, filled)
+}
+
+/** Like `readRange`, for bytes that were just written or read, and so are in the system's cache. */
+export async function readRecent(file: OpenFile, range: ByteRange): Promise<Buffer> {
+  if (range.length > SMALL_BYTES) return await readRange(file, range)
+  const bytes = Buffer.allocUnsafe(range.length)
+  return bytes.subarray(0, readSync(file.fd, bytes, 0, range.length, range.offset))
+}
+
+/** Reads blocks into a few buffers, which are used again: a new one costs as much as its hash. */
+export async function forEachBlock(
+  file: OpenFile,
+  indexes: Iterable<number>,
+  rangeOf: (index: number) => ByteRange,
+  onBlock: (index: number, bytes: Buffer) => void,
+): Promise<void> {
+  const free: Buffer[] = []
+  await inParallel(indexes, READ_AT_ONCE, async (index) => {
+    const range = rangeOf(index)
+    const spare = free.pop()
+    const buffer =
+      spare !== undefined && spare.length >= range.length ? spare : Buffer.allocUnsafe(range.length)
+    onBlock(index, await readRange(file, range, buffer))
+    free.push(buffer)
+  })
 }
 
 export async function withFile<T>(
@@ -58,9 +90,10 @@ export function hashFile(
   return withFile(path, 'r', async (file) => {
     const { size } = await file.stat()
     const hashes = new Array<string>(blockCount(layout, name, size))
-    await inParallel(hashes.keys(), HASHED_AT_ONCE, async (index) => {
+    const rangeOf = (index: number): ByteRange => blockRange(layout, name, size, index)
+    await forEachBlock(file, hashes.keys(), rangeOf, (index, bytes) => {
       signal.throwIfAborted()
-      hashes[index] = await hashOf(await readRange(file, blockRange(layout, name, size, index)))
+      hashes[index] = hashOf(bytes)
     })
     return { size, hashes }
   })

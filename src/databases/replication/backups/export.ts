@@ -99,7 +99,7 @@ async function localState(
         { file, index, hash, sequence, mayWait: false },
         signal,
       )
-      return bytes !== null && (await hashOf(bytes)) === hash ? bytes : null
+      return bytes !== null && hashOf(bytes) === hash ? bytes : null
     },
   }
 }

@@ -73,7 +73,7 @@ export class KeptStore {
   /** Returns null if the block is missing or damaged. */
   async readBlock(hash: string): Promise<Uint8Array | null> {
     const bytes = await readFile(this.#blockPath(nameOf(hash))).catch(ignoreMissing)
-    return bytes !== undefined && (await hashOf(bytes)) === hash ? bytes : null
+    return bytes !== undefined && hashOf(bytes) === hash ? bytes : null
   }
 
   /** Returns false if a block was gone before it could be stored. The others stay for next time. */
@@ -89,7 +89,7 @@ export class KeptStore {
         if (!blocks.has(nameOf(hash))) wanted.set(hash, { file, index })
     await inParallel([...wanted], BLOCKS_AT_ONCE, async ([hash, place]) => {
       const bytes = await read(place, hash)
-      if (bytes === null || (await hashOf(bytes)) !== hash) return
+      if (bytes === null || hashOf(bytes) !== hash) return
       await writeFileAtomically(this.#blockPath(nameOf(hash)), bytes, { mode: 'replace' })
       blocks.set(nameOf(hash), bytes.length)
       wanted.delete(hash)

@@ -11,7 +11,7 @@ import type { Stamp } from './state.ts'
 
 export const HOLD_MS = 900
 /** Each switch empties the engine's cache, so states follow no faster unless a read waits. */
-export const PACE_MS = 100
+export const PACE_MS = 200
 /** A follower that may miss writes this old gets reads only when no better copy can take them. */
 export const ORPHANED_AFTER_MS = 5_000
 const ANSWER_LATE_MS = 500

@@ -3,6 +3,10 @@
 /** Above this rate, compressing takes longer than the bytes that it saves. */
 const FAST_BYTES_A_SECOND = 40e6
 const MEASURED_BYTES = 2 * 2 ** 20
+/** A verdict of slow needs this much time, so that a cold start or a hiccup does not decide. */
+const SLOW_AFTER_MS = 500
+/** Compression hides how fast the link is. A near one is measured again after this many bytes. */
+const COMPRESSED_BYTES_MAX = 128 * 2 ** 20
 /** A link with this round trip is taken for slow until it is measured. */
 const FAR_MS = 5
 /** A block may follow a pause without waiting. */
@@ -12,6 +16,7 @@ export class TransferPace {
   readonly #limitBytes: number | null
   #freeAtMs = -Infinity
   #isSlow: boolean | null = null
+  #compressedBytes = 0
   #open = 0
   #busySinceMs = 0
   #measured = { ms: 0, bytes: 0 }
@@ -46,8 +51,15 @@ export class TransferPace {
       this.#measured.bytes += bytes
     }
     this.#busySinceMs = nowMs
+    if (wireBytes > 0 && wireBytes < bytes) this.#compressedBytes += bytes
+    if (this.#compressedBytes >= COMPRESSED_BYTES_MAX) {
+      this.#compressedBytes = 0
+      this.#isSlow = null
+    }
     if (this.#measured.bytes < MEASURED_BYTES * (this.#isSlow === null ? 1 : 16)) return
-    this.#isSlow = this.#measured.bytes < (FAST_BYTES_A_SECOND * this.#measured.ms) / 1000
+    const isSlow = this.#measured.bytes < (FAST_BYTES_A_SECOND * this.#measured.ms) / 1000
+    if (isSlow && this.#measured.ms < SLOW_AFTER_MS) return
+    this.#isSlow = isSlow
     this.#measured = { ms: 0, bytes: 0 }
   }
 

@@ -217,7 +217,7 @@ export class Slot {
     }
     const place = this.#places.get(hash)
     const bytes = place === undefined ? null : await this.read(place, hash)
-    return bytes !== null && (await hashOf(bytes)) === hash ? bytes : null
+    return bytes !== null && hashOf(bytes) === hash ? bytes : null
   }
 
   async #remove(file: string): Promise<void> {

@@ -3,9 +3,8 @@
  * grows. After a header, each entry is its length, its checksum, and a payload that begins with the
  * entry's type.
  */
-import type { FileHandle } from 'node:fs/promises'
 import { BLOCK_BYTES } from '../core/blocks.ts'
-import { readRange } from '../hashes.ts'
+import { type OpenFile, readRecent } from '../hashes.ts'
 
 export interface Commits {
   /** The end of the last whole commit; 0 without one. */
@@ -34,7 +33,7 @@ const TYPE = { blocks: 29, checkpoint: 99, commit: 100 } as const
 const ROW_TYPES: ReadonlySet<number> = new Set([10, 25, 26, 27, 28])
 
 /** Returns `known` with the commits that follow it in the first `size` bytes. */
-export async function readCommits(log: FileHandle, size: number, known: Commits): Promise<Commits> {
+export async function readCommits(log: OpenFile, size: number, known: Commits): Promise<Commits> {
   let commits = known
   let at = known.size
   let window = { offset: at, bytes: Buffer.alloc(0) as Buffer }
@@ -42,7 +41,7 @@ export async function readCommits(log: FileHandle, size: number, known: Commits)
   while (at + TYPE_AT < size) {
     if (at + TYPE_AT >= window.offset + window.bytes.length) {
       const length = Math.min(BLOCK_BYTES, size - at)
-      window = { offset: at, bytes: await readRange(log, { offset: at, length }) }
+      window = { offset: at, bytes: await readRecent(log, { offset: at, length }) }
       if (window.bytes.length < length) break
     }
     const bytes = window.bytes.subarray(at - window.offset)

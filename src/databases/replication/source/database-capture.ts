@@ -9,13 +9,12 @@
  * Small commits change only the log. For all others the engine says which blocks it has written.
  * When it cannot, the whole file is hashed.
  */
-import { realpathSync, statSync } from 'node:fs'
-import { type FileHandle, open } from 'node:fs/promises'
+import { closeSync, fdatasync, fstatSync, openSync, realpathSync, statSync } from 'node:fs'
+import { promisify } from 'node:util'
 import { background } from '../../../base/background.ts'
 import { LruMap } from '../../../base/core/lru-map.ts'
 import { errorMessage, MeshError } from '../../../base/errors.ts'
 import { ignoreMissing } from '../../../base/files/atomic-write.ts'
-import { inParallel } from '../../../base/in-parallel.ts'
 import { pause, type Timer } from '../../../base/time/clock.ts'
 import type { WrittenSince } from '../../../engines/duckdb/duckdb-options.ts'
 import {
@@ -27,7 +26,7 @@ import {
 } from '../core/blocks.ts'
 import { type BlockPlace, type FileEntry, logNameOf } from '../core/state.ts'
 import { followError } from '../follow-error.ts'
-import { hashOf, readBlock, readRange, withFile } from '../hashes.ts'
+import { forEachBlock, hashOf, type OpenFile, readBlock, readRecent } from '../hashes.ts'
 import type { Capture, CaptureDeps, Captured } from './capture.ts'
 import { type Commits, NO_COMMITS, readCommits } from './committed-log.ts'
 import { originOf } from './history-file.ts'
@@ -46,7 +45,6 @@ interface Taken {
 const HEAD = { offset: 0, length: DUCKDB_HEAD_BYTES } as const
 /** The first bit of the flags in the first header. */
 const ENCRYPTED_AT = 20
-const HASHED_AT_ONCE = 3
 /** 32 MiB at most. */
 const CACHED_BLOCKS = 128
 
@@ -108,7 +106,7 @@ export class DatabaseCapture implements Capture {
       this.#watchFor(looks)
       const files = new Map([[layout.root, file]])
       if (log !== null) files.set(this.#logName, log)
-      return { files, origin: await originOf(inode, head, log?.size ?? 0) }
+      return { files, origin: originOf(inode, head, log?.size ?? 0) }
     } catch (error) {
       if (error instanceof MeshError) throw error
       throw followError(
@@ -134,7 +132,7 @@ export class DatabaseCapture implements Capture {
     let untilMs = Infinity
     for (let attempt = 1; clock.nowMs() < untilMs; attempt++) {
       this.#realPath = realpathSync.native(path)
-      const outcome = await withFile(this.#realPath, 'r', (file) =>
+      const outcome = await withOpen(this.#realPath, (file) =>
         this.#attempt(file, attempt > FREE_ATTEMPTS),
       )
       if (typeof outcome === 'object') {
@@ -156,17 +154,17 @@ export class DatabaseCapture implements Capture {
   }
 
   async #attempt(
-    file: FileHandle,
+    file: OpenFile,
     mayHold: boolean,
   ): Promise<Taken | 'changed' | NonNullable<Commits['obstacle']>> {
-    const head = await readRange(file, HEAD)
+    const head = await readRecent(file, HEAD)
     this.#checkHead(head)
-    const log = await open(`${this.#realPath}.wal`, 'r').catch(ignoreMissing)
+    const log = openIfThere(`${this.#realPath}.wal`)
     try {
-      const { ino: inode } = await file.stat({ bigint: true })
+      const { ino: inode } = fstatSync(file.fd, { bigint: true })
       if (inode !== this.#hashedInode) this.#stale = 'all'
       this.#hashedInode = inode
-      const logStats = await log?.stat({ bigint: true })
+      const logStats = log && fstatSync(log.fd, { bigint: true })
       const logId = logStats === undefined ? null : `${logStats.ino} ${logStats.birthtimeNs}`
       const logSize = Number(logStats?.size ?? 0)
       const last =
@@ -188,37 +186,37 @@ export class DatabaseCapture implements Capture {
       if (log !== undefined && commits.size > before.size) {
         logEntry = await this.#hashLog(log, commits.size, logEntry)
         // A follower must not get a commit that a power cut can take from the source.
-        await log.datasync()
+        await promisify(fdatasync)(log.fd)
       }
 
       // The order matters: the announcement disappears only after the header is written.
       if (isListed && (await this.#isCheckpointing(commits))) return 'changed'
-      if (!head.equals(await readRange(file, HEAD))) return 'changed'
+      if (!head.equals(await readRecent(file, HEAD))) return 'changed'
       if (statSync(this.#deps.path, { bigint: true }).ino !== inode) return 'changed'
       return { inode, head, logId, commits, file: entry, log: logEntry }
     } finally {
-      await log?.close()
+      if (log !== undefined) closeSync(log.fd)
     }
   }
 
   /** Returns null if the file has changed in ways that are unknown. */
-  async #hashFile(file: FileHandle, head: Buffer, look: string): Promise<FileEntry | null> {
+  async #hashFile(file: OpenFile, head: Buffer, look: string): Promise<FileEntry | null> {
     const { layout, signal } = this.#deps
     await this.#list(this.#isHolding ? HOLD_MS : 0)
-    const { size } = await file.stat()
+    const { size } = fstatSync(file.fd)
     const count = blockCount(layout, layout.root, size)
     const [stale, old] = [this.#stale, this.#hashes]
-    const hashes = [await this.#keep(head), ...old.slice(1, count)]
+    const hashes = [this.#keep(head), ...old.slice(1, count)]
     // The length of the last block changes with that of the file.
     const indexes = Array.from({ length: count - 1 }, (_, index) => index + 1).filter(
       (index) => stale === 'all' || stale.has(index) || index >= hashes.length - 1,
     )
-    await inParallel(indexes, HASHED_AT_ONCE, async (index) => {
+    const rangeOf = (index: number): ByteRange => blockRange(layout, layout.root, size, index)
+    await forEachBlock(file, indexes, rangeOf, (index, bytes) => {
       signal.throwIfAborted()
-      const bytes = await readRange(file, blockRange(layout, layout.root, size, index))
-      const hash = await hashOf(bytes)
-      if (old.length > 0 && (stale !== 'all' || hash !== old[index])) this.#cache.set(hash, bytes)
-      hashes[index] = hash
+      const hash = (hashes[index] = hashOf(bytes))
+      const isInFlux = stale === 'all' ? hash !== old[index] : stale.has(index)
+      if (old.length > 0 && isInFlux) this.#cache.set(hash, Buffer.from(bytes))
     })
     this.#hashes = hashes
     this.#stale = new Set()
@@ -226,18 +224,18 @@ export class DatabaseCapture implements Capture {
     return this.#listed !== null || lookOf(this.#realPath) === look ? { size, hashes } : null
   }
 
-  async #hashLog(log: FileHandle, size: number, old: FileEntry | null): Promise<FileEntry> {
+  async #hashLog(log: OpenFile, size: number, old: FileEntry | null): Promise<FileEntry> {
     const { layout } = this.#deps
     const hashes = old?.hashes.slice(0, blockAt(layout, this.#logName, old.size)) ?? []
     while (hashes.length < blockCount(layout, this.#logName, size)) {
       const range = blockRange(layout, this.#logName, size, hashes.length)
-      hashes.push(await this.#keep(await readRange(log, range)))
+      hashes.push(this.#keep(await readRecent(log, range)))
     }
     return { size, hashes }
   }
 
-  async #keep(bytes: Buffer): Promise<string> {
-    const hash = await hashOf(bytes)
+  #keep(bytes: Buffer): string {
+    const hash = hashOf(bytes)
     this.#cache.set(hash, bytes)
     return hash
   }
@@ -246,8 +244,8 @@ export class DatabaseCapture implements Capture {
   async #isCheckpointing(commits: Commits): Promise<boolean> {
     // Without a log nothing announces it. The engine answers once such a checkpoint has ended.
     if (commits.size === 0) await this.#list(this.#isHolding ? HOLD_MS : 0)
-    const later = await withFile(`${this.#realPath}.wal`, 'r', async (log) =>
-      readCommits(log, (await log.stat()).size, commits),
+    const later = await withOpen(`${this.#realPath}.wal`, (log) =>
+      readCommits(log, fstatSync(log.fd).size, commits),
     ).catch(ignoreMissing)
     return (later?.obstacle ?? null) !== null
   }
@@ -335,6 +333,25 @@ export class DatabaseCapture implements Capture {
         `${database} cannot be followed: ${path} is encrypted, and nodes have no key to read it`,
         'Copy its tables into a file without encryption (COPY FROM DATABASE), and serve that.',
       )
+  }
+}
+
+/** Small calls are synchronous here: threads would take more CPU than the commit that is captured. */
+async function withOpen<T>(path: string, work: (file: OpenFile) => Promise<T>): Promise<T> {
+  const fd = openSync(path, 'r')
+  try {
+    return await work({ fd })
+  } finally {
+    closeSync(fd)
+  }
+}
+
+function openIfThere(path: string): OpenFile | undefined {
+  try {
+    return { fd: openSync(path, 'r') }
+  } catch (error) {
+    ignoreMissing(error)
+    return undefined
   }
 }
 

@@ -111,8 +111,8 @@ export class FolderCapture implements Capture {
     const range = blockRange(layout, name, entry.size, index)
     const bytes = await this.read(name, range)
     const end = (bytes?.lastIndexOf(0x0a) ?? -1) + 1
-    if (bytes === null || end === 0 || (await hashOf(bytes)) !== entry.hashes[index]) return last
-    const hashes = [...entry.hashes.slice(0, index), await hashOf(bytes.subarray(0, end))]
+    if (bytes === null || end === 0 || hashOf(bytes) !== entry.hashes[index]) return last
+    const hashes = [...entry.hashes.slice(0, index), hashOf(bytes.subarray(0, end))]
     return { size: range.offset + end, hashes }
   }
 

@@ -40,12 +40,12 @@ export async function writeHistory(folder: string, history: History): Promise<vo
 }
 
 /** @param head the three headers of a DuckDB file */
-export async function originOf(inode: bigint, head: Buffer, logBytes: number): Promise<Origin> {
+export function originOf(inode: bigint, head: Buffer, logBytes: number): Origin {
   const numbers = CHECKPOINT_NUMBER_OFFSETS.map((offset) =>
     head.length < DUCKDB_HEAD_BYTES ? 0 : Number(BigInt.asUintN(52, head.readBigUInt64LE(offset))),
   )
   const mark = { checkpoints: Math.max(...numbers), logBytes }
-  return { inode: String(inode), head: await hashOf(head), mark }
+  return { inode: String(inode), head: hashOf(head), mark }
 }
 
 /** Reads where a DuckDB file stands while no engine writes it. */
@@ -53,6 +53,6 @@ export function readOrigin(path: string): Promise<Origin> {
   return withFile(path, 'r', async (file) => {
     const head = await readRange(file, { offset: 0, length: DUCKDB_HEAD_BYTES })
     const log = await stat(`${await realpath(path)}.wal`).catch(ignoreMissing)
-    return await originOf((await file.stat({ bigint: true })).ino, head, log?.size ?? 0)
+    return originOf((await file.stat({ bigint: true })).ino, head, log?.size ?? 0)
   })
 }

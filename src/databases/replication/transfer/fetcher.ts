@@ -112,7 +112,7 @@ export class Fetcher {
       if (fetched === null) return null
       wireBytes = fetched.wireBytes
       const bytes = start === null ? fetched.bytes : Buffer.concat([start, fetched.bytes])
-      return bytes.length === length && (await hashOf(bytes)) === hash ? bytes : null
+      return bytes.length === length && hashOf(bytes) === hash ? bytes : null
     } finally {
       this.#pace.handleAnswer(clock.nowMs(), length - from, wireBytes)
     }

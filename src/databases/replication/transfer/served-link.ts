@@ -111,8 +111,9 @@ export class ServedLink {
       const { state, relation, freshMs } = await copy.answerState(request, this.signal)
       const { stamp, description, files, digest } = state
       for (const changes of inFrames(changesBetween(this.#sent?.files ?? NO_FILES, files))) {
-        copy.traffic.sentBytes += this.#send({ id, type: 'changes', changes })
+        // The last changes and the answer share a send.
         await this.#writer.flushed()
+        copy.traffic.sentBytes += this.#send({ id, type: 'changes', changes })
       }
       const described = description === this.#sent?.description ? {} : { description }
       const answer = { id, type: 'state', stamp, digest, relation, freshMs, ...described } as const

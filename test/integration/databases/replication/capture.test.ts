@@ -58,7 +58,7 @@ describe('the capture of a DuckDB file', () => {
       for (const [index, hash] of hashes.entries()) {
         const range = blockRange(layout, file, size, index)
         const bytes = capture.cached(hash) ?? (await capture.read(file, range))
-        if (bytes === null || (await hashOf(bytes)) !== hash) return null
+        if (bytes === null || hashOf(bytes) !== hash) return null
         blocks.push(bytes)
       }
       await writeFile(join(copy, file), blocks)

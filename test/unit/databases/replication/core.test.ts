@@ -129,6 +129,22 @@ describe('the pace of a transfer', () => {
     expect(nowMs).toBe(9_800)
     expect(pace.mayCompress(0)).toBe(true)
   })
+
+  it('compresses on a slow link, but neither after a hiccup nor for ever', () => {
+    const pace = new TransferPace(null)
+    let nowMs = 0
+    const fetch = (blocks: number, eachMs: number, wireBytes = BLOCK_BYTES): boolean => {
+      for (let block = 0; block < blocks; block++) {
+        pace.handleRequest(nowMs, BLOCK_BYTES)
+        pace.handleAnswer((nowMs += eachMs), BLOCK_BYTES, wireBytes)
+      }
+      return pace.mayCompress(0)
+    }
+    expect(fetch(10, 20)).toBe(false)
+    expect(fetch(20, 20)).toBe(true)
+    expect(fetch(511, 5, BLOCK_BYTES / 2)).toBe(true)
+    expect(fetch(1, 5, BLOCK_BYTES / 2)).toBe(false)
+  })
 })
 
 describe('kept states', () => {
