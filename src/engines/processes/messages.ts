@@ -43,7 +43,8 @@ export interface EngineCommands {
     readonly takes: { readonly database: string; readonly holdMs: number }
     readonly gives: WrittenSince | null
   }
-  checkpoint: { readonly takes: { readonly database: string }; readonly gives: boolean }
+  /** Checkpoints an open database, and gives whether it could. */
+  flush: { readonly takes: { readonly database: string }; readonly gives: boolean }
   version: { readonly takes: { readonly database: string }; readonly gives: string | null }
   tables: {
     readonly takes: { readonly database: string }

@@ -252,12 +252,12 @@ export class RemoteEngine implements QueryEngine {
 
   /** Returns whether the log is now in the file. */
   checkpoint(): Promise<boolean> {
-    return this.#ask('checkpoint', { database: this.database })
+    return this.#ask('flush', { database: this.database })
   }
 
   /** Does not keep an idle database open. */
   async checkpointIfOpen(): Promise<void> {
-    await this.#askIfOpen((process) => process.ask('checkpoint', { database: this.database }))
+    await this.#askIfOpen((process) => process.ask('flush', { database: this.database }))
   }
 
   async close(): Promise<void> {

@@ -74,7 +74,7 @@ export class HostedDatabases {
       await this.#closing.get(database)
       return (await (await this.#engines.get(database))?.writtenBlocks?.(holdMs)) ?? null
     },
-    checkpoint: async ({ database }) =>
+    flush: async ({ database }) =>
       (await (await this.#engines.get(database))?.checkpoint?.()) ?? false,
     version: async ({ database }) => await (await this.engine(database)).dataVersion(),
     tables: async ({ database }) => (await (await this.engine(database)).tables?.()) ?? [],
