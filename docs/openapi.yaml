@@ -1393,6 +1393,7 @@ components:
                   engine: { type: string },
                   ready: { type: boolean },
                   lagMs: { type: [number, 'null'] },
+                  replication: { $ref: '#/components/schemas/Replication' },
                   problem:
                     {
                       description: 'Why the copy does not answer, or has old data.',
@@ -1665,6 +1666,44 @@ components:
               latencyMs: { type: [number, 'null'] }
               lastCheckWallMs: { type: [number, 'null'] }
               timedOut: { type: boolean, description: The last check got no answer. }
+              replication: { $ref: '#/components/schemas/Replication' }
+    Replication:
+      description: A source or a follower. Absent for other copies, and if its node does not answer.
+      type: object
+      required:
+        [
+          part,
+          activity,
+          identity,
+          epoch,
+          sequence,
+          lagMs,
+          progress,
+          sentBytes,
+          receivedBytes,
+          diskBytes,
+          problem,
+        ]
+      properties:
+        part: { enum: [source, follower] }
+        activity:
+          { enum: [serving, unused, checking, fetching, following, stuck, refusing, mending] }
+        identity: { type: [string, 'null'] }
+        epoch: { type: [integer, 'null'] }
+        sequence: { type: [integer, 'null'] }
+        lagMs: { type: [number, 'null'] }
+        progress:
+          description: Null unless a state is being put together.
+          type: [object, 'null']
+          required: [doneBytes, totalBytes]
+          properties: { doneBytes: { type: integer }, totalBytes: { type: integer } }
+        sentBytes: { type: integer }
+        receivedBytes: { type: integer }
+        diskBytes: { type: [integer, 'null'] }
+        problem:
+          type: [object, 'null']
+          required: [reason, nextStep]
+          properties: { reason: { type: string }, nextStep: { type: string } }
     PeerLatencies:
       type: object
       required: [peers]

@@ -154,6 +154,23 @@ groups:
         for: 10m
         labels: { severity: warning, rule: copies }
         annotations: { summary: 'Copies of {{ $labels.database }} differ in {{ $value }} tables' }
+      - alert: ReedbaseFollowerStuck
+        expr: sum without (activity, part) (reedbase_copy_state{activity=~"stuck|refusing"}) > 0
+        for: 1m
+        labels: { severity: critical, rule: followerStuck }
+        annotations:
+          {
+            summary: 'The follower of {{ $labels.database }} on {{ $labels.instance }} is stuck',
+            remedy: 'rdb db:nodes has the reason and the next step.',
+          }
+      - alert: ReedbaseFollowerBehind
+        expr:
+          reedbase_database_replication_lag_seconds * ignoring (activity, part)
+          reedbase_copy_state{activity="following"} > 60
+        for: 5m
+        labels: { severity: warning, rule: followerLag }
+        annotations:
+          { summary: '{{ $labels.database }} on {{ $labels.instance }} is {{ $value }} s behind' }
       - alert: ReedbaseSecondPrimary
         expr:
           max without (instance, severity) (reedbase_alert_active{rule="primaries", drill="false"})

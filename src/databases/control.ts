@@ -1,16 +1,18 @@
-/** Control methods of `rdb db:tables` and `rdb db:promote`. */
+/** Control methods of `rdb db:tables`, `rdb db:verify` and `rdb db:promote`. */
 import { nameOf } from '../base/control/fields.ts'
 import { method } from '../base/control/methods.ts'
 import type { QueryEngine } from '../engines/engine.ts'
 import { tableReports } from './copies/table-reports.ts'
 import type { DatabaseViews } from './database-views.ts'
 import type { Databases } from './databases.ts'
+import type { CopyWatch } from './replication/watch/open-watch.ts'
 import type { NodesView } from './views.ts'
 
 export interface Deps {
   readonly engines: { readonly engines: ReadonlyMap<string, QueryEngine> }
   readonly databases: Pick<Databases, 'get'>
   readonly databaseViews: Pick<DatabaseViews, 'differences'>
+  readonly copyWatch: Pick<CopyWatch, 'verify'>
   readonly memberViews: { self(): { readonly name: string } }
   /** @throws MeshError ERR_DATABASE_UNKNOWN */
   readonly servedNodes: (database: string) => NodesView
@@ -31,6 +33,12 @@ export const databaseMethods = {
         differences: () => databaseViews.differences(),
         self: () => memberViews.self(),
       }),
+  ),
+  /** Compares all copies. Streams the progress, which ends with `done`. */
+  'database-verify': method(
+    { database: databaseName },
+    ({ copyWatch, servedNodes }: Deps, { database }, signal) =>
+      copyWatch.verify(servedNodes(database).database, signal),
   ),
   /** Lets the local server take the writes of a database. */
   'database-promote': method(

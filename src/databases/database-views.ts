@@ -5,10 +5,13 @@ import type { LatencyPlane } from '../mesh/latency/open-latency.ts'
 import type { Assessment } from '../mesh/latency/peer-health.ts'
 import type { LoadPlane } from '../mesh/load/open-load.ts'
 import type { MemberViews } from '../mesh/member-views.ts'
+import type { DatabaseOffer } from '../mesh/membership/core/types.ts'
 import type { MembershipPlane } from '../mesh/membership/open-membership.ts'
 import { differenceView } from './copies/difference-views.ts'
 import type { Database, RemoteCopy } from './database.ts'
 import type { Databases } from './databases.ts'
+import { partOf } from './replication/core/part.ts'
+import { replicationView } from './replication/watch/copy-status.ts'
 import type {
   CopyProblemView,
   LocalCopyView,
@@ -34,6 +37,10 @@ export interface DatabaseViewsDeps {
 const orphaned = {
   status: 'degraded',
   reason: 'its replica has lost the primary, so that its data are old',
+} as const
+const behind = {
+  status: 'degraded',
+  reason: 'its copy does not keep up with its source, so that its data may be old',
 } as const
 const notReady = { status: 'unhealthy', reason: 'its copy is not ready' } as const
 
@@ -100,13 +107,15 @@ export class DatabaseViews {
       const { role, ready, engine } = local
       const isRefused = database.refusedPrimaries().some(({ peerId }) => peerId === self)
       const problem = isRefused ? null : copyProblem(engine)
+      const replication = replicationView(database, self)
       return {
         name,
         role,
         engine: engine.kind,
         ready,
-        lagMs: shownLagMs(role, local.lagMs),
+        lagMs: shownLagMs(database.offer, local.lagMs),
         problem,
+        ...(replication === null ? {} : { replication }),
       }
     })
   }
@@ -115,9 +124,10 @@ export class DatabaseViews {
   refusedPrimaries(): RefusedPrimaryView[] {
     const { databases, membership } = this.#deps
     return databases.all().flatMap((database) =>
-      database.refusedPrimaries().map(({ peerId, reason, nextStep }) => ({
+      database.refusedPrimaries().map(({ peerId, isSource, reason, nextStep }) => ({
         database: database.name,
         node: membership.nameOf(peerId),
+        ...(isSource === true && { isSource }),
         reason,
         nextStep,
       })),
@@ -126,14 +136,15 @@ export class DatabaseViews {
 
   #copyView(
     database: Database,
-    { peerId, role, engine }: Pick<DatabaseCopyView, 'peerId' | 'role' | 'engine'>,
+    offer: DatabaseOffer & { readonly peerId: string },
   ): DatabaseCopyView {
+    const { peerId, role, engine } = offer
     const { membership, load } = this.#deps
     const isLocal = peerId === membership.members.self.record.peerId
     const reportedMs = isLocal
       ? database.local?.lagMs
       : load.peers.get(peerId)?.lagsMs[database.name]
-    const lagMs = shownLagMs(role, reportedMs ?? null)
+    const lagMs = shownLagMs(offer, reportedMs ?? null)
     return {
       peerId,
       node: membership.nameOf(peerId),
@@ -158,7 +169,7 @@ export class DatabaseViews {
     const self = memberViews.self()
     const { overloaded, reason } = load.monitor.loadFor(database.name)
     const assessed: Assessment = local.ready
-      ? (serverProblem(database, self.peerId, local.isOrphaned) ?? {
+      ? (serverProblem(database, self.peerId, database.offer) ?? {
           status: overloaded ? 'degraded' : 'healthy',
           reason,
         })
@@ -169,7 +180,7 @@ export class DatabaseViews {
         type: 'local',
         state: membership.members.selfState,
         role: local.role,
-        lagMs: shownLagMs(local.role, local.lagMs),
+        lagMs: shownLagMs(database.offer, local.lagMs),
         ...memberViews.localLoad(),
         status: assessed.status,
         statusReason: assessed.reason,
@@ -193,7 +204,7 @@ export class DatabaseViews {
       assessed.status === 'unhealthy'
         ? assessed
         : ready
-          ? (serverProblem(database, peerId, offer.server?.isOrphaned === true) ?? assessed)
+          ? (serverProblem(database, peerId, offer) ?? assessed)
           : notReady
     return {
       name: membership.nameOf(peerId),
@@ -203,7 +214,7 @@ export class DatabaseViews {
       status,
       statusReason: reason,
       role: offer.role,
-      lagMs: shownLagMs(offer.role, lagMs),
+      lagMs: shownLagMs(offer, lagMs),
       cpuPercent: load?.cpuPercent ?? null,
       memoryPercent: load?.memoryPercent ?? null,
       inFlight: load?.inFlight ?? null,
@@ -217,16 +228,25 @@ export class DatabaseViews {
 }
 
 /** Assesses a refused primary or an orphaned replica as degraded; null for other servers. */
-function serverProblem(database: Database, peerId: string, isOrphaned: boolean): Assessment | null {
+function serverProblem(
+  database: Database,
+  peerId: string,
+  offer: DatabaseOffer | null,
+): Assessment | null {
   const refused = database.refusedPrimary(peerId)
-  if (refused === null) return isOrphaned ? orphaned : null
-  const reason = `its server is a second primary and gets no writes: ${refused.reason}`
-  return { status: 'degraded', reason }
+  if (refused === null)
+    return offer?.server?.isOrphaned !== true ? null : partOf(offer) === 'plain' ? orphaned : behind
+  const what =
+    refused.isSource === true
+      ? 'its copy is a second source, which the mesh does not use'
+      : 'its server is a second primary and gets no writes'
+  return { status: 'degraded', reason: `${what}: ${refused.reason}` }
 }
 
-/** Rounds the lag. A primary follows no other copy, so its lag is null. */
-function shownLagMs(role: string, lagMs: number | null): number | null {
-  return role === 'primary' || lagMs === null ? null : Math.round(lagMs)
+/** Rounds the lag. A primary or a source follows no other copy, so its lag is null. */
+function shownLagMs(offer: DatabaseOffer | null, lagMs: number | null): number | null {
+  const isFirst = offer !== null && (offer.role === 'primary' || partOf(offer) === 'source')
+  return isFirst || lagMs === null ? null : Math.round(lagMs)
 }
 
 /** Says what is wrong with a copy; null if it is healthy or its engine gives no reason. */

@@ -26,6 +26,7 @@ import type { RouteHints } from '../sql/hints.ts'
 import { TableComparison } from './copies/table-comparison.ts'
 import { awaitWrite } from './local/await-write.ts'
 import { LocalCopy } from './local/local-copy.ts'
+import { partOf } from './replication/core/part.ts'
 import type { PrimaryMemory } from './writer/core/primary-choice.ts'
 import type { RefusedPrimary } from './writer/refused-primary.ts'
 import { WaitingWrites } from './writer/waiting-writes.ts'
@@ -118,7 +119,10 @@ export class Database {
     })
     this.#tables = new TableComparison({
       ...shared,
-      engine: () => (this.#local?.isPrivate === false ? this.#local.engine : null),
+      engine: () => {
+        const { offer } = this
+        return offer === null || partOf(offer) === 'follower' ? null : (this.#local?.engine ?? null)
+      },
     })
   }
 
@@ -435,6 +439,8 @@ export class Database {
     this.#reached.delete(record.peerId)
     if (offer === null) return this.#holders.delete(record.peerId) && this.handleGone(record.peerId)
     this.#holders.add(record.peerId)
+    // A follower reports no tables, so those of a copy that it has replaced would stay.
+    if (partOf(offer) === 'follower') this.#tables.forget(record.peerId)
     this.#writer.checkRivals(record, offer)
     return this.#writer.handleOffer(record, offer)
   }

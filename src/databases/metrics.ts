@@ -1,11 +1,31 @@
 /** Metrics of the copies of databases on this node. */
-import { type Counted, counted, gaugeBy, type Metrics } from '../base/metrics/definition.ts'
+import {
+  type Counted,
+  counted,
+  counterBy,
+  gaugeBy,
+  type Metrics,
+  type Series,
+} from '../base/metrics/definition.ts'
 import { DATABASE_LABEL, LABELLED_DATABASES_MAX } from './database-labels.ts'
-import type { LocalCopyView, TableDifferenceView } from './views.ts'
+import type { LocalCopyView, ReplicationView, TableDifferenceView } from './views.ts'
 
 interface DatabasesSnapshot extends Counted {
   readonly databases: readonly LocalCopyView[]
   readonly differences: readonly TableDifferenceView[]
+}
+
+/** Returns a series for each source and follower for which `read` has a value. */
+function ofCopies(
+  read: (copy: ReplicationView) => number | null,
+  labelsOf: (copy: ReplicationView) => Series[0] = () => ({}),
+): (snapshot: DatabasesSnapshot) => Series[] {
+  return ({ databases }) =>
+    databases.slice(0, LABELLED_DATABASES_MAX).flatMap(({ name, replication }): Series[] => {
+      if (replication === undefined) return []
+      const value = read(replication)
+      return value === null ? [] : [[{ database: name, ...labelsOf(replication) }, value]]
+    })
 }
 
 export const databaseMetrics: Metrics<DatabasesSnapshot> = [
@@ -25,7 +45,7 @@ export const databaseMetrics: Metrics<DatabasesSnapshot> = [
   gaugeBy(
     'database_replication_lag_seconds',
     ['database'],
-    `Lag of this node's replica behind its primary; absent if unknown. ${DATABASE_LABEL}`,
+    `Lag of this node's replica or follower behind its primary or source; absent if unknown. ${DATABASE_LABEL}`,
     ({ databases }) =>
       databases
         .slice(0, LABELLED_DATABASES_MAX)
@@ -47,6 +67,53 @@ export const databaseMetrics: Metrics<DatabasesSnapshot> = [
               differences.filter(({ database }) => database === name).length,
             ] as const,
         ),
+  ),
+  gaugeBy(
+    'copy_state',
+    ['database', 'part', 'activity'],
+    `Always 1, for each source and follower on this node. ${DATABASE_LABEL} part: source or follower. activity: serving, unused, checking, fetching, following, stuck, refusing or mending.`,
+    ofCopies(
+      () => 1,
+      ({ part, activity }) => ({ part, activity }),
+    ),
+    'state',
+  ),
+  gaugeBy(
+    'copy_sequence',
+    ['database'],
+    `Number of the state that a follower serves, or that a source took last. ${DATABASE_LABEL}`,
+    ofCopies(({ sequence }) => sequence),
+  ),
+  gaugeBy(
+    'copy_missing_bytes',
+    ['database'],
+    `Bytes that a follower lacks of the state that it is putting together. ${DATABASE_LABEL}`,
+    ofCopies(({ part, progress }) =>
+      part === 'source' ? null : (progress?.totalBytes ?? 0) - (progress?.doneBytes ?? 0),
+    ),
+  ),
+  gaugeBy(
+    'copy_disk_bytes',
+    ['database'],
+    `Size of the files of a source, or of a follower with its spare and kept states. ${DATABASE_LABEL}`,
+    ofCopies(({ diskBytes }) => diskBytes),
+  ),
+  counterBy(
+    'copy_sent_bytes',
+    ['database'],
+    `Bytes sent to followers, after compression. ${DATABASE_LABEL}`,
+    ofCopies(({ sentBytes }) => sentBytes),
+  ),
+  counterBy(
+    'copy_received_bytes',
+    ['database'],
+    `Bytes fetched from other copies, after compression. ${DATABASE_LABEL}`,
+    ofCopies(({ receivedBytes }) => receivedBytes),
+  ),
+  counted(
+    'copy_messages_dropped',
+    'copiesDropped',
+    'Malformed messages of peers about copies, which were dropped.',
   ),
   counted(
     'queries_waited_for_restart',

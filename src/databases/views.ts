@@ -7,6 +7,78 @@ export interface CopyProblemView {
   readonly nextStep: string
 }
 
+export const COPY_ACTIVITIES = [
+  /** A source that may be followed. */
+  'serving',
+  /** A second source, which the mesh does not use. */
+  'unused',
+  /** A follower that hashes its files after a start. */
+  'checking',
+  /** A follower without a first state. */
+  'fetching',
+  'following',
+  /** A follower with a problem that lasts, and no progress. */
+  'stuck',
+  /** A follower that keeps its data, because those of its source do not come from them. */
+  'refusing',
+  /** A follower that serves nothing, because its files are damaged. */
+  'mending',
+] as const
+
+/** A copy of a DuckDB file or of data files that follows another, or is followed. */
+export interface ReplicationView {
+  readonly part: 'source' | 'follower'
+  readonly activity: (typeof COPY_ACTIVITIES)[number]
+  /** Null, like `epoch` and `sequence`, for a follower that serves no state. */
+  readonly identity: string | null
+  readonly epoch: number | null
+  /** The served state; for a source, the last that a follower has asked for. */
+  readonly sequence: number | null
+  /** Null for a source, and if unknown. */
+  readonly lagMs: number | null
+  /** Null unless a state is being put together. */
+  readonly progress: { readonly doneBytes: number; readonly totalBytes: number } | null
+  /** Since the copy was opened, after compression. */
+  readonly sentBytes: number
+  readonly receivedBytes: number
+  /** Null for a source that has taken no state since its start. */
+  readonly diskBytes: number | null
+  readonly problem: CopyProblemView | null
+}
+
+/** A row of the table `copies`. */
+export interface ReplicatedCopyView extends ReplicationView {
+  readonly database: string
+  readonly node: string
+  readonly peerId: string
+}
+
+/** The outcome of `rdb db:verify`. */
+export interface VerificationView {
+  readonly database: string
+  readonly hasDifferences: boolean
+  /** Whether every copy was compared. */
+  readonly isComplete: boolean
+  readonly copies: readonly VerifiedCopyView[]
+}
+
+export interface VerifiedCopyView {
+  readonly node: string
+  readonly peerId: string
+  readonly part: 'source' | 'follower' | 'plain'
+  /** `reference`: the others are compared with it. `damaged`: its files are not its own state. */
+  readonly verdict: 'reference' | 'equal' | 'differs' | 'damaged' | 'not-compared' | 'unreachable'
+  readonly sequence: number | null
+  readonly digest: string | null
+  readonly hashedBytes: number
+  /** Null if the verdict says it all. */
+  readonly note: string | null
+}
+
+export type VerificationProgress =
+  | { readonly kind: 'hashing'; readonly doneBytes: number; readonly totalBytes: number }
+  | { readonly kind: 'done'; readonly view: VerificationView }
+
 /** A copy on this node, as its status shows it. */
 export interface LocalCopyView {
   readonly name: string
@@ -17,12 +89,16 @@ export interface LocalCopyView {
   readonly lagMs: number | null
   /** Why the copy does not answer, or has old data; null if all is well. Older nodes omit it. */
   readonly problem?: CopyProblemView | null
+  /** Absent unless the copy is a source or a follower. */
+  readonly replication?: ReplicationView
 }
 
 export interface RefusedPrimaryView {
   readonly database: string
   /** Name of the node beside the server. */
   readonly node: string
+  /** True for a source of followers; absent for a PostgreSQL server. */
+  readonly isSource?: true
   readonly reason: string
   readonly nextStep: string
 }
@@ -97,4 +173,6 @@ export interface NodeView {
   readonly lastCheckWallMs: number | null
   /** Whether the last check of the peer got no answer. Older nodes omit it. */
   readonly timedOut?: boolean
+  /** Absent unless the copy is a source or a follower, and its node has answered lately. */
+  readonly replication?: ReplicationView
 }

@@ -11,7 +11,7 @@ import type { LeaseView } from '../coordination/coordination.ts'
 import type { QueryResponse } from '../query-protocol/types.ts'
 import type { QueryRequest } from '../query-protocol/wire/types.ts'
 import type { EngineProcesses } from '../engines/processes/engine-processes.ts'
-import type { DatabaseView, TableDifferenceView } from '../databases/views.ts'
+import type { DatabaseView, ReplicatedCopyView, TableDifferenceView } from '../databases/views.ts'
 import type { QuerySum } from '../queries/log/relayed-queries.ts'
 import type { QueryRecord, SlowQueryView } from '../queries/log/views.ts'
 import type { EventView } from './events/views.ts'
@@ -52,6 +52,8 @@ export interface NodeInspection extends Configured<
   databases(): DatabaseView[]
   /** Tables that are not the same in all copies of a database. */
   differences(): TableDifferenceView[]
+  /** Asks the members for the state of their sources and followers. Never rejects. */
+  copies(): Promise<readonly ReplicatedCopyView[]>
   /** Returns all leases of the mesh; none without a quorum. */
   leases(): Promise<readonly LeaseView[]>
   /** The load that this node reports, which a fire drill sets. */

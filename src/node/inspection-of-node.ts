@@ -100,6 +100,7 @@ function inspectMesh({
   latency: { distances, peers: latencies, service: latencyService },
   memberViews,
   databaseViews,
+  copyWatch,
   serverLinks,
   postgresClients,
   advisoryLocks,
@@ -135,7 +136,8 @@ function inspectMesh({
     settings: control.meshSettings.service,
     databases: () => databaseViews.databasesView(control.registry.list()),
     differences: () => databaseViews.differences(),
-    nodes: (database) => servedNodes(databaseViews, database),
+    copies: () => copyWatch.copies(),
+    nodes: (database) => copyWatch.describe(servedNodes(databaseViews, database)),
     latency: (database, hours) => latencyService.view(servedNodes(databaseViews, database), hours),
     restoreLatency: (minutes) => {
       latencyService.restore(minutes)

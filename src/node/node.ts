@@ -22,6 +22,7 @@ import { openLatency } from '../mesh/latency/open-latency.ts'
 import { MemberViews } from '../mesh/member-views.ts'
 import { openDatabases } from '../databases/open-databases.ts'
 import { openReplication } from '../databases/replication/open-replication.ts'
+import { openCopyWatch } from '../databases/replication/watch/open-watch.ts'
 import { DatabaseViews } from '../databases/database-views.ts'
 import { openRouting } from '../queries/routing/open-routing.ts'
 import { NO_PLUGINS, type NodePlugins } from './plugins.ts'
@@ -83,9 +84,11 @@ export async function startNode(given: NodeOptions, deps: StartDeps): Promise<In
     closers.keep('coordination', coordination)
     const databases = closers.keep('databases', await openDatabases({ ...mesh, engines }))
     const replication = closers.keep('replication', await openReplication({ ...mesh, databases }))
+    const copyWatch = await openCopyWatch({ ...mesh, databases, replication })
+    closers.keep('watch of copies', copyWatch)
     const databaseViews = new DatabaseViews({ ...mesh, databases })
     const routing = closers.keep('routing', await openRouting({ ...mesh, databases }))
-    const routed = { ...mesh, engines, databases, databaseViews, routing }
+    const routed = { ...mesh, engines, databases, databaseViews, copyWatch, routing }
     const queries = closers.keep('queries', await openQueries({ ...routed, ...measurements }))
     const serverLinks = await openServerLinks({ ...routed, queries })
     closers.keep('server links', serverLinks)

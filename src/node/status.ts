@@ -19,6 +19,7 @@ import { flattenCounters } from '../base/metrics/counters.ts'
 import type { UsersPlane } from '../servers/access/users/open-users.ts'
 import type { ServerLinksPlane } from '../servers/postgres/links/open-server-links.ts'
 import type { DatabaseViews } from '../databases/database-views.ts'
+import type { CopyWatch } from '../databases/replication/watch/open-watch.ts'
 
 export interface StatusDeps extends NodeContext {
   readonly engines: Engines
@@ -28,6 +29,7 @@ export interface StatusDeps extends NodeContext {
   readonly memberViews: MemberViews
   readonly databases: Databases
   readonly databaseViews: DatabaseViews
+  readonly copyWatch: CopyWatch
   readonly routing: RoutingPlane
   readonly users: UsersPlane
   readonly coordination: CoordinationPlane
@@ -54,6 +56,7 @@ export function nodeStatus(
     latency,
     memberViews,
     databaseViews,
+    copyWatch,
     coordination,
     messages,
     routing,
@@ -101,6 +104,7 @@ export function nodeStatus(
       ...latency.counters(),
       ...routing.counters(),
       ...queries.counters(),
+      copies: copyWatch.counters(),
       serverLinks: serverLinks.counters(),
       coordination: coordination.counters(),
       messages: messages.counters(),

@@ -138,6 +138,11 @@ export const commandGroups: Readonly<Record<string, readonly CommandEntry[]>> = 
       load: async () => (await import('./databases/nodes.ts')).configureNodes,
     },
     {
+      name: 'db:verify',
+      summary: 'compare all copies of a database by their hashes',
+      load: async () => (await import('./databases/verify.ts')).configureVerify,
+    },
+    {
       name: 'db:latency',
       summary: 'show current and past round trips to the nodes of a database',
       load: async () => (await import('./databases/latency.ts')).configureLatency,

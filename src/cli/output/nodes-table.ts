@@ -4,6 +4,7 @@ import type { NodesView } from '../../databases/views.ts'
 import type { CliContext } from '../context.ts'
 import { counted, formatAge, formatLatency, formatPercent, formatShare } from './format.ts'
 import { formatDuration } from '../../base/duration-text.ts'
+import { replicationTable } from './replication-text.ts'
 import { drillMark, statusName, statusText, withRole } from './state-text.ts'
 import { drawTable } from './table.ts'
 
@@ -19,7 +20,7 @@ export function nodesTable(
     `Measurement interval: ${writeDuration(pingIntervalMs)}`,
     `Thresholds: CPU ${thresholds.cpuPercent}%, memory ${thresholds.memoryPercent}%, latency ${formatDuration(thresholds.latencyMs)}`,
   ]
-  // Only PostgreSQL replicas report a lag, and older nodes omit the field.
+  // Only followers and PostgreSQL replicas report a lag, and older nodes omit the field.
   const hasLags = nodes.some(({ lagMs }) => typeof lagMs === 'number')
   const rows = nodes.map((node) => [
     withRole(node),
@@ -51,7 +52,7 @@ export function nodesTable(
     const { length } = nodes.filter((node) => node.status === status)
     return `${statusName(status)}: ${formatShare(length, nodes.length)}`
   })
-  return `${header.join('\n')}\n${table}${statusReasons(nodes)}Summary: ${counted(nodes.length, 'node')}. ${counts.join(', ')}\n`
+  return `${header.join('\n')}\n${table}${statusReasons(nodes)}${replicationTable(nodes, output)}Summary: ${counted(nodes.length, 'node')}. ${counts.join(', ')}\n`
 }
 
 function latencyText(

@@ -6,6 +6,7 @@ import { existsSync } from 'node:fs'
 import { realpath } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { type MeshError, notStarted } from '../../base/errors.ts'
+import { ignoreMissing } from '../../base/files/atomic-write.ts'
 import type { Log } from '../../base/log.ts'
 import type { Clock } from '../../base/time/clock.ts'
 import { DUCKDB_VERSION } from '../../engines/duckdb/version.ts'
@@ -91,7 +92,9 @@ export class Replica implements Publisher {
       traffic: replica.traffic,
       serve: (state, path) => replica.#serveState(state, path),
       untilReleased: async ({ path }) =>
-        await replica.#engine?.remote.untilReleased(await realpath(path)),
+        await replica.#engine?.remote.untilReleased(
+          (await realpath(path).catch(ignoreMissing)) ?? path,
+        ),
       onChange: () => replica.#notify(),
     })
     replica.#part = { follower }
@@ -123,7 +126,10 @@ export class Replica implements Publisher {
     if (follower?.served !== null) return null
     const { doneBytes = 0, totalBytes = 0 } = follower.progress ?? {}
     const share = totalBytes === 0 ? '' : ` (${Math.floor((100 * doneBytes) / totalBytes)} %)`
-    const message = `this copy of ${this.database} is still being fetched${share}`
+    const work = { checking: 'being checked', mending: 'damaged, and is being mended' }
+    const { activity } = follower
+    const what = activity === 'checking' || activity === 'mending' ? work[activity] : null
+    const message = `this copy of ${this.database} is ${what ?? 'still being fetched'}${share}`
     return (totalBytes === 0 ? follower.problem : null) ?? notStarted('ERR_NOT_SERVING', message)
   }
 

@@ -79,6 +79,7 @@ export class ReplicatedEngine implements QueryEngine {
 
   async dataVersion(): Promise<string | null> {
     const follower = this.replica.part?.follower
+    await follower?.guard.vet()
     const version = (await this.replica.engine?.dataVersion()) ?? null
     return follower?.served === follower?.shown ? version : null
   }
@@ -109,12 +110,14 @@ export class ReplicatedEngine implements QueryEngine {
   async #execute(request: EngineRequest): Promise<EngineResult> {
     const { gate } = this.replica
     const endedBefore = gate.ended
+    await this.replica.part?.follower?.guard.vet()
     const result = await this.#serving().execute(request)
     if (request.wantsPosition !== true || gate.ended === endedBefore) return result
     return { ...result, position: () => this.#writtenPosition() }
   }
 
   async begin(options: BeginOptions): Promise<EngineTransaction> {
+    await this.replica.part?.follower?.guard.vet()
     const transaction = await this.#serving().begin(options)
     if (options.wantsPosition !== true || options.access === 'read') return transaction
     return {

@@ -4,8 +4,30 @@ import type { PrimaryInUse } from '../../mesh/membership/core/types.ts'
 
 export interface RefusedPrimary {
   readonly refusal: Refusal
+  /** True for a source of followers; absent for a PostgreSQL server. */
+  readonly isSource?: true
   readonly reason: string
   readonly nextStep: string
+}
+
+/** Explains why the mesh does not use a DuckDB file or data files that were followed. */
+export function describeUnusedSource(
+  refusal: Refusal,
+  { database, inUse }: { readonly database: string; readonly inUse: PrimaryInUse | null },
+): RefusedPrimary {
+  const name = inUse?.name ?? 'another node'
+  const reasons: Readonly<Record<Refusal, string>> = {
+    starting: 'its node has just started and asks the others which copy is the source',
+    replaced: `${name} has taken over from it (epoch ${inUse?.timeline ?? '?'})`,
+    twin: `it has the identity and epoch of the source at ${name}, as after a data folder was copied`,
+    stranger: `it never followed the source at ${name}, and may be a restored copy`,
+    'other-system': `it is another database of that name than the one at ${name}`,
+  }
+  const nextStep =
+    refusal === 'starting'
+      ? 'Wait a few seconds.'
+      : `Run rdb db:unregister ${database} and rdb db:follow ${database} on its node. If its data are the right ones, run rdb db:promote ${database} there instead.`
+  return { refusal, isSource: true, reason: reasons[refusal], nextStep }
 }
 
 export function describeRefusal(

@@ -8,8 +8,8 @@ export interface RivalPrimaries {
 }
 
 /**
- * `members` includes the local node. PostgreSQL servers alone are no rivals: the nodes compare them
- * and refuse the wrong one.
+ * `members` includes the local node. PostgreSQL servers and sources of followers are no rivals
+ * among themselves: the nodes compare them and refuse the wrong one.
  */
 export function rivalPrimaries(members: readonly MemberView[]): RivalPrimaries[] {
   const primaries = members
@@ -17,9 +17,13 @@ export function rivalPrimaries(members: readonly MemberView[]): RivalPrimaries[]
     .flatMap(({ name: node, record }) =>
       record.databases
         .filter(({ role }) => role === 'primary')
-        .map(({ name: database, engine }) => ({ database, node, engine })),
+        .map(({ name: database, engine, server }) => ({
+          database,
+          node,
+          isPlain: engine === 'duckdb' && server === undefined,
+        })),
     )
   return [...Map.groupBy(primaries, ({ database }) => database)]
-    .filter(([, found]) => found.length > 1 && found.some(({ engine }) => engine === 'duckdb'))
+    .filter(([, found]) => found.length > 1 && found.some(({ isPlain }) => isPlain))
     .map(([database, found]) => ({ database, nodes: found.map(({ node }) => node).sort() }))
 }

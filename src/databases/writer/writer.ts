@@ -8,7 +8,7 @@ import type { Log } from '../../base/log.ts'
 import type { FailoverServer } from '../../engines/engine.ts'
 import type { DatabaseOffer, PrimaryInUse } from '../../mesh/membership/core/types.ts'
 import { PrimaryChoice, type PrimaryMemory } from './core/primary-choice.ts'
-import { describeRefusal, type RefusedPrimary } from './refused-primary.ts'
+import { describeRefusal, describeUnusedSource, type RefusedPrimary } from './refused-primary.ts'
 
 interface NamedNode {
   readonly peerId: string
@@ -31,7 +31,7 @@ export class Writer {
   readonly #deps: WriterDeps
   readonly #choice: PrimaryChoice
   /** The nodes whose copy is a server, each with the refusal that was last logged for it. */
-  readonly #servers = new Map<string, { loggedReason: string | null }>()
+  readonly #servers = new Map<string, { loggedReason: string | null; engine: string }>()
   /** The nodes whose copy was a ready primary at their last announcement. */
   readonly #claimants = new Set<string>()
   #timer: Timer | null = null
@@ -87,7 +87,8 @@ export class Writer {
       this.#choice.handleGone(this.#wallMs, peerId)
       return true
     }
-    if (!this.#servers.has(peerId)) this.#servers.set(peerId, { loggedReason: null })
+    const loggedReason = this.#servers.get(peerId)?.loggedReason ?? null
+    this.#servers.set(peerId, { loggedReason, engine: offer.engine })
     const inUse = peerId === this.#deps.self.peerId ? null : offer.server.inUse
     this.#choice.handleCopy(this.#wallMs, { peerId, name, server: offer.server.report, inUse })
     return true
@@ -147,9 +148,13 @@ export class Writer {
       else if (server.loggedReason !== refused.reason) {
         server.loggedReason = refused.reason
         const name = this.#choice.nameOf(peerId) ?? peerId
+        const what =
+          refused.isSource === true
+            ? `source of the database ${database}, which the mesh does not use`
+            : `primary of the database ${database} and gets no writes`
         log.warn(
           { database, peerId, name, refusal: refused.refusal },
-          `${name} is a second primary of the database ${database} and gets no writes: ${refused.reason}. ${refused.nextStep}`,
+          `${name} is a second ${what}: ${refused.reason}. ${refused.nextStep}`,
         )
       }
     }
@@ -165,8 +170,10 @@ export class Writer {
 
   #describe(peerId: string): RefusedPrimary | null {
     const refusal = this.#choice.refusalOf(peerId)
+    const isFiles = this.#servers.get(peerId)?.engine === 'duckdb'
+    const describe = isFiles ? describeUnusedSource : describeRefusal
     return refusal === null
       ? null
-      : describeRefusal(refusal, { database: this.#deps.database, inUse: this.inUse })
+      : describe(refusal, { database: this.#deps.database, inUse: this.inUse })
   }
 }

@@ -7,6 +7,7 @@ import type { Signal } from './core/alert-book.ts'
 import type { PartitionStatusView } from '../../mesh/membership/partitions/views.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { EventView } from '../events/views.ts'
+import { partOf } from '../../databases/replication/core/part.ts'
 import type { DatabaseView } from '../../databases/views.ts'
 
 export interface MeshFacts {
@@ -138,7 +139,9 @@ function databaseSignal(
     : lostPrimary(database, members, unready)
   if (primary !== null)
     return { ...signal, rule: 'noPrimary', node: primary.node, detail: primary.reason }
-  const missing = [...lostIn(alone), ...unready]
+  // A follower that has no state yet was not lost. Its own node says if it is stuck.
+  const broken = unready.filter((node) => !isFollowerAt(node, database, members))
+  const missing = [...lostIn(alone), ...broken]
   const [last] = ready
   return ready.length > 1 || last === undefined || missing.length === 0
     ? null
@@ -146,8 +149,13 @@ function databaseSignal(
         ...signal,
         rule: 'lastCopy',
         node: missing[0] ?? null,
-        detail: `on ${last.node}; ${reasonOf(lostIn(alone), unready)}`,
+        detail: `on ${last.node}; ${reasonOf(lostIn(alone), broken)}`,
       }
+}
+
+function isFollowerAt(node: string, database: string, members: readonly MemberView[]): boolean {
+  const offers = members.find(({ name }) => name === node)?.record.databases ?? []
+  return offers.some((offer) => offer.name === database && partOf(offer) === 'follower')
 }
 
 /**
@@ -173,6 +181,9 @@ function lostPrimary(
           ?.member
       : members.find(({ record }) => record.peerId === inUse.peerId)
   if (had?.state === 'left' && had.removedBy === null) return null
+  // Data files and read-only DuckDB files have a source, which never took writes.
+  const isFiles = offers.every(({ offer }) => offer.engine === 'duckdb')
+  if (isFiles && offers.find(({ member }) => member === had)?.offer.role !== 'primary') return null
   const node = had?.name ?? inUse?.name
   if (node === undefined) return null
   const reason =

@@ -17,10 +17,10 @@ export function primarySignals(
       node: null,
       text: `${listOfNames(nodes)} take writes, and their data drift apart`,
     })),
-    ...refusedPrimaries.map(({ database, node, reason }) => ({
+    ...refusedPrimaries.map(({ database, node, isSource, reason }) => ({
       database,
       node,
-      text: `the server of ${node} gets no writes: ${reason}`,
+      text: `${isSource === true ? `the copy on ${node} is not used` : `the server of ${node} gets no writes`}: ${reason}`,
     })),
   ]
   return [...Map.groupBy(found, ({ database }) => database)].map(([subject, problems]) => ({

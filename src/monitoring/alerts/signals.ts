@@ -11,6 +11,7 @@ import type { MonitoredStatus } from '../status-view.ts'
 import type { MemberView } from '../../mesh/membership/views.ts'
 import type { RecordingState } from '../history/recording/disk-health.ts'
 import { certificateSignals, type ServedCertificate } from './certificate-signals.ts'
+import { followerSignals } from './follower-signals.ts'
 import { listOfNames, membersAway, meshSignals } from './mesh-signals.ts'
 import { primarySignals } from './primary-signals.ts'
 
@@ -106,6 +107,7 @@ export class AlertSignals implements NodeListener {
       ...certificateSignals(this.#sources.certificates(), this.#inspection),
       ...primarySignals(members, status),
       ...this.#copySignals(),
+      ...followerSignals(this.#inspection.name, status),
       ...peerSignals(members),
       ...this.#meshSignals(status, members),
     ]

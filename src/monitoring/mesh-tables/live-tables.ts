@@ -3,6 +3,7 @@
  * docs/guides/sql.md explains their columns.
  */
 import { differencesOf } from '../../databases/copies/difference-views.ts'
+import type { ReplicatedCopyView } from '../../databases/views.ts'
 import { eventText } from '../events/event-text.ts'
 import type { NodeInspection } from '../inspection.ts'
 import type { LeaseView } from '../../coordination/coordination.ts'
@@ -21,6 +22,8 @@ export interface LiveSources {
   > & { status(): Pick<MonitoredStatus, 'coordination'> }
   /** All leases, read before a query of the table `leases`. */
   readonly leases?: readonly LeaseView[]
+  /** Sources and followers, read before a query of the table `copies`. */
+  readonly copies?: readonly ReplicatedCopyView[]
   readonly alerts: Pick<AlertsSource, 'list'> | null
   /** The client whose statements the tables show; absent for those of all clients. */
   readonly reader?: ClientRights | undefined
@@ -252,6 +255,24 @@ export const LIVE_TABLES: readonly LiveTable[] = [
       ['differs_from', 'VARCHAR[]', ({ differing }) => differing.nodes],
     ],
   ),
+  liveTable('copies', ({ copies = [] }) => copies, [
+    ['database', 'VARCHAR', ({ database }) => database],
+    ['node', 'VARCHAR', ({ node }) => node],
+    ['peer_id', 'VARCHAR', ({ peerId }) => peerId],
+    ['part', 'VARCHAR', ({ part }) => part],
+    ['activity', 'VARCHAR', ({ activity }) => activity],
+    ['identity', 'VARCHAR', ({ identity }) => identity],
+    ['epoch', 'BIGINT', ({ epoch }) => epoch],
+    ['sequence', 'BIGINT', ({ sequence }) => sequence],
+    ['lag_ms', 'DOUBLE', ({ lagMs }) => lagMs],
+    ['done_bytes', 'BIGINT', ({ progress }) => progress?.doneBytes ?? null],
+    ['total_bytes', 'BIGINT', ({ progress }) => progress?.totalBytes ?? null],
+    ['sent_bytes', 'BIGINT', ({ sentBytes }) => sentBytes],
+    ['received_bytes', 'BIGINT', ({ receivedBytes }) => receivedBytes],
+    ['disk_bytes', 'BIGINT', ({ diskBytes }) => diskBytes],
+    ['problem', 'VARCHAR', ({ problem }) => problem?.reason ?? null],
+    ['next_step', 'VARCHAR', ({ problem }) => problem?.nextStep ?? null],
+  ]),
   liveTable('alerts', ({ alerts }) => alerts?.list() ?? [], [
     ['rule', 'VARCHAR', ({ rule }) => rule],
     ['severity', 'VARCHAR', ({ severity }) => severity],

@@ -30,7 +30,8 @@ import { audienceOf } from '../../queries/log/recorded-statement.ts'
 
 /** Sources of the tables; available once the node runs. */
 export interface MeshSources extends LiveSources {
-  readonly inspection: LiveSources['inspection'] & Pick<NodeInspection, 'askMember' | 'leases'>
+  readonly inspection: LiveSources['inspection'] &
+    Pick<NodeInspection, 'askMember' | 'leases' | 'copies'>
   readonly clock: Clock
   readonly dataDir: string
   readonly processes: EngineProcesses
@@ -199,7 +200,8 @@ export class MeshEngine implements QueryEngine {
     signal: AbortSignal,
   ): Promise<void> {
     const leases = tables.includes('leases') ? await sources.inspection.leases() : []
-    const statements = liveStatements(tables, { ...sources, leases })
+    const copies = tables.includes('copies') ? await sources.inspection.copies() : []
+    const statements = liveStatements(tables, { ...sources, leases, copies })
     if (readsHistory(tables)) {
       await this.#flushed(sources)
       statements.push(...(await currentHistoryStatements(sources.dataDir, this.#nodeName(sources))))

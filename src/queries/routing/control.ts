@@ -7,6 +7,7 @@ import { LATENCY_HOURS_MAX, LATENCY_HOURS_MIN } from '../../mesh/latency/views.t
 import { parametersFromTexts } from '../../query-protocol/wire/json-values.ts'
 import { decodeHints } from '../../sql/hints.ts'
 import type { QueryService } from '../query-service.ts'
+import type { CopyWatch } from '../../databases/replication/watch/open-watch.ts'
 import type { NodesView } from '../../databases/views.ts'
 
 /** A query takes the same number of parameters. */
@@ -15,6 +16,7 @@ const parametersMax = 65_535
 export interface Deps {
   /** @throws MeshError ERR_DATABASE_UNKNOWN */
   readonly servedNodes: (database: string) => NodesView
+  readonly copyWatch: Pick<CopyWatch, 'describe'>
   readonly latency: { readonly service: Pick<LatencyService, 'view'> }
   readonly queries: { readonly service: Pick<QueryService, 'explain'> }
 }
@@ -23,8 +25,8 @@ const hintsText = text('the list of hints of a query to explain')
 const priority = oneOf(['critical', 'high', 'normal', 'low'], 'the priority of a query')
 
 export const routingMethods = {
-  nodes: method({ database: databaseName }, ({ servedNodes }: Deps, { database }) =>
-    servedNodes(database),
+  nodes: method({ database: databaseName }, ({ servedNodes, copyWatch }: Deps, { database }) =>
+    copyWatch.describe(servedNodes(database)),
   ),
   latency: method(
     {

@@ -34,7 +34,7 @@ export interface HttpInspection
   readonly distances: Pick<Distances, 'nearest'>
   status(): HttpStatus
   /** @throws MeshError ERR_DATABASE_UNKNOWN */
-  nodes(database: string): NodesView
+  nodes(database: string): NodesView | Promise<NodesView>
   /** @throws MeshError ERR_DATABASE_UNKNOWN */
   latency(database: string, hours: number): LatencyView
   /** Returns the traffic with a peer in the last seconds; null when there was none. */

@@ -356,6 +356,7 @@ describe('the engine of reedbase', () => {
         slowQueries: () => [],
         status: () => ({ coordination: null }),
         leases: () => Promise.resolve([]),
+        copies: () => Promise.resolve([]),
         askMember: () => Promise.reject(new Error('there is no other member')),
       },
       ...changes,
@@ -510,6 +511,7 @@ describe('the engine of reedbase', () => {
         slowQueries: () => [],
         status: () => ({ coordination: null }),
         leases: () => Promise.resolve([]),
+        copies: () => Promise.resolve([]),
         askMember: () => Promise.reject(new Error('there is no other member')),
       },
     })

@@ -1,5 +1,7 @@
 /** Checks the mesh as a running node sees it: health, versions, clocks, keys and paths. */
 import { versionText } from '../../../base/core/version-text.ts'
+import type { ReplicationView } from '../../../databases/views.ts'
+import { ALERT_RULES } from '../../../monitoring/alerts/core/rules.ts'
 import { rivalPrimaries } from '../../../databases/writer/rival-primaries.ts'
 import { overloadConsequence } from '../../../queries/routing/overload-consequence.ts'
 import type { NodeStatusView } from '../../../node/status-view.ts'
@@ -8,6 +10,7 @@ import type { KeysView } from '../../../mesh/membership/keys/views.ts'
 import { counted, listed } from '../../output/format.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
 import { pathProblem } from '../../output/path-problem.ts'
+import { activityText } from '../../output/replication-text.ts'
 import { isUp } from '../../output/state-text.ts'
 import { fail, type Finding, ok, warn } from './finding.ts'
 
@@ -88,10 +91,12 @@ function nodeFindings(
     ...alertFindings(status),
     ...settingFindings(status),
     ...primaryFindings(members),
-    ...(status.refusedPrimaries ?? []).map(({ database, node, reason, nextStep }) =>
+    ...(status.refusedPrimaries ?? []).map(({ database, node, isSource, reason, nextStep }) =>
       fail(
         'databases',
-        `the server of ${node} is a second primary of ${database} and gets no writes: ${reason}`,
+        isSource === true
+          ? `${node} is a second source of ${database}, which the mesh does not use: ${reason}`
+          : `the server of ${node} is a second primary of ${database} and gets no writes: ${reason}`,
         nextStep,
       ),
     ),
@@ -148,7 +153,9 @@ function copyFinding({
   name,
   ready,
   problem = null,
+  replication,
 }: NodeStatusView['databases'][number]): Finding | null {
+  if (replication?.part === 'follower') return followerFinding(name, replication)
   if (ready)
     return problem === null
       ? null
@@ -156,6 +163,19 @@ function copyFinding({
   return problem === null
     ? fail('databases', `${name} is not ready on this node`, 'See why in its log: rdb monitor')
     : fail('databases', problem.reason, problem.nextStep)
+}
+
+function followerFinding(name: string, follower: ReplicationView): Finding {
+  const { activity, lagMs, problem } = follower
+  const text = `the copy of ${name} on this node is ${activityText(follower)}`
+  const isStopped = activity === 'stuck' || activity === 'refusing'
+  if (problem !== null)
+    return (isStopped ? fail : warn)('databases', `${text}: ${problem.reason}`, problem.nextStep)
+  if (activity === 'mending')
+    return warn('databases', `${text}: its files had changed`, 'Change files only at the source.')
+  return lagMs === null || lagMs < ALERT_RULES.followerLag.above
+    ? ok('databases', text)
+    : warn('databases', `${text}, ${formatDuration(lagMs)} behind`, ALERT_RULES.followerLag.remedy)
 }
 
 function overloadFinding({ load }: NodeStatusView, members: readonly MemberView[]): Finding | null {

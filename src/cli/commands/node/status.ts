@@ -13,6 +13,7 @@ import {
   formatTime,
 } from '../../output/format.ts'
 import { formatDuration } from '../../../base/duration-text.ts'
+import { activityText } from '../../output/replication-text.ts'
 import { drillMark } from '../../output/state-text.ts'
 import { drawFields } from '../../output/table.ts'
 
@@ -40,9 +41,16 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
     .filter(([, count]) => count > 0)
     .map(([memberState, count]) => `${count} ${memberState}`)
   const databases = status.databases.map((database) => {
-    const { role, engine, ready, lagMs } = database
+    const { role, engine, ready, lagMs, replication } = database
     const lag = typeof lagMs === 'number' ? `, ${formatDuration(lagMs)} behind` : ''
-    return `${database.name} (${role}, ${engine}${ready ? '' : ', not ready'}${lag})`
+    const isServing = replication?.activity === 'serving'
+    const part = replication ? `, ${isServing ? 'source' : activityText(replication)}` : ''
+    return `${database.name} (${role}, ${engine}${ready ? '' : ', not ready'}${part}${lag})`
+  })
+  const problems = status.databases.flatMap(({ name: database, replication }) => {
+    const problem = replication?.problem ?? null
+    if (problem === null) return []
+    return `\n${output.style('yellow', database)}: ${problem.reason}. ${problem.nextStep}`
   })
   const overload = load.overloaded ? `, ${output.style('yellow', 'overloaded')}` : ''
   return [
@@ -55,7 +63,7 @@ function nodeFields(status: NodeStatusView, output: TextOutput): Field[] {
     ['Listens on', [...listen.tcpMultiaddrs, `udp ${listen.udp}`].join(', ')],
     ...(http === null ? [] : [['HTTP', http] as const]),
     ...(typeof postgres === 'string' ? [['PostgreSQL', postgres] as const] : []),
-    ['Databases', databases.length === 0 ? 'none' : databases.join(', ')],
+    ['Databases', databases.length === 0 ? 'none' : databases.join(', ') + problems.join('')],
     [
       'Load',
       `CPU ${formatPercent(load.cpuPercent)}, memory ${formatPercent(load.memoryPercent)}, ${load.inFlight} in flight${drillMark(load.drill)}${overload}`,

@@ -38,6 +38,7 @@ export class Keeper {
   #keptDigest: string | null = null
   #bytesMax = Infinity
   #sweepAtMs = 0
+  #bytes = 0
 
   constructor(deps: KeeperDeps) {
     this.#deps = deps
@@ -45,6 +46,11 @@ export class Keeper {
     this.#changes = new Changes(deps.clock)
     this.done = this.#run()
     background(this.done)
+  }
+
+  /** The size of the kept blocks, as of the last state that was stored. */
+  get bytes(): number {
+    return this.#bytes
   }
 
   handleServed(state: State): void {
@@ -62,6 +68,7 @@ export class Keeper {
       try {
         await this.#keep()
         await this.#tidy()
+        this.#bytes = this.#store.bytes
         const tookMs = clock.nowMs() - startedMs
         await pause(clock, Math.min(SWEEP_MS, Math.max(PAUSE_MS, PAUSE_FACTOR * tookMs)), signal)
       } catch (error) {

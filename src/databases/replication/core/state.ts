@@ -69,6 +69,10 @@ export function bytesOf(files: Files): number {
   return bytes
 }
 
+export function* placesOf(files: Files): Generator<BlockPlace> {
+  for (const [file, { hashes }] of files) for (const index of hashes.keys()) yield { file, index }
+}
+
 export function isSameEntry(a: FileEntry | undefined, b: FileEntry | undefined): boolean {
   if (a === b) return true
   if (a === undefined || a.size !== b?.size) return false

@@ -5,7 +5,8 @@
  *
  * Files are not synced: after a restart they are hashed, and served only if they are right.
  */
-import { mkdir, readdir, rename, rm, stat, symlink, truncate } from 'node:fs/promises'
+import { readlinkSync, renameSync } from 'node:fs'
+import { mkdir, readdir, rm, stat, symlink, truncate } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import { background } from '../../../base/background.ts'
 import { ignoreMissing } from '../../../base/files/atomic-write.ts'
@@ -45,6 +46,8 @@ const SLOTS_KEPT = 2
 const READERS_WAIT_MS = 1_000
 const APPENDED_BYTES_MAX = 8 * 2 ** 20
 
+const NOTHING = { fetch: () => Promise.resolve(null), onBytes: () => undefined }
+
 export class CopyStore {
   readonly #deps: CopyStoreDeps
   readonly #released: Changes
@@ -56,6 +59,11 @@ export class CopyStore {
   /** Names of the slots that an earlier run has left. */
   #left: string[] = []
   #lastName = 0
+  /** Where the link leads. */
+  #target = ''
+  /** The state that was served when damage was found, until mending it was tried. */
+  #damaged: Served | null = null
+  #measured: { readonly served: Served | null; slots: number; bytes: number } | null = null
 
   constructor(deps: CopyStoreDeps) {
     this.#deps = deps
@@ -64,6 +72,31 @@ export class CopyStore {
 
   get served(): Served | null {
     return this.#served
+  }
+
+  get slots(): readonly Slot[] {
+    return this.#served === null ? [...this.#spares] : [this.#served.slot, ...this.#spares]
+  }
+
+  /** The size of all slots. Files that they share count once. */
+  get diskBytes(): number {
+    const { served, slots } = this
+    const known = this.#measured
+    if (known?.served === served && known.slots === slots.length && this.#building === null)
+      return known.bytes
+    const sizes = new Map(slots.flatMap((slot) => [...slot.sizes()]))
+    const bytes = [...sizes.values()].reduce((sum, size) => sum + size, 0)
+    this.#measured = this.#building === null ? { served, slots: slots.length, bytes } : null
+    return bytes
+  }
+
+  /** Whether the link is as the store has made it. */
+  get isLinked(): boolean {
+    try {
+      return readlinkSync(join(this.#deps.folder, 'served')) === this.#target
+    } catch {
+      return false // It is gone, or no link any more.
+    }
   }
 
   /** The path that the engine opens. It leads to whichever slot is served. */
@@ -102,7 +135,9 @@ export class CopyStore {
     const slot = await this.#freeSlot(state.description)
     this.#building = slot
     try {
-      const beside = isSameLayout(served?.slot.layout, slot.layout) ? served?.slot : null
+      const beside = isSameLayout(this.#served?.slot.layout, slot.layout)
+        ? this.#served?.slot
+        : null
       const { signal } = this.#deps
       const missed = await slot.build(state.files, { ...staging, beside: beside ?? null, signal })
       return missed.length > 0 ? missed : await this.#show(state, slot, staging)
@@ -117,9 +152,9 @@ export class CopyStore {
     const served = this.#served
     if (served === null) return
     if (!this.#spares.some((slot) => isSameLayout(slot.layout, served.slot.layout))) {
-      const nothing = { fetch: () => Promise.resolve(null), onBytes: () => undefined }
       const spare = this.#newSlot(served.slot.layout)
-      await spare.build(served.state.files, { ...nothing, beside: served.slot, signal })
+      await spare.build(served.state.files, { ...NOTHING, beside: served.slot, signal })
+      this.#measured = null
     }
     const surplus = this.#spares.filter((slot) => !this.#read.has(slot)).slice(0, 1 - SLOTS_KEPT)
     this.#spares = this.#spares.filter((slot) => !surplus.includes(slot))
@@ -128,11 +163,23 @@ export class CopyStore {
       await rm(path, { recursive: true, force: true })
   }
 
-  /** Serves nothing until the next state is built, for which all files are hashed again. */
-  handleDamage(): void {
+  /** Serves nothing until the next state is built, for which these files, or all, are hashed again. */
+  handleDamage(files?: readonly string[]): void {
     if (this.#served !== null) this.#retire(this.#served.slot)
+    this.#damaged = this.#served
     this.#served = null
-    for (const slot of this.#spares) slot.distrust()
+    for (const slot of this.#spares) slot.distrust(files)
+  }
+
+  /** Tries once to serve the damaged state again without fetching, as after a file was added. */
+  async mend(): Promise<State | null> {
+    const damaged = this.#damaged
+    this.#damaged = null
+    if (damaged === null || this.#served !== null) return null
+    const { state, slot } = damaged
+    await this.#released.until(() => !this.#read.has(slot), READERS_WAIT_MS, this.#deps.signal)
+    const staging = { ...NOTHING, mayAppend: false, onShowing: () => undefined }
+    return (await this.advance(state, staging)).length === 0 ? state : null
   }
 
   /** Returns the block from the served state or from the one that is being built; or null. */
@@ -163,9 +210,10 @@ export class CopyStore {
     )
       return false
     const end = await slot.fetchEnd(name, log, staging.fetch)
-    if (end === null) return false
+    if (end === null || !slot.isIntact(root) || !slot.isIntact(name)) return false
     staging.onShowing()
     await slot.append(name, log, end)
+    if (this.#served?.slot !== slot) return false
     this.#served = { state, slot }
     await this.#record(state, slot)
     return true
@@ -196,8 +244,11 @@ export class CopyStore {
   async #link(slot: Slot): Promise<void> {
     const path = join(this.#deps.folder, 'served')
     await rm(`${path}.new`, { force: true })
-    await symlink(join('slots', nameOf(slot)), `${path}.new`, 'dir')
-    await rename(`${path}.new`, path)
+    const target = join('slots', nameOf(slot))
+    await symlink(target, `${path}.new`, 'dir')
+    // The link and its record change in one turn, so that no check sees them differ.
+    renameSync(`${path}.new`, path)
+    this.#target = target
   }
 
   #retire(slot: Slot): void {

@@ -7,6 +7,7 @@ import type { Clock } from '../../../base/time/clock.ts'
 import { MachineTimer } from '../../../base/time/machine-timer.ts'
 import { DUCKDB_VERSION, isNewerDuckDb } from '../../../engines/duckdb/version.ts'
 import { Keeper } from '../backups/keeper.ts'
+import type { ReplicationView } from '../../views.ts'
 import { chooseSource, type PeerCopy } from '../core/choose-peers.ts'
 import { type FollowerEffect, FollowerMachine } from '../core/follower-machine.ts'
 import { type BlockPlace, bytesOf, type Stamp, type State } from '../core/state.ts'
@@ -24,6 +25,7 @@ import type {
 import { MISSED_MAX } from '../wire/messages.ts'
 import { CopyStore, type CopyStoreDeps } from './copy-store.ts'
 import { FirstCopyLog } from './first-copy-log.ts'
+import { Guard } from './guard.ts'
 import { type HeldState, readHeldState } from './held-state.ts'
 
 export interface FollowerDeps extends Pick<CopyStoreDeps, 'database' | 'folder' | 'untilReleased'> {
@@ -46,9 +48,14 @@ export interface Progress {
 const STATE_WAIT_MS = 500
 const BLOCK_WAIT_MS = 30_000
 const LOGGED_AFTER_MS = 2_000
+/** A follower is stuck when a problem has lasted this long without progress. */
+const STUCK_AFTER_MS = 5_000
+/** The same for one that serves nothing and knows of no problem. Its source may be hashing. */
+const SILENT_AFTER_MS = 10 * 60_000
 
 export class Follower implements Publisher {
   readonly store: CopyStore
+  readonly guard: Guard
   readonly #deps: FollowerDeps
   readonly #closing = new AbortController()
   /** Notified after each block and each step. */
@@ -70,6 +77,9 @@ export class Follower implements Publisher {
   /** Without its record, the files may be of any database. They stay until a reset. */
   #lostRecord: MeshError | null = null
   #lacksSource = false
+  #isOpened = false
+  /** The most that any try has had of the next state, and when it got there. */
+  #furthest: { readonly bytes: number; readonly atMs: number }
 
   private constructor(deps: FollowerDeps, held: HeldState | null) {
     const { clock } = deps
@@ -82,6 +92,13 @@ export class Follower implements Publisher {
     const read = this.store.read.bind(this.store)
     const { signal } = this.#closing
     this.#keeper = keep === undefined ? null : new Keeper({ ...deps, keep, read, signal })
+    this.guard = new Guard({
+      ...deps,
+      store: this.store,
+      signal: this.#closing.signal,
+      onDamage: (files) => this.handleDamage(files),
+    })
+    this.#furthest = { bytes: 0, atMs: clock.nowMs() }
     this.#machine = new FollowerMachine(clock.nowMs(), held)
     this.#timer = new MachineTimer(clock, this.#machine, (nowMs) => {
       this.#perform(this.#machine.handleTimeout(nowMs))
@@ -109,13 +126,16 @@ export class Follower implements Publisher {
     const fetcher = new Fetcher({ ...this.#deps, ...this.#deps.settings, peers, signal })
     this.#connected = { peers, fetcher }
     this.#run(async () => {
-      await this.store.open(this.#held)
+      await this.store.open(this.#held).finally(() => {
+        this.#isOpened = true
+        this.#furthest = { bytes: 0, atMs: this.#deps.clock.nowMs() }
+      })
       const state = this.store.served?.state
       this.#shown = state?.stamp ?? null
       if (state !== undefined) await this.#deps.serve(state, this.store.pathOf(state.description))
       else if (this.#held !== null) this.#logDamage()
       if (state !== undefined) this.#keeper?.handleServed(state)
-      return this.#machine.handleOpened(this.#deps.clock.nowMs(), state !== undefined)
+      return this.#machine.handleOpened(this.#deps.clock.nowMs(), this.store.served !== null)
     })
   }
 
@@ -158,8 +178,21 @@ export class Follower implements Publisher {
   /** Why the follower does not advance; null if it does. */
   get problem(): MeshError | null {
     const { refusal } = this.#machine
-    if (refusal === null) return this.#failure?.error ?? null
+    if (refusal === null) return this.#failure?.error ?? this.#silence
     return refusalError(refusal, this.#deps.database, this.#answered?.source.name ?? 'the source')
+  }
+
+  get diskBytes(): number {
+    return this.store.diskBytes + (this.#keeper?.bytes ?? 0)
+  }
+
+  get activity(): ReplicationView['activity'] {
+    const failingMs = this.#deps.clock.nowMs() - (this.#failure?.sinceMs ?? Infinity)
+    if (this.isRefusing) return 'refusing'
+    if (failingMs > STUCK_AFTER_MS || this.#silence !== null) return 'stuck'
+    if (this.served !== null) return 'following'
+    if (this.#held === null && this.#shown === null) return 'fetching'
+    return this.#isOpened ? 'mending' : 'checking'
   }
 
   /** Hurries, and returns whether the condition holds within the time. */
@@ -178,10 +211,11 @@ export class Follower implements Publisher {
   }
 
   /** Stops serving until the files are right again. */
-  handleDamage(): void {
-    if (this.served === null) return
-    this.#logDamage()
-    this.store.handleDamage()
+  handleDamage(files?: readonly string[]): void {
+    if (this.store.served === null) return
+    this.#logDamage(files?.[0])
+    this.store.handleDamage(files)
+    this.#furthest = { bytes: 0, atMs: this.#deps.clock.nowMs() }
     this.#machine.handleDamage(this.#deps.clock.nowMs())
     this.#perform(null)
   }
@@ -215,11 +249,22 @@ export class Follower implements Publisher {
     await Promise.all([this.#step, this.#keeper?.done])
   }
 
+  get #silence(): MeshError | null {
+    const { database, clock } = this.#deps
+    if (this.served !== null || !this.#isOpened) return null
+    if (clock.nowMs() - this.#furthest.atMs < SILENT_AFTER_MS) return null
+    return followError(
+      `nothing of ${database} has arrived for ${SILENT_AFTER_MS / 60_000} minutes`,
+      'Look at the load and the log of its source. The copy goes on by itself.',
+    )
+  }
+
   #perform(effect: FollowerEffect | null): void {
     if (this.#connected === null || this.#closing.signal.aborted) return
     const { peers, fetcher } = this.#connected
     if (effect?.kind === 'ask') this.#run(() => this.#ask(effect, peers, fetcher))
     else if (effect?.kind === 'build') this.#run(() => this.#build(effect.mayAppend, fetcher))
+    this.guard.follow()
     this.#timer.rearm()
     this.#changes.notify()
     const { served, isOrphaned } = this
@@ -250,6 +295,12 @@ export class Follower implements Publisher {
     fetcher: Fetcher,
   ): Promise<FollowerEffect | null> {
     const { database, clock, log } = this.#deps
+    const mended = await this.store.mend()
+    if (mended !== null) {
+      await this.#deps.serve(mended, this.store.pathOf(mended.description))
+      log.info({ database }, `The copy of ${database} is mended, and is served.`)
+      return this.#machine.handleOpened(clock.nowMs(), this.store.served !== null)
+    }
     const source = chooseSource(peers.copies(), peers.sourceInUse())
     if (this.#lostRecord !== null) throw this.#lostRecord
     // The first answer of a large source takes long, and the old reason would be shown meanwhile.
@@ -293,6 +344,10 @@ export class Follower implements Publisher {
         onBytes: (bytes) => {
           progress.doneBytes += bytes
           if (isFirst) this.#firstCopyLog.handleBytes(source.name, progress)
+          if (progress.doneBytes > this.#furthest.bytes) {
+            this.#furthest = { bytes: progress.doneBytes, atMs: clock.nowMs() }
+            this.#noteSuccess()
+          }
           this.#changes.notify()
         },
         onShowing: () => {
@@ -310,6 +365,7 @@ export class Follower implements Publisher {
     await serve(state, this.store.pathOf(state.description))
     this.#keeper?.handleServed(state)
     this.#noteSuccess()
+    this.#furthest = { bytes: 0, atMs: clock.nowMs() }
     if (isFirst)
       log.info({ database, ...progress }, `The copy of ${database} is whole, and is served.`)
     this.#perform(this.#machine.handleBuilt(clock.nowMs(), this.store.served?.state === state))
@@ -339,10 +395,10 @@ export class Follower implements Publisher {
     this.#failure = null
   }
 
-  #logDamage(): void {
+  #logDamage(file?: string): void {
     const { database, folder, log } = this.#deps
     log.warn(
-      { database },
+      { database, file },
       `Files in ${folder} have changed. ${database} is served again once they are mended.`,
     )
   }

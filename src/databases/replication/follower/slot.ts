@@ -2,16 +2,23 @@
  * A folder in which one state at a time is put together. It knows the hash of every block in it, so
  * that the next state costs only the blocks that differ, also after a break.
  */
-import { constants } from 'node:fs'
-import { type FileHandle, link, lstat, mkdir, readdir, rm, rmdir } from 'node:fs/promises'
-import { dirname, join, relative, sep } from 'node:path'
+import { constants, existsSync, type Stats } from 'node:fs'
+import { chmod, type FileHandle, link, lstat, mkdir, rm, rmdir } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import { ignoreMissing } from '../../../base/files/atomic-write.ts'
 import { inParallel } from '../../../base/in-parallel.ts'
 import { blockRange, type Layout } from '../core/blocks.ts'
 import { belongsTo } from '../core/file-changes.ts'
-import { type BlockPlace, type FileEntry, type Files, isSameEntry } from '../core/state.ts'
+import {
+  type BlockPlace,
+  type FileEntry,
+  type Files,
+  isSameEntry,
+  logNameOf,
+} from '../core/state.ts'
 import { hashFile, hashOf, readBlock, withFile } from '../hashes.ts'
 import type { FetchBlock, WantedBlock } from '../transfer/fetcher.ts'
+import { foldersOf, lookAt, lookOfStats, looksIn } from './looks.ts'
 
 export interface BuildOptions {
   /** A slot that stays as it is meanwhile. Its files and blocks are used before any is fetched. */
@@ -26,12 +33,16 @@ const FILES_AT_ONCE = 16
 const BLOCKS_AT_ONCE = 32
 /** Stands for a block that may hold anything. */
 const UNKNOWN = ''
+const UNREADABLE: ReadonlySet<string | undefined> = new Set(['EIO', 'EACCES', 'EISDIR', 'ENOTDIR'])
 
 export class Slot {
   readonly path: string
   readonly layout: Layout
   #files = new Map<string, FileEntry>()
-  #isScanned = false
+  /** The look of each file when the slot last wrote or hashed it. */
+  #looks = new Map<string, string>()
+  /** The file that is being appended to. */
+  #growing: string | null = null
   /** Where each hash is found. Made when first needed, and dropped when the slot changes. */
   #places: Map<string, BlockPlace> | null = null
 
@@ -48,27 +59,81 @@ export class Slot {
     return join(this.path, file)
   }
 
-  /** Makes the next `scan` or `build` hash all files again. */
-  distrust(): void {
-    this.#isScanned = false
+  /** The folders that the files need. */
+  get folders(): Set<string> {
+    const folders = foldersOf(this.#files.keys())
+    return this.layout.kind === 'folder' ? folders.add(this.layout.root) : folders
   }
 
-  /** Hashes the files, unless they are known. Deletes whatever cannot belong to a state. */
+  /** Sizes by a name that hard links to one file share. */
+  *sizes(): Generator<readonly [name: string, bytes: number]> {
+    for (const [file, { size }] of this.#files)
+      yield [this.#looks.get(file) ?? this.pathOf(file), size]
+  }
+
+  /** Makes the next `scan` or `build` hash these files again; by default all. */
+  distrust(files: Iterable<string> = this.#files.keys()): void {
+    for (const file of files) this.#looks.delete(file)
+  }
+
+  /** Whether a file or folder is, by its look, as the slot has left it, or rightly absent. */
+  isIntact(name: string): boolean {
+    const path = this.pathOf(name)
+    if (name === this.#growing) return true
+    if (this.#files.has(name)) return lookAt(path) === this.#looks.get(name)
+    return existsSync(path) === this.folders.has(name)
+  }
+
+  /** Lists the names that may not be intact. */
+  async suspects(): Promise<string[]> {
+    const found = await looksIn(this.path)
+    const { folders } = this
+    const isKnown = (name: string): boolean => this.#files.has(name) || folders.has(name)
+    return [
+      ...[...this.#files.keys()].filter(
+        (file) => found.get(file) !== (this.#looks.get(file) ?? ''),
+      ),
+      ...[...found.keys()].filter((name) => !isKnown(name)),
+    ]
+  }
+
+  /** Hashes a block afresh. One that is absent, or is being replaced, counts as right. */
+  async isRight(place: BlockPlace): Promise<boolean> {
+    const entry = this.#files.get(place.file)
+    const hash = entry?.hashes[place.index] ?? UNKNOWN
+    if (hash === UNKNOWN) return true
+    const bytes = await this.read(place, hash).catch((error: unknown) => {
+      if (!UNREADABLE.has((error as NodeJS.ErrnoException).code)) throw error
+      return null
+    })
+    return (
+      (bytes !== null && (await hashOf(bytes)) === hash) || this.#files.get(place.file) !== entry
+    )
+  }
+
+  /** Hashes the files that are not as the slot has left them. Deletes what no state can hold. */
   async scan(signal: AbortSignal): Promise<void> {
-    if (this.#isScanned) return
     await mkdir(this.path, { recursive: true, mode: 0o700 })
+    const found = await looksIn(this.path)
     const files = new Map<string, FileEntry>()
-    const entries = await readdir(this.path, { recursive: true, withFileTypes: true })
-    await inParallel(entries, FILES_AT_ONCE, async (entry) => {
-      const path = join(entry.parentPath, entry.name)
-      const name = relative(this.path, path).replaceAll(sep, '/')
-      if (entry.isFile() && belongsTo(this.layout, name))
-        files.set(name, await hashFile(path, this.layout, name, signal))
-      else if (!entry.isDirectory()) await rm(path, { force: true })
+    const looks = new Map<string, string>()
+    for (const [name, look] of found)
+      if (look !== null && belongsTo(this.layout, name)) looks.set(name, look)
+    await inParallel(looks, FILES_AT_ONCE, async ([name, look]) => {
+      const known = look === this.#looks.get(name) ? this.#files.get(name) : undefined
+      if (known === undefined) await chmod(this.pathOf(name), this.#modeOf(name))
+      files.set(name, known ?? (await hashFile(this.pathOf(name), this.layout, name, signal)))
     })
     this.#files = files
+    this.#looks = looks
     this.#places = null
-    this.#isScanned = true
+    const { folders } = this
+    for (const name of found.keys()) {
+      if (files.has(name)) continue
+      const path = this.pathOf(name)
+      const isNeeded = folders.has(name) && (await lstat(path)).isDirectory()
+      if (!isNeeded) await rm(path, { recursive: true, force: true })
+    }
   }
 
   /** Returns null unless the slot has a block with this hash at this place. It may be damaged. */
@@ -130,15 +195,26 @@ export class Slot {
   /** Lengthens a file by what `fetchEnd` has returned, or not at all. */
   async append(file: string, entry: FileEntry, end: Buffer): Promise<void> {
     const size = this.#files.get(file)?.size ?? 0
+    const wasIntact = this.isIntact(file)
+    const note = (stats: Stats, known: FileEntry): void => {
+      this.#files.set(file, known)
+      if (wasIntact && stats.size === known.size) this.#looks.set(file, lookOfStats(stats))
+    }
+    this.#growing = file
     await withFile(this.pathOf(file), 'a', async (handle) => {
       try {
         await handle.appendFile(end)
+        note(await handle.stat(), entry)
       } catch (error) {
         await handle.truncate(size)
+        const old = this.#files.get(file)
+        if (old === undefined) await rm(this.pathOf(file))
+        else note(await handle.stat(), old)
         throw error
       }
+    }).finally(() => {
+      this.#growing = null
     })
-    this.#files.set(file, entry)
     this.#places = null
   }
 
@@ -149,7 +225,9 @@ export class Slot {
     { beside, onBytes }: BuildOptions,
   ): Promise<boolean> {
     if (beside === null || this.layout.kind === 'duckdb') return false
+    const look = beside.#looks.get(file)
     if (!isSameEntry(beside.files.get(file), entry)) return false
+    if (look !== lookAt(beside.pathOf(file))) return false
     if (this.#files.has(file)) await this.#remove(file)
     try {
       await link(beside.pathOf(file), this.pathOf(file))
@@ -157,6 +235,7 @@ export class Slot {
       return false // The file system has no links, or the file is gone: copy or fetch it.
     }
     this.#files.set(file, entry)
+    this.#looks.set(file, look)
     onBytes(entry.size)
     return true
   }
@@ -173,6 +252,7 @@ export class Slot {
     const old = this.#files.get(file)
     const hashes = entry.hashes.map((hash, index) => (old?.hashes[index] === hash ? hash : UNKNOWN))
     this.#files.set(file, { size: entry.size, hashes })
+    if (old !== undefined) await chmod(path, 0o600)
     await withFile(path, constants.O_WRONLY | constants.O_CREAT, async (handle) => {
       await handle.truncate(entry.size)
       await inParallel(hashes.keys(), BLOCKS_AT_ONCE, async (index) => {
@@ -188,6 +268,9 @@ export class Slot {
           hashes[index] = hash
         }
         onBytes(length)
+      }).finally(async () => {
+        await handle.chmod(this.#modeOf(file))
+        this.#looks.set(file, lookOfStats(await handle.stat()))
       })
     })
     if (!hashes.includes(UNKNOWN)) this.#files.set(file, entry)
@@ -220,17 +303,20 @@ export class Slot {
     return bytes !== null && hashOf(bytes) === hash ? bytes : null
   }
 
+  /** Files are read-only, so that an editor warns. A log has to grow. */
+  #modeOf(file: string): number {
+    return file === logNameOf(this.layout) ? 0o600 : 0o400
+  }
+
   async #remove(file: string): Promise<void> {
-    await rm(this.pathOf(file), { force: true })
     this.#files.delete(file)
+    this.#looks.delete(file)
+    await rm(this.pathOf(file), { force: true })
   }
 
   /** An empty folder would still be a table, and could be in the way of a file. */
   async #removeEmptyFolders(removed: readonly string[]): Promise<void> {
-    const folders = new Set<string>()
-    for (const file of removed)
-      for (let folder = dirname(file); folder !== '.'; folder = dirname(folder)) folders.add(folder)
-    for (const folder of [...folders].sort().reverse())
+    for (const folder of [...foldersOf(removed)].sort().reverse())
       await rmdir(this.pathOf(folder)).catch((error: unknown) => {
         if ((error as NodeJS.ErrnoException).code !== 'ENOTEMPTY') ignoreMissing(error)
       })

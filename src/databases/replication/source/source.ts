@@ -106,6 +106,11 @@ export class Source implements Publisher {
     return this.#recent.at(-1) ?? null
   }
 
+  /** The last few states, the newest last. */
+  get recent(): readonly State[] {
+    return this.#recent
+  }
+
   /** Call it after each write, before its client hears of it. */
   handleChange(): void {
     this.#changedAtMs ??= this.#deps.clock.nowMs()
@@ -153,10 +158,13 @@ export class Source implements Publisher {
     return { state, relation, freshMs: freshAtMs - askedMs }
   }
 
-  async answerBlock({ file, index, hash }: BlockQuestion): Promise<Uint8Array | null> {
+  async answerBlock({ hash, ...place }: BlockQuestion): Promise<Uint8Array | null> {
+    return this.#capture.cached?.(hash) ?? (await this.readBlock(place, hash))
+  }
+
+  /** Reads what the disk has now in the place of a block of a recent state. */
+  async readBlock({ file, index }: BlockPlace, hash: string): Promise<Uint8Array | null> {
     const { description, database, path } = this.#deps
-    const cached = this.#capture.cached?.(hash) ?? null
-    if (cached !== null) return cached
     const entry = this.#recent
       .map(({ files }) => files.get(file))
       .findLast((known) => known?.hashes[index] === hash)

@@ -227,6 +227,29 @@ const SPECS = {
     resolved: (path) => `The certificate ${path} was renewed`,
     remedy: 'Renew it, then let the node load it: clients refuse an expired one.',
   },
+  followerStuck: {
+    scope: 'node',
+    severity: 'critical',
+    unit: 'state',
+    above: 0,
+    marginRatio: 0,
+    forMs: minuteMs,
+    title: 'Stuck follower',
+    fired: (database) => `A follower of ${database} is stuck`,
+    resolved: (database) => `The follower of ${database} is no longer stuck`,
+    remedy: 'rdb db:nodes shows all copies.',
+  },
+  followerLag: {
+    scope: 'node',
+    severity: 'warning',
+    unit: 'ms',
+    above: minuteMs,
+    marginRatio: 0.25,
+    forMs: 5 * minuteMs,
+    title: 'Lag of the follower',
+    remedy:
+      'Changes come faster than they arrive here. Raise the bandwidth of the follower, or check its disk and the network to its source.',
+  },
 } as const satisfies Readonly<Record<string, RuleSpec>>
 
 export type AlertRuleName = keyof typeof SPECS

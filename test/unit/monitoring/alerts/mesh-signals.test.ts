@@ -95,6 +95,18 @@ describe('meshSignals', () => {
     )
   })
 
+  it('misses neither a follower that has no state yet, nor the primary of a folder', () => {
+    const follower = member('b', 'alive', [{ ...(usedFrom('c') as object), engine: 'duckdb' }])
+    expect(reported([follower], [database('c*', 'b!')])).toEqual([])
+    const lost = (role: Offer['role']) => member('c', 'failed', [{ role, engine: 'duckdb' }])
+    expect(reported([follower, lost('replica')], [database('a', 'b')])).toEqual([
+      'memberFailed c (c)',
+    ])
+    expect(reported([follower, lost('primary')], [database('a', 'b')])).toContain(
+      'noPrimary users (c) c has failed',
+    )
+  })
+
   it('reports a missing primary only if there was one', () => {
     const replicas = [member('a', 'alive'), member('b', 'alive')]
     expect(reported(replicas, [database('a', 'b')])).toEqual([])

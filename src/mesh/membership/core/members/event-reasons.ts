@@ -95,13 +95,20 @@ const RECORD_ASPECTS: Readonly<Record<string, (record: MemberRecord) => string>>
   TCP: ({ tcpMultiaddrs }) => tcpMultiaddrs.join(', '),
   UDP: ({ udpHost, udpPort }) => `${udpHost}:${udpPort}`,
   databases: ({ databases }) =>
-    databases.map(({ name, role, engine }) => `${name} (${role}, ${engine})`).join(', ') || 'none',
+    databases.map((offer) => `${offer.name} (${roleText(offer)}, ${offer.engine})`).join(', ') ||
+    'none',
   datacenter: ({ datacenter }) => datacenter,
   rack: ({ rack }) => rack,
   capacity: ({ capacity }) => String(capacity),
   labels: ({ labels }) => labelTexts(labels).join(', ') || 'none',
   software: ({ softwareVersion, softwareBuild }) => versionText(softwareVersion, softwareBuild),
   'wire version': ({ wireVersion }) => String(wireVersion),
+}
+
+function roleText({ role, engine, server }: MemberRecord['databases'][number]): string {
+  if (engine !== 'duckdb' || server === undefined || server.report?.state === 'primary') return role
+  if (server.report === null) return 'follower without a state'
+  return server.isOrphaned ? 'follower with old data' : 'follower'
 }
 
 /** Lists a record's changes: "restarted; name old → new", or "" when only the incarnation rose. */

@@ -192,6 +192,8 @@ describe('the rules', () => {
       ['noLeader', 0, 1 / 6, 'critical'],
       ['coordinationGroups', 0, 1 / 6, 'critical'],
       ['certificate', 0, 0, 'warning'],
+      ['followerStuck', 0, 1, 'critical'],
+      ['followerLag', 60_000, 5, 'warning'],
     ])
   })
 })

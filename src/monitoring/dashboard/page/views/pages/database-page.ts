@@ -8,7 +8,7 @@ import { hrefOf } from '../../state/route.ts'
 import { asSentence } from '../../state/sentence.ts'
 import { type RowOfTexts, TextTable } from './changing-parts.ts'
 import { element, emptyNote, setText } from '../elements.ts'
-import { formatMs, formatPercent, formatRate, UNKNOWN } from '../format.ts'
+import { formatBytes, formatMs, formatPercent, formatRate, UNKNOWN } from '../format.ts'
 
 export class DatabasePage {
   readonly #name = element('h2', { tabindex: '-1' })
@@ -25,6 +25,17 @@ export class DatabasePage {
     ['In flight', 'number'],
     ['Reason', 'why'],
   ])
+  readonly #replication = new TextTable('Source and followers', [
+    ['Node', 'name'],
+    ['Part', ''],
+    ['State', ''],
+    ['Sequence', 'number'],
+    ['Sent', 'number'],
+    ['Received', 'number'],
+    ['Disk', 'number'],
+    ['Problem', 'why'],
+  ])
+  readonly #replicationHead = element('h3')
   readonly element = element(
     'div',
     { class: 'details' },
@@ -32,6 +43,8 @@ export class DatabasePage {
     this.#why,
     element('h3', {}, 'Copies'),
     this.#copies.element,
+    this.#replicationHead,
+    this.#replication.element,
   )
   readonly unknown = emptyNote(
     'No node serves this database',
@@ -62,8 +75,39 @@ export class DatabasePage {
           }),
         ),
     )
+    this.#drawReplication(details?.copies ?? [])
     return true
   }
+
+  #drawReplication(nodes: readonly NodeView[]): void {
+    const rows = nodes.flatMap(replicationRow)
+    const { identity = null, epoch = null } =
+      nodes.find(({ replication }) => replication?.activity === 'serving')?.replication ?? {}
+    const stamp = identity === null ? '' : ` · identity ${identity}, epoch ${epoch ?? UNKNOWN}`
+    setText(this.#replicationHead, `Source and followers${stamp}`)
+    this.#replicationHead.hidden = this.#replication.element.hidden = rows.length === 0
+    this.#replication.draw(rows)
+  }
+}
+
+function replicationRow({ name, peerId, replication }: NodeView): RowOfTexts[] {
+  if (replication === undefined) return []
+  const { part, activity, progress, sequence, diskBytes, problem } = replication
+  const share =
+    progress === null
+      ? ''
+      : ` ${formatBytes(progress.doneBytes)} of ${formatBytes(progress.totalBytes)}`
+  const cells = [
+    name,
+    part,
+    activity + share,
+    String(sequence ?? UNKNOWN),
+    formatBytes(replication.sentBytes),
+    formatBytes(replication.receivedBytes),
+    diskBytes === null ? UNKNOWN : formatBytes(diskBytes),
+    problem === null ? '' : `${asSentence(problem.reason)} ${problem.nextStep}`,
+  ]
+  return [{ key: peerId, href: hrefOf({ page: 'node', name, query: '' }), cells }]
 }
 
 /** Returns "3 copies, 2 up · primary paris-a · 12.4 queries/s from here". */
