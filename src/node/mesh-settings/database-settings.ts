@@ -1,6 +1,6 @@
 /**
- * Settings `databases.NAME` of the whole mesh. With a path, every node serves the database, and with
- * `follow=true` every node without files of its own follows it. Thresholds and strategy apply at
+ * Settings `databases.NAME` of the whole mesh. With a path, every node serves the database. With
+ * `follow=true`, every node without files of its own follows it. Thresholds and strategy apply at
  * each node that serves the database.
  */
 import { isAbsolute } from 'node:path'
